@@ -20,6 +20,7 @@ METRIC_COUNTER(failures, "watched_account_failures_total", "Polls that failed");
 #define ANNOUNCE_EVERY_NS (5 * NS_PER_S)
 /* One poll waits so long; what it missed is asked again in the next round. */
 #define POLL_TIMEOUT_NS NS_PER_S
+#define POLLED_TOGETHER 64
 /* What is told may be found so much later than the time that it says. */
 #define TOLD_LATE_US (10 * US_PER_S)
 
@@ -73,24 +74,27 @@ static bool has_moved(struct neighbours *neighbours, struct slice key, uint64_t 
 	return moved;
 }
 
-static void poll_account(struct neighbours *neighbours, struct slice key)
+/* At most POLLED_TOGETHER. False: one of them could not be read, and nobody was woken. */
+static bool poll_accounts(
+	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
 {
 	AUTO_OP(op, "poll");
-	struct account_id account;
-	uint64_t modseq;
-	if (!uuid_from_slice(key, &account.uuid))
-		return;
+	uint64_t modseqs[POLLED_TOGETHER];
 	op.deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
-	struct error *err =
-		commit_stored_modseq(&op, mail_store_commit(neighbours->store), account, &modseq);
-	metric_add(&polls, 1);
+	struct error *err = commit_stored_modseqs(
+		&op, mail_store_commit(neighbours->store), accounts, count, modseqs);
+	metric_add(&polls, (int64_t)count);
 	if (err) {
 		metric_add(&failures, 1);
 		log_debug(&op, "poll-failed", FIELD_ERROR(&op, err));
-	} else if (has_moved(neighbours, key, modseq)) {
-		metric_add(&news, 1);
-		watch_wake(key);
+		return false;
 	}
+	for (size_t i = 0; i < count; i++)
+		if (has_moved(neighbours, ID_SLICE(accounts[i]), modseqs[i])) {
+			metric_add(&news, 1);
+			watch_wake(ID_SLICE(accounts[i]));
+		}
+	return true;
 }
 
 /* Of accounts that nobody watches any more nothing is kept. */
@@ -117,14 +121,27 @@ static bool is_told_to_stop(struct neighbours *neighbours)
 	return neighbours->is_stopping;
 }
 
+/* An account that cannot be read does not hide the news of the others. */
+static void poll_group(
+	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
+{
+	if (poll_accounts(neighbours, accounts, count) || count == 1)
+		return;
+	for (size_t i = 0; i < count && !is_told_to_stop(neighbours); i++)
+		poll_accounts(neighbours, &accounts[i], 1);
+}
+
 static void poll_all(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "poll");
 	struct slice *keys;
-	size_t count;
-	watch_keys(&op.arena, &keys, &count);
-	for (size_t i = 0; i < count && !is_told_to_stop(neighbours); i++)
-		poll_account(neighbours, keys[i]);
+	size_t key_count, count = 0;
+	watch_keys(&op.arena, &keys, &key_count);
+	struct account_id *accounts = ARENA_ARRAY(&op.arena, struct account_id, key_count + 1);
+	for (size_t i = 0; i < key_count; i++)
+		count += uuid_from_slice(keys[i], &accounts[count].uuid);
+	for (size_t at = 0; at < count && !is_told_to_stop(neighbours); at += POLLED_TOGETHER)
+		poll_group(neighbours, &accounts[at], MIN_OF(count - at, (size_t)POLLED_TOGETHER));
 	forget_unwatched(neighbours, &op.arena);
 }
 

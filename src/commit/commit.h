@@ -129,6 +129,10 @@ MUST_CHECK struct error *commit_log_known_since(struct op *op, struct commit *co
 MUST_CHECK struct error *commit_stored_modseq(
 	struct op *op, struct commit *commit, struct account_id account, uint64_t *ret_modseq);
 
+/* The same of `count` accounts, asked for at once. It fails if any of them cannot be read. */
+MUST_CHECK struct error *commit_stored_modseqs(struct op *op, struct commit *commit,
+	const struct account_id *accounts, size_t count, uint64_t *ret_modseqs);
+
 /* ---- Changing ---- */
 
 struct commit_plan;

@@ -33,6 +33,23 @@ struct error *commit_stored_modseq(
 	return NULL;
 }
 
+struct error *commit_stored_modseqs(struct op *op, struct commit *commit,
+	const struct account_id *accounts, size_t count, uint64_t *ret_modseqs)
+{
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){.table = &account_table,
+			.partition = key_account(&op->arena, accounts[i], 0)};
+	TRY(engine_get_many(commit->engine, op, reads, count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++) {
+		struct account_static state = {0};
+		if (reads[i].found)
+			TRY(row_decode(op, &account_static_row, reads[i].row.value, &state));
+		ret_modseqs[i] = state.modseq;
+	}
+	return NULL;
+}
+
 static struct error *poll_head(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_fresh)
 {

@@ -273,6 +273,38 @@ def test_who_asks_at_the_same_time_asks_together(apart):
         assert any(looks(pool, clients) <= 8 for _ in range(5)), counter.texts()
 
 
+def test_accounts_in_idle_are_polled_together(apart):
+    """One after the other, a round over thousands of them would last longer than their news may take."""
+    server, _, proxy, _ = apart
+    accounts = 6
+    server.settings["node.poll_interval"] = "200 ms"
+    server.restart()
+    with contextlib.ExitStack() as stack:
+        for number in range(accounts):
+            server.add_user(f"idle{number}@example.org")
+            client = server.imap(f"idle{number}@example.org")
+            stack.callback(client.shutdown)
+            client.select("INBOX")
+            client.send(b"i IDLE\r\n")
+            assert client.readline().startswith(b"+")
+        arrivals = []
+
+        def is_poll(request):
+            polls = any("SELECT DISTINCT partition, state" in text and ".account " in text for text in request.statements)
+            arrivals.extend([time.monotonic()] * polls)
+            return polls
+
+        def rounds_at_once():
+            """The last poll of each came while its first one was still held up."""
+            return sum(last - first < held.seconds for first, last in zip(arrivals, arrivals[accounts - 1 :]))
+
+        held = proxy.add(Fault(DELAY_REQUEST, match=is_poll, seconds=0.3))
+        stack.callback(proxy.remove, held)
+        wait_for(lambda: rounds_at_once() >= accounts, 30)
+    server.settings["node.poll_interval"] = "60 s"
+    server.restart()
+
+
 def test_what_never_changes_is_read_once(apart):
     server, counter, _, _ = apart
     server.add_user("reader@example.org")
