@@ -32,6 +32,7 @@ enum fetch_kind {
 	FETCH_BINARY,
 	FETCH_BINARY_SIZE,
 	FETCH_PREVIEW,
+	FETCH_SNIPPET,
 };
 
 struct fetch_item {
@@ -40,7 +41,7 @@ struct fetch_item {
 	struct section section;
 	bool has_partial;
 	uint32_t offset, length;
-	bool is_lazy; /* of a PREVIEW: only if it costs little */
+	bool is_lazy; /* of a PREVIEW or SNIPPET: only if it costs little */
 };
 
 struct fetch_request {

@@ -27,6 +27,7 @@ static const struct item_name item_names[] = {
 	{SLICE_INIT("BINARY.PEEK"), FETCH_BINARY, FETCH_NEEDS_CONTENT, TAKES_SECTION, false},
 	{SLICE_INIT("BINARY.SIZE"), FETCH_BINARY_SIZE, FETCH_NEEDS_CONTENT, TAKES_SECTION, false},
 	{SLICE_INIT("PREVIEW"), FETCH_PREVIEW, FETCH_NEEDS_CONTENT, PLAIN},
+	{SLICE_INIT("SNIPPET"), FETCH_SNIPPET, FETCH_NEEDS_CONTENT, PLAIN},
 	{SLICE_INIT("RFC822"), FETCH_SECTION, FETCH_NEEDS_CONTENT, PLAIN, true, SECTION_ALL},
 	{SLICE_INIT("RFC822.HEADER"), FETCH_SECTION, FETCH_NEEDS_CONTENT, PLAIN, false,
 		SECTION_HEADER},
@@ -168,6 +169,8 @@ static struct error *take_item(struct op *op, struct imap_args *args, struct fet
 		/* RFC 8970 3.1; any other list behind it is the command's modifiers. */
 		if (name->kind == FETCH_PREVIEW)
 			item->is_lazy = imap_take_word(args, SLICE(" (LAZY)"));
+		if (name->kind == FETCH_SNIPPET && !imap_take_word(args, SLICE(" (FUZZY)")))
+			item->is_lazy = imap_take_word(args, SLICE(" (LAZY=FUZZY)"));
 		if (!has_section)
 			return NULL;
 		imap_take_char(args, '[');

@@ -201,15 +201,14 @@ static void write_date(struct buf *out, struct slice name, uint64_t us)
 /* What is made at once for those who want only what costs little. */
 #define PREVIEW_LAZY_BYTES KIB(64)
 
-/* PREVIEW (RFC 8970) */
-static struct error *write_preview(struct op *op, struct imap_session *session,
+static struct error *write_preview_text(struct op *op, struct imap_session *session,
 	struct content *content, const struct fetch_item *item)
 {
 	struct buf *out = session->out;
 	const struct message *row = content->message->row;
 	struct slice bytes = content->bytes;
 	if (item->is_lazy && row->size > PREVIEW_LAZY_BYTES) {
-		buf_append(out, SLICE("PREVIEW NIL"));
+		buf_append(out, SLICE("NIL"));
 		return NULL;
 	}
 	if (!content->has_bytes)
@@ -219,11 +218,22 @@ static struct error *write_preview(struct op *op, struct imap_session *session,
 		TRY(read_bytes(op, session, content));
 		text = preview_make(&op->arena, content->bytes);
 	}
-	buf_append(out, SLICE("PREVIEW "));
 	if (imap_speaks_utf8(session))
 		imap_print_utf8(out, text);
 	else
 		imap_print_string(out, text);
+	return NULL;
+}
+
+/* PREVIEW (RFC 8970), and SNIPPET, as its drafts called it. */
+static struct error *write_preview(struct op *op, struct imap_session *session,
+	struct content *content, const struct fetch_item *item)
+{
+	bool is_snippet = item->kind == FETCH_SNIPPET;
+	buf_append(session->out, is_snippet ? SLICE("SNIPPET (FUZZY ") : SLICE("PREVIEW "));
+	TRY(write_preview_text(op, session, content, item));
+	if (is_snippet)
+		buf_append_char(session->out, ')');
 	return NULL;
 }
 
@@ -253,6 +263,7 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 			write_date(out, SLICE("SAVEDATE"), message->row->save_date_us);
 		return NULL;
 	case FETCH_PREVIEW:
+	case FETCH_SNIPPET:
 		return write_preview(op, session, content, item);
 	case FETCH_SIZE:
 		buf_append(out, SLICE("RFC822.SIZE "));
