@@ -218,14 +218,34 @@ static struct error *add_page(struct op *op, const struct catch_up *work,
 	return NULL;
 }
 
+/* A mailbox that gets mail faster than a rebuild reads it would keep the others from their turn. */
+static struct error *is_rest_late(struct op *op, const struct catch_up *work,
+	const struct snapshot *snapshot, uint32_t uid, bool *ret_is)
+{
+	struct uid_set next = {.arena = &op->arena};
+	struct message *rows;
+	size_t count;
+	uint32_t position = snapshot_lower_bound(snapshot, uid);
+	*ret_is = false;
+	if (!work->came_before_us || position == snapshot_count(snapshot))
+		return NULL;
+	uid_set_add(&next, snapshot_at(snapshot, position).uid);
+	TRY(mailbox_messages(
+		op, work->store, work->account, snapshot_mailbox(snapshot), &next, &rows, &count));
+	*ret_is = count && rows[0].save_date_us > work->came_before_us;
+	return NULL;
+}
+
 /* A turn does one page at least. Its time counts only where a page is left: a turn that came to its
  * end is the last, or a slow rebuild would follow new mail for ever. */
 static struct error *cover_snapshot(struct op *op, struct catch_up *work,
 	const struct snapshot *snapshot, uint32_t uidnext, bool *ret_more)
 {
 	while (uidnext < snapshot_uidnext(snapshot) && !*ret_more) {
-		*ret_more = work->is_time_up;
-		if (*ret_more)
+		bool is_late;
+		TRY(is_rest_late(op, work, snapshot, uidnext, &is_late));
+		*ret_more = work->is_time_up && !is_late;
+		if (*ret_more || is_late)
 			break;
 		struct arena_mark mark = arena_mark(&op->arena);
 		uint32_t before = uidnext;

@@ -414,6 +414,7 @@ struct error *search_rebuild_step(struct op *op, struct search *search, struct a
 		.until_ns = clock_monotonic_ns() + TURN_NS,
 		.pace = pace->pace,
 		.pace_context = pace->context,
+		.came_before_us = is_first ? 0 : pace->begun_us,
 		.keeper = &search->keeper};
 	if (is_first)
 		TRY(rebuild_begin(op, &work));

@@ -159,6 +159,9 @@ MUST_CHECK struct error *search_rebuild(
 struct search_pace {
 	bool (*pace)(void *context, size_t messages);
 	void *context;
+	/* Of a rebuild in several steps: what has come since is left to the indexer. 0: nothing is.
+	 */
+	uint64_t begun_us;
 };
 
 /* The same in the caller's thread, some seconds of it at a time. What another process has begun is

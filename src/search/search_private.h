@@ -240,10 +240,11 @@ struct catch_up {
 	uint64_t until_ns;
 	bool (*pace)(void *context, size_t messages); /* false: stop; NULL: nobody cares */
 	void *pace_context;
-	bool is_worn;     /* out: the index should be made anew, since much of it is dead */
-	bool is_time_up;  /* no further page is begun */
-	bool is_needless; /* out: no message has ever come, and no index was made */
-	bool *owes;       /* set when attachments are owed; NULL: nobody cares */
+	uint64_t came_before_us; /* later mail may be left out; 0: none is */
+	bool is_worn;            /* out: the index should be made anew, since much of it is dead */
+	bool is_time_up;         /* no further page is begun */
+	bool is_needless;        /* out: no message has ever come, and no index was made */
+	bool *owes;              /* set when attachments are owed; NULL: nobody cares */
 	const struct search_keeper *keeper; /* of what cannot be indexed; NULL: nobody */
 	uint64_t cursor, id;                /* its own: of the index, as this turn knows it */
 };

@@ -923,6 +923,28 @@ static void who_waits_because_it_failed_waits_on(void **state)
 	assert_int_equal(waiting->due_ns, due_ns);
 }
 
+static void a_rebuild_ends_though_mail_comes_between_all_its_steps(void **state)
+{
+	struct world *w = *state;
+	bool more = true;
+	append(w, "INBOX", mail(w, "early", "apples"));
+	append(w, "Trash", mail(w, "early", "apples"));
+	catch_up(w);
+	uint64_t id = index_id(w);
+	const struct search_pace stop = {.pace = stop_at_once, .begun_us = clock_realtime_us()};
+	for (int step = 0; more && step < 10; step++) {
+		check(w, search_rebuild_step(
+				 &w->m.op, w->search, w->m.account, step == 0, &stop, &more));
+		append(w, "INBOX", mail(w, "late", "pears"));
+	}
+	assert_false(more);
+	assert_int_not_equal(index_id(w), id);
+	assert_false(is_proposed(w, "Trash", 1, "pears"));
+	assert_true(is_proposed(w, "INBOX", 2, "pears"));
+	catch_up(w);
+	assert_int_equal(status(w).indexed, status(w).messages);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -968,6 +990,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(notes_outlive_a_long_delay, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			a_search_with_the_index_finds_what_a_scan_finds, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			a_rebuild_ends_though_mail_comes_between_all_its_steps, set_up, tear_down),
 	};
 	int failures = cmocka_run_group_tests_name("search", tests, NULL, NULL);
 	return failures + scratch_remove();

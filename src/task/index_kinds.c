@@ -72,7 +72,7 @@ static struct error *verify_account(
 static struct error *rebuild_account(struct op *op, struct task_run *run,
 	const struct task_account *account, bool is_first, bool *ret_again)
 {
-	const struct search_pace pace = {run->pace, run->pace_context};
+	const struct search_pace pace = {run->pace, run->pace_context, run->task->started_us};
 	*ret_again = false;
 	struct error *err =
 		search_rebuild_step(op, run->search, account->account, is_first, &pace, ret_again);
