@@ -26,6 +26,12 @@ bool usage_is_wanted(void)
 	return config.is_on;
 }
 
+static struct slice partition_of(struct op *op, struct account_id account, struct slice address)
+{
+	return key_usage(
+		&op->arena, account, slice_from(address, slice_find_char(address, '@') + 1));
+}
+
 /* Written at the MODSEQ that it is as of, so that what comes late loses, or at `least`. */
 static struct error *write_usage(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t least)
@@ -37,9 +43,8 @@ static struct error *write_usage(
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	const struct usage row = {
 		.modseq = facts.modseq, .bytes = facts.used_bytes, .messages = facts.used_count};
-	struct slice domain = slice_from(facts.address, slice_find_char(facts.address, '@') + 1);
 	mutations_init(&list, &op->arena);
-	mutations_put(&list, &usage_table, key_usage(&op->arena, account, domain),
+	mutations_put(&list, &usage_table, partition_of(op, account, facts.address),
 		key_id_row(&op->arena, 0, account.uuid),
 		row_encode_in(&op->arena, &usage_row, &row), MAX_OF(facts.modseq, least));
 	/* As durable as the cursor that is written behind it. */
@@ -51,9 +56,24 @@ struct error *usage_note(struct op *op, struct mail_store *store, struct account
 	return write_usage(op, store, account, 0);
 }
 
-struct error *usage_renew(struct op *op, struct mail_store *store, struct account_id account)
+struct error *usage_renew(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed)
 {
-	return write_usage(op, store, account, clock_realtime_us());
+	struct account_facts facts = {0};
+	struct usage stored = {0};
+	struct engine_row row;
+	bool found;
+	struct error *err = account_facts_get(op, store, account, &facts);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	TRY(engine_get(mail_store_engine(store), op, &usage_table,
+		partition_of(op, account, facts.address), key_id_row(&op->arena, 0, account.uuid),
+		READ_NORMAL, &found, &row));
+	bool is_damaged = found && row_decode(op, &usage_row, row.value, &stored);
+	TRY(write_usage(op, store, account, clock_realtime_us()));
+	*inout_fixed += is_damaged || stored.bytes != facts.used_bytes ||
+			stored.messages != facts.used_count;
+	return NULL;
 }
 
 static struct error *take(struct op *op, void *context, const struct consumer_event *event,
@@ -73,18 +93,33 @@ void usage_consumer(struct mail_store *store, struct consumer *ret_consumer)
 		.context = store};
 }
 
+/* For a row that is damaged the account itself is asked. */
+static struct error *read_usage(struct op *op, struct mail_store *store,
+	const struct engine_row *row, struct usage *ret_usage)
+{
+	struct account_id account;
+	struct account_facts facts = {0};
+	struct error *err = row_decode(op, &usage_row, row->value, ret_usage);
+	if (!engine_passes_over(op, &usage_table, err) ||
+		!uuid_from_slice(slice_from(row->key, 1), &account.uuid))
+		return err;
+	err = account_facts_get(op, store, account, &facts);
+	*ret_usage = (struct usage){.bytes = facts.used_bytes, .messages = facts.used_count};
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
 static struct error *add_shard(
-	struct op *op, struct engine *engine, struct slice partition, struct usage_total *total)
+	struct op *op, struct mail_store *store, struct slice partition, struct usage_total *total)
 {
 	struct buf from = buf_in(&op->arena);
 	for (size_t count = PAGE; count == PAGE;) {
 		struct engine_rows rows;
 		struct usage usage;
-		TRY(engine_scan(engine, op, &usage_table, partition, buf_as_slice(&from),
-			SLICE_NONE, PAGE, false, READ_NORMAL, &rows));
+		TRY(engine_scan(mail_store_engine(store), op, &usage_table, partition,
+			buf_as_slice(&from), SLICE_NONE, PAGE, false, READ_NORMAL, &rows));
 		count = rows.count;
 		for (size_t i = 0; i < count; i++) {
-			struct error *err = row_decode(op, &usage_row, rows.rows[i].value, &usage);
+			struct error *err = read_usage(op, store, &rows.rows[i], &usage);
 			if (engine_passes_over(op, &usage_table, err))
 				continue;
 			TRY(err);
@@ -106,8 +141,7 @@ struct error *usage_of_domain(
 	struct usage_total total = {0};
 	for (uint8_t shard = 0; shard < USAGE_SHARDS; shard++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(add_shard(op, mail_store_engine(store),
-			key_usage_shard(&op->arena, shard, domain), &total));
+		TRY(add_shard(op, store, key_usage_shard(&op->arena, shard, domain), &total));
 		arena_release(&op->arena, mark);
 	}
 	*ret_total = total;

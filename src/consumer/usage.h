@@ -21,9 +21,10 @@ void usage_consumer(struct mail_store *store, struct consumer *ret_consumer);
 MUST_CHECK struct error *usage_note(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* The same over a row that is damaged, which may be as new as the account's last change. */
+/* The same over a row that is damaged, which may be as new as the account's last change. Counts a
+ * row that told something else. */
 MUST_CHECK struct error *usage_renew(
-	struct op *op, struct mail_store *store, struct account_id account);
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed);
 
 struct usage_total {
 	uint64_t accounts; /* that hold any mail */

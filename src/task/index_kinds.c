@@ -179,14 +179,15 @@ struct error *task_fill_step(struct op *op, struct task_run *run, bool *ret_more
 
 /* ---- Usage ---- */
 
-enum { COUNTED_ACCOUNTS, COUNTED_FAILED };
+enum { COUNTED_ACCOUNTS, COUNTED_FAILED, COUNTED_FIXED };
 
-const char *const task_usage_counts[] = {"accounts", "failed", NULL};
+const char *const task_usage_counts[] = {"accounts", "failed", "fixed", NULL};
 
 static struct error *note_usage(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
-	struct error *err = usage_renew(op, run->store, account->account);
+	struct error *err =
+		usage_renew(op, run->store, account->account, &run->counts[COUNTED_FIXED]);
 	TRY(task_account_failed(op, run, account, err, &run->counts[COUNTED_FAILED]));
 	run->counts[COUNTED_ACCOUNTS]++;
 	if (run->pace)

@@ -169,7 +169,9 @@ def test_what_accounts_hold_is_written_down_anew_though_they_have_not_changed(wo
     rows = world.rows.dump("usage")
     world.rows.put("usage", [row._replace(value=row.value[:9], version=row.version + 1) for row in rows])
     world.server.start()
-    world.run("usage")
+    assert world.server.ctl_json("usage") == before
+    assert world.run("usage")["fixed"] > 0
+    assert world.run("usage")["fixed"] == 0
     assert world.server.ctl_json("usage") == before
 
 
