@@ -80,6 +80,17 @@ struct error *heal_account(
 	return heal(op, store, account, SOLVE_ROWS | SOLVE_MAPS, ret_healed);
 }
 
+void heal_vault(struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	bool only_shows = begin_healing(op);
+	struct error *err = op_release(op, mark, repair_vault_by_log(op, store, account));
+	op->only_shows = only_shows;
+	if (err && err->kind != ERR_NOT_FOUND)
+		log_info(op, "vault-unchecked", FIELD_ID("account", op, account.uuid),
+			FIELD_ERROR(op, err));
+}
+
 /* Whatever became of the repair, nothing of the change was written. */
 static struct error *not_healed_yet(struct op *op, struct error *failure)
 {

@@ -15,12 +15,13 @@ struct repaired {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
 	const struct solve_scope *scope; /* may stop it; NULL: nobody does */
+	bool is_vault;                   /* of all, only its rows */
 };
 
 static bool is_repaired(const struct repaired *only, const struct row_change *change)
 {
 	if (uuid_is_nil(only->mailbox.uuid))
-		return true;
+		return !only->is_vault;
 	struct reader key = reader_of(slice_from(change->key, 1));
 	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
 	if (!is_place && change->table != &mailbox_message_table)
@@ -52,6 +53,13 @@ struct error *step_modseq(
 	TRY(commit_run(op, store->commit, account, &step));
 	*ret_modseq = step.modseq;
 	return NULL;
+}
+
+struct error *commit_key(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice key)
+{
+	struct commit_change step = {.plan = plan_step, .once_key = key};
+	return commit_run(op, store->commit, account, &step);
 }
 
 /* What this node has written counts as written, as it does for whoever reads here. */
@@ -172,7 +180,8 @@ static struct error *hold_against_log(struct op *op, struct mail_store *store,
 	struct account_static state;
 	struct log_walk log;
 	TRY(commit_read(op, store->commit, account, read_state, &state));
-	TRY(commit_log_walk(op, store->commit, account, 0, &log));
+	TRY(commit_log_walk(
+		op, store->commit, account, only->is_vault ? vault_solved_from() : 0, &log));
 	struct crossing crossing = {
 		.op = op, .store = store, .account = account, .scope = only->scope};
 	struct repair_bounds bounds = {.applied = state.applied,
@@ -197,7 +206,7 @@ static struct error *hold_against_log(struct op *op, struct mail_store *store,
 			row_changes_add(&held, &all.items[i]);
 	struct error *err = projection_repair(op, store->engine, &held, &bounds, &report->rows);
 	forget_known(&crossing);
-	const struct vault_bounds of_vault = {crossing.whole_from, state.applied, version};
+	const struct vault_bounds of_vault = {crossing.whole_from, state.applied, version, &log};
 	if (!err && uuid_is_nil(only->mailbox.uuid))
 		err = solve_vault(op, store, account, &all, &of_vault, &report->rows);
 	return err;
@@ -236,6 +245,14 @@ struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 {
 	const struct repaired only = {.mailbox = mailbox, .uids = uids};
 	return repair(op, store, account, &only, inout_report);
+}
+
+struct error *repair_vault_by_log(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	const struct repaired only = {.is_vault = true};
+	struct solve_report report = {0};
+	return repair(op, store, account, &only, &report);
 }
 
 /* Before there is another data centre again, the account must say that this one is its home. */

@@ -2,10 +2,9 @@
 
 #include "base/clock.h"
 
-/* The vault's rows: what a deletion wrote, and reclaim, a restore and a purge change later, which
- * no log tells. So they are known for as long as the deletion waits for reclaim; a row that is
- * whole and as new as the deletion is right. Only a restore to the same account is in its log, by
- * the once key of the append. */
+/* The vault's rows: what a deletion wrote, and reclaim removes later, which no log tells. So they
+ * are known for as long as the deletion waits for reclaim. A restore and a purge mark them, and
+ * leave a key in the log. */
 
 /* Reclaim comes to a deletion so long after its grace period at the latest; what is older may be
  * dealt with, and is not read. */
@@ -16,8 +15,11 @@
 struct deletion {
 	const struct row_change *gone;
 	const struct row_change *vault; /* NULL: the vault was off */
-	bool is_restored;
-	bool lacks_gone, lacks_vault;
+	struct message_id id;
+	enum gone_state state;
+	uint64_t marked; /* the MODSEQ that tells of its purge */
+	bool lacks_gone, lacks_vault, lacks_mark;
+	bool has_rows;
 	struct deletion *next;
 };
 
@@ -32,11 +34,16 @@ struct vault_repair {
 	size_t count;
 };
 
-static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
+uint64_t vault_solved_from(void)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t kept_us = mail_settings.grace_ms * 1000 + RECLAIM_LATE_US;
-	uint64_t from = MAX_OF(r->bounds->whole_from, now_us - MIN_OF(kept_us, now_us));
+	return now_us - MIN_OF(kept_us, now_us);
+}
+
+static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
+{
+	uint64_t from = MAX_OF(r->bounds->whole_from, vault_solved_from());
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
 		bool is_gone =
@@ -46,6 +53,8 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 		struct deletion *deletion = hash_map_find(&r->deletions, change->partition);
 		if (!deletion) {
 			deletion = ARENA_NEW(&r->op->arena, struct deletion);
+			if (!uuid_from_slice(change->partition, &deletion->id.uuid))
+				continue;
 			deletion->next = r->first;
 			r->first = deletion;
 			hash_map_put(&r->deletions, change->partition, deletion);
@@ -56,26 +65,36 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 	}
 }
 
-static void find_restores(struct vault_repair *r, const struct row_changes *changes)
+static void find_mark(
+	struct vault_repair *r, const struct hash_map *by_key, struct deletion *deletion)
 {
-	struct hash_map by_once; /* partition of the once row of its restore -> struct deletion */
-	hash_map_init(&by_once);
-	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
-		struct message_id id;
-		if (!deletion->vault || !uuid_from_slice(deletion->gone->partition, &id.uuid))
-			continue;
-		struct slice key = vault_once_key(r->op, id, deletion->gone->modseq);
-		hash_map_put(&by_once, key_once(&r->op->arena, r->account, key), deletion);
+	uint64_t modseq = deletion->gone->modseq;
+	const struct log_row *purge =
+		hash_map_find(by_key, vault_mark_key(r->op, deletion->id, modseq, GONE_PURGED));
+	const struct log_row *away =
+		hash_map_find(by_key, vault_mark_key(r->op, deletion->id, modseq, GONE_RESTORED));
+	const struct log_row *back =
+		hash_map_find(by_key, vault_once_key(r->op, deletion->id, modseq));
+	if (purge) {
+		deletion->state = GONE_PURGED;
+		deletion->marked = purge->modseq;
+	} else if (away || (back && back->modseq <= r->bounds->applied)) {
+		deletion->state = GONE_RESTORED;
 	}
-	for (size_t i = 0; i < changes->count && by_once.count; i++) {
-		const struct row_change *change = &changes->items[i];
-		if (change->table != &once_table || change->modseq > r->bounds->applied)
-			continue;
-		struct deletion *deletion = hash_map_find(&by_once, change->partition);
-		if (deletion)
-			deletion->is_restored = true;
-	}
-	hash_map_done(&by_once);
+}
+
+static void find_marks(struct vault_repair *r)
+{
+	const struct log_walk *log = r->bounds->log;
+	struct hash_map by_key; /* once key -> struct log_row */
+	hash_map_init(&by_key);
+	for (size_t i = 0; i < log->count && r->first; i++)
+		if (log->rows[i].row.once_key.len)
+			hash_map_put(&by_key, log->rows[i].row.once_key, &log->rows[i]);
+	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next)
+		if (deletion->vault)
+			find_mark(r, &by_key, deletion);
+	hash_map_done(&by_key);
 }
 
 static struct engine_read read_of(const struct row_change *change)
@@ -113,10 +132,11 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 	for (size_t i = 0; i < r->count; i++) {
 		struct deletion *deletion = r->page[i];
 		uint64_t modseq = deletion->gone->modseq;
-		bool lacks_mark = deletion->is_restored && read->found &&
-				  slice_equal(read->row.value, deletion->gone->value);
-		deletion->lacks_gone =
-			is_lacking(r->op, &message_gone_row, read++, modseq) || lacks_mark;
+		deletion->has_rows = read[0].found || (deletion->vault && read[1].found);
+		deletion->lacks_mark = deletion->state != GONE_KEPT && read->found &&
+				       slice_equal(read->row.value, deletion->gone->value);
+		deletion->lacks_gone = is_lacking(r->op, &message_gone_row, read++, modseq) ||
+				       deletion->lacks_mark;
 		deletion->lacks_vault =
 			deletion->vault && is_lacking(r->op, &vault_row, read++, modseq);
 	}
@@ -124,37 +144,50 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 	return NULL;
 }
 
-/* Is the message in no mailbox, and its content here? */
-static struct error *is_left_behind(
-	struct vault_repair *r, const struct deletion *deletion, bool *ret_is)
+enum fate {
+	FATE_OTHER,   /* it is in a mailbox, or reclaim is about to take it */
+	FATE_WAITING, /* for the end of its grace period */
+	FATE_RECLAIMED,
+};
+
+static struct error *find_fate(
+	struct vault_repair *r, const struct deletion *deletion, enum fate *ret_fate)
 {
+	struct arena *arena = &r->op->arena;
 	struct engine_rows rows;
+	struct slice key = key_id_row(arena, 0, deletion->id.uuid);
+	struct slice purged = key_shard(arena, candidate_shard(deletion->id), CANDIDATE_DAY_PURGED);
+	struct engine_read reads[] = {
+		{.table = &blob_candidate_table,
+			.partition = key_candidates(arena, deletion->id, deletion->gone->modseq),
+			.key = key},
+		{.table = &blob_candidate_table, .partition = purged, .key = key}};
+	*ret_fate = FATE_OTHER;
+	TRY(engine_get_many(r->store->engine, r->op, reads, ARRAY_SIZE(reads), READ_NORMAL));
+	if (reads[1].found && !deletion->lacks_mark)
+		return NULL;
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
-		key_kind_row(&r->op->arena, MESSAGE_SUMMARY),
-		key_kind_row(&r->op->arena, MESSAGE_GONE), 2, false, READ_NORMAL, &rows));
-	*ret_is = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
+		READ_NORMAL, &rows));
+	if (reads[0].found && rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY)
+		*ret_fate = FATE_WAITING;
+	else if (!reads[0].found && !rows.count)
+		*ret_fate = FATE_RECLAIMED;
 	return NULL;
 }
 
-/* Reclaim has not dealt with it, and nobody has purged it. */
-static struct error *is_waiting(
-	struct vault_repair *r, const struct deletion *deletion, bool *ret_is)
+/* Read again: reclaim may have been at it the first time. */
+static struct error *remove_rows(struct vault_repair *r, const struct deletion *deletion,
+	struct mutations *out, struct repair_report *report)
 {
-	struct arena *arena = &r->op->arena;
-	struct message_id id;
-	*ret_is = false;
-	if (!uuid_from_slice(deletion->gone->partition, &id.uuid))
-		return NULL;
-	struct slice key = key_id_row(arena, 0, id.uuid);
-	struct slice purged = key_shard(arena, candidate_shard(id), CANDIDATE_DAY_PURGED);
-	struct engine_read reads[] = {
-		{.table = &blob_candidate_table,
-			.partition = key_candidates(arena, id, deletion->gone->modseq),
-			.key = key},
-		{.table = &blob_candidate_table, .partition = purged, .key = key}};
+	struct engine_read reads[] = {read_of(deletion->gone), read_of(deletion->vault)};
 	TRY(engine_get_many(r->store->engine, r->op, reads, ARRAY_SIZE(reads), READ_NORMAL));
-	if (reads[0].found && !reads[1].found)
-		TRY(is_left_behind(r, deletion, ret_is));
+	for (size_t i = 0; i < ARRAY_SIZE(reads); i++) {
+		report->orphaned += reads[i].found;
+		if (reads[i].found)
+			mutations_delete(out, reads[i].table, reads[i].partition, reads[i].key,
+				reads[i].row.version);
+	}
 	return NULL;
 }
 
@@ -170,7 +203,10 @@ static struct error *put_gone(
 	struct row_change change = *deletion->gone;
 	struct message_gone gone;
 	TRY(row_decode(r->op, &message_gone_row, change.value, &gone));
-	gone.state = deletion->is_restored ? GONE_RESTORED : GONE_KEPT;
+	gone.state = (uint8_t)deletion->state;
+	gone.known_modseq = deletion->marked;
+	if (deletion->state == GONE_PURGED)
+		put_purged(out, deletion->id, &gone);
 	change.value = row_encode_in(&r->op->arena, &message_gone_row, &gone);
 	put(r, &change, out);
 	return NULL;
@@ -181,11 +217,15 @@ static struct error *mend(struct vault_repair *r, struct repair_report *report)
 	struct mutations out;
 	mutations_init(&out, &r->op->arena);
 	for (const struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
-		bool is;
-		if (!deletion->lacks_gone && !deletion->lacks_vault)
+		enum fate fate;
+		bool may_be_back =
+			deletion->state == GONE_PURGED && deletion->has_rows && deletion->vault;
+		if (!deletion->lacks_gone && !deletion->lacks_vault && !may_be_back)
 			continue;
-		TRY(is_waiting(r, deletion, &is));
-		if (!is)
+		TRY(find_fate(r, deletion, &fate));
+		if (fate == FATE_RECLAIMED && may_be_back)
+			TRY(remove_rows(r, deletion, &out, report));
+		if (fate != FATE_WAITING)
 			continue;
 		report->missing += deletion->lacks_gone + deletion->lacks_vault;
 		if (deletion->lacks_gone)
@@ -214,7 +254,7 @@ struct error *solve_vault(struct op *op, struct mail_store *store, struct accoun
 	struct vault_repair r = {.op = op, .store = store, .account = account, .bounds = bounds};
 	hash_map_init(&r.deletions);
 	find_deletions(&r, changes);
-	find_restores(&r, changes);
+	find_marks(&r);
 	struct error *err = repair(&r, inout_report);
 	hash_map_done(&r.deletions);
 	return err;

@@ -168,6 +168,10 @@ MUST_CHECK struct error *repair_messages_by_log(struct op *op, struct mail_store
 MUST_CHECK struct error *step_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 
+/* The same, to leave a key in the log. */
+MUST_CHECK struct error *commit_key(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
+
 /* Looks through all mailboxes of the account for these messages (keys: message_id) and writes their
  * places again. Those that it has are put into `inout_found`; all of them as long as it has
  * messages whose rows are lost for good. Reads every row of the account, and its log. */
@@ -180,11 +184,22 @@ MUST_CHECK struct error *solve_mailbox(struct op *op, struct mail_store *store,
 	struct solve_report *inout_report);
 /* Of the append that restores: one deletion is restored once, whatever is repeated. */
 struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq);
+/* Of the empty commit that tells that a deletion was restored or purged. */
+struct slice vault_mark_key(
+	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
+/* The candidate that does not wait for the grace period. */
+void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone);
+/* Deletions before this MODSEQ are not held against the log. */
+uint64_t vault_solved_from(void);
+/* As repair_by_log, of the vault's rows alone. */
+MUST_CHECK struct error *repair_vault_by_log(
+	struct op *op, struct mail_store *store, struct account_id account);
 /* Holds the rows that show deleted messages against the log's changes, which reach up to now. */
 struct vault_bounds {
 	uint64_t whole_from; /* the log has a hole before */
 	uint64_t applied;    /* rows of later changes are still owed */
 	uint64_t version;    /* as repair_bounds has it */
+	const struct log_walk *log;
 };
 MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,
@@ -199,6 +214,9 @@ MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
 	bool *ret_healed);
 MUST_CHECK struct error *heal_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed);
+
+/* What fails is logged: the vault is then listed as it is. */
+void heal_vault(struct op *op, struct mail_store *store, struct account_id account);
 
 /* commit_run; a change that could not be planned because of damage is planned again when that was
  * healed. ERR_CORRUPT: healing did not bring it back, and will not; what kept it from trying is

@@ -278,6 +278,7 @@ struct error *vault_list(struct op *op, struct mail_store *store, struct account
 	bool *ret_has_more)
 {
 	struct listing l = {.store = store, .account = account, .filter = filter};
+	heal_vault(op, store, account);
 	hash_map_init(&l.owed.last);
 	struct error *err = list(op, &l);
 	hash_map_done(&l.owed.last);
@@ -313,6 +314,27 @@ struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq
 	buf_u64(&text, modseq);
 	sha256_of(buf_as_slice(&text), digest);
 	return slice_of(digest, SHA256_SIZE);
+}
+
+struct slice vault_mark_key(
+	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state)
+{
+	struct buf key = buf_in(&op->arena);
+	struct slice once = vault_once_key(op, id, modseq);
+	buf_u8(&key, (uint8_t)((uint8_t)once.ptr[0] ^ state));
+	buf_append(&key, slice_from(once, 1));
+	return buf_as_slice(&key);
+}
+
+/* Behind the mark, which counts without it: this is what a damaged mark is made anew of. */
+static void log_mark(struct op *op, struct mail_store *store, struct message_id id,
+	const struct message_gone *gone, enum gone_state state)
+{
+	struct error *err = commit_key(op, store, (struct account_id){gone->account_id},
+		vault_mark_key(op, id, gone->modseq, state));
+	if (err)
+		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
+			FIELD_ERROR(op, err));
 }
 
 static struct error *make_mailbox(
@@ -359,7 +381,19 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	if (err)
 		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
 			FIELD_ERROR(op, err));
+	if (!ID_EQUAL(account, target))
+		log_mark(op, store, id, &rows.gone, GONE_RESTORED);
 	return NULL;
+}
+
+void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone)
+{
+	struct blob_candidate candidate = {
+		.blob_id = gone->blob_id, .account_id = gone->account_id};
+	mutations_put(out, &blob_candidate_table,
+		key_shard(out->arena, candidate_shard(id), CANDIDATE_DAY_PURGED),
+		key_id_row(out->arena, 0, id.uuid),
+		row_encode_in(out->arena, &blob_candidate_row, &candidate), clock_realtime_us());
 }
 
 struct error *vault_purge(
@@ -374,15 +408,11 @@ struct error *vault_purge(
 		rows.gone.state = GONE_KEPT;
 	if (!is_in_vault(&rows, account))
 		return not_there(op, id);
-	struct blob_candidate candidate = {
-		.blob_id = rows.gone.blob_id, .account_id = account.uuid};
 	mutations_init(&marked, &op->arena);
 	mark(op, id, &rows, GONE_PURGED, &marked);
-	mutations_put(&marked, &blob_candidate_table,
-		key_shard(&op->arena, candidate_shard(id), CANDIDATE_DAY_PURGED),
-		key_id_row(&op->arena, 0, id.uuid),
-		row_encode_in(&op->arena, &blob_candidate_row, &candidate), clock_realtime_us());
+	put_purged(&marked, id, &rows.gone);
 	TRY(engine_write(store->engine, op, marked.items, marked.count, DURABLE));
+	log_mark(op, store, id, &rows.gone, GONE_PURGED);
 	metric_add(&purged, !was_purged);
 	return NULL;
 }

@@ -115,6 +115,13 @@ static void then_vault_holds(struct mail_world *w, size_t count)
 	assert_int_equal(listed(w, NULL, &messages), count);
 }
 
+/* By its rows as they are, which a list would put right. */
+static bool is_kept(struct mail_world *w, struct message_id id)
+{
+	struct vault_message message;
+	return !vault_get(&w->op, w->store, w->account, id, &message);
+}
+
 static size_t contents(struct mail_world *w)
 {
 	struct blob_id *blobs;
@@ -292,7 +299,7 @@ static void a_message_is_restored_once(void **state)
 		key_kind_row(&w->op.arena, MESSAGE_GONE),
 		row_encode_in(&w->op.arena, &message_gone_row, &gone), row.version + 1);
 	assert_null(engine_write(w->engine, &w->op, lost.items, lost.count, DURABLE));
-	then_vault_holds(w, 1);
+	assert_true(is_kept(w, was.message));
 	assert_null(restore(w, was.message, &is));
 	assert_true(is.was_done_before);
 	then_vault_holds(w, 0);
@@ -452,7 +459,7 @@ static void damaged_rows_of_the_vault_are_put_right(void **state)
 	when_something_else_happens(w);
 	for (int is_cut = 0; is_cut < 2; is_cut++) {
 		when_the_vault_is_damaged(w, mail_put.message, is_cut);
-		then_vault_holds(w, 0);
+		assert_false(is_kept(w, mail_put.message));
 		assert_int_equal(rows_that_solve_puts_right(w), 2);
 		then_vault_holds(w, 1);
 		assert_int_equal(rows_that_solve_puts_right(w), 0);
@@ -482,7 +489,7 @@ static void what_was_restored_is_not_listed_after_solving(void **state)
 	mutations_init(&rows, &w->op.arena);
 	mutations_put(&rows, &message_table, partition, key, unmarked.value, clock_realtime_us());
 	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
-	then_vault_holds(w, 2);
+	assert_true(is_kept(w, id));
 	assert_int_equal(rows_that_solve_puts_right(w), 1);
 	then_vault_holds(w, 1);
 
@@ -697,6 +704,77 @@ static void what_came_before_is_found_once_its_summary_is_made_anew(void **state
 	assert_int_equal(named(w, "<old@example.net>", NULL, &found), 0);
 }
 
+static struct message_id given_deleted(struct mail_world *w)
+{
+	struct message_id id = given(w, "INBOX", mail).message;
+	when_expunged(w, "INBOX");
+	when_something_else_happens(w);
+	return id;
+}
+
+static struct mutation gone_row(struct mail_world *w, struct message_id id)
+{
+	struct engine_read read = {.table = &message_table,
+		.partition = key_id(&w->op.arena, id.uuid),
+		.key = key_kind_row(&w->op.arena, MESSAGE_GONE)};
+	assert_null(engine_get_many(w->engine, &w->op, &read, 1, READ_NORMAL));
+	assert_true(read.found);
+	return (struct mutation){.table = read.table,
+		.partition = read.partition,
+		.key = read.key,
+		.value = read.row.value};
+}
+
+static void when_it_comes_back(struct mail_world *w, struct mutation *row)
+{
+	row->version = clock_realtime_us() + 1;
+	assert_null(engine_write(w->engine, &w->op, row, 1, DURABLE));
+}
+
+static void a_list_is_right_though_its_rows_are_damaged(void **state)
+{
+	struct mail_world *w = *state;
+	struct message_id id = given_deleted(w);
+	for (int is_cut = 0; is_cut < 2; is_cut++) {
+		when_the_vault_is_damaged(w, id, is_cut);
+		then_vault_holds(w, 1);
+		assert_int_equal(rows_that_solve_puts_right(w), 0);
+	}
+}
+
+static void what_was_restored_to_another_account_is_not_listed_again(void **state)
+{
+	struct mail_world *w = *state;
+	struct account_id other = {uuid_v7()};
+	struct append_result back;
+	struct message_id id = given_deleted(w);
+	struct mutation unmarked = gone_row(w, id);
+	assert_null(mail_store_make_account(&w->op, w->store, other, SLICE("bob@example.org")));
+	assert_null(vault_restore(&w->op, w->store, w->account, id, other, SLICE("Back"), &back));
+	when_it_comes_back(w, &unmarked);
+	then_vault_holds(w, 0);
+	when_the_vault_is_damaged(w, id, false);
+	assert_int_equal(rows_that_solve_puts_right(w), 2);
+	assert_int_equal(rows_that_solve_puts_right(w), 0);
+	then_vault_holds(w, 0);
+}
+
+static void a_purge_holds_though_the_row_from_before_comes_back(void **state)
+{
+	struct mail_world *w = *state;
+	struct message_id id = given_deleted(w);
+	struct mutation unmarked = gone_row(w, id);
+	assert_null(vault_purge(&w->op, w->store, w->account, id));
+	when_it_comes_back(w, &unmarked);
+	assert_int_equal(when_reclaimed(w, 86400 * US_PER_S), 0);
+	then_vault_holds(w, 0);
+	when_something_else_happens(w);
+	assert_int_equal(when_reclaimed(w, 86400 * US_PER_S), 1);
+	when_it_comes_back(w, &unmarked);
+	assert_int_equal(rows_that_solve_puts_right(w), 1);
+	assert_int_equal(rows_that_solve_puts_right(w), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -724,6 +802,9 @@ int main(void)
 		SCENARIO(nothing_is_damaged_by_what_the_vault_does),
 		SCENARIO(a_message_is_found_by_its_message_id_as_long_as_it_is_kept),
 		SCENARIO(what_came_before_is_found_once_its_summary_is_made_anew),
+		SCENARIO(a_list_is_right_though_its_rows_are_damaged),
+		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),
+		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
 	};
 	int failed = cmocka_run_group_tests_name("atomic", tests, NULL, NULL);
 	engine_is_weak = true;
