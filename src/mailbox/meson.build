@@ -27,6 +27,8 @@ sources += files(
   'snapshots.c',
   'solve.c',
   'solve_mailbox.c',
+  'solve_once.c',
+  'solve_places.c',
   'solve_vault.c',
   'store.c',
   'summaries.c',

@@ -1,5 +1,6 @@
 #include "mailbox/store_private.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mailbox/follow.h"
@@ -10,12 +11,17 @@
 
 METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
 
+/* A message is stored before its commit, and by a clock of its own. */
+#define CLOCKS_APART_US (3600 * US_PER_S)
+
 /* The messages that are to be repaired; mailbox nil: all that is held against the log. */
 struct repaired {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
 	const struct solve_scope *scope; /* may stop it; NULL: nobody does */
 	bool is_vault;                   /* of all, only its rows */
+	uint64_t *
+		ret_told_from; /* the log tells all from there on, 0: from the start; may be NULL */
 };
 
 static bool is_repaired(const struct repaired *only, const struct row_change *change)
@@ -69,6 +75,15 @@ static struct error *read_state(struct op *op, const struct head *head, void *co
 	struct account_static *state = context;
 	*state = head->state;
 	state->applied = head_applied(head);
+	return NULL;
+}
+
+struct error *read_applied(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied)
+{
+	struct account_static state;
+	TRY(commit_read(op, store->commit, account, read_state, &state));
+	*ret_applied = state.applied;
 	return NULL;
 }
 
@@ -195,6 +210,9 @@ static struct error *hold_against_log(struct op *op, struct mail_store *store,
 	row_changes_init(&all, &op->arena);
 	row_changes_init(&held, &op->arena);
 	crossing.whole_from = whole_from(op, account, &log, report);
+	if (only->ret_told_from && !log.is_complete)
+		*only->ret_told_from =
+			MAX_OF(crossing.whole_from, log.count ? log.rows[0].modseq : state.modseq);
 	if (crossing.whole_from)
 		bounds.is_certain = is_certain;
 	for (size_t i = 0; i < log.count && log.rows[i].modseq <= bounds.newest; i++) {
@@ -207,9 +225,10 @@ static struct error *hold_against_log(struct op *op, struct mail_store *store,
 	struct error *err = projection_repair(op, store->engine, &held, &bounds, &report->rows);
 	forget_known(&crossing);
 	const struct vault_bounds of_vault = {crossing.whole_from, state.applied, version, &log};
-	if (!err && uuid_is_nil(only->mailbox.uuid))
-		err = solve_vault(op, store, account, &all, &of_vault, &report->rows);
-	return err;
+	if (err || !uuid_is_nil(only->mailbox.uuid))
+		return err;
+	TRY(solve_vault(op, store, account, &all, &of_vault, &report->rows));
+	return only->is_vault ? NULL : solve_once(op, store->engine, &all, &bounds, &report->rows);
 }
 
 static struct error *repair(struct op *op, struct mail_store *store, struct account_id account,
@@ -276,11 +295,13 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	struct solve_report *inout_report)
 {
 	struct mailbox_list list;
+	uint64_t told_from = 0;
+	const struct repaired all = {.scope = scope, .ret_told_from = &told_from};
 	uint64_t checked = inout_report->rows.checked;
 	if (scope->parts & SOLVE_ROWS) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(take_home(op, store, account));
-		TRY(repair_by_log(op, store, account, scope, inout_report));
+		TRY(repair(op, store, account, &all, inout_report));
 		TRY(solve_grants(op, store, account, inout_report));
 		/* The log of all its days is not kept while others have their turn. */
 		arena_release(&op->arena, mark);
@@ -292,6 +313,9 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	for (size_t i = 0; i < list.count; i++) {
 		struct error *err =
 			solve_mailbox(op, store, account, list.items[i].path, scope, inout_report);
+		if (!err && told_from && scope->parts & SOLVE_PLACES)
+			err = solve_places(op, store, account, &list.items[i],
+				told_from + CLOCKS_APART_US, scope, &inout_report->rows);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
@@ -301,7 +325,8 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 struct error *mail_store_solve(struct op *op, struct mail_store *store, struct account_id account,
 	bool with_content, struct solve_report *ret_report)
 {
-	struct solve_scope scope = {.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS};
+	struct solve_scope scope = {
+		.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS};
 	if (with_content)
 		scope.parts |= SOLVE_CONTENT;
 	*ret_report = (struct solve_report){0};

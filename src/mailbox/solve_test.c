@@ -807,6 +807,77 @@ static void what_another_node_deletes_meanwhile_is_no_damage(void **state)
 	assert_true(step > 10);
 }
 
+static void places_older_than_the_log_are_put_right_by_the_mailboxes(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct arena *arena = &m->op.arena;
+	struct message *messages;
+	struct copy_result result = {0};
+	struct uid_set one = {.arena = arena};
+	read_all(w, &messages);
+	uid_set_add(&one, 1);
+	assert_null(mailbox_copy(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Trash").id, &result));
+	assert_null(mailbox_move(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Archive").id, &result));
+	forget_the_log(w);
+	const struct mutation back = {.table = &message_table,
+		.partition = key_id(arena, messages[0].id.uuid),
+		.key = key_place(arena, w->inbox, 1),
+		.value = row_encode_in(arena, &message_place_row, &(struct message_place){1}),
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	mail_world_lose_place(m, messages[1].id);
+	damage_row(w, &message_table, key_id(arena, messages[2].id.uuid),
+		key_place(arena, w->inbox, 3));
+	assert_int_equal(solve(w).rows.fixed, 3);
+	assert_int_equal(mail_world_places(m, messages[0].id), 2);
+	assert_false(has_of_message(w, &messages[0], back.key));
+	assert_int_equal(mail_world_places(m, messages[1].id), 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static bool is_delivered(struct world *w, struct slice key)
+{
+	struct append_result result;
+	struct append_request request = {.account = w->mail.account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("a\r\n"),
+		.once_key = key};
+	assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+	return !result.was_done_before;
+}
+
+static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct slice key = SLICE("0123456789abcdef0123456789abcdef");
+	struct engine_read first = {.table = &once_table,
+		.partition = key_once(&m->op.arena, m->account, key),
+		.key = key_kind_row(&m->op.arena, 0)};
+	assert_true(is_delivered(w, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	assert_false(is_delivered(w, key));
+	assert_null(engine_get_many(m->engine, &m->op, &first, 1, READ_NORMAL));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_true(is_delivered(w, key));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	const struct mutation back = {.table = &once_table,
+		.partition = first.partition,
+		.key = first.key,
+		.value = first.row.value,
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_true(is_delivered(w, key));
+	damage_row(w, &once_table, first.partition, first.key);
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -841,6 +912,8 @@ int main(void)
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
 		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),
+		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
+		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

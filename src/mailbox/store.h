@@ -73,10 +73,12 @@ MUST_CHECK struct error *mail_store_solve(struct op *op, struct mail_store *stor
 	struct account_id account, bool with_content, struct solve_report *ret_report);
 
 enum solve_part {
-	SOLVE_ROWS = 1,   /* message rows and places, against the log */
-	SOLVE_MAPS = 2,   /* mailbox_map, against the rows */
-	SOLVE_COUNTS = 4, /* counts of mailboxes, against the rows */
-	SOLVE_CONTENT = 8 /* is the content of every message there? */
+	SOLVE_ROWS = 1,    /* message rows and places, against the log */
+	SOLVE_MAPS = 2,    /* mailbox_map, against the rows */
+	SOLVE_COUNTS = 4,  /* counts of mailboxes, against the rows */
+	SOLVE_CONTENT = 8, /* is the content of every message there? */
+	SOLVE_PLACES = 16, /* with SOLVE_ROWS: messages older than the log have their places */
+	SOLVE_STRAYS = 32, /* and no others: a read for each */
 };
 
 struct solve_scope {

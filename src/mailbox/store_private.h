@@ -204,6 +204,22 @@ struct vault_bounds {
 MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,
 	const struct vault_bounds *bounds, struct repair_report *inout_report);
+/* The same for the keys of deliveries. */
+MUST_CHECK struct error *solve_once(struct op *op, struct engine *engine,
+	const struct row_changes *changes, const struct repair_bounds *bounds,
+	struct repair_report *inout_report);
+/* Holds the places of messages that were stored before `before_us` against the mailbox's rows. */
+MUST_CHECK struct error *solve_places(struct op *op, struct mail_store *store,
+	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
+	const struct solve_scope *scope, struct repair_report *inout_report);
+/* Those of the messages whose places are missing or damaged, and not owed. `applied` is from before
+ * they were read. */
+MUST_CHECK struct error *find_unplaced(struct op *op, struct engine *engine,
+	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
+	struct uid_set *out);
+/* The MODSEQ up to which the account's rows are written. */
+MUST_CHECK struct error *read_applied(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);
 MUST_CHECK struct error *solve_keep_pace(
 	struct op *op, const struct solve_scope *scope, size_t rows);
 

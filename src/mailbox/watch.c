@@ -76,7 +76,9 @@ struct error *mail_store_tend(struct op *op, struct mail_store *store, struct ac
 	struct solve_report solved = {0};
 	struct fill_report filled = {0};
 	struct solve_scope scope = *pace;
-	scope.parts = SOLVE_ROWS | SOLVE_MAPS;
+	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_PLACES;
+	if (!store->engine->is_shared)
+		scope.parts |= SOLVE_STRAYS;
 	scope.keeps_old = true;
 	struct error *err = mail_store_solve_parts(op, store, account, &scope, &solved);
 	if (!err)

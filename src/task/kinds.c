@@ -324,7 +324,7 @@ const struct task_kind task_kinds[] = {
 	{.name = "solve",
 		.help = "Holds message rows, places, maps and counts against each other and "
 			"puts right what is derived.",
-		SOLVES(SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS)},
+		SOLVES(SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS)},
 	{.name = "solve-rows",
 		.help = "Only message rows and places, against the log.",
 		SOLVES(SOLVE_ROWS)},

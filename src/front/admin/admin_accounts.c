@@ -290,8 +290,8 @@ static struct error *solve_user(struct admin_request *request)
 {
 	struct user_info user;
 	struct solve_report report = {0};
-	const struct solve_scope scope = {
-		.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_CONTENT,
+	const struct solve_scope scope = {.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS |
+						   SOLVE_CONTENT | SOLVE_PLACES | SOLVE_STRAYS,
 		.pace = may_go_on,
 		.pace_context = request->work};
 	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
