@@ -74,7 +74,7 @@ const struct setting storage_settings[] = {
 	{"content.reclaim_interval", SETTING_DURATION, &config.reclaim_interval_ms, "1 h", 100, 604800000, NULL, true,
 		"How often content past its grace is looked for."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
-		"Rows of accounts in use that each of two threads looks at in a second at the most, so that damage is put right before it is met; over Cassandra a tenth of it. 0: none."},
+		"Rows of accounts in use that each of three threads looks at in a second, so that damage is put right before it is met; over Cassandra a tenth of it; twenty times as many for a minute after damage was found. 0: none."},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
 		"Changes of one account that go into one commit at most."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,

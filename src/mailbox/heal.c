@@ -49,8 +49,10 @@ struct error *heal_messages(struct op *op, struct mail_store *store, struct acco
 	op->only_shows = only_shows;
 	TRY(err);
 	*ret_healed = report.rows.fixed != 0;
-	if (*ret_healed)
+	if (*ret_healed) {
+		mail_watch_damaged(store->watch, account);
 		return NULL;
+	}
 	note_vain(store, mailbox.uuid);
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, mailbox.uuid));
 	return NULL;
@@ -69,7 +71,9 @@ static struct error *heal(struct op *op, struct mail_store *store, struct accoun
 	op->only_shows = only_shows;
 	TRY(err);
 	*ret_healed = report.rows.fixed || report.maps_fixed;
-	if (!*ret_healed)
+	if (*ret_healed)
+		mail_watch_damaged(store->watch, account);
+	else
 		note_vain(store, account.uuid);
 	return NULL;
 }

@@ -8,6 +8,12 @@
 #define USED_NS (10 * 60 * NS_PER_S)
 /* So that what follows its changes has come to what is new. */
 #define FIRST_NS (2 * NS_PER_S)
+/* After damage was met the rate is so many times as high, for so long. */
+#define HURRY_FACTOR 20
+#define HURRY_NS (60 * NS_PER_S)
+/* One account is a reason to hurry for so long, and then none for so long. */
+#define URGENT_NS (5 * 60 * NS_PER_S)
+#define CALM_NS (3600 * NS_PER_S)
 
 void in_use_init(struct in_use *in_use, const struct in_use_terms *terms)
 {
@@ -50,10 +56,29 @@ void *in_use_note(struct in_use *in_use, struct account_id account)
 	return noted;
 }
 
-/* Where there is more to do than the rate allows, those that nobody has looked at come first. */
+void in_use_hurry(struct in_use *in_use, struct account_id account)
+{
+	uint64_t now_ns = clock_monotonic_ns();
+	struct used_account *noted = hash_map_find(&in_use->accounts, ID_SLICE(account));
+	if (!noted)
+		return;
+	if (!noted->urgent_until_ns || noted->urgent_until_ns + CALM_NS < now_ns)
+		noted->urgent_until_ns = now_ns + URGENT_NS;
+	if (noted->urgent_until_ns <= now_ns)
+		return;
+	noted->is_damaged = true;
+	noted->due_ns = MIN_OF(noted->due_ns, now_ns);
+	in_use->hurry_until_ns = now_ns + HURRY_NS;
+	condition_signal(&in_use->wake);
+}
+
+/* Where there is more to do than the rate allows, damaged ones come first, then those that nobody
+ * has looked at. */
 static bool is_before(const struct used_account *a, const struct used_account *b, uint64_t now_ns)
 {
 	bool are_due = a->due_ns <= now_ns && b->due_ns <= now_ns;
+	if (are_due && a->is_damaged != b->is_damaged)
+		return a->is_damaged;
 	return are_due && a->is_seen != b->is_seen ? b->is_seen : a->due_ns < b->due_ns;
 }
 
@@ -79,10 +104,13 @@ bool in_use_take(struct in_use *in_use, void *ret_account)
 {
 	AUTO_LOCK(&in_use->lock);
 	while (!in_use->is_stopping) {
-		const struct used_account *first = *in_use->terms->rate ? find_first(in_use) : NULL;
+		struct used_account *first = *in_use->terms->rate ? find_first(in_use) : NULL;
 		uint64_t now_ns = clock_monotonic_ns();
 		if (first && first->due_ns <= now_ns) {
 			memcpy(ret_account, first, in_use->terms->size);
+			first->is_damaged = false;
+			if (!first->round_ns)
+				first->round_ns = first->due_ns;
 			return true;
 		}
 		/* The setting may be changed meanwhile. */
@@ -97,19 +125,29 @@ void *in_use_give_back(struct in_use *in_use, struct account_id account, bool is
 {
 	struct used_account *noted = hash_map_find(&in_use->accounts, ID_SLICE(account));
 	noted->is_seen |= is_seen;
-	noted->due_ns = clock_monotonic_ns() + (is_seen ? IN_USE_ROUND_NS : 0);
+	noted->due_ns = clock_monotonic_ns();
+	if (!is_seen)
+		return noted;
+	metric_set(in_use->terms->round, (int64_t)((noted->due_ns - noted->round_ns) / NS_PER_S));
+	noted->round_ns = 0;
+	/* What this round had passed before may be damaged too. */
+	noted->due_ns += noted->is_damaged ? FIRST_NS : IN_USE_ROUND_NS;
 	return noted;
 }
 
 bool in_use_pace(struct in_use *in_use, size_t count)
 {
-	uint64_t now_ns = clock_monotonic_ns();
-	uint64_t rate = MAX_OF(*in_use->terms->rate, (uint64_t)1);
-	in_use->pace_ns = MAX_OF(in_use->pace_ns, now_ns) + count * NS_PER_S / rate;
+	uint64_t begun_ns = clock_monotonic_ns();
+	uint64_t wait_ns = count * NS_PER_S / MAX_OF(*in_use->terms->rate, (uint64_t)1);
 	AUTO_LOCK(&in_use->lock);
-	while (!in_use->is_stopping && clock_monotonic_ns() < in_use->pace_ns)
-		condition_wait_until(&in_use->wake, &in_use->lock, in_use->pace_ns);
-	return !in_use->is_stopping;
+	while (!in_use->is_stopping) {
+		bool hurries = begun_ns < in_use->hurry_until_ns;
+		uint64_t until_ns = begun_ns + (hurries ? wait_ns / HURRY_FACTOR : wait_ns);
+		if (clock_monotonic_ns() >= until_ns)
+			return true;
+		condition_wait_until(&in_use->wake, &in_use->lock, until_ns);
+	}
+	return false;
 }
 
 void in_use_stop(struct in_use *in_use)

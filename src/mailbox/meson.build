@@ -23,6 +23,7 @@ sources += files(
   'planning.c',
   'projections.c',
   'reclaim.c',
+  'sample.c',
   'snapshot.c',
   'snapshots.c',
   'solve.c',

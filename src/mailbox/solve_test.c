@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "engine/fault.h"
 #include "engine/memory.h"
+#include "mailbox/in_use.h"
 #include "mailbox/mail_world.h"
 
 #define MESSAGES 30
@@ -878,6 +879,59 @@ static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
+static bool sample_shows_damage(struct world *w)
+{
+	bool is_damaged;
+	const struct solve_scope scope = {0};
+	assert_null(
+		sample_account(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_damaged));
+	return is_damaged;
+}
+
+static void a_sample_shows_a_lost_row_place_or_summary(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	assert_false(sample_shows_damage(w));
+	write_row(w, 9, NULL);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	mail_world_lose_place(&w->mail, messages[5].id);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	assert_false(sample_shows_damage(w));
+	delete_of_message(w, &messages[6], key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY));
+	assert_true(sample_shows_damage(w));
+}
+
+static void a_damaged_account_comes_first_but_not_for_ever(void **state)
+{
+	const struct world *w = *state;
+	struct metric round = {.value = -1};
+	const struct in_use_terms terms = {.size = sizeof(struct used_account),
+		.most = 2,
+		.rate = &mail_settings.watch_rate,
+		.round = &round};
+	struct in_use in_use = {0};
+	struct used_account turn;
+	in_use_init(&in_use, &terms);
+	struct used_account *overdue = in_use_note(&in_use, (struct account_id){uuid_v7()});
+	struct used_account *damaged = in_use_note(&in_use, w->mail.account);
+	overdue->due_ns = 1;
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use.hurry_until_ns > damaged->used_ns);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, damaged->account));
+	in_use_give_back(&in_use, turn.account, true);
+	assert_true(metric_value(&round) >= 0);
+	damaged->urgent_until_ns = clock_monotonic_ns();
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, overdue->account));
+	in_use_done(&in_use);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -914,6 +968,8 @@ int main(void)
 		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),
 		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
 		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
+		SCENARIO(a_sample_shows_a_lost_row_place_or_summary),
+		SCENARIO(a_damaged_account_comes_first_but_not_for_ever),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,6 +61,13 @@ struct mail_store {
 
 struct mail_watch *mail_watch_new(struct mail_store *store);
 void mail_watch_free(struct mail_watch *watch);
+/* Damage was met: if the account is in use, all of it is looked at soon and fast. */
+void mail_watch_damaged(struct mail_watch *watch, struct account_id account);
+
+/* Looks at rows, places and summaries of some hundred messages, chosen by chance. Of the scope only
+ * the pace. */
+MUST_CHECK struct error *sample_account(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *scope, bool *ret_is_damaged);
 
 void snapshot_cache_init(struct mail_store *store);
 void snapshot_cache_done(struct mail_store *store);

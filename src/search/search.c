@@ -35,7 +35,7 @@ const struct setting search_settings[] = {
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MOST, NULL, false,
 		"Where all nodes have one index (opensearch): accounts that a node indexes at once."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
-		"Messages of accounts in use that are held against their search index in a second at the most; 0: none."},
+		"Messages of accounts in use that are held against their search index in a second, twenty times as many for a minute after damage was found; 0: none."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
 		"Where all nodes have one index (opensearch): how often accounts that changed lately are looked at for what no hint has told of."},
 	{"search.text_limit", SETTING_BYTES, &search_config.text_bytes, "1 MiB", KIB(1), MIB(64), NULL, true,

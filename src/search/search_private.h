@@ -142,6 +142,7 @@ void watch_stop(struct watch *watch);
 
 /* Somebody uses the account: for a while its index is looked at again and again. */
 void watch_used(struct watch *watch, struct account_id account);
+void watch_damaged(struct watch *watch, struct account_id account);
 void watch_sought(
 	struct watch *watch, struct account_id account, unsigned fields, struct slice needle);
 void watch_sought_words(struct watch *watch, struct account_id account, unsigned fields,

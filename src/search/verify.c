@@ -554,6 +554,8 @@ struct error *verify_some(struct op *op, struct search *search, struct account_i
 	TRY(mailbox_list(op, search->store, account, &list));
 	struct error *err = verify_rest(op, &v, &list, inout_at);
 	tell_mended(op, account, &report);
+	if (report.fixed)
+		watch_damaged(&search->watch, account);
 	if (owes)
 		attachments_owed(search, account);
 	return err;

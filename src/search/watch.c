@@ -6,6 +6,8 @@
 
 METRIC_COUNTER(watched_messages, "index_watched_messages_total",
 	"Messages of accounts in use that were held against their index");
+METRIC_GAUGE(round_seconds, "index_watch_round_seconds",
+	"From when an index in use was due to the end of its check, the last time");
 
 /* Then another account has its turn. */
 #define TURN_NS NS_PER_S
@@ -17,8 +19,10 @@ struct watched {
 	size_t sought_count;
 };
 
-static const struct in_use_terms terms = {
-	.size = sizeof(struct watched), .most = 1000, .rate = &search_config.watch_rate};
+static const struct in_use_terms terms = {.size = sizeof(struct watched),
+	.most = 1000,
+	.rate = &search_config.watch_rate,
+	.round = &round_seconds};
 
 void watch_init(struct watch *watch)
 {
@@ -34,6 +38,12 @@ void watch_used(struct watch *watch, struct account_id account)
 {
 	AUTO_LOCK(&watch->in_use.lock);
 	in_use_note(&watch->in_use, account);
+}
+
+void watch_damaged(struct watch *watch, struct account_id account)
+{
+	AUTO_LOCK(&watch->in_use.lock);
+	in_use_hurry(&watch->in_use, account);
 }
 
 static bool is_sought(const struct watched *watched, const struct search_sought *sought)
