@@ -605,16 +605,18 @@ struct error *message_summary_get(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-struct error *message_envelopes_get(struct op *op, struct mail_store *store,
-	const struct message *messages, size_t count, struct slice **ret_envelopes)
+struct error *summaries_find(struct op *op, struct mail_store *store,
+	const struct message *messages, size_t count, enum read_level level,
+	struct message_summary_columns **ret_columns)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);
-	struct slice *envelopes = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	struct message_summary_columns *found =
+		ARENA_ARRAY(&op->arena, struct message_summary_columns, count + 1);
 	for (size_t i = 0; i < count; i++)
 		reads[i] = (struct engine_read){.table = &message_table,
 			.partition = key_id(&op->arena, messages[i].id.uuid),
 			.key = key_kind_row(&op->arena, MESSAGE_SUMMARY)};
-	TRY(engine_get_many(store->engine, op, reads, count, READ_RELAXED));
+	TRY(engine_get_many(store->engine, op, reads, count, level));
 	for (size_t i = 0; i < count; i++) {
 		struct message_summary_columns columns = {0};
 		if (!reads[i].found)
@@ -624,9 +626,20 @@ struct error *message_envelopes_get(struct op *op, struct mail_store *store,
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
 		if (is_of_use(!err, &columns))
-			envelopes[i] = columns.envelope;
+			found[i] = columns;
 	}
-	*ret_envelopes = envelopes;
+	*ret_columns = found;
+	return NULL;
+}
+
+struct error *message_envelopes_get(struct op *op, struct mail_store *store,
+	const struct message *messages, size_t count, struct slice **ret_envelopes)
+{
+	struct message_summary_columns *found;
+	TRY(summaries_find(op, store, messages, count, READ_RELAXED, &found));
+	*ret_envelopes = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	for (size_t i = 0; i < count; i++)
+		(*ret_envelopes)[i] = found[i].envelope;
 	return NULL;
 }
 

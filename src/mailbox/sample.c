@@ -24,13 +24,13 @@ static struct error *find_whole(struct op *op, const struct sample *s, struct ma
 {
 	struct uid_set unplaced = {.arena = &op->arena};
 	struct message *messages;
-	struct slice *envelopes;
+	struct message_summary_columns *summaries;
 	size_t count;
 	TRY(read_messages(op, s->store, s->account, NULL, mailbox, uids, &messages, &count));
 	TRY(find_unplaced(op, s->store->engine, mailbox, s->applied, messages, count, &unplaced));
-	TRY(message_envelopes_get(op, s->store, messages, count, &envelopes));
+	TRY(summaries_find(op, s->store, messages, count, READ_NORMAL, &summaries));
 	for (size_t i = 0; i < count; i++)
-		if (envelopes[i].len && !uid_set_contains(&unplaced, messages[i].uid))
+		if (summaries[i].envelope.len && !uid_set_contains(&unplaced, messages[i].uid))
 			uid_set_add(out, messages[i].uid);
 	return NULL;
 }

@@ -85,6 +85,11 @@ MUST_CHECK struct error *summary_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found,
 	struct message_summary_columns *ret_columns);
 
+/* Of several at once; one that is not found is all zero. */
+MUST_CHECK struct error *summaries_find(struct op *op, struct mail_store *store,
+	const struct message *messages, size_t count, enum read_level level,
+	struct message_summary_columns **ret_columns);
+
 /* It was found missing and made of the content. What cannot be written now is made again by the
  * next who reads it. */
 void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,

@@ -85,6 +85,11 @@ void summary_write_back(struct op *op, struct mail_store *store, struct account_
 			FIELD_ERROR(op, err));
 }
 
+static bool is_outdated(const struct filling *f, const struct message_summary_columns *stored)
+{
+	return stored->format < SUMMARY_FORMAT && !f->scope->keeps_old;
+}
+
 /* *ret_name_hash 0: it has no Message-ID, or that is not known. */
 static struct error *fill(struct op *op, const struct filling *f, const struct message *message,
 	uint64_t *ret_name_hash)
@@ -94,8 +99,7 @@ static struct error *fill(struct op *op, const struct filling *f, const struct m
 	struct message_summary summary;
 	struct slice content;
 	TRY(summary_find(op, f->store, message, &found, &stored));
-	bool is_old = found && stored.format < SUMMARY_FORMAT && !f->scope->keeps_old;
-	f->report->checked++;
+	bool is_old = found && is_outdated(f, &stored);
 	f->report->missing += !found;
 	f->report->old += is_old;
 	*ret_name_hash = found ? stored.name_hash : 0;
@@ -118,34 +122,45 @@ static struct error *fill(struct op *op, const struct filling *f, const struct m
 static struct error *fill_notes(
 	struct op *op, const struct filling *f, const struct mutations *notes)
 {
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, notes->count + 1);
+	for (size_t i = 0; i < notes->count; i++)
+		reads[i] = (struct engine_read){.table = notes->items[i].table,
+			.partition = notes->items[i].partition,
+			.key = notes->items[i].key};
+	TRY(engine_get_many(f->store->engine, op, reads, notes->count, READ_NORMAL));
 	for (size_t i = 0; i < notes->count; i++) {
-		const struct mutation *note = &notes->items[i];
-		struct engine_row row;
-		bool found;
-		TRY(engine_get(f->store->engine, op, note->table, note->partition, note->key,
-			READ_NORMAL, &found, &row));
-		if (found && !row.is_damaged)
+		if (reads[i].found && !reads[i].row.is_damaged)
 			continue;
 		f->report->missing++;
-		TRY(engine_write(f->store->engine, op, note, 1, DURABLE));
+		TRY(engine_write(f->store->engine, op, &notes->items[i], 1, DURABLE));
 		f->report->fixed++;
 	}
 	return NULL;
 }
 
-/* `version` is from before the message was seen in its mailbox: what reclaim removes later stays
- * away. */
-static struct error *fill_message(struct op *op, const struct filling *f,
-	const struct message *message, uint64_t version, size_t *inout_rows)
+/* `version` is from before the messages were seen in their mailbox: what reclaim removes later
+ * stays away. */
+static struct error *fill_messages(struct op *op, const struct filling *f,
+	const struct message *messages, size_t count, uint64_t version, size_t *ret_rows)
 {
 	struct mutations notes;
-	uint64_t name_hash;
-	TRY(fill(op, f, message, &name_hash));
+	struct message_summary_columns *stored;
 	mutations_init(&notes, &op->arena);
-	put_message_name(&notes, f->account, message->id, name_hash, (struct uuid){0}, version);
-	if (!ID_EQUAL(message->id, message->blob_id))
-		put_blob_ref(&notes, f->account, message->id, message->blob_id, version);
-	*inout_rows += 1 + notes.count;
+	TRY(summaries_find(op, f->store, messages, count, READ_NORMAL, &stored));
+	f->report->checked += count;
+	for (size_t i = 0; i < count; i++) {
+		const struct message *message = &messages[i];
+		uint64_t name_hash = stored[i].name_hash;
+		struct arena_mark mark = arena_mark(&op->arena);
+		if (!stored[i].envelope.len || is_outdated(f, &stored[i]))
+			TRY(fill(op, f, message, &name_hash));
+		arena_release(&op->arena, mark);
+		put_message_name(
+			&notes, f->account, message->id, name_hash, (struct uuid){0}, version);
+		if (!ID_EQUAL(message->id, message->blob_id))
+			put_blob_ref(&notes, f->account, message->id, message->blob_id, version);
+	}
+	*ret_rows = count + notes.count;
 	return fill_notes(op, f, &notes);
 }
 
@@ -161,11 +176,7 @@ static struct error *fill_page(
 	while (position < end)
 		uid_set_add(&uids, snapshot_at(snapshot, position++).uid);
 	TRY(mailbox_messages(op, f->store, f->account, f->mailbox, &uids, &messages, &count));
-	for (size_t i = 0; i < count; i++) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(fill_message(op, f, &messages[i], version, &rows));
-		arena_release(&op->arena, mark);
-	}
+	TRY(fill_messages(op, f, messages, count, version, &rows));
 	if (f->scope->pace && !f->scope->pace(f->scope->pace_context, rows))
 		return op_fail(op, ERR_CANCELLED, "told to stop");
 	return NULL;
