@@ -49,8 +49,10 @@ struct error *heal_messages(struct op *op, struct mail_store *store, struct acco
 	op->only_shows = only_shows;
 	TRY(err);
 	*ret_healed = report.rows.fixed != 0;
-	if (*ret_healed)
+	if (*ret_healed) {
+		mail_watch_damaged(store->watch, account);
 		return NULL;
+	}
 	note_vain(store, mailbox.uuid);
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, mailbox.uuid));
 	return NULL;
@@ -69,7 +71,9 @@ static struct error *heal(struct op *op, struct mail_store *store, struct accoun
 	op->only_shows = only_shows;
 	TRY(err);
 	*ret_healed = report.rows.fixed || report.maps_fixed;
-	if (!*ret_healed)
+	if (*ret_healed)
+		mail_watch_damaged(store->watch, account);
+	else
 		note_vain(store, account.uuid);
 	return NULL;
 }
@@ -78,6 +82,17 @@ struct error *heal_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed)
 {
 	return heal(op, store, account, SOLVE_ROWS | SOLVE_MAPS, ret_healed);
+}
+
+void heal_vault(struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	bool only_shows = begin_healing(op);
+	struct error *err = op_release(op, mark, repair_vault_by_log(op, store, account));
+	op->only_shows = only_shows;
+	if (err && err->kind != ERR_NOT_FOUND)
+		log_info(op, "vault-unchecked", FIELD_ID("account", op, account.uuid),
+			FIELD_ERROR(op, err));
 }
 
 /* Whatever became of the repair, nothing of the change was written. */

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "engine/fault.h"
 #include "engine/memory.h"
+#include "mailbox/in_use.h"
 #include "mailbox/mail_world.h"
 
 #define MESSAGES 30
@@ -807,6 +808,130 @@ static void what_another_node_deletes_meanwhile_is_no_damage(void **state)
 	assert_true(step > 10);
 }
 
+static void places_older_than_the_log_are_put_right_by_the_mailboxes(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct arena *arena = &m->op.arena;
+	struct message *messages;
+	struct copy_result result = {0};
+	struct uid_set one = {.arena = arena};
+	read_all(w, &messages);
+	uid_set_add(&one, 1);
+	assert_null(mailbox_copy(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Trash").id, &result));
+	assert_null(mailbox_move(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Archive").id, &result));
+	forget_the_log(w);
+	const struct mutation back = {.table = &message_table,
+		.partition = key_id(arena, messages[0].id.uuid),
+		.key = key_place(arena, w->inbox, 1),
+		.value = row_encode_in(arena, &message_place_row, &(struct message_place){1}),
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	mail_world_lose_place(m, messages[1].id);
+	damage_row(w, &message_table, key_id(arena, messages[2].id.uuid),
+		key_place(arena, w->inbox, 3));
+	assert_int_equal(solve(w).rows.fixed, 3);
+	assert_int_equal(mail_world_places(m, messages[0].id), 2);
+	assert_false(has_of_message(w, &messages[0], back.key));
+	assert_int_equal(mail_world_places(m, messages[1].id), 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static bool is_delivered(struct world *w, struct slice key)
+{
+	struct append_result result;
+	struct append_request request = {.account = w->mail.account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("a\r\n"),
+		.once_key = key};
+	assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+	return !result.was_done_before;
+}
+
+static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct slice key = SLICE("0123456789abcdef0123456789abcdef");
+	struct engine_read first = {.table = &once_table,
+		.partition = key_once(&m->op.arena, m->account, key),
+		.key = key_kind_row(&m->op.arena, 0)};
+	assert_true(is_delivered(w, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	assert_false(is_delivered(w, key));
+	assert_null(engine_get_many(m->engine, &m->op, &first, 1, READ_NORMAL));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_true(is_delivered(w, key));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	const struct mutation back = {.table = &once_table,
+		.partition = first.partition,
+		.key = first.key,
+		.value = first.row.value,
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_true(is_delivered(w, key));
+	damage_row(w, &once_table, first.partition, first.key);
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static bool sample_shows_damage(struct world *w)
+{
+	bool is_damaged;
+	const struct solve_scope scope = {0};
+	assert_null(
+		sample_account(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_damaged));
+	return is_damaged;
+}
+
+static void a_sample_shows_a_lost_row_place_or_summary(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	assert_false(sample_shows_damage(w));
+	write_row(w, 9, NULL);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	mail_world_lose_place(&w->mail, messages[5].id);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	assert_false(sample_shows_damage(w));
+	delete_of_message(w, &messages[6], key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY));
+	assert_true(sample_shows_damage(w));
+}
+
+static void a_damaged_account_comes_first_but_not_for_ever(void **state)
+{
+	const struct world *w = *state;
+	struct metric round = {.value = -1};
+	const struct in_use_terms terms = {.size = sizeof(struct used_account),
+		.most = 2,
+		.rate = &mail_settings.watch_rate,
+		.round = &round};
+	struct in_use in_use = {0};
+	struct used_account turn;
+	in_use_init(&in_use, &terms);
+	struct used_account *overdue = in_use_note(&in_use, (struct account_id){uuid_v7()});
+	struct used_account *damaged = in_use_note(&in_use, w->mail.account);
+	overdue->due_ns = 1;
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use.hurry_until_ns > damaged->used_ns);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, damaged->account));
+	in_use_give_back(&in_use, turn.account, true);
+	assert_true(metric_value(&round) >= 0);
+	damaged->urgent_until_ns = clock_monotonic_ns();
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, overdue->account));
+	in_use_done(&in_use);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -841,6 +966,10 @@ int main(void)
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
 		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),
+		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
+		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
+		SCENARIO(a_sample_shows_a_lost_row_place_or_summary),
+		SCENARIO(a_damaged_account_comes_first_but_not_for_ever),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

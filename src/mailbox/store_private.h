@@ -61,6 +61,13 @@ struct mail_store {
 
 struct mail_watch *mail_watch_new(struct mail_store *store);
 void mail_watch_free(struct mail_watch *watch);
+/* Damage was met: if the account is in use, all of it is looked at soon and fast. */
+void mail_watch_damaged(struct mail_watch *watch, struct account_id account);
+
+/* Looks at rows, places and summaries of some hundred messages, chosen by chance. Of the scope only
+ * the pace. */
+MUST_CHECK struct error *sample_account(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *scope, bool *ret_is_damaged);
 
 void snapshot_cache_init(struct mail_store *store);
 void snapshot_cache_done(struct mail_store *store);
@@ -77,6 +84,11 @@ void put_message_name(struct mutations *out, struct account_id account, struct m
 MUST_CHECK struct error *summary_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found,
 	struct message_summary_columns *ret_columns);
+
+/* Of several at once; one that is not found is all zero. */
+MUST_CHECK struct error *summaries_find(struct op *op, struct mail_store *store,
+	const struct message *messages, size_t count, enum read_level level,
+	struct message_summary_columns **ret_columns);
 
 /* It was found missing and made of the content. What cannot be written now is made again by the
  * next who reads it. */
@@ -168,6 +180,10 @@ MUST_CHECK struct error *repair_messages_by_log(struct op *op, struct mail_store
 MUST_CHECK struct error *step_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 
+/* The same, to leave a key in the log. */
+MUST_CHECK struct error *commit_key(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
+
 /* Looks through all mailboxes of the account for these messages (keys: message_id) and writes their
  * places again. Those that it has are put into `inout_found`; all of them as long as it has
  * messages whose rows are lost for good. Reads every row of the account, and its log. */
@@ -180,15 +196,42 @@ MUST_CHECK struct error *solve_mailbox(struct op *op, struct mail_store *store,
 	struct solve_report *inout_report);
 /* Of the append that restores: one deletion is restored once, whatever is repeated. */
 struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq);
+/* Of the empty commit that tells that a deletion was restored or purged. */
+struct slice vault_mark_key(
+	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
+/* The candidate that does not wait for the grace period. */
+void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone);
+/* Deletions before this MODSEQ are not held against the log. */
+uint64_t vault_solved_from(void);
+/* As repair_by_log, of the vault's rows alone. */
+MUST_CHECK struct error *repair_vault_by_log(
+	struct op *op, struct mail_store *store, struct account_id account);
 /* Holds the rows that show deleted messages against the log's changes, which reach up to now. */
 struct vault_bounds {
 	uint64_t whole_from; /* the log has a hole before */
 	uint64_t applied;    /* rows of later changes are still owed */
 	uint64_t version;    /* as repair_bounds has it */
+	const struct log_walk *log;
 };
 MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,
 	const struct vault_bounds *bounds, struct repair_report *inout_report);
+/* The same for the keys of deliveries. */
+MUST_CHECK struct error *solve_once(struct op *op, struct engine *engine,
+	const struct row_changes *changes, const struct repair_bounds *bounds,
+	struct repair_report *inout_report);
+/* Holds the places of messages that were stored before `before_us` against the mailbox's rows. */
+MUST_CHECK struct error *solve_places(struct op *op, struct mail_store *store,
+	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
+	const struct solve_scope *scope, struct repair_report *inout_report);
+/* Those of the messages whose places are missing or damaged, and not owed. `applied` is from before
+ * they were read. */
+MUST_CHECK struct error *find_unplaced(struct op *op, struct engine *engine,
+	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
+	struct uid_set *out);
+/* The MODSEQ up to which the account's rows are written. */
+MUST_CHECK struct error *read_applied(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);
 MUST_CHECK struct error *solve_keep_pace(
 	struct op *op, const struct solve_scope *scope, size_t rows);
 
@@ -199,6 +242,9 @@ MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
 	bool *ret_healed);
 MUST_CHECK struct error *heal_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed);
+
+/* What fails is logged: the vault is then listed as it is. */
+void heal_vault(struct op *op, struct mail_store *store, struct account_id account);
 
 /* commit_run; a change that could not be planned because of damage is planned again when that was
  * healed. ERR_CORRUPT: healing did not bring it back, and will not; what kept it from trying is

@@ -142,6 +142,7 @@ void watch_stop(struct watch *watch);
 
 /* Somebody uses the account: for a while its index is looked at again and again. */
 void watch_used(struct watch *watch, struct account_id account);
+void watch_damaged(struct watch *watch, struct account_id account);
 void watch_sought(
 	struct watch *watch, struct account_id account, unsigned fields, struct slice needle);
 void watch_sought_words(struct watch *watch, struct account_id account, unsigned fields,
@@ -240,10 +241,11 @@ struct catch_up {
 	uint64_t until_ns;
 	bool (*pace)(void *context, size_t messages); /* false: stop; NULL: nobody cares */
 	void *pace_context;
-	bool is_worn;     /* out: the index should be made anew, since much of it is dead */
-	bool is_time_up;  /* no further page is begun */
-	bool is_needless; /* out: no message has ever come, and no index was made */
-	bool *owes;       /* set when attachments are owed; NULL: nobody cares */
+	uint64_t came_before_us; /* later mail may be left out; 0: none is */
+	bool is_worn;            /* out: the index should be made anew, since much of it is dead */
+	bool is_time_up;         /* no further page is begun */
+	bool is_needless;        /* out: no message has ever come, and no index was made */
+	bool *owes;              /* set when attachments are owed; NULL: nobody cares */
 	const struct search_keeper *keeper; /* of what cannot be indexed; NULL: nobody */
 	uint64_t cursor, id;                /* its own: of the index, as this turn knows it */
 };
