@@ -5,8 +5,8 @@ import pytest
 
 from support.engines import S3, Cassandra, RabbitMQ, run
 
-# Nodes, data centres, and the Paxos that they speak where it is not the one of every other.
-SIZES = {"cassandra": (1, 1), "cassandra_v1": (1, 1, "v1"), "cassandra_3": (3, 1), "cassandra_2x3": (3, 2)}
+# Nodes, data centres, and their Paxos and version where these are not those of every other.
+SIZES = {"cassandra": (1, 1), "cassandra_v1": (1, 1, "v1", "4.1.9"), "cassandra_3": (3, 1), "cassandra_2x3": (3, 2)}
 
 
 def pytest_collection_modifyitems(items):
@@ -47,7 +47,7 @@ def cassandra_3(cluster):
 
 @pytest.fixture
 def cassandra_v1(cluster):
-    """One node, with Cassandra's older Paxos."""
+    """One node of Cassandra 4.1, with the older Paxos."""
     cluster.up(*SIZES["cassandra_v1"])
     return cluster
 

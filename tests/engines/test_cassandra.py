@@ -36,6 +36,8 @@ def test_the_contract_of_all_engines_is_kept(cassandra):
 
 
 def test_the_contract_is_kept_with_the_older_paxos(cassandra_v1):
+    with cassandra_v1.session() as session:
+        assert session.execute("SELECT release_version FROM system.local").one().release_version.startswith("4.1.")
     keeps_the_contract(cassandra_v1)
 
 

@@ -56,7 +56,7 @@ class Cassandra:
 
     def __init__(self):
         self.nodes = self.datacentres = 0
-        self.paxos = PAXOS
+        self.paxos, self.version = PAXOS, None
         self.is_partitioned = False
         self.absent = set()
         self.paused = set()
@@ -64,11 +64,12 @@ class Cassandra:
 
     # ---- life ----
 
-    def up(self, nodes=1, datacentres=1, paxos=PAXOS):
-        """A new, empty cluster, unless such a one is up: that one is made whole again."""
-        if (nodes, datacentres, paxos) == (self.nodes, self.datacentres, self.paxos):
+    def up(self, nodes=1, datacentres=1, paxos=PAXOS, version=None):
+        """A new, empty cluster, unless such a one is up: that one is made whole again. No version: the script's."""
+        if (nodes, datacentres, paxos, version) == (self.nodes, self.datacentres, self.paxos, self.version):
             self.make_whole()
             return
+        self.nodes, self.version = 0, version
         self._cluster("up", "--fresh", "--nodes", nodes, "--dcs", datacentres, HOLDFAST_CASSANDRA_PAXOS=paxos)
         self.nodes, self.datacentres, self.paxos = nodes, datacentres, paxos
         self.is_partitioned, self.absent, self.paused, self.kept_schema = False, set(), set(), {}
@@ -161,6 +162,8 @@ class Cassandra:
             self.kept_schema[node] = version
 
     def _cluster(self, *arguments, **environment):
+        if self.version:
+            environment["HOLDFAST_CASSANDRA_VERSION"] = self.version
         return run("cassandra/cluster", *arguments, environment=environment)
 
     # ---- use ----
