@@ -4,7 +4,8 @@ and whole again, notes how long each mail took and at which level writes went ou
     build-venv/bin/python bench/data_centres.py [--build build] [--svg docs/data-centres.svg]
 
 Starts two data centres of three Cassandra nodes (tests/engines/README.md; as root, for the cut) and a server in the
-first, and ends them. Nothing else should run on the machine."""
+first, and ends them. Nothing else should run on the machine. The JVMs have their first compiler only: the second
+one of six of them would take the processors for longer than the whole measurement."""
 
 import argparse
 import math
@@ -204,7 +205,6 @@ def main():
     for phase, seconds in (("before", 30), ("cut", 45), ("after", 20)):
         arguments.add_argument(f"--{phase}", default=seconds, type=float, help="seconds")
     options = arguments.parse_args()
-    os.environ["HOLDFAST_CASSANDRA_JIT"] = "full"
     os.environ["HOLDFAST_BUILD"] = str(options.build.resolve())
     from support.engines import Cassandra
     from support.nodes import Nodes

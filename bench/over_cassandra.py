@@ -15,12 +15,15 @@ import time
 
 from support.engines import S3, Cassandra
 from support.nodes import cassandra_settings
+from support.patience import until
 from support.server import BUILD, Server
 
 ACCOUNTS = 1000
 FOLDERS = 200
 MAIL = 20 << 10
-WARM_UP_SECONDS = 40  # not counted: a young JVM is slow, and its compiler takes a processor
+JVM = {"HOLDFAST_CASSANDRA_JIT": "full", "HOLDFAST_CASSANDRA_HEAP": "2g", "HOLDFAST_CASSANDRA_MEMTABLES": "512MiB"}
+WARM_SHARE = 0.08  # of Cassandra's processor time, that its compilers take once it is warm
+WARM_UP_MOST_SECONDS = 420
 ROOMY = {
     "session.connections_per_account": 10000,
     "net.max_connections_per_address": 10000,
@@ -105,7 +108,7 @@ def bare(what, threads, partitions, size, seconds, cluster, gateway):
         stores += [cluster.address(1), "dc1", str(min(cluster.nodes, 3))]
     if "put" in what:
         stores += [S3.ENDPOINT, S3.BUCKET, S3.ACCESS_KEY, str(gateway.secret_file)]
-    before = cpu_seconds("CassandraDaemon")
+    before, client_before = cpu_seconds("CassandraDaemon"), sum(os.times()[2:4])
     done = subprocess.run(
         [BUILD / "bench/bare_store", what, str(threads), str(seconds), str(partitions), str(size), *stores],
         capture_output=True, text=True, timeout=600,
@@ -116,21 +119,29 @@ def bare(what, threads, partitions, size, seconds, cluster, gateway):
     result = json.loads(done.stdout)
     all_of_them = result["count"] * (seconds + 2) / seconds  # the two seconds of warming up too
     result["cpu_us"] = 1e6 * (cpu_seconds("CassandraDaemon") - before) / max(all_of_them, 1)
+    result["client_cpu_us"] = 1e6 * (sum(os.times()[2:4]) - client_before) / max(all_of_them, 1)
     return result
 
 
 # ---- processor time ----
 
 
-def cpu_seconds(word):
-    """Of all processes whose command line contains it."""
+def ticks(stat, word):
+    with contextlib.suppress(OSError):
+        name, fields = stat.read_text().rsplit(")", 1)
+        if word in name:
+            return sum(map(int, fields.split()[11:13]))
+    return 0
+
+
+def cpu_seconds(word, threads=None):
+    """Of all processes whose command line contains the word; of their threads whose name contains `threads`."""
     total = 0
     for process in pathlib.Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             line = process.joinpath("cmdline").read_bytes().decode(errors="replace")
             if word in line:
-                fields = process.joinpath("stat").read_text().rsplit(")", 1)[1].split()
-                total += int(fields[11]) + int(fields[12])
+                total += sum(ticks(stat, threads or "") for stat in process.glob("task/*/stat" if threads else "stat"))
     return total / os.sysconf("SC_CLK_TCK")
 
 
@@ -173,8 +184,20 @@ def add_users(server):
     server.add_domain("example.org")
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda n: server.add_user(f"user{n}@example.org"), range(ACCOUNTS)))
-    server.add_user("hot@example.org")
-    server.add_user("many@example.org")
+    for name in ("warm", "hot", "many"):
+        server.add_user(f"{name}@example.org")
+
+
+def warm_up(table, column, server):
+    """Until the JVM has compiled what it runs: before, a mail costs it more than twice as much."""
+    begun, share = time.monotonic(), 1
+    while share > WARM_SHARE and time.monotonic() - begun < WARM_UP_MOST_SECONDS:
+        compilers, whole = cpu_seconds("CassandraDaemon", "Compiler"), cpu_seconds("CassandraDaemon")
+        load(server, "lmtp", 32, lmtp("warm"), 2)
+        load(server, "imap", 32, in_own_folder("warm", *FLAGGING), 1)
+        load(server, "lmtp", 32, lmtp("user%v"), 12, ACCOUNTS)
+        share = (cpu_seconds("CassandraDaemon", "Compiler") - compilers) / (cpu_seconds("CassandraDaemon") - whole)
+    table.add(column, "warm-up, s (the compilers' share of Cassandra's CPU at its end)", f"{time.monotonic() - begun:.0f} ({100 * share:.0f} %)")
 
 
 def measure_reads(table, column, server, seconds):
@@ -219,6 +242,8 @@ def measure_writes(table, column, server, seconds):
         mails, cpu_us = measure_mail(table, column, server, connections, seconds)
     rates = {"mail": mails, "Cassandra's CPU": cpu_us}
     measure_mail(table, column, server, 64, seconds, pipelined=True)
+    # Each of those accounts ends with a commit of its own, which is none of the next load's.
+    until(lambda: not server.metric("projection_accounts_owed"), 180)
     rates["hot mail"], _ = measure_mail(table, column, server, 64, seconds, to="hot")
     result = load(server, "imap", 16, append("user%u"), seconds)
     table.add(column, "APPEND, 16 accounts, /s (p50 / p99, ms)", rate_and_latency(result))
@@ -272,11 +297,12 @@ def measure_alone(table, column, cluster, gateway, seconds):
 def run_over(table, nodes, paxos, content, gateway, folder, seconds):
     column = f"RF {nodes}, paxos {paxos}" + (", content in rows" if content == "rows" else "")
     say(column)
-    os.environ["HOLDFAST_CASSANDRA_PAXOS"] = paxos
-    os.environ["HOLDFAST_CASSANDRA_JIT"] = "full"
+    os.environ.update(JVM)
     cluster = Cassandra()
-    cluster.up(nodes)
+    cluster.up(nodes, paxos=paxos)
     try:
+        with cluster.session() as session:
+            assert session.execute("SELECT value FROM system_views.settings WHERE name = 'paxos_variant'").one().value == paxos
         settings = {**cassandra_settings(cluster, "bench"), **s3_settings(gateway, folder), **ROOMY}
         if content == "rows":
             settings["content.inline_max"] = "32 KiB"
@@ -285,7 +311,7 @@ def run_over(table, nodes, paxos, content, gateway, folder, seconds):
             server.ctl("--config", server.config, "schema", "create")
             server.start()
             add_users(server)
-            load(server, "lmtp", 64, lmtp("user%v"), WARM_UP_SECONDS, ACCOUNTS)
+            warm_up(table, column, server)
             rates = measure_writes(table, column, server, seconds)
             measure_reads(table, column, server, seconds)
         # Last, when the JVM is at its best: what it still gains counts against Holdfast.
@@ -295,6 +321,7 @@ def run_over(table, nodes, paxos, content, gateway, folder, seconds):
         table.add(column, "Cassandra's CPU per conditional batch alone, µs", f"{batch_cpu:,.0f}")
         ratio(table, column, "mail of 64 connections / conditional batches alone", rates["mail"], batch)
         ratio(table, column, "… the same for Cassandra's CPU alone, as if it had a machine of its own", batch_cpu, rates["Cassandra's CPU"])
+        table.add(column, "the client's CPU per put, insert and conditional batch alone, µs", f"{alone['put, insert and conditional batch']['client_cpu_us']:,.0f}")
         least = alone["put, insert and conditional batch"]["per_second"]
         ratio(table, column, "mail of 64 connections / put, insert and conditional batch alone", rates["mail"], least)
         ratio(table, column, "STORE in 64 accounts / conditional batches alone", rates["changes"], batch)
