@@ -272,16 +272,6 @@ static struct slice digest_of(struct op *op, struct slice bytes)
 	return slice_of(digest, SHA256_SIZE);
 }
 
-void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
-	struct blob_id blob, uint64_t version)
-{
-	struct arena *arena = out->arena;
-	struct blob_ref ref = {.account_id = account.uuid};
-	mutations_put(out, &blob_ref_table, key_id(arena, blob.uuid),
-		key_id_row(arena, 0, message.uuid), row_encode_in(arena, &blob_ref_row, &ref),
-		version);
-}
-
 /* What the message has for itself, under its own id, and a note that it shares the rest. Others may
  * share only what was put by the same delivery, and no commit is sent an hour after that: reclaim,
  * which waits for two at the least, cannot have removed it. Whoever lets older content be shared
@@ -291,7 +281,7 @@ static struct error *stage_own_part(struct op *op, const struct append *append,
 {
 	const struct append_request *request = part->request;
 	struct slice own = slice_range(request->content, 0, request->own_length);
-	put_blob_ref(staged, request->account, part->message.id, part->message.blob_id,
+	put_sharer(staged, request->account, part->message.id, part->message.blob_id,
 		clock_realtime_us());
 	return blob_put(append->store->blobs, op, (struct blob_id){part->message.id.uuid}, own,
 		digest_of(op, own), staged);

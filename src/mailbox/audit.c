@@ -259,20 +259,15 @@ static struct error *note_message(struct op *op, struct audit *a, struct blob_id
 
 /* Content is nobody's when it is no message's: its own, or one that shares it. */
 static struct error *note_orphans(
-	struct op *op, struct audit *a, struct blob_id blob, const struct engine_rows *refs)
+	struct op *op, struct audit *a, struct blob_id blob, const struct sharers *refs)
 {
 	bool has_owner;
 	size_t before = a->orphan_count;
 	if (blob_put_us(blob) >= a->leave_before_us)
 		return NULL;
 	TRY(note_message(op, a, blob, (struct message_id){blob.uuid}, &has_owner));
-	for (size_t i = 0; i < refs->count && !has_owner; i++) {
-		struct message_id message;
-		if (!uuid_from_slice(slice_from(refs->rows[i].key, 1), &message.uuid))
-			return op_fail(op, ERR_CORRUPT, "a reference has a key of %zu bytes",
-				refs->rows[i].key.len);
-		TRY(note_message(op, a, blob, message, &has_owner));
-	}
+	for (size_t i = 0; i < refs->count && !has_owner; i++)
+		TRY(note_message(op, a, blob, refs->messages[i], &has_owner));
 	if (has_owner)
 		a->orphan_count = before;
 	return NULL;
@@ -366,11 +361,11 @@ static struct error *leave_orphans(struct op *op, struct audit *a)
 /* Is reclaim to come for it? What was read for an earlier page does for most; before content is
  * called nobody's the candidates are read again, since mail is deleted meanwhile. */
 static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id blob,
-	const struct engine_rows *refs, bool *ret_is)
+	const struct sharers *refs, bool *ret_is)
 {
 	*ret_is = hash_map_find(&a->candidates, ID_SLICE(blob)) != NULL;
 	for (size_t i = 0; i < refs->count && !*ret_is; i++)
-		*ret_is = hash_map_find(&a->candidates, slice_from(refs->rows[i].key, 1)) != NULL;
+		*ret_is = hash_map_find(&a->candidates, ID_SLICE(refs->messages[i])) != NULL;
 	if (*ret_is || a->knows_candidates)
 		return NULL;
 	hash_map_done(&a->candidates);
@@ -380,10 +375,10 @@ static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id
 	return is_candidate(op, a, blob, refs, ret_is);
 }
 
-/* Without its note in blob_ref what a message shares would seem nobody's. What it has for itself is
+/* Without its notes what a message shares would seem nobody's. What it has for itself is
  * among the rows, and so is listed before that. */
 static struct error *restore_note(
-	struct op *op, struct audit *a, struct message_id message, bool is_live)
+	struct op *op, struct audit *a, struct message_id message, bool is_live, bool is_waiting)
 {
 	struct message_summary_columns summary;
 	bool found;
@@ -392,30 +387,37 @@ static struct error *restore_note(
 	if (!found || uuid_equal(summary.blob_id, message.uuid))
 		return NULL;
 	struct blob_id shared = {summary.blob_id};
-	if (!is_live && blob_put_us(shared) >= a->leave_before_us)
-		return NULL; /* it may be on its way */
+	struct account_id account = {summary.account_id};
+	struct engine_row gone;
+	bool is_committed = is_live;
+	if (!is_live)
+		TRY(engine_get(a->store->engine, op, &message_table, ID_SLICE(message),
+			key_kind_row(&op->arena, MESSAGE_GONE), READ_NORMAL, &is_committed, &gone));
+	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->leave_before_us))
+		return NULL; /* it was given up, or may be on its way */
 	TRY(sharer_is_noted(op, a->store->engine, shared, message, &found));
 	if (found)
 		return NULL;
 	log_warn(op, "reference-restored", FIELD_ID("message", op, message.uuid));
-	return sharer_note(
-		op, a->store->engine, shared, message, (struct account_id){summary.account_id});
+	if (is_committed)
+		TRY(sharers_doubt(op, a->store->engine, shared, account));
+	return sharer_note(op, a->store->engine, shared, message, account);
 }
 
 static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id blob)
 {
-	struct engine_rows refs;
+	struct sharers refs = {0};
 	bool is_live;
 	bool is_waiting = false;
 	TRY(has_place(op, a, ID_SLICE(blob), &is_live));
-	TRY(engine_scan(a->store->engine, op, &blob_ref_table, key_id(&op->arena, blob.uuid),
-		SLICE_NONE, SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &refs));
+	if (!is_live)
+		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
 	for (size_t i = 0; i < refs.count && !is_live; i++)
-		TRY(has_place(op, a, slice_from(refs.rows[i].key, 1), &is_live));
+		TRY(has_place(op, a, ID_SLICE(refs.messages[i]), &is_live));
 	if (!is_live)
 		TRY(is_candidate(op, a, blob, &refs, &is_waiting));
-	if (a->leave_before_us && blob_is_inline(blob) && !is_waiting)
-		TRY(restore_note(op, a, (struct message_id){blob.uuid}, is_live));
+	if (a->leave_before_us && blob_is_inline(blob))
+		TRY(restore_note(op, a, (struct message_id){blob.uuid}, is_live, is_waiting));
 	a->report.blobs++;
 	a->report.live += is_live;
 	a->report.waiting += !is_live && is_waiting;

@@ -23,6 +23,7 @@ sources += files(
   'planning.c',
   'projections.c',
   'reclaim.c',
+  'sharers.c',
   'snapshot.c',
   'snapshots.c',
   'solve.c',

@@ -24,33 +24,6 @@ METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
 /* So many in a row that a store did not answer for end the round: it is down. */
 #define UNANSWERED_MOST 16
 
-static struct error *has_rows(struct op *op, struct engine *engine, const struct table *table,
-	struct slice partition, bool *ret_has)
-{
-	struct engine_rows rows;
-	TRY(engine_scan(engine, op, table, partition, SLICE_NONE, SLICE_NONE, 1, false, READ_NORMAL,
-		&rows));
-	*ret_has = rows.count != 0;
-	return NULL;
-}
-
-struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
-	struct message_id message, bool *ret_is)
-{
-	struct engine_row row;
-	return engine_get(engine, op, &blob_ref_table, key_id(&op->arena, blob.uuid),
-		key_id_row(&op->arena, 0, message.uuid), READ_NORMAL, ret_is, &row);
-}
-
-struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id blob,
-	struct message_id message, struct account_id account)
-{
-	struct mutations rows;
-	mutations_init(&rows, &op->arena);
-	put_blob_ref(&rows, account, message, blob, clock_realtime_us());
-	return engine_write(engine, op, rows.items, rows.count, DURABLE);
-}
-
 static struct error *has_summary(
 	struct op *op, struct engine *engine, struct uuid message, bool *ret_has)
 {
@@ -60,14 +33,17 @@ static struct error *has_summary(
 }
 
 /* Whose content is it still? Of the message of the same id, as long as that has its summary, and of
- * whoever is noted in blob_ref. */
+ * whoever is noted as sharing it. */
 static struct error *is_referred_to(
 	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
 {
 	TRY(has_summary(op, engine, blob.uuid, ret_is));
 	if (*ret_is)
 		return NULL;
-	return has_rows(op, engine, &blob_ref_table, key_id(&op->arena, blob.uuid), ret_is);
+	struct sharers sharers;
+	TRY(sharers_list(op, engine, blob, 1, &sharers));
+	*ret_is = sharers.count != 0;
+	return NULL;
 }
 
 /* The round as a whole has no deadline: a content store that hangs must not make it endless. */
@@ -162,9 +138,7 @@ static struct error *forget_gone(
 	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
 }
 
-/* A message that was committed is noted for as long as it has its summary. If that note is lost,
- * those of the others may be: one in the content's own name then keeps it until tidy, which looks
- * at all messages, finds that it is nobody's. */
+/* A message that was committed is noted for as long as it has its summary. */
 static struct error *keep_if_note_is_lost(
 	struct op *op, struct engine *engine, const struct candidate *c)
 {
@@ -173,16 +147,13 @@ static struct error *keep_if_note_is_lost(
 	TRY(sharer_is_noted(op, engine, c->blob, c->message, &is_noted));
 	if (!is_noted && c->has_gone)
 		TRY(has_summary(op, engine, c->message.uuid, &is_lost));
-	if (!is_lost)
-		return NULL;
-	return sharer_note(op, engine, c->blob, (struct message_id){c->blob.uuid}, c->account);
+	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
 }
 
 static struct error *remove_content(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_removed)
 {
 	struct arena *arena = &op->arena;
-	struct slice blob_partition = key_id(arena, c->blob.uuid);
 	uint64_t now_us = clock_realtime_us();
 	bool is_shared;
 	struct mutations rows;
@@ -195,8 +166,7 @@ static struct error *remove_content(
 		TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
 		mutations_init(&rows, arena);
 	}
-	mutations_delete(&rows, &blob_ref_table, blob_partition,
-		key_id_row(arena, 0, c->message.uuid), now_us);
+	delete_sharer(&rows, c->message, c->blob, now_us);
 	if (c->name_hash)
 		mutations_delete(&rows, &message_name_table, key_message_names(arena, c->name_hash),
 			key_message_name(arena, c->account, c->message), now_us);

@@ -212,19 +212,33 @@ static void each_message_without_its_content_is_suspect_once(void **state)
 	assert_int_equal(audit(w).suspect, 1);
 }
 
-static void when_notes_of_who_shares_are_lost(struct world *w)
+static void when_note_is_lost(struct world *w, const struct table *table, struct message_id message)
 {
 	struct op *op = &w->mail.op;
-	struct engine_rows refs;
+	struct engine_row note;
 	struct mutations lost;
+	bool found;
 	struct slice partition = key_id(&op->arena, w->shared.blob.uuid);
-	assert_null(engine_scan(w->mail.engine, op, &blob_ref_table, partition, SLICE_NONE,
-		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &refs));
+	struct slice key =
+		key_id_row(&op->arena, table == &message_table ? MESSAGE_SHARER : 0, message.uuid);
+	assert_null(
+		engine_get(w->mail.engine, op, table, partition, key, READ_NORMAL, &found, &note));
+	assert_true(found);
 	mutations_init(&lost, &op->arena);
-	for (size_t i = 0; i < refs.count; i++)
-		mutations_delete(
-			&lost, &blob_ref_table, partition, refs.rows[i].key, refs.rows[i].version);
+	mutations_delete(&lost, table, partition, key, note.version);
 	assert_null(engine_write(w->mail.engine, op, lost.items, lost.count, DURABLE));
+}
+
+static void when_table_loses_its_notes(struct world *w, const struct table *table)
+{
+	when_note_is_lost(w, table, only_message(w, w->alice).id);
+	when_note_is_lost(w, table, only_message(w, w->bob).id);
+}
+
+static void when_notes_of_who_shares_are_lost(struct world *w)
+{
+	when_table_loses_its_notes(w, &blob_ref_table);
+	when_table_loses_its_notes(w, &message_table);
 }
 
 static uint64_t when_tidied(struct world *w)
@@ -246,11 +260,8 @@ static void tidying_notes_again_who_shares(void **state)
 	assert_int_equal(audit(w).live, 3);
 }
 
-static void who_was_not_noted_is_not_taken_for_the_last(void **state)
+static void then_it_outlasts_alice_and_goes_by_tidy(struct world *w)
 {
-	struct world *w = *state;
-	given_mail_to_both(w);
-	when_notes_of_who_shares_are_lost(w);
 	when_expunged(w, w->alice);
 	assert_int_equal(when_reclaimed(w), 0);
 	then_is_read(w, w->bob, SLICE(TO_BOB COMMON));
@@ -259,6 +270,40 @@ static void who_was_not_noted_is_not_taken_for_the_last(void **state)
 	assert_int_equal(when_tidied(w), 1);
 	assert_int_equal(when_reclaimed(w), 1);
 	assert_int_equal(audit(w).blobs, 0);
+}
+
+static void who_was_not_noted_is_not_taken_for_the_last(void **state)
+{
+	struct world *w = *state;
+	given_mail_to_both(w);
+	when_notes_of_who_shares_are_lost(w);
+	then_it_outlasts_alice_and_goes_by_tidy(w);
+}
+
+static void a_lost_first_note_removes_nothing(void **state)
+{
+	struct world *w = *state;
+	given_mail_to_both(w);
+	when_note_is_lost(w, &blob_ref_table, only_message(w, w->bob).id);
+	then_it_outlasts_alice_and_goes_by_tidy(w);
+}
+
+static void a_lost_second_note_removes_nothing(void **state)
+{
+	struct world *w = *state;
+	given_mail_to_both(w);
+	when_note_is_lost(w, &message_table, only_message(w, w->bob).id);
+	then_it_outlasts_alice_and_goes_by_tidy(w);
+}
+
+/* As older programs have stored it. */
+static void a_lost_only_note_removes_nothing(void **state)
+{
+	struct world *w = *state;
+	given_mail_to_both(w);
+	when_table_loses_its_notes(w, &message_table);
+	when_note_is_lost(w, &blob_ref_table, only_message(w, w->bob).id);
+	then_it_outlasts_alice_and_goes_by_tidy(w);
 }
 
 /* Whoever stored it may not have taken it. */
@@ -322,6 +367,23 @@ static void a_purge_takes_nothing_from_a_later_recipient(void **state)
 	assert_int_equal(audit(w).blobs, 0);
 }
 
+static void tidying_notes_again_what_is_in_the_vault(void **state)
+{
+	struct world *w = *state;
+	given_mail_to_both(w);
+	struct append_result restored;
+	struct message_id deleted = only_message(w, w->bob).id;
+	when_expunged(w, w->bob);
+	when_note_is_lost(w, &blob_ref_table, deleted);
+	when_note_is_lost(w, &message_table, deleted);
+	assert_int_equal(when_tidied(w), 0);
+	when_purged(w, w->alice);
+	assert_int_equal(when_purges_are_reclaimed(w, 0), 0);
+	assert_null(vault_restore(
+		&w->mail.op, w->mail.store, w->bob, deleted, w->bob, SLICE("INBOX"), &restored));
+	then_is_read(w, w->bob, SLICE(TO_BOB COMMON));
+}
+
 static int run(const char *name)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -332,6 +394,10 @@ static int run(const char *name)
 		SCENARIO(each_message_without_its_content_is_suspect_once),
 		SCENARIO(tidying_notes_again_who_shares),
 		SCENARIO(who_was_not_noted_is_not_taken_for_the_last),
+		SCENARIO(a_lost_first_note_removes_nothing),
+		SCENARIO(a_lost_second_note_removes_nothing),
+		SCENARIO(a_lost_only_note_removes_nothing),
+		SCENARIO(tidying_notes_again_what_is_in_the_vault),
 		SCENARIO(what_only_some_have_taken_is_theirs),
 		SCENARIO(what_nobody_has_taken_is_reclaimed),
 		SCENARIO(a_purge_takes_nothing_from_a_later_recipient),

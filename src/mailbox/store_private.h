@@ -83,14 +83,32 @@ MUST_CHECK struct error *summary_find(struct op *op, struct mail_store *store,
 void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,
 	const struct message *message, const struct message_summary *summary, struct slice content);
 
-/* The row of blob_ref that says that the message shares the content, and keeps reclaim from it.
- * sharer_note() writes it at once. */
+/* The two rows that say that the message shares the content, and keep reclaim from it.
+ * sharer_note() writes them at once; put_blob_ref() is the first alone. */
+void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
+	struct blob_id blob, uint64_t version);
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
-MUST_CHECK struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
-	struct message_id message, bool *ret_is);
+void delete_sharer(
+	struct mutations *out, struct message_id message, struct blob_id blob, uint64_t version);
 MUST_CHECK struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account);
+/* By both. */
+MUST_CHECK struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
+	struct message_id message, bool *ret_is);
+
+/* Where one note is lost, others may be. One in the content's own name keeps it until tidy, which
+ * looks at all messages, finds that it is nobody's. */
+MUST_CHECK struct error *sharers_doubt(
+	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account);
+
+/* Those that either row tells of, each once. */
+struct sharers {
+	struct message_id *messages;
+	size_t count;
+};
+MUST_CHECK struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id blob,
+	size_t most, struct sharers *ret_sharers);
 
 /* As message_content(), of a message that may have no place any more. */
 MUST_CHECK struct error *read_content(struct op *op, struct mail_store *store,

@@ -337,11 +337,13 @@ const struct table message_table = {
 	.id = 6,
 	.kind = TABLE_PLAIN,
 	.partition = {{"message_id", KEY_UUID}},
-	.row_key = {[MESSAGE_PLACE] = {{"mailbox_id", KEY_UUID}, {"uid", KEY_U32}}},
+	.row_key = {[MESSAGE_PLACE] = {{"mailbox_id", KEY_UUID}, {"uid", KEY_U32}},
+		[MESSAGE_SHARER] = {{"sharer_id", KEY_UUID}}},
 	.rows = {[MESSAGE_SUMMARY] = &message_summary_row,
 		[MESSAGE_PLACE] = &message_place_row,
 		[MESSAGE_GONE] = &message_gone_row,
-		[MESSAGE_CONTENT] = &message_content_row},
+		[MESSAGE_CONTENT] = &message_content_row,
+		[MESSAGE_SHARER] = &blob_ref_row},
 };
 
 const struct table message_name_table = {

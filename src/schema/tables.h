@@ -135,7 +135,8 @@ enum message_row_kind {
 	MESSAGE_PLACE = 2,
 	MESSAGE_GONE = 3,
 	/* The last one, so that reads of the others end before it. */
-	MESSAGE_CONTENT = 4
+	MESSAGE_CONTENT = 4,
+	MESSAGE_SHARER = 5, /* under the id of content: its rows of blob_ref once more */
 };
 
 struct message_summary_columns {
