@@ -1,6 +1,8 @@
 """Which requests a FETCH makes of an S3 store, and when. What real stores do is in engines/test_s3.py."""
 
+import base64
 import http.server
+import random
 import ssl
 import threading
 
@@ -37,6 +39,8 @@ class Objects(http.server.BaseHTTPRequestHandler):
             return self.answer(403)
         if self.path not in self.server.objects:
             return self.answer(404, b"<Error><Code>NoSuchKey</Code></Error>")
+        if "Range" in self.headers and not self.server.objects[self.path][0]:
+            return self.answer(416)
         return self.answer(200, *self.server.objects[self.path])
 
     def log_message(self, *arguments):
@@ -110,3 +114,16 @@ def test_one_that_is_gone_hides_none_that_was_asked_for_with_it(far, store):
         kind, said = client.fetch("1:*", "(BODY.PEEK[TEXT])")
         assert kind == "NO" and b"CORRUPTION" in said[0]
         assert literals(client.response("FETCH")[1]) == texts[::2]
+
+
+def test_no_part_of_a_damaged_object_is_shown(far, store):
+    text = base64.encodebytes(random.Random(1).randbytes(600_000)).decode().replace("\n", "\r\n")
+    far.deliver("Subject: far\r\n\r\n" + text)
+    ((path, (content, digest)),) = store.objects.items()
+    with far.imap() as client:
+        client.select("INBOX")
+        assert literals(client.fetch("1", "(BODY.PEEK[]<1000.100>)")[1])[0] in text
+        for damaged in b"?" + content[1:], b"":
+            store.objects[path] = damaged, digest
+            kind, said = client.fetch("1", "(BODY.PEEK[]<1000.100>)")
+            assert kind == "NO" and b"CORRUPTION" in said[0]

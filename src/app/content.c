@@ -7,6 +7,7 @@
 #include "blob/blob_inline.h"
 #include "blob/blob_s3.h"
 #include "blob/blob_sealed.h"
+#include "blob/blob_verified.h"
 #include "engine/rocksdb.h"
 
 /* How long an object store has to show itself at the start. */
@@ -100,6 +101,7 @@ struct error *content_open(struct op *op, enum content_store store,
 	if (content_inline_max)
 		TRY(data_directory_need_format(op, data, DATA_FORMAT_INLINE));
 	TRY(open_store(op, store, data, engine, &blobs));
+	blobs = blob_verified_new(blobs, engine);
 	/* Below the seal, so that what stands among the rows is sealed like the rest; and always,
 	 * since what was stored with another limit is to be read. */
 	blobs = blob_inline_new(blobs, engine, content_inline_max);

@@ -54,6 +54,12 @@ static struct error *check_whole(struct op *op, struct blob_id id, const struct 
 	return NULL;
 }
 
+/* Whoever gets less than was asked for takes it for all, whatever size the store has told. */
+static bool is_whole(const struct s3_get *get)
+{
+	return !get->offset && (get->bytes.len == get->size || get->bytes.len < get->length);
+}
+
 static void s3_blob_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
@@ -64,12 +70,18 @@ static void s3_blob_read_many(
 			.length = parts[i].length};
 	s3_get_many(op, self(store)->s3, gets, count);
 	for (size_t i = 0; i < count; i++) {
-		parts[i].bytes = gets[i].bytes;
+		/* An empty object has no range, and the refusal of one has no checksum. */
+		if (!gets[i].err && !gets[i].offset && !gets[i].bytes.len && gets[i].length &&
+			gets[i].size == UINT64_MAX) {
+			gets[i].length = UINT64_MAX;
+			s3_get_many(op, self(store)->s3, &gets[i], 1);
+		}
+		parts[i].bytes = slice_range(gets[i].bytes, 0, parts[i].length);
 		parts[i].err = gets[i].err;
 		if (gets[i].err)
 			parts[i].err = op_wrap(op, gets[i].err, "read content %s",
 				uuid_text(&op->arena, parts[i].id.uuid));
-		else if (!parts[i].offset && gets[i].bytes.len == gets[i].size)
+		else if (is_whole(&gets[i]))
 			parts[i].err = check_whole(op, parts[i].id, &gets[i]);
 	}
 }

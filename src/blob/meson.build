@@ -7,6 +7,7 @@ sources += files(
   'blob_s3.c',
   'blob_s3_settings.c',
   'blob_sealed.c',
+  'blob_verified.c',
   'seal.c',
 )
 
@@ -15,6 +16,7 @@ unit_tests += {
   'blob_cache': files('blob_cache_test.c', 'contract.c'),
   'blob_inline': [files('blob_inline_test.c', 'contract.c'), rocksdb_scratch],
   'blob_seal': files('seal_test.c'),
+  'blob_verified': files('blob_verified_test.c', 'contract.c'),
 }
 concurrent_tests += ['blob_cache']
 

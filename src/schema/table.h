@@ -26,7 +26,7 @@ struct key_part {
 	enum key_part_type type;
 };
 
-#define TABLE_MAX_ROW_KINDS 6
+#define TABLE_MAX_ROW_KINDS 7
 #define TABLE_MAX_KEY_PARTS 3
 
 struct table {

@@ -111,6 +111,10 @@ ROW(message_gone_row, message_gone,
 	COLUMN(message_gone, state, COLUMN_U8),
 	COLUMN(message_gone, known_modseq, COLUMN_U64));
 
+ROW(message_blocks_row, message_blocks,
+	COLUMN(message_blocks, size, COLUMN_U64),
+	COLUMN(message_blocks, sums, COLUMN_BYTES));
+
 ROW(message_content_row, message_content,
 	COLUMN(message_content, sha256, COLUMN_BYTES),
 	COLUMN(message_content, bytes, COLUMN_BYTES));
@@ -343,7 +347,8 @@ const struct table message_table = {
 		[MESSAGE_PLACE] = &message_place_row,
 		[MESSAGE_GONE] = &message_gone_row,
 		[MESSAGE_CONTENT] = &message_content_row,
-		[MESSAGE_SHARER] = &blob_ref_row},
+		[MESSAGE_SHARER] = &blob_ref_row,
+		[MESSAGE_BLOCKS] = &message_blocks_row},
 };
 
 const struct table message_name_table = {

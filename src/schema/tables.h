@@ -137,6 +137,7 @@ enum message_row_kind {
 	/* The last one, so that reads of the others end before it. */
 	MESSAGE_CONTENT = 4,
 	MESSAGE_SHARER = 5, /* under the id of content: its rows of blob_ref once more */
+	MESSAGE_BLOCKS = 6, /* under the id of content too */
 };
 
 struct message_summary_columns {
@@ -180,9 +181,15 @@ struct message_content {
 	struct slice bytes;
 };
 
+/* What parts of large content are verified by: blob/blob_verified.h. */
+struct message_blocks {
+	uint64_t size;
+	struct slice sums; /* 8 bytes for each block */
+};
+
 extern const struct table message_table;
 extern const struct row_type message_summary_row, message_place_row, message_gone_row,
-	message_content_row;
+	message_content_row, message_blocks_row;
 
 /* Messages by their Message-ID, whoever's they are: for administrators who look for one. Written
  * with the summary, and removed with it. Partition: message_id_hash. */
