@@ -1,14 +1,16 @@
-"""Which requests a FETCH makes of an S3 store, and when. What real stores do is in engines/test_s3.py."""
+"""Which requests FETCH and reclaim make of an S3 store, and when. What real stores do is in engines/test_s3.py."""
 
 import base64
 import http.server
 import random
+import re
 import ssl
 import threading
 
 import pytest
 
 from support import certificates
+from support.patience import until
 from support.server import Server
 
 AT_ONCE = 4
@@ -43,6 +45,20 @@ class Objects(http.server.BaseHTTPRequestHandler):
             return self.answer(416)
         return self.answer(200, *self.server.objects[self.path])
 
+    def do_POST(self):
+        keys = re.findall("<Key>(.*?)</Key>", self.rfile.read(int(self.headers["Content-Length"])).decode())
+        self.server.removals.append(len(keys))
+        if self.server.refusal:
+            return self.answer(*self.server.refusal)
+        for key in keys:
+            self.server.objects.pop(f"/mail/{key}", None)
+        return self.answer(200, b"<DeleteResult></DeleteResult>")
+
+    def do_DELETE(self):
+        self.server.removals.append(1)
+        self.server.objects.pop(self.path, None)
+        self.answer(204)
+
     def log_message(self, *arguments):
         pass
 
@@ -56,6 +72,7 @@ def store(tmp_path):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Objects) as store:
         store.socket = context.wrap_socket(store.socket, server_side=True)
         store.objects, store.gets, store.company = {}, [], threading.Barrier(1)
+        store.removals, store.refusal = [], None
         threading.Thread(target=store.serve_forever, args=(0.05,)).start()
         yield store
         store.shutdown()
@@ -127,3 +144,20 @@ def test_no_part_of_a_damaged_object_is_shown(far, store):
             store.objects[path] = damaged, digest
             kind, said = client.fetch("1", "(BODY.PEEK[]<1000.100>)")
             assert kind == "NO" and b"CORRUPTION" in said[0]
+
+
+@pytest.mark.parametrize("refusal", [None, (200, b"<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>")])
+def test_reclaim_removes_many_at_once_or_else_each_by_itself(far, store, refusal):
+    count = 17  # more than the candidates have shards
+    store.refusal = refusal
+    with far.imap() as client:
+        for _ in range(count):
+            client.append("INBOX", "(\\Deleted)", None, b"Subject: far\r\n\r\n")
+        client.select("INBOX")
+        client.expunge()
+    far.ctl("vault", "purge", "alice@example.org", "--all")
+    far.settings |= {"content.reclaim_interval": "100 ms", "content.purge_after": "0 s", "s3.tries": "1"}
+    far.restart()
+    until(lambda: not store.objects)
+    assert max(store.removals) > 1
+    assert refusal or sum(store.removals) == count

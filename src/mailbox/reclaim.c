@@ -23,6 +23,8 @@ METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
 #define REMOVE_NS (10 * NS_PER_S)
 /* So many in a row that a store did not answer for end the round: it is down. */
 #define UNANSWERED_MOST 16
+/* The content of so many candidates is removed by one request. */
+#define REMOVED_AT_ONCE 100
 
 static struct error *has_summary(
 	struct op *op, struct engine *engine, struct uuid message, bool *ret_has)
@@ -47,11 +49,13 @@ static struct error *is_referred_to(
 }
 
 /* The round as a whole has no deadline: a content store that hangs must not make it endless. */
-static struct error *remove_in_time(struct op *op, struct mail_store *store, struct blob_id blob)
+static struct error *remove_in_time(
+	struct op *op, struct mail_store *store, const struct blob_id *blobs, size_t count)
 {
 	uint64_t deadline_ns = op->deadline_ns;
 	op->deadline_ns = clock_monotonic_ns() + REMOVE_NS;
-	struct error *err = blob_remove(store->blobs, op, blob);
+	struct error *err = count == 1 ? blob_remove(store->blobs, op, *blobs)
+				       : blob_remove_many(store->blobs, op, blobs, count);
 	op->deadline_ns = deadline_ns;
 	return err;
 }
@@ -150,8 +154,9 @@ static struct error *keep_if_note_is_lost(
 	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
 }
 
-static struct error *remove_content(
-	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_removed)
+/* All but the content, and what tells that it is to go. *ret_was_last: that is nobody's now. */
+static struct error *remove_message(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_was_last)
 {
 	struct arena *arena = &op->arena;
 	uint64_t now_us = clock_realtime_us();
@@ -173,13 +178,16 @@ static struct error *remove_content(
 	byte_cache_forget(store->summaries, c->message.uuid);
 	TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
 	if (!ID_EQUAL(c->message, c->blob)) /* its own part of what it shared */
-		TRY(remove_in_time(op, store, (struct blob_id){c->message.uuid}));
+		TRY(remove_in_time(op, store, &(struct blob_id){c->message.uuid}, 1));
 	TRY(is_referred_to(op, store->engine, c->blob, &is_shared));
-	if (is_shared)
-		return NULL;
-	TRY(remove_in_time(op, store, c->blob));
-	*ret_removed = true;
+	*ret_was_last = !is_shared;
 	return NULL;
+}
+
+static struct error *forget_removed(
+	struct op *op, struct mail_store *store, const struct candidate *c)
+{
+	return forget_gone(op, store, c, MAX_OF(clock_realtime_us(), c->gone_version + 1));
 }
 
 /* A message that was moved or copied and expunged later has a candidate for each time: the last one
@@ -284,11 +292,12 @@ static struct error *lives_by_log(
 	return NULL;
 }
 
-/* *ret_settled: the candidate needs no further look. */
+/* *ret_settled: the candidate needs no further look, once its content is removed if *ret_was_last.
+ */
 static struct error *reclaim_one(struct op *op, struct mail_store *store, struct candidate *c,
-	uint64_t before_us, bool *ret_removed, bool *ret_settled)
+	uint64_t before_us, bool *ret_was_last, bool *ret_settled)
 {
-	*ret_removed = false;
+	*ret_was_last = false;
 	TRY(is_applied(op, store, c, ret_settled));
 	if (!*ret_settled)
 		return NULL;
@@ -308,8 +317,8 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 	}
 	if (!is_due(c, before_us))
 		return c->is_purged ? NULL : forget_gone(op, store, c, c->version);
-	TRY(remove_content(op, store, c, ret_removed));
-	return forget_gone(op, store, c, MAX_OF(clock_realtime_us(), c->gone_version + 1));
+	TRY(remove_message(op, store, c, ret_was_last));
+	return *ret_was_last ? NULL : forget_removed(op, store, c);
 }
 
 struct round {
@@ -322,6 +331,8 @@ struct round {
 	size_t unanswered;             /* in a row */
 	struct unread_accounts unread; /* what else is theirs is left with the first */
 	struct error *first;           /* why the first one was left */
+	struct candidate *last;        /* of one partition: their content is still to be removed */
+	size_t last_count;
 };
 
 /* Of what was purged. Whatever is set, shared content stays while its delivery may go on. */
@@ -333,14 +344,23 @@ static bool is_too_young(const struct candidate *c)
 	return blob_put_us(c->blob) + age_ms * 1000 > clock_realtime_us();
 }
 
+static struct error *forget_candidate(
+	struct op *op, struct mail_store *store, struct slice partition, const struct candidate *c)
+{
+	struct mutations done;
+	mutations_init(&done, &op->arena);
+	mutations_delete(&done, &blob_candidate_table, partition,
+		key_id_row(&op->arena, 0, c->message.uuid), c->version);
+	return engine_write(store->engine, op, done.items, done.count, DURABLE);
+}
+
 static struct error *reclaim_row(struct op *op, struct round *round, struct slice partition,
 	bool is_purged, const struct engine_row *stored)
 {
 	struct blob_candidate row;
 	struct candidate candidate = {.version = stored->version, .is_purged = is_purged};
-	bool removed;
+	bool was_last;
 	bool settled;
-	struct mutations done;
 	TRY(row_decode(op, &blob_candidate_row, stored->value, &row));
 	candidate.blob.uuid = row.blob_id;
 	candidate.account.uuid = row.account_id;
@@ -355,18 +375,16 @@ static struct error *reclaim_row(struct op *op, struct round *round, struct slic
 		return NULL;
 	}
 	struct error *err =
-		reclaim_one(op, round->store, &candidate, round->before_us, &removed, &settled);
+		reclaim_one(op, round->store, &candidate, round->before_us, &was_last, &settled);
 	if (err && candidate.account_is_unread)
 		unread_note(&round->unread, candidate.account);
 	TRY(err);
-	round->unanswered = 0;
-	round->removed += removed;
-	metric_add(&blobs_removed, removed);
-	if (!settled)
+	if (was_last) {
+		round->last[round->last_count++] = candidate;
 		return NULL;
-	mutations_init(&done, &op->arena);
-	mutations_delete(&done, &blob_candidate_table, partition, stored->key, stored->version);
-	return engine_write(round->store->engine, op, done.items, done.count, DURABLE);
+	}
+	round->unanswered = 0;
+	return settled ? forget_candidate(op, round->store, partition, &candidate) : NULL;
 }
 
 /* One that fails, for a store of content that does not answer, an account that cannot be read or a
@@ -381,31 +399,84 @@ static void leave(struct round *round, struct error *err)
 		round->first = err;
 }
 
+static struct error *go_on(struct op *op, const struct round *round)
+{
+	if (round->goes_on && !round->goes_on(round->context))
+		return op_fail(op, ERR_CANCELLED, "the rest is left to the next round");
+	return NULL;
+}
+
+/* Behind the work on one candidate, begun at `mark`. Returns what ends the round. */
+static struct error *end_step(
+	struct op *op, struct round *round, struct arena_mark mark, struct error *err)
+{
+	if (err && err->kind == ERR_CANCELLED)
+		return err;
+	if (err)
+		leave(round, err);
+	if (round->unanswered == UNANSWERED_MOST)
+		return op_wrap(op, err, "%d contents in a row", UNANSWERED_MOST);
+	/* The first error is told at the end. */
+	if (!err || round->first != err)
+		arena_release(&op->arena, mark);
+	return NULL;
+}
+
+static struct error *finish_last(struct op *op, struct round *round, struct slice partition,
+	const struct candidate *c, bool is_removed)
+{
+	if (!is_removed)
+		TRY(remove_in_time(op, round->store, &c->blob, 1));
+	TRY(forget_removed(op, round->store, c));
+	round->unanswered = 0;
+	round->removed++;
+	metric_add(&blobs_removed, 1);
+	return forget_candidate(op, round->store, partition, c);
+}
+
+/* A store may refuse one of many, or not know such a request: then each is tried by itself. */
+static struct error *remove_contents(struct op *op, struct round *round, struct slice partition)
+{
+	struct blob_id blobs[REMOVED_AT_ONCE];
+	size_t count = round->last_count;
+	struct arena_mark mark = arena_mark(&op->arena);
+	round->last_count = 0;
+	for (size_t i = 0; i < count; i++)
+		blobs[i] = round->last[i].blob;
+	bool are_removed = count > 1 && !remove_in_time(op, round->store, blobs, count);
+	arena_release(&op->arena, mark);
+	for (size_t i = 0; i < count; i++) {
+		if (count > 1 && !are_removed)
+			TRY(go_on(op, round));
+		mark = arena_mark(&op->arena);
+		struct error *err = finish_last(op, round, partition, &round->last[i], are_removed);
+		TRY(end_step(op, round, mark, err));
+	}
+	return NULL;
+}
+
 /* Candidates of one day and shard whose time has come. */
 static struct error *reclaim_partition(
 	struct op *op, struct round *round, struct slice partition, bool is_purged)
 {
 	struct engine_rows rows;
+	struct error *stopped = NULL;
 	TRY(engine_scan(round->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		if (!is_purged && rows.rows[i].version > round->before_us)
 			continue;
-		if (round->goes_on && !round->goes_on(round->context))
-			return op_fail(op, ERR_CANCELLED, "the rest is left to the next round");
+		stopped = go_on(op, round);
+		if (stopped)
+			break;
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err = reclaim_row(op, round, partition, is_purged, &rows.rows[i]);
-		if (err && err->kind == ERR_CANCELLED)
-			return err;
-		if (err)
-			leave(round, err);
-		if (round->unanswered == UNANSWERED_MOST)
-			return op_wrap(op, err, "%d contents in a row", UNANSWERED_MOST);
-		/* The first error is told at the end. */
-		if (!err || round->first != err)
-			arena_release(&op->arena, mark);
+		TRY(end_step(op, round, mark, err));
+		if (round->last_count == REMOVED_AT_ONCE)
+			TRY(remove_contents(op, round, partition));
 	}
-	return NULL;
+	TRY(remove_contents(op, round, partition));
+	return stopped;
 }
 
 static struct error *reclaim_all(struct op *op, struct round *round)
@@ -442,7 +513,8 @@ struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64
 	struct round round = {.store = store,
 		.before_us = now_us - MIN_OF(grace_us, now_us),
 		.goes_on = goes_on,
-		.context = context};
+		.context = context,
+		.last = ARENA_ARRAY(&op->arena, struct candidate, REMOVED_AT_ONCE)};
 	struct error *err = reclaim_all(op, &round);
 	*ret_removed = round.removed;
 	if (err && err->kind != ERR_CANCELLED)
