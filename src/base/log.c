@@ -9,6 +9,7 @@
 
 static _Atomic int threshold = LOG_LEVEL_INFO;
 static _Atomic bool as_json;
+static _Atomic uint64_t errors;
 
 static const char *const level_names[] = {
 	[LOG_LEVEL_DEBUG] = "debug",
@@ -30,6 +31,11 @@ void log_set_json(bool json)
 bool log_is_on(enum log_level level)
 {
 	return (int)level >= threshold;
+}
+
+uint64_t log_error_count(void)
+{
+	return errors;
 }
 
 /* Length of the well-formed UTF-8 sequence at `at`; 0 if there is none. */
@@ -106,6 +112,8 @@ void log_event(enum log_level level, struct op *op, const char *event,
 {
 	if (!log_is_on(level))
 		return;
+	if (level == LOG_LEVEL_ERROR)
+		errors++;
 	bool json = as_json;
 	struct buf line = buf_heap();
 	if (json)

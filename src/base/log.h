@@ -18,6 +18,9 @@ void log_set_level(enum log_level level);
 void log_set_json(bool json);
 bool log_is_on(enum log_level level);
 
+/* Lines of LOG_LEVEL_ERROR that this process has written. */
+uint64_t log_error_count(void);
+
 /* op may be NULL. */
 void log_event(enum log_level level, struct op *op, const char *event,
 	const struct log_field *fields, size_t count);

@@ -51,6 +51,11 @@ struct error *heal_messages(struct op *op, struct mail_store *store, struct acco
 	*ret_healed = report.rows.fixed != 0;
 	if (*ret_healed)
 		return NULL;
+	/* There may have been nothing to put right: somebody else was quicker, or an expunge had
+	 * taken the rows before the head knew of it. By now it does. */
+	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_healed));
+	if (*ret_healed)
+		return NULL;
 	note_vain(store, mailbox.uuid);
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, mailbox.uuid));
 	return NULL;

@@ -406,6 +406,17 @@ static struct error *read_and_compare(struct op *op, struct mail_store *store,
 	return pass_over_expunged(op, store, account, mailbox, ret_behind);
 }
 
+struct error *messages_have_rows(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox, const struct uid_set *uids, bool *ret_have)
+{
+	struct behind behind;
+	struct message *messages;
+	size_t count;
+	TRY(read_and_compare(op, store, account, mailbox, uids, &messages, &count, &behind));
+	*ret_have = uid_set_is_empty(&behind.uids);
+	return NULL;
+}
+
 struct error *mailbox_messages(struct op *op, struct mail_store *store, struct account_id account,
 	struct mailbox_id mailbox, const struct uid_set *uids, struct message **ret_messages,
 	size_t *ret_count)

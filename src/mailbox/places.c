@@ -78,8 +78,15 @@ static struct error *search_mailbox(struct op *op, struct search_for_places *s)
 	struct error *err = walk_messages(op, s->store, s->account, s->mailbox, search_page, s);
 	if (!err)
 		err = lacks_rows(op, s, &lacks);
+	/* An expunge takes rows before the head knows of it: this commit comes behind that. */
+	if (!err && lacks) {
+		uint64_t modseq;
+		err = step_modseq(op, s->store, s->account, &modseq);
+		if (!err)
+			err = lacks_rows(op, s, &lacks);
+	}
 	arena_done(&read);
-	if (lacks)
+	if (!err && lacks)
 		find_all(op, s);
 	return err;
 }

@@ -93,6 +93,38 @@ static void a_sound_account_has_nothing_to_solve(void **state)
 	assert_int_equal(report.content_lost, 0);
 }
 
+struct meanwhile {
+	struct world *world;
+	int steps_left;
+};
+
+static void solve_meanwhile(void *context)
+{
+	struct meanwhile *m = context;
+	struct solve_report report;
+	AUTO_OP(op, "another");
+	if (--m->steps_left == 0)
+		assert_null(mail_store_solve(
+			&op, m->world->mail.store, m->world->mail.account, false, &report));
+}
+
+static void what_has_come_right_meanwhile_is_not_taken_for_lost(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	w->mail.engine = fault_engine_new(w->mail.engine, 1);
+	mail_world_restart(&w->mail);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	for (int steps = 1; steps <= 6; steps++) { /* before and behind each of three reads */
+		struct meanwhile meanwhile = {.world = w, .steps_left = steps};
+		write_row(w, (uint32_t)steps, NULL);
+		fault_on_step(w->mail.engine, solve_meanwhile, &meanwhile);
+		size_t count = read_all(w, &messages);
+		fault_on_step(w->mail.engine, NULL, NULL);
+		assert_int_equal(count, MESSAGES);
+	}
+}
+
 static bool stop(void *context, size_t rows)
 {
 	return false;
@@ -816,6 +848,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			what_only_a_damaged_row_of_the_log_told_is_told_as_lost, set_up, tear_down),
 		SCENARIO(a_sound_account_has_nothing_to_solve),
+		SCENARIO(what_has_come_right_meanwhile_is_not_taken_for_lost),
 		SCENARIO(comparing_rows_with_the_log_can_be_stopped),
 		SCENARIO(lost_and_damaged_rows_are_put_right),
 		cmocka_unit_test(what_was_written_and_lost_since_the_last_commit_is_put_right),

@@ -124,6 +124,11 @@ MUST_CHECK struct error *read_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_id mailbox,
 	const struct uid_set *uids, struct message **ret_messages, size_t *ret_count);
 
+/* Has each of them that the mailbox still holds its row, and none that is old? */
+MUST_CHECK struct error *messages_have_rows(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	bool *ret_have);
+
 /* Calls `each` for every page of the rows that the mailbox has below its UIDNEXT; those that are
  * lost or damaged are left out. What is put into the operation's arena meanwhile goes with the
  * page. */

@@ -274,6 +274,8 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 		start_node(w, 0);
 		check_world(w, w->nodes[0].store, "after a fresh start");
 	}
+	if (log_error_count())
+		sim_fail(w, "an error was logged although nothing is damaged");
 	tear_down(w);
 	fibers_done();
 }
