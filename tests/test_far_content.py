@@ -1,12 +1,16 @@
-"""Which requests a FETCH makes of an S3 store, and when. What real stores do is in engines/test_s3.py."""
+"""Which requests FETCH and reclaim make of an S3 store, and when. What real stores do is in engines/test_s3.py."""
 
+import base64
 import http.server
+import random
+import re
 import ssl
 import threading
 
 import pytest
 
 from support import certificates
+from support.patience import until
 from support.server import Server
 
 AT_ONCE = 4
@@ -37,7 +41,23 @@ class Objects(http.server.BaseHTTPRequestHandler):
             return self.answer(403)
         if self.path not in self.server.objects:
             return self.answer(404, b"<Error><Code>NoSuchKey</Code></Error>")
+        if "Range" in self.headers and not self.server.objects[self.path][0]:
+            return self.answer(416)
         return self.answer(200, *self.server.objects[self.path])
+
+    def do_POST(self):
+        keys = re.findall("<Key>(.*?)</Key>", self.rfile.read(int(self.headers["Content-Length"])).decode())
+        self.server.removals.append(len(keys))
+        if self.server.refusal:
+            return self.answer(*self.server.refusal)
+        for key in keys:
+            self.server.objects.pop(f"/mail/{key}", None)
+        return self.answer(200, b"<DeleteResult></DeleteResult>")
+
+    def do_DELETE(self):
+        self.server.removals.append(1)
+        self.server.objects.pop(self.path, None)
+        self.answer(204)
 
     def log_message(self, *arguments):
         pass
@@ -52,6 +72,7 @@ def store(tmp_path):
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Objects) as store:
         store.socket = context.wrap_socket(store.socket, server_side=True)
         store.objects, store.gets, store.company = {}, [], threading.Barrier(1)
+        store.removals, store.refusal = [], None
         threading.Thread(target=store.serve_forever, args=(0.05,)).start()
         yield store
         store.shutdown()
@@ -110,3 +131,33 @@ def test_one_that_is_gone_hides_none_that_was_asked_for_with_it(far, store):
         kind, said = client.fetch("1:*", "(BODY.PEEK[TEXT])")
         assert kind == "NO" and b"CORRUPTION" in said[0]
         assert literals(client.response("FETCH")[1]) == texts[::2]
+
+
+def test_no_part_of_a_damaged_object_is_shown(far, store):
+    text = base64.encodebytes(random.Random(1).randbytes(600_000)).decode().replace("\n", "\r\n")
+    far.deliver("Subject: far\r\n\r\n" + text)
+    ((path, (content, digest)),) = store.objects.items()
+    with far.imap() as client:
+        client.select("INBOX")
+        assert literals(client.fetch("1", "(BODY.PEEK[]<1000.100>)")[1])[0] in text
+        for damaged in b"?" + content[1:], b"":
+            store.objects[path] = damaged, digest
+            kind, said = client.fetch("1", "(BODY.PEEK[]<1000.100>)")
+            assert kind == "NO" and b"CORRUPTION" in said[0]
+
+
+@pytest.mark.parametrize("refusal", [None, (200, b"<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>")])
+def test_reclaim_removes_many_at_once_or_else_each_by_itself(far, store, refusal):
+    count = 17  # more than the candidates have shards
+    store.refusal = refusal
+    with far.imap() as client:
+        for _ in range(count):
+            client.append("INBOX", "(\\Deleted)", None, b"Subject: far\r\n\r\n")
+        client.select("INBOX")
+        client.expunge()
+    far.ctl("vault", "purge", "alice@example.org", "--all")
+    far.settings |= {"content.reclaim_interval": "100 ms", "content.purge_after": "0 s", "s3.tries": "1"}
+    far.restart()
+    until(lambda: not store.objects)
+    assert max(store.removals) > 1
+    assert refusal or sum(store.removals) == count

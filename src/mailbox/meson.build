@@ -24,6 +24,7 @@ sources += files(
   'projections.c',
   'reclaim.c',
   'sample.c',
+  'sharers.c',
   'snapshot.c',
   'snapshots.c',
   'solve.c',

@@ -95,14 +95,32 @@ MUST_CHECK struct error *summaries_find(struct op *op, struct mail_store *store,
 void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,
 	const struct message *message, const struct message_summary *summary, struct slice content);
 
-/* The row of blob_ref that says that the message shares the content, and keeps reclaim from it.
- * sharer_note() writes it at once. */
+/* The two rows that say that the message shares the content, and keep reclaim from it.
+ * sharer_note() writes them at once; put_blob_ref() is the first alone. */
+void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
+	struct blob_id blob, uint64_t version);
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
-MUST_CHECK struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
-	struct message_id message, bool *ret_is);
+void delete_sharer(
+	struct mutations *out, struct message_id message, struct blob_id blob, uint64_t version);
 MUST_CHECK struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account);
+/* By both. */
+MUST_CHECK struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
+	struct message_id message, bool *ret_is);
+
+/* Where one note is lost, others may be. One in the content's own name keeps it until tidy, which
+ * looks at all messages, finds that it is nobody's. */
+MUST_CHECK struct error *sharers_doubt(
+	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account);
+
+/* Those that either row tells of, each once. */
+struct sharers {
+	struct message_id *messages;
+	size_t count;
+};
+MUST_CHECK struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id blob,
+	size_t most, struct sharers *ret_sharers);
 
 /* As message_content(), of a message that may have no place any more. */
 MUST_CHECK struct error *read_content(struct op *op, struct mail_store *store,
@@ -117,6 +135,11 @@ MUST_CHECK struct error *message_measure(
 MUST_CHECK struct error *read_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_id mailbox,
 	const struct uid_set *uids, struct message **ret_messages, size_t *ret_count);
+
+/* Has each of them that the mailbox still holds its row, and none that is old? */
+MUST_CHECK struct error *messages_have_rows(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	bool *ret_have);
 
 /* Calls `each` for every page of the rows that the mailbox has below its UIDNEXT; those that are
  * lost or damaged are left out. What is put into the operation's arena meanwhile goes with the
