@@ -10,6 +10,7 @@ import time
 import pytest
 
 from support.engines import S3
+from support.nodes import nodes_over
 from support.server import BUILD, Server
 
 PREFIX = "server/"
@@ -240,6 +241,20 @@ def test_content_that_is_damaged_is_not_shown(stored, s3):
         kind, data = client.fetch("1", "(BODY.PEEK[])")
         assert kind == "NO" and b"CORRUPTION" in data[0]
         assert client.fetch("1", "(FLAGS)")[0] == "OK"
+
+
+def test_a_part_is_shown_only_if_its_blocks_are_sound(cassandra, keyspace, s3, tmp_path):
+    with nodes_over(tmp_path, cassandra, keyspace, count=1, **settings(tmp_path)) as nodes:
+        [server] = nodes.servers
+        server.deliver(mail(1, size=1 << 20))
+        [key] = keys(s3, server)
+        content = s3.get(key)
+        s3.put(key, content[:900_000] + b"!" + content[900_001:])
+        with inbox(server) as client:
+            assert client.fetch("1", "(BODY.PEEK[]<500000.100>)")[1][0][1] == content[500_000:500_100]
+            assert not server.metric("content_read_whole_total")
+            kind, data = client.fetch("1", "(BODY.PEEK[]<899990.100>)")
+            assert kind == "NO" and b"CORRUPTION" in data[0]
 
 
 @pytest.mark.parametrize(

@@ -326,7 +326,7 @@ static int show_planted(uint64_t seed, unsigned scenarios)
 		[BUG_RESENT_CAS] = {"CAS sent again at the fallback"},
 		[BUG_APPLIED_ALONE] = {"change applied by itself", 96},
 		[BUG_FORGOTTEN_PLACE] = {"shared content removed"},
-		[BUG_LATE_COMMIT] = {"commit sent after its content's grace", 1441},
+		[BUG_LATE_COMMIT] = {"commit sent after its content's grace", 1720},
 		[BUG_MIXED_BATCH] = {"row deleted and inserted in one batch"},
 	};
 	int missed = 0;
