@@ -119,6 +119,16 @@ MUST_CHECK struct error *commit_log_page(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, size_t most, struct log_row **ret_rows,
 	size_t *ret_count);
 
+/* What commit_log_walk gives, a page at a time; is_complete is not set. A page is freed when it was
+ * taken, with what `take` has put into the arena. */
+struct log_taker {
+	size_t page_rows;
+	struct error *(*take)(struct op *op, void *context, const struct log_walk *page);
+	void *context;
+};
+MUST_CHECK struct error *commit_log_each(struct op *op, struct commit *commit,
+	struct account_id account, uint64_t modseq, const struct log_taker *taker);
+
 /* The same as commit_log_since up to the head as this node knows it. */
 MUST_CHECK struct error *commit_log_known_since(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_row **ret_rows, size_t *ret_count,

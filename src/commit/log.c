@@ -202,6 +202,83 @@ struct error *commit_log_walk(struct op *op, struct commit *commit, struct accou
 	return join(op, commit, account, &tail, ret_walk);
 }
 
+struct paging {
+	struct commit *commit;
+	struct account_id account;
+	const struct account_static *state;
+	const struct log_taker *taker;
+	uint32_t segment;
+	uint64_t after;
+};
+
+static struct error *find_first_segment(struct op *op, struct paging *p)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (p->segment = p->state->segment; p->segment; p->segment--) {
+		struct engine_rows found;
+		TRY(read_segment(op, p->commit, p->account, p->segment - 1, p->after,
+			p->state->trimmed, 1, &found));
+		arena_release(&op->arena, mark);
+		if (!found.count)
+			break;
+	}
+	return NULL;
+}
+
+/* What a page lacks up to `last` may stand in the next segment. */
+static struct error *fill_page(
+	struct op *op, const struct paging *p, uint64_t last, struct log_walk *page)
+{
+	const struct log_walk older = *page;
+	struct engine_rows found;
+	size_t room = 0;
+	bool is_whole = !page->damaged_count && page->rows[0].row.previous <= p->after &&
+			log_is_unbroken(page->rows, page->count);
+	if (is_whole || p->segment == p->state->segment)
+		return NULL;
+	TRY(read_segment(
+		op, p->commit, p->account, p->segment + 1, p->after, last, SIZE_MAX, &found));
+	TRY(decode_segment(op, &found, page));
+	put_before(op, &older, page, &room);
+	tell_damaged(op, &older, page);
+	return NULL;
+}
+
+static struct error *give_page(struct op *op, struct paging *p)
+{
+	struct engine_rows found;
+	struct log_walk page;
+	TRY(read_segment(op, p->commit, p->account, p->segment, p->after, p->state->trimmed,
+		p->taker->page_rows, &found));
+	if (!found.count) {
+		p->segment++;
+		return NULL;
+	}
+	struct reader key = reader_of(slice_from(found.rows[found.count - 1].key, 1));
+	uint64_t last = reader_u64(&key);
+	if (last <= p->after)
+		return op_fail(op, ERR_CORRUPT, "the key of a row of the log cannot be read");
+	TRY(decode_segment(op, &found, &page));
+	TRY(fill_page(op, p, last, &page));
+	p->after = last;
+	return p->taker->take(op, p->taker->context, &page);
+}
+
+struct error *commit_log_each(struct op *op, struct commit *commit, struct account_id account,
+	uint64_t modseq, const struct log_taker *taker)
+{
+	struct tail_request tail = {.after = modseq};
+	TRY(commit_read(op, commit, account, copy_tail, &tail));
+	struct paging p = {commit, account, &tail.state, taker, 0, modseq};
+	struct arena_mark mark = arena_mark(&op->arena);
+	if (modseq < tail.state.trimmed)
+		TRY(find_first_segment(op, &p));
+	while (p.after < tail.state.trimmed && p.segment <= tail.state.segment)
+		TRY(op_release(op, mark, give_page(op, &p)));
+	const struct log_walk page = {.rows = tail.rows, .count = tail.count};
+	return op_release(op, mark, taker->take(op, taker->context, &page));
+}
+
 /* Rows of one segment, as far as they follow `modseq` without a break. */
 static struct error *read_on(struct op *op, struct commit *commit, struct account_id account,
 	const struct account_static *state, uint32_t segment, uint64_t modseq, size_t most,
