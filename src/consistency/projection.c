@@ -294,14 +294,15 @@ static bool is_unlike(const struct repair_bounds *bounds, const struct pending *
 	return !row->exists || !slice_equal(row->value, read->row.value);
 }
 
-static struct error *go_on(struct op *op, const struct repair_bounds *bounds)
+static struct error *go_on(struct op *op, const struct repair_bounds *bounds, size_t rows)
 {
-	return bounds->go_on ? bounds->go_on(op, bounds->context) : NULL;
+	return bounds->go_on ? bounds->go_on(op, bounds->context, rows) : NULL;
 }
 
 static struct error *hold_rows(struct op *op, struct repairing *r)
 {
-	TRY(go_on(op, r->bounds));
+	struct arena_mark mark = arena_mark(&op->arena);
+	TRY(go_on(op, r->bounds, r->count));
 	TRY(engine_get_many(r->engine, op, r->reads, r->count, READ_NORMAL));
 	for (size_t i = 0; i < r->count; i++) {
 		struct pending *row = r->rows[i];
@@ -311,6 +312,7 @@ static struct error *hold_rows(struct op *op, struct repairing *r)
 		row->next_unlike = r->unlike;
 		r->unlike = row;
 	}
+	arena_release(&op->arena, mark);
 	r->report->checked += r->count;
 	r->count = 0;
 	return NULL;
@@ -366,7 +368,7 @@ static struct error *repair(
 {
 	for (size_t i = 0; i < changes->count; i++) {
 		if (i % REPAIRED_TOGETHER == 0)
-			TRY(go_on(op, r->bounds));
+			TRY(go_on(op, r->bounds, 0));
 		const struct row_change *change = &changes->items[i];
 		struct pending *row = pending_of(op, work, change);
 		if (!row->is_read) {

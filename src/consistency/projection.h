@@ -85,8 +85,9 @@ struct repair_bounds {
 	 * those that were changed meanwhile are not damaged. NULL: nothing changes. */
 	struct error *(*find_later)(
 		struct op *op, void *context, uint64_t newest, struct row_changes *out);
-	/* Asked again and again; an error ends the comparison. NULL: it is not to be stopped. */
-	struct error *(*go_on)(struct op *op, void *context);
+	/* Asked again and again, with how many rows are read next; an error ends the comparison.
+	 * NULL: it is not to be stopped. */
+	struct error *(*go_on)(struct op *op, void *context, size_t rows);
 	void *context;
 };
 

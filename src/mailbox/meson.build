@@ -14,6 +14,7 @@ sources += files(
   'heal.c',
   'in_use.c',
   'log_entry.c',
+  'log_share.c',
   'map.c',
   'message_rows.c',
   'messages.c',

@@ -3,16 +3,22 @@
 /* What a log entry means in the tables that copy it. The only place that knows; the commit point,
  * the overlay and every healing task use it. */
 
+struct flag_edit {
+	enum flag_mode mode;
+	uint16_t flags;
+	struct keyword_set keywords;
+};
+
 static struct error *edit_flags(
 	struct op *op, const struct row_change *change, struct slice old, struct slice *ret_value)
 {
-	const struct log_item *item = change->edit_data;
+	const struct flag_edit *edit = change->edit_data;
 	struct mailbox_message row;
 	struct keyword_set keywords;
 	TRY(row_decode(op, &mailbox_message_row, old, &row));
 	if (!keyword_set_decode(row.keywords, &keywords))
 		return op_fail(op, ERR_CORRUPT, "the keywords of a message cannot be read");
-	flags_apply(item->mode, item->flags, &item->keywords, &row.flags, &keywords);
+	flags_apply(edit->mode, edit->flags, &edit->keywords, &row.flags, &keywords);
 	row.keywords = keyword_set_encode(&op->arena, &keywords);
 	row.modseq = change->modseq;
 	*ret_value = row_encode_in(&op->arena, &mailbox_message_row, &row);
@@ -23,8 +29,8 @@ static void derive_flags(
 	struct op *op, const struct log_item *item, uint64_t modseq, struct row_changes *out)
 {
 	struct arena *arena = &op->arena;
-	struct log_item *kept = ARENA_NEW(arena, struct log_item);
-	*kept = *item;
+	struct flag_edit *kept = ARENA_NEW(arena, struct flag_edit);
+	*kept = (struct flag_edit){item->mode, item->flags, item->keywords};
 	struct slice partition = SLICE_NONE;
 	uint32_t bucket = UINT32_MAX;
 	for (size_t i = 0; i < item->uids.count; i++)
@@ -191,6 +197,18 @@ struct error *derive_projections(struct op *op, struct account_id account,
 			break;
 		}
 	return reader.err;
+}
+
+void keep_derived(struct row_changes *out, const struct row_change *change)
+{
+	struct row_change copy = *change;
+	copy.partition = arena_dup(out->arena, change->partition);
+	copy.key = arena_dup(out->arena, change->key);
+	copy.value = arena_dup(out->arena, change->value);
+	if (change->kind == ROW_EDIT)
+		copy.edit_data = memcpy(ARENA_NEW(out->arena, struct flag_edit), change->edit_data,
+			sizeof(struct flag_edit));
+	row_changes_add(out, &copy);
 }
 
 struct error *derive_since(struct op *op, struct mail_store *store, struct account_id account,

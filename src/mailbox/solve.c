@@ -1,48 +1,18 @@
 #include "mailbox/store_private.h"
 
 #include "base/clock.h"
-#include "base/log.h"
-#include "base/metric.h"
 #include "mailbox/follow.h"
+#include "mailbox/log_share.h"
 
 /* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
  * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
  * map and the counts are held against the rows. */
 
-METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
+/* The log is read once for each share: beyond so many they grow instead. */
+#define SHARES_MOST 32
 
 /* A message is stored before its commit, and by a clock of its own. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
-
-/* The messages that are to be repaired; mailbox nil: all that is held against the log. */
-struct repaired {
-	struct mailbox_id mailbox;
-	const struct uid_set *uids;
-	const struct solve_scope *scope; /* may stop it; NULL: nobody does */
-	bool is_vault;                   /* of all, only its rows */
-	uint64_t *
-		ret_told_from; /* the log tells all from there on, 0: from the start; may be NULL */
-};
-
-static bool is_repaired(const struct repaired *only, const struct row_change *change)
-{
-	if (uuid_is_nil(only->mailbox.uuid))
-		return !only->is_vault;
-	struct reader key = reader_of(slice_from(change->key, 1));
-	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
-	if (!is_place && change->table != &mailbox_message_table)
-		return false;
-	struct slice mailbox =
-		is_place ? reader_bytes(&key, sizeof(struct uuid)) : change->partition;
-	return slice_starts_with(mailbox, ID_SLICE(only->mailbox)) &&
-	       uid_set_contains(only->uids, reader_u32(&key));
-}
-
-static bool is_held_against_log(const struct row_change *change)
-{
-	return change->table == &mailbox_message_table || change->table == &shared_to_table ||
-	       (change->table == &message_table && change->key.ptr[0] != MESSAGE_GONE);
-}
 
 static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
 {
@@ -85,28 +55,6 @@ struct error *read_applied(
 	TRY(commit_read(op, store->commit, account, read_state, &state));
 	*ret_applied = state.applied;
 	return NULL;
-}
-
-/* The MODSEQ behind the last hole, 0 if there is none: what a row of a message comes to is only
- * known from a log that is whole from that message's beginning. */
-static uint64_t whole_from(struct op *op, struct account_id account, const struct log_walk *log,
-	struct solve_report *report)
-{
-	uint64_t from = 0;
-	for (size_t i = 1; i < log->count; i++) {
-		if (log->rows[i].row.previous == log->rows[i - 1].modseq)
-			continue;
-		from = log->rows[i].modseq;
-		report->log_holes++;
-		log_error(op, "log-hole", FIELD_ID("account", op, account.uuid),
-			FIELD_U64("after", log->rows[i - 1].modseq),
-			FIELD_U64("before", log->rows[i].modseq));
-	}
-	for (size_t i = 0; i < log->damaged_count; i++)
-		log_error(op, "log-row-damaged", FIELD_ID("account", op, account.uuid),
-			FIELD_U64("modseq", log->damaged[i]));
-	report->log_damaged += log->damaged_count;
-	return from;
 }
 
 /* What is certain across a hole. */
@@ -181,97 +129,124 @@ static struct error *find_later(
 	return derive_since(op, crossing->store, crossing->account, newest, out);
 }
 
-/* The pace itself is kept afterwards: a log is not to be in memory for longer than it takes. */
-static struct error *go_on(struct op *op, void *context)
+static struct error *go_on(struct op *op, void *context, size_t rows)
 {
 	const struct crossing *crossing = context;
-	return crossing->scope ? solve_keep_pace(op, crossing->scope, 0) : NULL;
+	return solve_keep_pace(op, crossing->scope, rows);
 }
 
-static struct error *hold_against_log(struct op *op, struct mail_store *store,
-	struct account_id account, const struct repaired *only, uint64_t version,
-	struct solve_report *report)
+struct repairing {
+	struct mail_store *store;
+	struct account_id account;
+	struct log_selection only;
+	struct solve_report *report;
+	uint64_t told_from; /* out: the log tells all from there on, 0: from the start */
+};
+
+static struct error *hold_share(struct op *op, const struct repairing *r,
+	const struct log_share *share, const struct repair_bounds *reach,
+	struct repair_report *report)
 {
-	struct account_static state;
-	struct log_walk log;
-	TRY(commit_read(op, store->commit, account, read_state, &state));
-	TRY(commit_log_walk(
-		op, store->commit, account, only->is_vault ? vault_solved_from() : 0, &log));
-	struct crossing crossing = {
-		.op = op, .store = store, .account = account, .scope = only->scope};
-	struct repair_bounds bounds = {.applied = state.applied,
-		.newest = version ? version : state.modseq,
-		.version = version,
-		.find_later = find_later,
-		.go_on = go_on,
-		.context = &crossing};
-	struct row_changes all;
-	struct row_changes held;
-	row_changes_init(&all, &op->arena);
-	row_changes_init(&held, &op->arena);
-	crossing.whole_from = whole_from(op, account, &log, report);
-	if (only->ret_told_from && !log.is_complete)
-		*only->ret_told_from =
-			MAX_OF(crossing.whole_from, log.count ? log.rows[0].modseq : state.modseq);
-	if (crossing.whole_from)
-		bounds.is_certain = is_certain;
-	for (size_t i = 0; i < log.count && log.rows[i].modseq <= bounds.newest; i++) {
-		TRY(go_on(op, &crossing));
-		TRY(derive_projections(op, account, &log.rows[i], &all));
-	}
-	for (size_t i = 0; i < all.count; i++)
-		if (is_held_against_log(&all.items[i]) && is_repaired(only, &all.items[i]))
-			row_changes_add(&held, &all.items[i]);
-	struct error *err = projection_repair(op, store->engine, &held, &bounds, &report->rows);
+	struct crossing crossing = {.op = op,
+		.store = r->store,
+		.account = r->account,
+		.scope = r->only.scope,
+		.whole_from = share->whole_from};
+	const struct vault_bounds of_vault = {
+		share->whole_from, reach->applied, reach->version, &share->marks, r->only.scope};
+	struct repair_bounds bounds = *reach;
+	bounds.is_certain = share->whole_from ? is_certain : NULL;
+	bounds.find_later = find_later;
+	bounds.go_on = go_on;
+	bounds.context = &crossing;
+	struct error *err = projection_repair(op, r->store->engine, &share->rows, &bounds, report);
 	forget_known(&crossing);
-	const struct vault_bounds of_vault = {crossing.whole_from, state.applied, version, &log};
-	if (err || !uuid_is_nil(only->mailbox.uuid))
+	if (err || !share->others.count)
 		return err;
-	TRY(solve_vault(op, store, account, &all, &of_vault, &report->rows));
-	return only->is_vault ? NULL : solve_once(op, store->engine, &all, &bounds, &report->rows);
+	TRY(solve_vault(op, r->store, r->account, &share->others, &of_vault, report));
+	return solve_once(op, r->store->engine, &share->others, &bounds, report);
 }
 
-static struct error *repair(struct op *op, struct mail_store *store, struct account_id account,
-	const struct repaired *only, struct solve_report *inout_report)
+/* The first reading of the log finds out how many shares it takes. */
+static struct error *read_share(
+	struct op *op, struct repairing *r, uint64_t newest, struct log_share *ret_share)
 {
-	struct solve_report found = {0};
-	struct solve_report mended = {0};
-	uint64_t version;
-	TRY(hold_against_log(op, store, account, only, 0, &found));
-	metric_add(&holes, (int64_t)found.log_holes);
-	inout_report->log_holes += found.log_holes;
-	inout_report->log_damaged += found.log_damaged;
-	if (!(found.rows.missing + found.rows.stale + found.rows.orphaned)) {
-		inout_report->rows.checked += found.rows.checked;
+	TRY(log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report));
+	if (!ret_share->is_too_large) {
+		r->only.shares = MAX_OF(r->only.shares, 1U);
 		return NULL;
 	}
-	TRY(step_modseq(op, store, account, &version));
-	struct error *err = hold_against_log(op, store, account, only, version, &mended);
-	repair_report_add(&inout_report->rows, &mended.rows);
-	return err;
+	size_t shares = (ret_share->change_count - 1) / mail_settings.compared_changes + 1;
+	r->only.shares = (uint32_t)MIN_OF(shares, (size_t)SHARES_MOST);
+	log_share_done(ret_share);
+	return log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report);
+}
+
+static struct error *hold_against_log(
+	struct op *op, struct repairing *r, uint64_t version, struct repair_report *report)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct account_static state;
+	struct log_share share;
+	TRY(commit_read(op, r->store->commit, r->account, read_state, &state));
+	const struct repair_bounds reach = {.applied = state.applied,
+		.newest = version ? version : state.modseq,
+		.version = version};
+	struct error *err = read_share(op, r, reach.newest, &share);
+	if (!err)
+		err = hold_share(op, r, &share, &reach, report);
+	if (share.whole_from || !share.has_beginning)
+		r->told_from = MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
+	log_share_done(&share);
+	return op_release(op, mark, err);
+}
+
+static struct error *repair_share(struct op *op, struct repairing *r)
+{
+	struct repair_report found = {0};
+	uint64_t version;
+	TRY(hold_against_log(op, r, 0, &found));
+	if (!(found.missing + found.stale + found.orphaned)) {
+		r->report->rows.checked += found.checked;
+		return NULL;
+	}
+	/* So that a round does the rest at its higher rate. */
+	if (r->only.scope)
+		mail_watch_damaged(r->store->watch, r->account);
+	TRY(step_modseq(op, r->store, r->account, &version));
+	return hold_against_log(op, r, version, &r->report->rows);
+}
+
+static struct error *repair(struct op *op, struct repairing *r)
+{
+	do
+		TRY(repair_share(op, r));
+	while (++r->only.share < r->only.shares);
+	return NULL;
 }
 
 struct error *repair_by_log(struct op *op, struct mail_store *store, struct account_id account,
 	const struct solve_scope *scope, struct solve_report *inout_report)
 {
-	const struct repaired all = {.scope = scope};
-	return repair(op, store, account, &all, inout_report);
+	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
+	return repair(op, &all);
 }
 
 struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct solve_report *inout_report)
 {
-	const struct repaired only = {.mailbox = mailbox, .uids = uids};
-	return repair(op, store, account, &only, inout_report);
+	struct repairing some = {
+		store, account, {.mailbox = mailbox, .uids = uids}, inout_report, 0};
+	return repair(op, &some);
 }
 
 struct error *repair_vault_by_log(
 	struct op *op, struct mail_store *store, struct account_id account)
 {
-	const struct repaired only = {.is_vault = true};
 	struct solve_report report = {0};
-	return repair(op, store, account, &only, &report);
+	struct repairing vault = {store, account, {.is_vault = true}, &report, 0};
+	return repair(op, &vault);
 }
 
 /* Before there is another data centre again, the account must say that this one is its home. */
@@ -285,7 +260,7 @@ static struct error *take_home(struct op *op, struct mail_store *store, struct a
 
 struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, size_t rows)
 {
-	if (!scope->pace || scope->pace(scope->pace_context, rows))
+	if (!scope || !scope->pace || scope->pace(scope->pace_context, rows))
 		return NULL;
 	return op_fail(op, ERR_CANCELLED, "solving was stopped");
 }
@@ -295,16 +270,12 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	struct solve_report *inout_report)
 {
 	struct mailbox_list list;
-	uint64_t told_from = 0;
-	const struct repaired all = {.scope = scope, .ret_told_from = &told_from};
-	uint64_t checked = inout_report->rows.checked;
+	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
 	if (scope->parts & SOLVE_ROWS) {
-		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(take_home(op, store, account));
-		TRY(repair(op, store, account, &all, inout_report));
+		TRY(repair(op, &all));
+		uint64_t checked = inout_report->rows.checked;
 		TRY(solve_grants(op, store, account, inout_report));
-		/* The log of all its days is not kept while others have their turn. */
-		arena_release(&op->arena, mark);
 		TRY(solve_keep_pace(op, scope, inout_report->rows.checked - checked));
 	}
 	if (!(scope->parts & ~(unsigned)SOLVE_ROWS))
@@ -313,9 +284,9 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	for (size_t i = 0; i < list.count; i++) {
 		struct error *err =
 			solve_mailbox(op, store, account, list.items[i].path, scope, inout_report);
-		if (!err && told_from && scope->parts & SOLVE_PLACES)
+		if (!err && all.told_from && scope->parts & SOLVE_PLACES)
 			err = solve_places(op, store, account, &list.items[i],
-				told_from + CLOCKS_APART_US, scope, &inout_report->rows);
+				all.told_from + CLOCKS_APART_US, scope, &inout_report->rows);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}

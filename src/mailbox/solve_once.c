@@ -56,9 +56,10 @@ static struct error *solve_keys(struct op *op, struct engine *engine, const stru
 			.table = &once_table, .partition = change->partition, .key = change->key};
 		if (page->count < PAGE)
 			continue;
+		TRY(bounds->go_on(op, bounds->context, page->count));
 		TRY(solve_page(op, engine, page, report));
-		TRY(bounds->go_on(op, bounds->context));
 	}
+	TRY(bounds->go_on(op, bounds->context, page->count));
 	return solve_page(op, engine, page, report);
 }
 

@@ -932,6 +932,67 @@ static void a_damaged_account_comes_first_but_not_for_ever(void **state)
 	in_use_done(&in_use);
 }
 
+static bool note_most(void *context, size_t rows)
+{
+	size_t *most = context;
+	*most = MAX_OF(*most, rows);
+	return true;
+}
+
+static void a_long_log_is_held_against_its_rows_share_by_share(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct expunge_result expunged;
+	struct uid_set some = {.arena = &m->op.arena};
+	struct solve_report whole = {0}, shared = {0};
+	size_t most = 0, usual = mail_settings.compared_changes;
+	const struct solve_scope scope = {
+		.parts = SOLVE_ROWS, .pace = note_most, .pace_context = &most};
+	uid_set_add_range(&some, 21, MESSAGES);
+	assert_null(
+		mailbox_expunge(&m->op, m->store, m->account, w->inbox, &some, false, &expunged));
+	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &whole));
+	for (uint32_t uid = 1; uid <= 20; uid++)
+		write_row(w, uid, NULL);
+	most = 0;
+	mail_settings.compared_changes = 10;
+	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &shared));
+	mail_settings.compared_changes = usual;
+	assert_int_equal(shared.rows.checked, whole.rows.checked);
+	assert_int_equal(shared.rows.fixed, 20);
+	assert_in_range(most, 1, MESSAGES);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static void a_row_of_the_log_may_stand_in_the_next_segment(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct account_static account = {0};
+	struct engine_rows last;
+	struct mutations moved;
+	while (!account.segment) {
+		mail_world_commit_nothing(m);
+		assert_null(commit_read_state(&m->op, m->store->commit, m->account, &account));
+	}
+	struct slice first = key_log_segment(&m->op.arena, m->account, 0);
+	assert_null(engine_scan(m->engine, &m->op, &account_log_table, first, SLICE_NONE,
+		SLICE_NONE, 4, true, READ_NORMAL, &last));
+	mutations_init(&moved, &m->op.arena);
+	for (size_t i = 1; i < last.count; i++)
+		mutations_put(&moved, &account_log_table,
+			key_log_segment(&m->op.arena, m->account, 1), last.rows[i].key,
+			last.rows[i].value, last.rows[i].version);
+	mutations_delete(&moved, &account_log_table, first, last.rows[1].key, account.modseq);
+	assert_null(engine_write(m->engine, &m->op, moved.items, moved.count, DURABLE));
+	damage_row(w, &account_log_table, first, last.rows[2].key);
+	write_row(w, 5, NULL);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.log_holes + report.log_damaged, 0);
+	assert_int_equal(report.rows.fixed, 1);
+}
+
 int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -970,6 +1031,8 @@ int main(void)
 		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
 		SCENARIO(a_sample_shows_a_lost_row_place_or_summary),
 		SCENARIO(a_damaged_account_comes_first_but_not_for_ever),
+		SCENARIO(a_long_log_is_held_against_its_rows_share_by_share),
+		SCENARIO(a_row_of_the_log_may_stand_in_the_next_segment),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

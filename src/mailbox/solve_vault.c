@@ -65,36 +65,52 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 	}
 }
 
-static void find_mark(
-	struct vault_repair *r, const struct hash_map *by_key, struct deletion *deletion)
+/* What the log tells of a deletion, as MODSEQs. Found by what their keys have in common. */
+struct marks {
+	uint8_t first_byte; /* of vault_once_key */
+	uint64_t back, away, purged;
+};
+
+void vault_expect_marks(
+	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault)
 {
-	uint64_t modseq = deletion->gone->modseq;
-	const struct log_row *purge =
-		hash_map_find(by_key, vault_mark_key(r->op, deletion->id, modseq, GONE_PURGED));
-	const struct log_row *away =
-		hash_map_find(by_key, vault_mark_key(r->op, deletion->id, modseq, GONE_RESTORED));
-	const struct log_row *back =
-		hash_map_find(by_key, vault_once_key(r->op, deletion->id, modseq));
-	if (purge) {
-		deletion->state = GONE_PURGED;
-		deletion->marked = purge->modseq;
-	} else if (away || (back && back->modseq <= r->bounds->applied)) {
-		deletion->state = GONE_RESTORED;
-	}
+	struct message_id id;
+	if (vault->modseq < vault_solved_from() ||
+		!uuid_from_slice(slice_from(vault->key, 1), &id.uuid))
+		return;
+	struct slice key = vault_once_key(op, id, vault->modseq);
+	struct marks *told = ARENA_NEW(arena, struct marks);
+	told->first_byte = (uint8_t)key.ptr[0];
+	hash_map_put(marks, slice_from(key, 1), told);
 }
 
-static void find_marks(struct vault_repair *r)
+void vault_note_mark(const struct hash_map *marks, const struct log_row *row)
 {
-	const struct log_walk *log = r->bounds->log;
-	struct hash_map by_key; /* once key -> struct log_row */
-	hash_map_init(&by_key);
-	for (size_t i = 0; i < log->count && r->first; i++)
-		if (log->rows[i].row.once_key.len)
-			hash_map_put(&by_key, log->rows[i].row.once_key, &log->rows[i]);
-	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next)
-		if (deletion->vault)
-			find_mark(r, &by_key, deletion);
-	hash_map_done(&by_key);
+	struct slice key = row->row.once_key;
+	struct marks *told = key.len ? hash_map_find(marks, slice_from(key, 1)) : NULL;
+	if (!told)
+		return;
+	int state = (uint8_t)key.ptr[0] ^ told->first_byte;
+	if (state == GONE_PURGED)
+		told->purged = row->modseq;
+	else if (state == GONE_RESTORED)
+		told->away = row->modseq;
+	else if (!state)
+		told->back = row->modseq;
+}
+
+static void find_mark(struct vault_repair *r, struct deletion *deletion)
+{
+	struct slice key = vault_once_key(r->op, deletion->id, deletion->gone->modseq);
+	const struct marks *told = hash_map_find(r->bounds->marks, slice_from(key, 1));
+	if (!told)
+		return;
+	if (told->purged) {
+		deletion->state = GONE_PURGED;
+		deletion->marked = told->purged;
+	} else if (told->away || (told->back && told->back <= r->bounds->applied)) {
+		deletion->state = GONE_RESTORED;
+	}
 }
 
 static struct engine_read read_of(const struct row_change *change)
@@ -126,6 +142,7 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 		if (r->page[i]->vault)
 			reads[count++] = read_of(r->page[i]->vault);
 	}
+	TRY(solve_keep_pace(r->op, r->bounds->scope, count));
 	TRY(engine_get_many(r->store->engine, r->op, reads, count, READ_NORMAL));
 	report->checked += count;
 	const struct engine_read *read = reads;
@@ -239,6 +256,7 @@ static struct error *mend(struct vault_repair *r, struct repair_report *report)
 static struct error *repair(struct vault_repair *r, struct repair_report *report)
 {
 	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
+		find_mark(r, deletion);
 		r->page[r->count++] = deletion;
 		if (r->count == PAGE)
 			TRY(look_at_page(r, report));
@@ -254,7 +272,6 @@ struct error *solve_vault(struct op *op, struct mail_store *store, struct accoun
 	struct vault_repair r = {.op = op, .store = store, .account = account, .bounds = bounds};
 	hash_map_init(&r.deletions);
 	find_deletions(&r, changes);
-	find_marks(&r);
 	struct error *err = repair(&r, inout_report);
 	hash_map_done(&r.deletions);
 	return err;

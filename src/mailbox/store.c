@@ -19,7 +19,8 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.share_min_bytes = KIB(64),
 	.keeps_vault = true,
 	.watch_rate = 5000,
-	.summary_cache_bytes = MIB(32)};
+	.summary_cache_bytes = MIB(32),
+	.compared_changes = 100000};
 
 /* A longer summary, of a message of very many parts, is read anew each time. */
 #define SUMMARY_KEPT_MOST KIB(64)

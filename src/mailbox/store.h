@@ -15,6 +15,7 @@ struct mail_settings {
 	bool keeps_vault;         /* what is expunged can be listed and restored as long */
 	uint64_t watch_rate;      /* rows of accounts in use held against their truth in a second */
 	uint64_t summary_cache_bytes; /* of a store that is opened from now on */
+	size_t compared_changes;      /* of the log, in memory while rows are held against them */
 };
 
 extern struct mail_settings mail_settings;

@@ -196,7 +196,8 @@ MUST_CHECK struct error *solve_mailbox(struct op *op, struct mail_store *store,
 	struct solve_report *inout_report);
 /* Of the append that restores: one deletion is restored once, whatever is repeated. */
 struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq);
-/* Of the empty commit that tells that a deletion was restored or purged. */
+/* Of the empty commit that tells that a deletion was restored or purged: the same key, with the
+ * state XORed into its first byte. */
 struct slice vault_mark_key(
 	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
 /* The candidate that does not wait for the grace period. */
@@ -206,12 +207,18 @@ uint64_t vault_solved_from(void);
 /* As repair_by_log, of the vault's rows alone. */
 MUST_CHECK struct error *repair_vault_by_log(
 	struct op *op, struct mail_store *store, struct account_id account);
+/* While the log is read: makes room in `marks` for the deletion that made this row of the vault,
+ * and notes there what a later row of the log tells of it. */
+void vault_expect_marks(
+	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
+void vault_note_mark(const struct hash_map *marks, const struct log_row *row);
 /* Holds the rows that show deleted messages against the log's changes, which reach up to now. */
 struct vault_bounds {
 	uint64_t whole_from; /* the log has a hole before */
 	uint64_t applied;    /* rows of later changes are still owed */
 	uint64_t version;    /* as repair_bounds has it */
-	const struct log_walk *log;
+	const struct hash_map *marks;
+	const struct solve_scope *scope;
 };
 MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
 	struct account_id account, const struct row_changes *changes,
@@ -256,6 +263,9 @@ MUST_CHECK struct error *commit_healed(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *derive_projections(struct op *op, struct account_id account,
 	const struct log_row *log, struct row_changes *out);
 MUST_CHECK struct error *undo_append(struct op *op, struct engine *engine, struct slice detail);
+
+/* Adds a copy of a derived change that needs no arena but that of `out`. */
+void keep_derived(struct row_changes *out, const struct row_change *change);
 
 /* Adds what the account's log above `modseq` means for other tables. */
 MUST_CHECK struct error *derive_since(struct op *op, struct mail_store *store,

@@ -46,6 +46,7 @@ static void set_up(struct sim_world *w)
 	w->boxes[2] = SLICE("Trash");
 	/* Small, so that trimming, mapping and waiting happen. */
 	commit_settings.tail_entries = 6 + sim_below(12);
+	mail_settings.compared_changes = 4 * commit_settings.tail_entries - 12;
 	commit_settings.group_changes = 1 + sim_below(6);
 	commit_settings.resolve_budget_ms = 20 + sim_below(200);
 	for (int i = 0; i < w->node_count; i++) {
