@@ -134,19 +134,21 @@ static void many_rows_are_read_at_once(void **state)
 {
 	struct world *w = *state;
 	enum { ROWS = 150 };
-	struct engine_read reads[ROWS] = {0};
+	struct engine_read reads[ROWS + 1] = {0};
 	struct mutations list;
 	mutations_init(&list, &w->op.arena);
 	for (uint32_t i = 0; i < ROWS; i++) {
 		struct engine_read *read = &reads[i];
 		read->table = &mailbox_map_table;
-		read->partition = text_of(w, i % 2 ? "p" : "q");
-		read->key = key_u32_row(&w->op.arena, i);
+		read->partition = text_of(w, i % 64 == 1 ? "alone" : i % 2 ? "p" : "q");
+		read->key = key_u32_row(&w->op.arena, ROWS - i);
 		if (i % 3)
 			mutations_put(&list, read->table, read->partition, read->key, read->key, i);
 	}
 	assert_null(engine_write(w->engine, &w->op, list.items, list.count, DURABLE));
-	assert_null(engine_get_many(w->engine, &w->op, reads, ROWS, READ_NORMAL));
+	reads[ROWS] = reads[ROWS - 1];
+	assert_null(engine_get_many(w->engine, &w->op, reads, ROWS + 1, READ_NORMAL));
+	assert_true(reads[ROWS].found && reads[ROWS].row.version == ROWS - 1);
 	for (uint32_t i = 0; i < ROWS; i++) {
 		assert_int_equal(reads[i].found, i % 3 != 0);
 		if (!reads[i].found)

@@ -11,6 +11,7 @@ enum scan_bound { SCAN_FROM = 1, SCAN_TO = 2, SCAN_BACKWARDS = 4, SCAN_VARIANTS 
 struct table_statements {
 	const struct table *table;
 	struct cql_statement *get;
+	struct cql_statement *get_several; /* of one partition */
 	struct cql_statement *get_state;
 	struct cql_statement *scan[SCAN_VARIANTS];
 	struct cql_statement *put;

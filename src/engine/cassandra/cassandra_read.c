@@ -91,7 +91,7 @@ struct error *cassandra_get(struct replicated *store, struct op *op, const struc
 
 /* ---- several rows at once ---- */
 
-/* So many requests are under way together. */
+/* So many rows are asked for together. */
 #define READS_TOGETHER 64
 
 static bool is_static_row(const struct engine_read *read)
@@ -99,15 +99,54 @@ static bool is_static_row(const struct engine_read *read)
 	return read->table->kind == TABLE_CAS && !read->key.len;
 }
 
-static struct cql_request request_of(struct replicated *store, struct op *op,
-	const struct engine_read *read, enum level level, struct cql_bound *bound)
+/* Small rows of one partition are one request. */
+static bool goes_with(const struct engine_read *a, const struct engine_read *b)
 {
+	return a->table == b->table && a->table->kind == TABLE_PLAIN && !a->table->large_values &&
+	       slice_equal(a->partition, b->partition);
+}
+
+/* The reads that one request answers. */
+struct question {
+	const struct engine_read *first;
+	uint32_t count;
+	struct buf keys; /* as the elements of a list */
+};
+
+/* Returns which question has taken it. */
+static size_t ask_for(struct arena *arena, struct question *questions, size_t *inout_count,
+	const struct engine_read *read)
+{
+	size_t at = 0;
+	while (at < *inout_count && !goes_with(questions[at].first, read))
+		at++;
+	if (at == *inout_count)
+		questions[(*inout_count)++] =
+			(struct question){.first = read, .keys = buf_in(arena)};
+	questions[at].count++;
+	buf_u32(&questions[at].keys, (uint32_t)read->key.len);
+	buf_append(&questions[at].keys, read->key);
+	return at;
+}
+
+static struct cql_request request_of(
+	struct replicated *store, struct op *op, const struct question *question, enum level level)
+{
+	const struct engine_read *read = question->first;
 	const struct table_statements *statements = cassandra_statements(store, read->table);
+	struct cql_bound *bound = ARENA_NEW(&op->arena, struct cql_bound);
 	struct cql_value *values = ARENA_ARRAY(&op->arena, struct cql_value, 2);
 	values[0] = cql_from_bytes(read->partition);
 	values[1] = cql_from_bytes(read->key);
 	*bound = is_static_row(read) ? (struct cql_bound){statements->get_state, NULL, values, 1}
 				     : (struct cql_bound){statements->get, NULL, values, 2};
+	if (question->count > 1) {
+		struct buf list = buf_in(&op->arena);
+		buf_u32(&list, question->count);
+		buf_append(&list, buf_as_slice(&question->keys));
+		values[1] = cql_from_bytes(buf_as_slice(&list));
+		bound->statement = statements->get_several;
+	}
 	return (struct cql_request){.statements = bound,
 		.count = 1,
 		.level = cassandra_level(level),
@@ -115,9 +154,27 @@ static struct cql_request request_of(struct replicated *store, struct op *op,
 		.idempotent = true};
 }
 
-static struct error *take_row(
+static struct error *take_of_several(
 	struct op *op, const struct cql_result *result, struct engine_read *read)
 {
+	TRY(expect_columns(op, result, 3, read->table));
+	size_t at = 0;
+	while (at < result->row_count &&
+		!slice_equal(cql_to_bytes(cql_at(result, at, 0)), read->key))
+		at++;
+	read->found = at < result->row_count && cql_at(result, at, 1).length >= 0;
+	if (read->found)
+		read->row = (struct engine_row){.key = read->key,
+			.value = cql_to_bytes(cql_at(result, at, 1)),
+			.version = number_of(cql_at(result, at, 2))};
+	return NULL;
+}
+
+static struct error *take_row(struct op *op, const struct question *question,
+	const struct cql_result *result, struct engine_read *read)
+{
+	if (question->count > 1)
+		return take_of_several(op, result, read);
 	return is_static_row(read)
 		       ? take_state(op, result, read->table, &read->found, &read->row)
 		       : take_keyed(op, result, read->table, read->key, &read->found, &read->row);
@@ -127,19 +184,24 @@ static struct error *get_together(struct replicated *store, struct op *op,
 	struct engine_read *reads, size_t count, enum level level, struct failure *ret_failure)
 {
 	struct arena *arena = &op->arena;
-	struct cql_bound *bound = ARENA_ARRAY(arena, struct cql_bound, count);
-	struct cql_request *requests = ARENA_ARRAY(arena, struct cql_request, count);
-	struct cql_result *results = ARENA_ARRAY(arena, struct cql_result, count);
-	struct cql_failure *whys = ARENA_ARRAY(arena, struct cql_failure, count);
-	struct error **errors = ARENA_ARRAY(arena, struct error *, count);
+	struct question *questions = ARENA_ARRAY(arena, struct question, count);
+	size_t *asked_by = ARENA_ARRAY(arena, size_t, count);
+	size_t asked = 0;
 	for (size_t i = 0; i < count; i++)
-		requests[i] = request_of(store, op, &reads[i], level, &bound[i]);
-	cql_execute_many(op, cassandra_of(store)->cluster, requests, count, results, whys, errors);
+		asked_by[i] = ask_for(arena, questions, &asked, &reads[i]);
+	struct cql_request *requests = ARENA_ARRAY(arena, struct cql_request, asked);
+	struct cql_result *results = ARENA_ARRAY(arena, struct cql_result, asked);
+	struct cql_failure *whys = ARENA_ARRAY(arena, struct cql_failure, asked);
+	struct error **errors = ARENA_ARRAY(arena, struct error *, asked);
+	for (size_t i = 0; i < asked; i++)
+		requests[i] = request_of(store, op, &questions[i], level);
+	cql_execute_many(op, cassandra_of(store)->cluster, requests, asked, results, whys, errors);
 	for (size_t i = 0; i < count; i++) {
-		if (errors[i])
-			return cassandra_fail(op, FAILURE_OF_READ, &whys[i], errors[i],
+		size_t by = asked_by[i];
+		if (errors[by])
+			return cassandra_fail(op, FAILURE_OF_READ, &whys[by], errors[by],
 				reads[i].table, ret_failure);
-		TRY(take_row(op, &results[i], &reads[i]));
+		TRY(take_row(op, &questions[by], &results[by], &reads[i]));
 	}
 	return NULL;
 }

@@ -86,6 +86,12 @@ static void make_plain_statements(struct arena *arena, struct table_statements *
 			"SELECT value, writetime(value) FROM %s.%s WHERE partition = ? AND key = ?",
 			keyspace, name),
 		true);
+	out->get_several = cql_statement(cluster,
+		arena_printf(arena,
+			"SELECT key, value, writetime(value) FROM %s.%s WHERE partition = ? AND "
+			"key IN ?",
+			keyspace, name),
+		true);
 	out->put = cql_statement(cluster,
 		arena_printf(arena,
 			"INSERT INTO %s.%s (partition, key, value) VALUES (?, ?, ?) USING "
