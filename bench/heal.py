@@ -64,6 +64,7 @@ def measure(server, rows, mails):
     print(f"{mails:,} messages, {damaged:,} rows damaged; load {os.getloadavg()[0]:.1f}")
     print(f"the first round ended {time.monotonic() - begun:.0f} s after the sign-in; at most {peak_mib(server)} MiB", flush=True)
     server.settings["content.watch_rate"] = "0"
+    server.settings["tasks.rate"] = "0"
     server.restart()
     print(f"rows that it left to the tasks: {fixed_by(server, 'solve') + fixed_by(server, 'summaries')}")
 

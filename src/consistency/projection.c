@@ -281,6 +281,7 @@ struct repairing {
 	struct engine_read reads[REPAIRED_TOGETHER];
 	size_t count;
 	struct pending *unlike; /* rows that are not as the changes make them */
+	bool has_differed;
 };
 
 static bool is_unlike(const struct repair_bounds *bounds, const struct pending *row,
@@ -343,6 +344,21 @@ static struct error *pass_over_changed(
 	return NULL;
 }
 
+/* A comparison that writes nothing ends at the first damage: the repair reads all again. So that a
+ * busy account's log is not asked for at each page, only the first page that differs may end it. */
+static struct error *is_decided(
+	struct op *op, struct repairing *r, const struct work *work, bool *ret_is)
+{
+	*ret_is = false;
+	if (r->bounds->version || !r->unlike || r->has_differed)
+		return NULL;
+	r->has_differed = true;
+	TRY(pass_over_changed(op, r, work));
+	for (const struct pending *row = r->unlike; row; row = row->next_unlike)
+		*ret_is |= !row->is_changed;
+	return NULL;
+}
+
 static struct error *mend_rows(struct op *op, const struct repairing *r)
 {
 	struct mutations out;
@@ -385,8 +401,13 @@ static struct error *repair(
 		r->rows[r->count] = row;
 		r->reads[r->count++] = (struct engine_read){
 			.table = row->table, .partition = row->partition, .key = row->key};
-		if (r->count == REPAIRED_TOGETHER)
-			TRY(hold_rows(op, r));
+		if (r->count < REPAIRED_TOGETHER)
+			continue;
+		bool ends;
+		TRY(hold_rows(op, r));
+		TRY(is_decided(op, r, work, &ends));
+		if (ends)
+			return mend_rows(op, r);
 	}
 	TRY(hold_rows(op, r));
 	TRY(pass_over_changed(op, r, work));

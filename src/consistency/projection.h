@@ -77,7 +77,8 @@ struct repair_bounds {
 	uint64_t newest;  /* the changes reach up to here: a row that is newer is not judged by them
 			   */
 	/* The MODSEQ of a commit that the changes reach up to, made for this repair: it wins over
-	 * the damage, and every later commit wins over it. 0: only compare. */
+	 * the damage, and every later commit wins over it. 0: only compare, which may end at the
+	 * first damage. */
 	uint64_t version;
 	/* NULL: always. False: some of its changes may be missing, so nothing is said of it. */
 	bool (*is_certain)(void *context, const struct made_row *row);
