@@ -59,6 +59,12 @@ class World:
             last = now
             time.sleep(0.5)
 
+    def store_applied(self, server, user):
+        """Other nodes take rows for owed, and do not judge them, until a commit of their writer says that they are written."""
+        with server.imap(user) as client:
+            for subscribe in (client.subscribe, client.unsubscribe, client.subscribe):
+                ok(subscribe("INBOX"))
+
     def wait_until_mapped(self, user):
         """Maps follow the log once an account is quiet; until then they cannot be read without it."""
         log = log_of(self, user)
@@ -97,8 +103,10 @@ def world(cluster, tmp_path_factory):
         world.old = {table: world.rows.dump(table) for table, _ in TABLES}
         change(world.one, ALICE)
         world.known["Kept"] = world.known.pop("Projects")
-        world.before = everything(world.one, ALICE, world.known)
         world.wait_until_applied()
+        for server, user in ((world.one, ALICE), (world.other, BOB), (world.other, CAROL)):
+            world.store_applied(server, user)
+        world.before = everything(world.one, ALICE, world.known)
         until(lambda: len(world.rows.dump("mailbox_map")) >= 3)
         yield world
 
