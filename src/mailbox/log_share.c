@@ -28,8 +28,10 @@ static bool is_gone(const struct row_change *change)
 
 static bool is_selected(const struct log_selection *only, const struct row_change *change)
 {
+	/* A place that came back would hide its message from the vault. */
 	if (only->is_vault)
-		return is_gone(change);
+		return is_gone(change) ||
+		       (change->table == &message_table && change->kind == ROW_DELETE);
 	if (uuid_is_nil(only->mailbox.uuid))
 		return change->table == &mailbox_message_table || change->table == &message_table ||
 		       change->table == &shared_to_table || change->table == &once_table;

@@ -9,6 +9,8 @@
 /* Reclaim comes to a deletion so long after its grace period at the latest; what is older may be
  * dealt with, and is not read. */
 #define RECLAIM_LATE_US (86400 * US_PER_S)
+/* And so much before its end at the earliest, by a clock that is ahead. */
+#define RECLAIM_EARLY_US (3600 * US_PER_S)
 #define PAGE 100
 
 /* The last deletion of a message. */
@@ -39,6 +41,12 @@ uint64_t vault_solved_from(void)
 	uint64_t now_us = clock_realtime_us();
 	uint64_t kept_us = mail_settings.grace_ms * 1000 + RECLAIM_LATE_US;
 	return now_us - MIN_OF(kept_us, now_us);
+}
+
+uint64_t vault_young_from(void)
+{
+	uint64_t now_us = clock_realtime_us();
+	return now_us - MIN_OF(mail_settings.grace_ms * 1000, now_us) + RECLAIM_EARLY_US;
 }
 
 static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
@@ -186,7 +194,11 @@ static struct error *find_fate(
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
 		READ_NORMAL, &rows));
-	if (reads[0].found && rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY)
+	/* Reclaim removes the summary first; where it cannot have begun, that is lost. */
+	bool is_unplaced = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
+	bool is_young =
+		deletion->state != GONE_PURGED && deletion->gone->modseq >= vault_young_from();
+	if (reads[0].found && (is_unplaced || (!rows.count && is_young)))
 		*ret_fate = FATE_WAITING;
 	else if (!reads[0].found && !rows.count)
 		*ret_fate = FATE_RECLAIMED;

@@ -5,6 +5,7 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mailbox/message_rows.h"
 
 /* Fill-in of summaries: a message whose summary is missing is served from its content, which costs
  * a read of all of it each time. One of an older format is served as it is, and made anew.
@@ -197,22 +198,59 @@ static struct error *fill_mailbox(struct op *op, const struct filling *f)
 	return err;
 }
 
+static struct error *fill_deleted(struct op *op, const struct filling *f, struct message_id id)
+{
+	struct message_rows rows;
+	uint64_t name_hash;
+	TRY(message_rows_now(op, f->store, f->account, id, &rows));
+	if (!rows.has_gone || rows.gone.state == GONE_PURGED)
+		return NULL;
+	const struct message message = {.id = id, .blob_id.uuid = rows.gone.blob_id};
+	return fill(op, f, &message, &name_hash);
+}
+
+static struct error *fill_vault_page(
+	struct op *op, const struct filling *f, const struct message_id *ids, size_t count)
+{
+	struct message *messages = ARENA_ARRAY(&op->arena, struct message, count);
+	struct message_summary_columns *stored;
+	for (size_t i = 0; i < count; i++)
+		messages[i] = (struct message){.id = ids[i]};
+	TRY(summaries_find(op, f->store, messages, count, READ_NORMAL, &stored));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < count; i++)
+		if (!stored[i].envelope.len)
+			TRY(op_release(op, mark, fill_deleted(op, f, ids[i])));
+	f->report->checked += count;
+	return solve_keep_pace(op, f->scope, count);
+}
+
+static struct error *fill_vault(struct op *op, const struct filling *f)
+{
+	struct message_id *ids;
+	size_t count;
+	TRY(vault_young(op, f->store, f->account, &ids, &count));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t at = 0; at < count; at += PAGE)
+		TRY(op_release(op, mark,
+			fill_vault_page(op, f, ids + at, MIN_OF(count - at, (size_t)PAGE))));
+	return NULL;
+}
+
 struct error *mail_store_fill_summaries(struct op *op, struct mail_store *store,
 	struct account_id account, const struct solve_scope *scope,
 	struct fill_report *inout_report)
 {
+	struct filling f = {
+		.store = store, .account = account, .scope = scope, .report = inout_report};
 	struct mailbox_list list;
 	TRY(mailbox_list(op, store, account, &list));
 	for (size_t i = 0; i < list.count; i++) {
-		const struct filling f = {.store = store,
-			.account = account,
-			.mailbox = list.items[i].id,
-			.scope = scope,
-			.report = inout_report};
+		f.mailbox = list.items[i].id;
 		struct error *err = fill_mailbox(op, &f);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 		inout_report->mailboxes += !err;
 	}
-	return NULL;
+	return fill_vault(op, &f);
 }

@@ -20,22 +20,34 @@ METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged 
 
 static bool is_in_vault(const struct message_rows *rows, struct account_id account)
 {
-	return rows->has_gone && rows->has_summary && !rows->places.len && rows->gone.in_vault &&
+	return rows->has_gone && !rows->places.len && rows->gone.in_vault &&
 	       rows->gone.state == GONE_KEPT && uuid_equal(rows->gone.account_id, account.uuid);
 }
 
-static void fill(
-	struct message_id id, const struct message_rows *rows, struct vault_message *message)
+/* A summary that is missing or damaged hides nothing: the content tells. ERR_NOT_FOUND: that has
+ * gone too, since reclaim is at it. */
+static struct error *describe(struct op *op, struct mail_store *store, struct message_id id,
+	const struct message_rows *rows, struct vault_message *message)
 {
+	struct message_summary summary;
+	struct slice content;
 	*message = (struct vault_message){.id = id,
 		.blob.uuid = rows->gone.blob_id,
 		.deleted_us = rows->gone.modseq,
 		.path = rows->gone.path,
 		.internal_date_us = rows->gone.internal_date_us,
-		.flags = rows->gone.flags,
-		.size = rows->summary.size,
-		.envelope = rows->summary.envelope,
-		.smtp_envelope = rows->summary.smtp_envelope};
+		.flags = rows->gone.flags};
+	if (rows->has_summary) {
+		message->size = rows->summary.size;
+		message->envelope = rows->summary.envelope;
+		message->smtp_envelope = rows->summary.smtp_envelope;
+		return NULL;
+	}
+	TRY(vault_content(op, store, message, &content));
+	TRY(mime_summarise(op, content, &summary));
+	message->size = content.len;
+	message->envelope = summary.envelope;
+	return NULL;
 }
 
 static struct error *not_there(struct op *op, struct message_id id)
@@ -51,8 +63,27 @@ struct error *vault_get(struct op *op, struct mail_store *store, struct account_
 	TRY(message_rows_now(op, store, account, id, &rows));
 	if (!is_in_vault(&rows, account))
 		return not_there(op, id);
-	fill(id, &rows, ret_message);
-	return NULL;
+	return describe(op, store, id, &rows, ret_message);
+}
+
+/* Rows that neither show the message nor say what became of it are held against the log. */
+static struct error *rows_healed(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_rows *ret_rows)
+{
+	TRY(message_rows_now(op, store, account, id, ret_rows));
+	if (ret_rows->has_gone && !ret_rows->places.len)
+		return NULL;
+	heal_vault(op, store, account);
+	return message_rows_now(op, store, account, id, ret_rows);
+}
+
+struct error *vault_find(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct vault_message *ret_message)
+{
+	struct message_rows rows;
+	TRY(rows_healed(op, store, account, id, &rows));
+	return is_in_vault(&rows, account) ? describe(op, store, id, &rows, ret_message)
+					   : not_there(op, id);
 }
 
 struct error *vault_content(struct op *op, struct mail_store *store,
@@ -238,7 +269,10 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 	TRY(message_rows_read(op, l->store, &l->owed, entry->id, &rows));
 	if (is_in_vault(&rows, l->account) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
-		fill(entry->id, &rows, &message);
+		struct error *err = describe(op, l->store, entry->id, &rows, &message);
+		/* Of neither summary nor content there is nothing to restore. */
+		if (err)
+			return err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT ? NULL : err;
 		/* What was read to find that out is not kept: it may be all that was deleted. */
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(op_release(
@@ -286,6 +320,19 @@ struct error *vault_list(struct op *op, struct mail_store *store, struct account
 	*ret_messages = l.messages;
 	*ret_count = l.message_count;
 	*ret_has_more = l.has_more;
+	return NULL;
+}
+
+struct error *vault_young(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id **ret_ids, size_t *ret_count)
+{
+	const struct vault_filter young = {.since_us = vault_young_from()};
+	struct listing l = {.store = store, .account = account, .filter = &young};
+	TRY(find_entries(op, &l));
+	*ret_ids = ARENA_ARRAY(&op->arena, struct message_id, l.count + 1);
+	for (size_t i = 0; i < l.count; i++)
+		(*ret_ids)[i] = l.entries[i].id;
+	*ret_count = l.count;
 	return NULL;
 }
 
@@ -359,10 +406,10 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	struct vault_message message;
 	struct slice content;
 	struct mutations marked;
-	TRY(message_rows_now(op, store, account, id, &rows));
+	TRY(rows_healed(op, store, account, id, &rows));
 	if (!is_in_vault(&rows, account))
 		return not_there(op, id);
-	fill(id, &rows, &message);
+	TRY(describe(op, store, id, &rows, &message));
 	TRY(vault_content(op, store, &message, &content));
 	TRY(make_mailbox(op, store, target, path));
 	struct append_request request = {.account = target,
@@ -401,7 +448,7 @@ struct error *vault_purge(
 {
 	struct message_rows rows;
 	struct mutations marked;
-	TRY(message_rows_now(op, store, account, id, &rows));
+	TRY(rows_healed(op, store, account, id, &rows));
 	/* Repeated, in case the first try did only a part. */
 	bool was_purged = rows.gone.state == GONE_PURGED;
 	if (was_purged)

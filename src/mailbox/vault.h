@@ -55,6 +55,11 @@ MUST_CHECK struct error *vault_list(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_get(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct vault_message *ret_message);
 
+/* The same for a message that is expected there: before it says no it reads the log of the grace
+ * period, and puts damaged rows right. Restore and purge do so too. */
+MUST_CHECK struct error *vault_find(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, struct vault_message *ret_message);
+
 /* The whole message. ERR_NOT_FOUND: reclaim was faster. */
 MUST_CHECK struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes);

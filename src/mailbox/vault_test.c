@@ -742,6 +742,69 @@ static void a_list_is_right_though_its_rows_are_damaged(void **state)
 	}
 }
 
+static void when_its_summary_is_damaged(struct mail_world *w, struct message_id id, bool is_cut)
+{
+	struct mutations rows;
+	struct slice partition = key_id(&w->op.arena, id.uuid);
+	struct slice key = key_kind_row(&w->op.arena, MESSAGE_SUMMARY);
+	mutations_init(&rows, &w->op.arena);
+	if (is_cut)
+		mutations_put(
+			&rows, &message_table, partition, key, SLICE("x"), clock_realtime_us());
+	else
+		mutations_delete(&rows, &message_table, partition, key, clock_realtime_us());
+	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
+}
+
+static uint64_t summaries_filled(struct mail_world *w)
+{
+	struct fill_report report = {0};
+	struct solve_scope scope = {0};
+	assert_null(mail_store_fill_summaries(&w->op, w->store, w->account, &scope, &report));
+	return report.fixed;
+}
+
+static void a_damaged_summary_hides_nothing_and_is_made_anew(void **state)
+{
+	struct mail_world *w = *state;
+	struct vault_message *found;
+	struct message_id id = given_deleted(w);
+	for (int is_cut = 0; is_cut < 2; is_cut++) {
+		when_its_summary_is_damaged(w, id, is_cut);
+		assert_int_equal(listed(w, "from:carol", &found), 1);
+		assert_int_equal(found->size, strlen(mail));
+		assert_int_equal(summaries_filled(w), 1);
+		assert_int_equal(summaries_filled(w), 0);
+	}
+	assert_null(vault_purge(&w->op, w->store, w->account, id));
+	when_its_summary_is_damaged(w, id, false);
+	assert_int_equal(summaries_filled(w), 0);
+}
+
+static void a_message_is_restored_though_all_its_rows_are_lost(void **state)
+{
+	struct mail_world *w = *state;
+	struct append_result back;
+	struct message_id id = given_deleted(w);
+	when_the_vault_is_damaged(w, id, false);
+	when_its_summary_is_damaged(w, id, false);
+	assert_null(
+		vault_restore(&w->op, w->store, w->account, id, w->account, SLICE("Back"), &back));
+}
+
+static void a_place_that_comes_back_hides_nothing(void **state)
+{
+	struct mail_world *w = *state;
+	struct message_id id = given_deleted(w);
+	struct mutation place = gone_row(w, id);
+	place.key = key_place(&w->op.arena, box(w, "INBOX"), 1);
+	place.value = row_encode_in(&w->op.arena, &message_place_row, &(struct message_place){0});
+	when_it_comes_back(w, &place);
+	when_something_else_happens(w);
+	assert_false(is_kept(w, id));
+	then_vault_holds(w, 1);
+}
+
 static void what_was_restored_to_another_account_is_not_listed_again(void **state)
 {
 	struct mail_world *w = *state;
@@ -803,6 +866,9 @@ int main(void)
 		SCENARIO(a_message_is_found_by_its_message_id_as_long_as_it_is_kept),
 		SCENARIO(what_came_before_is_found_once_its_summary_is_made_anew),
 		SCENARIO(a_list_is_right_though_its_rows_are_damaged),
+		SCENARIO(a_damaged_summary_hides_nothing_and_is_made_anew),
+		SCENARIO(a_message_is_restored_though_all_its_rows_are_lost),
+		SCENARIO(a_place_that_comes_back_hides_nothing),
 		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),
 		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
 	};

@@ -10,7 +10,7 @@ import pytest
 
 from support import searching
 from support.damage import PLACE, SUMMARY, RocksRows, change_index, damage, flipped, index_file, resurrect, truth
-from support.everything import change, everything, fill, modseqs, then_same
+from support.everything import DELETED, change, everything, fill, modseqs, then_same
 from support.listings import LISTED, end_sharing, listings, share, then_healed
 from support.listings import then_notes_of_messages_are_healed, then_what_comes_back_goes_again
 from support.mailbox import Mailbox
@@ -144,7 +144,7 @@ def test_lists_are_healed_by_tasks(world):
     share(world.server, READ, COLD)
     world.run("usage")
     before = listings(world.server, READ, COLD)
-    assert len(before["vault"]["messages"]) > 10 and len(before["shared"]) > 3
+    assert len(before["vault"]["messages"]) == DELETED and len(before["shared"]) > 3
     world.server.stop()
     for table, kind in LISTED:
         assert sum(damage(world.rows, table, 0.5, 4, kind).values()) >= 2, table

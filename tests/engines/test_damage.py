@@ -11,7 +11,7 @@ import uuid
 import pytest
 
 from support.damage import PLACE, SUMMARY, CassandraRows, damage, flipped, resurrect, truth
-from support.everything import change, everything, fill, modseqs, ok, then_same
+from support.everything import DELETED, change, everything, fill, modseqs, ok, then_same
 from support.listings import LISTED, end_sharing, listings, share, then_healed
 from support.listings import then_notes_of_messages_are_healed, then_what_comes_back_goes_again
 from support.nodes import Nodes
@@ -164,7 +164,7 @@ def test_lists_are_healed_by_tasks(world):
     world.wait_until_applied()
     world.run("usage")
     before = listings(world.one, ALICE, BOB)
-    assert len(before["vault"]["messages"]) > 10 and len(before["shared"]) > 3
+    assert len(before["vault"]["messages"]) == DELETED and len(before["shared"]) > 3
     for table, kind in LISTED:
         assert sum(damage(world.rows, table, 0.5, 4, kind).values()) >= 2, table
     assert listings(world.other, ALICE, BOB) != before

@@ -16,6 +16,7 @@ def ok(answer):
 
 
 BOXES = ["INBOX", "Projects", "Lists/deep"]
+DELETED = 17  # by change(), and in no mailbox any more
 
 
 def fill_box(server, address, box, count):
@@ -96,7 +97,7 @@ def everything(server, address, known):
     """`known`: modseqs() of some time ago, by the names that mailboxes have now."""
     client = server.imap(address)
     client._simple_command("ENABLE", "QRESYNC")
-    shown = {"quota": ok(client.getquotaroot("INBOX"))}
+    shown = {"quota": ok(client.getquotaroot("INBOX")), "vault": server.ctl_json("vault", "list", address)}
     for box in names(client):
         quoted = f'"{box}"'
         numbers = "(MESSAGES UIDNEXT UIDVALIDITY UNSEEN HIGHESTMODSEQ DELETED SIZE)"

@@ -134,7 +134,7 @@ static struct error *get_content(struct admin_request *request)
 	struct vault_message message;
 	struct slice bytes;
 	TRY(find_message(request, &account, &id));
-	TRY(vault_get(&request->op, request->context->store, account, id, &message));
+	TRY(vault_find(&request->op, request->context->store, account, id, &message));
 	TRY(vault_content(&request->op, request->context->store, &message, &bytes));
 	buf_append(&request->text, bytes);
 	request->content_type = "message/rfc822";
