@@ -9,8 +9,6 @@
 /* Reclaim comes to a deletion so long after its grace period at the latest; what is older may be
  * dealt with, and is not read. */
 #define RECLAIM_LATE_US (86400 * US_PER_S)
-/* And so much before its end at the earliest, by a clock that is ahead. */
-#define RECLAIM_EARLY_US (3600 * US_PER_S)
 #define PAGE 100
 
 /* The last deletion of a message. */
@@ -41,12 +39,6 @@ uint64_t vault_solved_from(void)
 	uint64_t now_us = clock_realtime_us();
 	uint64_t kept_us = mail_settings.grace_ms * 1000 + RECLAIM_LATE_US;
 	return now_us - MIN_OF(kept_us, now_us);
-}
-
-uint64_t vault_young_from(void)
-{
-	uint64_t now_us = clock_realtime_us();
-	return now_us - MIN_OF(mail_settings.grace_ms * 1000, now_us) + RECLAIM_EARLY_US;
 }
 
 static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
@@ -175,6 +167,22 @@ enum fate {
 	FATE_RECLAIMED,
 };
 
+/* Reclaim removes a message's own content before the rows of its deletion: while that is there,
+ * they were lost. */
+static struct error *has_content(
+	struct vault_repair *r, const struct deletion *deletion, bool *ret_has)
+{
+	struct slice bytes;
+	struct arena_mark mark = arena_mark(&r->op->arena);
+	r->op->asks_store = true;
+	struct error *err = blob_read(
+		r->store->blobs, r->op, (struct blob_id){deletion->id.uuid}, 0, 1, &bytes);
+	r->op->asks_store = false;
+	*ret_has = !err;
+	bool is_told = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
+	return op_release(r->op, mark, is_told ? NULL : err);
+}
+
 static struct error *find_fate(
 	struct vault_repair *r, const struct deletion *deletion, enum fate *ret_fate)
 {
@@ -194,11 +202,10 @@ static struct error *find_fate(
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
 		READ_NORMAL, &rows));
-	/* Reclaim removes the summary first; where it cannot have begun, that is lost. */
-	bool is_unplaced = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
-	bool is_young =
-		deletion->state != GONE_PURGED && deletion->gone->modseq >= vault_young_from();
-	if (reads[0].found && (is_unplaced || (!rows.count && is_young)))
+	bool is_kept = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
+	if (reads[0].found && !rows.count)
+		TRY(has_content(r, deletion, &is_kept));
+	if (reads[0].found && is_kept)
 		*ret_fate = FATE_WAITING;
 	else if (!reads[0].found && !rows.count)
 		*ret_fate = FATE_RECLAIMED;

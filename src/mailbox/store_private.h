@@ -273,9 +273,7 @@ MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *heal_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed);
 
-/* What was deleted since then (microseconds since 1970) no node reclaims yet, unless it is purged.
- * vault_young() tells which messages those are, restored and purged ones too. */
-uint64_t vault_young_from(void);
+/* Deleted messages whose grace period has ended on no node, restored and purged ones too. */
 MUST_CHECK struct error *vault_young(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id **ret_ids, size_t *ret_count);
 

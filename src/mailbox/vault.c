@@ -16,6 +16,9 @@
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");
 
+/* Before the end of a grace period, by a clock that is ahead. */
+#define RECLAIM_EARLY_US (3600 * US_PER_S)
+
 /* ---- One message ---- */
 
 static bool is_in_vault(const struct message_rows *rows, struct account_id account)
@@ -326,7 +329,9 @@ struct error *vault_list(struct op *op, struct mail_store *store, struct account
 struct error *vault_young(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id **ret_ids, size_t *ret_count)
 {
-	const struct vault_filter young = {.since_us = vault_young_from()};
+	uint64_t now_us = clock_realtime_us();
+	uint64_t due_us = now_us - MIN_OF(mail_settings.grace_ms * 1000, now_us);
+	const struct vault_filter young = {.since_us = due_us + RECLAIM_EARLY_US};
 	struct listing l = {.store = store, .account = account, .filter = &young};
 	TRY(find_entries(op, &l));
 	*ret_ids = ARENA_ARRAY(&op->arena, struct message_id, l.count + 1);

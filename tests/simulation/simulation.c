@@ -255,6 +255,7 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	w->has_stops = w->node_count > 1 && is_wanted;
 	if (w->has_stops) {
 		commit_settings.content_age_ms = CONTENT_AGE_MS;
+		mail_settings.grace_ms = GRACE_US / 1000;
 		fiber_start(0, stop_run, w);
 		fiber_start(1, janitor_run, w);
 	}
