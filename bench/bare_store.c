@@ -3,6 +3,7 @@
  *     bare_store put THREADS SECONDS PARTITIONS BYTES ENDPOINT BUCKET ACCESS-KEY SECRET-FILE
  *     bare_store put+insert ... HOST DATACENTRE REPLICAS ENDPOINT BUCKET ACCESS-KEY SECRET-FILE
  *     bare_store put+insert+cas ... the same: the least that a mail asks of its stores
+ *     bare_store put+rows ... the same: a delivery by the data model, without its commit
  * cas: a conditional batch like a commit (a condition on a static column, one row beside it), each
  * thread on partitions of its own; insert, read: one row at the local quorum; put: one object,
  * create-only. Two seconds warm up. Prints one line of JSON, latencies in microseconds. */
@@ -64,7 +65,7 @@ static bool execute(struct op *op, const struct cql_bound *statements, size_t co
 	if (err && !errors)
 		fprintf(stderr, "bare_store: %s\n", error_chain(&op->arena, err));
 	*ret_applied = !err;
-	if (!err && result.column_count)
+	if (!err && result.row_count)
 		cql_to_boolean(cql_at(&result, 0, 0), ret_applied);
 	return !err;
 }
@@ -92,15 +93,21 @@ static bool cas(struct op *op, struct slice partition, uint64_t *modseq)
 	return answered && applied;
 }
 
-static bool insert_one(struct op *op)
+/* In one request, each into a new partition. */
+static bool insert_some(struct op *op, size_t count)
 {
-	struct uuid id = uuid_random();
-	struct slice partition = slice_of(&id, sizeof(id));
-	const struct cql_value row[] = {cql_from_bytes(partition), cql_from_bytes(partition),
-		cql_from_bytes(slice_of(content, MIN(bytes, 300u)))};
-	const struct cql_bound bound = {.statement = insert, .values = row, .value_count = 3};
+	struct cql_bound *bound = ARENA_ARRAY(&op->arena, struct cql_bound, count);
+	struct slice partition = SLICE_NONE;
+	for (size_t i = 0; i < count; i++) {
+		struct uuid id = uuid_random();
+		struct cql_value *row = ARENA_ARRAY(&op->arena, struct cql_value, 3);
+		partition = arena_dup(&op->arena, slice_of(&id, sizeof(id)));
+		row[0] = row[1] = cql_from_bytes(partition);
+		row[2] = cql_from_bytes(slice_of(content, MIN(bytes, 300u)));
+		bound[i] = (struct cql_bound){.statement = insert, .values = row, .value_count = 3};
+	}
 	bool applied;
-	return execute(op, &bound, 1, partition, &applied);
+	return execute(op, bound, count, partition, &applied);
 }
 
 /* As Holdfast asks whether an account has changed. */
@@ -140,7 +147,10 @@ static bool do_one(struct op *op, struct own_partition *partition)
 {
 	bool is_done = !strstr(what, "put") || put_one(op);
 	struct slice name = slice_of(partition->name, strlen(partition->name));
-	is_done = is_done && (!strstr(what, "insert") || insert_one(op));
+	/* Has it come before? Then its summary, its place and its once-key. */
+	if (strstr(what, "rows"))
+		return is_done && read_one(op, name) && insert_some(op, 3);
+	is_done = is_done && (!strstr(what, "insert") || insert_some(op, 1));
 	if (is_done && (strstr(what, "cas") || (strstr(what, "read") && !partition->modseq)))
 		return cas(op, name, &partition->modseq);
 	return is_done && (!strstr(what, "read") || read_one(op, name));

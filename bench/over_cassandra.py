@@ -194,7 +194,7 @@ def warm_up(table, column, server):
     while share > WARM_SHARE and time.monotonic() - begun < WARM_UP_MOST_SECONDS:
         compilers, whole = cpu_seconds("CassandraDaemon", "Compiler"), cpu_seconds("CassandraDaemon")
         load(server, "lmtp", 32, lmtp("warm"), 2)
-        load(server, "imap", 32, in_own_folder("warm", *FLAGGING), 1)
+        load(server, "imap", 256, in_own_folder("warm", *FLAGGING), 3)
         load(server, "lmtp", 32, lmtp("user%v"), 12, ACCOUNTS)
         share = (cpu_seconds("CassandraDaemon", "Compiler") - compilers) / (cpu_seconds("CassandraDaemon") - whole)
     table.add(column, "warm-up, s (the compilers' share of Cassandra's CPU at its end)", f"{time.monotonic() - begun:.0f} ({100 * share:.0f} %)")
@@ -287,6 +287,7 @@ def measure_alone(table, column, cluster, gateway, seconds):
         ("read at the local quorum", "read", 64, 1024, 300),
         ("put of 20 KiB", "put", 64, 1024, MAIL),
         ("put and insert", "put+insert", 64, 1024, MAIL),
+        ("put, read and three inserts", "put+rows", 64, 1024, MAIL),
         ("put, insert and conditional batch", "put+insert+cas", 64, 1024, MAIL),
     ):
         alone[name] = bare(what, threads, partitions, size, seconds, cluster, gateway)
@@ -326,6 +327,8 @@ def run_over(table, nodes, paxos, content, gateway, folder, seconds):
         ratio(table, column, "mail of 64 connections / put, insert and conditional batch alone", rates["mail"], least)
         ratio(table, column, "STORE in 64 accounts / conditional batches alone", rates["changes"], batch)
         ratio(table, column, "mail into one account / put and insert alone", rates["hot mail"], alone["put and insert"]["per_second"])
+        rows = alone["put, read and three inserts"]["per_second"]
+        ratio(table, column, "mail into one account / put, read and three inserts alone", rates["hot mail"], rows)
     finally:
         cluster.down()
 
