@@ -21,6 +21,11 @@ METRIC_COUNTER(swept, "swept_accounts_total", "Accounts that the sweeper looked 
 #define QUIET_SHARED_NS (30 * NS_PER_S)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_DOUBLINGS 7
+/* An edit costs a read and a write, and many of one partition little more than one. So an account
+ * rests after a turn, for each change in it that edited: from 250 a second on each rest is longer
+ * than the one before (decision 58). */
+#define REST_EACH_NS (4 * NS_PER_MS)
+#define REST_MOST_NS NS_PER_S
 #define SWEEP_PAGE 256
 /* Of several accounts that owe something at the same time so much goes together. */
 #define TOGETHER_ACCOUNTS 32
@@ -54,15 +59,19 @@ static struct error *unapplied(struct op *op, struct commit *commit, struct comm
 	return NULL;
 }
 
-/* What log rows mean for the projections. */
+/* What log rows mean for the projections. *ret_editing: how many of them edit stored rows. */
 static struct error *derive_rows(struct op *op, struct commit *commit, struct account_id account,
-	const struct log_row *rows, size_t count, struct mutations *out)
+	const struct log_row *rows, size_t count, struct mutations *out, size_t *ret_editing)
 {
 	struct row_changes changes;
 	size_t before = out->count;
 	row_changes_init(&changes, &op->arena);
-	for (size_t i = 0; i < count; i++)
+	*ret_editing = 0;
+	for (size_t i = 0; i < count; i++) {
+		size_t first = changes.count;
 		TRY(commit->rules.derive(op, account, &rows[i], &changes));
+		*ret_editing += first < changes.count && changes.items[first].kind == ROW_EDIT;
+	}
 	TRY(projection_rows(op, commit->engine, &changes, out));
 	if (is_planted(BUG_LOST_PROJECTION) && out->count > before)
 		out->count--;
@@ -74,8 +83,9 @@ static struct error *apply_newest(struct op *op, struct commit *commit, struct a
 	const struct log_row *rows, size_t count)
 {
 	struct mutations newest;
+	size_t editing;
 	mutations_init(&newest, &op->arena);
-	TRY(derive_rows(op, commit, account, rows + 1, count - 1, &newest));
+	TRY(derive_rows(op, commit, account, rows + 1, count - 1, &newest, &editing));
 	return engine_write(commit->engine, op, newest.items, newest.count, DURABLE);
 }
 
@@ -98,6 +108,7 @@ struct turn {
 	struct commit_account *account;
 	const struct log_row *rows; /* of its log */
 	size_t count;
+	size_t editing;        /* of those */
 	size_t first, written; /* its rows among all that are written */
 	struct error *err;
 	bool is_clean;     /* nothing is owed any more */
@@ -121,7 +132,7 @@ static struct error *gather(
 		TRY(apply_newest(op, commit, id, rows, count));
 		count = 1;
 	}
-	TRY(derive_rows(op, commit, id, rows, count, out));
+	TRY(derive_rows(op, commit, id, rows, count, out, &turn->editing));
 	turn->written = out->count - turn->first;
 	return NULL;
 }
@@ -156,9 +167,10 @@ struct owed {
 	struct due_entry entry; /* first: the queue's entries are these */
 	struct account_id account;
 	uint64_t due_ns;
-	unsigned failures; /* since the last success */
-	bool is_taken;     /* somebody works on it */
-	bool is_renewed;   /* meanwhile it has come to owe more */
+	uint64_t rested_ns; /* news waits until then */
+	unsigned failures;  /* since the last success */
+	bool is_taken;      /* somebody works on it */
+	bool is_renewed;    /* meanwhile it has come to owe more */
 };
 
 void owe_projections(struct commit *commit, struct account_id account)
@@ -173,6 +185,7 @@ void owe_projections(struct commit *commit, struct account_id account)
 	}
 	uint64_t due_ns = clock_monotonic_ns() + commit_settings.projection_delay_ms * NS_PER_MS;
 	owed->due_ns = MIN_OF(owed->due_ns, due_ns);
+	owed->due_ns = MAX_OF(owed->due_ns, owed->rested_ns);
 	owed->is_renewed = true;
 	if (!owed->is_taken)
 		due_queue_set(&commit->due, &owed->entry, owed->due_ns);
@@ -228,7 +241,7 @@ static uint64_t retry_pause_ns(unsigned failures)
 }
 
 static void give_back(struct commit *commit, struct account_id account, bool is_clean,
-	bool has_failed, uint64_t again_ns)
+	bool has_failed, const struct turn *turn)
 {
 	AUTO_LOCK(&commit->owed_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
@@ -237,7 +250,11 @@ static void give_back(struct commit *commit, struct account_id account, bool is_
 	if (has_failed)
 		owed->due_ns = clock_monotonic_ns() + retry_pause_ns(owed->failures);
 	else if (!owed->is_renewed)
-		owed->due_ns = again_ns;
+		owed->due_ns = turn->again_ns;
+	uint64_t rest_ns = MIN_OF(turn->editing * REST_EACH_NS, REST_MOST_NS);
+	bool rests = !has_failed && rest_ns && commit_settings.projection_delay_ms;
+	owed->rested_ns = rests ? clock_monotonic_ns() + rest_ns : 0;
+	owed->due_ns = MAX_OF(owed->due_ns, owed->rested_ns);
 	if (is_clean && !owed->is_renewed)
 		free(hash_map_remove(&commit->owed, ID_SLICE(account)));
 	else
@@ -264,7 +281,7 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 		log_debug(op, "projection-owed", FIELD_ID("account", op, id.uuid),
 			FIELD_ERROR(op, err));
 	}
-	give_back(commit, id, turn->is_clean || is_gone, err && !is_gone, turn->again_ns);
+	give_back(commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
 }
 
 /* Those that need a commit come last: it may be slow, and the others are free for whoever has news

@@ -992,6 +992,65 @@ static void a_change_gets_its_turn_beside_a_busy_node(void **state)
 	mail_store_free(elsewhere);
 }
 
+/* ---- An account that changes flags fast ---- */
+
+static uint64_t standing_ns(void)
+{
+	return now_ns;
+}
+
+static void when_reflagged(struct mail_world *mail, unsigned times)
+{
+	struct flag_result result;
+	struct uid_set first = {.arena = &mail->op.arena};
+	struct mailbox_id inbox = mail_world_status(mail, "INBOX").id;
+	uid_set_add(&first, 1);
+	for (unsigned i = 0; i < times; i++) {
+		struct flag_change change = {
+			.mode = i % 2 ? FLAGS_REMOVE : FLAGS_ADD, .flags = FLAG_SEEN};
+		assert_null(mailbox_change_flags(
+			&mail->op, mail->store, mail->account, inbox, &first, &change, &result));
+	}
+}
+
+static unsigned ms_until_applied(struct mail_world *mail)
+{
+	unsigned ms = 0;
+	for (bool is_any = false; !is_any && ms < 5000; ms++) {
+		now_ns += NS_PER_MS;
+		commit_apply_owed(&mail->op, mail->store->commit, &is_any);
+	}
+	return ms;
+}
+
+static void many_edits_make_the_next_ones_wait_a_second_at_the_most(void **state)
+{
+	static const struct world_hooks hooks = {.monotonic_ns = standing_ns,
+		.realtime_us = racing_realtime_us,
+		.random_bytes = racing_random,
+		.yield = racing_yield};
+	static const unsigned changes[] = {2, 100, 300, 2, 2};
+	static const unsigned expected_ms[] = {50, 50, 400, 1000, 50};
+	unsigned waited_ms[ARRAY_SIZE(changes)];
+	struct world *w = *state;
+	uint64_t saved_delay_ms = commit_settings.projection_delay_ms;
+	commit_settings.projection_delay_ms = 50;
+	w->mail.engine->is_shared = true;
+	when_appended(w, NULL);
+	now_ns = clock_monotonic_ns();
+	world_hooks = &hooks;
+	ms_until_applied(&w->mail);
+	for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+		when_reflagged(&w->mail, changes[i]);
+		waited_ms[i] = ms_until_applied(&w->mail);
+	}
+	world_hooks = NULL;
+	commit_settings.projection_delay_ms = saved_delay_ms;
+	assert_memory_equal(waited_ms, expected_ms, sizeof(expected_ms));
+}
+
+/* ---- What another node has made ---- */
+
 static struct error *look(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
@@ -1171,6 +1230,7 @@ int main(void)
 		SCENARIO(a_sweep_ends_when_the_server_stops),
 		SCENARIO(accounts_that_owe_rows_at_the_same_time_are_written_together),
 		SCENARIO(accounts_that_cannot_be_written_together_are_written_apart),
+		SCENARIO(many_edits_make_the_next_ones_wait_a_second_at_the_most),
 	};
 	const struct CMUnitTest about_content[] = {
 		SCENARIO(an_uncertain_append_keeps_its_blob_until_the_truth_is_known),
