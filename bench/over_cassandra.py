@@ -194,7 +194,7 @@ def warm_up(table, column, server):
     while share > WARM_SHARE and time.monotonic() - begun < WARM_UP_MOST_SECONDS:
         compilers, whole = cpu_seconds("CassandraDaemon", "Compiler"), cpu_seconds("CassandraDaemon")
         load(server, "lmtp", 32, lmtp("warm"), 2)
-        load(server, "imap", 256, in_own_folder("warm", *FLAGGING), 3)
+        load(server, "imap", 32, in_own_folder("warm", *FLAGGING), 1)
         load(server, "lmtp", 32, lmtp("user%v"), 12, ACCOUNTS)
         share = (cpu_seconds("CassandraDaemon", "Compiler") - compilers) / (cpu_seconds("CassandraDaemon") - whole)
     table.add(column, "warm-up, s (the compilers' share of Cassandra's CPU at its end)", f"{time.monotonic() - begun:.0f} ({100 * share:.0f} %)")
