@@ -6,6 +6,7 @@ sources += files(
   'digest.c',
   'due_queue.c',
   'hash_map.c',
+  'health.c',
   'log.c',
   'metric.c',
   'op.c',
@@ -23,4 +24,5 @@ scratch = files('scratch.c')
 
 unit_tests += {
   'base': files('base_test.c'),
+  'health': files('health_test.c'),
 }
