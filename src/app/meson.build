@@ -14,6 +14,9 @@ sources += files(
   'search_index.c',
   'server.c',
   'storage.c',
+  'storage_cassandra.c',
+  'storage_health.c',
+  'storage_work.c',
 )
 
 unit_tests += {
