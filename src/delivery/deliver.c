@@ -18,7 +18,8 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies)
 {
 	uint64_t share_min = mail_settings.share_min_bytes;
 	mail->has_received_id = content_has_received_id(mail->content);
-	sha256_of(mail->content, mail->digest);
+	if (mail->has_received_id)
+		sha256_of(mail->content, mail->digest);
 	mail->is_shared = copies > 1 && share_min && mail->content.len >= share_min;
 }
 
@@ -56,7 +57,7 @@ static void log_delivered(struct op *op, const struct delivery_mail *mail,
 
 static struct error *put_into_mailbox(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient, size_t index,
-	struct slice once_key)
+	struct slice once_key, bool *ret_is_retry)
 {
 	const struct delivery_target *target = &recipient->targets[index];
 	const struct smtp_envelope envelope = {.sender = mail->sender,
@@ -89,17 +90,18 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	}
 	metric_add(result.was_done_before ? &delivered_before : &delivered, 1);
 	log_delivered(op, mail, recipient, target->account, &result);
+	*ret_is_retry = result.was_done_before;
 	return NULL;
 }
 
 /* However many there are, and whatever becomes of them: the content is copied for one at a time. */
 static struct error *deliver_to_target(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient, size_t index,
-	struct slice once_key)
+	struct slice once_key, bool *ret_is_retry)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	return op_release(
-		op, mark, put_into_mailbox(op, service, mail, recipient, index, once_key));
+	return op_release(op, mark,
+		put_into_mailbox(op, service, mail, recipient, index, once_key, ret_is_retry));
 }
 
 /* Uncertain beats temporary beats permanent: the sender must try again if that can help. */
@@ -141,21 +143,23 @@ static struct error *in_words_for_sender(struct op *op, struct error *err, size_
 }
 
 struct error *deliver_message(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient,
-	struct delivery_key **ret_keys, size_t *ret_key_count)
+	struct delivery_mail *mail, const struct delivery_recipient *recipient, bool *ret_is_retry)
 {
-	struct delivery_key *keys =
-		ARENA_ARRAY(&op->arena, struct delivery_key, recipient->target_count);
-	uint8_t once_key[ONCE_KEY_SIZE];
-	delivery_once_key(mail, recipient, once_key);
-
+	uint8_t key[ONCE_KEY_SIZE];
+	struct slice once_key = SLICE_NONE;
+	if (mail->has_received_id) {
+		delivery_once_key(mail, recipient, key);
+		once_key = slice_of(key, sizeof(key));
+	}
+	*ret_is_retry = true;
 	struct error *worst = NULL;
 	size_t done = 0;
 	for (size_t i = 0; i < recipient->target_count; i++) {
-		const struct delivery_target *target = &recipient->targets[i];
+		bool is_retry = false;
 		uint64_t began_ns = clock_monotonic_ns();
-		struct error *err = deliver_to_target(
-			op, service, mail, recipient, i, slice_of(once_key, sizeof(once_key)));
+		struct error *err =
+			deliver_to_target(op, service, mail, recipient, i, once_key, &is_retry);
+		*ret_is_retry &= is_retry;
 		if (retry_rank(err) > retry_rank(worst))
 			worst = err;
 		done += !err;
@@ -163,23 +167,6 @@ struct error *deliver_message(struct op *op, const struct delivery_service *serv
 		 * from the first on, the mail would never come to the last. */
 		if (!err && op->deadline_ns)
 			op->deadline_ns += clock_monotonic_ns() - began_ns;
-		keys[i].account = target->account;
-		memcpy(keys[i].once_key, once_key, sizeof(once_key));
 	}
-	if (worst) /* the keys stay: what is done is not to be done again */
-		return in_words_for_sender(op, worst, done);
-	*ret_keys = keys;
-	*ret_key_count = mail->has_received_id ? 0 : recipient->target_count;
-	return NULL;
-}
-
-void delivery_release(struct op *op, const struct delivery_service *service,
-	const struct delivery_key *keys, size_t count)
-{
-	for (size_t i = 0; i < count; i++) {
-		struct error *err = mailbox_once_release(op, service->store, keys[i].account,
-			slice_of(keys[i].once_key, ONCE_KEY_SIZE));
-		if (err)
-			log_warn(op, "once-key-kept", FIELD_ERROR(op, err));
-	}
+	return worst ? in_words_for_sender(op, worst, done) : NULL;
 }

@@ -1,8 +1,8 @@
 #pragma once
 
-/* One message to its recipients, each with an outcome of its own. A retry of the same delivery,
- * by a sender who cannot have seen our answer, is found by its once-key and gives one copy; equal
- * mail sent again on purpose gives two. */
+/* Delivers one message to its recipients, each with its own outcome. A retry of a mail whose
+ * topmost Received field has an id is recognised by its idempotency key and gives one copy. Other
+ * mail has no key: equal bytes may be two intended mails. */
 
 #include "account/account.h"
 #include "mailbox/mailbox.h"
@@ -33,12 +33,6 @@ struct delivery_recipient {
 	size_t target_count;
 };
 
-/* A key to be given up once the sender has seen the answer. */
-struct delivery_key {
-	struct account_id account;
-	uint8_t once_key[ONCE_KEY_SIZE];
-};
-
 /* `copies`: how many mailboxes the mail goes to. */
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 
@@ -46,13 +40,8 @@ void delivery_prepare(struct delivery_mail *mail, size_t copies);
 MUST_CHECK struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
 	struct slice address, struct delivery_target **ret_targets, size_t *ret_count);
 
-/* Delivers to one recipient. NULL: it is in every target's mailbox, now or since an earlier try.
- * ret_keys[target_count], in the arena: to be released when the sender has seen success; none if
- * *ret_key_count is 0. ERR_UNCERTAIN and the temporary kinds: the sender is to try again. */
+/* Delivers to one recipient. NULL: the mail is in every target's mailbox; *ret_is_retry: an earlier
+ * attempt had already put it into all of them. After ERR_UNCERTAIN and the temporary errors the
+ * sender must retry. */
 MUST_CHECK struct error *deliver_message(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient,
-	struct delivery_key **ret_keys, size_t *ret_key_count);
-
-/* The sender has seen the answer. Failing keeps the key, which is safe: logged, not told. */
-void delivery_release(struct op *op, const struct delivery_service *service,
-	const struct delivery_key *keys, size_t count);
+	struct delivery_mail *mail, const struct delivery_recipient *recipient, bool *ret_is_retry);

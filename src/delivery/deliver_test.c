@@ -50,8 +50,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-static struct delivery_key *keys;
-static size_t key_count;
+static bool is_retry;
 
 static struct error *when_delivered(struct world *w, const char *content, const char *address)
 {
@@ -62,11 +61,9 @@ static struct error *when_delivered(struct world *w, const char *content, const 
 		.content = slice_from_cstr(content)};
 	struct delivery_recipient recipient = {.address = slice_from_cstr(address)};
 	delivery_prepare(&mail, 1);
-	keys = NULL;
-	key_count = 0;
 	TRY(delivery_resolve(&w->mail.op, &w->service, recipient.address, &recipient.targets,
 		&recipient.target_count));
-	return deliver_message(&w->mail.op, &w->service, &mail, &recipient, &keys, &key_count);
+	return deliver_message(&w->mail.op, &w->service, &mail, &recipient, &is_retry);
 }
 
 static void then_inbox_holds(struct world *w, const char *address, uint32_t count)
@@ -83,19 +80,16 @@ static void a_mail_reaches_everybody_behind_an_alias(void **state)
 {
 	struct world *w = *state;
 	assert_null(when_delivered(w, plain, "both@example.org"));
-	assert_int_equal(key_count, 2);
 	then_inbox_holds(w, "alice@example.org", 1);
 	then_inbox_holds(w, "bob@example.org", 1);
 }
 
-static void a_retry_gives_one_copy_until_the_answer_was_seen(void **state)
+static void equal_mail_without_an_id_is_stored_each_time(void **state)
 {
 	struct world *w = *state;
 	assert_null(when_delivered(w, plain, "alice@example.org"));
 	assert_null(when_delivered(w, plain, "alice@example.org"));
-	then_inbox_holds(w, "alice@example.org", 1);
-	delivery_release(&w->mail.op, &w->service, keys, key_count);
-	assert_null(when_delivered(w, plain, "alice@example.org"));
+	assert_false(is_retry);
 	then_inbox_holds(w, "alice@example.org", 2);
 }
 
@@ -131,8 +125,7 @@ static void the_envelope_is_kept_with_its_dsn_parameters(void **state)
 	delivery_prepare(&mail, 1);
 	assert_null(delivery_resolve(&w->mail.op, &w->service, recipient.address,
 		&recipient.targets, &recipient.target_count));
-	assert_null(
-		deliver_message(&w->mail.op, &w->service, &mail, &recipient, &keys, &key_count));
+	assert_null(deliver_message(&w->mail.op, &w->service, &mail, &recipient, &is_retry));
 
 	struct smtp_envelope envelope;
 	read_envelope(w, "bob@example.org", &envelope);
@@ -159,8 +152,9 @@ static void a_mail_with_an_id_keeps_its_key(void **state)
 {
 	struct world *w = *state;
 	assert_null(when_delivered(w, passed_on, "alice@example.org"));
-	assert_int_equal(key_count, 0);
+	assert_false(is_retry);
 	assert_null(when_delivered(w, passed_on, "alice@example.org"));
+	assert_true(is_retry);
 	then_inbox_holds(w, "alice@example.org", 1);
 }
 
@@ -168,13 +162,13 @@ static void what_failed_for_one_is_tried_again_for_that_one_only(void **state)
 {
 	struct world *w = *state;
 	fault_on_call(w->mail.engine, FAULT_CAS, 2, FAULT_REFUSED);
-	struct error *err = when_delivered(w, plain, "both@example.org");
+	struct error *err = when_delivered(w, passed_on, "both@example.org");
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_UNAVAILABLE);
-	assert_int_equal(key_count, 0);
 	then_inbox_holds(w, "alice@example.org", 1);
 	then_inbox_holds(w, "bob@example.org", 0);
-	assert_null(when_delivered(w, plain, "both@example.org"));
+	assert_null(when_delivered(w, passed_on, "both@example.org"));
+	assert_false(is_retry);
 	then_inbox_holds(w, "alice@example.org", 1);
 	then_inbox_holds(w, "bob@example.org", 1);
 }
@@ -202,8 +196,8 @@ static void any_fault_and_a_retry_give_one_copy(void **state)
 	uint32_t mails = 0;
 	for (size_t f = 0; f < ARRAY_SIZE(faults); f++)
 		for (unsigned n = 1; n <= 12; n++) {
-			const char *mail =
-				arena_printf(&w->mail.op.arena, "X: %zu %u\r\n\r\nbody\r\n", f, n);
+			const char *mail = arena_printf(&w->mail.op.arena,
+				"Received: by b id %zu.%u; Mon\r\n\r\nbody\r\n", f, n);
 			fault_on_call(w->mail.engine, FAULT_READS | FAULT_WRITES | FAULT_CAS, n,
 				faults[f]);
 			struct error *err = when_delivered(w, mail, "alice@example.org");
@@ -224,7 +218,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		IN_WORLD(a_mail_reaches_everybody_behind_an_alias),
-		IN_WORLD(a_retry_gives_one_copy_until_the_answer_was_seen),
+		IN_WORLD(equal_mail_without_an_id_is_stored_each_time),
 		IN_WORLD(a_mail_with_an_id_keeps_its_key),
 		IN_WORLD(the_envelope_is_kept_with_its_dsn_parameters),
 		IN_WORLD(a_torn_envelope_is_damage),

@@ -296,7 +296,7 @@ struct append_batch {
 MUST_CHECK struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 	struct append_batch *batch, struct append_result *ret_results);
 
-/* The sender has seen the answer: the same bytes again are meant again. */
+/* Forgets an idempotency key, for `import forget`. Deliveries never release theirs. */
 MUST_CHECK struct error *mailbox_once_release(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key);
 

@@ -4,7 +4,6 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -526,16 +525,6 @@ bool connection_has_hung_up(const struct connection *connection)
 {
 	struct pollfd end = {.fd = connection->origin.fd, .events = POLLRDHUP};
 	return poll(&end, 1, 0) == 1;
-}
-
-bool connection_has_input(const struct connection *connection)
-{
-	int pending = 0;
-	if (!connection->bev)
-		return false;
-	return evbuffer_get_length(input_of(connection)) ||
-	       evbuffer_get_length(bufferevent_get_input(connection->bev)) ||
-	       (ioctl(connection->origin.fd, FIONREAD, &pending) == 0 && pending > 0);
 }
 
 void connection_take(struct connection *connection, size_t len)

@@ -25,8 +25,6 @@ struct slice connection_input(struct connection *connection);
  * or be gone: only sending tells. */
 bool connection_has_hung_up(const struct connection *connection);
 
-/* Something was sent to us and not taken, here or in the kernel. */
-bool connection_has_input(const struct connection *connection);
 void connection_take(struct connection *connection, size_t len);
 
 /* Stops and resumes reading from the socket. A connection begins without reading. Input has no

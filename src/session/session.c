@@ -351,7 +351,7 @@ static void finish_step(struct session *session, enum work work, enum step step)
 /* With the lock held. */
 static bool is_next_short(const struct session *session)
 {
-	return !session->has_no_short && session->first->command.flags & COMMAND_IS_SHORT;
+	return session->first->command.flags & COMMAND_IS_SHORT;
 }
 
 /* Takes no time: memory only, or the same again as what took none. Answers wait for it. */
@@ -495,11 +495,6 @@ void session_expect(struct session *session, unsigned mode, enum lane lane, step
 	session->mode = mode;
 	session->expected = handler;
 	session->expected_lane = lane;
-}
-
-void session_keep_from_short(struct session *session, bool on)
-{
-	session->has_no_short = on;
 }
 
 bool session_is_gone(struct session *session)

@@ -71,9 +71,6 @@ struct command {
 	unsigned flags;
 	unsigned mode; /* that it was framed in */
 	const void *row;
-	/* The answers to all earlier commands had gone out before a byte of this one was here: the
-	 * client has seen them, unless its bytes and ours crossed on the line. */
-	bool follows_answers;
 	void *cursor; /* the handler's own, for STEP_MORE; NULL at first; in op->arena */
 };
 
@@ -187,10 +184,6 @@ bool session_output_is_full(struct session *session);
  * rounds, IDLE's DONE, mail behind DATA. For one frame; ask again for another. Only from a command
  * with COMMAND_ENDS_PIPELINE or one that was itself expected. */
 void session_expect(struct session *session, unsigned mode, enum lane lane, step_handler handler);
-
-/* While on, a short command goes to a worker of its lane, as any other: something is to be done
- * with it that may take time. */
-void session_keep_from_short(struct session *session, bool on);
 
 /* The client went away, or the server stops: what has not begun need not begin. Any thread. */
 bool session_is_gone(struct session *session);

@@ -61,7 +61,6 @@ struct session {
 	struct queued *framing;
 	struct slice say; /* waits until all earlier commands are answered */
 	bool input_ended;
-	bool early; /* when answers were last sent, more input was here already */
 	uint64_t last_active_ns;
 	uint64_t second_began_ns;
 	uint64_t commands_this_second;
@@ -80,7 +79,6 @@ struct session {
 	size_t binding_size;
 	bool signed_in;
 	bool is_compressed;
-	bool has_no_short; /* commands are none that are marked so */
 	struct uuid account;
 
 	struct mutex lock;

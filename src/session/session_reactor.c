@@ -85,7 +85,6 @@ static void queue_command(
 	queued->command.flags = frame->flags;
 	queued->command.row = frame->row;
 	queued->command.mode = now->mode;
-	queued->command.follows_answers = now->all_answered && !session->early;
 	queued->bytes = weight(queued);
 	uint64_t now_ns = clock_monotonic_ns();
 	bool is_late = !session->was_barred && now_ns - session->last_command_ns >= LEAVES_AFTER_NS;
@@ -298,8 +297,6 @@ static void follow_orders(struct session *session)
 	struct orders orders = take_orders(session);
 	/* Behind it: an answer that is held from then on posts again. */
 	begin_hold(session);
-	if (session->connection && orders.chunks)
-		session->early = session->framing || connection_has_input(session->connection);
 	write_chunks(session, orders.chunks);
 	if (!session->connection)
 		return;

@@ -11,7 +11,8 @@ FLAGS = ("\\Seen", "\\Flagged", "\\Answered", "\\Draft")
 
 
 def mail(token, size):
-    lines = [f"From: {token}@example.net", "To: someone@example.org", f"Subject: {token}", ""]
+    lines = [f"Received: by crash.example id {token}; Fri, 1 Jan 2027 00:00:00 +0000"]
+    lines += [f"From: {token}@example.net", "To: someone@example.org", f"Subject: {token}", ""]
     lines += [f"{token} " + "x" * 60 for _ in range(size // 80)]
     return "\r\n".join([*lines, ""]).encode()
 

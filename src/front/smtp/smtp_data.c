@@ -45,72 +45,69 @@ static void reply_error_to_all(struct op *op, struct smtp *smtp, const struct er
 		smtp_answer_error(op, smtp, err, SLICE_NONE);
 }
 
-static void remember_keys(struct smtp *smtp, const struct delivery_key *keys, size_t count)
+static void reply_delivered(struct op *op, struct smtp *smtp, size_t retries, size_t recipients)
 {
-	if (!count)
-		return;
-	smtp->keys = heap_realloc(smtp->keys, (smtp->key_count + count) * sizeof(*smtp->keys));
-	memcpy(smtp->keys + smtp->key_count, keys, count * sizeof(*keys));
-	smtp->key_count += count;
+	const char *remark = !retries                ? ""
+			     : retries == recipients ? "duplicate suppressed, already "
+						     : "duplicate suppressed for some recipients, ";
+	smtp_reply(smtp, "250 2.0.0 %sdelivered as %s", remark, uuid_text(&op->arena, op->id));
 }
 
-static void forget_keys(struct smtp *smtp, size_t from)
+/* The index of the first recipient that equals this one. */
+static size_t first_mention(const struct envelope *envelope, size_t index)
 {
-	smtp->key_count = from;
+	const struct delivery_recipient *recipients = envelope->recipients;
+	size_t first = 0;
+	while (!slice_equal(recipients[first].address, recipients[index].address) ||
+		!slice_equal(recipients[first].parameters, recipients[index].parameters))
+		first++;
+	return first;
 }
 
-static void accept_one(struct op *op, struct smtp *smtp)
-{
-	smtp_reply(smtp, "250 2.0.0 delivered as %s", uuid_text(&op->arena, op->id));
-}
-
+/* A recipient that is named twice gets two replies and one copy. */
 static void deliver_lmtp(struct op *op, struct smtp *smtp, struct delivery_mail *mail)
 {
 	const struct envelope *envelope = smtp->envelope;
+	struct error **outcomes =
+		ARENA_ARRAY(&op->arena, struct error *, envelope->recipient_count);
 	for (size_t i = 0; i < envelope->recipient_count; i++) {
 		const struct delivery_recipient *recipient = &envelope->recipients[i];
-		struct delivery_key *keys;
-		size_t count;
-		struct error *err = deliver_message(
-			op, &smtp->service->delivery, mail, recipient, &keys, &count);
-		if (err) {
-			smtp_answer_error(op, smtp, err, recipient->address);
-			continue;
-		}
-		remember_keys(smtp, keys, count);
-		accept_one(op, smtp);
+		size_t first = first_mention(envelope, i);
+		bool is_retry = true;
+		outcomes[i] = first < i ? outcomes[first]
+					: deliver_message(op, &smtp->service->delivery, mail,
+						  recipient, &is_retry);
+		if (outcomes[i])
+			smtp_answer_error(op, smtp, outcomes[i], recipient->address);
+		else
+			reply_delivered(op, smtp, is_retry, 1);
 	}
 }
 
-/* One answer for all: while any recipient may yet be reached the sender is to try again. After any
- * failure the once-keys of those that have the mail stay, and keep them from having it twice: a
- * mail program tries again even what was refused for good. */
+/* SMTP has one reply for all recipients: it is temporary while any of them may still be reached. */
 static void deliver_smtp(struct op *op, struct smtp *smtp, struct delivery_mail *mail)
 {
 	const struct envelope *envelope = smtp->envelope;
 	const struct error *worst = NULL;
 	struct slice about = SLICE_NONE;
-	size_t keys_before = smtp->key_count;
+	size_t retries = 0;
 	for (size_t i = 0; i < envelope->recipient_count; i++) {
 		const struct delivery_recipient *recipient = &envelope->recipients[i];
-		struct delivery_key *keys;
-		size_t count;
-		struct error *err = deliver_message(
-			op, &smtp->service->delivery, mail, recipient, &keys, &count);
+		bool is_retry;
+		struct error *err =
+			deliver_message(op, &smtp->service->delivery, mail, recipient, &is_retry);
 		if (!err) {
-			remember_keys(smtp, keys, count);
+			retries += is_retry;
 		} else if (!worst ||
 			   (smtp_error_is_temporary(err) && !smtp_error_is_temporary(worst))) {
 			worst = err;
 			about = recipient->address;
 		}
 	}
-	if (!worst) {
-		accept_one(op, smtp);
-		return;
-	}
-	forget_keys(smtp, keys_before);
-	smtp_answer_error(op, smtp, worst, about);
+	if (worst)
+		smtp_answer_error(op, smtp, worst, about);
+	else
+		reply_delivered(op, smtp, retries, envelope->recipient_count);
 }
 
 /* ---- The whole mail is here ---- */
@@ -148,7 +145,6 @@ static void deliver(struct op *op, struct smtp *smtp, struct spool *spool)
 		deliver_lmtp(op, smtp, &mail);
 	else
 		deliver_smtp(op, smtp, &mail);
-	session_keep_from_short(smtp->session, smtp->key_count);
 }
 
 static const char *refusal_of(unsigned flags)
@@ -164,7 +160,6 @@ static enum step data_is_here(struct op *op, struct session *session, struct com
 {
 	struct smtp *smtp = session_state(session);
 	const char *refusal = refusal_of(command->flags);
-	smtp_release_keys(op, smtp, command);
 	if (refusal) {
 		smtp->errors++;
 		reply_to_all(smtp, refusal);

@@ -33,9 +33,6 @@ struct smtp {
 	struct sasl_exchange *exchange;
 	struct account_id account; /* signed in */
 	uint64_t errors;
-	/* Keys of deliveries whose answers the client has not yet been seen to see. */
-	struct delivery_key *keys;
-	size_t key_count;
 };
 
 typedef enum step (*smtp_handler)(
@@ -56,9 +53,6 @@ bool smtp_error_is_temporary(const struct error *err);
 
 void smtp_forget_envelope(struct smtp *smtp);
 
-/* A command that can only have been sent by someone who read our answer frees the once-keys of
- * what that answer told of. */
-void smtp_release_keys(struct op *op, struct smtp *smtp, const struct command *command);
 enum step smtp_greet(struct op *op, struct session *session);
 enum step smtp_execute(struct op *op, struct session *session, struct command *command);
 void smtp_closed(struct op *op, struct session *session);

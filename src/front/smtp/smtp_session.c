@@ -234,22 +234,9 @@ enum step smtp_greet(struct op *op, struct session *session)
 	return STEP_DONE;
 }
 
-void smtp_release_keys(struct op *op, struct smtp *smtp, const struct command *command)
-{
-	/* It writes: a lane that is for memory alone leaves it to the next command. */
-	if (!smtp->key_count || !command->follows_answers || command->lane == LANE_QUICK)
-		return;
-	delivery_release(op, &smtp->service->delivery, smtp->keys, smtp->key_count);
-	free(smtp->keys);
-	smtp->keys = NULL;
-	smtp->key_count = 0;
-	session_keep_from_short(smtp->session, false);
-}
-
 enum step smtp_execute(struct op *op, struct session *session, struct command *command)
 {
 	struct smtp *smtp = session_state(session);
-	smtp_release_keys(op, smtp, command);
 	if (!command->row)
 		return smtp_refuse(smtp, "500 5.5.2 line too long");
 	/* Of a mail in chunks it takes one, and with it the rest: BDAT knows. */
@@ -267,7 +254,6 @@ void smtp_closed(struct op *op, struct session *session)
 	struct smtp *smtp = session_state(session);
 	smtp_forget_envelope(smtp);
 	sasl_free(smtp->exchange);
-	free(smtp->keys);
 }
 
 /* Whose address the sender's is, is asked of the store. */

@@ -6,7 +6,6 @@
 #define ANY_KIND (SMTP_MX | SMTP_SUBMISSION | SMTP_LMTP)
 #define SHORT_AND_LAST (COMMAND_IS_SHORT | COMMAND_ENDS_PIPELINE)
 
-/* Whatever may come right behind a mail runs in the store's lane: it gives up once-keys. */
 /* clang-format off */
 static const struct smtp_verb verbs[] = {
 	/* id                  name                    lane          flags                  known to */
@@ -17,13 +16,13 @@ static const struct smtp_verb verbs[] = {
 	{SMTP_VERB_RCPT,     SLICE_INIT("RCPT"),     LANE_STORE,   COMMAND_IS_SHORT,      ANY_KIND},
 	{SMTP_VERB_DATA,     SLICE_INIT("DATA"),     LANE_QUICK,   SHORT_AND_LAST,        ANY_KIND},
 	{SMTP_VERB_BDAT,     SLICE_INIT("BDAT"),     LANE_DELIVER, SMTP_TAKES_CHUNK,      ANY_KIND},
-	{SMTP_VERB_RSET,     SLICE_INIT("RSET"),     LANE_STORE,   0,                     ANY_KIND},
-	{SMTP_VERB_NOOP,     SLICE_INIT("NOOP"),     LANE_STORE,   0,                     ANY_KIND},
-	{SMTP_VERB_VRFY,     SLICE_INIT("VRFY"),     LANE_STORE,   0,                     ANY_KIND},
-	{SMTP_VERB_HELP,     SLICE_INIT("HELP"),     LANE_STORE,   0,                     ANY_KIND},
+	{SMTP_VERB_RSET,     SLICE_INIT("RSET"),     LANE_QUICK,   0,                     ANY_KIND},
+	{SMTP_VERB_NOOP,     SLICE_INIT("NOOP"),     LANE_QUICK,   0,                     ANY_KIND},
+	{SMTP_VERB_VRFY,     SLICE_INIT("VRFY"),     LANE_QUICK,   0,                     ANY_KIND},
+	{SMTP_VERB_HELP,     SLICE_INIT("HELP"),     LANE_QUICK,   0,                     ANY_KIND},
 	{SMTP_VERB_STARTTLS, SLICE_INIT("STARTTLS"), LANE_QUICK,   COMMAND_ENDS_PIPELINE, ANY_KIND},
 	{SMTP_VERB_AUTH,     SLICE_INIT("AUTH"),     LANE_AUTH,    COMMAND_ENDS_PIPELINE, SMTP_SUBMISSION},
-	{SMTP_VERB_QUIT,     SLICE_INIT("QUIT"),     LANE_STORE,   COMMAND_ENDS_PIPELINE, ANY_KIND},
+	{SMTP_VERB_QUIT,     SLICE_INIT("QUIT"),     LANE_QUICK,   COMMAND_ENDS_PIPELINE, ANY_KIND},
 };
 /* clang-format on */
 
