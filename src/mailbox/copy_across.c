@@ -90,8 +90,13 @@ static struct error *expunge_source(struct piece *piece, const struct across *a)
 	struct expunge_result expunged;
 	for (size_t i = 0; i < piece->count; i++)
 		uid_set_add(&uids, piece->uids[i]);
-	return mailbox_expunge(
+	struct error *err = mailbox_expunge(
 		op, a->store, a->copy->from_account, a->copy->from, &uids, false, &expunged);
+	if (!err || err->kind == ERR_NOT_FOUND)
+		return NULL;
+	/* The target has the messages, so this must not be reported as "not done". */
+	return op_fail(op, ERR_UNCERTAIN, "the messages were copied but may not be removed: %s",
+		error_chain(&op->arena, err));
 }
 
 static void add_results(

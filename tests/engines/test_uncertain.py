@@ -1,6 +1,7 @@
 """Answers are lost on purpose, at every message of a commit, between Holdfast and a real Cassandra: nothing that was
 acknowledged is lost, nothing is there twice, nothing leaks, and the ledger empties by itself."""
 
+import imaplib
 import contextlib
 import os
 import random
@@ -110,9 +111,17 @@ class Appender(threading.Thread):
                 client = client or self.sign_in()
                 number += 1
                 token = f"{self.address}-{number}"
-                kind, data = client.append("INBOX", None, None, f"Subject: {token}\r\n\r\n{token}\r\n".encode())
+                try:
+                    kind, data = client.append("INBOX", None, None, f"Subject: {token}\r\n\r\n{token}\r\n".encode())
+                except imaplib.IMAP4.abort as bye:
+                    assert "[UNAVAILABLE]" in str(bye) or "UNAVAILABLE" in str(client.untagged_responses.get("BYE")), bye
+                    self.unsure.add(token)
+                    client = None
+                    continue
+                # After NO the message is in neither set: it must never appear.
                 assert kind == "OK" or b"UNAVAILABLE" in data[0], data
-                (self.sure if kind == "OK" else self.unsure).add(token)
+                if kind == "OK":
+                    self.sure.add(token)
         except Exception as error:
             self.problem = error
 
@@ -219,8 +228,8 @@ def test_a_lost_commit_is_shown_and_resolved_by_hand(lossy):
     assert client.append("INBOX", None, None, b"Subject: first\r\n\r\nx\r\n")[0] == "OK"
     lost = proxy.add(Fault(DROP_REPLY, match=is_lwt, then=SILENT))
     blind = proxy.add(Fault(DROP_REQUEST, match=is_serial_read, then=SILENT))
-    kind, data = client.append("INBOX", None, None, b"Subject: lost\r\n\r\nx\r\n")
-    assert kind == "NO" and b"UNAVAILABLE" in data[0]
+    with pytest.raises(imaplib.IMAP4.abort, match="UNAVAILABLE"):
+        client.append("INBOX", None, None, b"Subject: lost\r\n\r\nx\r\n")
     (entry,) = server.ctl_json("uncertain", "list")["uncertain"]
     shown = server.ctl_json("uncertain", "show", entry["operation"])
     assert shown["account_modseq"] >= entry["modseq"], "the commit was carried out"

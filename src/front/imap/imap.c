@@ -294,6 +294,12 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 		command->cursor = args;
 		return STEP_MORE;
 	}
+	/* NO would mean "not done". Without a tagged reply the client has to resynchronise. */
+	if (err && err->kind == ERR_UNCERTAIN && row->flags & IMAP_ADDS_MESSAGES) {
+		metric_add(&imap_failures, 1);
+		imap_write_uncertain(op, imap, err);
+		return STEP_CLOSE;
+	}
 	answer(op, imap, row, args, err);
 	return imap->next_step;
 }

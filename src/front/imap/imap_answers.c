@@ -72,6 +72,15 @@ static void log_failure(struct op *op, enum log_level level, const struct error 
 	log_event(level, op, "imap-command-failed", fields, ARRAY_SIZE(fields));
 }
 
+void imap_write_uncertain(struct op *op, struct imap_session *session, const struct error *err)
+{
+	log_failure(op, answers[ERR_UNCERTAIN].level, err);
+	buf_printf(session->out,
+		"* BYE [UNAVAILABLE] The command may have been applied; reconnect and check "
+		"(%s)\r\n",
+		uuid_text(&op->arena, op->id));
+}
+
 void imap_write_error(struct op *op, struct imap_session *session, const struct imap_args *args,
 	const struct error *err)
 {

@@ -59,6 +59,8 @@ static inline struct imap_context *imap_context(struct imap_session *session)
 void imap_write_ok(struct imap_session *session, const struct imap_args *args, struct slice name);
 void imap_write_error(struct op *op, struct imap_session *session, const struct imap_args *args,
 	const struct error *err);
+/* Says BYE for a command whose outcome is unknown; the caller closes the session. */
+void imap_write_uncertain(struct op *op, struct imap_session *session, const struct error *err);
 void imap_write_bad(struct imap_session *session, struct slice tag, const char *text);
 
 /* ---- imap_capability.c ---- */

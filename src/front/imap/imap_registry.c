@@ -10,19 +10,20 @@
 #define KEEPS IMAP_KEEPS_SEQUENCE
 #define QUIET IMAP_NO_UPDATE
 #define SHOWS IMAP_ONLY_SHOWS
+#define ADDS IMAP_ADDS_MESSAGES
 #define SIGNS (IMAP_TRIES_SIGN_IN | IMAP_ENDS_PIPELINE | IMAP_ENDS_BY_ITSELF | SHOWS)
 
 /* clang-format off */
 static const struct imap_command commands[] = {
 	/* name                        handler            allowed in  lane        flags */
-	{SLICE_INIT("APPEND"),         imap_append,       IN,         LANE_STORE, IMAP_SPOOLS_LITERAL},
+	{SLICE_INIT("APPEND"),         imap_append,       IN,         LANE_STORE, IMAP_SPOOLS_LITERAL | ADDS},
 	{SLICE_INIT("AUTHENTICATE"),   imap_authenticate, OUT,        LANE_AUTH,  SIGNS},
 	{SLICE_INIT("CANCELUPDATE"),   imap_cancelupdate, BOX,        LANE_QUICK, QUIET},
 	{SLICE_INIT("CAPABILITY"),     imap_capability,   IMAP_ANY,   LANE_QUICK, QUIET},
 	{SLICE_INIT("CHECK"),          imap_noop,         BOX,        LANE_STORE, SHOWS},
 	{SLICE_INIT("CLOSE"),          imap_close,        BOX,        LANE_STORE, QUIET},
 	{SLICE_INIT("COMPRESS"),       imap_compress,     IN,         LANE_QUICK, PIPE | QUIET},
-	{SLICE_INIT("COPY"),           imap_copy,         BOX,        LANE_STORE, UID},
+	{SLICE_INIT("COPY"),           imap_copy,         BOX,        LANE_STORE, UID | ADDS},
 	{SLICE_INIT("CREATE"),         imap_create,       IN,         LANE_STORE, 0},
 	{SLICE_INIT("DELETE"),         imap_delete,       IN,         LANE_STORE, 0},
 	{SLICE_INIT("DELETEACL"),      imap_deleteacl,    IN,         LANE_STORE, 0},
@@ -41,13 +42,13 @@ static const struct imap_command commands[] = {
 	{SLICE_INIT("LOGIN"),          imap_login,        OUT,        LANE_AUTH,  SIGNS},
 	{SLICE_INIT("LOGOUT"),         imap_logout,       IMAP_ANY,   LANE_QUICK, PIPE | QUIET | IMAP_LEAVES},
 	{SLICE_INIT("LSUB"),           imap_lsub,         IN,         LANE_STORE, SHOWS},
-	{SLICE_INIT("MOVE"),           imap_move,         BOX,        LANE_STORE, UID},
+	{SLICE_INIT("MOVE"),           imap_move,         BOX,        LANE_STORE, UID | ADDS},
 	{SLICE_INIT("MYRIGHTS"),       imap_myrights,     IN,         LANE_STORE, SHOWS},
 	{SLICE_INIT("NAMESPACE"),      imap_namespace,    IN,         LANE_QUICK, QUIET},
 	{SLICE_INIT("NOOP"),           imap_noop,         IMAP_ANY,   LANE_STORE, SHOWS},
 	{SLICE_INIT("NOTIFY"),         imap_notify,       IN,         LANE_STORE, SHOWS},
 	{SLICE_INIT("RENAME"),         imap_rename,       IN,         LANE_STORE, 0},
-	{SLICE_INIT("REPLACE"),        imap_replace,      BOX,        LANE_STORE, UID | IMAP_SPOOLS_LITERAL},
+	{SLICE_INIT("REPLACE"),        imap_replace,      BOX,        LANE_STORE, UID | IMAP_SPOOLS_LITERAL | ADDS},
 	{SLICE_INIT("SEARCH"),         imap_search,       BOX,        LANE_BULK,  UID | KEEPS | SHOWS},
 	{SLICE_INIT("SELECT"),         imap_select,       IN,         LANE_STORE, QUIET | SHOWS},
 	{SLICE_INIT("SETACL"),         imap_setacl,       IN,         LANE_STORE, 0},

@@ -26,6 +26,7 @@ enum imap_command_flag {
 	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged answer */
 	IMAP_ONLY_SHOWS = 1 << 7,     /* nothing is decided by what it reads */
 	IMAP_LEAVES = 1 << 8,         /* searches that run are not waited for */
+	IMAP_ADDS_MESSAGES = 1 << 9,  /* a retry after it was applied would store them twice */
 };
 
 typedef struct error *(*imap_handler)(

@@ -174,11 +174,42 @@ static void what_is_done_is_not_refused_for_want_of_its_news(void **state)
 	assert_non_null(strstr(w->heard, "* 1 EXPUNGE"));
 }
 
+/* The commit is applied, its reply is lost, and the store cannot be read afterwards. */
+static void an_uncertain_outcome_closes_the_session_without_a_tagged_reply(void **state)
+{
+	struct world *w = *state;
+	static const char *const commands[] = {"APPEND INBOX {1+}\r\nA", "COPY 1 Archive",
+		"UID MOVE 1 Archive", "REPLACE 1 INBOX {1+}\r\nB"};
+	uint64_t budget_ms = commit_settings.resolve_budget_ms;
+	commit_settings.resolve_budget_ms = 0;
+	assert_true(when_asked(w, "APPEND INBOX {1+}\r\nA"));
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+		char more;
+		assert_true(when_asked(w, "SELECT INBOX"));
+		fault_on_call(w->mail.engine, FAULT_CAS, 1, FAULT_UNCERTAIN_APPLIED);
+		say(w, arena_printf(&w->mail.op.arena, "a %s\r\n", commands[i]));
+		hear(w, "* BYE [UNAVAILABLE]");
+		assert_null(strstr(w->heard, "a NO"));
+		assert_int_equal(recv(w->client, &more, 1, 0), 0);
+		close(w->client);
+		mail_store_work(&w->mail.op, w->mail.store);
+		w->client = connect_to(net_last_port(w->net));
+		hear(w, "* OK");
+		assert_true(when_asked(w, "LOGIN " ALICE " holdfast"));
+	}
+	commit_settings.resolve_budget_ms = budget_ms;
+	assert_true(when_asked(w, "STATUS Archive (MESSAGES)"));
+	assert_non_null(strstr(w->heard, "(MESSAGES 2)"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			what_is_done_is_not_refused_for_want_of_its_news, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			an_uncertain_outcome_closes_the_session_without_a_tagged_reply, set_up,
+			tear_down),
 	};
 	given_settings();
 	return cmocka_run_group_tests(tests, NULL, NULL);
