@@ -1,12 +1,16 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "import/import_private.h"
+#include "mailbox/keywords.h"
 
 /* Holds what the source has against what is here. */
 
-static bool has_flags_of(const struct message *here, const struct keyword_names *names,
+static bool has_flags_of(struct op *op, const struct message *here, const struct snapshot *snapshot,
 	const struct source_message *there)
 {
+	const struct keyword_names *names = snapshot_keyword_names(snapshot);
+	const struct keyword_names own = message_keywords(&op->arena, snapshot, here);
+	const struct keyword_set kept = keyword_set_of(names, own.names, own.count);
 	uint16_t flags = 0;
 	struct keyword_set keywords = {0};
 	for (size_t i = 0; i < there->flag_count; i++) {
@@ -19,7 +23,7 @@ static bool has_flags_of(const struct message *here, const struct keyword_names 
 		else if (!flag && !slice_equal_nocase(name, SLICE("\\Recent")))
 			return false;
 	}
-	return flags == here->flags && keyword_set_equal(&keywords, &here->keywords);
+	return flags == here->flags && keyword_set_equal(&keywords, &kept);
 }
 
 static struct error *find_here(struct op *op, const struct import_config *config,
@@ -55,7 +59,7 @@ static struct error *difference(struct op *op, const struct import_config *confi
 	TRY(message_content(op, config->store, here, 0, SIZE_MAX, &content));
 	if (!slice_equal(content, there->content))
 		*ret_difference = "the bytes are not the same";
-	else if (!has_flags_of(here, snapshot_keyword_names(snapshot), there))
+	else if (!has_flags_of(op, here, snapshot, there))
 		*ret_difference = "the flags are not the same";
 	/* IMAP tells seconds. */
 	else if (!source_date(there, &date_us) ||

@@ -4,6 +4,7 @@
 #include "base/digest.h"
 #include "format/utf7.h"
 #include "import/import_private.h"
+#include "mailbox/keywords.h"
 
 /* Messages there that are asked for at once, of those that have no record. */
 #define LOOKED_AT 500
@@ -342,6 +343,7 @@ struct error *give_begin(struct op *op, struct importing *importing, uint32_t af
 struct gift {
 	const struct message *message;
 	const struct keyword_names *names;
+	struct keyword_set keywords; /* by those names */
 	struct slice content;
 	struct record record; /* source_uid 0: it is not known which it is there */
 };
@@ -377,7 +379,7 @@ static struct slice flags_of(
 	buf_append(&kept, buf_as_slice(&all));
 	for (unsigned i = 0; i < gift->names->count; i++) {
 		struct slice name = gift->names->names[i];
-		if (!keyword_set_has(&gift->message->keywords, i))
+		if (!keyword_set_has(&gift->keywords, i))
 			continue;
 		add_name(&all, name);
 		if (is_kept(&work->kept, name)) {
@@ -497,8 +499,11 @@ static struct error *give_all(struct op *op, struct importing *importing,
 	size_t kept = 0;
 	for (*ret_done = 0; *ret_done < count && !err; *ret_done += !err) {
 		const struct message *message = &messages[*ret_done];
+		const struct keyword_names *names = snapshot_keyword_names(snapshot);
+		const struct keyword_names own = message_keywords(&op->arena, snapshot, message);
 		struct gift gift = {.message = message,
-			.names = snapshot_keyword_names(snapshot),
+			.names = names,
+			.keywords = keyword_set_of(names, own.names, own.count),
 			.record = {.source_uidvalidity = work->uidvalidity,
 				.message = {.mailbox_id = work->from->here.uuid,
 					.uidvalidity = snapshot_uidvalidity(snapshot),

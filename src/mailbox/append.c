@@ -7,6 +7,7 @@
 #include "base/steps.h"
 #include "base/world.h"
 #include "blob/blob_by_size.h"
+#include "mailbox/keywords.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages that came to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Deliveries found to be done already");
@@ -119,15 +120,15 @@ static struct error *target_of(struct op *op, const struct append *append, struc
 
 /* One message takes its UID. */
 static struct error *plan_part(struct op *op, const struct append *append, struct commit_plan *plan,
-	struct mailbox_id mailbox, size_t index, struct buf *entry)
+	struct mailbox_id mailbox, const struct keyword_names *slots, size_t index,
+	struct buf *entry)
 {
 	const struct part *part = &append->parts[index];
 	const struct append_request *request = part->request;
 	TRY(plan_take_quota(op, append->store, plan, request->content.len, 1));
 	struct account_mailbox *row = plan_change_mailbox(plan, mailbox);
 	struct message message = part->message;
-	TRY(plan_keywords(
-		op, row, request->keywords, request->keyword_count, true, &message.keywords));
+	message.keywords = keyword_set_of(slots, request->keywords, request->keyword_count);
 	message.uid = row->uidnext++;
 	if (is_planted(BUG_DOUBLED_UID) && random_below(8) == 0)
 		row->uidnext--;
@@ -171,6 +172,21 @@ static struct error *plan_replaced(
 	return err;
 }
 
+static struct keyword_names all_keywords(struct op *op, const struct append *append)
+{
+	struct keyword_names all = {0};
+	size_t count = 0;
+	for (size_t i = 0; i < append->part_count; i++)
+		count += append->parts[i].request->keyword_count;
+	if (!count)
+		return all;
+	all.names = ARENA_ARRAY(&op->arena, struct slice, count);
+	for (size_t i = 0; i < append->part_count; i++)
+		for (size_t k = 0; k < append->parts[i].request->keyword_count; k++)
+			all.names[all.count++] = append->parts[i].request->keywords[k];
+	return all;
+}
+
 static struct error *plan_append(struct op *op, struct commit_plan *plan, void *context)
 {
 	struct append *append = context;
@@ -189,12 +205,16 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 	if (pieces)
 		TRY(check_pieces(op, plan, pieces));
 	uint32_t first_uid = before->uidnext;
+	const struct keyword_names wanted = all_keywords(op, append);
+	struct keyword_names slots;
+	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
 	struct buf entry = log_entry_begin(&op->arena);
 	/* First, so that what goes makes room for what comes. */
 	if (append->batch && append->batch->replaced_uid)
 		TRY(plan_replaced(op, append, plan, &entry));
 	for (size_t i = 0; i < append->part_count; i++)
-		TRY(plan_part(op, append, plan, mailbox, i, &entry));
+		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
+	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
 	if (pieces)
 		plan_pieces(
 			op, append->store, plan, pieces, mailbox, first_uid, append->part_count);

@@ -1,3 +1,4 @@
+#include "mailbox/keywords.h"
 #include "mailbox/store_private.h"
 
 struct flagging {
@@ -130,16 +131,39 @@ static void log_results(struct op *op, const struct flagging *f, const struct sn
 			&groups[i].keywords, &groups[i].uids);
 }
 
+/* The bits of the keywords that the change names. Removing an unknown keyword takes no slot. */
+static struct error *plan_wanted(struct op *op, const struct flagging *f, struct commit_plan *plan,
+	struct keyword_set *ret_wanted)
+{
+	const struct flag_change *change = f->change;
+	const struct keyword_names names = {
+		(struct slice *)change->keywords, change->keyword_count};
+	struct keyword_names slots = {0};
+	*ret_wanted = (struct keyword_set){0};
+	if (!names.count)
+		return NULL;
+	if (change->mode == FLAGS_REMOVE) {
+		TRY(mailbox_keyword_slots(op, plan_mailbox(plan, f->mailbox), &slots));
+	} else {
+		for (size_t i = 0; i < names.count; i++)
+			if (!keyword_is_valid(names.names[i]))
+				return op_fail(op, ERR_INVALID, "not a keyword: " SLICE_FMT,
+					SLICE_ARG(slice_range(
+						names.names[i], 0, KEYWORD_LENGTH_MAX)));
+		TRY(plan_keyword_slots(op, f->store, plan, f->mailbox, &names, &slots));
+		keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, f->mailbox));
+	}
+	*ret_wanted = keyword_set_of(&slots, names.names, names.count);
+	return NULL;
+}
+
 static struct error *plan_on_snapshot(struct op *op, struct flagging *f, struct commit_plan *plan,
 	const struct snapshot *snapshot)
 {
-	struct account_mailbox *row = plan_change_mailbox(plan, f->mailbox);
 	struct keyword_set wanted;
 	struct counted counted;
-	/* Taking a keyword away that the mailbox does not know adds nothing to its list. */
-	struct account_mailbox scratch = *row;
-	TRY(plan_keywords(op, f->change->mode == FLAGS_REMOVE ? &scratch : row, f->change->keywords,
-		f->change->keyword_count, f->change->mode == FLAGS_REMOVE, &wanted));
+	TRY(plan_wanted(op, f, plan, &wanted));
+	struct account_mailbox *row = plan_change_mailbox(plan, f->mailbox);
 	uid_set_init(&f->changed, &op->arena);
 	uid_set_init(&f->modified, &op->arena);
 	uid_set_init(&counted.deleted, &op->arena);

@@ -1,6 +1,7 @@
 #include "mailbox/store_private.h"
 
 #include "base/clock.h"
+#include "mailbox/keywords.h"
 
 /* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
  * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
@@ -79,28 +80,26 @@ static struct error *choose(struct op *op, struct copying *c, struct commit_plan
 	return err;
 }
 
-/* The keyword bits of one mailbox, as those of another; what does not fit there is dropped. */
-static struct error *translate_keywords(struct op *op, const struct keyword_names *names,
-	struct account_mailbox *target, struct keyword_set *inout_keywords)
+static struct keyword_names all_keywords(
+	struct op *op, const struct copying *c, const struct keyword_names *slots)
 {
-	if (keyword_set_is_empty(inout_keywords))
-		return NULL;
-	struct slice wanted[KEYWORDS_MAX];
-	size_t count = 0;
-	for (unsigned bit = 0; bit < names->count; bit++)
-		if (keyword_set_has(inout_keywords, bit))
-			wanted[count++] = names->names[bit];
-	return plan_keywords(op, target, wanted, count, true, inout_keywords);
+	struct keyword_set all = {0};
+	for (size_t i = 0; i < c->count; i++)
+		for (size_t k = 0; k < ARRAY_SIZE(all.bits); k++)
+			all.bits[k] |= c->messages[i].keywords.bits[k];
+	return keyword_names_in(&op->arena, slots, &all);
 }
 
 static struct error *put_in_target(
 	struct op *op, struct copying *c, struct commit_plan *plan, struct buf *entry)
 {
 	const struct account_mailbox *source = plan_mailbox(plan, c->from);
+	struct keyword_names names, slots;
+	TRY(mailbox_keyword_slots(op, source, &names));
+	const struct keyword_names wanted = all_keywords(op, c, &names);
+	TRY(plan_incoming_keywords(op, c->store, plan, c->to, &wanted, &slots));
 	struct account_mailbox *row = plan_change_mailbox(plan, c->to);
-	struct keyword_names names;
-	if (!keyword_names_decode(&op->arena, source->keywords, &names))
-		return op_fail(op, ERR_CORRUPT, "the keywords of a mailbox cannot be read");
+	keyword_slots_store(&op->arena, &slots, row);
 	if (UINT32_MAX - row->uidnext < c->count)
 		return op_fail(op, ERR_LIMIT, "the mailbox has given out every UID");
 	c->first_uid = row->uidnext;
@@ -114,7 +113,7 @@ static struct error *put_in_target(
 		message.uid = row->uidnext++;
 		message.modseq = plan_modseq(plan);
 		message.save_date_us = clock_realtime_us();
-		TRY(translate_keywords(op, &names, row, &message.keywords));
+		message.keywords = keyword_set_translate(&message.keywords, &names, &slots);
 		count_message(row, message.flags, message.size, +1);
 		struct mailbox_message stored;
 		message_to_row(&op->arena, &message, &stored);

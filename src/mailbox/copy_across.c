@@ -1,6 +1,7 @@
 #include "base/clock.h"
 #include "mailbox/acl.h"
 #include "mailbox/store_private.h"
+#include "mailbox/keywords.h"
 
 /* COPY and MOVE by appending: what is read of the one account is stored anew in the other. */
 
@@ -10,8 +11,8 @@
 struct across {
 	struct mail_store *store;
 	const struct copy_across *copy;
-	const struct keyword_names *names; /* of the source */
-	uint32_t *uids;                    /* what is to be copied */
+	const struct snapshot *source;
+	uint32_t *uids; /* what is to be copied */
 	size_t count;
 	size_t done;
 	struct copy_pieces pieces;
@@ -31,11 +32,11 @@ struct piece {
 static void take_keywords(struct piece *piece, const struct across *a,
 	const struct message *message, struct append_request *request)
 {
-	struct slice *names = ARENA_ARRAY(&piece->op.arena, struct slice, a->names->count + 1);
-	for (unsigned bit = 0; a->copy->keeps_keywords && bit < a->names->count; bit++)
-		if (keyword_set_has(&message->keywords, bit))
-			names[request->keyword_count++] = a->names->names[bit];
-	request->keywords = names;
+	if (!a->copy->keeps_keywords)
+		return;
+	struct keyword_names names = message_keywords(&piece->op.arena, a->source, message);
+	request->keywords = names.names;
+	request->keyword_count = names.count;
 }
 
 static struct error *take_message(
@@ -204,7 +205,7 @@ struct error *mailbox_copy_across(struct op *op, struct mail_store *store,
 	choose(op, &a, snapshot);
 	ret_result->from = ARENA_ARRAY(&op->arena, uint32_t, a.count + 1);
 	ret_result->to = ARENA_ARRAY(&op->arena, uint32_t, a.count + 1);
-	a.names = snapshot_keyword_names(snapshot);
+	a.source = snapshot;
 	struct error *err = copy->needs_all ? refuse_incomplete(op, snapshot, copy->uids,
 						      &ret_result->is_refused)
 					    : NULL;

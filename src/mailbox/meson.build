@@ -13,6 +13,7 @@ sources += files(
   'folder.c',
   'heal.c',
   'in_use.c',
+  'keywords.c',
   'log_entry.c',
   'log_share.c',
   'map.c',

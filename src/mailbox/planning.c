@@ -12,45 +12,6 @@ struct error *plan_live_mailbox(struct op *op, struct commit_plan *plan, struct 
 	return NULL;
 }
 
-struct error *plan_keywords(struct op *op, struct account_mailbox *row, const struct slice *names,
-	size_t count, bool may_drop, struct keyword_set *ret_keywords)
-{
-	*ret_keywords = (struct keyword_set){0};
-	if (!count)
-		return NULL;
-	struct keyword_names known;
-	if (!keyword_names_decode(&op->arena, row->keywords, &known))
-		return op_fail(op, ERR_CORRUPT, "the keywords of a mailbox cannot be read");
-	struct keyword_names grown = {
-		.names = ARENA_ARRAY(&op->arena, struct slice, known.count + count)};
-	if (known.count)
-		memcpy(grown.names, known.names, known.count * sizeof(struct slice));
-	grown.count = known.count;
-	for (size_t i = 0; i < count; i++) {
-		int bit = keyword_names_find(&grown, names[i]);
-		if (bit < 0 && !keyword_is_valid(names[i])) {
-			if (may_drop)
-				continue;
-			return op_fail(op, ERR_INVALID, "not a keyword: " SLICE_FMT,
-				SLICE_ARG(slice_range(names[i], 0, KEYWORD_LENGTH_MAX)));
-		}
-		if (bit < 0 && grown.count == KEYWORDS_MAX) {
-			if (may_drop)
-				continue;
-			return op_fail(
-				op, ERR_LIMIT, "the mailbox has %d keywords already", KEYWORDS_MAX);
-		}
-		if (bit < 0) {
-			bit = (int)grown.count;
-			grown.names[grown.count++] = names[i];
-		}
-		keyword_set_add(ret_keywords, (unsigned)bit);
-	}
-	if (grown.count != known.count)
-		row->keywords = keyword_names_encode(&op->arena, &grown);
-	return NULL;
-}
-
 struct error *plan_take_quota(struct op *op, struct mail_store *store, struct commit_plan *plan,
 	uint64_t bytes, uint64_t count)
 {

@@ -4,6 +4,7 @@
 
 #include "base/metric.h"
 #include "mailbox/chunk.h"
+#include "mailbox/keywords.h"
 
 METRIC_GAUGE(snapshots_alive, "snapshots", "Mailbox snapshots in memory");
 
@@ -545,8 +546,11 @@ struct snapshot *snapshot_with_expunged(
 		uint32_t end = at + expunged->ranges[i].last - expunged->ranges[i].first + 1;
 		for (; at < end; at++) {
 			struct snapshot_message message = snapshot_at(before, at);
-			builder_put(&builder, message.uid, message.flags,
-				snapshot_keywords(before, &message), message.modseq);
+			struct keyword_set keywords =
+				keyword_set_translate(snapshot_keywords(before, &message),
+					&before->keyword_names, &after->keyword_names);
+			builder_put(
+				&builder, message.uid, message.flags, &keywords, message.modseq);
 		}
 	}
 	struct snapshot *snapshot = take_blocks(&builder);

@@ -50,11 +50,37 @@ def append(connection, mailbox, flags=""):
     return ask(connection, f"APPEND {mailbox} ({flags}) {{12+}}\r\nSubject: x\r\n")
 
 
-def test_a_copy_drops_keywords_that_have_no_room(sign_in):
+def test_keyword_slots_that_no_message_uses_are_reused(sign_in):
+    a, b = sign_in("a"), sign_in("b")
+    append(a, "Archive", "kept")
+    append(a, "Archive", " ".join(f"k{i}" for i in range(KEYWORDS_MAX - 1)))
+    append(a, "INBOX", "moved k3")
+    ask(a, "SELECT Archive")
+    ask(b, "SELECT Archive")
+    ask(a, "STORE 2 FLAGS ()")
+    assert any("PERMANENTFLAGS" in line and "\\*" in line for line in ask(a, "SELECT Archive"))
+    for number in range(KEYWORDS_MAX + 10):
+        ask(a, f"STORE 2 FLAGS.SILENT (new{number})")
+    # k5 has a slot that no message uses: the keywords beside it must not take that one.
+    ask(a, "APPEND Archive (one two three four five six k5) {2+}\r\nA: (seven) {2+}\r\nB:")
+    ask(a, "SELECT INBOX")
+    ask(a, "MOVE 1 Archive")
+    announced = [line for line in ask(b, "NOOP") if line.startswith("* FLAGS")]
+    assert len(announced) == 1 and " moved" in announced[0]
+    shown = [set(re.search(r"FLAGS \((.*)\)\)", line)[1].split()) - {"\\Recent"} for line in ask(b, "FETCH 1:* FLAGS")[:-1]]
+    appended = {"one", "two", "three", "four", "five", "six", "k5"}
+    assert shown == [{"kept"}, {f"new{KEYWORDS_MAX + 9}"}, appended, {"seven"}, {"moved", "k3"}]
+
+
+def test_a_copy_is_refused_while_its_keywords_have_no_room(sign_in):
     a = sign_in("a")
     append(a, "Archive", " ".join(f"k{i}" for i in range(KEYWORDS_MAX)))
     append(a, "INBOX", "\\Flagged $Mine k7")
     ask(a, "SELECT INBOX")
+    for command in (b"COPY 1 Archive", b"MOVE 1 Archive", b"APPEND Archive ($Mine) {2+}\r\nA:"):
+        a.command(command)
+        assert " NO [CANNOT] a mailbox can have 256 keywords in use" in a.read()
+    ask(a, "STORE 1 -FLAGS ($Mine)")
     assert "COPYUID" in ask(a, "COPY 1 Archive")[-1]
     lines = ask(a, "SELECT Archive")
     assert any("PERMANENTFLAGS" in line and "\\*" not in line for line in lines)

@@ -3,6 +3,7 @@
 #include "front/admin/admin_private.h"
 #include "mailbox/snapshot.h"
 #include "mailbox/store.h"
+#include "mailbox/keywords.h"
 
 /* Single messages of an account: for import, and for whoever compares what came with what is
  * there. */
@@ -131,15 +132,16 @@ static struct error *add_message(struct admin_request *request)
 	return NULL;
 }
 
-static json_t *flags_json(const struct message *message, const struct keyword_names *names)
+static json_t *flags_json(
+	struct op *op, const struct message *message, const struct snapshot *snapshot)
 {
+	struct keyword_names keywords = message_keywords(&op->arena, snapshot, message);
 	json_t *list = json_array();
 	for (size_t i = 0; i < MESSAGE_FLAG_COUNT; i++)
 		if (message->flags & message_flag_names[i].flag)
 			json_array_append_new(list, admin_json_text(message_flag_names[i].name));
-	for (unsigned i = 0; i < names->count; i++)
-		if (keyword_set_has(&message->keywords, i))
-			json_array_append_new(list, admin_json_text(names->names[i]));
+	for (size_t i = 0; i < keywords.count; i++)
+		json_array_append_new(list, admin_json_text(keywords.names[i]));
 	return list;
 }
 
@@ -156,7 +158,7 @@ static struct error *answer_message(struct admin_request *request, const struct 
 	request->answer = json_pack("{s:I, s:I, s:I, s:s, s:o, s:I}", "uid",
 		(json_int_t)message->uid, "uidvalidity", (json_int_t)snapshot_uidvalidity(snapshot),
 		"bytes", (json_int_t)content.len, "sha256", hex, "flags",
-		flags_json(message, snapshot_keyword_names(snapshot)), "received_us",
+		flags_json(&request->op, message, snapshot), "received_us",
 		(json_int_t)message->internal_date_us);
 	return NULL;
 }
@@ -222,13 +224,13 @@ static struct slice cursor_of(struct arena *arena, uint32_t uid)
 	return slice_from_cstr(arena_printf(arena, "%010u", uid));
 }
 
-static json_t *listed_json(const struct message *message, const struct snapshot *snapshot)
+static json_t *listed_json(
+	struct op *op, const struct message *message, const struct snapshot *snapshot)
 {
 	return json_pack("{s:I, s:I, s:I, s:o, s:I}", "uid", (json_int_t)message->uid,
 		"uidvalidity", (json_int_t)snapshot_uidvalidity(snapshot), "bytes",
-		(json_int_t)message->size, "flags",
-		flags_json(message, snapshot_keyword_names(snapshot)), "received_us",
-		(json_int_t)message->internal_date_us);
+		(json_int_t)message->size, "flags", flags_json(op, message, snapshot),
+		"received_us", (json_int_t)message->internal_date_us);
 }
 
 static struct error *list_snapshot(struct admin_request *request, struct account_id account,
@@ -248,7 +250,7 @@ static struct error *list_snapshot(struct admin_request *request, struct account
 		&request->op, request->context->store, account, mailbox, &uids, &messages, &count));
 	for (size_t i = 0; i < count; i++)
 		admin_page_add(page, cursor_of(&request->op.arena, messages[i].uid),
-			listed_json(&messages[i], snapshot));
+			listed_json(&request->op, &messages[i], snapshot));
 	/* Some may have gone since the snapshot: it alone tells whether there are more. */
 	page->has_more = end < snapshot_count(snapshot);
 	if (page->has_more)

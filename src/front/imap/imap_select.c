@@ -3,6 +3,7 @@
 #include "front/imap/imap_private.h"
 #include "mailbox/mailbox.h"
 #include "session/watch.h"
+#include "mailbox/keywords.h"
 
 struct qresync {
 	bool wanted;
@@ -163,7 +164,7 @@ void imap_write_flag_lists(struct imap_session *session, const struct snapshot *
 	write_system_flags(out, imap_flags_of_rights(session->rights));
 	if (session->rights & RIGHT_WRITE) {
 		write_keywords(session, snapshot);
-		if (snapshot_keyword_names(snapshot)->count < KEYWORDS_MAX)
+		if (snapshot_takes_new_keyword(snapshot))
 			buf_append(out, SLICE(" \\*"));
 	}
 	buf_append(out, SLICE(")] Flags are kept\r\n"));

@@ -2,6 +2,7 @@
 #include "front/imap/imap_limit.h"
 #include "mailbox/log_entry.h"
 #include "mailbox/mailbox.h"
+#include "mailbox/keywords.h"
 
 struct store_request {
 	struct imap_sequence messages;
@@ -80,14 +81,25 @@ static bool write_one(struct imap_session *session, const struct snapshot *now,
 static struct keyword_set named_keywords(
 	const struct snapshot *snapshot, const struct flag_change *change)
 {
-	const struct keyword_names *names = snapshot_keyword_names(snapshot);
-	struct keyword_set set = {0};
-	for (size_t i = 0; i < change->keyword_count; i++) {
-		int bit = keyword_names_find(names, change->keywords[i]);
-		if (bit >= 0)
-			keyword_set_add(&set, (unsigned)bit);
-	}
-	return set;
+	return keyword_set_of(
+		snapshot_keyword_names(snapshot), change->keywords, change->keyword_count);
+}
+
+/* The keywords that the client knows of a message, by the slots of `now`. False: the slot of one of
+ * them has been reused, so the message has changed. */
+static bool known_keywords(const struct snapshot *shown, const struct snapshot_message *known,
+	const struct snapshot *now, struct keyword_set *ret_keywords)
+{
+	const struct keyword_set *set = snapshot_keywords(shown, known);
+	const struct keyword_names *before = snapshot_keyword_names(shown);
+	const struct keyword_names *after = snapshot_keyword_names(now);
+	*ret_keywords = *set;
+	for (unsigned bit = 0; !keyword_set_is_empty(set) && bit < before->count; bit++)
+		if (keyword_set_has(set, bit) &&
+			(bit >= after->count ||
+				!slice_equal(before->names[bit], after->names[bit])))
+			return false;
+	return true;
 }
 
 /* Does the change make of the flags that the client knows those that the message has? Else others
@@ -104,7 +116,9 @@ static bool is_as_expected(const struct imap_session *session, const struct snap
 	if (known.modseq > imap_view_modseq(session->view))
 		return false;
 	uint16_t flags = known.flags;
-	struct keyword_set keywords = *snapshot_keywords(shown, &known);
+	struct keyword_set keywords;
+	if (!known_keywords(shown, &known, now, &keywords))
+		return false;
 	flag_change_apply(change, wanted, &flags, &keywords);
 	return flags == message->flags &&
 	       keyword_set_equal(&keywords, snapshot_keywords(now, message));
@@ -211,10 +225,12 @@ static bool is_untouched(const struct imap_session *session, const struct snapsh
 		known.modseq > change->unchanged_since ||
 		((known.flags ^ message.flags) & change->flags))
 		return false;
-	const struct keyword_set *before = snapshot_keywords(shown, &known);
+	struct keyword_set before;
+	if (!known_keywords(shown, &known, now, &before))
+		return false;
 	const struct keyword_set *after = snapshot_keywords(now, &message);
 	for (size_t i = 0; i < ARRAY_SIZE(wanted->bits); i++)
-		if ((before->bits[i] ^ after->bits[i]) & wanted->bits[i])
+		if ((before.bits[i] ^ after->bits[i]) & wanted->bits[i])
 			return false;
 	return true;
 }

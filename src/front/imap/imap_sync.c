@@ -3,6 +3,7 @@
 #include "front/imap/imap_live.h"
 #include "front/imap/imap_notify.h"
 #include "front/imap/imap_private.h"
+#include "mailbox/keywords.h"
 
 static const struct {
 	uint16_t flag;
@@ -167,7 +168,7 @@ static void write_new_keywords(struct imap_session *session, const struct snapsh
 {
 	const struct keyword_names *before = snapshot_keyword_names(session->view->shown);
 	const struct keyword_names *after = snapshot_keyword_names(now);
-	if (before->count == after->count)
+	if (keyword_names_equal(before, after))
 		return;
 	buf_append(session->out, SLICE("* FLAGS (\\Answered \\Flagged \\Deleted \\Seen \\Draft"));
 	for (size_t i = 0; i < after->count; i++)
