@@ -154,12 +154,8 @@ static struct error *matches_terms(struct op *op, struct mail_store *store,
 		*ret_matches = envelope_matches(&op->arena, &texts, term);
 		if (*ret_matches || (term->field != VAULT_ANYWHERE && term->field != VAULT_TEXT))
 			continue;
-		if (!bytes.ptr) {
-			struct error *err = vault_content(op, store, message, &bytes);
-			if (err && err->kind == ERR_NOT_FOUND)
-				return NULL;
-			TRY(err);
-		}
+		if (!bytes.ptr)
+			TRY(vault_content(op, store, message, &bytes));
 		*ret_matches = header_contains(&op->arena,
 				       slice_range(bytes, 0, header_length(bytes)), term->folded) ||
 			       body_contains(&op->arena, bytes, term->folded);
@@ -273,13 +269,15 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 	if (is_in_vault(&rows, l->account) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
-		/* Of neither summary nor content there is nothing to restore. */
-		if (err)
-			return err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT ? NULL : err;
 		/* What was read to find that out is not kept: it may be all that was deleted. */
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(op_release(
-			op, mark, matches_terms(op, l->store, &message, l->filter, &matches)));
+		if (!err)
+			err = op_release(op, mark,
+				matches_terms(op, l->store, &message, l->filter, &matches));
+		if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
+			return err;
+		message.is_unreadable = err != NULL;
+		matches |= message.is_unreadable;
 	}
 	if (!matches) {
 		arena_release(&op->arena, before);

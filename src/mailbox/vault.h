@@ -16,6 +16,7 @@ struct vault_message {
 	uint64_t size; /* octets */
 	struct slice envelope;
 	struct slice smtp_envelope;
+	bool is_unreadable; /* in a list: content that was needed is damaged or missing */
 };
 
 enum vault_field {
@@ -45,7 +46,8 @@ struct vault_filter {
 	size_t limit;
 };
 
-/* The last deleted first. *ret_has_more: there are others beyond the limit. ERR_NOT_FOUND: no such
+/* The last deleted first. A message that cannot be compared with the terms is included, as
+ * unreadable. *ret_has_more: there are others beyond the limit. ERR_NOT_FOUND: no such
  * account. */
 MUST_CHECK struct error *vault_list(struct op *op, struct mail_store *store,
 	struct account_id account, const struct vault_filter *filter,

@@ -781,6 +781,21 @@ static void a_damaged_summary_hides_nothing_and_is_made_anew(void **state)
 	assert_int_equal(summaries_filled(w), 0);
 }
 
+static void a_message_that_cannot_be_read_is_listed_as_unreadable(void **state)
+{
+	struct mail_world *w = *state;
+	struct vault_message *found;
+	struct message_id id = given_deleted(w);
+	assert_int_equal(listed(w, NULL, &found), 1);
+	assert_false(found->is_unreadable);
+	assert_null(blob_delete(mail_store_blobs(w->store), &w->op, found->blob));
+	assert_int_equal(listed(w, "text:anything", &found), 1);
+	assert_true(found->is_unreadable);
+	when_its_summary_is_damaged(w, id, true);
+	assert_int_equal(listed(w, NULL, &found), 1);
+	assert_true(found->is_unreadable && ID_EQUAL(found->id, id));
+}
+
 static void a_message_is_restored_though_all_its_rows_are_lost(void **state)
 {
 	struct mail_world *w = *state;
@@ -867,6 +882,7 @@ int main(void)
 		SCENARIO(what_came_before_is_found_once_its_summary_is_made_anew),
 		SCENARIO(a_list_is_right_though_its_rows_are_damaged),
 		SCENARIO(a_damaged_summary_hides_nothing_and_is_made_anew),
+		SCENARIO(a_message_that_cannot_be_read_is_listed_as_unreadable),
 		SCENARIO(a_message_is_restored_though_all_its_rows_are_lost),
 		SCENARIO(a_place_that_comes_back_hides_nothing),
 		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),

@@ -29,6 +29,7 @@ static const struct admin_field message_fields[] = {
 	{"date", ADMIN_TEXT, "Date, as it was written"},
 	{"received_us", ADMIN_TIME, "When it came"},
 	{"bytes", ADMIN_NUMBER, "Its size"},
+	{"unreadable", ADMIN_BOOL, "Its content is damaged or missing, so it cannot be restored"},
 	{0},
 };
 static const struct admin_field messages_fields[] = {
@@ -100,12 +101,13 @@ static json_t *message_json(struct op *op, const struct vault_message *message)
 {
 	struct envelope_texts texts;
 	envelope_texts_read(&op->arena, message->envelope, &texts);
-	return json_pack("{s:s, s:I, s:o, s:o, s:o, s:o, s:o, s:I, s:I}", "id",
+	return json_pack("{s:s, s:I, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:b}", "id",
 		uuid_text(&op->arena, message->id.uuid), "deleted_us",
 		(json_int_t)message->deleted_us, "mailbox", admin_json_text(message->path),
 		"subject", admin_json_text(texts.subject), "from", admin_json_text(texts.from),
 		"to", admin_json_text(texts.to), "date", admin_json_text(texts.date), "received_us",
-		(json_int_t)message->internal_date_us, "bytes", (json_int_t)message->size);
+		(json_int_t)message->internal_date_us, "bytes", (json_int_t)message->size,
+		"unreadable", message->is_unreadable);
 }
 
 static struct error *list_vault(struct admin_request *request)
