@@ -153,6 +153,22 @@ MUST_CHECK struct error *user_leave(
 /* The mail goes with the user; content after the grace period. */
 MUST_CHECK struct error *user_delete(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
+
+/* What others had that named a removed user. */
+struct user_references {
+	struct slice *groups; /* aliases that lost the user as a target */
+	bool *was_last;       /* the alias had no other target, and was removed too */
+	size_t group_count;
+	size_t acl_count;  /* mailboxes whose ACL lost the user */
+	size_t acl_failed; /* accounts whose ACLs could not be changed */
+};
+
+/* Between user_leave and user_delete: takes the user out of aliases and other users' ACLs, so that
+ * a new user with this address inherits nothing. It can be repeated. An ACL entry names the account
+ * id and grants a new user nothing, so a failure there is counted and does not stop the removal. */
+MUST_CHECK struct error *user_remove_references(struct op *op, struct accounts *accounts,
+	struct slice address, struct account_id account, struct user_references *ret_removed);
+
 MUST_CHECK struct error *user_get(
 	struct op *op, struct accounts *accounts, struct slice address, struct user_info *ret_user);
 MUST_CHECK struct error *user_list(struct op *op, struct accounts *accounts, struct list_part *part,

@@ -78,6 +78,11 @@ typedef struct error *(*directory_visitor)(struct op *op, struct accounts *accou
 MUST_CHECK struct error *directory_each(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct list_part *part, directory_visitor visit, void *context);
 
+/* Takes one target out of an alias, and removes the alias if it was the last. Both names are
+ * normalised. ERR_NOT_FOUND: the alias does not have it. */
+MUST_CHECK struct error *alias_remove_target(struct op *op, struct accounts *accounts,
+	struct slice name, struct slice target, bool *ret_was_last);
+
 /* Of a normalised address. */
 static inline struct slice domain_of(struct slice address)
 {

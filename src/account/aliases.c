@@ -264,6 +264,46 @@ struct error *alias_delete(struct op *op, struct accounts *accounts, struct slic
 		op, accounts, DIRECTORY_ALIAS, parsed.text, (struct account_id){0}, false);
 }
 
+static struct error *without_target(struct op *op, void *row, bool found, void *context)
+{
+	struct alias *alias = row;
+	const struct slice *unwanted = context;
+	struct slice *targets;
+	size_t count = 0;
+	size_t kept = 0;
+	if (found && alias->state == RECORD_LIVE)
+		TRY(decode_targets(op, alias->targets, &targets, &count));
+	for (size_t i = 0; i < count; i++)
+		if (!slice_equal(targets[i], *unwanted))
+			targets[kept++] = targets[i];
+	if (kept == count)
+		return op_fail(op, ERR_NOT_FOUND, "the alias does not have this target");
+	struct buf out = buf_in(&op->arena);
+	buf_varint(&out, kept);
+	for (size_t i = 0; i < kept; i++)
+		buf_slice(&out, targets[i]);
+	alias->targets = buf_as_slice(&out);
+	alias->state = kept ? RECORD_LIVE : RECORD_DELETED;
+	return NULL;
+}
+
+struct error *alias_remove_target(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice target, bool *ret_was_last)
+{
+	struct alias row;
+	struct record_change change = {.table = &alias_table,
+		.name = name,
+		.row = &row,
+		.revision = &row.revision,
+		.change = without_target,
+		.context = &target};
+	TRY(record_change(op, accounts, &change));
+	*ret_was_last = row.state == RECORD_DELETED;
+	if (!*ret_was_last)
+		return NULL;
+	return directory_note(op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
+}
+
 struct error *alias_get(struct op *op, struct accounts *accounts, struct slice address,
 	struct alias_info *ret_alias)
 {

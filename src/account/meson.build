@@ -10,6 +10,7 @@ sources += files(
   'quota.c',
   'recent.c',
   'records.c',
+  'references.c',
   'used.c',
   'users.c',
 )

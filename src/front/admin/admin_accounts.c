@@ -190,7 +190,16 @@ static const struct admin_field new_user_fields[] = {
 	{0},
 };
 static const struct admin_field account_fields[] = {
-	{"account", ADMIN_UUID, "The id of the account, by which its vault is found"}, {0}};
+	{"account", ADMIN_UUID, "The id of the account, by which its vault is found"},
+	{"removed_from_groups", ADMIN_TEXTS, "Aliases that no longer have the user as a target"},
+	{"removed_aliases", ADMIN_TEXTS,
+		"Aliases that were removed because the user was their only target"},
+	{"removed_from_acls", ADMIN_NUMBER,
+		"Mailboxes of other users whose ACL no longer names the user"},
+	{"acl_failures", ADMIN_NUMBER,
+		"Accounts whose ACLs could not be changed; the entries grant nothing"},
+	{0},
+};
 static const struct admin_field password_fields[] = {
 	{"password", ADMIN_TEXT, "The new one", ADMIN_OPTIONAL, 1, 1000},
 	{"password_hash", ADMIN_TEXT, hash_help, ADMIN_OPTIONAL, 1, 1000},
@@ -339,12 +348,24 @@ static struct error *post_user(struct admin_request *request)
 	return NULL;
 }
 
+/* Without the aliases of domains that the caller may not see. */
+static json_t *groups_json(
+	struct admin_request *request, const struct user_references *removed, bool was_last)
+{
+	json_t *list = json_array();
+	for (size_t i = 0; i < removed->group_count; i++)
+		if (removed->was_last[i] == was_last && !admin_may_see(request, removed->groups[i]))
+			json_array_append_new(list, admin_json_text(removed->groups[i]));
+	return list;
+}
+
 static struct error *delete_user(struct admin_request *request)
 {
 	/* By its id what is in the vault is found after the user has gone. */
 	struct op *op = &request->op;
 	struct account_id account;
 	struct account_facts facts = {.is_here = true};
+	struct user_references removed;
 	TRY(account_named(request, &account));
 	struct error *err = account_facts_get(op, request->context->store, account, &facts);
 	if (!err && !facts.is_here)
@@ -357,6 +378,9 @@ static struct error *delete_user(struct admin_request *request)
 	if (!err || err->kind == ERR_NOT_FOUND)
 		err = import_forget(op, request->context->store, account, true);
 	if (!err)
+		err = user_remove_references(
+			op, request->context->accounts, NAME(request), account, &removed);
+	if (!err)
 		err = user_delete(op, request->context->accounts, NAME(request), account);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
@@ -364,8 +388,11 @@ static struct error *delete_user(struct admin_request *request)
 			error_chain(&op->arena, err));
 	/* An import that was under way may have noted more. */
 	TRY(import_forget(op, request->context->store, account, true));
-	request->answer =
-		json_pack("{s:s}", "account", uuid_text(&request->op.arena, account.uuid));
+	request->answer = json_pack("{s:s, s:o, s:o, s:I, s:I}", "account",
+		uuid_text(&op->arena, account.uuid), "removed_from_groups",
+		groups_json(request, &removed, false), "removed_aliases",
+		groups_json(request, &removed, true), "removed_from_acls",
+		(json_int_t)removed.acl_count, "acl_failures", (json_int_t)removed.acl_failed);
 	return NULL;
 }
 
