@@ -8,7 +8,7 @@ import subprocess
 
 from processes import await_port, put_files
 from support.patience import until
-from support.server import is_free
+from support.server import counterpart, is_free
 
 CONF = """
 base_dir = {run}
@@ -24,8 +24,9 @@ mail_fsync = {fsync}
 mail_uid = {uid}
 mail_gid = {gid}
 first_valid_uid = 1
-default_internal_user = dovecot
-default_login_user = dovenull
+default_internal_user = daemon
+default_internal_group = daemon
+default_login_user = bin
 default_process_limit = 1200
 default_client_limit = 8000
 mail_max_userip_connections = 100000
@@ -88,7 +89,7 @@ class Dovecot:
             )
             + self.more
         )
-        self.process = subprocess.Popen(["dovecot", "-F", "-c", conf])
+        self.process = subprocess.Popen([*counterpart("dovecot", "dovecot"), "-F", "-c", conf])
         if wait:
             await_port(self.port("imap"))
 

@@ -18,7 +18,7 @@ import urllib.request
 from dovecot import Dovecot
 from line_client import LineClient
 from processes import cpu_seconds, memory_kib
-from support.server import Server, free_port_base
+from support.server import Server, counterpart, free_port_base
 
 TREE = pathlib.Path(__file__).resolve().parents[1]
 ADDRESS = "alice@example.org"
@@ -246,7 +246,7 @@ service indexer-worker {
         self.stop()
         self.start()
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        subprocess.run(["doveadm", "-c", self.folder / "dovecot.conf", "index", "-u", ADDRESS, "INBOX"], check=True)
+        subprocess.run([*counterpart("dovecot", "doveadm"), "-c", self.folder / "dovecot.conf", "index", "-u", ADDRESS, "INBOX"], check=True)
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 

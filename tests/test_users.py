@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from support.scram import Scram, ScramError
-from support.server import HOLDFASTCTL, Server, needs
+from support.server import HOLDFASTCTL, Server, counterpart
 
 SCHEMES = ["SHA512-CRYPT", "BLF-CRYPT", "SSHA256", "PBKDF2", "ARGON2I", "PLAIN"]
 
@@ -24,7 +24,7 @@ def moved(tmp_path_factory):
 
 def hash_of(password, scheme="SHA512-CRYPT"):
     """As the other server has it."""
-    command = [needs("doveadm"), "pw", "-s", scheme, "-p", password]
+    command = [*counterpart("dovecot", "doveadm"), "-O", "pw", "-s", scheme, "-p", password]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=30).stdout.strip()
 
 

@@ -9,10 +9,11 @@ import subprocess
 import time
 import urllib.request
 
-from support.server import needs
+from support.server import counterpart
 
 PROGRAM = pathlib.Path("/var/lib/roundcube")
 DEFAULTS = pathlib.Path("/etc/roundcube")
+UNPACKED = pathlib.Path(__file__).parents[2] / "build-counterparts/roundcube"
 
 CONFIGURATION = """<?php
 $config['db_dsnw'] = 'sqlite:///{folder}/roundcube.db';
@@ -46,13 +47,13 @@ class Roundcube:
             .replace("{certificate}", str(server.folder / "certificate.pem"))
         )
         with sqlite3.connect(folder / "roundcube.db") as database:
-            database.executescript((PROGRAM / "SQL/sqlite.initial.sql").read_text())
+            database.executescript((UNPACKED / "usr/share/roundcube/SQL/sqlite.initial.sql").read_text())
         database.close()
         address = f"127.0.0.1:{server.port('webmail')}"
         self.url = f"http://{address}/"
         self.output = (folder / "output").open("wb")
         environment = dict(os.environ, ROUNDCUBE_CONFIG_DIR=str(folder / "config"), PHP_CLI_SERVER_WORKERS="3")
-        command = [needs("php8.2"), "-d", "opcache.enable_cli=1", "-d", f"session.save_path={folder}/temp", "-S", address, "-t", PROGRAM]
+        command = [*counterpart("roundcube", "php8.2"), "-d", "opcache.enable_cli=1", "-d", f"session.save_path={folder}/temp", "-S", address, "-t", PROGRAM]
         # A group of its own: the workers do not end by themselves.
         self.process = subprocess.Popen(command, env=environment, stdout=self.output, stderr=self.output, start_new_session=True)
         self.wait_until_ready()

@@ -239,6 +239,13 @@ class Server:
         [line] = [line for line in self.ctl("metrics").stdout.splitlines() if line.startswith(f"holdfast_{name} ")]
         return float(line.split()[1])
 
+    def repairs(self):
+        """Rows that this process has found damaged and repaired, on a read or in the background."""
+        names = {f"holdfast_{name}_total" for name in ("projection_repairs", "drift", "summaries_filled")}
+        found = [float(line.split()[1]) for line in self.ctl("metrics").stdout.splitlines() if line.partition(" ")[0] in names]
+        assert len(found) == len(names)
+        return int(sum(found))
+
     def add_domain(self, name):
         self.ctl("domain", "add", name)
 
@@ -295,5 +302,10 @@ class Server:
 def needs(program):
     """The path of a client program that ./test has installed."""
     path = shutil.which(program)
-    assert path, f"{program} is not installed: tools/install-packages test"
+    assert path, f"{program} is not installed: tools/install-packages full"
     return path
+
+
+def counterpart(name, program):
+    """The command for a program that tools/install-counterparts has unpacked."""
+    return [pathlib.Path(__file__).parents[2] / "tools/in-counterpart", name, program]
