@@ -5,6 +5,7 @@ import os
 import time
 
 import pytest
+from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
@@ -48,12 +49,21 @@ def go(browser, section, selector):
     until(browser, lambda: text_of(browser, selector))
 
 
+def focused(browser):
+    """The id of the focused element. A reference to the element itself would not survive the page's next refresh."""
+    return browser.execute_script("return document.activeElement.id")
+
+
+def press(browser, key):
+    ActionChains(browser).send_keys(key).perform()
+
+
 def tab_to(browser, element_id, most=60):
     """With the Tab key alone, from where the focus stands."""
     for _ in range(most):
-        browser.switch_to.active_element.send_keys(Keys.TAB)
-        if browser.switch_to.active_element.get_attribute("id") == element_id:
-            return browser.switch_to.active_element
+        press(browser, Keys.TAB)
+        if focused(browser) == element_id:
+            return
     raise AssertionError(f"Tab does not lead to {element_id}")
 
 
@@ -111,26 +121,37 @@ def test_a_wrong_token_is_told_and_not_kept(browser, watched):
 
 def test_an_action_by_keyboard_alone(browser, watched):
     sign_in(browser, watched)
-    tab_to(browser, "start-recount").send_keys(Keys.ENTER)
+    tab_to(browser, "start-recount")
+    press(browser, Keys.ENTER)
     until(browser, lambda: "recount" in text_of(browser, "#said"))
     assert "recount" in {task["kind"] for task in watched.ctl_json("task", "list")["tasks"]}
     # The focus stays where it was, although the cards are new.
-    until(browser, lambda: browser.switch_to.active_element.get_attribute("id") == "start-recount")
+    until(browser, lambda: focused(browser) == "start-recount")
     go(browser, "tasks", "table")
     until(browser, lambda: "done" in text_of(browser, "table"))
     picture(browser, "tasks")
+
+
+@pytest.mark.parametrize("selector", ["#copy-nodes", "main a.button"])
+def test_a_refresh_keeps_the_keyboard_focus(browser, watched, selector):
+    sign_in(browser, watched)
+    browser.execute_script("window.old = document.querySelector(arguments[0]); old.focus()", selector)
+    until(browser, lambda: browser.execute_script("return !old.isConnected"), seconds=60)
+    assert browser.execute_script("return document.activeElement === document.querySelector(arguments[0])", selector)
 
 
 def test_a_command_is_copied(browser, watched):
     sign_in(browser, watched)
     origin = {"origin": f"http://127.0.0.1:{watched.port('admin')}", "permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"]}
     browser.execute_cdp_cmd("Browser.grantPermissions", origin)
-    tab_to(browser, "copy-nodes").send_keys(Keys.ENTER)
+    tab_to(browser, "copy-nodes")
+    press(browser, Keys.ENTER)
     until(browser, lambda: text_of(browser, "#said") == "Copied: holdfastctl health")
     assert browser.execute_async_script("navigator.clipboard.readText().then(arguments[0])") == "holdfastctl health"
     # As where there is none.
     browser.execute_script("Object.defineProperty(navigator, 'clipboard', { value: undefined })")
-    tab_to(browser, "copy-nodes").send_keys(Keys.ENTER)
+    tab_to(browser, "copy-nodes")
+    press(browser, Keys.ENTER)
     until(browser, lambda: "It is selected" in text_of(browser, "#said"))
     assert browser.execute_script("return String(getSelection())") == "holdfastctl health"
 

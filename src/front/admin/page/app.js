@@ -40,10 +40,11 @@ function signIn(why = "") {
 	token.focus();
 }
 
-/* Nobody is torn away from what he writes or chooses. */
+/* A refresh replaces all elements, so none happens while the user types or has selected text. */
 function isBusy() {
 	const active = document.activeElement;
-	return document.hidden || (main.contains(active) && ["INPUT", "SELECT"].includes(active.tagName));
+	const hasSelection = !getSelection().isCollapsed && main.contains(getSelection().anchorNode);
+	return document.hidden || hasSelection || (main.contains(active) && ["INPUT", "SELECT"].includes(active.tagName));
 }
 
 async function show(isAsked = true) {

@@ -14,12 +14,19 @@ export function make(name, attributes = {}, ...children) {
 	return element;
 }
 
-/* Puts `children` in place of what was there; whoever stood on a control goes on standing on it. */
+const FOCUSABLE = "a[href], button, input, select, [tabindex]";
+
+/* Replaces the children of `parent`. The keyboard focus goes to the control that has the id of the focused one, or,
+ * without such a control, to the one at the same position. */
 export function fill(parent, ...children) {
-	const id = document.activeElement?.id;
+	const main = document.getElementById("main");
+	const active = document.activeElement;
+	const position = [...main.querySelectorAll(FOCUSABLE)].indexOf(active);
 	parent.replaceChildren(...children.flat().filter((child) => child !== null));
-	if (id && !document.activeElement?.id)
-		document.getElementById(id)?.focus();
+	if (position < 0 || active.isConnected)
+		return;
+	const controls = main.querySelectorAll(FOCUSABLE);
+	(document.getElementById(active.id) ?? controls[Math.min(position, controls.length - 1)])?.focus({ preventScroll: true });
 }
 
 export function say(text, isWrong = false) {
