@@ -97,7 +97,8 @@ def test_kill_9_under_load_loses_and_doubles_nothing(tmp_path):
     seed = random.randrange(1 << 30)
     print(f"seed {seed}")
     chance = random.Random(seed)
-    with Server(tmp_path) as server:
+    # Background repair would remove the evidence. Repairs made by reads are counted below.
+    with Server(tmp_path, {"content.watch_rate": "0"}) as server:
         server.start()
         server.add_domain("example.org")
         for account in ACCOUNTS:
@@ -121,6 +122,7 @@ def test_kill_9_under_load_loses_and_doubles_nothing(tmp_path):
             if round_number % 10 == 9:
                 for account in ACCOUNTS:
                     then_counts_are_exact(server, sessions[account], account)
+            assert server.repairs() == 0, (seed, round_number)
             if round_number < ROUNDS - 1:
                 clients = [again(client, seed + round_number + 1) for client in clients]
         for client in clients:
@@ -128,3 +130,4 @@ def test_kill_9_under_load_loses_and_doubles_nothing(tmp_path):
         for session in sessions.values():
             session.logout()
         then_all_content_is_accounted_for(server)
+        assert server.repairs() == 0

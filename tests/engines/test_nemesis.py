@@ -17,15 +17,15 @@ SEED = int(os.environ.get("HOLDFAST_NEMESIS_SEED", "0")) or random.randrange(1, 
 
 @pytest.fixture(scope="module")
 def servers(cluster, gateway, tmp_path_factory):
-    """Two nodes that share rows and content; they stay for all runs."""
+    """Two nodes that share rows and content; they stay for all runs. Background repair would remove the evidence."""
     cluster.up(3, 1)
     folder = tmp_path_factory.mktemp("nemesis")
-    with cluster.keyspace() as keyspace, nodes_over(folder, cluster, keyspace, **settings(folder)) as nodes:
+    with cluster.keyspace() as keyspace, nodes_over(folder, cluster, keyspace, content__watch_rate=0, **settings(folder)) as nodes:
         yield nodes.servers
 
 
-@pytest.mark.timeout(SECONDS + 600)
-@pytest.mark.parametrize("seed", [1, SEED])
+@pytest.mark.timeout(SECONDS + 900)
+@pytest.mark.parametrize("seed", [pytest.param(1, marks=pytest.mark.full), SEED])
 def test_what_is_promised_holds_under_faults(cassandra_3, s3, servers, tmp_path, seed):
     world = World(cassandra_3, s3, servers, tmp_path, seed)
     violations = world.run(SECONDS)

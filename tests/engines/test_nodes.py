@@ -15,7 +15,7 @@ MAIL = "From: a@example.net\r\nSubject: {}\r\n\r\nbody {}\r\n"
 
 @pytest.fixture(scope="module")
 def nodes(cluster, tmp_path_factory):
-    cluster.up(1, 1)
+    cluster.up(3, 1)
     with cluster.keyspace() as keyspace, nodes_over(tmp_path_factory.mktemp("nodes"), cluster, keyspace) as nodes:
         yield nodes
 
@@ -33,7 +33,7 @@ def uids(client):
 
 
 # The fixture is there for its order: tests are put by the size of the cluster that they name.
-pytestmark = pytest.mark.usefixtures("cassandra")
+pytestmark = pytest.mark.usefixtures("cassandra_3")
 
 
 def test_what_one_node_takes_every_node_shows(nodes, account):
@@ -75,7 +75,9 @@ def test_a_mail_that_another_node_has_removed_is_read_until_that_is_told(nodes, 
     one.append("INBOX", None, None, MAIL.format("y", 2).encode())
     assert other.fetch("1", "(BODY.PEEK[TEXT])")[1][0][1] == b"body 1\r\n"
     # Who asks for all there is hears of the new one.
-    assert b"UID 2" in b" ".join(other.uid("FETCH", "1:*", "(RFC822.SIZE)")[1]) or other.response("EXISTS")[1][-1]
+    other.untagged_responses.clear()
+    fetched = other.uid("FETCH", "1:*", "(RFC822.SIZE)")[1]
+    assert b"UID 2" in b" ".join(line for line in fetched if line) or other.response("EXISTS")[1][-1] in (b"1", b"2")
     other.noop()
     assert other.fetch("1", "(BODY.PEEK[TEXT])")[1][0][1] == b"body 2\r\n"
 

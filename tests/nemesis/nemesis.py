@@ -11,6 +11,9 @@ from nemesis import aftermath, checker, history
 from nemesis.clients import MAILBOXES, Deliverer, PopClient, Reader, Writer
 
 SKEW = "10 min"
+# A run goes on beyond its time until each track has injected this many faults.
+LEAST_FAULTS = 3
+OVERTIME_S = 300
 
 
 class Track(threading.Thread):
@@ -25,6 +28,7 @@ class Track(threading.Thread):
         self.stopping = threading.Event()
         self.problem = None
         self.done = []
+        self.injected = 0
 
     def run(self):
         try:
@@ -33,6 +37,7 @@ class Track(threading.Thread):
                     if self.stopping.wait(self.random.uniform(*self.calm)):
                         return
                     fault()
+                    self.injected += 1
         except Exception as problem:  # noqa: BLE001: told to the test, which fails
             self.problem = problem
 
@@ -114,6 +119,8 @@ class ServerTrack(Track):
     def kill(self):
         number, server = self.server()
         self.note(f"kill -9 Holdfast {number}")
+        if server.ctl("ready", check=False).returncode == 0:
+            self.world.repairs += server.repairs()
         server.kill()
         self.hold(0.5, 3)
         server.start(wait=False)  # it waits for its stores, which may be away
@@ -165,6 +172,7 @@ class World:
         self.recorder = history.Recorder(self.path)
         self.accounts = [f"{name}-{seed}@example.org" for name in ("shared", "other", "pop")]
         self.clients = []
+        self.repairs = 0  # made by processes that were killed since
 
     def make_accounts(self):
         for account in self.accounts:
@@ -195,7 +203,10 @@ class World:
         for thread in [*self.clients, *tracks]:
             thread.start()
         end = time.monotonic() + seconds
-        while time.monotonic() < end and not self.problems(tracks):
+        while not self.problems(tracks):
+            has_enough = all(track.injected >= LEAST_FAULTS for track in tracks)
+            if time.monotonic() >= end + (0 if has_enough else OVERTIME_S):
+                break
             time.sleep(0.2)
         for thread in [*tracks, *self.clients]:
             thread.stopping.set()
@@ -208,6 +219,10 @@ class World:
         faults = [what for track in tracks for what in track.done]
         print(f"seed {self.seed}: {sum(client.acknowledged for client in self.clients)} operations, {len(faults)} events")
         assert not self.problems(tracks), f"{self.problems(tracks)}, history {self.path}"
+        assert all(track.injected >= LEAST_FAULTS for track in tracks), f"too few faults: {faults}"
+        assert all(client.acknowledged for client in self.clients), "a client completed no operation"
+        repairs = self.repairs + sum(server.repairs() for server in self.servers)
+        assert repairs == 0, f"{repairs} rows were found damaged and repaired, history {self.path}"
         return checker.check(history.load(self.path))
 
     def problems(self, tracks):
