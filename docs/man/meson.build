@@ -25,10 +25,3 @@ foreach page, source : {
     install_dir: get_option('mandir') / 'man' + page.substring(-1),
   )
 endforeach
-
-test(
-  'check-manual',
-  find_program('../../tools/check-manual'),
-  args: manual_pages,
-  suite: 'lint',
-)

@@ -1,5 +1,6 @@
 #include "base/clock.h"
 #include "blob/blob_inline.h"
+#include "blob/blob.h"
 #include "engine/memory.h"
 #include "mailbox/mail_world.h"
 #include "mailbox/named.h"
@@ -788,7 +789,7 @@ static void a_message_that_cannot_be_read_is_listed_as_unreadable(void **state)
 	struct message_id id = given_deleted(w);
 	assert_int_equal(listed(w, NULL, &found), 1);
 	assert_false(found->is_unreadable);
-	assert_null(blob_delete(mail_store_blobs(w->store), &w->op, found->blob));
+	assert_null(blob_remove(mail_store_blobs(w->store), &w->op, found->blob));
 	assert_int_equal(listed(w, "text:anything", &found), 1);
 	assert_true(found->is_unreadable);
 	when_its_summary_is_damaged(w, id, true);
