@@ -79,21 +79,27 @@ executable(
   install: true,
 )
 
+concurrent_programs = []
 foreach name, file : unit_tests
+  program = executable(
+    'test_' + name,
+    file,
+    include_directories: includes,
+    link_with: holdfast,
+    dependencies: dependencies + [cmocka],
+  )
   test(
     name,
-    executable(
-      'test_' + name,
-      file,
-      include_directories: includes,
-      link_with: holdfast,
-      dependencies: dependencies + [cmocka],
-    ),
+    program,
     suite: name in concurrent_tests ? ['unit', 'concurrent'] : ['unit'],
     protocol: 'exitcode',
-    timeout: 300,
+    timeout: 900,
   )
+  if name in concurrent_tests
+    concurrent_programs += program
+  endif
 endforeach
+alias_target('concurrent-tests', concurrent_programs)
 
 foreach name, file : engine_tests
   executable(

@@ -6,6 +6,17 @@ import pytest
 from support.server import EVERYWHERE, Server
 
 
+# The default tier has one Cassandra topology, three nodes, and one broker.
+FULL_FIXTURES = {"cassandra", "cassandra_v1", "cassandra_2x3", "rabbitmq_3"}
+
+
+def pytest_itemcollected(item):
+    if "browser" in item.fixturenames:
+        item.add_marker("browser")
+    if FULL_FIXTURES & set(item.fixturenames) or item.get_closest_marker("browser") or item.get_closest_marker("clients"):
+        item.add_marker("full")
+
+
 def pytest_collection_modifyitems(config, items):
     """Over a cluster, what needs a server of its own is left out: each would want a new keyspace, and what these
     tests are about (one process, its settings) is the same there."""

@@ -20,6 +20,8 @@ from support.browser import PICTURES, chromium
 from support.roundcube import Roundcube
 from support.server import PASSWORD, Server
 
+pytestmark = pytest.mark.browser
+
 ALICE, BOB, TEAM = "alice@example.org", "bob@example.org", "team@example.org"
 ATTACHED = "Übersicht, Größe 10 €\r\n".encode()
 

@@ -14,7 +14,7 @@ from test_admin import test_aliases_deliver_to_their_targets, test_domains_come_
 from test_tasks import add_users, submit, test_a_task_is_cancelled, wait_until
 from test_webhooks import KEY, MAIL, fail, letters, settings_telling, test_what_is_delivered_is_told_with_what_happens_to_it, user
 
-pytestmark = pytest.mark.usefixtures("cassandra")
+pytestmark = pytest.mark.usefixtures("cassandra_3")
 
 
 class EitherNode:
@@ -36,7 +36,7 @@ def receiver():
 
 @pytest.fixture(scope="module")
 def neighbours(cluster, gateway, broker, opensearch_engine, receiver, tmp_path_factory):
-    cluster.up(1, 1)
+    cluster.up(3, 1)
     broker.up()
     folder = tmp_path_factory.mktemp("nodes")
     settings = {

@@ -6,6 +6,8 @@ import pytest
 
 from support.server import PASSWORD, needs
 
+pytestmark = pytest.mark.clients
+
 ALICE = "alice@example.org"
 
 

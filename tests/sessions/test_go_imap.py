@@ -4,7 +4,11 @@ import os
 import pathlib
 import subprocess
 
+import pytest
+
 from support.server import PASSWORD
+
+pytestmark = pytest.mark.clients
 
 HERE = pathlib.Path(__file__).parent / "go_imap"
 TOP = pathlib.Path(__file__).parents[2]

@@ -5,8 +5,12 @@ import mailbox
 import re
 import signal
 
+import pytest
+
 from support.mbsync import start, synchronise
 from support.patience import until
+
+pytestmark = pytest.mark.clients
 
 COUNT = 800
 

@@ -1,0 +1,199 @@
+# The parts of ./test, one function each. Sourced by ./test, which sets $tier and $scratch.
+# shellcheck shell=bash disable=SC2154
+
+# add NAME PASSED FAILED
+add() {
+	printf '%s %s %s\n' "$2" "$3" "$1" >>"$scratch/results"
+	printf '== %s: %s passed, %s failed\n' "$1" "$2" "$3"
+}
+
+# step NAME COMMAND...: a preparation; only its failure is counted.
+step() {
+	"${@:2}" || { add "$1" 0 1 && return 1; }
+}
+
+# check NAME COMMAND...: counts as one test.
+check() {
+	if "${@:2}"; then add "$1" 1 0; else add "$1" 0 1; fi
+}
+
+# ---- Builds ----
+
+# configure DIRECTORY OPTIONS...
+configure() {
+	[ -e "$1/build.ninja" ] || meson setup "$@" >"$1.log" 2>&1 || { tail -n 30 "$1.log" && return 1; }
+}
+
+# compile DIRECTORY [TARGET...]: parts that run side by side take turns.
+compile() {
+	flock "$1/lock" ninja -C "$@" >"$1.log" 2>&1 || { grep -v '^\[' "$1.log" | tail -n 60 && return 1; }
+}
+
+# -g1 gives a sanitizer's report its functions and lines.
+build_asan() {
+	configure build-asan -Db_sanitize=address,undefined -Dbuildtype=debugoptimized -Dc_args=-g1 && compile build-asan
+}
+
+# Not optimised: it compiles in a third of the time.
+build_tsan() {
+	configure build-tsan -Db_sanitize=thread -Dbuildtype=debug -Dc_args=-g1 -Db_lundef=false &&
+		compile build-tsan concurrent-tests
+}
+
+build_release() {
+	configure build-release -Dbuildtype=release && compile build-release src/holdfastd src/holdfastctl
+}
+
+build_clang() {
+	CC=clang-14 CXX=clang++-14 configure build-clang -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false \
+		-Dc_args="-fsanitize=fuzzer-no-link -g1" -Dbuildtype=debug && compile build-clang
+}
+
+install_engines() {
+	local script
+	tools/install-python && tools/install-counterparts dovecot rabbitmq || return
+	for script in cassandra/cluster {opensearch,tika,rabbitmq,s3}/server; do
+		"tests/engines/$script" install || return
+	done
+}
+
+# ---- Runners ----
+
+# meson_suite NAME DIRECTORY ARGUMENTS...
+meson_suite() {
+	local name=$1 directory=$2 passed failed
+	shift 2
+	rm -f "$directory/meson-logs/$name"*.json
+	meson test -C "$directory" --no-rebuild --print-errorlogs "$@" --logbase "$name"
+	read -r passed failed < <(tools/count-tests "$directory/meson-logs/$name"*.json)
+	add "$name" "${passed:-0}" "${failed:-1}"
+}
+
+# python_tests NAME BUILD PORTS MARKERS ARGUMENTS...: servers listen from port PORTS on, so that rows do not collide.
+python_tests() {
+	local name=$1 build=$2 ports=$3 markers=$4 passed failed
+	shift 4
+	step "python packages" tools/install-python || return
+	rm -f "$build/$name.xml"
+	HOLDFAST_BUILD=$PWD/$build HOLDFAST_PORTS=$ports build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" \
+		--junitxml="$build/$name.xml"
+	read -r passed failed < <(tools/count-tests "$build/$name.xml")
+	add "$name" "${passed:-0}" "${failed:-1}"
+}
+
+# The pytest markers of this tier. Browsers and mail programs are parts of their own.
+tier_markers() {
+	if [ "$tier" = full ]; then echo "not browser and not clients"; else echo "not full"; fi
+}
+
+# simulate NAME ARGUMENTS...
+simulate() {
+	local name=$1 said
+	shift
+	# ASan warns about fibers in every scenario.
+	said=$(build-asan/tests/simulation/simulation "$@" 2> >(grep -v "makecontext/swapcontext" >&2))
+	local status=$?
+	printf '%s\n' "$said"
+	if [[ ${said##*$'\n'} =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed ]] && ((status == 0 || BASH_REMATCH[2] > 0)); then
+		add "$name" "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
+	else
+		add "$name" 0 1
+	fi
+}
+
+# ---- Parts ----
+
+part_style() {
+	local name
+	for name in layers format docs; do check "check-$name" "tools/check-$name"; done
+}
+
+part_unit() {
+	step "ASan build" build_asan && meson_suite unit build-asan --suite unit
+}
+
+part_transcripts() {
+	step "ASan build" build_asan && python_tests transcripts build-asan 10000 "" tests/sessions/test_transcripts.py
+}
+
+# Fixed seeds; beyond the quick tier also a random seed, which is printed, and planted bugs, which must be found.
+part_simulation() {
+	local fresh fixed=20
+	step "ASan build" build_asan || return
+	[ "$tier" = quick ] || fixed=150
+	[ "$tier" != full ] || fixed=2000
+	simulate "simulation, fixed seeds" --seed 1 --scenarios $fixed
+	[ "$tier" != quick ] || return 0
+	fresh=$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')
+	echo "simulation: random seed $fresh"
+	simulate "simulation, random seed" --seed "$fresh" --scenarios $((fixed / 3))
+	simulate "simulation, planted bugs" --planted
+}
+
+part_server() {
+	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples &&
+		step counterparts tools/install-counterparts dovecot &&
+		python_tests server build-asan 10000 "$(tier_markers)" tests --ignore=tests/engines
+}
+
+part_engines() {
+	step "ASan build" build_asan && step engines install_engines &&
+		python_tests engines build-asan 16000 "$(tier_markers)" tests/engines
+}
+
+# TSan needs address space randomisation switched off on recent kernels.
+part_threads() {
+	step "TSan build" build_tsan && meson_suite threads build-tsan --suite concurrent --wrapper "setarch -R"
+}
+
+part_lint() {
+	step "ASan build" build_asan && step "python packages" tools/install-python || return
+	check check-scripts tools/check-scripts
+	check check-python tools/check-python
+	check check-javascript tools/check-javascript
+	check check-manual tools/check-manual build-asan/docs/man/*.[58]
+	if [ "$tier" = full ]; then
+		check check-tidy tools/check-tidy build-asan --analyze-all
+		check check-cppcheck tools/check-cppcheck build-asan
+	else
+		check check-tidy tools/check-tidy build-asan
+	fi
+}
+
+part_release() {
+	step "release build" build_release && python_tests release build-release 22000 "" tests/release
+}
+
+part_browser() {
+	step "ASan build" build_asan && step packages tools/install-packages full && step engines install_engines &&
+		step counterparts tools/install-counterparts roundcube && python_tests browser build-asan 10000 browser tests
+}
+
+part_clients() {
+	step "ASan build" build_asan && step packages tools/install-packages full &&
+		python_tests clients build-asan 10000 clients tests
+}
+
+part_clang() {
+	step packages tools/install-packages full && check "clang build" build_clang
+}
+
+part_fuzz() {
+	local passed failed
+	step packages tools/install-packages full && step "clang build" build_clang || return
+	read -r passed failed < <(tools/fuzz build-clang "${HOLDFAST_FUZZ_SECONDS:-600}")
+	add fuzz "${passed:-0}" "${failed:-1}"
+}
+
+part_nemesis() {
+	step "ASan build" build_asan && step engines install_engines &&
+		HOLDFAST_NEMESIS_SECONDS=${HOLDFAST_NEMESIS_SECONDS:-600} \
+			python_tests nemesis build-asan 16000 "" tests/engines/test_nemesis.py
+}
+
+# part_path PATH: every test of a file or folder, whatever its tier.
+part_path() {
+	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples && step engines install_engines &&
+		{ [ "$tier" != full ] || step counterparts tools/install-counterparts roundcube; } &&
+		python_tests selected build-asan 16000 "" "$1"
+}
