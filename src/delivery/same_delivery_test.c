@@ -32,7 +32,8 @@ static void only_the_topmost_received_counts_and_only_its_own_words(void **state
 static void a_key_differs_when_anything_does(void **state)
 {
 	(void)state;
-	struct delivery_mail mail = {.sender = SLICE("ab"), .content = SLICE("c")};
+	struct delivery_mail mail = {
+		.sender = SLICE("ab"), .content = SLICE("Received: id 1\r\n\r\nc")};
 	struct delivery_recipient recipient = {.address = SLICE("d"), .parameters = SLICE("e")};
 	delivery_prepare(&mail, 1);
 	uint8_t first[ONCE_KEY_SIZE], again[ONCE_KEY_SIZE], other[ONCE_KEY_SIZE];
@@ -47,7 +48,7 @@ static void a_key_differs_when_anything_does(void **state)
 	assert_memory_not_equal(first, other, ONCE_KEY_SIZE);
 	mail.sender = SLICE("ab");
 	mail.sender_parameters = SLICE_NONE;
-	mail.content = SLICE("C");
+	mail.content = SLICE("Received: id 1\r\n\r\nC");
 	delivery_prepare(&mail, 1);
 	delivery_once_key(&mail, &recipient, other);
 	assert_memory_not_equal(first, other, ONCE_KEY_SIZE);

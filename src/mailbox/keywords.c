@@ -67,7 +67,9 @@ struct keyword_set keyword_set_translate(const struct keyword_set *set,
 	const struct keyword_names *from, const struct keyword_names *to)
 {
 	struct keyword_set translated = {0};
-	for (unsigned bit = 0; !keyword_set_is_empty(set) && bit < from->count; bit++) {
+	if (keyword_set_is_empty(set) || keyword_names_equal(from, to))
+		return *set;
+	for (unsigned bit = 0; bit < from->count; bit++) {
 		int there =
 			keyword_set_has(set, bit) ? keyword_names_find(to, from->names[bit]) : -1;
 		if (there >= 0)
