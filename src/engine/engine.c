@@ -83,6 +83,15 @@ struct error *engine_checkpoint(struct engine *engine, struct op *op, const char
 		"its own tools back it up");
 }
 
+struct error *engine_compact(
+	struct engine *engine, struct op *op, const struct engine_compaction *request)
+{
+	if (engine->ops->compact)
+		return engine->ops->compact(engine, op, request);
+	return op_fail(op, ERR_INVALID,
+		"only the embedded engine is compacted by Holdfast; for Cassandra use nodetool");
+}
+
 struct error *engine_scan(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
 	enum read_level level, struct engine_rows *ret_rows)

@@ -87,6 +87,12 @@ enum engine_durability {
 	RELAXED, /* may be lost by a crash before the next durable write; never torn or reordered */
 };
 
+struct engine_compaction {
+	bool is_full; /* remove every deleted byte, however much has to be rewritten for it */
+	bool (*goes_on)(void *context); /* asked between steps; NULL: run to the end */
+	void *context;
+};
+
 struct engine;
 
 struct engine_ops {
@@ -108,6 +114,9 @@ struct engine_ops {
 		struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count);
 	/* NULL: the engine is not of this machine alone. */
 	struct error *(*checkpoint)(struct engine *engine, struct op *op, const char *folder);
+	/* NULL: the store compacts by itself. */
+	struct error *(*compact)(
+		struct engine *engine, struct op *op, const struct engine_compaction *request);
 	void (*close)(struct engine *engine);
 };
 
@@ -164,6 +173,11 @@ MUST_CHECK struct error *engine_partitions(struct engine *engine, struct op *op,
  * written to: the files are shared. ERR_INVALID: this engine cannot. */
 MUST_CHECK struct error *engine_checkpoint(
 	struct engine *engine, struct op *op, const char *folder);
+
+/* Returns the disk space of deleted rows to the file system. ERR_CANCELLED: `goes_on` said no.
+ * ERR_UNAVAILABLE: the disk has no room to work in. ERR_INVALID: this engine cannot. */
+MUST_CHECK struct error *engine_compact(
+	struct engine *engine, struct op *op, const struct engine_compaction *request);
 
 /* After a failed read at another level: may READ_RELAXED be tried? Where a client is only shown
  * what is read, when too few replicas answered. */

@@ -10,7 +10,8 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/sync.h"
-#include "engine/rocksdb_private.h"
+#include "engine/rocksdb_compact.h"
+#include "engine/rocksdb_wal.h"
 
 METRIC_COUNTER(conflicts, "engine_cas_conflicts_total", "CAS whose condition was false");
 METRIC_COUNTER(full_refusals, "engine_disk_full_refusals_total",
@@ -22,6 +23,10 @@ METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 
 /* How long the last look at the disk's room is believed. */
 #define ROOM_CHECK_NS (100 * NS_PER_MS)
+
+/* Of the library's table files. It is pinned so that a newer library, with a newer default, does
+ * not write files and backups that the older one cannot open. */
+#define TABLE_FORMAT_VERSION 5
 
 enum family { FAMILY_ROWS, FAMILY_LARGE, FAMILY_COUNT };
 
@@ -42,7 +47,8 @@ struct rocksdb_engine {
 	rocksdb_cache_t *cache;
 	atomic_bool failed;
 	_Atomic uint64_t room_checked_ns;
-	atomic_bool has_room;
+	_Atomic uint64_t free_bytes;
+	struct rocksdb_compactor compactor;
 	struct mutex locks[LOCK_COUNT];
 };
 
@@ -334,26 +340,36 @@ static struct error *rocks_partitions(struct engine *engine, struct op *op,
 
 /* A full disk met in the middle of a flush would be an error of the library's own, so writes stop
  * well before. */
-static bool has_room(struct rocksdb_engine *rocks)
+static bool has_room(struct rocksdb_engine *rocks, bool may_use_reserve)
 {
 	uint64_t now_ns = clock_monotonic_ns();
-	if (rocks->room_checked_ns && now_ns - rocks->room_checked_ns < ROOM_CHECK_NS)
-		return rocks->has_room;
-	struct statvfs disk;
-	if (statvfs(rocks->directory, &disk) == 0)
-		rocks->has_room = (uint64_t)disk.f_bavail * disk.f_frsize >= rocks->min_free_bytes;
-	rocks->room_checked_ns = now_ns;
-	return rocks->has_room;
+	if (!rocks->room_checked_ns || now_ns - rocks->room_checked_ns >= ROOM_CHECK_NS) {
+		struct statvfs disk;
+		if (statvfs(rocks->directory, &disk) == 0)
+			rocks->free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+		rocks->room_checked_ns = now_ns;
+	}
+	return rocks->free_bytes >= rocks->min_free_bytes ||
+	       (may_use_reserve && rocks->free_bytes >= rocksdb_flush_bytes(&rocks->compactor));
 }
 
-static struct error *refuse_when_unfit(struct rocksdb_engine *rocks, struct op *op)
+static struct error *refuse_when_unfit(
+	struct rocksdb_engine *rocks, struct op *op, bool may_use_reserve)
 {
 	if (rocks->failed)
 		return op_fail(op, ERR_UNAVAILABLE, "the store takes no more writes");
-	if (has_room(rocks))
+	if (has_room(rocks, may_use_reserve))
 		return NULL;
 	metric_add(&full_refusals, 1);
 	return op_fail(op, ERR_UNAVAILABLE, "the disk is full");
+}
+
+static bool only_deletes(const struct mutation *mutations, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (!mutations[i].is_delete)
+			return false;
+	return true;
 }
 
 static void fail_for_good(struct rocksdb_engine *rocks, struct op *op, const struct error *err)
@@ -396,6 +412,8 @@ static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_column_family_handle_t *family = rocks->families[FAMILY_ROWS];
 	if (mutation->table->large_values)
 		return add_large(rocks, op, batch, mutation, key);
+	if (mutation->is_delete)
+		rocks->compactor.deleted_rows++;
 	if (mutation->table->kind == TABLE_PLAIN) {
 		struct slice value = rocksdb_value(&op->arena, mutation);
 		rocksdb_writebatch_merge_cf(batch, family, key.ptr, key.len, value.ptr, value.len);
@@ -435,7 +453,7 @@ static struct error *rocks_write(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
 	struct rocksdb_engine *rocks = self(engine);
-	TRY(refuse_when_unfit(rocks, op));
+	TRY(refuse_when_unfit(rocks, op, op->may_use_reserve || only_deletes(mutations, count)));
 	struct held_locks locks = {
 		.rocks = rocks, .stripes = ARENA_ARRAY(&op->arena, size_t, count)};
 	locks_add(&op->arena, &locks, mutations, count);
@@ -469,7 +487,7 @@ static struct error *rocks_cas(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
 {
 	struct rocksdb_engine *rocks = self(engine);
-	TRY(refuse_when_unfit(rocks, op));
+	TRY(refuse_when_unfit(rocks, op, op->may_use_reserve));
 	struct held_locks locks = {.rocks = rocks,
 		.stripes = ARENA_ARRAY(&op->arena, size_t, cas->also_count + 1),
 		.count = 1};
@@ -497,7 +515,7 @@ static struct error *rocks_checkpoint(struct engine *engine, struct op *op, cons
 {
 	struct rocksdb_engine *rocks = self(engine);
 	char *status = NULL;
-	TRY(refuse_when_unfit(rocks, op));
+	TRY(refuse_when_unfit(rocks, op, false));
 	rocksdb_checkpoint_t *checkpoint = rocksdb_checkpoint_object_create(rocks->db, &status);
 	if (!status)
 		rocksdb_checkpoint_create(checkpoint, folder, 0, &status);
@@ -507,11 +525,29 @@ static struct error *rocks_checkpoint(struct engine *engine, struct op *op, cons
 		op, status, false, arena_printf(&op->arena, "make a checkpoint in %s", folder));
 }
 
+static struct error *rocks_compact(
+	struct engine *engine, struct op *op, const struct engine_compaction *request)
+{
+	TRY(refuse_when_unfit(self(engine), op, true));
+	return rocksdb_compact(op, &self(engine)->compactor, request);
+}
+
 /* ---- opening and closing ---- */
+
+/* After a clean stop no data depends on the WAL. If this fails, the WAL still has all of it. */
+static void flush_at_close(struct rocksdb_engine *rocks)
+{
+	AUTO_OP(op, "close the store");
+	struct error *err = rocksdb_flush_all(&op, &rocks->compactor);
+	if (err)
+		log_warn(&op, "engine-flush-failed", FIELD_ERROR(&op, err));
+}
 
 static void rocks_close(struct engine *engine)
 {
 	struct rocksdb_engine *rocks = self(engine);
+	if (rocks->db && !rocks->failed)
+		flush_at_close(rocks);
 	for (int i = 0; i < FAMILY_COUNT; i++)
 		if (rocks->families[i])
 			rocksdb_column_family_handle_destroy(rocks->families[i]);
@@ -536,6 +572,7 @@ static const struct engine_ops rocksdb_ops = {
 	.cas = rocks_cas,
 	.partitions = rocks_partitions,
 	.checkpoint = rocks_checkpoint,
+	.compact = rocks_compact,
 	.close = rocks_close,
 };
 
@@ -555,6 +592,7 @@ static rocksdb_cache_t *cache_new(uint64_t bytes)
 static void set_table_options(rocksdb_options_t *options, rocksdb_cache_t *cache)
 {
 	rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
+	rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT_VERSION);
 	rocksdb_block_based_options_set_block_cache(table, cache);
 	rocksdb_block_based_options_set_filter_policy(
 		table, rocksdb_filterpolicy_create_bloom_full(10));
@@ -582,18 +620,25 @@ static rocksdb_options_t *family_options(
 	rocksdb_options_set_keep_log_file_num(options, 4);
 	rocksdb_options_set_max_log_file_size(options, MIB(4));
 	rocksdb_options_set_info_log_level(options, 2);
-	/* After a power cut the unsynced end of the log may be damaged; all before it is whole. */
-	rocksdb_options_set_wal_recovery_mode(options, 2);
+	/* This mode stops silently at the first damage. check_wal lets only a torn tail reach it.
+	 */
+	rocksdb_options_set_wal_recovery_mode(options, rocksdb_point_in_time_recovery);
 	rocksdb_options_set_write_buffer_size(options, limits->write_buffer_bytes);
 	rocksdb_options_set_compression(options, rocksdb_lz4_compression);
-	rocksdb_options_set_compaction_filter(options, rocks->filter);
 	set_table_options(options, rocks->cache);
 	if (family == FAMILY_LARGE) {
 		rocksdb_options_set_enable_blob_files(options, 1);
 		rocksdb_options_set_min_blob_size(options, 512);
 		rocksdb_options_set_blob_compression_type(options, rocksdb_lz4_compression);
+		/* Blob files are rewritten by rocksdb_compact alone, which checks for free space
+		 * first. Small files let it work in small steps. */
 		rocksdb_options_set_enable_blob_gc(options, 1);
+		rocksdb_options_set_blob_gc_age_cutoff(options, 0);
+		rocksdb_options_set_blob_file_size(options, limits->write_buffer_bytes / 2);
+		rocksdb_options_set_compaction_filter_factory(
+			options, rocksdb_large_filters(&rocks->compactor));
 	} else {
+		rocksdb_options_set_compaction_filter(options, rocks->filter);
 		rocksdb_options_set_merge_operator(options, rocksdb_version_merge());
 		/* A row rewritten over and over is folded as it is written, not at each read. */
 		rocksdb_options_set_max_successive_merges(options, 1);
@@ -628,6 +673,22 @@ static void open_files_ahead(struct rocksdb_engine *rocks)
 	rocksdb_livefiles_destroy(files);
 }
 
+/* The store's directory is directly within the data directory. */
+static struct error *check_wal(struct op *op, const char *directory)
+{
+	struct rocksdb_wal_report report;
+	TRY(rocksdb_wal_check(op, directory, &report));
+	if (!report.is_corrupt)
+		return NULL;
+	const char *slash = strrchr(directory, '/');
+	return op_fail(op, ERR_INVALID,
+		"the write-ahead log %s is corrupt after byte %llu, and starting would lose "
+		"acknowledged mail. Restore a backup, or run `holdfastctl salvage %.*s`, which "
+		"discards every change after the damage and assigns new UIDVALIDITY values",
+		report.files.items[0].path, (unsigned long long)report.good_bytes,
+		slash ? (int)(slash - directory) : 1, slash ? directory : ".");
+}
+
 static struct error *open_database(
 	struct rocksdb_engine *rocks, struct op *op, const struct rocksdb_limits *limits)
 {
@@ -653,12 +714,13 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 {
 	if (mkdir(directory, 0700) < 0 && errno != EEXIST)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot make %s: %m", directory);
+	TRY(check_wal(op, directory));
 	struct rocksdb_engine *rocks = HEAP_NEW(struct rocksdb_engine);
 	rocks->engine = (struct engine){.ops = &rocksdb_ops, .is_atomic = true};
 	rocks->owner = owner;
 	rocks->min_free_bytes = limits->min_free_bytes;
 	rocks->directory = heap_cstr(slice_from_cstr(directory));
-	rocks->has_room = true;
+	rocks->free_bytes = UINT64_MAX;
 	for (size_t i = 0; i < LOCK_COUNT; i++)
 		mutex_init(&rocks->locks[i]);
 	rocks->cache = cache_new(limits->cache_bytes);
@@ -672,6 +734,10 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 		rocks_close(&rocks->engine);
 		return err;
 	}
+	rocks->compactor.db = rocks->db;
+	rocks->compactor.directory = rocks->directory;
+	rocks->compactor.rows = rocks->families[FAMILY_ROWS];
+	rocks->compactor.large = rocks->families[FAMILY_LARGE];
 	open_files_ahead(rocks);
 	*ret_engine = &rocks->engine;
 	return NULL;

@@ -29,7 +29,7 @@ struct rocksdb_owner {
 };
 
 /* Opens the directory, which is made when it is not there. ERR_EXISTS when another process has it.
- */
+ * ERR_INVALID: its write-ahead log is corrupt; nothing in it was changed. */
 MUST_CHECK struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	const struct rocksdb_limits *limits, struct rocksdb_owner owner,
 	struct engine **ret_engine);
