@@ -59,14 +59,18 @@ struct sending {
 	unsigned tries; /* CASes sent */
 };
 
+static void fail_change(struct commit_change *change, const struct error *err)
+{
+	change->err = op_error_copy(change->op, err);
+	change->modseq = 0;
+	change->is_settled = true;
+}
+
 static void fail_group(struct commit_change *group, const struct error *err)
 {
 	for (struct commit_change *change = group; change; change = change->next)
-		if (!change->is_settled) {
-			change->err = op_error_copy(change->op, err);
-			change->modseq = 0;
-			change->is_settled = true;
-		}
+		if (!change->is_settled)
+			fail_change(change, err);
 }
 
 static struct error *load_head(struct sending *s)
@@ -580,6 +584,25 @@ static void give_way(struct sending *s)
 	s->wants_look = true;
 }
 
+static bool may_all_use_reserve(const struct commit_change *group)
+{
+	for (; group; group = group->next)
+		if (!group->is_settled && !group->op->may_use_reserve)
+			return false;
+	return true;
+}
+
+/* A full disk may have refused the group because of its other changes. Those that may use the disk
+ * reserve stay unsettled, and are tried again by themselves. */
+static void fail_attempt(struct sending *s, const struct error *err)
+{
+	bool may_be_disk = err->kind == ERR_UNAVAILABLE && !s->commit->engine->is_shared &&
+			   !s->op->may_use_reserve;
+	for (struct commit_change *change = s->group; change; change = change->next)
+		if (!change->is_settled && !(may_be_disk && change->op->may_use_reserve))
+			fail_change(change, err);
+}
+
 static void lead_group(
 	struct commit *commit, struct commit_account *account, struct commit_change *group)
 {
@@ -587,9 +610,10 @@ static void lead_group(
 	struct sending s = {.op = &op, .commit = commit, .account = account, .group = group};
 	give_way(&s);
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+		op.may_use_reserve = may_all_use_reserve(group);
 		struct error *err = attempt_group(&s);
 		if (err)
-			fail_group(group, err);
+			fail_attempt(&s, err);
 		if (is_all_done(group))
 			return;
 	}

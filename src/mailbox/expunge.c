@@ -1,5 +1,7 @@
 #include "mailbox/store_private.h"
 
+#include "engine/reserve.h"
+
 struct expunging {
 	struct mail_store *store;
 	struct mailbox_id mailbox;
@@ -163,6 +165,7 @@ struct error *mailbox_expunge(struct op *op, struct mail_store *store, struct ac
 	struct mailbox_id mailbox, const struct uid_set *uids, bool only_deleted,
 	struct expunge_result *ret_result)
 {
+	USE_DISK_RESERVE(op);
 	struct expunging e = {
 		.store = store, .mailbox = mailbox, .uids = uids, .only_deleted = only_deleted};
 	*ret_result = (struct expunge_result){0};
@@ -283,6 +286,7 @@ static bool is_worse(const struct error *err, const struct error *than)
 
 struct error *drive_intents(struct op *op, struct mail_store *store, struct account_id account)
 {
+	USE_DISK_RESERVE(op);
 	struct intent_list list;
 	struct error *worst = NULL;
 	TRY(commit_read(op, store->commit, account, copy_intents, &list));

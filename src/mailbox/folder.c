@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "engine/reserve.h"
 
 /* The folder tree. Names are paths; every change is one commit, a rename of a whole subtree
  * included. */
@@ -392,6 +393,7 @@ static struct error *plan_delete(struct op *op, struct commit_plan *plan, void *
 struct error *mailbox_delete(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice path, const struct mailbox_id *expected)
 {
+	USE_DISK_RESERVE(op);
 	struct deletion deletion = {.path = canonical(op, path), .expected = expected};
 	struct commit_change change = {.plan = plan_delete, .context = &deletion};
 	if (is_inbox(deletion.path))
@@ -421,6 +423,7 @@ static struct error *plan_delete_all(struct op *op, struct commit_plan *plan, vo
 struct error *mail_store_empty_account(
 	struct op *op, struct mail_store *store, struct account_id account)
 {
+	USE_DISK_RESERVE(op);
 	struct commit_change change = {.plan = plan_delete_all};
 	TRY(commit_run(op, store->commit, account, &change));
 	owe_intents(store, account);
