@@ -70,6 +70,7 @@ executable(
   'holdfastctl',
   files('app/ctl.c', 'app/ctl_backup.c', 'app/ctl_client.c', 'app/ctl_export.c', 'app/ctl_import.c', 'app/ctl_import_imap.c',
     'app/ctl_letters.c', 'app/ctl_password.c', 'app/ctl_progress.c', 'app/ctl_restore.c',
+    'app/ctl_offline.c', 'app/ctl_salvage.c',
     'app/ctl_schema.c', 'app/ctl_table.c', 'app/ctl_users.c',
     'app/ctl_vault.c',
     'app/import.c', 'app/maildir_keywords.c', 'app/mbox_file.c'),

@@ -14,6 +14,7 @@
 #include "app/ctl_import_imap.h"
 #include "app/ctl_letters.h"
 #include "app/ctl_password.h"
+#include "app/ctl_salvage.h"
 #include "app/ctl_schema.h"
 #include "app/ctl_table.h"
 #include "app/ctl_users.h"
@@ -204,6 +205,9 @@ static const struct ctl_column checkpoint_columns[] = {{"CHECKPOINT", "id", CTL_
 	{"TAKEN", "taken_us", CTL_DATE}, {"HELD UNTIL", "held_until_us", CTL_DATE},
 	{"FOLDER", "folder", CTL_TEXT}, {0}};
 
+static const struct ctl_column renewal_columns[] = {{"ACCOUNT", "account", CTL_TEXT},
+	{"ADDRESS", "address", CTL_TEXT}, {"OUTCOME", "outcome", CTL_TEXT}, {0}};
+
 /* clang-format off */
 static const struct ctl_command commands[] = {
 	{"status", NULL, "", 0, 0, "GET", "v1/status", NULL, NULL, NULL, NULL},
@@ -261,6 +265,9 @@ static const struct ctl_command commands[] = {
 	{"checkpoint", "list", "", 0, 0, "GET", "v1/checkpoints", NULL, NULL, "checkpoints", checkpoint_columns},
 	{"checkpoint", "take", "", 0, 0, "POST", "v1/checkpoints", NULL, NULL, NULL, NULL},
 	{"checkpoint", "drop", "CHECKPOINT", 1, 1, "DELETE", "v1/checkpoints/{checkpoint}", NULL, NULL, NULL, NULL},
+	{"uidvalidity", "renew", "", 0, 0, "POST", "v1/uidvalidity/renew", NULL, NULL, "accounts", renewal_columns},
+	{"uidvalidity", "renew", "ADDRESS", 1, 1, "POST", "v1/users/{address}/uidvalidity/renew", NULL, NULL, NULL, NULL},
+	{"compact", NULL, "", 0, 0, "POST", "v1/compact", NULL, NULL, NULL, NULL},
 	{"bus", "status", "", 0, 0, "GET", "v1/bus", NULL, NULL, NULL, NULL},
 	{"alias", "list", "[DOMAIN]", 0, 1, "GET", "v1/aliases", "domain", NULL, "aliases", alias_columns},
 	{"alias", "show", "ADDRESS", 1, 1, "GET", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
@@ -290,6 +297,8 @@ static NORETURN void print_usage(FILE *out, int code)
 		fprintf(out, "  %s\n", ctl_letters_usage[i]);
 	for (size_t i = 0; ctl_backup_usage[i]; i++)
 		fprintf(out, "  %s\n", ctl_backup_usage[i]);
+	for (size_t i = 0; ctl_salvage_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_salvage_usage[i]);
 	for (size_t i = 0; ctl_import_usage[i]; i++)
 		fprintf(out, "  %s\n", ctl_import_usage[i]);
 	for (size_t i = 0; ctl_import_imap_usage[i]; i++)
@@ -552,6 +561,7 @@ static const char *find_socket(struct ctl *ctl)
 	/* The usual file may be for the server alone. */
 	if (err && ctl->config_path) {
 		fprintf(stderr, "%s\n", error_chain(&ctl->op.arena, err));
+		config_free(config);
 		exit(EX_CONFIG);
 	}
 	const char *path = arena_printf(&ctl->op.arena, "%s/control",
@@ -577,6 +587,8 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 	if (strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0)
 		return ctl_backup(
 			op, ctl->socket_path, ctl->config_path, ctl->wants_json, argc, argv);
+	if (ctl_salvage_has(argc, argv))
+		return ctl_salvage(op, ctl->config_path, ctl->wants_json, argc, argv);
 	if (strcmp(word, "import") == 0 && (argc < 2 || strcmp(argv[1], "forget") != 0))
 		return ctl_import(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "export") == 0)

@@ -17,7 +17,7 @@
 
 const char *const ctl_backup_usage[] = {"backup FOLDER [--full]", "backup list FOLDER",
 	"backup verify FOLDER [BACKUP]", "backup remove FOLDER BACKUP",
-	"restore FOLDER DIRECTORY [BACKUP]", NULL};
+	"restore FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]", NULL};
 
 const char *const ctl_backup_requests[] = {"POST /v1/checkpoints backup",
 	"POST /v1/checkpoints/{checkpoint}/renew backup",
@@ -31,6 +31,7 @@ struct backup_call {
 	const char *config_path;
 	bool wants_json;
 	bool is_full;
+	bool keeps_uidvalidity;
 	char **words; /* behind the verb */
 	int word_count;
 };
@@ -298,8 +299,12 @@ static int restore(struct backup_call *call, const struct backup_folder *folder)
 	const struct file_watch watch = {.tick = tick, .context = &progress};
 	json_t *told = NULL;
 	catch_signals();
-	struct error *err = ctl_restore(call->op, call->config_path, folder,
-		call->word_count > 2 ? call->words[2] : NULL, call->words[1], &watch, &told);
+	const struct restore_request request = {.config_path = call->config_path,
+		.folder = folder,
+		.id = call->word_count > 2 ? call->words[2] : NULL,
+		.directory = call->words[1],
+		.keeps_uidvalidity = call->keeps_uidvalidity};
+	struct error *err = ctl_restore(call->op, &request, &watch, &told);
 	ctl_progress_end(&progress.line);
 	if (told)
 		print(call, told);
@@ -342,7 +347,8 @@ static int run(struct backup_call *call, const char *noun, const char *verb)
 int ctl_backup(struct op *op, const char *socket_path, const char *config_path, bool wants_json,
 	int argument_count, char **arguments)
 {
-	static const struct option options[] = {{"full", no_argument, NULL, 'f'}, {0}};
+	static const struct option options[] = {{"full", no_argument, NULL, 'f'},
+		{"keep-uidvalidity", no_argument, NULL, 'k'}, {0}};
 	struct backup_call call = {.op = op,
 		.socket_path = socket_path,
 		.config_path = config_path,
@@ -351,9 +357,12 @@ int ctl_backup(struct op *op, const char *socket_path, const char *config_path, 
 	optind = 0; /* begins anew, and takes options wherever they stand */
 	for (int option;
 		(option = getopt_long(argument_count, arguments, "", options, NULL)) != -1;) {
-		if (option != 'f')
+		if (option == 'f')
+			call.is_full = true;
+		else if (option == 'k' && strcmp(noun, "restore") == 0)
+			call.keeps_uidvalidity = true;
+		else
 			return usage();
-		call.is_full = true;
 	}
 	call.words = arguments + optind;
 	call.word_count = argument_count - optind;

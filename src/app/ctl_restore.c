@@ -1,9 +1,11 @@
 #include "app/ctl_restore.h"
 
-#include "app/app_settings.h"
-#include "app/privileges.h"
-#include "app/server.h"
-#include "app/storage.h"
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "app/ctl_offline.h"
 #include "base/log.h"
 
 struct check {
@@ -82,45 +84,76 @@ static json_t *check_json(const struct backup_manifest *manifest, const struct c
 		(json_int_t)check->report.counts_wrong);
 }
 
-static struct error *check_directory(struct op *op, const char *config_path, const char *directory,
-	const struct backup_manifest *manifest, struct check *check)
+struct restoring {
+	const struct restore_request *request;
+	const struct file_watch *watch;
+};
+
+static struct error *pass_tick(struct op *op, void *context, uint64_t bytes)
 {
-	struct data_directory data = {.lock = -1};
-	struct storage storage = {0};
-	struct config *config = server_config_new();
-	struct error *err = config_load(op, config, config_find(config_path));
-	if (!err)
-		err = data_directory_open(op, directory, &data);
-	if (!err) {
-		err = storage_open_copy(op, &data, manifest->content_store, &storage);
-		if (!err)
-			err = check_accounts(op, &storage, check);
-		storage_close(&storage);
-	}
-	data_directory_close(&data);
-	config_free(config);
+	const struct restoring *restoring = context;
+	return restoring->watch->tick(op, restoring->watch->context, bytes);
+}
+
+/* Runs while the format file still bars the directory, so there is no moment at which it serves. */
+static struct error *require_renewal(struct op *op, void *context)
+{
+	const struct restore_request *request = ((const struct restoring *)context)->request;
+	return request->keeps_uidvalidity ? NULL
+					  : data_directory_begin_renewal(op, request->directory);
+}
+
+/* Restores from one folder take turns, so that no two of them renew in the same second. */
+static struct error *renew_in_turn(
+	struct op *op, const struct backup_folder *folder, struct offline *offline)
+{
+	int lock = open(folder->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (lock < 0)
+		return file_fail(op, "open", folder->path);
+	/* NFS cannot lock a directory. Restores that follow one another do not need the lock. */
+	if (flock(lock, LOCK_EX) != 0)
+		fprintf(stderr,
+			"holdfastctl: cannot lock %s (%m): do not run two restores at once\n",
+			folder->path);
+	struct error *err = offline_renew(op, offline);
+	close(lock);
 	return err;
 }
 
-struct error *ctl_restore(struct op *op, const char *config_path,
-	const struct backup_folder *folder, const char *id, const char *directory,
+static struct error *finish(struct op *op, const struct restore_request *request,
+	const struct backup_manifest *manifest, struct offline *offline, struct check *check)
+{
+	TRY(offline_open(op, request->config_path, request->directory, offline));
+	TRY(offline_open_storage(op, offline, manifest->content_store));
+	if (!request->keeps_uidvalidity)
+		TRY(renew_in_turn(op, request->folder, offline));
+	return check_accounts(op, &offline->storage, check);
+}
+
+struct error *ctl_restore(struct op *op, const struct restore_request *request,
 	const struct file_watch *watch, json_t **ret_told)
 {
 	struct backup_manifest manifest;
+	struct offline offline;
 	struct check check = {.op = op, .watch = watch};
-	uid_t owner = privileges_owner(directory);
-	log_set_level(LOG_LEVEL_WARNING);
-	TRY(backup_folder_manifest(op, folder, id, &manifest));
-	TRY(backup_restore(op, folder, &manifest, directory, DATA_FORMAT_FILE, watch));
-	struct error *err = check_directory(op, config_path, directory, &manifest, &check);
-	/* Root restores it, and the server is another. */
-	struct error *left = owner ? privileges_give_to(op, owner, directory)
-				   : privileges_give(op, app_config.user, directory);
-	if (left)
-		return left;
+	struct restoring restoring = {request, watch};
+	const struct file_watch copying = {
+		.tick = pass_tick, .confirm = require_renewal, .context = &restoring};
+	const char *directory = request->directory;
+	TRY(backup_folder_manifest(op, request->folder, request->id, &manifest));
+	TRY(backup_restore(op, request->folder, &manifest, directory, DATA_FORMAT_FILE, &copying));
+	struct error *err = finish(op, request, &manifest, &offline, &check);
+	TRY(offline_close(op, &offline));
+	if (err && data_directory_needs_renewal(op, directory))
+		return op_wrap(op, err,
+			"%s was restored, and cannot be checked or served until `holdfastctl "
+			"uidvalidity renew --offline %s` has succeeded",
+			directory, directory);
 	if (err)
 		return op_wrap(op, err, "%s was restored, and cannot be checked", directory);
 	*ret_told = check_json(&manifest, &check);
+	json_object_set_new(
+		*ret_told, "accounts_renewed", json_integer((json_int_t)offline.renewed));
 	if (is_whole(&check))
 		return NULL;
 	return op_fail(

@@ -7,6 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/file.h"
+
 const char *data_directory_file(
 	struct arena *arena, const struct data_directory *directory, const char *name)
 {
@@ -96,7 +98,7 @@ static struct error *check_format(struct op *op, const struct data_directory *di
 	return NULL;
 }
 
-struct error *data_directory_open(
+struct error *data_directory_open_for_repair(
 	struct op *op, const char *path, struct data_directory *ret_directory)
 {
 	if (mkdir(path, 0700) < 0 && errno != EEXIST)
@@ -111,6 +113,39 @@ struct error *data_directory_open(
 	}
 	*ret_directory = directory;
 	return NULL;
+}
+
+struct error *data_directory_open(
+	struct op *op, const char *path, struct data_directory *ret_directory)
+{
+	TRY(data_directory_open_for_repair(op, path, ret_directory));
+	if (!data_directory_needs_renewal(op, path))
+		return NULL;
+	data_directory_close(ret_directory);
+	return op_fail(op, ERR_INVALID,
+		"a restore, salvage or renewal of %s did not finish, and starting could reuse "
+		"UIDs. "
+		"Run `holdfastctl uidvalidity renew --offline %s`",
+		path, path);
+}
+
+struct error *data_directory_begin_renewal(struct op *op, const char *path)
+{
+	const struct data_directory directory = {.path = path};
+	TRY(write_line(op, &directory, DATA_RENEWAL, "UIDVALIDITY has not been renewed yet"));
+	return file_sync(op, path);
+}
+
+struct error *data_directory_end_renewal(struct op *op, const char *path)
+{
+	const char *marker = arena_printf(&op->arena, "%s/" DATA_RENEWAL, path);
+	return unlink(marker) == 0 ? file_sync(op, path) : file_fail(op, "remove", marker);
+}
+
+bool data_directory_needs_renewal(struct op *op, const char *path)
+{
+	return access(arena_printf(&op->arena, "%s/" DATA_RENEWAL, path), F_OK) == 0 ||
+	       errno != ENOENT;
 }
 
 struct error *data_directory_need_format(

@@ -24,6 +24,7 @@ enum data_format {
 #define DATA_CONTENT "content" /* that is in files */
 #define DATA_NODE "NODE"
 #define DATA_FORMAT_FILE "FORMAT"
+#define DATA_RENEWAL "RENEWAL_PENDING" /* exists from a rollback until UIDVALIDITY is renewed */
 
 struct data_directory {
 	const char *path;
@@ -31,9 +32,19 @@ struct data_directory {
 };
 
 /* Makes the directory (mode 0700) when it is not there, and locks it. ERR_EXISTS: another process
- * has it. ERR_INVALID: its format is not ours. */
+ * has it. ERR_INVALID: its format is not ours, or a renewal of UIDVALIDITY is pending. */
 MUST_CHECK struct error *data_directory_open(
 	struct op *op, const char *path, struct data_directory *ret_directory);
+
+/* The same, but a pending renewal is accepted. */
+MUST_CHECK struct error *data_directory_open_for_repair(
+	struct op *op, const char *path, struct data_directory *ret_directory);
+
+/* From the first call until the second, data_directory_open refuses the directory. Both are
+ * durable. */
+MUST_CHECK struct error *data_directory_begin_renewal(struct op *op, const char *path);
+MUST_CHECK struct error *data_directory_end_renewal(struct op *op, const char *path);
+bool data_directory_needs_renewal(struct op *op, const char *path);
 
 /* From now on programs that do not read so high a format refuse the directory. Does nothing when
  * that is so already. */

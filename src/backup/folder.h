@@ -64,7 +64,8 @@ MUST_CHECK struct error *backup_verify(struct op *op, const struct backup_folder
 
 /* Puts the files of a backup into a folder that is not there or empty; each must have its SHA-256.
  * The file `last` comes last, and holds no number before: a folder cut off on the way is refused by
- * who opens it. ERR_EXISTS: the folder holds something. ERR_CORRUPT: the backup is damaged. */
+ * who opens it. The watch's `confirm` runs just before that. ERR_EXISTS: the folder holds
+ * something. ERR_CORRUPT: the backup is damaged. */
 MUST_CHECK struct error *backup_restore(struct op *op, const struct backup_folder *folder,
 	const struct backup_manifest *manifest, const char *target, const char *last,
 	const struct file_watch *watch);

@@ -69,6 +69,8 @@ static struct error *restore_last(
 	const char *temporary = arena_printf(&op->arena, "%s.new", path);
 	TRY(restore_file(op, r, file, temporary));
 	TRY(file_sync_all(op, r->target));
+	if (r->watch && r->watch->confirm)
+		TRY(r->watch->confirm(op, r->watch->context));
 	if (rename(temporary, path) != 0)
 		return file_fail(op, "name", path);
 	return file_sync(op, r->target);

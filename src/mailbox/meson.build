@@ -36,6 +36,7 @@ sources += files(
   'store.c',
   'summaries.c',
   'uid_set.c',
+  'uidvalidity.c',
   'vault.c',
   'watch.c',
 )

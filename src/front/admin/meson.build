@@ -11,6 +11,7 @@ sources += files(
   'admin_history.c',
   'admin_imports.c',
   'admin_index.c',
+  'admin_maintenance.c',
   'admin_messages.c',
   'admin_openapi.c',
   'admin_overview.c',

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "front/pop3/pop3_private.h"
+#include "mailbox/uidvalidity.h"
 
 /* UIDs asked for at a time. */
 #define PAGE 500
@@ -13,7 +14,7 @@ static uint64_t place(uint32_t uidvalidity, uint32_t uid)
 }
 
 static struct error *read_page(struct op *op, struct pop3 *pop3, const struct snapshot *snapshot,
-	uint32_t first, uint32_t end)
+	struct uidvalidity_history history, uint32_t first, uint32_t end)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct uid_set uids;
@@ -31,7 +32,8 @@ static struct error *read_page(struct op *op, struct pop3 *pop3, const struct sn
 			.first_place =
 				found[i].first_uid
 					? place(found[i].first_uidvalidity, found[i].first_uid)
-					: place(snapshot_uidvalidity(snapshot), found[i].uid)};
+					: place(uidvalidity_at_arrival(history, found[i].uid),
+						  found[i].uid)};
 	arena_release(&op->arena, mark);
 	return NULL;
 }
@@ -63,9 +65,12 @@ static struct error *read_all(struct op *op, struct pop3 *pop3, const struct sna
 {
 	uint32_t count = snapshot_count(snapshot);
 	struct pop3_maildrop *maildrop = &pop3->maildrop;
+	struct uidvalidity_history history;
+	TRY(uidvalidity_history_get(
+		op, pop3->service->store, pop3->account, maildrop->mailbox, &history));
 	maildrop->messages = heap_alloc((count + (size_t)1) * sizeof(*maildrop->messages));
 	for (uint32_t first = 0; first < count; first += PAGE)
-		TRY(read_page(op, pop3, snapshot, first, MIN_OF(first + PAGE, count)));
+		TRY(read_page(op, pop3, snapshot, history, first, MIN_OF(first + PAGE, count)));
 	number_copies(maildrop);
 	return NULL;
 }
