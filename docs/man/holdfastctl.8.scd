@@ -103,10 +103,27 @@ They may stand anywhere.
 *backup verify* _folder_ [_backup_]
 	Reads every file, of one backup or of all, and holds it against its SHA-256. Exits with 1 when something is damaged or missing.
 
-*restore* _folder_ _directory_ [_backup_]
+*restore* _folder_ _directory_ [_backup_] [*--keep-uidvalidity*]
 	Puts the last one, or the one named, into a directory that is empty or not there, and then reads every message in it: its
 	content must be there and have the SHA-256 of the bytes that came. Needs no server; *--config* _file_ names the settings that
 	the content needs (keys, S3). Exits with 1 when the backup is damaged or a message is not as it was.
+	Every mailbox gets a new UIDVALIDITY, and existing mail keeps its POP3 UIDL. Use *--keep-uidvalidity* only to move a server that
+	accepted no change after the backup.
+
+*uidvalidity renew* [_address_]
+	Assigns a new UIDVALIDITY to every mailbox of every account whose home is this data centre, or of one user, on a running server.
+	IMAP sessions that have such a mailbox selected are closed.
+
+*uidvalidity renew --offline* _directory_
+	Does the same for a stopped server with this data directory, using the stores that *--config* _file_ names. Run it after restoring a
+	file-system or Cassandra snapshot, before the server starts. It also completes an interrupted restore or salvage.
+
+*salvage* _directory_
+	Makes a data directory with a corrupt write-ahead log usable again. It discards every change after the damage, including
+	acknowledged mail, saves a copy of the log in the directory, and assigns new UIDVALIDITY values. It changes nothing if the log is not corrupt.
+
+*compact*
+	Rewrites the files of the embedded store so that they hold no mail that reclaim has removed.
 
 *import maildir* _folder_ _address_ *--manifest* _file_ [*--into* _path_]
 	Puts the mail of a Maildir, with its folders (Maildir++), flags, keywords and dates, into an account. What the manifest names is not put
