@@ -1,0 +1,69 @@
+"""A data directory and a backup that the released commit wrote read back whole. See README.md."""
+
+import json
+import os
+import pathlib
+import subprocess
+import tarfile
+import time
+
+import pytest
+
+from upgrade import sample_mail
+
+HERE = pathlib.Path(__file__).parent
+FIXTURE = HERE / "4fc7f98"
+EXPECTED = json.loads((FIXTURE / "expected.json").read_text())
+
+
+@pytest.fixture(autouse=True)
+def clock_of_the_fixture(tmp_path, monkeypatch):
+    """The programs run an hour after the fixture was written, however old it is by now."""
+    library = tmp_path / "shift_clock.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, HERE / "shift_clock.c"], check=True)
+    monkeypatch.setenv("HOLDFAST_CLOCK_SHIFT", str(EXPECTED["written_at"] + 3600 - int(time.time())))
+    monkeypatch.setenv("ASAN_OPTIONS", os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+    monkeypatch.setenv("LD_PRELOAD", str(library))
+
+
+def unpack(name, folder):
+    with tarfile.open(FIXTURE / f"{name}.tar.xz") as archive:
+        archive.extractall(folder)
+    return folder
+
+
+def restore(server, *options):
+    backup = unpack("backup", server.folder / "backup")
+    server.write_configuration()
+    assert server.ctl_json("backup", "verify", backup)["damaged"] == 0
+    server.ctl("--config", server.config, "restore", backup, server.data, *options)
+    return server.start()
+
+
+def test_a_released_data_directory_reads_back_whole(bare_server):
+    data = unpack("data", bare_server.data)
+    assert (data / "FORMAT").read_text() == "5\n"
+    assert any(b"Subject: late" in log.read_bytes() for log in data.glob("rows/*.log"))
+    assert list(data.glob("rows/*.sst")) and list(data.glob("rows/*.blob"))
+    bare_server.start()
+    assert abs(bare_server.ctl_json("nodes")["nodes"][0]["seen_us"] / 1e6 - EXPECTED["written_at"]) < 7200
+    sample_mail.assert_same(sample_mail.read(bare_server), EXPECTED["data"])
+    bare_server.ctl("compact")
+    bare_server.restart()
+    sample_mail.assert_same(sample_mail.read(bare_server), EXPECTED["data"])
+    sample_mail.assert_healthy_and_writable(bare_server, EXPECTED["data"])
+    assert bare_server.alarms() == []
+
+
+def test_a_released_backup_reads_back_whole(bare_server):
+    restore(bare_server, "--keep-uidvalidity")
+    sample_mail.assert_same(sample_mail.read(bare_server), EXPECTED["backup"])
+    sample_mail.assert_healthy_and_writable(bare_server, EXPECTED["backup"])
+    assert bare_server.alarms() == []
+
+
+def test_a_released_backup_is_restored_with_a_new_uidvalidity(bare_server):
+    restore(bare_server)
+    sample_mail.assert_renewed(sample_mail.read(bare_server), EXPECTED["backup"])
+    sample_mail.assert_healthy_and_writable(bare_server, EXPECTED["backup"])
+    assert bare_server.alarms() == []
