@@ -1,6 +1,7 @@
 #include "account/account_private.h"
 
 #include "base/clock.h"
+#include "engine/reserve.h"
 
 static struct error *find_user(struct op *op, struct accounts *accounts, struct slice address,
 	struct user *ret_user, struct slice *ret_name)
@@ -162,6 +163,7 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 static struct error *change_user(
 	struct op *op, struct accounts *accounts, struct slice address, struct editing *editing)
 {
+	USE_DISK_RESERVE_IF(op, editing->leave || editing->remove);
 	struct address parsed;
 	struct user row;
 	TRY(address_normalise(op, accounts, address, &parsed));

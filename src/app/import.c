@@ -292,11 +292,13 @@ static const char *difference(const json_t *line, const struct ctl_reply *reply)
 	uint64_t received_us = (uint64_t)json_integer_value(json_object_get(line, "received_us"));
 	if (reply->status >= 300)
 		return ctl_fault(reply);
-	if (!json_equal(
-		    json_object_get(line, "uidvalidity"), json_object_get(answer, "uidvalidity")))
-		return "UIDVALIDITY is another";
+	/* A renewal of UIDVALIDITY keeps UIDs, so the bytes decide whether it is the same message.
+	 */
 	if (!slice_equal(text_field(line, "sha256"), text_field(answer, "sha256")))
-		return "the bytes are not the same";
+		return json_equal(json_object_get(line, "uidvalidity"),
+			       json_object_get(answer, "uidvalidity"))
+			       ? "the bytes are not the same"
+			       : "UIDVALIDITY is another";
 	if (!has_flags(json_object_get(answer, "flags"), json_object_get(line, "flags")))
 		return "the flags are not the same";
 	if (received_us && !json_equal(json_object_get(line, "received_us"),

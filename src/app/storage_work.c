@@ -3,6 +3,7 @@
 #include "app/storage_private.h"
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "consistency/levels.h"
@@ -32,13 +33,33 @@ static bool may_reclaim(void *context)
 	return !storage->is_stopping && !checkpoints_are_wanted(storage->checkpoints);
 }
 
-static void reclaim(struct storage *storage)
+HEALTH_SIGNAL(compaction_health, 2,
+	"compaction keeps failing, so deleted mail still takes disk space; check the disk");
+
+/* True: it has to be tried again after the next round of reclaim. */
+static bool compact(struct storage *storage)
+{
+	AUTO_OP(op, "compact");
+	const struct engine_compaction request = {.goes_on = may_reclaim, .context = storage};
+	if (!may_reclaim(storage))
+		return true;
+	struct error *err = engine_compact(storage->engine, &op, &request);
+	if (err && (err->kind == ERR_CANCELLED || err->kind == ERR_EXISTS))
+		return true;
+	health_record(&compaction_health, &op, err);
+	if (err)
+		log_warn(&op, "compaction-failed", FIELD_ERROR(&op, err));
+	return err != NULL;
+}
+
+/* Returns whether it removed any content. */
+static bool reclaim(struct storage *storage)
 {
 	AUTO_OP(op, "reclaim");
 	size_t removed = 0;
 	/* Whoever copies a checkpoint will come for its content. */
 	if (!checkpoints_begin_removal(storage->checkpoints))
-		return;
+		return false;
 	size_t unfinished = 0;
 	struct error *err = mail_store_reclaim(
 		&op, storage->mails, mail_settings.grace_ms * 1000, may_reclaim, storage, &removed);
@@ -56,6 +77,7 @@ static void reclaim(struct storage *storage)
 		metric_add(&reclaim_failures, 1);
 		log_warn(&op, "reclaim-failed", FIELD_ERROR(&op, err));
 	}
+	return removed || unfinished;
 }
 
 /* False when it is time to stop. */
@@ -104,10 +126,13 @@ static void *reclaim_now_and_then(void *argument)
 	if (storage->cluster)
 		check_cluster(storage);
 	uint64_t reclaimed_ns = clock_monotonic_ns();
+	bool needs_compaction = true; /* the last process may have left some undone */
 	while (wait_for_next(storage, clock_monotonic_ns() + WORK_INTERVAL_NS)) {
 		if (clock_monotonic_ns() - reclaimed_ns < storage_reclaim_interval_ms * NS_PER_MS)
 			continue;
-		reclaim(storage);
+		needs_compaction |= reclaim(storage);
+		if (needs_compaction && !storage->cluster)
+			needs_compaction = compact(storage);
 		reclaimed_ns = clock_monotonic_ns();
 	}
 	return NULL;

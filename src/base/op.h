@@ -40,6 +40,7 @@ struct op {
 	bool asks_store;      /* whether content is there and whole is asked: no cache knows */
 	bool may_not_wait;    /* its thread serves others: what would wait for a store fails */
 	bool has_to_wait;     /* and something did */
+	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
 	struct op_errand *errand;   /* NULL: none, or it is run */
 	struct op_watcher *watcher; /* NULL: nobody wants to know how far it is */
 	struct op_sent sent;        /* the last request */

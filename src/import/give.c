@@ -4,6 +4,7 @@
 #include "base/digest.h"
 #include "format/utf7.h"
 #include "import/import_private.h"
+#include "mailbox/uidvalidity.h"
 
 /* Messages there that are asked for at once, of those that have no record. */
 #define LOOKED_AT 500
@@ -105,16 +106,16 @@ struct pair {
 struct known {
 	struct mailbox_work *work;
 	struct mailbox_id mailbox;
-	uint32_t uidvalidity; /* ours */
-	struct uid_set there; /* what has a record */
-	struct uid_set here;  /* ours of them */
-	struct buf pairs;     /* struct pair, ascending by `there` */
+	struct uidvalidity_history history; /* ours */
+	struct uid_set there;               /* what has a record */
+	struct uid_set here;                /* ours of them */
+	struct buf pairs;                   /* struct pair, ascending by `there` */
 };
 
 static bool is_here(const struct known *known, const struct imported_message *message)
 {
 	return uuid_equal(message->mailbox_id, known->mailbox.uuid) &&
-	       message->uidvalidity == known->uidvalidity;
+	       uidvalidity_still_names(known->history, message->uidvalidity, message->uid);
 }
 
 static struct error *note_known(struct op *op, void *context, const struct record *record)
@@ -312,11 +313,13 @@ struct error *give_begin(struct op *op, struct importing *importing, uint32_t af
 	/* It was deleted meanwhile. */
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	known.uidvalidity = snapshot_uidvalidity(snapshot);
 	known.pairs = buf_in(&op->arena);
 	uid_set_init(&known.there, &op->arena);
 	uid_set_init(&known.here, &op->arena);
-	err = find_known(op, importing, &known);
+	err = uidvalidity_history_get(
+		op, config->store, config->account, known.mailbox, &known.history);
+	if (!err)
+		err = find_known(op, importing, &known);
 	if (!err && config->only_compares)
 		choose_pairs(op, importing, &known, snapshot, after, report);
 	else if (!err)

@@ -1,5 +1,7 @@
 #include "mailbox/store_private.h"
 
+#include "engine/reserve.h"
+
 struct flagging {
 	struct mail_store *store;
 	struct mailbox_id mailbox;
@@ -184,6 +186,7 @@ struct error *mailbox_change_flags(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	const struct flag_change *change, struct flag_result *ret_result)
 {
+	USE_DISK_RESERVE_IF(op, change->flags & FLAG_DELETED);
 	struct flagging f = {.store = store, .mailbox = mailbox, .uids = uids, .change = change};
 	*ret_result = (struct flag_result){0};
 	uid_set_init(&ret_result->changed, &op->arena);

@@ -1,6 +1,8 @@
 #include "mailbox/store_private.h"
 
 #include "base/clock.h"
+#include "engine/reserve.h"
+#include "mailbox/uidvalidity.h"
 
 /* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
  * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
@@ -108,7 +110,10 @@ static struct error *put_in_target(
 	for (size_t i = 0; i < c->count; i++) {
 		struct message message = c->messages[i];
 		if (!message.first_uid) {
-			message.first_uidvalidity = source->uidvalidity;
+			message.first_uidvalidity = uidvalidity_at_arrival(
+				(struct uidvalidity_history){
+					source->uidvalidity, source->former_uidvalidities},
+				message.uid);
 			message.first_uid = message.uid;
 		}
 		message.uid = row->uidnext++;
@@ -298,6 +303,7 @@ struct error *mailbox_move(struct op *op, struct mail_store *store, struct accou
 	struct mailbox_id from, const struct uid_set *uids, struct mailbox_id to,
 	struct copy_result *ret_result)
 {
+	USE_DISK_RESERVE(op);
 	struct copying c = copying_of(op, store, from, uids, to, ret_result);
 	c.is_move = true;
 	return copy_chunks(op, &c, account);

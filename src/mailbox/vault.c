@@ -12,6 +12,7 @@
 #include "format/find_text.h"
 #include "format/header.h"
 #include "mailbox/message_rows.h"
+#include "engine/reserve.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");
@@ -451,6 +452,7 @@ void put_purged(struct mutations *out, struct message_id id, const struct messag
 struct error *vault_purge(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
 {
+	USE_DISK_RESERVE(op);
 	struct message_rows rows;
 	struct mutations marked;
 	TRY(rows_healed(op, store, account, id, &rows));

@@ -37,7 +37,8 @@ ROW(account_mailbox_row, account_mailbox,
 	COLUMN(account_mailbox, special_use, COLUMN_U32),
 	COLUMN(account_mailbox, created_modseq, COLUMN_U64),
 	COLUMN(account_mailbox, deleted_modseq, COLUMN_U64),
-	COLUMN(account_mailbox, acl, COLUMN_BYTES));
+	COLUMN(account_mailbox, acl, COLUMN_BYTES),
+	COLUMN(account_mailbox, former_uidvalidities, COLUMN_BYTES));
 
 ROW(account_log_row, account_log,
 	COLUMN(account_log, operation_id, COLUMN_UUID),

@@ -46,8 +46,9 @@ struct account_mailbox {
 	struct slice keywords; /* varint-counted names; the place of a name is its bit, for ever */
 	uint32_t special_use;
 	uint64_t created_modseq;
-	uint64_t deleted_modseq; /* not 0: removed; its contents are being cleaned up */
-	struct slice acl;        /* what others may do: mailbox/acl.h */
+	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
+	struct slice acl;                  /* what others may do: mailbox/acl.h */
+	struct slice former_uidvalidities; /* mailbox/uidvalidity.h */
 };
 
 struct account_log {

@@ -184,6 +184,21 @@ static struct error *leave_deleted(struct imap_session *session)
 	return NULL;
 }
 
+static bool is_renewed(const struct imap_session *session, const struct snapshot *now)
+{
+	return snapshot_uidvalidity(now) != snapshot_uidvalidity(session->view->shown);
+}
+
+/* UIDs must not change during a session (RFC 9051 2.3.1.1), so the client has to select again. */
+static struct error *leave_renewed(struct imap_session *session)
+{
+	buf_append(session->out,
+		SLICE("* BYE The UIDVALIDITY of the selected mailbox has changed\r\n"));
+	imap_leave_mailbox(session);
+	session->next_step = STEP_CLOSE;
+	return NULL;
+}
+
 static void tell(struct op *op, struct imap_session *session, const struct snapshot *now,
 	const struct snapshot_difference *difference, const struct uid_set *told)
 {
@@ -218,6 +233,12 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 {
 	struct imap_view *view = session->view;
 	struct snapshot_difference difference;
+	/* The view stays as it is, and the next imap_sync ends the session. */
+	if (is_renewed(session, takes)) {
+		view->is_behind = true;
+		snapshot_unref(takes);
+		return;
+	}
 	if (takes == view->shown) {
 		view->is_behind = false;
 		snapshot_unref(takes);
@@ -252,6 +273,10 @@ struct error *imap_sync(struct op *op, struct imap_session *session, bool may_ex
 	if (snapshot_is_deleted(now)) {
 		snapshot_unref(now);
 		return leave_deleted(session);
+	}
+	if (is_renewed(session, now)) {
+		snapshot_unref(now);
+		return leave_renewed(session);
 	}
 	imap_sync_to(op, session, now, may_expunge, NULL);
 	return NULL;
