@@ -3,6 +3,7 @@
 #include "account/account_private.h"
 
 #include "base/log.h"
+#include "engine/reserve.h"
 #include "mailbox/acl.h"
 
 #define ALIASES_PER_PAGE 200
@@ -60,6 +61,7 @@ static struct error *leave_groups(struct op *op, struct accounts *accounts, stru
 	do {
 		AUTO_OP(page, op->name);
 		page.id = op->id;
+		USE_DISK_RESERVE(&page);
 		struct error *err = leave_page(op, &page, accounts, address, &part, removed);
 		if (err)
 			return op_error_copy(op, err);
@@ -117,6 +119,7 @@ static void leave_acls(struct op *op, struct mail_store *store, struct account_i
 struct error *user_remove_references(struct op *op, struct accounts *accounts, struct slice address,
 	struct account_id account, struct user_references *ret_removed)
 {
+	USE_DISK_RESERVE(op);
 	struct address parsed;
 	*ret_removed = (struct user_references){0};
 	TRY(address_normalise(op, accounts, address, &parsed));

@@ -85,6 +85,20 @@ static int fetch_list(const struct vault_call *call, const char *terms, struct c
 	return ask(call, "GET", arena_cstr(arena, buf_as_slice(&path)), NULL, ret_reply);
 }
 
+static void report_unreadable(json_t *messages)
+{
+	size_t at;
+	json_t *message;
+	json_array_foreach(messages, at, message)
+	{
+		if (json_is_true(json_object_get(message, "unreadable")))
+			fprintf(stderr,
+				"holdfastctl: %s is unreadable: its content is damaged or "
+				"missing\n",
+				json_string_value(json_object_get(message, "id")));
+	}
+}
+
 static int print_list(struct vault_call *call, const char *terms)
 {
 	struct ctl_reply reply;
@@ -94,6 +108,8 @@ static int print_list(struct vault_call *call, const char *terms)
 		printf(SLICE_FMT, SLICE_ARG(reply.text));
 	else if (!code)
 		ctl_print_table(json_object_get(reply.json, "messages"), columns);
+	if (!code && !call->wants_json)
+		report_unreadable(json_object_get(reply.json, "messages"));
 	if (!code && json_is_true(json_object_get(reply.json, "has_more")))
 		fprintf(stderr, "holdfastctl: there are more: --limit, --since and --until\n");
 	json_decref(reply.json);
