@@ -72,6 +72,8 @@ bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing 
 			return false;
 		if (is_top(&walk, SLICE("IsTruncated")))
 			listing.is_truncated = slice_equal_nocase(walk.value, SLICE("true"));
+		if (is_top(&walk, SLICE("NextContinuationToken")))
+			listing.next_token = walk.value;
 		if (!is_within(&walk, SLICE("Contents"), SLICE("Key")))
 			continue;
 		if (listing.count == room) {
@@ -139,6 +141,55 @@ bool s3_parse_upload_id(struct arena *arena, struct slice body, struct slice *re
 	}
 	*ret_upload_id = found;
 	return walk.event == XML_END && found.len;
+}
+
+/* False unless the body is a complete document with this root. *ret_value is the text of the root's
+ * child `name`, and *ret_found says whether there is one. */
+static bool parse_child(struct arena *arena, struct slice body, struct slice root,
+	struct slice name, bool *ret_found, struct slice *ret_value)
+{
+	struct walk walk;
+	*ret_found = false;
+	*ret_value = SLICE_NONE;
+	walk_begin(&walk, arena, body);
+	while (walk_next(&walk)) {
+		if (!has_root(&walk, root))
+			return false;
+		if (is_top(&walk, name)) {
+			*ret_found = true;
+			*ret_value = walk.value;
+		}
+	}
+	return walk.event == XML_END;
+}
+
+bool s3_parse_completed(struct arena *arena, struct slice body)
+{
+	bool found;
+	struct slice etag;
+	return parse_child(arena, body, SLICE("CompleteMultipartUploadResult"), SLICE("ETag"),
+		       &found, &etag) &&
+	       etag.len;
+}
+
+bool s3_parse_deleted(struct arena *arena, struct slice body)
+{
+	bool has_error;
+	struct slice text;
+	return parse_child(arena, body, SLICE("DeleteResult"), SLICE("Error"), &has_error, &text) &&
+	       !has_error;
+}
+
+bool s3_parse_versioning(struct arena *arena, struct slice body, bool *ret_is_versioned)
+{
+	bool found;
+	struct slice status;
+	if (!parse_child(arena, body, SLICE("VersioningConfiguration"), SLICE("Status"), &found,
+		    &status))
+		return false;
+	*ret_is_versioned =
+		slice_equal(status, SLICE("Enabled")) || slice_equal(status, SLICE("Suspended"));
+	return true;
 }
 
 bool s3_parse_error(struct arena *arena, struct slice body, struct slice *ret_code)

@@ -39,6 +39,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	if (s3_parse_upload_id(&arena, text, &name))
 		assert(name.len);
 	(void)s3_parse_error(&arena, text, &name);
+	bool is_versioned;
+	(void)s3_parse_completed(&arena, text);
+	(void)s3_parse_deleted(&arena, text);
+	(void)s3_parse_versioning(&arena, text, &is_versioned);
+	const char *url = s3_redirect_url(&arena, "https://store.example/mail/key?uploads=", text);
+	assert(!url || strncmp(url, "https://", 8) == 0);
 	(void)s3_parse_time(text, &us);
 	check_escaping(&arena, text);
 	arena_done(&arena);

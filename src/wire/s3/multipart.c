@@ -47,6 +47,7 @@ static struct error *send_parts(
 			{"uploadId", parts->upload_id}};
 		sha256_of(body, digest);
 		parts->requests[i] = (struct s3_request){.method = S3_PUT,
+			.proof = S3_PROOF_ETAG,
 			.url = s3_url(arena, s3->base_url, parts->key, place, 2),
 			.body = body,
 			.sha256 = slice_of(digest, SHA256_SIZE),
@@ -79,6 +80,7 @@ static struct error *complete(struct op *op, struct s3 *s3, const struct parts *
 	struct slice body = list_of_parts(op, parts);
 	sha256_of(body, digest);
 	struct s3_request request = {.method = S3_POST,
+		.proof = S3_PROOF_COMPLETED,
 		.url = s3_url(&op->arena, s3->base_url, parts->key,
 			(const struct s3_parameter[]){{"uploadId", parts->upload_id}}, 1),
 		.headers = &header,
@@ -126,11 +128,13 @@ struct error *s3_put_parts(
 /* ---- What was never finished ---- */
 
 static struct error *abort_page(struct op *op, struct s3 *s3, const struct s3_uploads *page,
-	uint64_t before_us, size_t *inout_aborted)
+	struct slice prefix, bool (*is_ours)(struct slice name), uint64_t before_us,
+	size_t *inout_aborted)
 {
 	for (size_t i = 0; i < page->count; i++) {
 		const struct s3_upload *upload = &page->items[i];
-		if (upload->begun_us >= before_us)
+		if (upload->begun_us >= before_us || !slice_starts_with(upload->key, prefix) ||
+			!is_ours(slice_from(upload->key, prefix.len)))
 			continue;
 		TRY(abort_upload(op, s3, upload->key, upload->upload_id));
 		(*inout_aborted)++;
@@ -153,12 +157,13 @@ static const char *uploads_url(
 	return s3_url(&op->arena, s3->base_url, SLICE(""), parameters, count);
 }
 
-struct error *s3_abort_uploads(
-	struct op *op, struct s3 *s3, struct slice prefix, uint64_t before_us, size_t *ret_aborted)
+struct error *s3_abort_uploads(struct op *op, struct s3 *s3, struct slice prefix,
+	bool (*is_ours)(struct slice name), uint64_t before_us, size_t *ret_aborted)
 {
 	struct s3_uploads page = {0};
 	*ret_aborted = 0;
 	do {
+		const struct s3_uploads last = page;
 		struct s3_request request = {.method = S3_GET,
 			.url = uploads_url(op, s3, prefix, &page),
 			.answer_max = S3_LIST_BODY_MAX};
@@ -168,7 +173,14 @@ struct error *s3_abort_uploads(
 		if (!s3_parse_uploads(&op->arena, request.answer, &page))
 			return op_fail(op, ERR_UNAVAILABLE, "GET %s: this is no list of uploads",
 				request.url);
-		TRY(abort_page(op, s3, &page, before_us, ret_aborted));
-	} while (page.is_truncated && page.next_key.len);
+		TRY(abort_page(op, s3, &page, prefix, is_ours, before_us, ret_aborted));
+		bool is_stuck = !page.next_key.len ||
+				(slice_equal(page.next_key, last.next_key) &&
+					slice_equal(page.next_upload_id, last.next_upload_id));
+		if (page.is_truncated && is_stuck)
+			return op_fail(op, ERR_UNAVAILABLE,
+				"GET %s: the list of uploads is truncated and does not advance",
+				request.url);
+	} while (page.is_truncated);
 	return NULL;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define REMOVE_MAX 1000
+#define EMPTY_PAGES_MAX 10000
 
 /* ---- The client ---- */
 
@@ -54,7 +55,7 @@ void s3_free(struct s3 *s3)
 
 bool s3_is_good(const struct s3_request *request)
 {
-	return request->status >= 200 && request->status < 300 && !request->code.len;
+	return request->status >= 200 && request->status < 300 && !request->is_unproven;
 }
 
 const char *s3_method_name(enum s3_method method)
@@ -79,9 +80,15 @@ struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_w
 	if (!request->status)
 		return op_fail(op, kind, "%s %s: %s", s3_method_name(request->method), request->url,
 			request->problem);
-	return op_fail(op, kind, "%s %s: the object store answers %d " SLICE_FMT,
+	const char *remark = "";
+	if (request->is_unproven)
+		remark = " (the response does not confirm success)";
+	else if (request->status == 307 || request->status == 308)
+		remark = " (the redirect is malformed, repeats too often or leads from https to "
+			 "http; check s3.endpoint)";
+	return op_fail(op, kind, "%s %s: the object store answers %d " SLICE_FMT "%s",
 		s3_method_name(request->method), request->url, request->status,
-		SLICE_ARG(slice_range(request->code, 0, 64)));
+		SLICE_ARG(slice_range(request->code, 0, 64)), remark);
 }
 
 const char *s3_hex(struct arena *arena, struct slice bytes)
@@ -121,13 +128,37 @@ struct error *s3_check_bucket(struct op *op, struct s3 *s3)
 			2),
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
+	struct s3_listing listing;
 	if (s3_is_good(&request))
-		return NULL;
+		return s3_parse_listing(&op->arena, request.answer, &listing)
+			       ? NULL
+			       : op_fail(op, ERR_UNAVAILABLE,
+					 "GET %s: the response is not a bucket listing",
+					 request.url);
 	struct error *err = s3_fail(op, &request, false);
 	if (request.status == 403)
 		err->kind = ERR_DENIED;
 	if (request.status == 404)
 		err->kind = ERR_NOT_FOUND;
+	return err;
+}
+
+struct error *s3_is_versioned(struct op *op, struct s3 *s3, bool *ret_is_versioned)
+{
+	struct s3_request request = {.method = S3_GET,
+		.url = s3_url(&op->arena, s3->base_url, SLICE(""),
+			(const struct s3_parameter[]){{"versioning", SLICE("")}}, 1),
+		.answer_max = S3_LIST_BODY_MAX};
+	s3_perform(op, s3, &request, 1);
+	if (s3_is_good(&request))
+		return s3_parse_versioning(&op->arena, request.answer, ret_is_versioned)
+			       ? NULL
+			       : op_fail(op, ERR_DENIED,
+					 "GET %s: the response is not a versioning configuration",
+					 request.url);
+	struct error *err = s3_fail(op, &request, false);
+	if (request.status == 501 || (request.status >= 400 && request.status <= 405))
+		err->kind = ERR_DENIED;
 	return err;
 }
 
@@ -145,7 +176,10 @@ struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, str
 		err->kind = ERR_UNCERTAIN;
 		return err;
 	}
-	if (parse_sha256(&op->arena, request.meta_sha256, &stored) && slice_equal(stored, sha256))
+	if (!parse_sha256(&op->arena, request.meta_sha256, &stored))
+		return op_fail(
+			op, ERR_UNCERTAIN, "HEAD %s: the response has no checksum", request.url);
+	if (slice_equal(stored, sha256))
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
 		"the object " SLICE_FMT " is there already, with other content", SLICE_ARG(key));
@@ -160,6 +194,7 @@ struct error *s3_put(
 		arena_printf(&op->arena, "x-amz-meta-sha256: %s", s3_hex(&op->arena, sha256)),
 		"if-none-match: *"};
 	struct s3_request request = {.method = S3_PUT,
+		.proof = S3_PROOF_ETAG,
 		.url = s3_url(&op->arena, s3->base_url, key, NULL, 0),
 		.headers = headers,
 		.header_count = s3->config.create_only ? 2 : 1,
@@ -187,6 +222,7 @@ static void prepare_get(
 	uint64_t length = MAX_OF(get->length, 1);
 	uint64_t last = length > UINT64_MAX - get->offset ? UINT64_MAX : get->offset + length - 1;
 	*request = (struct s3_request){.method = S3_GET,
+		.proof = S3_PROOF_OBJECT,
 		.url = s3_url(&op->arena, s3->base_url, get->key, NULL, 0),
 		.answer_max = OBJECT_MOST};
 	if (!is_whole && last >= INT64_MAX)
@@ -208,7 +244,7 @@ static void finish_get(struct op *op, struct s3_request *request, struct s3_get 
 	}
 	bool is_part = request->range != NULL;
 	bool is_as_asked = request->status == (is_part ? 206 : 200);
-	if (!is_as_asked && !(is_part && request->status == 200)) {
+	if (request->is_unproven || (!is_as_asked && !(is_part && request->status == 200))) {
 		get->err = s3_fail(op, request, false);
 		return;
 	}
@@ -238,12 +274,27 @@ void s3_get_many(struct op *op, struct s3 *s3, struct s3_get *gets, size_t count
 
 /* ---- Removing ---- */
 
+static struct error *confirm_removed(struct op *op, struct s3 *s3, struct slice key)
+{
+	struct s3_request request = {
+		.method = S3_HEAD, .url = s3_url(&op->arena, s3->base_url, key, NULL, 0)};
+	s3_perform(op, s3, &request, 1);
+	return request.status == 404
+		       ? NULL
+		       : op_fail(op, ERR_UNCERTAIN,
+				 "DELETE %s: the object store did not confirm the removal",
+				 request.url);
+}
+
+/* S3 confirms a removal with 204. Some stores send 200, which proves nothing. */
 struct error *s3_remove(struct op *op, struct s3 *s3, struct slice key)
 {
 	struct s3_request request = {.method = S3_DELETE,
 		.url = s3_url(&op->arena, s3->base_url, key, NULL, 0),
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
+	if (s3_is_good(&request) && request.status != 204)
+		return confirm_removed(op, s3, key);
 	bool is_gone = request.status == 404 && slice_equal(request.code, SLICE("NoSuchKey"));
 	return s3_is_good(&request) || is_gone ? NULL : s3_fail(op, &request, true);
 }
@@ -274,6 +325,7 @@ static struct error *remove_page(
 	sha256_of(buf_as_slice(&body), digest);
 	const char *md5 = md5_header(op, buf_as_slice(&body));
 	struct s3_request request = {.method = S3_POST,
+		.proof = S3_PROOF_DELETED,
 		.url = s3_url(&op->arena, s3->base_url, SLICE(""),
 			(const struct s3_parameter[]){{"delete", SLICE("")}}, 1),
 		.headers = &md5,
@@ -294,23 +346,49 @@ struct error *s3_remove_many(struct op *op, struct s3 *s3, const struct slice *k
 
 /* ---- Listing ---- */
 
-struct error *s3_list(struct op *op, struct s3 *s3, struct slice prefix, struct slice after,
-	size_t limit, struct slice **ret_keys, size_t *ret_count, bool *ret_more)
+static struct error *list_page(struct op *op, struct s3 *s3, struct slice prefix,
+	struct slice after, struct slice token, size_t limit, struct s3_listing *ret_listing)
 {
-	const char *most = arena_printf(&op->arena, "%zu", limit);
-	const struct s3_parameter parameters[] = {{"list-type", SLICE("2")},
-		{"max-keys", slice_from_cstr(most)}, {"prefix", prefix}, {"start-after", after}};
+	struct s3_parameter parameters[4];
+	size_t count = 0;
+	if (token.len)
+		parameters[count++] = (struct s3_parameter){"continuation-token", token};
+	parameters[count++] = (struct s3_parameter){"list-type", SLICE("2")};
+	parameters[count++] = (struct s3_parameter){
+		"max-keys", slice_from_cstr(arena_printf(&op->arena, "%zu", limit))};
+	parameters[count++] = (struct s3_parameter){"prefix", prefix};
+	if (after.len && !token.len)
+		parameters[count++] = (struct s3_parameter){"start-after", after};
 	struct s3_request request = {.method = S3_GET,
-		.url = s3_url(&op->arena, s3->base_url, SLICE(""), parameters, after.len ? 4 : 3),
+		.url = s3_url(&op->arena, s3->base_url, SLICE(""), parameters, count),
 		.answer_max = S3_LIST_BODY_MAX};
-	struct s3_listing listing;
 	s3_perform(op, s3, &request, 1);
 	if (!s3_is_good(&request))
 		return s3_fail(op, &request, false);
-	if (!s3_parse_listing(&op->arena, request.answer, &listing))
+	if (!s3_parse_listing(&op->arena, request.answer, ret_listing))
 		return op_fail(op, ERR_UNAVAILABLE, "GET %s: this is no listing", request.url);
-	*ret_keys = listing.keys;
-	*ret_count = listing.count;
-	*ret_more = listing.is_truncated && listing.count;
 	return NULL;
+}
+
+/* A page may be empty although more keys follow, for example where it covers only delete markers.
+ */
+struct error *s3_list(struct op *op, struct s3 *s3, struct slice prefix, struct slice after,
+	size_t limit, struct slice **ret_keys, size_t *ret_count, bool *ret_more)
+{
+	struct slice token = SLICE_NONE;
+	for (unsigned pages = 0; pages < EMPTY_PAGES_MAX; pages++) {
+		struct s3_listing listing;
+		TRY(list_page(op, s3, prefix, after, token, limit, &listing));
+		if (listing.count || !listing.is_truncated) {
+			*ret_keys = listing.keys;
+			*ret_count = listing.count;
+			*ret_more = listing.is_truncated;
+			return NULL;
+		}
+		if (!listing.next_token.len || slice_equal(listing.next_token, token))
+			break;
+		token = listing.next_token;
+	}
+	return op_fail(op, ERR_UNAVAILABLE,
+		"the object store's listing is truncated and does not advance");
 }

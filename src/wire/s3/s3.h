@@ -76,7 +76,12 @@ MUST_CHECK struct error *s3_list(struct op *op, struct s3 *s3, struct slice pref
 	struct slice after, size_t limit, struct slice **ret_keys, size_t *ret_count,
 	bool *ret_more);
 
+/* Does the bucket keep old versions of deleted objects? ERR_DENIED: the store refuses to say, or
+ * does not implement the request. */
+MUST_CHECK struct error *s3_is_versioned(struct op *op, struct s3 *s3, bool *ret_is_versioned);
+
 /* Gives up the uploads in parts below a prefix that were begun before a time (microseconds since
- * 1970) and never finished: they cost room and are not listed as objects. */
-MUST_CHECK struct error *s3_abort_uploads(
-	struct op *op, struct s3 *s3, struct slice prefix, uint64_t before_us, size_t *ret_aborted);
+ * 1970) and never finished: they cost room and are not listed as objects. Only uploads whose key,
+ * without the prefix, is accepted by `is_ours` are aborted. */
+MUST_CHECK struct error *s3_abort_uploads(struct op *op, struct s3 *s3, struct slice prefix,
+	bool (*is_ours)(struct slice name), uint64_t before_us, size_t *ret_aborted);

@@ -38,12 +38,17 @@ MUST_CHECK struct error *s3_base_url(
 const char *s3_url(struct arena *arena, const char *base_url, struct slice key,
 	const struct s3_parameter *parameters, size_t parameter_count);
 
+/* The URL that a redirect from `url` leads to, with the query of `url`. NULL: it must not be
+ * followed, because `location` is malformed or leads from https to http. */
+const char *s3_redirect_url(struct arena *arena, const char *url, struct slice location);
+
 /* ---- answer.c: what the store says in XML ---- */
 
 struct s3_listing {
 	struct slice *keys;
 	size_t count;
 	bool is_truncated;
+	struct slice next_token; /* NextContinuationToken */
 };
 bool s3_parse_listing(struct arena *arena, struct slice body, struct s3_listing *ret_listing);
 
@@ -63,6 +68,15 @@ bool s3_parse_uploads(struct arena *arena, struct slice body, struct s3_uploads 
 
 bool s3_parse_upload_id(struct arena *arena, struct slice body, struct slice *ret_upload_id);
 
+/* True for a complete CompleteMultipartUploadResult that has an ETag. */
+bool s3_parse_completed(struct arena *arena, struct slice body);
+
+/* True for a complete DeleteResult that has no Error. */
+bool s3_parse_deleted(struct arena *arena, struct slice body);
+
+/* *ret_is_versioned: versioning is enabled or suspended. */
+bool s3_parse_versioning(struct arena *arena, struct slice body, bool *ret_is_versioned);
+
 /* The first <Code> of an <Error>, at the top or inside a <DeleteResult>; false if there is none. */
 bool s3_parse_error(struct arena *arena, struct slice body, struct slice *ret_code);
 
@@ -76,8 +90,19 @@ bool s3_parse_time(struct slice text, uint64_t *ret_us);
 
 enum s3_method { S3_GET, S3_HEAD, S3_PUT, S3_POST, S3_DELETE };
 
+/* What a 2xx response must contain to count as success. The status alone proves nothing: S3 sends
+ * 200 before it knows the outcome of some requests, and a proxy may send 200 for anything. */
+enum s3_proof {
+	S3_PROOF_DOCUMENT,  /* no error document; the caller parses the body */
+	S3_PROOF_OBJECT,    /* an object's headers, or a body that is neither empty nor an error */
+	S3_PROOF_ETAG,      /* an ETag header and no body */
+	S3_PROOF_COMPLETED, /* s3_parse_completed */
+	S3_PROOF_DELETED,   /* s3_parse_deleted */
+};
+
 struct s3_request {
 	enum s3_method method;
+	enum s3_proof proof;
 	const char *url;
 	const char *range;          /* "0-99", or NULL */
 	const char *const *headers; /* "name: value" */
@@ -92,6 +117,8 @@ struct s3_request {
 	struct slice code;        /* of an error in XML, or empty */
 	struct slice meta_sha256; /* hex */
 	struct slice etag;
+	struct slice location;
+	bool is_unproven;     /* 2xx without the proof */
 	uint64_t range_total; /* of Content-Range; UINT64_MAX: none */
 	bool may_be_done;     /* a try got no answer, or one that leaves it open */
 	bool is_late;         /* given up because of the deadline */
@@ -122,7 +149,7 @@ void lane_pool_free(struct lane_pool *pool);
 /* What an answer that is not the wanted one means. `is_write`: something may have been changed. */
 MUST_CHECK struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_write);
 
-/* 2xx, and no error inside. */
+/* 2xx, with the proof that the request asks for. */
 bool s3_is_good(const struct s3_request *request);
 
 const char *s3_method_name(enum s3_method method);

@@ -21,6 +21,7 @@ METRIC_HISTOGRAM(
 #define BACKOFF_FIRST_NS (50 * NS_PER_MS)
 #define BACKOFF_MAX_NS (5 * NS_PER_S)
 #define RETRY_AFTER_MAX_S 30
+#define REDIRECTS_MAX 3
 #define IDLE_LANES_MAX 128
 #define EXPECT_WAIT_MS 300L
 #define RESERVE_MOST (curl_off_t) MIB(64)
@@ -132,6 +133,7 @@ struct task {
 	struct buf answer;
 	uint64_t not_before_ns; /* of the next try */
 	uint64_t tries;
+	unsigned redirects;
 	unsigned sends; /* of this try: libcurl repeats what a kept connection did not answer */
 	enum task_state state;
 	bool is_too_large;
@@ -158,6 +160,8 @@ static void forget_answer(struct task *task)
 	struct s3_request *request = task->request;
 	request->status = 0;
 	request->answer = request->code = request->meta_sha256 = request->etag = SLICE("");
+	request->location = SLICE("");
+	request->is_unproven = false;
 	request->range_total = UINT64_MAX;
 	request->problem = "there was no answer";
 	task->answer.len = 0;
@@ -175,6 +179,8 @@ static size_t take_header(char *bytes, size_t size, size_t count, void *context)
 		request->meta_sha256 = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("etag:"), &value))
 		request->etag = arena_dup(&task->op->arena, value);
+	else if (has_name(line, SLICE("location:"), &value))
+		request->location = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("content-range:"), &value))
 		request->range_total = total_of(value);
 	return size * count;
@@ -317,7 +323,7 @@ static bool is_passing(int status)
 /* Said instead of doing anything. */
 static bool is_refusal(int status)
 {
-	return status == 429 || status == 503 || (status >= 400 && status < 500 && status != 408);
+	return status == 429 || status == 503 || (status >= 300 && status < 500 && status != 408);
 }
 
 static bool is_worth_another(const struct s3_request *request, CURLcode result)
@@ -333,9 +339,27 @@ static bool is_worth_another(const struct s3_request *request, CURLcode result)
 	default:
 		return true;
 	}
-	bool is_failed_inside = request->status == 200 && request->code.len;
-	return is_failed_inside || is_passing(request->status) ||
+	return request->is_unproven || is_passing(request->status) ||
 	       slice_equal(request->code, SLICE("RequestTimeout"));
+}
+
+static bool has_proof(struct arena *arena, const struct s3_request *request)
+{
+	struct slice code;
+	switch (request->proof) {
+	case S3_PROOF_DOCUMENT:
+		return !s3_parse_error(arena, request->answer, &code);
+	case S3_PROOF_OBJECT:
+		return request->etag.len || request->meta_sha256.len ||
+		       (request->answer.len && !s3_parse_error(arena, request->answer, &code));
+	case S3_PROOF_ETAG:
+		return request->etag.len && !slice_trim(request->answer).len;
+	case S3_PROOF_COMPLETED:
+		return s3_parse_completed(arena, request->answer);
+	case S3_PROOF_DELETED:
+		return s3_parse_deleted(arena, request->answer);
+	}
+	return false;
 }
 
 static void note_result(struct task *task, CURLcode result)
@@ -357,7 +381,8 @@ static void note_result(struct task *task, CURLcode result)
 	curl_easy_getinfo(task->easy, CURLINFO_RESPONSE_CODE, &status);
 	request->status = (int)status;
 	request->answer = buf_as_slice(&task->answer);
-	if (status >= 300 || request->method == S3_POST)
+	request->is_unproven = status < 300 && !has_proof(&task->op->arena, request);
+	if (!s3_is_good(request))
 		s3_parse_error(&task->op->arena, request->answer, &request->code);
 	if (!s3_is_good(request) && !is_refusal(request->status))
 		request->may_be_done = true;
@@ -374,6 +399,21 @@ static uint64_t wait_before_next_ns(struct task *task)
 	return asked_ns + longest / 2 + random_below(longest / 2);
 }
 
+/* The request is signed again for the new host. A redirect does not count as a try. */
+static bool follow_redirect(struct task *task)
+{
+	struct s3_request *request = task->request;
+	if ((request->status != 307 && request->status != 308) || task->redirects == REDIRECTS_MAX)
+		return false;
+	const char *url = s3_redirect_url(&task->op->arena, request->url, request->location);
+	if (!url)
+		return false;
+	request->url = url;
+	task->redirects++;
+	task->tries--;
+	return true;
+}
+
 static void finish_try(struct task *task, CURLcode result)
 {
 	curl_off_t took_us = 0;
@@ -382,7 +422,10 @@ static void finish_try(struct task *task, CURLcode result)
 	note_result(task, result);
 	bool is_bad = task->request->status == 0 || task->request->status >= 500;
 	task->state = TASK_DONE;
-	if (task->tries < task->s3->config.tries && is_worth_another(task->request, result)) {
+	if (follow_redirect(task)) {
+		task->state = TASK_WAITING;
+	} else if (task->tries < task->s3->config.tries &&
+		   is_worth_another(task->request, result)) {
 		uint64_t wait_ns = wait_before_next_ns(task);
 		task->not_before_ns = clock_monotonic_ns() + wait_ns;
 		if (op_time_left_ns(task->op) > wait_ns)

@@ -12,6 +12,8 @@
 #include "wire/s3/s3_private.h"
 
 #define OK "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+#define STORED "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\nETag: \"e\"\r\n\r\n"
+#define OK_WITH(body) "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n" body
 #define SLOW_DOWN "HTTP/1.1 503 Slow Down\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 #define FAILURE "HTTP/1.1 500 Oops\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
 #define DENIED "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
@@ -22,7 +24,9 @@
 #define OTHER                                                                              \
 	"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\nX-Amz-Meta-Sha256: " \
 	"00000000000000000000000000000000b00361a396177a9cb410ff61f20015ad\r\n\r\n"
-#define KEPT "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n" /* and so is the connection */
+#define KEPT                                                                                      \
+	"HTTP/1.1 200 OK\r\nETag: \"e\"\r\nContent-Length: 0\r\n\r\n" /* and so is the connection \
+								       */
 #define HUGE \
 	"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 9000000000000000000\r\n\r\nabc"
 #define NO_ANSWER "" /* the connection is closed */
@@ -181,7 +185,7 @@ static bool was_sent(const struct world *w, int request, const char *text)
 static void a_put_is_signed_and_conditional(void **state)
 {
 	struct world *w = *state;
-	given_answers(w, OK);
+	given_answers(w, STORED);
 	assert_null(put(w));
 	then_requests_are(w, 1);
 	assert_true(was_sent(w, 0, "PUT /mail/key HTTP/1.1\r\n"));
@@ -200,7 +204,7 @@ static void a_put_is_signed_and_conditional(void **state)
 static void what_was_refused_for_now_is_sent_again(void **state)
 {
 	struct world *w = *state;
-	given_answers(w, SLOW_DOWN, FAILURE, OK);
+	given_answers(w, SLOW_DOWN, FAILURE, STORED);
 	assert_null(put(w));
 	then_requests_are(w, 3);
 }
@@ -336,6 +340,10 @@ static void a_range_that_is_ignored_is_cut_here(void **state)
 #define BEGUN                                          \
 	"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n" \
 	"<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>"
+#define COMPLETED                                                                  \
+	OK_WITH("  <?xml "                                                         \
+		"version=\"1.0\"?><CompleteMultipartUploadResult><ETag>e</ETag></" \
+		"CompleteMultipartUploadResult>")
 #define PART "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\nETag: \"e\"\r\n\r\n"
 
 static void an_error_inside_a_good_answer_is_one(void **state)
@@ -344,7 +352,7 @@ static void an_error_inside_a_good_answer_is_one(void **state)
 	given_answers(w, BEGUN, PART, PART,
 		"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n"
 		"<Error><Code>InternalError</Code></Error>",
-		OK);
+		COMPLETED);
 	assert_null(put_content(w, SLICE("more than ten bytes")));
 	then_requests_are(w, 5);
 	assert_true(was_sent(w, 4, "POST /mail/key?uploadId=u HTTP/1.1\r\n"));
@@ -360,6 +368,108 @@ static void an_upload_that_fails_is_given_up(void **state)
 	then_kind_is(put_content(w, SLICE("more than ten bytes")), ERR_UNAVAILABLE);
 	then_requests_are(w, 4);
 	assert_true(was_sent(w, 3, "DELETE /mail/key?uploadId=u HTTP/1.1\r\n"));
+}
+
+#define ERROR_BODY "<Error><Code>InternalError</Code></Error>"
+
+static void a_put_needs_an_etag_and_no_error(void **state)
+{
+	struct world *w = *state;
+	given_answers(w, OK, "HTTP/1.1 200 OK\r\nConnection: close\r\nETag: e\r\n\r\n" ERROR_BODY,
+		OK_WITH("<html>"));
+	then_kind_is(put(w), ERR_UNCERTAIN);
+	then_requests_are(w, TRIES);
+}
+
+static void a_part_needs_an_etag(void **state)
+{
+	struct world *w = *state;
+	w->s3->config.tries = 1;
+	given_answers(w, BEGUN, PART, OK, OK);
+	then_kind_is(put_content(w, SLICE("more than ten bytes")), ERR_UNAVAILABLE);
+	then_requests_are(w, 4);
+	assert_true(was_sent(w, 3, "DELETE /mail/key?uploadId=u "));
+}
+
+static void a_completion_needs_its_whole_result(void **state)
+{
+	struct world *w = *state;
+	given_answers(w, BEGUN, PART, PART, OK, OK_WITH("   "),
+		OK_WITH("<CompleteMultipartUploadResult><ETag>e</ETag>"));
+	then_kind_is(put_content(w, SLICE("more than ten bytes")), ERR_UNCERTAIN);
+	then_requests_are(w, 6);
+}
+
+static void a_removal_needs_confirmation(void **state)
+{
+	struct world *w = *state;
+	const struct slice key = SLICE("key");
+	w->s3->config.tries = 1;
+	given_answers(w, OK, OK_WITH(ERROR_BODY), OK, SAME, OK,
+		"HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n");
+	then_kind_is(s3_remove_many(&w->op, w->s3, &key, 1), ERR_UNCERTAIN);
+	then_kind_is(s3_remove(&w->op, w->s3, key), ERR_UNCERTAIN);
+	then_kind_is(s3_remove(&w->op, w->s3, key), ERR_UNCERTAIN);
+	assert_null(s3_remove(&w->op, w->s3, key));
+	then_requests_are(w, 6);
+}
+
+static void an_empty_response_is_neither_an_object_nor_a_bucket(void **state)
+{
+	struct world *w = *state;
+	w->s3->config.tries = 1;
+	given_answers(w, OK, OK_WITH(ERROR_BODY), OK);
+	then_kind_is(get(w).err, ERR_UNAVAILABLE);
+	then_kind_is(get(w).err, ERR_UNAVAILABLE);
+	then_kind_is(s3_check_bucket(&w->op, w->s3), ERR_UNAVAILABLE);
+	then_requests_are(w, 3);
+}
+
+#define TRUNCATED(rest) \
+	OK_WITH("<ListBucketResult><IsTruncated>true</IsTruncated>" rest "</ListBucketResult>")
+
+static void an_empty_truncated_page_does_not_end_a_listing(void **state)
+{
+	struct world *w = *state;
+	struct slice *keys;
+	size_t count;
+	bool more;
+	given_answers(w, TRUNCATED("<NextContinuationToken>t=</NextContinuationToken>"),
+		TRUNCATED("<Contents><Key>b</Key></Contents>"), TRUNCATED(""));
+	assert_null(s3_list(&w->op, w->s3, SLICE(""), SLICE("a"), 5, &keys, &count, &more));
+	assert_true(count == 1 && more);
+	then_kind_is(s3_list(&w->op, w->s3, SLICE(""), SLICE("b"), 5, &keys, &count, &more),
+		ERR_UNAVAILABLE);
+	then_requests_are(w, 3);
+	assert_true(was_sent(w, 1, "?continuation-token=t%3D&list-type=2&"));
+}
+
+#define MOVED "HTTP/1.1 307 Temporary Redirect\r\nConnection: close\r\nLocation: /other/key\r\n\r\n"
+
+static void a_redirect_is_followed_but_not_forever(void **state)
+{
+	struct world *w = *state;
+	w->s3->config.tries = 1;
+	given_answers(w, MOVED, STORED, MOVED, MOVED, MOVED, MOVED);
+	assert_null(put(w));
+	then_kind_is(put(w), ERR_UNAVAILABLE);
+	then_requests_are(w, 6);
+	assert_true(was_sent(w, 1, "PUT /other/key ") && was_sent(w, 1, "\r\n\r\nabc"));
+}
+
+static void a_redirect_never_leaves_https(void **state)
+{
+	static const char *const refused[] = {"http://b.example/k", "HTTP://b.example/k", "", "k",
+		"//b.example/k", "ftp://b.example/k", "https://user@b.example/k", "https:///k",
+		"/a b"};
+	struct world *w = *state;
+	const char *from = "https://a.example/k?uploads=";
+	close(w->listener);
+	for (size_t i = 0; i < ARRAY_SIZE(refused); i++)
+		assert_null(s3_redirect_url(&w->op.arena, from, slice_from_cstr(refused[i])));
+	assert_string_equal(
+		s3_redirect_url(&w->op.arena, from, SLICE("https://b.example/k?uploads")),
+		"https://b.example/k?uploads=");
 }
 
 int main(void)
@@ -383,6 +493,14 @@ int main(void)
 		CASE(a_range_that_is_ignored_is_cut_here),
 		CASE(an_error_inside_a_good_answer_is_one),
 		CASE(an_upload_that_fails_is_given_up),
+		CASE(a_put_needs_an_etag_and_no_error),
+		CASE(a_part_needs_an_etag),
+		CASE(a_completion_needs_its_whole_result),
+		CASE(a_removal_needs_confirmation),
+		CASE(an_empty_response_is_neither_an_object_nor_a_bucket),
+		CASE(an_empty_truncated_page_does_not_end_a_listing),
+		CASE(a_redirect_is_followed_but_not_forever),
+		CASE(a_redirect_never_leaves_https),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -73,3 +73,48 @@ const char *s3_url(struct arena *arena, const char *base_url, struct slice key,
 	}
 	return arena_cstr(arena, buf_as_slice(&url));
 }
+
+#define LOCATION_MAX 4096
+
+/* "https://host/path" gives "https://host". The URL has "://". */
+static struct slice origin_of(struct slice url)
+{
+	size_t host = slice_find(url, SLICE("://")) + 3;
+	return slice_range(url, 0, host + slice_find_char(slice_from(url, host), '/'));
+}
+
+static bool is_path(struct slice path)
+{
+	for (size_t i = 0; i < path.len; i++)
+		if (!is_unreserved(path.ptr[i]) && path.ptr[i] != '/' && path.ptr[i] != '%')
+			return false;
+	return true;
+}
+
+/* The query stays ours because it is signed as written, and a store may write it differently. */
+const char *s3_redirect_url(struct arena *arena, const char *url, struct slice location)
+{
+	struct slice from = slice_from_cstr(url);
+	struct slice query = slice_from(from, slice_find_char(from, '?'));
+	struct slice origin = origin_of(from);
+	struct slice path = slice_range(location, 0, slice_find_char(location, '?'));
+	if (location.len > LOCATION_MAX)
+		return NULL;
+	if (slice_starts_with(path, SLICE("https://")) ||
+		(slice_starts_with(path, SLICE("http://")) &&
+			slice_starts_with(from, SLICE("http://")))) {
+		origin = origin_of(path);
+		path = slice_from(path, origin.len);
+		if (!is_host(slice_from(origin, slice_find(origin, SLICE("://")) + 3)))
+			return NULL;
+	} else if (!slice_starts_with(path, SLICE("/")) || slice_starts_with(path, SLICE("//"))) {
+		return NULL;
+	}
+	if (!is_path(path))
+		return NULL;
+	struct buf to = buf_in(arena);
+	buf_append(&to, origin);
+	buf_append(&to, path.len ? path : SLICE("/"));
+	buf_append(&to, query);
+	return arena_cstr(arena, buf_as_slice(&to));
+}
