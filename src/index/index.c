@@ -101,6 +101,11 @@ struct error *index_settle(struct index *index, struct op *op)
 	return index->ops->settle ? index->ops->settle(index, op) : NULL;
 }
 
+bool index_probe(struct index *index, struct op *op, const _Atomic bool *is_stopping)
+{
+	return !index->ops->probe || index->ops->probe(index, op, is_stopping);
+}
+
 struct error *index_drop(struct index *index, struct op *op, struct account_id account)
 {
 	return index->ops->drop(index, op, account);

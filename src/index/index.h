@@ -182,6 +182,8 @@ struct index_ops {
 	struct error *(*drop)(struct index *index, struct op *op, struct account_id account);
 	struct error *(*swap)(struct index *index, struct op *op, struct account_id account);
 	struct error *(*settle)(struct index *index, struct op *op); /* NULL: nothing to do */
+	/* NULL: nothing to do */
+	bool (*probe)(struct index *index, struct op *op, const _Atomic bool *is_stopping);
 	struct index *(*beside)(struct index *index);
 	void (*close)(struct index *index);
 };
@@ -245,7 +247,11 @@ MUST_CHECK struct error *index_swap(struct index *index, struct op *op, struct a
 /* All accounts have been made anew: what was kept for those that had not been is let go. */
 MUST_CHECK struct error *index_settle(struct index *index, struct op *op);
 
-/* Forgets everything of the account. */
+/* Checks the service that keeps the index and updates its health findings. False: it failed. */
+bool index_probe(struct index *index, struct op *op, const _Atomic bool *is_stopping);
+
+/* Forgets everything of the account. After an error the removal may be half done: the index then
+ * covers nothing and has a cursor that no log knows, so that it is dropped again. */
 MUST_CHECK struct error *index_drop(struct index *index, struct op *op, struct account_id account);
 
 /* NULL is nothing. */

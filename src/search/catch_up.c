@@ -258,6 +258,19 @@ static struct error *cover_snapshot(struct op *op, struct catch_up *work,
 	return NULL;
 }
 
+/* In a shared index the places are written before their coverage. The index must know the mailbox
+ * before that, or places of a page that failed would outlive the mailbox. */
+static struct error *announce_mailbox(
+	struct op *op, const struct catch_up *work, const struct mailbox_status *mailbox)
+{
+	const struct index_coverage nothing = {mailbox->id, mailbox->uidvalidity, 1};
+	const struct index_batch batch = {.covered = &nothing,
+		.covered_count = 1,
+		.expected_cursor = work->cursor,
+		.expected_id = work->id};
+	return index_apply(work->index, op, work->account, &batch);
+}
+
 /* The snapshot is newer than the cursor: what has gone before the cursor is not in it, and what
  * goes later the log will tell. */
 static struct error *cover_mailbox(struct op *op, struct catch_up *work,
@@ -267,6 +280,8 @@ static struct error *cover_mailbox(struct op *op, struct catch_up *work,
 	uint32_t uidnext = covered ? MAX_OF(covered->uidnext, 1U) : 1;
 	if (uidnext >= mailbox->uidnext)
 		return NULL;
+	if (!covered && work->index->ops->is_shared)
+		TRY(announce_mailbox(op, work, mailbox));
 	struct error *err =
 		mailbox_snapshot(op, work->store, work->account, mailbox->id, &snapshot);
 	if (err)

@@ -280,3 +280,36 @@ struct error *opensearch_parse_bulk(struct op *op, struct slice answer)
 		TRY(check_item(op, json_array_get(items, i)));
 	return NULL;
 }
+
+/* ---- Removal and settings ---- */
+
+struct error *opensearch_parse_removal(struct op *op, struct slice answer)
+{
+	AUTO_JSON(root) = parse(answer);
+	const json_t *timed_out = json_object_get(root, "timed_out");
+	const json_t *failures = json_object_get(root, "failures");
+	uint64_t total, deleted;
+	if (!json_is_boolean(timed_out) || !json_is_array(failures) ||
+		!take_number(json_object_get(root, "total"), &total) ||
+		!take_number(json_object_get(root, "deleted"), &deleted))
+		return misunderstood(op, "the response to a removal");
+	if (json_is_true(timed_out) || json_array_size(failures) || deleted < total)
+		return op_fail(op, ERR_UNAVAILABLE,
+			"OpenSearch did not finish a removal (%llu of %llu documents)",
+			(unsigned long long)deleted, (unsigned long long)total);
+	return NULL;
+}
+
+struct error *opensearch_parse_shards(
+	struct op *op, struct slice answer, const char *index, uint64_t *ret_shards)
+{
+	AUTO_JSON(root) = parse(answer);
+	const json_t *found = json_object_get(root, index);
+	const char *shards = json_string_value(
+		json_object_get(json_object_get(found, "settings"), "index.number_of_shards"));
+	*ret_shards = 0;
+	if (!json_is_object(root) ||
+		(found && (!shards || !slice_parse_u64(slice_from_cstr(shards), ret_shards))))
+		return misunderstood(op, "the settings of an index");
+	return NULL;
+}

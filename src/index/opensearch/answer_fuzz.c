@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	if (size < 1)
 		return 0;
 	struct slice answer = slice_of(bytes + 1, size - 1);
-	switch (bytes[0] % 6) {
+	switch (bytes[0] % 8) {
 	case 0:
 		err = opensearch_parse_progress(&op, answer, &progress);
 		if (!err && progress.found && progress.state.id == 0)
@@ -38,6 +38,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		break;
 	case 5:
 		err = opensearch_parse_held(&op, answer, &held);
+		break;
+	case 6:
+		err = opensearch_parse_removal(&op, answer);
+		break;
+	case 7:
+		err = opensearch_parse_shards(&op, answer, "a", &total);
 		break;
 	case 2:
 		err = opensearch_parse_total(&op, answer, &total);

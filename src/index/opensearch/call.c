@@ -95,8 +95,9 @@ struct error *opensearch_send(
 	unsigned most = call->is_write ? WRITE_TRIES : SEARCH_TRIES;
 	if (clock_monotonic_ns() < shared->silent_until_ns)
 		return op_fail(op, ERR_UNAVAILABLE, "OpenSearch did not answer a moment ago");
+	size_t first = shared->host;
 	for (unsigned tries = 0; tries < most; tries++) {
-		size_t host = (shared->host + tries) % shared->host_count;
+		size_t host = (first + tries) % shared->host_count;
 		/* Each host once without a pause. */
 		if (tries >= shared->host_count &&
 			!wait_before(op, tries - (unsigned)shared->host_count))
@@ -109,8 +110,13 @@ struct error *opensearch_send(
 			call->answer = request.answer;
 			return NULL;
 		}
-		/* Who is slow once is slow again, and a search has no time for it. */
-		if (request.is_too_large || (request.is_late && !call->is_write))
+		if (request.is_too_large)
+			break;
+		/* Later requests start at the next host, unless another thread has chosen one. */
+		atomic_compare_exchange_strong(
+			&shared->host, &(size_t){host}, (host + 1) % shared->host_count);
+		/* A search has no time to wait for the same host twice. */
+		if (request.is_late && !call->is_write && shared->host_count == 1)
 			break;
 	}
 	note_answer(shared, false);
@@ -127,6 +133,25 @@ struct error *opensearch_refused(
 
 /* ---- The index itself ---- */
 
+/* The number of shards of an index is fixed, so another number needs another index. */
+static struct error *choose_index(struct op *op, struct opensearch *shared)
+{
+	uint64_t plain, resharded;
+	struct opensearch_call call = {.method = "GET",
+		.path = arena_printf(&op->arena,
+			"/%s,%s/_settings/"
+			"index.number_of_shards?flat_settings=true&ignore_unavailable=true",
+			shared->plain_name, shared->resharded_name)};
+	TRY(opensearch_send(op, shared, &call));
+	if (call.status != 200)
+		return opensearch_refused(op, &call, "read the settings of the index");
+	TRY(opensearch_parse_shards(op, call.answer, shared->plain_name, &plain));
+	TRY(opensearch_parse_shards(op, call.answer, shared->resharded_name, &resharded));
+	bool is_plain = !resharded && (!plain || plain == shared->shards);
+	shared->index_name = is_plain ? shared->plain_name : shared->resharded_name;
+	return NULL;
+}
+
 static struct error *make_index(struct op *op, struct opensearch *shared)
 {
 	struct opensearch_call call = {.method = "PUT",
@@ -138,6 +163,23 @@ static struct error *make_index(struct op *op, struct opensearch *shared)
 	if (call.status < 300 || slice_find(call.answer, exists) < call.answer.len)
 		return NULL;
 	return opensearch_refused(op, &call, "make the index");
+}
+
+/* OpenSearch creates an index when something writes to the alias's name while the alias is gone.
+ * If the name has become an alias meanwhile, OpenSearch refuses the DELETE with 400. */
+static struct error *remove_impostor(struct op *op, struct opensearch *shared)
+{
+	struct opensearch_call call = {.method = "DELETE",
+		.path = arena_printf(&op->arena, "/%s", shared->write_alias),
+		.is_write = true};
+	TRY(opensearch_send(op, shared, &call));
+	if (call.status < 300)
+		log_warn(
+			op, "opensearch-alias-was-index", FIELD_TEXT("index", shared->write_alias));
+	else if (call.status != 400 && call.status != 404)
+		return opensearch_refused(
+			op, &call, "remove the index that has the write alias's name");
+	return NULL;
 }
 
 static struct error *set_aliases(struct op *op, struct opensearch *shared, bool sets_read)
@@ -156,6 +198,11 @@ static struct error *set_aliases(struct op *op, struct opensearch *shared, bool 
 		.body = buf_as_slice(&body),
 		.is_write = true};
 	TRY(opensearch_send(op, shared, &call));
+	if (call.status == 400 &&
+		slice_find(call.answer, SLICE("invalid_alias_name_exception")) < call.answer.len) {
+		TRY(remove_impostor(op, shared));
+		TRY(opensearch_send(op, shared, &call));
+	}
 	return call.status < 300 ? NULL : opensearch_refused(op, &call, "set the aliases");
 }
 
@@ -166,6 +213,7 @@ struct error *opensearch_prepare(struct op *op, struct opensearch *shared)
 	AUTO_LOCK(&shared->preparing);
 	if (shared->is_prepared)
 		return NULL;
+	TRY(choose_index(op, shared));
 	TRY(make_index(op, shared));
 	TRY(opensearch_send(op, shared, &call));
 	/* An index of another making is read until all accounts are in the new one. */

@@ -5,6 +5,7 @@ sources += files(
   'bulk.c',
   'call.c',
   'opensearch.c',
+  'probe.c',
   'query.c',
   'settings.c',
   'write.c',

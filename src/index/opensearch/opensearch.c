@@ -334,7 +334,8 @@ static void close_index(struct index *index)
 	free((void *)shared->hosts);
 	free(shared->read_alias);
 	free(shared->write_alias);
-	free(shared->index_name);
+	free(shared->plain_name);
+	free(shared->resharded_name);
 	free(shared->prefix);
 	free(shared->definition);
 	condition_done(&shared->bulks.ended);
@@ -364,6 +365,7 @@ static const struct index_ops opensearch_ops = {.name = "opensearch",
 	.drop = opensearch_drop,
 	.swap = opensearch_swap,
 	.settle = opensearch_settle,
+	.probe = opensearch_probe,
 	.beside = beside_of,
 	.close = close_index};
 
@@ -438,9 +440,14 @@ static void name_indexes(
 {
 	struct arena *arena = &op->arena;
 	const char *name = options->name;
-	const char *index = arena_printf(arena, "%s-%08x", name, mapping_id(options));
+	uint32_t id = mapping_id(options);
+	uint32_t resharded_id = (uint32_t)XXH64("shards", 6, options->shards << 32 | id);
 	shared->prefix = heap_cstr(slice_from_cstr(name));
-	shared->index_name = heap_cstr(slice_from_cstr(index));
+	shared->plain_name = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-%08x", name, id)));
+	shared->resharded_name =
+		heap_cstr(slice_from_cstr(arena_printf(arena, "%s-%08x", name, resharded_id)));
+	shared->index_name = shared->plain_name;
+	shared->shards = options->shards;
 	shared->read_alias = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-read", name)));
 	shared->write_alias = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-write", name)));
 }

@@ -40,7 +40,12 @@ struct opensearch {
 	struct http_client *http;
 	char **hosts;
 	size_t host_count;
-	char *read_alias, *write_alias, *index_name;
+	char *read_alias, *write_alias;
+	/* The index is named by its mapping. If an index of that name has another number of shards
+	 * than is configured, the name includes the number too. */
+	char *plain_name, *resharded_name;
+	const char *_Atomic index_name; /* one of the two */
+	uint64_t shards;
 	char *prefix;     /* of the names of all its indexes */
 	char *definition; /* what an index is made with */
 	uint64_t search_ms, write_ms;
@@ -84,6 +89,10 @@ MUST_CHECK struct error *opensearch_prepare(struct op *op, struct opensearch *sh
 MUST_CHECK struct error *opensearch_write(
 	struct op *op, struct opensearch *shared, struct opensearch_call *call);
 
+/* ---- probe.c ---- */
+
+bool opensearch_probe(struct index *index, struct op *op, const _Atomic bool *is_stopping);
+
 /* ---- bulk.c ---- */
 
 /* Lines of a bulk, each action with its routing. Searches see them when it returns. */
@@ -121,13 +130,20 @@ MUST_CHECK struct error *opensearch_parse_total(
 /* ERR_UNAVAILABLE: a part of it was not done. */
 MUST_CHECK struct error *opensearch_parse_bulk(struct op *op, struct slice answer);
 
+/* Of _delete_by_query. ERR_UNAVAILABLE: some matching documents may be left. */
+MUST_CHECK struct error *opensearch_parse_removal(struct op *op, struct slice answer);
+
+/* The number of shards of one index, from flat _settings; 0: the index is not there. */
+MUST_CHECK struct error *opensearch_parse_shards(
+	struct op *op, struct slice answer, const char *index, uint64_t *ret_shards);
+
 /* ---- query.c ---- */
 
 /* As a JSON string. Broken UTF-8 becomes U+FFFD. */
 void opensearch_put_text(struct buf *out, struct slice text);
 void opensearch_put_uuid(struct buf *out, struct uuid id);
 
-/* What all documents of a generation are found by; ends within an array of filters. */
+/* What all documents of a generation (0: of any) are found by; ends within an array of filters. */
 void opensearch_put_filters(struct buf *out, struct account_id account, uint64_t generation,
 	const struct mailbox_id *mailbox);
 

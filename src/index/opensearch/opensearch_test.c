@@ -267,6 +267,7 @@ struct mock {
 	const char *const *answers; /* NULL-ended; the last again and again; "" hangs up */
 	_Atomic unsigned served;
 	_Atomic bool has_removed; /* it was asked to remove documents */
+	_Atomic bool has_kept;    /* all but those of one generation */
 	_Atomic bool has_searched_old;
 	pthread_t thread;
 };
@@ -284,6 +285,10 @@ static void *serve(void *argument)
 		ssize_t got = read(fd, request, sizeof(request) - 1);
 		mock->served++;
 		mock->has_removed |= strstr(request, "_delete_by_query") != NULL;
+		mock->has_kept |=
+			strstr(request,
+				"\"must_not\":{\"term\":{\"generation\":\"00000000000000ff") !=
+			NULL;
 		mock->has_searched_old |= strstr(request, "/test-read/_search") != NULL;
 		if (got > 0 && *answer) {
 			ssize_t sent = write(fd, answer, strlen(answer));
@@ -425,24 +430,64 @@ static void another_host_is_asked(void **state)
 	mock_stop(&mock);
 }
 
+static void a_hung_host_is_left_for_the_next(void **state)
+{
+	static const char *const good[] = {ANSWER("404 Not Found", "{\"found\":false}"), NULL};
+	AUTO_OP(op, "test");
+	struct mock mock;
+	struct index_state known;
+	struct sockaddr_in address = {
+		.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t length = sizeof(address);
+	int hung = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	assert_int_equal(bind(hung, (struct sockaddr *)&address, length), 0);
+	assert_int_equal(listen(hung, 16), 0);
+	assert_int_equal(getsockname(hung, (struct sockaddr *)&address, &length), 0);
+	mock_start(&mock, good);
+	struct index *index = open_at(&op,
+		arena_printf(&op.arena, "http://127.0.0.1:%u http://127.0.0.1:%u",
+			ntohs(address.sin_port), mock.port),
+		1000);
+	for (int i = 0; i < 3; i++)
+		assert_null(index_get_state(index, &op, (struct account_id){uuid_v7()}, &known));
+	/* Only the first request went there. */
+	assert_int_equal(close(accept(hung, NULL, NULL)), 0);
+	assert_int_equal(accept(hung, NULL, NULL), -1);
+	index_close(index);
+	mock_stop(&mock);
+	close(hung);
+}
+
+static void a_removal_counts_only_when_it_is_complete(void **state)
+{
+	static const char *const incomplete[] = {"", "{}",
+		"{\"timed_out\":true,\"total\":2,\"deleted\":2,\"failures\":[]}",
+		"{\"timed_out\":false,\"total\":2,\"deleted\":1,\"failures\":[]}",
+		"{\"timed_out\":false,\"total\":2,\"deleted\":2,\"failures\":[{}]}"};
+	AUTO_OP(op, "test");
+	for (size_t i = 0; i < ARRAY_SIZE(incomplete); i++)
+		assert_non_null(opensearch_parse_removal(&op, slice_from_cstr(incomplete[i])));
+}
+
 /* An answer to the first half of a swap was lost: both of the account's documents name what was
  * made. The second try must not remove it. */
-static void a_swap_that_was_cut_off_removes_nothing(void **state)
+static void a_swap_that_was_cut_off_keeps_what_was_made(void **state)
 {
 #define MADE FOUND("{\"cursor\":7,\"generation\":\"00000000000000ff\",\"covered\":{}}")
 #define OLD FOUND("{\"cursor\":7,\"generation\":\"00000000000000ee\",\"covered\":{}}")
-/* The index is made, its names are asked for and set. */
-#define PREPARED ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}")
+#define REMOVED ANSWER("200 OK", "{\"timed_out\":false,\"total\":2,\"deleted\":2,\"failures\":[]}")
+/* The index is chosen and made, its names are asked for and set. */
+#define PREPARED                                                                \
+	ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}"), \
+		ANSWER("200 OK", "{}")
 	static const char *const cut_off[] = {ANSWER("200 OK", MADE), ANSWER("200 OK", MADE),
-		PREPARED, ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}"), ANSWER("200 OK", MADE),
-		NULL};
+		PREPARED, ANSWER("200 OK", "{}"), REMOVED, ANSWER("200 OK", "{}"), NULL};
 	static const char *const whole[] = {ANSWER("200 OK", OLD), ANSWER("200 OK", MADE), PREPARED,
-		ANSWER("200 OK", "{}"), ANSWER("200 OK", "{}"), ANSWER("200 OK", MADE),
-		ANSWER("404 Not Found", "{\"found\":false}"), ANSWER("200 OK", "{}"), NULL};
+		ANSWER("200 OK", "{}"), REMOVED, ANSWER("200 OK", "{}"), NULL};
 	static const struct {
 		const char *const *answers;
-		bool removes;
-	} cases[] = {{cut_off, false}, {whole, true}};
+		bool is_repeated;
+	} cases[] = {{cut_off, true}, {whole, false}};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		AUTO_OP(op, "test");
 		struct mock mock;
@@ -452,7 +497,8 @@ static void a_swap_that_was_cut_off_removes_nothing(void **state)
 		assert_null(index_swap(index, &op, (struct account_id){uuid_v7()}));
 		index_close(index);
 		mock_stop(&mock);
-		assert_int_equal(mock.has_removed, cases[i].removes);
+		assert_true(mock.has_removed);
+		assert_int_equal(mock.has_kept, cases[i].is_repeated);
 	}
 }
 
@@ -461,8 +507,8 @@ static void what_came_too_late_is_removed(void **state)
 {
 #define GONE ANSWER("404 Not Found", "{\"found\":false}")
 #define LATE ANSWER("409 Conflict", "{}")
-	static const char *const replaced[] = {ANSWER("200 OK", OLD), PREPARED, LATE, GONE,
-		ANSWER("200 OK", MADE), ANSWER("200 OK", "{}"), NULL};
+	static const char *const replaced[] = {
+		ANSWER("200 OK", OLD), PREPARED, LATE, GONE, ANSWER("200 OK", MADE), REMOVED, NULL};
 	static const char *const in_use[] = {ANSWER("200 OK", OLD), PREPARED, LATE, GONE,
 		ANSWER("200 OK", OLD), ANSWER("200 OK", "{}"), NULL};
 	static const struct {
@@ -561,7 +607,9 @@ int main(void)
 		cmocka_unit_test(what_is_no_answer_is_unavailable),
 		cmocka_unit_test(who_is_silent_is_waited_for_once),
 		cmocka_unit_test(another_host_is_asked),
-		cmocka_unit_test(a_swap_that_was_cut_off_removes_nothing),
+		cmocka_unit_test(a_hung_host_is_left_for_the_next),
+		cmocka_unit_test(a_removal_counts_only_when_it_is_complete),
+		cmocka_unit_test(a_swap_that_was_cut_off_keeps_what_was_made),
 		cmocka_unit_test(what_came_too_late_is_removed),
 		cmocka_unit_test(an_older_index_is_asked_while_it_has_more),
 		cmocka_unit_test(settings_that_cannot_be_are_refused),

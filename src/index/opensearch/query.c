@@ -50,8 +50,10 @@ void opensearch_put_filters(struct buf *out, struct account_id account, uint64_t
 {
 	buf_append(out, SLICE("{\"term\":{\"account\":"));
 	opensearch_put_uuid(out, account.uuid);
-	buf_printf(
-		out, "}},{\"term\":{\"generation\":\"%016llx\"}},", (unsigned long long)generation);
+	buf_append(out, SLICE("}},"));
+	if (generation)
+		buf_printf(out, "{\"term\":{\"generation\":\"%016llx\"}},",
+			(unsigned long long)generation);
 	if (mailbox) {
 		buf_append(out, SLICE("{\"term\":{\"mailbox\":"));
 		opensearch_put_uuid(out, mailbox->uuid);

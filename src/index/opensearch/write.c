@@ -5,7 +5,13 @@
 #include "base/random.h"
 
 /* Documents of places first, and when they can be found, the account's document, which says so: by
- * a compare-and-set on what it was. What was written and is not covered is written again. */
+ * a compare-and-set on what it was. What was written and is not covered is written again.
+ *
+ * Documents are removed before the account's document stops naming them, so a removal that fails
+ * stays pending there, for any node and over a restart. */
+
+/* The cursor of an index that is being dropped. No account's log has it. */
+#define CURSOR_DROPPING 1
 
 static const struct opensearch_view *view_of(struct index *index)
 {
@@ -124,10 +130,23 @@ static struct error *check_adds(struct op *op, const struct index_batch *batch)
 	return NULL;
 }
 
+/* A versioned delete ignores require_alias, so a bulk of deletes alone would create an index under
+ * the alias's name if the alias is gone. One action that requires the alias prevents that. This one
+ * writes nothing: its condition is on a document that never exists. */
+static void put_alias_guard(struct writing *w)
+{
+	buf_printf(&w->body,
+		"{\"index\":{\"_id\":\"alias-guard\",\"routing\":\"%s\",\"if_seq_no\":0,"
+		"\"if_primary_term\":1}}\n{}\n",
+		uuid_text(&w->op->arena, w->account.uuid));
+}
+
 static struct error *write_places(struct writing *w, const struct index_batch *batch)
 {
 	struct op *op = w->op;
 	TRY(check_adds(op, batch));
+	if (batch->removed_count && !batch->added_count)
+		put_alias_guard(w);
 	for (size_t i = 0; i < batch->removed_count; i++)
 		put_action(w, "delete", &batch->removed[i], w->last, "external");
 	for (size_t i = 0; i < batch->added_count; i++)
@@ -135,26 +154,33 @@ static struct error *write_places(struct writing *w, const struct index_batch *b
 	return w->body.len ? opensearch_bulk(op, w->view->shared, buf_as_slice(&w->body)) : NULL;
 }
 
-/* Documents that nothing leads to any more: what stays is no harm. */
-static void remove_documents(struct op *op, const struct opensearch_view *view,
-	struct account_id account, uint64_t generation, const struct mailbox_id *mailbox)
+/* Which of an account's places are removed. */
+struct removal {
+	uint64_t generation;              /* 0: of any */
+	uint64_t kept_generation;         /* 0: none is kept */
+	const struct mailbox_id *mailbox; /* NULL: of any */
+};
+
+static struct error *remove_documents(
+	struct op *op, struct opensearch *shared, struct account_id account, struct removal what)
 {
 	struct buf body = buf_in(&op->arena);
-	buf_append(&body, SLICE("{\"query\":{\"bool\":{\"filter\":["));
-	opensearch_put_filters(&body, account, generation, mailbox);
+	buf_append(&body, SLICE("{\"query\":{\"bool\":{"));
+	if (what.kept_generation)
+		buf_printf(&body, "\"must_not\":{\"term\":{\"generation\":\"%016llx\"}},",
+			(unsigned long long)what.kept_generation);
+	buf_append(&body, SLICE("\"filter\":["));
+	opensearch_put_filters(&body, account, what.generation, what.mailbox);
 	buf_append(&body, SLICE("]}}}"));
 	struct opensearch_call call = {.method = "POST",
 		.path = arena_printf(&op->arena,
 			"/%s/_delete_by_query?routing=%s&conflicts=proceed&refresh=true",
-			view->shared->write_alias, uuid_text(&op->arena, account.uuid)),
-		.body = buf_as_slice(&body),
-		.is_write = true};
-	struct error *err = opensearch_send(op, view->shared, &call);
-	if (!err && call.status >= 300)
-		err = opensearch_refused(op, &call, "remove documents");
-	if (err)
-		log_info(op, "opensearch-documents-left", FIELD_ID("account", op, account.uuid),
-			FIELD_ERROR(op, err));
+			shared->write_alias, uuid_text(&op->arena, account.uuid)),
+		.body = buf_as_slice(&body)};
+	TRY(opensearch_write(op, shared, &call));
+	if (call.status >= 300)
+		return opensearch_refused(op, &call, "remove documents");
+	return opensearch_parse_removal(op, call.answer);
 }
 
 /* ---- The account's document ---- */
@@ -238,23 +264,36 @@ static uint64_t new_generation(void)
 	return random_below(INT64_MAX) + 1;
 }
 
-/* A swap that was cut off leaves both documents with one generation: what either names stays. What
- * is beside moves into use, so it is looked for there first. */
-static void remove_generation(
-	struct op *op, struct opensearch *shared, struct account_id account, uint64_t generation)
+/* The places of a batch were written, and another writer changed the account's document first. If
+ * it removed their generation or mailbox, it may not have seen them. A swap that was cut off leaves
+ * both documents with one generation: what either names stays. What is beside moves into use, so it
+ * is looked for there first. */
+static struct error *remove_late_places(struct op *op, struct opensearch *shared,
+	struct account_id account, uint64_t generation, const struct mailbox_id *mailbox)
 {
 	const struct opensearch_view *const views[] = {&shared->beside, &shared->live};
+	struct removal what = {.generation = generation};
 	for (size_t i = 0; i < ARRAY_SIZE(views); i++) {
 		struct opensearch_progress now;
-		struct error *err =
-			opensearch_read_progress(op, shared->write_alias, views[i], account, &now);
-		if (err)
-			log_info(op, "opensearch-documents-left",
-				FIELD_ID("account", op, account.uuid), FIELD_ERROR(op, err));
-		if (err || (now.found && now.state.id == generation))
-			return;
+		TRY(opensearch_read_progress(op, shared->write_alias, views[i], account, &now));
+		if (!now.found || now.state.id != generation)
+			continue;
+		if (!mailbox || find_covered(&now.state, *mailbox))
+			return NULL;
+		what.mailbox = mailbox;
 	}
-	remove_documents(op, &shared->live, account, generation, NULL);
+	return remove_documents(op, shared, account, what);
+}
+
+/* A mailbox that is gone also leaves what an unfinished rebuild has made of it. */
+static struct error *remove_forgotten(struct op *op, const struct opensearch_view *view,
+	struct account_id account, uint64_t generation, const struct index_batch *batch)
+{
+	for (size_t i = 0; i < batch->forgotten_count; i++)
+		TRY(remove_documents(op, view->shared, account,
+			(struct removal){.generation = view->is_beside ? generation : 0,
+				.mailbox = &batch->forgotten[i]}));
+	return NULL;
 }
 
 struct error *opensearch_apply(struct index *index, struct op *op, struct account_id account,
@@ -269,6 +308,7 @@ struct error *opensearch_apply(struct index *index, struct op *op, struct accoun
 		return op_fail(op, ERR_CONFLICT, "the index is not where it was");
 	if (!was.found)
 		state.id = new_generation();
+	TRY(remove_forgotten(op, view, account, state.id, batch));
 	struct writing w = {.op = op,
 		.view = view,
 		.account = account,
@@ -282,25 +322,50 @@ struct error *opensearch_apply(struct index *index, struct op *op, struct accoun
 	TRY(err);
 	change_state(op, batch, &state);
 	err = change_progress(op, view, account, &was, "PUT", progress_body(op, account, &state));
-	/* Replaced meanwhile: whoever removed what it had did not see these places yet. */
-	if (err && err->kind == ERR_CONFLICT)
-		remove_generation(op, view->shared, account, state.id);
-	TRY(err);
-	for (size_t i = 0; i < batch->forgotten_count; i++)
-		remove_documents(op, view, account, state.id, &batch->forgotten[i]);
-	return NULL;
+	if (!err || err->kind != ERR_CONFLICT)
+		return err;
+	const struct mailbox_id *mailbox =
+		batch->added_count ? &batch->added[0].place.mailbox : NULL;
+	if (mailbox && !find_covered(&was.state, *mailbox))
+		mailbox = NULL;
+	struct error *left = remove_late_places(op, view->shared, account, state.id, mailbox);
+	if (left)
+		log_info(op, "opensearch-documents-left", FIELD_ID("account", op, account.uuid),
+			FIELD_ERROR(op, left));
+	return err;
 }
 
+static bool is_dropping(const struct index_state *state)
+{
+	return state->cursor == CURSOR_DROPPING && !state->covered_count;
+}
+
+/* The account's document first stops covering anything, and goes last. */
 static struct error *drop_view(
 	struct op *op, const struct opensearch_view *view, struct account_id account)
 {
-	struct opensearch_progress was;
-	TRY(opensearch_read_progress(op, view->shared->write_alias, view, account, &was));
-	if (!was.found)
+	struct opensearch *shared = view->shared;
+	struct opensearch_progress was, live = {0};
+	TRY(opensearch_read_progress(op, shared->write_alias, view, account, &was));
+	if (was.found && !is_dropping(&was.state)) {
+		const struct index_state dropping = {.cursor = CURSOR_DROPPING, .id = was.state.id};
+		TRY(change_progress(
+			op, view, account, &was, "PUT", progress_body(op, account, &dropping)));
+		TRY(opensearch_read_progress(op, shared->write_alias, view, account, &was));
+	}
+	/* Else another writer has finished the drop. */
+	if (!was.found || !is_dropping(&was.state))
 		return NULL;
-	TRY(change_progress(op, view, account, &was, "DELETE", SLICE_NONE));
-	remove_generation(op, view->shared, account, was.state.id);
-	return NULL;
+	if (view->is_beside)
+		TRY(opensearch_read_progress(
+			op, shared->write_alias, &shared->live, account, &live));
+	/* After a swap that was cut off, this generation is in use and the old one is left. */
+	bool is_in_use = live.found && live.state.id == was.state.id;
+	TRY(remove_documents(op, shared, account,
+		is_in_use ? (struct removal){.kept_generation = was.state.id}
+			  : (struct removal){.generation = was.state.id}));
+	struct error *err = change_progress(op, view, account, &was, "DELETE", SLICE_NONE);
+	return err && err->kind == ERR_CONFLICT ? NULL : err;
 }
 
 struct error *opensearch_drop(struct index *index, struct op *op, struct account_id account)
@@ -320,12 +385,15 @@ struct error *opensearch_swap(struct index *index, struct op *op, struct account
 	const char *alias = view->shared->write_alias;
 	TRY(opensearch_read_progress(op, alias, view, account, &was));
 	TRY(opensearch_read_progress(op, alias, beside, account, &made));
-	if (!made.found)
+	if (!made.found || is_dropping(&made.state))
 		return op_fail(op, ERR_NOT_FOUND, "nothing was made beside the index");
 	TRY(change_progress(
 		op, view, account, &was, "PUT", progress_body(op, account, &made.state)));
-	TRY(change_progress(op, beside, account, &made, "DELETE", SLICE_NONE));
+	/* If this repeats a swap that was cut off, the old generation is no longer known. */
+	bool is_repeated = was.state.id == made.state.id;
 	if (was.found)
-		remove_generation(op, view->shared, account, was.state.id);
-	return NULL;
+		TRY(remove_documents(op, view->shared, account,
+			is_repeated ? (struct removal){.kept_generation = made.state.id}
+				    : (struct removal){.generation = was.state.id}));
+	return change_progress(op, beside, account, &made, "DELETE", SLICE_NONE);
 }
