@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mailbox/store.h"
@@ -11,6 +12,14 @@ METRIC_COUNTER(troubles, "consumer_troubles_total",
 	"Turns of consumers that ended because the store did not answer");
 METRIC_COUNTER(found_behind, "consumer_found_behind_total",
 	"Times that a look at the notes found a consumer behind with an account");
+HEALTH_SIGNAL(turns_fail, 5,
+	"webhooks or usage counts are delayed, because their events keep failing to be read or "
+	"recorded");
+HEALTH_SIGNAL(sweep_fails, 3,
+	"the sweep for pending webhook and usage events keeps failing (consumers-failed in the "
+	"log)");
+HEALTH_SIGNAL(
+	letters_fail, 3, "dead letters cannot be counted or retried (consumers-failed in the log)");
 
 struct consumer_config consumer_config = {
 	.tries = 8, .retry_first_ms = 100, .retry_most_ms = 60000, .sweep_interval_ms = 300000};
@@ -164,6 +173,7 @@ static void work_on(struct lane *lane, struct account_id account)
 	AUTO_OP(op, lane->consumer.name);
 	struct turn turn;
 	struct error *err = turn_run(&op, lane, account, &turn);
+	health_record(&turns_fail, &op, err);
 	if (err) {
 		turn.end = TURN_TROUBLED;
 		metric_add(&troubles, 1);
@@ -246,7 +256,9 @@ static bool prepare(struct consumers *consumers)
 {
 	for (;;) {
 		AUTO_OP(op, "consumers");
-		if (report(&op, consumers, "prepare", consumers_prepare(&op, consumers)))
+		struct error *err = consumers_prepare(&op, consumers);
+		health_record(&sweep_fails, &op, err);
+		if (report(&op, consumers, "prepare", err))
 			return true;
 		if (!pause_after_failure(consumers))
 			return false;
@@ -256,9 +268,10 @@ static bool prepare(struct consumers *consumers)
 static void sweep(struct consumers *consumers)
 {
 	AUTO_OP(op, "consumers");
+	struct error *err = consumers_sweep(&op, consumers);
+	health_record(&sweep_fails, &op, err);
 	/* Where there was no room another look is wanted already: not without a rest. */
-	if (report(&op, consumers, "sweep", consumers_sweep(&op, consumers)) &&
-		!is_to_sweep(consumers))
+	if (report(&op, consumers, "sweep", err) && !is_to_sweep(consumers))
 		return;
 	consumers_forget(consumers);
 	(void)pause_after_failure(consumers);
@@ -267,9 +280,12 @@ static void sweep(struct consumers *consumers)
 static void count_letters(struct consumers *consumers)
 {
 	AUTO_OP(op, "consumers");
-	if (report(&op, consumers, "count-letters", letters_count(&op, consumers)) &&
-		consumers->letters)
-		(void)report(&op, consumers, "settle-letters", left_out_settle(&op, consumers));
+	struct error *err = letters_count(&op, consumers);
+	if (report(&op, consumers, "count-letters", err) && consumers->letters) {
+		err = left_out_settle(&op, consumers);
+		(void)report(&op, consumers, "settle-letters", err);
+	}
+	health_record(&letters_fail, &op, err);
 }
 
 static void *look_after(void *argument)

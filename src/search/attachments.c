@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -15,6 +16,7 @@ METRIC_COUNTER(messages_failed, "attachments_failed_total",
 METRIC_COUNTER(messages_given_up, "attachments_given_up_total",
 	"Messages whose attachments will not be tried again");
 METRIC_GAUGE(reader_away, "attachments_reader_away", "1 while nobody can read attachments");
+HEALTH_SIGNAL(turns_fail, 3, "indexing of attachments keeps failing");
 
 /* Of one mailbox, at a time. */
 #define PAGE_OWED 200
@@ -272,6 +274,9 @@ static enum turn take_turn(struct search *search, struct account_id account, boo
 		.until_ns = clock_monotonic_ns() + TURN_NS};
 	struct error *err = read_account(&o);
 	*ret_away = o.is_away;
+	health_record(&turns_fail, &op,
+		!err && o.is_away ? op_fail(&op, ERR_UNAVAILABLE, "Tika accepts no documents")
+				  : err);
 	if (err) {
 		log_info(&op, "attachments-behind", FIELD_ID("account", &op, account.uuid),
 			FIELD_ERROR(&op, err));

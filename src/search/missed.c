@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -15,6 +16,8 @@
 
 METRIC_COUNTER(found, "index_found_behind_total",
 	"Accounts that a look at the notes found the nodes' common index behind with");
+HEALTH_SIGNAL(sweep_fails, 3,
+	"the sweep for missed index updates keeps failing (index-notes-unread in the log)");
 
 /* An index that moves within this time is another node's work. */
 #define AT_WORK_NS (2 * NS_PER_S)
@@ -191,6 +194,7 @@ static uint64_t look_once(struct search *search)
 	struct look look = {.op = &op, .search = search};
 	uint64_t interval_ns = search_config.sweep_interval_ms * NS_PER_MS;
 	struct error *err = read_notes(&look);
+	health_record(&sweep_fails, &op, err);
 	if (err) {
 		log_warn(&op, "index-notes-unread", FIELD_ERROR(&op, err));
 		return MIN_OF(interval_ns, RETRY_NS);

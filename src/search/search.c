@@ -3,11 +3,16 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mailbox/follow.h"
 
 METRIC_COUNTER(failures, "index_failures_total", "Turns of the indexer that failed");
+HEALTH_SIGNAL(notes_fail, 3,
+	"the indexer cannot read which accounts have changed (index-notes-unread in the log)");
+HEALTH_SIGNAL(tika_fails, 2,
+	"Tika is unavailable, so attachments are not indexed; check the server at search.tika");
 
 /* So that messages that come together are indexed together. */
 #define DELAY_NS (300 * NS_PER_MS)
@@ -181,6 +186,7 @@ static void find_unsettled(struct search *search, uint64_t forgotten)
 {
 	AUTO_OP(op, "index");
 	struct error *err = take_unsettled(&op, search, forgotten);
+	health_record(&notes_fail, &op, err);
 	if (!err) {
 		queue_remember(&search->queue, forgotten);
 		return;
@@ -373,6 +379,22 @@ void search_free(struct search *search)
 bool search_is_failing(const struct search *search)
 {
 	return search && search->failures >= FAILURES_TO_TELL;
+}
+
+bool search_probe(struct search *search)
+{
+	AUTO_OP(op, "search probe");
+	if (!search)
+		return true;
+	bool is_healthy = index_probe(search->index, &op, &search->is_stopping);
+	if (!search->tika || atomic_load(&search->is_stopping))
+		return is_healthy;
+	struct error *err = tika_answers(&op, search->tika)
+				    ? NULL
+				    : op_fail(&op, ERR_UNAVAILABLE, "GET /version fails at %s",
+					      search_config.tika);
+	health_record(&tika_fails, &op, err);
+	return is_healthy && !err;
 }
 
 struct error *search_catch_up(struct op *op, struct search *search, struct account_id account)

@@ -136,6 +136,10 @@ unsigned search_score_message(struct op *op, struct slice content, size_t header
 /* The last turns of the indexer have all failed. */
 bool search_is_failing(const struct search *search);
 
+/* Checks OpenSearch and Tika, where they are used, and updates their health findings. False: one
+ * failed. search_stop ends it early. NULL is allowed. */
+bool search_probe(struct search *search);
+
 struct search_status {
 	uint64_t modseq; /* of the account */
 	uint64_t cursor; /* of its index; 0: there is none */

@@ -7,6 +7,7 @@ struct tika {
 	char *url;
 	uint64_t text_bytes;
 	const atomic_bool *is_stopping;
+	atomic_bool was_unavailable; /* it refused the sample */
 };
 
 #define VERSION_BYTES_MOST KIB(4)
@@ -57,8 +58,8 @@ enum tika_outcome tika_judge(
 }
 
 /* It is left to Tika to find out what kind of file it is: mail says anything. */
-enum tika_outcome tika_read(struct op *op, struct tika *tika, struct slice content,
-	struct slice *ret_text, const char **ret_problem)
+static enum tika_outcome send_file(struct op *op, struct tika *tika, struct slice content,
+	int *ret_status, struct slice *ret_text, const char **ret_problem)
 {
 	static const char *const headers[] = {
 		"Accept: text/plain", "Content-Type: application/octet-stream"};
@@ -72,9 +73,37 @@ enum tika_outcome tika_read(struct op *op, struct tika *tika, struct slice conte
 		.is_once = true,
 		.is_cancelled = tika->is_stopping};
 	http_send(op, tika->http, &request);
+	*ret_status = request.status;
 	*ret_text = request.status == 200 ? request.answer : SLICE_NONE;
 	enum tika_outcome outcome = tika_judge(op, &request, ret_problem);
 	return outcome == TIKA_FAILED && atomic_load(tika->is_stopping) ? TIKA_AWAY : outcome;
+}
+
+static bool takes_sample(struct op *op, struct tika *tika)
+{
+	struct slice text;
+	const char *problem;
+	int status;
+	bool takes = send_file(op, tika, SLICE("sample"), &status, &text, &problem) != TIKA_AWAY;
+	atomic_store(&tika->was_unavailable, !takes);
+	return takes;
+}
+
+/* Tika responds with 503 while it restarts, but also to a file that crashes its parser or exceeds
+ * its limits. The file is blamed if Tika takes a harmless sample right before or right after it. */
+enum tika_outcome tika_read(struct op *op, struct tika *tika, struct slice content,
+	struct slice *ret_text, const char **ret_problem)
+{
+	int status;
+	bool samples_first = atomic_load(&tika->was_unavailable);
+	*ret_text = SLICE_NONE;
+	*ret_problem = "Tika is unavailable";
+	if (samples_first && !takes_sample(op, tika))
+		return TIKA_AWAY;
+	enum tika_outcome outcome = send_file(op, tika, content, &status, ret_text, ret_problem);
+	if (status == 503 && (takes_sample(op, tika) || samples_first))
+		return TIKA_FAILED;
+	return outcome;
 }
 
 bool tika_answers(struct op *op, struct tika *tika)

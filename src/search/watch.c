@@ -1,6 +1,7 @@
 #include "search/search_private.h"
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 
@@ -8,6 +9,8 @@ METRIC_COUNTER(watched_messages, "index_watched_messages_total",
 	"Messages of accounts in use that were held against their index");
 METRIC_GAUGE(round_seconds, "index_watch_round_seconds",
 	"From when an index in use was due to the end of its check, the last time");
+HEALTH_SIGNAL(
+	scrub_fails, 5, "the scrub of the search index keeps failing (index-unwatched in the log)");
 
 /* Then another account has its turn. */
 #define TURN_NS NS_PER_S
@@ -107,6 +110,7 @@ static void take_turn(struct search *search, struct watched *turn)
 		.sought = turn->sought,
 		.sought_count = MIN_OF(turn->sought_count, (size_t)SOUGHT_MOST)};
 	struct error *err = verify_some(&op, search, turn->used.account, &part, &turn->at);
+	health_record(&scrub_fails, &op, err && err->kind == ERR_NOT_FOUND ? NULL : err);
 	if (err && err->kind != ERR_CANCELLED && err->kind != ERR_NOT_FOUND)
 		log_info(&op, "index-unwatched", FIELD_ID("account", &op, turn->used.account.uuid),
 			FIELD_ERROR(&op, err));

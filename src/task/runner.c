@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 
@@ -14,6 +15,9 @@ METRIC_COUNTER(leases_lost, "task_leases_lost_total",
 METRIC_COUNTER_LABELLED(done, "tasks_ended_total", "Tasks that ended", "state=\"done\"");
 METRIC_COUNTER_LABELLED(failed, "tasks_ended_total", "Tasks that ended", "state=\"failed\"");
 METRIC_COUNTER_LABELLED(cancelled, "tasks_ended_total", "Tasks that ended", "state=\"cancelled\"");
+HEALTH_SIGNAL(list_fails, 3, "the task list cannot be read or changed, so no task starts");
+HEALTH_SIGNAL(submit_fails, 3, "the periodic tidy task cannot be submitted");
+HEALTH_SIGNAL(steps_fail, 6, "a task keeps retrying the same step (holdfastctl task list)");
 
 #define WORKERS_MOST 16
 /* What a cancelled task has left is removed in this time, or stays until it is made again. */
@@ -224,6 +228,7 @@ static enum stepping run_step(struct work *work)
 	AUTO_OP(op, "task");
 	bool more;
 	struct error *err = work->run.kind->step(&op, &work->run, &more);
+	health_record(&steps_fail, &op, err);
 	if (!err) {
 		work->trouble = NULL;
 		return more ? STEP_NEXT : STEP_LAST;
@@ -369,6 +374,7 @@ static void do_work(struct work *work)
 			work->run.kind->begin(&work->run);
 		put_under_way(work);
 		state = run_steps(work);
+		health_clear(&steps_fail);
 		take_from_under_way(work);
 		if (state == TASK_CANCELLED && work->run.kind->cancelled)
 			clean_up(work);
@@ -407,6 +413,7 @@ static void look_for_work(struct task_runner *runner)
 	work.op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 	struct error *err = task_take(&work.op, engine_of(runner), &holder, &work.entry, &found);
 	work.op.deadline_ns = 0;
+	health_record(&list_fails, &work.op, err);
 	if (err)
 		log_debug(&work.op, "tasks-unread", FIELD_ERROR(&work.op, err));
 	if (!err && found) {
@@ -458,6 +465,7 @@ static uint64_t submit_due(struct task_runner *runner)
 		op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 		struct error *err =
 			task_submit_due(&op, engine_of(runner), SLICE("tidy"), tidy_ms * 1000);
+		health_record(&submit_fails, &op, err);
 		if (err)
 			log_debug(&op, "task-unwritten", FIELD_ERROR(&op, err));
 	}

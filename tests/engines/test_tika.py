@@ -7,6 +7,7 @@ import pytest
 from support import documents
 from support.engines import Engine
 from support.fake_tika import FakeTika
+from support.findings import QUICK_PROBES, wait_for_finding, wait_until_healthy
 from support.mailbox import Mailbox
 from support.patience import timed, until
 from support.searching import index, wait_for_index
@@ -229,3 +230,34 @@ def test_mail_that_the_index_has_not_reached_is_told_of(tmp_path):
         server.reload()
         wait_for_attachments(mailbox)
         assert search(mailbox, 'BODY "pelican"') == ("1 2 3 4 5", 0)
+
+
+def test_a_503_for_one_file_blocks_no_later_attachment(tmp_path):
+    with FakeTika() as fake, serve(tmp_path, fake.url, {**FTS5, "search.tika_tries": "2"}) as server:
+        mailbox = Mailbox(server, "alice@example.org")
+        for content in b"please 503", b"say pelican":
+            server.deliver(documents.attached("file", (content, "application/x-fake", "file")), to=mailbox.address)
+        wait_for_index(mailbox)
+        until(lambda: index(mailbox)["owed"] == 0, 30)
+        assert search(mailbox, 'FUZZY TEXT "pelican"') == ("2", 0)
+        assert index(mailbox)["given_up"] == 1
+
+
+def test_a_503_for_every_file_gives_up_none(tmp_path):
+    with FakeTika() as fake, serve(tmp_path, fake.url, {**FTS5, "search.tika_tries": "1"}) as server:
+        mailbox = Mailbox(server, "alice@example.org")
+        fake.is_busy = True
+        server.deliver(documents.attached("file", (b"say pelican", "application/x-fake", "file")), to=mailbox.address)
+        wait_for_finding(server, "Tika accepts no documents")
+        fake.is_busy = False
+        wait_for_attachments(mailbox)
+        assert search(mailbox, 'FUZZY TEXT "pelican"') == ("1", 0)
+        wait_until_healthy(server)
+
+
+def test_a_tika_that_is_down_is_a_finding_on_an_idle_server(tmp_path):
+    with FakeTika() as fake:
+        url = fake.url
+    with serve(tmp_path, url, {**FTS5, **QUICK_PROBES}) as server:
+        wait_for_finding(server, "Tika is unavailable")
+        server.ctl("ready")

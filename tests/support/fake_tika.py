@@ -35,6 +35,10 @@ class Handler(socketserver.StreamRequestHandler):
     def become(self, wish):
         fake = self.server.fake
         fake.asked[wish] += 1
+        if fake.is_busy:
+            return self.say(503)
+        if wish == "sample":
+            return self.say(200, b"sample")
         verb, _, what = wish.partition(" ")
         if verb == "say" or fake.is_mended:
             return self.say(200, b"mended" if fake.is_mended else what.encode())
@@ -59,6 +63,7 @@ class FakeTika:
     def __init__(self):
         self.asked = collections.Counter()
         self.is_mended = False
+        self.is_busy = False
         self.port = None
         self._listen()
         self.url = f"http://127.0.0.1:{self.port}"
