@@ -4,12 +4,15 @@ import base64
 import http.server
 import random
 import re
+import smtplib
 import ssl
 import threading
+import urllib.parse
 
 import pytest
 
 from support import certificates
+from support.findings import QUICK_PROBES, old_blob_id, wait_for_finding, wait_until_healthy
 from support.patience import until
 from support.server import Server
 
@@ -23,17 +26,40 @@ class Objects(http.server.BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("Content-Length", str(len(content)))
         self.send_header("x-amz-meta-sha256", digest)
+        if digest:
+            self.send_header("ETag", '"etag"')
         self.end_headers()
         self.wfile.write(content)
 
     def do_PUT(self):
         content = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.objects[self.path] = content, self.headers["x-amz-meta-sha256"]
-        self.answer(200)
+        digest = self.headers["x-amz-meta-sha256"]
+        if self.server.put_refusal:
+            return self.answer(*self.server.put_refusal)
+        if "/installation/" in self.path:
+            self.server.markers.add(self.path.removeprefix("/mail/"))
+        else:
+            self.server.objects[self.path] = content, digest
+        return self.answer(200, digest=digest)
+
+    def answer_query(self):
+        store = self.server
+        query = urllib.parse.parse_qs(self.path.partition("?")[2], keep_blank_values=True)
+        if store.is_revoked:
+            return self.answer(403, b"<Error><Code>InvalidAccessKeyId</Code></Error>")
+        if "versioning" in query:
+            return self.answer(200, b"<VersioningConfiguration>%s</VersioningConfiguration>" % store.versioning)
+        if "uploads" in query:
+            upload = "<Upload><Key>{}</Key><UploadId>u</UploadId><Initiated>2020-01-01T00:00:00Z</Initiated></Upload>"
+            items = "".join(map(upload.format, list(store.uploads)))
+            return self.answer(200, f"<ListMultipartUploadsResult>{items}</ListMultipartUploadsResult>".encode())
+        keys = sorted(store.markers) if query.get("prefix") == ["content/installation/"] else []
+        items = "".join(f"<Contents><Key>{key}</Key></Contents>" for key in keys)
+        return self.answer(200, f"<ListBucketResult>{items}</ListBucketResult>".encode())
 
     def do_GET(self):
         if "?" in self.path:
-            return self.answer(200, b"<ListBucketResult></ListBucketResult>")
+            return self.answer_query()
         self.server.gets.append(self.path)
         try:
             self.server.company.wait(20)
@@ -55,6 +81,10 @@ class Objects(http.server.BaseHTTPRequestHandler):
         return self.answer(200, b"<DeleteResult></DeleteResult>")
 
     def do_DELETE(self):
+        if "?uploadId=" in self.path:
+            self.server.uploads.discard(self.path.removeprefix("/mail/").partition("?")[0])
+            self.answer(204)
+            return
         self.server.removals.append(1)
         self.server.objects.pop(self.path, None)
         self.answer(204)
@@ -73,6 +103,8 @@ def store(tmp_path):
         store.socket = context.wrap_socket(store.socket, server_side=True)
         store.objects, store.gets, store.company = {}, [], threading.Barrier(1)
         store.removals, store.refusal = [], None
+        store.markers, store.uploads = set(), set()
+        store.put_refusal, store.is_revoked, store.versioning = None, False, b""
         threading.Thread(target=store.serve_forever, args=(0.05,)).start()
         yield store
         store.shutdown()
@@ -92,6 +124,7 @@ def far(store, tmp_path):
         "content.compression": "zstd",
         "content.watch_rate": "0",
         "search.index": "none",
+        **QUICK_PROBES,
     }
     with Server(tmp_path, settings) as server:
         server.start()
@@ -161,3 +194,47 @@ def test_reclaim_removes_many_at_once_or_else_each_by_itself(far, store, refusal
     until(lambda: not store.objects)
     assert max(store.removals) > 1
     assert refusal or sum(store.removals) == count
+
+
+@pytest.mark.parametrize("body", [b"", b"<Error><Code>InternalError</Code></Error>"])
+def test_a_200_without_proof_is_not_acknowledged(far, store, body):
+    store.put_refusal = 200, body
+    with pytest.raises(smtplib.SMTPDataError) as refused:
+        far.deliver("Subject: far\r\n\r\n")
+    assert refused.value.smtp_code == 451
+    wait_for_finding(far, "writes to the object store fail")
+    store.put_refusal = None
+    wait_until_healthy(far)
+
+
+def test_a_revoked_key_is_a_finding_on_an_idle_server(far, store):
+    store.is_revoked = True
+    wait_for_finding(far, "InvalidAccessKeyId")
+    far.ctl("ready")
+    store.is_revoked = False
+    wait_until_healthy(far)
+
+
+def test_a_versioned_bucket_is_a_finding_unless_it_is_allowed(far, store):
+    store.versioning = b"<Status>Enabled</Status>"
+    far.restart()
+    wait_for_finding(far, "bucket is versioned")
+    assert "bucket-versioned" in far.log_text()
+    far.settings["s3.allow_versioning"] = "yes"
+    far.restart()
+    asked = far.metric("s3_requests_total")
+    until(lambda: far.metric("s3_requests_total") > asked + 6)
+    wait_until_healthy(far)
+
+
+def test_unfinished_uploads_are_aborted_only_in_a_store_of_our_own(far, store):
+    other = f"content/installation/{old_blob_id()}"
+    store.markers.add(other)
+    store.uploads |= {f"content/00/{old_blob_id()}", "content/of-another-program"}
+    far.settings |= {"content.reclaim_interval": "100 ms", "health.probe_interval": "1 h"}
+    far.restart()
+    asked = far.metric("s3_requests_total")
+    until(lambda: far.metric("s3_requests_total") > asked + 8)
+    assert len(store.uploads) == 2
+    store.markers.remove(other)
+    until(lambda: store.uploads == {"content/of-another-program"}, 30)

@@ -21,7 +21,26 @@ enum content_store { CONTENT_ENGINE, CONTENT_FILE, CONTENT_S3 };
 MUST_CHECK struct error *content_check(
 	struct op *op, enum content_store store, const char **ret_setting);
 
+/* What content_probe checks. Zero it before content_open. */
+struct content_source {
+	char *folder;             /* of content files; NULL: there is none */
+	struct blob_store *s3;    /* borrowed from the opened store; NULL: there is none */
+	struct blob_owner *owner; /* with `s3` */
+	bool was_unavailable;     /* when it was opened */
+	unsigned probes;
+};
+
 /* A store elsewhere that does not answer is taken all the same, with a warning: only content waits
  * for it. One that answers that it does not know us is an error. */
 MUST_CHECK struct error *content_open(struct op *op, enum content_store store,
-	const struct data_directory *data, struct engine *engine, struct blob_store **ret_blobs);
+	const struct data_directory *data, struct engine *engine, struct content_source *source,
+	struct blob_store **ret_blobs);
+
+/* Before a node serves: fails if the object store is another installation's. If that cannot be
+ * decided now, content_probe decides it later, and no orphans are collected until then. */
+MUST_CHECK struct error *content_claim(struct op *op, struct content_source *source);
+
+/* Checks the store and updates its health findings. False: it failed. One thread at a time. */
+bool content_probe(struct content_source *source, const _Atomic bool *is_stopping);
+
+void content_source_done(struct content_source *source);

@@ -2,6 +2,7 @@
 
 #include "app/content.h"
 #include "app/search_index.h"
+#include "app/storage_monitor.h"
 #include "app/storage_private.h"
 #include "blob/blob_inline.h"
 #include "blob/blob_sealed.h"
@@ -53,6 +54,8 @@ const struct setting storage_settings[] = {
 		"How often content past its grace is looked for."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
 		"Rows of accounts in use that each of three threads looks at in a second, so that damage is put right before it is met; over Cassandra a tenth of it; twenty times as many for a minute after damage was found. 0: none."},
+	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
+		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
 		"Changes of one account that go into one commit at most."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,
@@ -130,7 +133,7 @@ static struct error *open_mail(
 {
 	TRY(ledger_open(op, data_directory_file(&op->arena, data, DATA_LEDGER), &storage->ledger));
 	TRY(content_open(op, (enum content_store)config.content_store, data, storage->engine,
-		&storage->blobs));
+		&storage->content, &storage->blobs));
 	storage->mails = mail_store_new(storage->engine, storage->ledger, storage->blobs);
 	storage->accounts = accounts_new(storage->mails);
 	return NULL;
@@ -161,10 +164,12 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 	else
 		TRY(open_rows(op, data, owner, storage));
 	TRY(open_mail(op, data, storage));
+	TRY(content_claim(op, &storage->content));
 	TRY(open_checkpoints(op, data, storage));
 	TRY(open_consumers(op, storage));
 	TRY(search_index_open(op, data, storage->mails, !storage->cluster, &storage->search));
 	consumers_keep_for_search(storage->consumers, storage->search);
+	storage->monitor = storage_monitor_start(storage);
 	return NULL;
 }
 
@@ -213,12 +218,14 @@ void storage_close(struct storage *storage)
 	if (storage->is_working)
 		storage_stop_working(storage);
 	search_stop(storage->search);
+	storage_monitor_stop(storage->monitor);
 	consumers_free(storage->consumers);
 	checkpoints_close(storage->checkpoints);
 	search_free(storage->search);
 	accounts_free(storage->accounts);
 	mail_store_free(storage->mails);
 	blob_store_close(storage->blobs);
+	content_source_done(&storage->content);
 	ledger_close(storage->ledger);
 	engine_close(storage->engine);
 }

@@ -4,6 +4,7 @@
  * the thread that does their background work. */
 
 #include "account/accounts.h"
+#include "app/content.h"
 #include "app/data_directory.h"
 #include "backup/checkpoint.h"
 #include "base/sync.h"
@@ -29,6 +30,8 @@ struct storage {
 	const char *datacenter; /* NULL: the engine knows none */
 	struct ledger *ledger;
 	struct blob_store *blobs;
+	struct content_source content;
+	struct storage_monitor *monitor;
 	struct mail_store *mails;
 	struct accounts *accounts;
 	struct search *search; /* NULL: there is no index */

@@ -4,10 +4,13 @@
 
 #include <sys/statvfs.h>
 
+#include "base/clock.h"
 #include "base/health.h"
 #include "consistency/levels.h"
 
 #define FAULTS_MOST 64
+/* The only store that is asked while the caller waits. */
+#define CASSANDRA_TIMEOUT_NS (3 * NS_PER_S)
 
 static void find_levels(struct op *op, struct storage *storage, struct slice *list, size_t *count)
 {
@@ -82,7 +85,11 @@ struct error *storage_find_faults(
 		struct slice *findings;
 		size_t found;
 		find_levels(op, storage, list, &count);
+		uint64_t deadline_ns = op->deadline_ns;
+		op->deadline_ns =
+			clock_monotonic_ns() + MIN_OF(op_time_left_ns(op), CASSANDRA_TIMEOUT_NS);
 		cassandra_health(op, storage->cluster, &storage->cassandra, &findings, &found);
+		op->deadline_ns = deadline_ns;
 		for (size_t i = 0; i < found && count < FAULTS_MOST; i++)
 			list[count++] = findings[i];
 	}

@@ -8,6 +8,7 @@
 #include "schema/tables.h"
 
 struct blob_store;
+struct blob_owner;
 
 /* One of several reads. */
 struct blob_part {
@@ -52,6 +53,9 @@ struct blob_store {
 	uint64_t inline_max;
 	/* Content up to so many bytes may be read ahead; 0: none. */
 	uint64_t ahead_max;
+	/* Set on the outermost store if other installations can reach the same objects; borrowed.
+	 */
+	struct blob_owner *owner;
 };
 
 /* An id tells where its content is, so that neither a message's rows nor a setting need to say it:
@@ -152,14 +156,21 @@ MUST_CHECK static inline struct error *blob_list(struct blob_store *store, struc
 	return store->ops->list(store, op, after, limit, ret_ids, ret_count);
 }
 
+/* Is everything in the store known to be this installation's? Only then may content that no row
+ * refers to be removed. Asks the store each time; see blob_owner.h. */
+MUST_CHECK struct error *blob_is_exclusive(struct blob_store *store, struct op *op, bool *ret_is);
+
 /* Removes what puts left behind that were begun before a time (microseconds since 1970) and never
- * finished: it is no blob, but it takes room. */
+ * finished: it is no blob, but it takes room. Does nothing unless blob_is_exclusive. */
 MUST_CHECK static inline struct error *blob_clean_up(
 	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
 {
+	bool is_exclusive;
 	*ret_removed = 0;
-	return store->ops->clean_up ? store->ops->clean_up(store, op, before_us, ret_removed)
-				    : NULL;
+	TRY(blob_is_exclusive(store, op, &is_exclusive));
+	return is_exclusive && store->ops->clean_up
+		       ? store->ops->clean_up(store, op, before_us, ret_removed)
+		       : NULL;
 }
 
 static inline void blob_store_close(struct blob_store *store)

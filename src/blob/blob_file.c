@@ -11,7 +11,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
+
+HEALTH_SIGNAL(writes_fail, 3,
+	"content files cannot be written, so new mail is refused; check the disk and the "
+	"permissions of the data directory");
+HEALTH_SIGNAL(reads_fail, 3,
+	"content files cannot be read; check the disk and the permissions of the data directory");
 
 /* One file a blob, in two levels of 256 folders by its last two bytes (the first ones are the time,
  * and would put all of a day together). A file is written under another name, synced, renamed, and
@@ -148,8 +155,10 @@ static struct error *file_put(struct blob_store *store, struct op *op, struct bl
 	/* Whoever came first has his room. */
 	uint64_t size = atomic_fetch_add(&files->under_way, content.len) + content.len;
 	struct error *err = refuse_when_full(op, files, size);
-	if (!err)
+	if (!err) {
 		err = write_file(op, store, id, content, sha256);
+		health_record(&writes_fail, op, err);
+	}
 	atomic_fetch_sub(&files->under_way, content.len);
 	return err;
 }
@@ -195,7 +204,7 @@ static struct error *read_open(struct op *op, int file, const char *path, uint64
 	return NULL;
 }
 
-static struct error *file_read(struct blob_store *store, struct op *op, struct blob_id id,
+static struct error *read_file(struct blob_store *store, struct op *op, struct blob_id id,
 	uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
 	const char *path = path_of(op, store, id);
@@ -206,6 +215,15 @@ static struct error *file_read(struct blob_store *store, struct op *op, struct b
 				       : fail_io(op, ERR_UNAVAILABLE, "open", path);
 	struct error *err = read_open(op, file, path, offset, length, ret_bytes);
 	close(file);
+	return err;
+}
+
+static struct error *file_read(struct blob_store *store, struct op *op, struct blob_id id,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct error *err = read_file(store, op, id, offset, length, ret_bytes);
+	if (!err || err->kind == ERR_UNAVAILABLE)
+		health_record(&reads_fail, op, err);
 	return err;
 }
 

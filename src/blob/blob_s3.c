@@ -2,7 +2,22 @@
 
 #include <stdlib.h>
 
+#include "base/health.h"
+#include "base/log.h"
 #include "base/secret_file.h"
+#include "blob/row_checksum.h"
+
+HEALTH_SIGNAL(writes_fail, 3,
+	"writes to the object store fail, so new mail is refused; check the store and the "
+	"permissions of s3.access_key");
+HEALTH_SIGNAL(reads_fail, 3,
+	"reads from the object store fail; check the store and the permissions of s3.access_key");
+HEALTH_SIGNAL(versioned, 1,
+	"the S3 bucket is versioned, so purged mail stays in it as old versions; add a lifecycle "
+	"rule that expires noncurrent versions, then set s3.allow_versioning");
+
+#define MARKERS "installation/"
+#define MARKERS_MAX 1000
 
 /* A blob is an object "PREFIXxx/ID", where xx is the last byte of the id (the first ones are the
  * time: all of an hour would be neighbours, and a store divides its work by neighbourhood). Its
@@ -12,6 +27,10 @@ struct blob_s3 {
 	struct blob_store store;
 	struct s3 *s3;
 	char *prefix;
+	struct engine *rows;
+	bool allows_versioning;
+	bool is_versioned;
+	_Atomic bool last_write_failed, last_read_failed;
 };
 
 static struct blob_s3 *self(struct blob_store *store)
@@ -25,10 +44,34 @@ static struct slice key_of(struct op *op, struct blob_store *store, struct blob_
 		id.uuid.bytes[15], uuid_text(&op->arena, id.uuid)));
 }
 
+static bool parse_name(struct slice name, struct blob_id *ret_id)
+{
+	return name.len > 3 && name.ptr[2] == '/' && uuid_parse(slice_from(name, 3), &ret_id->uuid);
+}
+
+static bool is_blob_name(struct slice name)
+{
+	struct blob_id id;
+	return parse_name(name, &id);
+}
+
 static bool id_of(struct blob_store *store, struct slice key, struct blob_id *ret_id)
 {
-	struct slice name = slice_from(key, strlen(self(store)->prefix));
-	return name.len > 3 && name.ptr[2] == '/' && uuid_parse(slice_from(name, 3), &ret_id->uuid);
+	return parse_name(slice_from(key, strlen(self(store)->prefix)), ret_id);
+}
+
+static void record_write(struct op *op, struct blob_store *store, const struct error *err)
+{
+	self(store)->last_write_failed = err != NULL;
+	health_record(&writes_fail, op, err);
+}
+
+/* A missing object is no fault of the store. */
+static void record_read(struct op *op, struct blob_store *store, const struct error *err)
+{
+	bool has_failed = err && err->kind != ERR_NOT_FOUND;
+	self(store)->last_read_failed = has_failed;
+	health_record(&reads_fail, op, has_failed ? err : NULL);
 }
 
 static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct blob_id id,
@@ -36,6 +79,7 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 {
 	(void)staged;
 	struct error *err = s3_put(op, self(store)->s3, key_of(op, store, id), content, sha256);
+	record_write(op, store, err);
 	if (!err)
 		return NULL;
 	err = op_wrap(op, err, "store content %s", uuid_text(&op->arena, id.uuid));
@@ -44,9 +88,12 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 	return err;
 }
 
-static struct error *check_whole(struct op *op, struct blob_id id, const struct s3_get *get)
+static struct error *check_whole(
+	struct op *op, struct blob_store *store, struct blob_id id, const struct s3_get *get)
 {
 	uint8_t digest[SHA256_SIZE];
+	if (!get->sha256.len && self(store)->rows)
+		return row_checksum_verify(op, self(store)->rows, id, get->bytes);
 	sha256_of(get->bytes, digest);
 	if (!slice_equal(slice_of(digest, sizeof(digest)), get->sha256))
 		return op_fail(op, ERR_CORRUPT, "content %s does not have its checksum",
@@ -76,13 +123,14 @@ static void s3_blob_read_many(
 			gets[i].length = UINT64_MAX;
 			s3_get_many(op, self(store)->s3, &gets[i], 1);
 		}
+		record_read(op, store, gets[i].err);
 		parts[i].bytes = slice_range(gets[i].bytes, 0, parts[i].length);
 		parts[i].err = gets[i].err;
 		if (gets[i].err)
 			parts[i].err = op_wrap(op, gets[i].err, "read content %s",
 				uuid_text(&op->arena, parts[i].id.uuid));
 		else if (is_whole(&gets[i]))
-			parts[i].err = check_whole(op, parts[i].id, &gets[i]);
+			parts[i].err = check_whole(op, store, parts[i].id, &gets[i]);
 	}
 }
 
@@ -138,8 +186,8 @@ static struct error *s3_blob_list(struct blob_store *store, struct op *op, struc
 static struct error *s3_blob_clean_up(
 	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
 {
-	return s3_abort_uploads(
-		op, self(store)->s3, slice_from_cstr(self(store)->prefix), before_us, ret_removed);
+	return s3_abort_uploads(op, self(store)->s3, slice_from_cstr(self(store)->prefix),
+		is_blob_name, before_us, ret_removed);
 }
 
 static void s3_blob_close(struct blob_store *store)
@@ -187,8 +235,11 @@ struct error *blob_s3_open(
 	TRY(secret_file_read(op, config->secret_file, &client.secret_key));
 	TRY(s3_new(op, &client, &s3));
 	struct blob_s3 *store = HEAP_NEW(struct blob_s3);
-	*store = (struct blob_s3){
-		.store = {.ops = &s3_ops, .is_apart = true}, .s3 = s3, .prefix = heap_cstr(prefix)};
+	*store = (struct blob_s3){.store = {.ops = &s3_ops, .is_apart = true},
+		.s3 = s3,
+		.prefix = heap_cstr(prefix),
+		.rows = config->rows,
+		.allows_versioning = config->allows_versioning};
 	*ret_store = &store->store;
 	return NULL;
 }
@@ -196,4 +247,85 @@ struct error *blob_s3_open(
 struct error *blob_s3_check(struct op *op, struct blob_store *store)
 {
 	return s3_check_bucket(op, self(store)->s3);
+}
+
+struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store)
+{
+	bool is_versioned;
+	if (self(store)->allows_versioning)
+		return NULL;
+	TRY(s3_is_versioned(op, self(store)->s3, &is_versioned));
+	if (is_versioned && !self(store)->is_versioned)
+		log_warn(op, "bucket-versioned", FIELD_TEXT("problem", versioned.problem));
+	self(store)->is_versioned = is_versioned;
+	if (is_versioned)
+		health_raise(&versioned, "");
+	else
+		health_clear(&versioned);
+	return NULL;
+}
+
+/* ---- Markers ---- */
+
+const char *blob_s3_marker_key(struct op *op, struct blob_store *store, struct slice name)
+{
+	struct buf key = buf_in(&op->arena);
+	buf_printf(&key, "%s" MARKERS, self(store)->prefix);
+	buf_append(&key, name);
+	return arena_cstr(&op->arena, buf_as_slice(&key));
+}
+
+static struct slice marker_key(struct op *op, struct blob_store *store, const char *name)
+{
+	return slice_from_cstr(blob_s3_marker_key(op, store, slice_from_cstr(name)));
+}
+
+struct error *blob_s3_list_markers(
+	struct op *op, struct blob_store *store, struct slice **ret_names, size_t *ret_count)
+{
+	struct slice prefix = marker_key(op, store, "");
+	struct slice after = SLICE_NONE;
+	bool has_more = true;
+	*ret_names = ARENA_ARRAY(&op->arena, struct slice, MARKERS_MAX);
+	*ret_count = 0;
+	while (has_more) {
+		struct slice *keys;
+		size_t count;
+		TRY(s3_list(
+			op, self(store)->s3, prefix, after, MARKERS_MAX, &keys, &count, &has_more));
+		if (count > MARKERS_MAX - *ret_count)
+			return op_fail(op, ERR_LIMIT,
+				"there are more than %d objects below " SLICE_FMT
+				"; only installation markers belong there",
+				MARKERS_MAX, SLICE_ARG(prefix));
+		for (size_t i = 0; i < count; i++) {
+			after = keys[i];
+			(*ret_names)[(*ret_count)++] = slice_from(after, prefix.len);
+		}
+	}
+	return NULL;
+}
+
+struct error *blob_s3_put_marker(struct op *op, struct blob_store *store, const char *name)
+{
+	uint8_t digest[SHA256_SIZE];
+	sha256_of(SLICE(""), digest);
+	return s3_put(op, self(store)->s3, marker_key(op, store, name), SLICE(""),
+		slice_of(digest, sizeof(digest)));
+}
+
+struct error *blob_s3_remove_marker(struct op *op, struct blob_store *store, const char *name)
+{
+	return s3_remove(op, self(store)->s3, marker_key(op, store, name));
+}
+
+void blob_s3_retry_failed(struct op *op, struct blob_store *store, const char *name)
+{
+	if (self(store)->last_write_failed)
+		record_write(op, store, blob_s3_put_marker(op, store, name));
+	if (self(store)->last_read_failed) {
+		struct s3_get get = {.key = marker_key(op, store, name), .length = UINT64_MAX};
+		s3_get_many(op, self(store)->s3, &get, 1);
+		record_read(op, store, get.err);
+	}
 }

@@ -10,6 +10,8 @@ struct blob_s3_config {
 	struct s3_config client;
 	const char *prefix;      /* of every key; NULL: none */
 	const char *secret_file; /* the first line is the secret of the access key */
+	bool allows_versioning;  /* a versioned bucket is no health finding */
+	struct engine *rows;     /* verifies objects without checksum metadata; NULL: none */
 };
 
 /* What the settings say. */
@@ -23,3 +25,20 @@ MUST_CHECK struct error *blob_s3_open(
 
 /* Asks the store whether the bucket can be used. ERR_DENIED, ERR_NOT_FOUND: it says that not. */
 MUST_CHECK struct error *blob_s3_check(struct op *op, struct blob_store *store);
+
+/* Raises or clears the health finding about a versioned bucket. One thread at a time. */
+MUST_CHECK struct error *blob_s3_check_versioning(struct op *op, struct blob_store *store);
+
+/* ---- Markers: empty objects "PREFIXinstallation/NAME"; see blob_owner.h ---- */
+
+const char *blob_s3_marker_key(struct op *op, struct blob_store *store, struct slice name);
+MUST_CHECK struct error *blob_s3_list_markers(
+	struct op *op, struct blob_store *store, struct slice **ret_names, size_t *ret_count);
+MUST_CHECK struct error *blob_s3_put_marker(
+	struct op *op, struct blob_store *store, const char *name);
+MUST_CHECK struct error *blob_s3_remove_marker(
+	struct op *op, struct blob_store *store, const char *name);
+
+/* If the last write or read of content failed, repeats that kind of request on a marker, so that
+ * the health finding follows the store on an idle node too. */
+void blob_s3_retry_failed(struct op *op, struct blob_store *store, const char *name);

@@ -199,7 +199,11 @@ static void an_upload_that_was_never_finished_is_cleaned_up(void **state)
 	size_t removed;
 	assert_null(s3_begin_upload(&w->op, w->s3,
 		slice_from_cstr(arena_printf(&w->op.arena, "%sleft", w->prefix)), SLICE("12345678"),
-		&upload_id));
+		&upload_id)); /* not named like a blob, so another program's */
+	assert_null(s3_begin_upload(&w->op, w->s3,
+		slice_from_cstr(arena_printf(
+			&w->op.arena, "%s00/%s", w->prefix, uuid_text(&w->op.arena, uuid_v7()))),
+		SLICE("12345678"), &upload_id));
 	assert_null(
 		blob_clean_up(w->blobs, &w->op, clock_realtime_us() - 3600 * US_PER_S, &removed));
 	assert_int_equal(removed, 0);

@@ -24,6 +24,8 @@ const struct setting blob_s3_settings[] = {
 		"Whether the bucket is named in the path of a request or in its host."},
 	{"s3.create_only", SETTING_BOOL, &blob_s3_config.client.create_only, "yes", 0, 0, NULL, false,
 		"Objects are made with If-None-Match, so that none is ever replaced; not every store knows it."},
+	{"s3.allow_versioning", SETTING_BOOL, &blob_s3_config.allows_versioning, "no", 0, 0, NULL, false,
+		"Do not warn about a versioned bucket; set this when a lifecycle rule expires the old versions of purged mail."},
 	{"s3.connect_timeout", SETTING_DURATION, &blob_s3_config.client.connect_ms, "3 s", 100, 600000, NULL, false,
 		"How long a connection to the object store may take to be made."},
 	{"s3.stall_timeout", SETTING_DURATION, &blob_s3_config.client.stall_ms, "10 s", 1000, 600000, NULL, false,

@@ -4,10 +4,13 @@ sources += files(
   'blob_engine.c',
   'blob_file.c',
   'blob_inline.c',
+  'blob_owner.c',
   'blob_s3.c',
   'blob_s3_settings.c',
   'blob_sealed.c',
   'blob_verified.c',
+  'installation.c',
+  'row_checksum.c',
   'seal.c',
 )
 
@@ -15,6 +18,7 @@ unit_tests += {
   'blob': files('blob_test.c', 'contract.c'),
   'blob_cache': files('blob_cache_test.c', 'contract.c'),
   'blob_inline': [files('blob_inline_test.c', 'contract.c'), rocksdb_scratch],
+  'blob_installation': files('installation_test.c'),
   'blob_seal': files('seal_test.c'),
   'blob_verified': files('blob_verified_test.c', 'contract.c'),
 }

@@ -4,8 +4,10 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "blob/blob_owner.h"
 #include "commit/unread.h"
 #include "mailbox/follow.h"
+#include "mailbox/orphan_guard.h"
 
 /* Holds what is stored as content against what refers to it. Finds what no list of work knows of:
  * what a node left that never came back. It tells, and when told to leaves what is nobody's and old
@@ -14,6 +16,10 @@
 
 #define PAGE 512
 #define MESSAGES_PAGE 64 /* each is a request to the store of content */
+
+#define NOT_EXCLUSIVE \
+	"the object store may hold another installation's mail; see holdfastctl health"
+#define TOO_MANY "over 10% and over 100 of the objects look orphaned; see holdfastctl health"
 
 /* A message of content that is old, without a place, and on no list of work. */
 struct orphan {
@@ -27,6 +33,8 @@ struct audit {
 	struct hash_map candidates; /* message_id, and blob_id -> non-NULL */
 	bool knows_candidates;      /* they were read for this page */
 	uint64_t leave_before_us;   /* what was put earlier and is nobody's is left; 0: only tell */
+	bool is_forced;
+	bool is_collecting; /* in the second pass of tidy */
 	struct unread_accounts unread;
 
 	/* Of the page, in the operation's arena. */
@@ -425,7 +433,7 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 		return NULL;
 	a->report.orphaned++;
 	if (a->leave_before_us)
-		return note_orphans(op, a, blob, &refs);
+		return a->is_collecting ? note_orphans(op, a, blob, &refs) : NULL;
 	log_warn(op, "content-orphaned", FIELD_ID("blob", op, blob.uuid));
 	return NULL;
 }
@@ -440,7 +448,55 @@ static struct error *content_page(
 		TRY(audit_blob(op, a, blobs[i]));
 	if (*ret_count)
 		*inout_last = blobs[*ret_count - 1].uuid;
-	return leave_orphans(op, a);
+	bool is_exclusive = true;
+	if (a->orphan_count)
+		TRY(blob_is_exclusive(a->store->blobs, op, &is_exclusive));
+	if (is_exclusive)
+		return leave_orphans(op, a);
+	a->report.refused = NOT_EXCLUSIVE;
+	*ret_count = 0;
+	return NULL;
+}
+
+/* Between the two passes of tidy. Sets `is_collecting`, or the reason for a refusal. */
+static struct error *decide_collection(
+	struct op *op, struct audit *a, const struct audit_report *counted)
+{
+	struct mail_store *store = a->store;
+	bool is_exclusive;
+	bool is_safe = true;
+	if (a->is_forced)
+		TRY(blob_owner_trust(op, store->blobs->owner));
+	TRY(blob_is_exclusive(store->blobs, op, &is_exclusive));
+	if (!is_exclusive)
+		a->report.refused = NOT_EXCLUSIVE;
+	else if (a->is_forced)
+		TRY(orphan_guard_clear(op, store->engine));
+	else
+		TRY(orphan_guard_judge(
+			op, store->engine, counted->blobs, counted->orphaned, &is_safe));
+	if (!is_safe)
+		a->report.refused = TOO_MANY;
+	a->is_collecting = !a->report.refused && counted->orphaned;
+	return NULL;
+}
+
+/* Nothing is collected before everything has been counted. */
+static struct error *tidy_page(struct op *op, struct audit *a, const struct audit_report *counted,
+	struct audit_position *inout_at, size_t *ret_count)
+{
+	a->is_collecting = inout_at->is_at_messages;
+	TRY(content_page(op, a, &inout_at->last, ret_count));
+	if (!*ret_count && !a->is_collecting) {
+		TRY(decide_collection(op, a, counted));
+		if (a->is_collecting) {
+			*inout_at = (struct audit_position){.is_at_messages = true};
+			TRY(content_page(op, a, &inout_at->last, ret_count));
+		}
+	}
+	if (a->report.refused)
+		log_warn(op, "orphans-not-collected", FIELD_TEXT("because", a->report.refused));
+	return NULL;
 }
 
 /* ---- All messages ---- */
@@ -561,6 +617,23 @@ void audit_end(struct audit *audit)
 	free(audit);
 }
 
+void audit_force(struct audit *audit)
+{
+	audit->is_forced = true;
+}
+
+static struct error *check_page(
+	struct op *op, struct audit *a, struct audit_position *inout_at, size_t *ret_count)
+{
+	if (!inout_at->is_at_messages) {
+		TRY(content_page(op, a, &inout_at->last, ret_count));
+		if (*ret_count)
+			return NULL;
+		*inout_at = (struct audit_position){.is_at_messages = true};
+	}
+	return messages_page(op, a, &inout_at->last, ret_count);
+}
+
 struct error *audit_page(struct op *op, struct audit *audit, struct audit_position *inout_at,
 	size_t *ret_count, struct audit_report *inout_report)
 {
@@ -572,14 +645,14 @@ struct error *audit_page(struct op *op, struct audit *audit, struct audit_positi
 	audit->orphan_count = audit->orphan_capacity = 0;
 	hash_map_done(&audit->mailboxes);
 	hash_map_init(&audit->mailboxes);
-	if (!at.is_at_messages) {
-		TRY(content_page(op, audit, &at.last, ret_count));
-		if (!*ret_count && !audit->leave_before_us)
-			at = (struct audit_position){.is_at_messages = true};
-	}
-	if (at.is_at_messages)
-		TRY(messages_page(op, audit, &at.last, ret_count));
+	if (audit->leave_before_us)
+		TRY(tidy_page(op, audit, inout_report, &at, ret_count));
+	else
+		TRY(check_page(op, audit, &at, ret_count));
+	if (audit->is_collecting && !inout_at->is_at_messages)
+		*inout_report = (struct audit_report){.left = inout_report->left};
 	*inout_at = at;
+	inout_report->refused = report->refused;
 	inout_report->blobs += report->blobs;
 	inout_report->live += report->live;
 	inout_report->waiting += report->waiting;

@@ -20,6 +20,7 @@ sources += files(
   'messages.c',
   'metadata.c',
   'named.c',
+  'orphan_guard.c',
   'places.c',
   'planning.c',
   'projections.c',

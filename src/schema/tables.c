@@ -1,5 +1,7 @@
 #include "schema/tables.h"
 
+#include "schema/installation.h"
+
 #include <xxhash.h>
 
 #define ROW(variable, struct_tag, ...)                                     \
@@ -269,6 +271,13 @@ ROW(dead_letter_row, dead_letter,
 	COLUMN(dead_letter, message_id, COLUMN_UUID),
 	COLUMN(dead_letter, path, COLUMN_TEXT));
 
+ROW(installation_row, installation,
+	COLUMN(installation, created_us, COLUMN_U64));
+
+ROW(orphan_alarm_row, orphan_alarm,
+	COLUMN(orphan_alarm, objects, COLUMN_U64),
+	COLUMN(orphan_alarm, orphaned, COLUMN_U64));
+
 ROW(shared_to_row, shared_to,
 	COLUMN(shared_to, modseq, COLUMN_U64));
 
@@ -477,9 +486,10 @@ const struct table task_table = {
 	.id = 19,
 	.kind = TABLE_CAS,
 	.partition = {{"shard", KEY_U8}, {"data_center", KEY_BYTES}},
-	.row_key = {{{"task_id", KEY_UUID}}},
+	.row_key = {{{"task_id", KEY_UUID}}, [INSTALLATION_ID] = {{"installation_id", KEY_UUID}}},
 	.static_row = &task_list_row,
-	.rows = {&task_row},
+	.rows = {&task_row, [INSTALLATION_ID] = &installation_row,
+		[INSTALLATION_ORPHANS] = &orphan_alarm_row},
 	.condition_columns = 1,
 	.no_read_repair = true,
 };

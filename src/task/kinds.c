@@ -256,12 +256,14 @@ static const char *const audited_counts[] = {
 	"blobs", "live", "waiting", "orphaned", "left", "suspect", NULL};
 static const char *const tidied_counts[] = {"blobs", "live", "waiting", "orphaned", "left", NULL};
 
-enum { AUDIT_TELLS, AUDIT_LEAVES };
+enum { AUDIT_TELLS, AUDIT_LEAVES, AUDIT_FORCES };
 
 static void audit_kind_begin(struct task_run *run)
 {
-	bool leaves = run->kind->parts == AUDIT_LEAVES;
+	bool leaves = run->kind->parts != AUDIT_TELLS;
 	run->own = audit_begin(run->store, leaves ? mail_settings.grace_ms * 1000 : 0);
+	if (run->kind->parts == AUDIT_FORCES)
+		audit_force(run->own);
 }
 
 static void audit_kind_end(struct task_run *run)
@@ -271,31 +273,42 @@ static void audit_kind_end(struct task_run *run)
 
 static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	/* An id, and one byte more if it is a message's. */
+	/* An id, and one byte more in the second pass. */
 	struct slice cursor = buf_as_slice(&run->cursor);
 	struct audit_position at = {.is_at_messages = cursor.len > sizeof(struct uuid)};
-	struct audit_report report = {0};
+	uint64_t *counts = run->counts;
+	struct audit_report report = {.blobs = counts[AUDITED_BLOBS],
+		.live = counts[AUDITED_LIVE],
+		.waiting = counts[AUDITED_WAITING],
+		.orphaned = counts[AUDITED_ORPHANED],
+		.left = counts[AUDITED_LEFT],
+		.suspect = counts[AUDITED_SUSPECT]};
 	size_t count;
 	if (cursor.len && !uuid_from_slice(slice_range(cursor, 0, sizeof(at.last)), &at.last))
 		return op_fail(op, ERR_CORRUPT, "the cursor is no id of content");
 	TRY(audit_page(op, run->own, &at, &count, &report));
 	*ret_more = count != 0;
-	run->counts[AUDITED_BLOBS] += report.blobs;
-	run->counts[AUDITED_LIVE] += report.live;
-	run->counts[AUDITED_WAITING] += report.waiting;
-	run->counts[AUDITED_ORPHANED] += report.orphaned;
-	run->counts[AUDITED_LEFT] += report.left;
-	run->counts[AUDITED_SUSPECT] += report.suspect;
-	if (report.orphaned)
+	/* The second pass of tidy counts the same orphans again. */
+	uint64_t orphaned = at.is_at_messages ? 0 : report.orphaned - counts[AUDITED_ORPHANED];
+	uint64_t suspect = report.suspect - counts[AUDITED_SUSPECT];
+	counts[AUDITED_BLOBS] = report.blobs;
+	counts[AUDITED_LIVE] = report.live;
+	counts[AUDITED_WAITING] = report.waiting;
+	counts[AUDITED_ORPHANED] = report.orphaned;
+	counts[AUDITED_LEFT] = report.left;
+	counts[AUDITED_SUSPECT] = report.suspect;
+	if (orphaned)
+		task_add_finding(run,
+			slice_from_cstr(arena_printf(&op->arena, "%llu up to %s are nobody's",
+				(unsigned long long)orphaned, uuid_text(&op->arena, at.last))));
+	if (suspect)
 		task_add_finding(
-			run, slice_from_cstr(arena_printf(&op->arena, "%llu up to %s are nobody's",
-				     (unsigned long long)report.orphaned,
-				     uuid_text(&op->arena, at.last))));
-	if (report.suspect)
+			run, slice_from_cstr(arena_printf(&op->arena,
+				     "%llu messages up to %s lack their content",
+				     (unsigned long long)suspect, uuid_text(&op->arena, at.last))));
+	if (report.refused)
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
-					      "%llu messages up to %s lack their content",
-					      (unsigned long long)report.suspect,
-					      uuid_text(&op->arena, at.last))));
+					      "no orphans were collected: %s", report.refused)));
 	task_set_cursor(run, uuid_as_slice(&at.last));
 	if (at.is_at_messages)
 		buf_append_char(&run->cursor, 'm');
@@ -350,6 +363,10 @@ const struct task_kind task_kinds[] = {
 		.help = "As audit, and leaves to reclaim what is nobody's for longer than "
 			"content.grace.",
 		AUDITS(tidied_counts, AUDIT_LEAVES)},
+	{.name = "tidy-force",
+		.help = "As tidy, but also when much content looks orphaned or an adopted object "
+			"store is not verified.",
+		AUDITS(tidied_counts, AUDIT_FORCES)},
 	{.name = "summaries",
 		.help = "Makes the summaries (envelope, structure) that are missing or of an older "
 			"format, out of the content.",

@@ -10,7 +10,9 @@ import time
 import pytest
 
 from support.engines import S3
+from support.findings import QUICK_PROBES, findings, wait_for_finding, wait_until_healthy
 from support.nodes import nodes_over
+from support.patience import timed
 from support.server import BUILD, Server
 
 PREFIX = "server/"
@@ -42,7 +44,7 @@ def mail(number, size=100):
 
 
 def keys(s3, server):
-    return s3.keys(server.settings["s3.prefix"])
+    return [key for key in s3.keys(server.settings["s3.prefix"]) if "/installation/" not in key]
 
 
 def inbox(server):
@@ -271,3 +273,40 @@ def test_settings_that_the_store_refuses_stop_the_start(s3, tmp_path, setting, v
         with pytest.raises(RuntimeError) as ended:
             server.start()
         assert words in str(ended.value)
+
+
+@pytest.mark.parametrize("sealing", ["plain", "compressed", "encrypted"])
+def test_an_object_copied_back_without_its_metadata_is_verified_by_the_rows(s3, tmp_path, sealing):
+    (tmp_path / "keys").write_text("2026 " + "0123456789abcdef" * 4 + "\n")
+    more = {"compressed": {"content.compression": "zstd"}, "encrypted": {"content.key_file": tmp_path / "keys"}}
+    with Server(tmp_path, settings(tmp_path, **more.get(sealing, {}))) as server:
+        server.start()
+        server.add_domain("example.org")
+        server.add_user("alice@example.org")
+        server.add_user("bob@example.org")
+        mails = [mail(1), mail(2, size=100_000)]
+        server.deliver(mails[0])
+        server.deliver(mails[1], to=["alice@example.org", "bob@example.org"])
+        objects = {key: s3.get(key) for key in keys(s3, server)}
+        assert len(objects) == 2
+        for key, content in objects.items():
+            s3.remove(key)
+            s3.put(key, content)
+        with inbox(server) as client:
+            assert body(client, 1).endswith(mails[0]) and body(client, 2).endswith(mails[1])
+            for key, content in objects.items():
+                s3.put(key, content[:-9] + bytes([content[-9] ^ 1]) + content[-8:])
+            assert [client.fetch(number, "(BODY.PEEK[])")[0] for number in "12"] == ["NO", "NO"]
+
+
+@pytest.mark.full
+def test_a_hung_store_is_a_finding_on_an_idle_server(s3, tmp_path):
+    with Server(tmp_path, settings(tmp_path, **QUICK_PROBES)) as server:
+        server.start()
+        assert findings(server) == []
+        s3.pause()
+        wait_for_finding(server, "object store is unavailable")
+        assert timed(findings, server)[1] < 3
+        server.ctl("ready")
+        s3.resume()
+        wait_until_healthy(server)

@@ -1,0 +1,17 @@
+#pragma once
+
+/* Probes the content store and the search services in the background, so that health reports an
+ * outage on an idle node too, and never has to wait for a store. */
+
+#include <stdint.h>
+
+struct storage;
+struct storage_monitor;
+
+/* health.probe_interval */
+extern uint64_t storage_probe_interval_ms;
+
+struct storage_monitor *storage_monitor_start(struct storage *storage);
+
+/* Waits for the probes that are under way. NULL is allowed. */
+void storage_monitor_stop(struct storage_monitor *monitor);
