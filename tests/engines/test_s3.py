@@ -286,7 +286,8 @@ def test_an_object_copied_back_without_its_metadata_is_verified_by_the_rows(s3, 
         server.add_user("bob@example.org")
         mails = [mail(1), mail(2, size=100_000)]
         server.deliver(mails[0])
-        server.deliver(mails[1], to=["alice@example.org", "bob@example.org"])
+        with server.smtp() as client:
+            client.sendmail("s@example.net", ["alice@example.org", "bob@example.org"], mails[1])
         objects = {key: s3.get(key) for key in keys(s3, server)}
         assert len(objects) == 2
         for key, content in objects.items():
