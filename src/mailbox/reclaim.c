@@ -369,6 +369,16 @@ static struct error *reclaim_row(struct op *op, struct round *round, struct slic
 			op, ERR_CORRUPT, "a candidate has a key of %zu bytes", stored->key.len);
 	if (is_purged && is_too_young(&candidate))
 		return NULL;
+	/* An orphan that no row ever named may have turned out to be another installation's. */
+	bool is_ours = !uuid_is_nil(candidate.account.uuid);
+	if (!is_ours) {
+		uint64_t deadline_ns = op->deadline_ns;
+		op->deadline_ns = clock_monotonic_ns() + REMOVE_NS;
+		struct error *unknown = blob_is_exclusive(round->store->blobs, op, &is_ours);
+		op->deadline_ns = deadline_ns;
+		if (unknown || !is_ours)
+			return unknown;
+	}
 	if (unread_has(&round->unread, candidate.account)) {
 		metric_add(&candidates_left, 1);
 		round->left++;

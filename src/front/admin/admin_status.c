@@ -41,6 +41,7 @@ static const struct admin_field tidied_fields[] = {
 	{"waiting", ADMIN_NUMBER, "Their last place has gone, and reclaim will come"},
 	{"orphaned", ADMIN_NUMBER, "Neither: left by a crash between content and commit"},
 	{"left", ADMIN_NUMBER, "Orphaned ones that were left to reclaim now"},
+	{"refused", ADMIN_TEXT, "Why no orphans were collected", ADMIN_OPTIONAL},
 	{"next", ADMIN_TEXT, "Where to go on; null: that is all", ADMIN_NULLABLE},
 	{0},
 };
@@ -193,6 +194,8 @@ static struct error *tidy(struct admin_request *request)
 	struct audit_cursor cursor;
 	TRY(walk_content(request, mail_settings.grace_ms * 1000, &cursor));
 	json_object_set_new(request->answer, "left", json_integer((json_int_t)cursor.report.left));
+	if (cursor.report.refused)
+		json_object_set_new(request->answer, "refused", json_string(cursor.report.refused));
 	return NULL;
 }
 
