@@ -3,11 +3,20 @@
 #include "app/storage_private.h"
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "consistency/levels.h"
 
 /* How long the store of rows has to show itself, each time it is asked at the start. */
 #define OPEN_TIMEOUT_NS (30 * NS_PER_S)
+
+/* In the data directory: the host IDs of the cluster that this node has used. */
+#define IDENTITY_FILE "CASSANDRA_HOSTS"
+
+/* The reason for waiting is logged again this often. */
+#define LOG_AGAIN_NS (30 * NS_PER_S)
+
+HEALTH_SIGNAL(waiting, 1, "the node is waiting for Cassandra");
 
 /* A server's tables must be the ones that this program knows, before it touches them. */
 static struct error *check_schema(
@@ -36,8 +45,12 @@ static struct error *open_cassandra(
 	TRY(cassandra_read_settings(op, storage->datacenter, &options));
 	TRY(levels_config_read(op, &levels, &setting));
 	TRY(data_directory_node_id(op, data, &levels.node_id));
+	options.cql.identity_file = data_directory_file(&op->arena, data, IDENTITY_FILE);
 	TRY(cql_cluster_open(op, &options.cql, &cluster));
 	struct error *err = check_schema(op, cluster, &options);
+	/* Only now: a first start against the wrong cluster must not tie the node to it. */
+	if (!err)
+		err = cql_cluster_save_identity(op, cluster);
 	if (err) {
 		cql_cluster_close(cluster);
 		return err;
@@ -55,19 +68,22 @@ static struct error *open_cassandra(
 struct error *storage_wait_for_cassandra(struct op *op, const struct data_directory *data,
 	struct storage *storage, bool (*is_told_to_stop)(void))
 {
-	bool was_logged = false;
+	uint64_t log_at_ns = 0;
+	health_raise(&waiting, "connecting");
 	for (;;) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err = open_cassandra(op, data, storage);
 		op->deadline_ns = 0;
+		health_record(&waiting, op, err);
 		if (!err)
 			return NULL;
 		bool may_come = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
 		if (!may_come || is_told_to_stop())
 			return err;
-		if (!was_logged)
+		if (clock_monotonic_ns() >= log_at_ns) {
 			log_warn(op, "waiting-for-cassandra", FIELD_ERROR(op, err));
-		was_logged = true;
+			log_at_ns = clock_monotonic_ns() + LOG_AGAIN_NS;
+		}
 		arena_release(&op->arena, mark);
 		clock_sleep_ns(NS_PER_S);
 	}

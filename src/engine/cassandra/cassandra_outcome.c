@@ -30,6 +30,8 @@ static enum failure_code code_of(const struct cql_failure *from)
 	case CQL_CONNECTION_LOST:
 	case CQL_NO_HOST:
 		return from->may_have_been_sent ? FAILURE_CONNECTION_LOST : FAILURE_NO_HOST;
+	case CQL_AUTH_UNAVAILABLE:
+		return FAILURE_NO_HOST;
 	case CQL_CLIENT_BUSY:
 		return FAILURE_BUSY;
 	case CQL_PROTOCOL_ERROR:
@@ -109,7 +111,7 @@ struct failure cassandra_failure(const struct cql_failure *from)
 	if (from->code == CQL_UNAVAILABLE)
 		failure.level = level_of(from->level);
 	/* An answer of the last server says nothing of the ones asked before it. */
-	failure.tried_before = from->attempts > 1 && from->may_have_been_sent;
+	failure.tried_before = from->attempts > 1 && from->is_uncertain;
 	return failure;
 }
 

@@ -2,8 +2,8 @@
 
 /* A client of Apache Cassandra's native protocol (v4 and v5). It hides nothing that decides an
  * outcome: every failed request says whether it had left, to whom, and every field of the server's
- * error. It retries nothing by itself but what a statement says is idempotent. Any thread may call;
- * a call blocks until the answer or the operation's deadline. */
+ * error. It retries only idempotent requests and those that certainly did not run. Any thread may
+ * call; a call blocks until the answer or the operation's deadline. */
 
 #include "base/op.h"
 #include "base/slice.h"
@@ -51,6 +51,7 @@ enum cql_error_code {
 	CQL_CONNECTION_LOST,          /* broke with the request on it */
 	CQL_NO_HOST,                  /* no host could be asked */
 	CQL_CLIENT_BUSY,              /* the bound on requests in flight was reached */
+	CQL_AUTH_UNAVAILABLE, /* the host could not read system_auth, so nothing was executed */
 };
 
 enum cql_write_type {
@@ -66,11 +67,12 @@ enum cql_write_type {
 	CQL_WRITE_UNKNOWN, /* a word this client does not know */
 };
 
-/* Why a request failed: everything that is known. With several attempts (idempotent statements
- * only) it is the last one, but `may_have_been_sent` is true if any attempt had left. */
+/* Why a request failed: everything that is known. With several attempts it describes the last
+ * one, but `may_have_been_sent` and `is_uncertain` cover all of them. */
 struct cql_failure {
 	enum cql_error_code code;
 	bool may_have_been_sent;    /* a byte of it may have reached a server */
+	bool is_uncertain;          /* an attempt was sent and was not refused */
 	enum cql_level level;       /* that the server names, where it names one */
 	int32_t received, required; /* unavailable: alive, required; timeouts and failures */
 	int32_t failures;           /* read and write failures: replicas that said no */
@@ -168,6 +170,9 @@ struct cql_options {
 	uint32_t speculative_delay_ms;         /* 0: never; only statements marked idempotent */
 	const struct cql_address *address_map; /* for clusters behind translated addresses */
 	size_t address_map_count;
+	/* Lists the host IDs of the expected cluster. NULL, or no such file: the cluster that
+	 * answers first is the expected one. */
+	const char *identity_file;
 };
 
 /* Every member as Holdfast wants it by default, for a cluster on 127.0.0.1. */
@@ -182,6 +187,9 @@ MUST_CHECK struct error *cql_cluster_open(
 /* Waits for no answer: requests under way end as CQL_CONNECTION_LOST. */
 void cql_cluster_close(struct cql_cluster *cluster);
 
+/* Writes the cluster's host IDs to `identity_file`, now and whenever a host joins. */
+MUST_CHECK struct error *cql_cluster_save_identity(struct op *op, struct cql_cluster *cluster);
+
 struct cql_host {
 	char address[64];
 	char datacenter[64];
@@ -189,6 +197,7 @@ struct cql_host {
 	char release_version[32];
 	bool is_up; /* a connection to it is open */
 	bool is_local;
+	bool is_foreign; /* a host of another cluster answers at this address */
 };
 
 /* The hosts known now, in the arena. */

@@ -9,6 +9,9 @@
 /* A host that answers UNPREPARED to what it has just prepared is not asked for ever. */
 #define UNPREPARED_MAX 8
 
+/* Enough coordinators to get past a cut-off minority of five replicas. */
+#define UNAVAILABLE_MAX 3
+
 /* What to do after an attempt. */
 enum next_step {
 	NEXT_NONE,       /* this was the answer */
@@ -38,6 +41,7 @@ static void finish(struct cql_execution *execution)
 		release(execution, attempt);
 	}
 	execution->is_over = true;
+	execution->failure.is_uncertain = execution->is_uncertain;
 	/* What the last host refused, an earlier one may have carried out. */
 	if (execution->err && execution->err->kind == ERR_UNAVAILABLE && execution->is_uncertain)
 		execution->err = op_fail(execution->op, ERR_TIMEOUT,
@@ -259,7 +263,32 @@ static void forget_statements(
 /* The server's refusal: certainly nothing was done. */
 static bool is_refusal(enum cql_error_code code)
 {
-	return code == CQL_UNAVAILABLE || code == CQL_OVERLOADED || code == CQL_BOOTSTRAPPING;
+	return code == CQL_UNAVAILABLE || code == CQL_OVERLOADED || code == CQL_BOOTSTRAPPING ||
+	       code == CQL_AUTH_UNAVAILABLE;
+}
+
+static bool is_serial(enum cql_level level)
+{
+	return level == CQL_SERIAL || level == CQL_LOCAL_SERIAL;
+}
+
+/* A conditional write can also be refused after Paxos has accepted it: as unavailable at its commit
+ * level, or as overloaded. */
+static bool has_not_run(const struct cql_request *request, const struct cql_failure *failure)
+{
+	if (!is_serial(request->serial_level))
+		return is_refusal(failure->code);
+	if (failure->code == CQL_UNAVAILABLE)
+		return is_serial(failure->level);
+	return is_refusal(failure->code) && failure->code != CQL_OVERLOADED;
+}
+
+/* Local nodes come first in a plan. */
+static void drop_remote_nodes(struct cql_execution *execution)
+{
+	while (execution->planned > execution->next &&
+		!cql_node_is_local(execution->plan[execution->planned - 1]))
+		execution->planned--;
 }
 
 static enum next_step after_server_error(
@@ -272,11 +301,15 @@ static enum next_step after_server_error(
 	}
 	execution->failure.may_have_been_sent = true;
 	execution->is_uncertain |= !is_refusal(code);
-	/* Another coordinator may see more replicas, but hardly more than one will. */
-	if (code == CQL_UNAVAILABLE && execution->unavailable++)
+	/* Another coordinator may see more replicas. */
+	if (code == CQL_UNAVAILABLE && ++execution->unavailable >= UNAVAILABLE_MAX)
 		return NEXT_NONE;
-	bool again = execution->is_idempotent && cql_error_is_of_host(code);
-	return again ? NEXT_OTHER_HOST : NEXT_NONE;
+	if (execution->is_idempotent)
+		return cql_error_is_of_host(code) ? NEXT_OTHER_HOST : NEXT_NONE;
+	if (!has_not_run(execution->request, &execution->failure))
+		return NEXT_NONE;
+	drop_remote_nodes(execution);
+	return NEXT_OTHER_HOST;
 }
 
 static struct error *take_server_error(struct cql_execution *execution, struct cql_attempt *attempt,
@@ -296,6 +329,7 @@ static struct error *take_answer(
 	struct reader body;
 	struct cql_prelude prelude;
 	TRY(cql_call_take_answer(execution->op, &attempt->call, &prelude, &body));
+	cql_warnings_log(execution->op, attempt->node, &prelude);
 	if (attempt->call.opcode == CQL_OP_RESULT)
 		return take_result(execution, attempt, &body, &prelude);
 	if (attempt->call.opcode != CQL_OP_ERROR)
@@ -348,6 +382,7 @@ static void settle(struct cql_execution *execution, struct cql_attempt *attempt)
 	struct error *err = take_outcome(execution, attempt, &next);
 	struct cql_node *node = attempt->node;
 	release(execution, attempt);
+	cql_avoid_record(node, execution->request, err ? &execution->failure : NULL);
 	if (!err) {
 		execution->err = NULL;
 		finish(execution);
@@ -393,8 +428,7 @@ static bool is_idempotent(const struct cql_request *request)
 /* Two proposals for one partition hinder each other less from one place. */
 static bool is_conditional(const struct cql_request *request)
 {
-	return request->serial_level == CQL_SERIAL || request->serial_level == CQL_LOCAL_SERIAL ||
-	       request->level == CQL_SERIAL || request->level == CQL_LOCAL_SERIAL;
+	return is_serial(request->serial_level) || is_serial(request->level);
 }
 
 static void keep_only(struct cql_execution *execution, const char *host)
@@ -432,6 +466,7 @@ static void make_plan(struct cql_execution *execution)
 	struct cql_ring *ring = cql_cluster_ring(cluster);
 	execution->planned = cql_ring_plan(ring, &query, execution->plan);
 	cql_ring_unref(ring);
+	cql_avoid_reorder(execution->plan, execution->planned);
 	if (request->host)
 		keep_only(execution, request->host);
 }

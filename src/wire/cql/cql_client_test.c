@@ -1,5 +1,7 @@
 #include "base/test.h"
 
+#include <unistd.h>
+
 #include "base/clock.h"
 #include "base/log.h"
 #include "wire/cql/cql.h"
@@ -18,6 +20,7 @@ struct scene {
 	struct error *err;
 	uint64_t took_ms;
 	bool was_on_errand;
+	char file[64]; /* removed at the end */
 };
 
 static int set_up(void **state)
@@ -41,6 +44,8 @@ static int tear_down(void **state)
 	cql_cluster_close(s->cluster);
 	if (s->server)
 		fake_server_stop(s->server);
+	if (*s->file)
+		unlink(s->file);
 	op_done(&s->op);
 	free(s);
 	return 0;
@@ -401,6 +406,7 @@ static void an_uncertain_attempt_is_not_made_certain_by_a_refusal(void **state)
 	fake_server_script(s->server, steps, 2);
 	when_executed(s, "x", true, 2000);
 	then_failed(s, ERR_TIMEOUT, CQL_OVERLOADED, true);
+	assert_true(s->failure.is_uncertain);
 	assert_int_equal(s->failure.attempts, 2);
 }
 
@@ -774,6 +780,219 @@ static void closing_ends_what_is_under_way(void **state)
 	}
 }
 
+/* ---- the cluster's identity ---- */
+
+static void then_error_has(struct scene *s, enum error_kind kind, const char *words)
+{
+	assert_non_null(s->err);
+	assert_int_equal(s->err->kind, kind);
+	assert_non_null(strstr(error_chain(&s->op.arena, s->err), words));
+}
+
+static size_t hosts_foreign(struct scene *s)
+{
+	struct cql_host *hosts;
+	size_t count, foreign = 0;
+	cql_cluster_hosts(s->cluster, &s->op.arena, &hosts, &count);
+	for (size_t i = 0; i < count; i++)
+		foreign += hosts[i].is_foreign;
+	return foreign;
+}
+
+static void when_replaced(struct scene *s, size_t host, unsigned cluster)
+{
+	size_t before = hosts_up(s);
+	fake_server_set_host(s->server, host, false);
+	EVENTUALLY(hosts_up(s) == before - 1);
+	fake_server_replace_host(s->server, host, cluster);
+	fake_server_set_host(s->server, host, true);
+}
+
+static void when_reopened(struct scene *s)
+{
+	cql_cluster_close(s->cluster);
+	s->cluster = NULL;
+	when_opened(s);
+}
+
+static int given_file(struct scene *s)
+{
+	snprintf(s->file, sizeof(s->file), "/tmp/holdfast-cql-XXXXXX");
+	int fd = mkstemp(s->file);
+	assert_true(fd >= 0);
+	return fd;
+}
+
+static void another_cluster_at_the_same_address_gets_no_request(void **state)
+{
+	struct scene *s = *state;
+	given_client(s, (struct fake_options){0});
+	when_replaced(s, 0, 1);
+	EVENTUALLY(hosts_foreign(s) == 1);
+	/* The control connection keeps trying too, and must not adopt it. */
+	unsigned learned = fake_server_counts(s->server).learned;
+	EVENTUALLY(fake_server_counts(s->server).learned > learned + 3);
+	when_executed(s, "x", false, 2000);
+	then_failed(s, ERR_UNAVAILABLE, CQL_NO_HOST, false);
+	assert_int_equal(fake_server_counts(s->server).requests, 0);
+}
+
+static void every_host_may_be_replaced_in_turn(void **state)
+{
+	struct scene *s = *state;
+	close(given_file(s));
+	s->options.identity_file = s->file;
+	given_client(s, (struct fake_options){.hosts = 2});
+	assert_null(cql_cluster_save_identity(&s->op, s->cluster));
+	for (size_t host = 0; host < 2; host++) {
+		when_replaced(s, host, 0);
+		EVENTUALLY(hosts_up(s) == 2);
+	}
+	when_reopened(s);
+	assert_null(s->err);
+}
+
+static void the_cluster_is_remembered_across_a_restart(void **state)
+{
+	struct scene *s = *state;
+	close(given_file(s));
+	s->options.identity_file = s->file;
+	given_client(s, (struct fake_options){.hosts = 2});
+	assert_null(cql_cluster_save_identity(&s->op, s->cluster));
+	fake_server_replace_host(s->server, 0, 1);
+	when_reopened(s);
+	then_error_has(s, ERR_UNAVAILABLE, "belongs to a different cluster");
+	then_error_has(s, ERR_UNAVAILABLE, s->file);
+	/* A new host is vouched for by a known peer. */
+	fake_server_replace_host(s->server, 0, 0);
+	when_reopened(s);
+	assert_null(s->err);
+}
+
+static void a_damaged_identity_file_stops_the_start(void **state)
+{
+	struct scene *s = *state;
+	int fd = given_file(s);
+	assert_int_equal(write(fd, "nonsense\n", 9), 9);
+	close(fd);
+	s->options.identity_file = s->file;
+	given_server(s, (struct fake_options){0});
+	when_opened(s);
+	then_error_has(s, ERR_INVALID, "line 1");
+}
+
+/* ---- what the operator is told ---- */
+
+static void an_unavailable_system_auth_is_not_a_wrong_password(void **state)
+{
+	struct scene *s = *state;
+	s->options.user = "mail";
+	s->options.password = "secret";
+	given_server(s, (struct fake_options){.user = "mail",
+				.password = "secret",
+				.login_error = "Unable to perform authentication: Cannot achieve "
+					       "consistency level LOCAL_QUORUM"});
+	when_opened(s);
+	then_error_has(s, ERR_UNAVAILABLE, "system_auth is unavailable");
+}
+
+static void a_host_that_hangs_up_at_once_may_require_tls(void **state)
+{
+	struct scene *s = *state;
+	given_server(s, (struct fake_options){.requires_tls = true});
+	when_opened(s);
+	then_error_has(s, ERR_UNAVAILABLE, "tls: yes");
+}
+
+static void warnings_are_logged_but_not_each_of_them(void **state)
+{
+	struct scene *s = *state;
+	const struct fake_step step = {
+		FAKE_WARNING, SLICE("Read 7 live rows and 5000 tombstone cells")};
+	char text[2000] = "";
+	given_client(s, (struct fake_options){0});
+	int file = given_file(s), saved = dup(STDERR_FILENO);
+	dup2(file, STDERR_FILENO);
+	log_set_level(LOG_LEVEL_WARNING);
+	for (int i = 0; i < 3; i++) {
+		fake_server_script(s->server, &step, 1);
+		when_executed(s, "x", false, 2000);
+	}
+	log_set_level(LOG_LEVEL_ERROR);
+	dup2(saved, STDERR_FILENO);
+	close(saved);
+	assert_true(pread(file, text, sizeof(text) - 1, 0) > 0);
+	close(file);
+	assert_null(s->err);
+	const char *found = strstr(text, "5000 tombstone cells");
+	assert_non_null(found);
+	assert_null(strstr(found + 1, "5000 tombstone cells"));
+}
+
+/* ---- a coordinator that is cut off ---- */
+
+#define UNAVAILABLE_AT(level) SLICE_INIT("\0\0\x10\0\0\2no\0" level "\0\0\0\2\0\0\0\1")
+
+static const struct fake_step no_serial_quorum = {FAKE_ERROR, UNAVAILABLE_AT("\x09")};
+
+static void when_conditional(struct scene *s)
+{
+	struct cql_bound bound = {.statement = cql_statement(s->cluster, "UPDATE IF", false)};
+	struct cql_request request = {.statements = &bound,
+		.count = 1,
+		.level = CQL_LOCAL_QUORUM,
+		.serial_level = CQL_LOCAL_SERIAL};
+	s->err = cql_execute(&s->op, s->cluster, &request, &s->result, &s->failure);
+}
+
+static void a_refused_cas_moves_on_and_the_host_is_avoided(void **state)
+{
+	struct scene *s = *state;
+	const struct fake_step refusals[] = {no_serial_quorum,
+		{FAKE_ERROR, SLICE_INIT("\0\0\x21\0\0\x1fUnable to perform authorization")}};
+	given_client(s, (struct fake_options){.hosts = 3});
+	fake_server_script(s->server, refusals, 2);
+	for (int i = 0; i < 6; i++) {
+		when_conditional(s);
+		assert_null(s->err);
+	}
+	struct fake_counts counts = fake_server_counts(s->server);
+	assert_int_equal(counts.requests, 8);
+	for (size_t host = 0; host < 3; host++)
+		assert_true(counts.by_host[host] == 1 || counts.by_host[host] == 6);
+}
+
+static void a_cas_that_every_host_refuses_is_certainly_refused(void **state)
+{
+	struct scene *s = *state;
+	const struct fake_step steps[] = {no_serial_quorum, no_serial_quorum, no_serial_quorum};
+	given_client(s, (struct fake_options){.hosts = 3});
+	fake_server_script(s->server, steps, 3);
+	when_conditional(s);
+	then_failed(s, ERR_UNAVAILABLE, CQL_UNAVAILABLE, true);
+	assert_int_equal(s->failure.attempts, 3);
+	assert_false(s->failure.is_uncertain);
+	/* Hosts that are all avoided are still used. */
+	when_conditional(s);
+	assert_null(s->err);
+}
+
+static void a_cas_that_may_have_been_accepted_is_not_sent_again(void **state)
+{
+	struct scene *s = *state;
+	const struct fake_step steps[] = {{FAKE_ERROR, UNAVAILABLE_AT("\x06")},
+		{FAKE_ERROR, SLICE_INIT("\0\0\x10\1\0\2no")},
+		{FAKE_ERROR, SLICE_INIT("\0\0\x17\0\0\2no\0\x09\0\0\0\1\0\0\0\2")},
+		{.action = FAKE_CLOSE}};
+	given_client(s, (struct fake_options){.hosts = 3});
+	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+		fake_server_script(s->server, &steps[i], 1);
+		when_conditional(s);
+		assert_non_null(s->err);
+		assert_int_equal(fake_server_counts(s->server).requests, i + 1);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -813,6 +1032,16 @@ int main(void)
 		TEST(hosts_may_die_under_load),
 		TEST(threads_prepare_a_statement_once),
 		TEST(closing_ends_what_is_under_way),
+		TEST(another_cluster_at_the_same_address_gets_no_request),
+		TEST(every_host_may_be_replaced_in_turn),
+		TEST(the_cluster_is_remembered_across_a_restart),
+		TEST(a_damaged_identity_file_stops_the_start),
+		TEST(an_unavailable_system_auth_is_not_a_wrong_password),
+		TEST(a_host_that_hangs_up_at_once_may_require_tls),
+		TEST(warnings_are_logged_but_not_each_of_them),
+		TEST(a_refused_cas_moves_on_and_the_host_is_avoided),
+		TEST(a_cas_that_every_host_refuses_is_certainly_refused),
+		TEST(a_cas_that_may_have_been_accepted_is_not_sent_again),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

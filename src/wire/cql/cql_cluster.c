@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "wire/cql/cql_cluster.h"
+#include "wire/cql/cql_identity.h"
 #include "wire/cql/cql_tls.h"
 
 /* How often the pools are looked after. */
@@ -54,6 +55,7 @@ static void copy_options(struct cql_cluster *cluster, const struct cql_options *
 	copy->tls_ca_file = copy_text(arena, options->tls_ca_file);
 	copy->tls_certificate_file = copy_text(arena, options->tls_certificate_file);
 	copy->tls_key_file = copy_text(arena, options->tls_key_file);
+	copy->identity_file = copy_text(arena, options->identity_file);
 	struct cql_address *map =
 		ARENA_ARRAY(arena, struct cql_address, options->address_map_count);
 	for (size_t i = 0; i < options->address_map_count; i++) {
@@ -113,6 +115,7 @@ static struct cql_cluster *cluster_new(const struct cql_options *options)
 	cluster->version = options->protocol_version;
 	cluster->link = (struct cql_link){
 		.reactor = reactor_new(900),
+		.identity = cql_identity_new(),
 		.user = cluster->options.user,
 		.password = cluster->options.password,
 		.compression = options->compression,
@@ -184,6 +187,8 @@ struct error *cql_cluster_open(
 	struct cql_cluster *cluster = cluster_new(options);
 	struct error *err =
 		options->tls ? cql_tls_open(op, &cluster->options, &cluster->link.tls) : NULL;
+	if (!err && options->identity_file)
+		err = cql_identity_load(op, cluster->link.identity, options->identity_file);
 	if (!err)
 		err = cql_control_open(op, cluster);
 	if (!err)
@@ -194,6 +199,12 @@ struct error *cql_cluster_open(
 	}
 	*ret_cluster = cluster;
 	return NULL;
+}
+
+struct error *cql_cluster_save_identity(struct op *op, struct cql_cluster *cluster)
+{
+	cql_identity_keep_in(cluster->link.identity, cluster->options.identity_file);
+	return cql_identity_save(op, cluster->link.identity);
 }
 
 static void free_all(struct cql_cluster *cluster)
@@ -209,6 +220,7 @@ static void free_all(struct cql_cluster *cluster)
 	hash_map_done(&cluster->statements);
 	cql_ring_unref(cluster->ring);
 	cql_tls_free(cluster->link.tls);
+	cql_identity_free(cluster->link.identity);
 	condition_done(&cluster->changed);
 	mutex_done(&cluster->lock);
 	arena_done(&cluster->memory);
@@ -292,7 +304,7 @@ void cql_cluster_hosts(struct cql_cluster *cluster, struct arena *arena,
 	struct cql_host *hosts = ARENA_ARRAY(arena, struct cql_host, cluster->node_count);
 	size_t count = 0;
 	for (size_t i = 0; i < cluster->node_count; i++) {
-		const struct cql_node *node = cluster->nodes[i];
+		struct cql_node *node = cluster->nodes[i];
 		if (!node->is_present)
 			continue;
 		struct cql_host *host = &hosts[count++];
@@ -302,6 +314,8 @@ void cql_cluster_hosts(struct cql_cluster *cluster, struct arena *arena,
 		memcpy(host->release_version, node->release_version, sizeof(host->release_version));
 		host->is_up = cql_node_is_up(node);
 		host->is_local = node->is_local;
+		AUTO_LOCK(&node->lock);
+		host->is_foreign = node->is_foreign;
 	}
 	*ret_hosts = hosts;
 	*ret_count = count;

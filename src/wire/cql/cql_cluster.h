@@ -33,7 +33,8 @@ struct cql_node {
 
 	/* Under the cluster's lock. */
 	char datacenter[64], rack[64], release_version[32];
-	bool is_present, is_local;
+	bool is_present;
+	bool is_local; /* written atomically, and may be read so without the lock */
 
 	struct mutex lock;
 	/* Under lock. */
@@ -43,11 +44,14 @@ struct cql_node {
 	bool is_preparing;      /* somebody waits for the answer to a PREPARE */
 	struct condition prepare_ended;
 	bool is_refused;   /* the last connection ended because it does not take us */
+	bool is_foreign;   /* or because it is not a member of the cluster */
 	char trouble[200]; /* why the last connection ended */
 
 	/* Without a lock, atomically. */
 	uint32_t ready_count;
 	uint32_t in_flight;
+	uint64_t avoid_until_ns; /* cql_avoid.c */
+	uint64_t avoid_for_ns;   /* how long it was avoided last; 0: it has succeeded since */
 };
 
 struct cql_cluster {
@@ -68,7 +72,8 @@ struct cql_cluster {
 
 	struct cql_control *control;
 	struct event *tick;
-	uint64_t next_start; /* of round robin; atomic */
+	uint64_t next_start;                        /* of round robin; atomic */
+	uint64_t next_warning_ns, warnings_skipped; /* cql_warnings.c; under lock */
 };
 
 /* ---- cql_node.c ---- */
@@ -110,6 +115,25 @@ struct cql_connection *cql_pool_pick(struct cql_node *node);
 /* Counts a request against the node's bound; false: it is reached. */
 MUST_CHECK bool cql_node_enter(struct cql_node *node);
 void cql_node_leave(struct cql_node *node);
+
+static inline bool cql_node_is_local(const struct cql_node *node)
+{
+	return __atomic_load_n(&node->is_local, __ATOMIC_RELAXED);
+}
+
+/* ---- cql_avoid.c ---- */
+
+/* Records how the node did as the coordinator of a request. `failure` NULL: it succeeded. */
+void cql_avoid_record(struct cql_node *node, const struct cql_request *request,
+	const struct cql_failure *failure);
+
+/* Moves local nodes that have failed recently behind the other local nodes. */
+void cql_avoid_reorder(struct cql_node **plan, size_t count);
+
+/* ---- cql_warnings.c ---- */
+
+/* Logs the warnings that came with a response, rate-limited. */
+void cql_warnings_log(struct op *op, struct cql_node *node, const struct cql_prelude *prelude);
 
 /* ---- cql_cluster.c ---- */
 
@@ -180,6 +204,9 @@ MUST_CHECK struct error *cql_control_open(struct op *op, struct cql_cluster *clu
 
 /* The control connection, counted; NULL: none is ready. */
 struct cql_connection *cql_control_connection(struct cql_cluster *cluster);
+
+/* Has the members read again soon. */
+void cql_control_refresh_soon(struct cql_cluster *cluster);
 
 /* Ends the thread and its connection. NULL and half-opened ones too. */
 void cql_control_close(struct cql_cluster *cluster);

@@ -12,13 +12,15 @@
 #include "wire/cql/cql_frame.h"
 
 struct cql_connection;
+struct cql_identity;
 struct cql_tls;
 
 /* What all connections of a cluster share. Fixed before the first one opens, but for the version,
  * which is settled by the first that starts. */
 struct cql_link {
 	struct reactor *reactor;
-	struct cql_tls *tls; /* NULL: plain */
+	struct cql_tls *tls;           /* NULL: plain */
+	struct cql_identity *identity; /* the hosts that may be sent requests */
 	const char *user, *password;
 	bool compression;
 	uint32_t max_requests;
@@ -73,6 +75,7 @@ enum cql_closing {
 	CQL_CLOSING_LOST,    /* by the network or the other side */
 	CQL_CLOSING_VERSION, /* the host does not speak the version */
 	CQL_CLOSING_REFUSED, /* the host does not take us as we are: credentials, keyspace, TLS */
+	CQL_CLOSING_FOREIGN, /* the host is not a known member of the cluster */
 };
 enum cql_closing cql_connection_closing(const struct cql_connection *connection);
 const char *cql_connection_why(const struct cql_connection *connection);

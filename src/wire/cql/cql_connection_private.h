@@ -97,6 +97,8 @@ void cql_input_read(struct cql_connection *connection);
 
 /* cql_start.c; the reactor's thread, under lock. */
 void cql_start_begin(struct cql_connection *connection);
+/* Has the host not yet replied to the first request, sent without TLS? */
+bool cql_start_may_need_tls(const struct cql_connection *connection);
 void cql_start_answer(struct cql_connection *connection, const struct cql_frame *frame);
 
 /* cql_call.c */

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "wire/cql/cql_identity.h"
 #include "wire/cql/cql_learn.h"
 
 /* Events come in swarms: what they tell is looked up once, this long after the first. */
@@ -61,6 +62,15 @@ static void hurry_host(struct cql_cluster *cluster, struct reader *in)
 			cql_pool_hurry(cluster->nodes[i]);
 }
 
+void cql_control_refresh_soon(struct cql_cluster *cluster)
+{
+	AUTO_LOCK(&cluster->lock);
+	uint64_t due = clock_monotonic_ns() + DEBOUNCE_NS;
+	struct cql_control *control = cluster->control;
+	control->refresh_at_ns = MIN_OF(control->refresh_at_ns, due);
+	condition_broadcast(&cluster->changed);
+}
+
 static void control_event(struct cql_connection *connection, void *owner, struct slice body)
 {
 	(void)connection;
@@ -68,11 +78,7 @@ static void control_event(struct cql_connection *connection, void *owner, struct
 	struct reader in = reader_of(body);
 	if (slice_equal(cql_get_string(&in), SLICE("STATUS_CHANGE")))
 		hurry_host(cluster, &in);
-	AUTO_LOCK(&cluster->lock);
-	uint64_t due = clock_monotonic_ns() + DEBOUNCE_NS;
-	struct cql_control *control = cluster->control;
-	control->refresh_at_ns = MIN_OF(control->refresh_at_ns, due);
-	condition_broadcast(&cluster->changed);
+	cql_control_refresh_soon(cluster);
 }
 
 static const struct cql_connection_events control_events = {
@@ -189,7 +195,8 @@ static void take_member(
 	snprintf(node->release_version, sizeof(node->release_version), "%s",
 		member->release_version);
 	node->is_present = true;
-	node->is_local = strcmp(node->datacenter, cluster->options.datacenter) == 0;
+	bool is_local = strcmp(node->datacenter, cluster->options.datacenter) == 0;
+	__atomic_store_n(&node->is_local, is_local, __ATOMIC_RELAXED);
 }
 
 static void set_wanted(struct cql_cluster *cluster)
@@ -238,6 +245,32 @@ struct cql_connection *cql_control_connection(struct cql_cluster *cluster)
 	return control->state == CONTROL_READY ? cql_connection_ref(control->connection) : NULL;
 }
 
+/* ERR_DENIED: the members are another cluster. */
+static struct error *check_identity(struct op *op, struct cql_cluster *cluster, const char *address,
+	const struct cql_member *members, size_t count)
+{
+	struct uuid *hosts = ARENA_ARRAY(&op->arena, struct uuid, count);
+	const char *file = cluster->options.identity_file;
+	bool has_grown;
+	for (size_t i = 0; i < count; i++)
+		hosts[i] = members[i].host_id;
+	if (!cql_identity_admit(cluster->link.identity, hosts, count, &has_grown))
+		return op_fail(op, ERR_DENIED,
+			"cassandra: %s belongs to a different cluster: neither it nor its peers "
+			"have a known host ID. Check cassandra.contact_points%s%s",
+			address,
+			file ? "; if the data has moved to that cluster, stop this node and remove "
+			     : "",
+			file ? file : "");
+	struct error *err = cql_identity_save(op, cluster->link.identity);
+	if (err) /* the next refresh tries again */
+		log_warn(op, "cql-identity-not-saved", FIELD_ERROR(op, err));
+	AUTO_LOCK(&cluster->lock);
+	for (size_t i = 0; has_grown && i < cluster->node_count; i++)
+		cql_pool_hurry(cluster->nodes[i]);
+	return NULL;
+}
+
 static struct error *learn_over(
 	struct op *op, struct cql_control *control, struct cql_connection *connection)
 {
@@ -253,6 +286,7 @@ static struct error *learn_over(
 	size_t count;
 	TRY(cql_learn_members(op, connection, cluster->options.port,
 		cql_connection_address(connection), deadline, &members, &count));
+	TRY(check_identity(op, cluster, cql_connection_address(connection), members, count));
 	struct cql_ring_keyspace *keyspaces = NULL;
 	size_t keyspace_count;
 	TRY(cql_learn_keyspaces(op, connection, deadline, &keyspaces, &keyspace_count));
@@ -267,6 +301,9 @@ static struct error *learn(struct op *op, struct cql_control *control)
 		return op_fail(op, ERR_UNAVAILABLE, "cassandra: no control connection");
 	struct error *err = learn_over(op, control, connection);
 	cql_connection_unref(connection);
+	AUTO_LOCK(&control->cluster->lock);
+	if (err)
+		drop_connection(control);
 	return err;
 }
 
@@ -300,8 +337,13 @@ static struct error *connect_first(struct op *op, struct cql_control *control)
 			err = learn(op, control);
 		if (!err)
 			return NULL;
-		worst = !worst || err->kind == ERR_INVALID ? err : worst;
+		if (!worst || err->kind == ERR_INVALID ||
+			(err->kind == ERR_DENIED && worst->kind != ERR_INVALID))
+			worst = err;
 	}
+	/* The right cluster may yet come back at these addresses. */
+	if (worst && worst->kind == ERR_DENIED)
+		worst->kind = ERR_UNAVAILABLE;
 	return worst;
 }
 
@@ -422,11 +464,8 @@ static void refresh(struct cql_control *control)
 {
 	AUTO_OP(op, "cql control");
 	struct error *err = learn(&op, control);
-	if (!err)
-		return;
-	log_warn(&op, "cql-refresh-failed", FIELD_ERROR(&op, err));
-	AUTO_LOCK(&control->cluster->lock);
-	drop_connection(control);
+	if (err)
+		log_warn(&op, "cql-refresh-failed", FIELD_ERROR(&op, err));
 }
 
 static void *control_run(void *argument)

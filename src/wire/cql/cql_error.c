@@ -36,6 +36,7 @@ static const struct error_row error_rows[] = {
 	{CQL_CONNECTION_LOST, "connection lost", ERR_TIMEOUT, "", true},
 	{CQL_NO_HOST, "no host can be asked", ERR_UNAVAILABLE, "", false},
 	{CQL_CLIENT_BUSY, "too many requests in flight", ERR_UNAVAILABLE, "", false},
+	{CQL_AUTH_UNAVAILABLE, "system_auth is unavailable", ERR_UNAVAILABLE, "", true},
 };
 
 /* A code we do not know is of a server newer than this client: nothing is certain. */
@@ -115,12 +116,28 @@ static void read_field(struct reader *body, char field, uint8_t version,
 	}
 }
 
+/* A host that cannot read system_auth replies with the codes for a wrong password or a missing
+ * permission. Only the message tells the two cases apart. */
+static bool is_auth_outage(enum cql_error_code code, struct slice message)
+{
+	static const struct slice signs[] = {SLICE_INIT("Unable to perform auth"),
+		SLICE_INIT("Cannot achieve consistency level"), SLICE_INIT("Operation timed out")};
+	if (code != CQL_BAD_CREDENTIALS && code != CQL_UNAUTHORIZED)
+		return false;
+	for (size_t i = 0; i < ARRAY_SIZE(signs); i++)
+		if (slice_find(message, signs[i]) < message.len)
+			return true;
+	return false;
+}
+
 bool cql_error_decode(struct reader *body, uint8_t version, struct cql_failure *failure,
 	struct cql_server_error *ret_error)
 {
 	uint32_t code = reader_u32(body);
 	struct cql_server_error error = {.message = cql_get_string(body)};
 	failure->code = body->failed ? CQL_PROTOCOL_ERROR : (enum cql_error_code)code;
+	if (is_auth_outage(failure->code, error.message))
+		failure->code = CQL_AUTH_UNAVAILABLE;
 	failure->level = CQL_ANY;
 	failure->received = failure->required = failure->failures = failure->contentions = 0;
 	failure->data_present = false;

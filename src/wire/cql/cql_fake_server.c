@@ -43,6 +43,8 @@ struct fake_server {
 	struct mutex lock;
 	bool is_ending, is_deaf, close_control;
 	bool want_up[FAKE_HOSTS_MAX];
+	struct uuid host_ids[FAKE_HOSTS_MAX];
+	unsigned clusters[FAKE_HOSTS_MAX];
 	struct fake_step steps[STEPS_MAX];
 	size_t step_count, next_step;
 	enum fake_action always;
@@ -137,22 +139,39 @@ static void put_member(struct buf *body, const struct fake_server *server, size_
 	buf_u32(body, (uint32_t)(8 + length));
 	buf_u32(body, 1);
 	cql_put_bytes(body, slice_of(token, (size_t)length));
+	cql_put_bytes(body, uuid_as_slice(&server->host_ids[host]));
 }
 
 static void answer_members(struct fake_server *server, const struct request *request, bool local)
 {
 	const char *const names[] = {local ? "rpc_address" : "native_address",
 		local ? "rpc_port" : "native_port", "data_center", "rack", "release_version",
-		"schema_version", "tokens"};
+		"schema_version", "tokens", "host_id"};
 	static const enum cql_type types[] = {CQL_TYPE_INET, CQL_TYPE_INT, CQL_TYPE_VARCHAR,
-		CQL_TYPE_VARCHAR, CQL_TYPE_VARCHAR, CQL_TYPE_UUID, CQL_TYPE_SET};
+		CQL_TYPE_VARCHAR, CQL_TYPE_VARCHAR, CQL_TYPE_UUID, CQL_TYPE_SET, CQL_TYPE_UUID};
 	const struct table table = {names, types, ARRAY_SIZE(types)};
 	struct buf body = buf_heap();
 	size_t own = request->connection->host;
-	put_rows_head(&body, &table, local ? 1 : (uint32_t)server->options.hosts - 1);
+	uint32_t peers = 0;
+	AUTO_LOCK(&server->lock);
 	for (size_t host = 0; host < server->options.hosts; host++)
-		if ((host == own) == local)
+		peers += host != own && server->clusters[host] == server->clusters[own];
+	put_rows_head(&body, &table, local ? 1 : peers);
+	for (size_t host = 0; host < server->options.hosts; host++)
+		if ((host == own) == local && server->clusters[host] == server->clusters[own])
 			put_member(&body, server, host);
+	answer(request, CQL_OP_RESULT, buf_as_slice(&body));
+	buf_done(&body);
+}
+
+static void answer_host_id(struct fake_server *server, const struct request *request)
+{
+	static const char *const names[] = {"host_id"};
+	static const enum cql_type types[] = {CQL_TYPE_UUID};
+	struct buf body = buf_heap();
+	AUTO_LOCK(&server->lock);
+	put_rows_head(&body, &(struct table){names, types, 1}, 1);
+	cql_put_bytes(&body, uuid_as_slice(&server->host_ids[request->connection->host]));
 	answer(request, CQL_OP_RESULT, buf_as_slice(&body));
 	buf_done(&body);
 }
@@ -269,6 +288,20 @@ static void put_on_wrong_stream(const struct request *request)
 	buf_done(&bytes);
 }
 
+static void answer_with_warning(const struct request *request, struct slice warning)
+{
+	struct buf frame = buf_heap();
+	cql_frame_begin(&frame);
+	buf_u16(&frame, 1);
+	cql_put_string(&frame, warning);
+	buf_u32(&frame, 1);
+	cql_frame_end(&frame, (uint8_t)(0x80 | request->connection->version), CQL_FRAME_WARNING,
+		request->stream, CQL_OP_RESULT);
+	struct buf bytes = pack(request->connection, &frame);
+	buf_append(&request->connection->output, buf_as_slice(&bytes));
+	buf_done(&bytes);
+}
+
 static void act(const struct request *request, const struct fake_step *step)
 {
 	struct fake_connection *connection = request->connection;
@@ -285,6 +318,9 @@ static void act(const struct request *request, const struct fake_step *step)
 		break;
 	case FAKE_UNPREPARED:
 		answer_unprepared(request);
+		break;
+	case FAKE_WARNING:
+		answer_with_warning(request, step->body);
 		break;
 	case FAKE_SILENCE:
 		break;
@@ -345,7 +381,9 @@ static void take_token(struct fake_server *server, const struct request *request
 	buf_append(&wanted, user);
 	buf_u8(&wanted, 0);
 	buf_append(&wanted, password);
-	if (!slice_equal(request->body, buf_as_slice(&wanted)))
+	if (server->options.login_error)
+		answer_error(request, CQL_BAD_CREDENTIALS, server->options.login_error);
+	else if (!slice_equal(request->body, buf_as_slice(&wanted)))
 		answer_error(request, CQL_BAD_CREDENTIALS, "wrong password");
 	else if (server->options.late_login)
 		answer_late(request->connection,
@@ -366,6 +404,8 @@ static bool take_known_query(struct fake_server *server, const struct request *r
 		answer_members(server, request, true);
 	} else if (slice_starts_with(text, SLICE("SELECT * FROM system.peers_v2"))) {
 		answer_members(server, request, false);
+	} else if (slice_starts_with(text, SLICE("SELECT host_id FROM system.local"))) {
+		answer_host_id(server, request);
 	} else if (slice_starts_with(text, SLICE("SELECT schema_version FROM system.local"))) {
 		answer_schema_version(request);
 	} else if (slice_find(text, SLICE("system_schema.keyspaces")) < text.len) {
@@ -384,6 +424,10 @@ static bool take_known_query(struct fake_server *server, const struct request *r
 static void take_frame(struct fake_server *server, const struct request *request)
 {
 	uint8_t highest = server->options.version ? server->options.version : 5;
+	if (server->options.requires_tls) {
+		request->connection->is_closing = true;
+		return;
+	}
 	if (request->version > highest) {
 		request->connection->version = highest;
 		answer_error(
@@ -681,6 +725,8 @@ struct fake_server *fake_server_start(const struct fake_options *options)
 		server->connections[i].fd = -1;
 	for (size_t i = 0; i < FAKE_HOSTS_MAX; i++)
 		server->listeners[i] = -1;
+	for (size_t i = 0; i < FAKE_HOSTS_MAX; i++)
+		server->host_ids[i] = uuid_random();
 	/* A port that is free on all the addresses; below those that the kernel hands out. */
 	bool bound = false;
 	while (!bound) {
@@ -747,6 +793,13 @@ void fake_server_set_host(struct fake_server *server, size_t host, bool up)
 	server->want_up[host] = up;
 	mutex_unlock(&server->lock);
 	wake(server);
+}
+
+void fake_server_replace_host(struct fake_server *server, size_t host, unsigned cluster)
+{
+	AUTO_LOCK(&server->lock);
+	server->host_ids[host] = uuid_random();
+	server->clusters[host] = cluster;
 }
 
 void fake_server_set_deaf(struct fake_server *server, bool deaf)

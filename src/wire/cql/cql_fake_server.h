@@ -22,6 +22,7 @@ enum fake_action {
 	FAKE_GARBAGE,      /* bytes that are no frame */
 	FAKE_LYING_ROWS,   /* a result that breaks the protocol */
 	FAKE_STOP_READING, /* neither this one nor anything after it */
+	FAKE_WARNING,      /* the answer without rows, with the step's body as a warning */
 };
 
 struct fake_step {
@@ -37,6 +38,9 @@ struct fake_options {
 	bool late_login;             /* after 300 ms */
 	const char *datacenter;      /* NULL: "here" */
 	bool refuse_keyspace;
+	const char *login_error; /* every login fails with this message and the code for a wrong
+				    password */
+	bool requires_tls;       /* closes a connection at its first request */
 };
 
 struct fake_counts {
@@ -59,6 +63,10 @@ void fake_server_always(struct fake_server *server, enum fake_action action);
 
 /* Closes the listener and all connections of a host; or listens again. */
 void fake_server_set_host(struct fake_server *server, size_t host, bool up);
+
+/* Puts another machine at a host's address: it has a new host ID, and is a peer of the hosts with
+ * the same `cluster` number (0 at the start). Connections that are open stay open. */
+void fake_server_replace_host(struct fake_server *server, size_t host, unsigned cluster);
 
 /* Answers nothing at all any more, heart-beats neither. */
 void fake_server_set_deaf(struct fake_server *server, bool deaf);

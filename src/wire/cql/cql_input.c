@@ -14,7 +14,11 @@
 static void break_input(struct cql_connection *connection, const char *why)
 {
 	AUTO_LOCK(&connection->lock);
-	cql_connection_break(connection, CQL_CLOSING_LOST, "%s", why);
+	cql_connection_break(connection, CQL_CLOSING_LOST, "%s%s", why,
+		cql_start_may_need_tls(connection) ? " (before the first reply; if the host "
+						     "requires TLS, set `tls: yes` in the "
+						     "cassandra section)"
+						   : "");
 }
 
 enum got { GOT_BYTES, GOT_NOTHING, GOT_END };

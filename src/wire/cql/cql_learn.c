@@ -91,6 +91,7 @@ static bool read_member(struct op *op, const struct cql_result *rows, size_t row
 	member->datacenter = text_field(op, rows, row, "data_center");
 	member->rack = text_field(op, rows, row, "rack");
 	member->release_version = text_field(op, rows, row, "release_version");
+	cql_to_uuid(field(rows, row, "host_id"), &member->host_id);
 	cql_to_uuid(field(rows, row, "schema_version"), &member->schema_version);
 	read_tokens(op, field(rows, row, "tokens"), member);
 	return cql_address_of_inet(field(rows, row, address_name), port, member->address) &&

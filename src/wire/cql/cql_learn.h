@@ -8,6 +8,7 @@
 struct cql_member {
 	char address[64]; /* as clients reach it */
 	const char *datacenter, *rack, *release_version;
+	struct uuid host_id; /* nil: the row has none yet */
 	struct uuid schema_version;
 	const int64_t *tokens;
 	size_t token_count;

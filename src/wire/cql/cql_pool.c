@@ -46,6 +46,7 @@ static void pool_ready(struct cql_connection *connection, void *owner)
 		slot->backoff_ms = 0;
 	}
 	node->was_tried = true;
+	node->is_foreign = false;
 	count_ready(node, &before, &now);
 	mutex_unlock(&node->lock);
 	if (!before && now)
@@ -79,13 +80,19 @@ static void pool_closed(struct cql_connection *connection, void *owner)
 	bool first = !node->was_tried;
 	bool wanted = node->is_wanted;
 	node->was_tried = true;
-	node->is_refused = cql_connection_closing(connection) != CQL_CLOSING_LOST;
+	enum cql_closing closing = cql_connection_closing(connection);
+	bool is_newly_foreign = closing == CQL_CLOSING_FOREIGN && !node->is_foreign;
+	node->is_foreign = closing == CQL_CLOSING_FOREIGN;
+	node->is_refused = closing != CQL_CLOSING_LOST && closing != CQL_CLOSING_FOREIGN;
 	snprintf(node->trouble, sizeof(node->trouble), "%s", cql_connection_why(connection));
 	count_ready(node, &before, &now);
 	mutex_unlock(&node->lock);
 	if (slot)
 		cql_connection_unref(connection);
-	if (wanted && !now && (before || first))
+	/* It may be a replacement that has joined since the members were read. */
+	if (is_newly_foreign)
+		cql_control_refresh_soon(node->cluster);
+	if (wanted && !now && (before || first || is_newly_foreign))
 		log_warn(NULL, "cql-host-down", FIELD_TEXT("host", node->address),
 			FIELD_TEXT("why", node->trouble));
 	tell_waiting(node->cluster);

@@ -3,7 +3,9 @@
 
 #include "wire/cql/cql_connection_private.h"
 #include "wire/cql/cql_error.h"
+#include "wire/cql/cql_identity.h"
 #include "wire/cql/cql_message.h"
+#include "wire/cql/cql_result.h"
 #include "wire/cql/cql_segment.h"
 
 /* A server that challenges on and on is none of ours. */
@@ -13,7 +15,14 @@
  * and came again would have it hash one more, for nobody, and so without end. */
 #define LOGIN_MS 30000
 
-enum start_step { START_OPTIONS, START_STARTUP, START_AUTH, START_REGISTER, START_KEYSPACE };
+enum start_step {
+	START_OPTIONS,
+	START_STARTUP,
+	START_AUTH,
+	START_REGISTER,
+	START_IDENTITY,
+	START_KEYSPACE
+};
 
 static void ask(struct cql_connection *connection, enum start_step step, struct buf *frame,
 	enum cql_opcode opcode)
@@ -33,6 +42,12 @@ void cql_start_begin(struct cql_connection *connection)
 {
 	struct buf frame = new_frame();
 	ask(connection, START_OPTIONS, &frame, CQL_OP_OPTIONS);
+}
+
+bool cql_start_may_need_tls(const struct cql_connection *connection)
+{
+	return !connection->ssl && connection->phase == CQL_PHASE_STARTING &&
+	       connection->start_step == START_OPTIONS;
 }
 
 /* A [string multimap]: does COMPRESSION have lz4? */
@@ -112,7 +127,7 @@ static void become_ready(struct cql_connection *connection)
 	connection->received = true;
 }
 
-static void after_register(struct cql_connection *connection)
+static void after_checks(struct cql_connection *connection)
 {
 	if (connection->keyspace)
 		send_keyspace(connection);
@@ -120,13 +135,47 @@ static void after_register(struct cql_connection *connection)
 		become_ready(connection);
 }
 
+static struct error *open_body(struct op *op, const struct cql_connection *connection,
+	const struct cql_frame *frame, struct reader *ret_body)
+{
+	struct slice plain = frame->body;
+	struct cql_prelude prelude;
+	if (frame->flags & CQL_FRAME_COMPRESSED && !connection->segmented)
+		TRY(cql_frame_decompress(op, frame->body, &plain));
+	*ret_body = reader_of(plain);
+	return cql_frame_prelude(op, frame->flags, ret_body, &prelude);
+}
+
+static void check_identity(struct cql_connection *connection, const struct cql_frame *frame)
+{
+	AUTO_OP(op, "cql start");
+	struct reader body;
+	struct cql_decoded rows = {0};
+	struct uuid host;
+	struct error *err = open_body(&op, connection, frame, &body);
+	err = err ? err : cql_result_decode(&op, &body, frame->version, NULL, &rows);
+	if (err || rows.row_count != 1 || !rows.metadata.column_count ||
+		!cql_to_uuid(rows.values[0], &host))
+		cql_connection_break(connection, CQL_CLOSING_LOST, "no host ID in system.local: %s",
+			err ? err->message : "the row is missing");
+	else if (!cql_identity_has(connection->config.link->identity, host))
+		cql_connection_break(connection, CQL_CLOSING_FOREIGN,
+			"host ID %s is not a known member of this node's Cassandra cluster",
+			uuid_text(&op.arena, host));
+	else
+		after_checks(connection);
+}
+
+/* The control connection's identity is checked when the members are read over it. */
 static void after_login(struct cql_connection *connection)
 {
+	struct buf frame = new_frame();
 	if (connection->config.role != CQL_ROLE_CONTROL) {
-		after_register(connection);
+		cql_put_plain_query(&frame, connection->config.version,
+			"SELECT host_id FROM system.local WHERE key = 'local'");
+		ask(connection, START_IDENTITY, &frame, CQL_OP_QUERY);
 		return;
 	}
-	struct buf frame = new_frame();
 	cql_put_register(&frame);
 	ask(connection, START_REGISTER, &frame, CQL_OP_REGISTER);
 }
@@ -134,18 +183,17 @@ static void after_login(struct cql_connection *connection)
 static void fail_with_error(struct cql_connection *connection, const struct cql_frame *frame)
 {
 	AUTO_OP(op, "cql start");
-	struct slice plain = frame->body;
-	if (frame->flags & CQL_FRAME_COMPRESSED && !connection->segmented &&
-		cql_frame_decompress(&op, frame->body, &plain))
-		plain = SLICE_NONE;
-	struct reader body = reader_of(plain);
+	struct reader body;
+	if (open_body(&op, connection, frame, &body))
+		body = reader_of(SLICE_NONE);
 	struct cql_failure failure = {0};
 	struct cql_server_error error = {0};
 	cql_error_decode(&body, frame->version, &failure, &error);
 	bool version =
 		failure.code == CQL_PROTOCOL_ERROR && connection->start_step <= START_STARTUP;
-	bool passing = failure.code == CQL_OVERLOADED || failure.code == CQL_BOOTSTRAPPING ||
-		       failure.code == CQL_SERVER_ERROR;
+	enum error_kind kind = cql_error_kind(&failure);
+	bool passing = failure.code != CQL_BAD_CREDENTIALS &&
+		       (kind == ERR_UNAVAILABLE || kind == ERR_TIMEOUT);
 	cql_connection_break(connection,
 		version   ? CQL_CLOSING_VERSION
 		: passing ? CQL_CLOSING_LOST
@@ -165,6 +213,7 @@ static bool is_expected(enum start_step step, uint8_t opcode)
 		return opcode == CQL_OP_AUTH_SUCCESS || opcode == CQL_OP_AUTH_CHALLENGE;
 	case START_REGISTER:
 		return opcode == CQL_OP_READY;
+	case START_IDENTITY:
 	case START_KEYSPACE:
 		return opcode == CQL_OP_RESULT;
 	}
@@ -194,7 +243,10 @@ static void take_step(struct cql_connection *connection, const struct cql_frame 
 			after_login(connection);
 		break;
 	case START_REGISTER:
-		after_register(connection);
+		after_checks(connection);
+		break;
+	case START_IDENTITY:
+		check_identity(connection, frame);
 		break;
 	case START_KEYSPACE:
 		become_ready(connection);

@@ -1,6 +1,7 @@
 sources += files(
   'cql_agreement.c',
   'cql_attempt.c',
+  'cql_avoid.c',
   'cql_call.c',
   'cql_cluster.c',
   'cql_connection.c',
@@ -8,6 +9,7 @@ sources += files(
   'cql_error.c',
   'cql_execute.c',
   'cql_frame.c',
+  'cql_identity.c',
   'cql_input.c',
   'cql_learn.c',
   'cql_message.c',
@@ -22,6 +24,7 @@ sources += files(
   'cql_start.c',
   'cql_tls.c',
   'cql_value.c',
+  'cql_warnings.c',
   'cql_wire.c',
 )
 
