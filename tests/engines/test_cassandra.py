@@ -135,10 +135,12 @@ DAY_MS = 86400 * 1000
 
 def given_a_repair(session, keyspace, days_ago, fault=None):
     ended_ms = int(time.time() * 1000) - days_ago * DAY_MS
+    tables = session.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = %s", (keyspace,))
     session.execute(
         "INSERT INTO system_distributed.parent_repair_history"
-        " (parent_id, keyspace_name, finished_at, exception_message) VALUES (%s, %s, %s, %s)",
-        (uuid.uuid1(), keyspace, ended_ms, fault),
+        " (parent_id, keyspace_name, finished_at, exception_message, columnfamily_names, successful_ranges)"
+        " VALUES (%s, %s, %s, %s, %s, {'(-5,5]', '(5,-5]'})",
+        (uuid.uuid1(), keyspace, ended_ms, fault, {row.table_name for row in tables}),
     )
     return ended_ms * 1000
 

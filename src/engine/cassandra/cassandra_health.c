@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "engine/cassandra/cassandra_repairs.h"
 
 METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 	"When the last whole repair of the keyspace that succeeded has ended; 0: never seen");
@@ -14,6 +15,9 @@ METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 #define SKEW_MOST_US (2 * US_PER_S)
 /* Repairs must end within gc_grace of the tables, or what was deleted may come back. */
 #define REPAIR_MOST_S 864000
+/* Tools that repair range by range leave thousands of rows of history. */
+#define HISTORY_PAGE_ROWS 1000
+#define HISTORY_ROWS_MAX 100000
 
 struct health {
 	struct op *op;
@@ -125,7 +129,13 @@ static void check_hosts(struct health *health)
 	for (size_t i = 0; i < count; i++) {
 		const char *host = hosts[i].address;
 		if (!hosts[i].is_up) {
-			if (hosts[i].is_local)
+			if (hosts[i].is_foreign)
+				add(health, arena_printf(&health->op->arena,
+						    "host %s belongs to a different Cassandra "
+						    "cluster and is not "
+						    "used: check which machine has this address",
+						    host));
+			else if (hosts[i].is_local)
 				add(health, arena_printf(&health->op->arena,
 						    "host %s of the local data centre cannot be "
 						    "reached",
@@ -136,30 +146,86 @@ static void check_hosts(struct health *health)
 	}
 }
 
-/* Of each keyspace, when the last whole repair that succeeded has ended. */
+struct history {
+	struct repair_run *runs; /* the successful ones */
+	size_t count;
+};
+
+static void add_runs(struct arena *arena, const struct cql_result *page, struct history *history)
+{
+	history->runs = arena_grow(arena, history->runs, history->count * sizeof(struct repair_run),
+		(history->count + page->row_count + 1) * sizeof(struct repair_run));
+	for (size_t i = 0; i < page->row_count; i++) {
+		struct repair_run run = {.tables = cql_to_bytes(cql_at(page, i, 2)),
+			.ranges = cql_to_bytes(cql_at(page, i, 3)),
+			.options = cql_to_bytes(cql_at(page, i, 4))};
+		if (cql_at(page, i, 1).length <= 0 &&
+			cql_to_bigint(cql_at(page, i, 0), &run.finished_ms))
+			history->runs[history->count++] = run;
+	}
+}
+
+static struct error *read_history(struct health *health, struct history *history)
+{
+	struct op *op = health->op;
+	struct cql_bound bound = {.text = arena_printf(&op->arena,
+					  "SELECT finished_at, exception_message, "
+					  "columnfamily_names, successful_ranges, "
+					  "options FROM system_distributed.parent_repair_history "
+					  "WHERE keyspace_name = '%s' "
+					  "LIMIT %d ALLOW FILTERING",
+					  health->options->keyspace, HISTORY_ROWS_MAX)};
+	struct cql_request request = {.statements = &bound,
+		.count = 1,
+		.level = CQL_ONE,
+		.idempotent = true,
+		.page_rows = HISTORY_PAGE_ROWS};
+	do {
+		struct cql_result page;
+		struct cql_failure why;
+		struct error *err = cql_execute(op, health->cluster, &request, &page, &why);
+		if (!err && page.column_count != 5)
+			err = op_fail(
+				op, ERR_INTERNAL, "%zu columns instead of 5", page.column_count);
+		if (err)
+			return op_wrap(op, err, "read Cassandra's repair history");
+		add_runs(&op->arena, &page, history);
+		request.paging_state = page.paging_state;
+	} while (request.paging_state.len);
+	return NULL;
+}
+
+/* Of "dc1=3"; NULL where there are several. */
+static const char *only_datacenter(struct health *health)
+{
+	struct slice replication = slice_from_cstr(health->options->replication);
+	if (slice_find_char(replication, ',') < replication.len)
+		return NULL;
+	return arena_cstr(&health->op->arena,
+		slice_trim(slice_range(replication, 0, slice_find_char(replication, '='))));
+}
+
 static struct error *check_repair(struct health *health)
 {
-	struct cql_result result;
-	int64_t newest_ms = 0;
-	struct slice keyspace = slice_from_cstr(health->options->keyspace);
-	TRY(ask(health, NULL,
-		"SELECT keyspace_name, finished_at, exception_message FROM "
-		"system_distributed.parent_repair_history LIMIT 10000",
-		&result));
-	for (size_t i = 0; i < result.row_count; i++) {
-		int64_t ended_ms;
-		if (slice_equal(cql_to_bytes(cql_at(&result, i, 0)), keyspace) &&
-			cql_at(&result, i, 2).length <= 0 &&
-			cql_to_bigint(cql_at(&result, i, 1), &ended_ms) && ended_ms > newest_ms)
-			newest_ms = ended_ms;
-	}
+	struct history history = {0};
+	TRY(read_history(health, &history));
+	int64_t newest_ms = repairs_complete_since(
+		&health->op->arena, history.runs, history.count, only_datacenter(health));
 	metric_set(&repaired, newest_ms * 1000);
 	int64_t age_s = ((int64_t)(clock_realtime_us() / 1000) - newest_ms) / 1000;
 	if (newest_ms && age_s <= REPAIR_MOST_S)
 		return NULL;
+	if (!newest_ms && history.count) {
+		add(health, arena_printf(&health->op->arena,
+				    "keyspace %s has been repaired only in part: run `nodetool "
+				    "repair %s` on "
+				    "every Cassandra host",
+				    health->options->keyspace, health->options->keyspace));
+		return NULL;
+	}
 	add(health,
 		newest_ms ? arena_printf(&health->op->arena,
-				    "the last repair of keyspace %s ended %lld days ago; "
+				    "the last complete repair of keyspace %s ended %lld days ago; "
 				    "gc_grace_seconds is 10 days",
 				    health->options->keyspace, (long long)(age_s / 86400))
 			  : arena_printf(&health->op->arena, "keyspace %s has never been repaired",

@@ -4,6 +4,7 @@ sources += files(
   'cassandra_health.c',
   'cassandra_outcome.c',
   'cassandra_read.c',
+  'cassandra_repairs.c',
   'cassandra_schema.c',
   'cassandra_settings.c',
   'cassandra_statements.c',
@@ -11,4 +12,9 @@ sources += files(
 
 unit_tests += {
   'engine_cassandra_outcome': files('cassandra_outcome_test.c'),
+  'engine_cassandra_repairs': files('cassandra_repairs_test.c'),
+}
+
+fuzz_targets += {
+  'cassandra_repairs': files('cassandra_repairs_fuzz.c'),
 }

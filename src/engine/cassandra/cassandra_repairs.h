@@ -1,0 +1,21 @@
+#pragma once
+
+/* Works out from Cassandra's repair history when the whole keyspace was last repaired. One run may
+ * cover only some tables, token ranges or replicas, so the runs are added up. Pure. */
+
+#include "base/buf.h"
+#include "wire/cql/cql.h"
+
+/* A successful row of system_distributed.parent_repair_history; collections as on the wire. */
+struct repair_run {
+	int64_t finished_ms;
+	struct slice tables;  /* set<text> */
+	struct slice ranges;  /* set<text>, each "(left,right]" */
+	struct slice options; /* map<text, text> */
+};
+
+/* The latest time since which runs have covered every token of every table on all replicas; 0 if
+ * they never have. `only_datacenter`: the one that has all replicas, or NULL if there are several.
+ * What cannot be parsed covers nothing. */
+int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
+	const char *only_datacenter);
