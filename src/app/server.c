@@ -17,6 +17,7 @@
 #include "app/storage.h"
 #include "account/password.h"
 #include "base/clock.h"
+#include "base/health.h"
 #include "blob/blob_s3.h"
 #include "bus/rabbitmq/rabbitmq.h"
 #include "consistency/levels.h"
@@ -246,10 +247,41 @@ static struct error *find_faults(
 	return NULL;
 }
 
+static struct error *find_start_faults(
+	struct op *op, void *context, struct slice **ret_findings, size_t *ret_count)
+{
+	(void)context;
+	health_findings(&op->arena, ret_findings, ret_count);
+	if (*ret_count)
+		return NULL;
+	*ret_findings = ARENA_NEW(&op->arena, struct slice);
+	(*ret_findings)[(*ret_count)++] = SLICE("the node is starting");
+	return NULL;
+}
+
+static bool is_never_ready(void *context)
+{
+	(void)context;
+	return false;
+}
+
+/* The wait for Cassandra has no end, so the operator must be able to ask about it. */
+static struct error *answer_while_waiting(struct op *op, struct server *server)
+{
+	const struct admin_context context = {.version = HOLDFAST_VERSION,
+		.engine = storage_engine_name(),
+		.is_ready = is_never_ready,
+		.find_faults = find_start_faults};
+	if (strcmp(context.engine, "cassandra") != 0)
+		return NULL;
+	return admin_start_early(op, server->admin, &context);
+}
+
 /* The doors are open by now, and nobody is served yet: whoever knocks waits. */
 static struct error *open_storage(struct op *op, struct server *server)
 {
 	const struct rocksdb_owner owner = {.engine_failed = engine_failed, .context = server};
+	TRY(answer_while_waiting(op, server));
 	TRY(event_bus_open(op, &server->bus));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	struct mail_store *mails = server->storage.mails;

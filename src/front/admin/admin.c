@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/crypto.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -64,6 +65,8 @@ struct door {
 
 struct admin {
 	const struct admin_context *context;
+	struct admin_context early_context; /* in its place until is_started */
+	atomic_bool is_started;
 	char token[256];
 	size_t token_len;
 	char *socket_path;
@@ -189,10 +192,13 @@ static enum MHD_Result begin_request(struct door *door, struct MHD_Connection *c
 	struct admin_request *request = HEAP_NEW(struct admin_request);
 	*request = (struct admin_request){0};
 	op_init(&request->op, "admin");
-	request->context = door->admin->context;
-	request->tokens = door->admin->tokens;
-	request->history = door->admin->history;
-	request->work = door->admin->work;
+	request->context = &door->admin->early_context;
+	if (door->admin->is_started) {
+		request->context = door->admin->context;
+		request->tokens = door->admin->tokens;
+		request->history = door->admin->history;
+		request->work = door->admin->work;
+	}
 	request->connection = connection;
 	request->is_local = door->is_local;
 	request->method = arena_cstr(&request->op.arena, slice_from_cstr(method));
@@ -220,6 +226,24 @@ static enum MHD_Result begin_request(struct door *door, struct MHD_Connection *c
 	return MHD_YES;
 }
 
+/* Before the stores are open there are no workers, and only routes that need no store work. */
+static void answer_early(struct admin_request *request)
+{
+	static const char *const served[] = {"health", "v1/health", "v1/status"};
+	const char *allow;
+	const struct admin_route *route = admin_route_find(request, &allow);
+	request->is_answered = true;
+	for (size_t i = 0; route && i < ARRAY_SIZE(served); i++)
+		if (strcmp(route->path, served[i]) == 0) {
+			admin_answer(request);
+			return;
+		}
+	json_t *findings = admin_findings_json(request);
+	const char *why = json_string_value(json_array_get(findings, 0));
+	admin_refuse(request, MHD_HTTP_SERVICE_UNAVAILABLE, why ? why : "the node is starting");
+	json_decref(findings);
+}
+
 static enum MHD_Result take_request(void *context, struct MHD_Connection *connection,
 	const char *url, const char *method, const char *version, const char *upload,
 	size_t *upload_len, void **state)
@@ -239,6 +263,8 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *connec
 		*upload_len = 0;
 		return MHD_YES;
 	}
+	if (!request->is_answered && !request->work)
+		answer_early(request);
 	/* However busy those are who work on the others: the process lives. */
 	if (!request->is_answered && request->part_count == 1 &&
 		strcmp(request->method, "GET") == 0 &&
@@ -423,14 +449,30 @@ static struct error *open_door(
 			   : op_fail(op, ERR_UNAVAILABLE, "cannot start the admin interface");
 }
 
+static struct error *open_local_door(struct op *op, struct admin *admin)
+{
+	if (admin->local.daemon)
+		return NULL;
+	TRY(open_door(op, &admin->local, admin->listener, &admin->local.daemon));
+	admin->listener = -1; /* the daemon closes it */
+	return NULL;
+}
+
+struct error *admin_start_early(
+	struct op *op, struct admin *admin, const struct admin_context *context)
+{
+	admin->early_context = *context;
+	return open_local_door(op, admin);
+}
+
 struct error *admin_start(struct op *op, struct admin *admin)
 {
 	struct MHD_Daemon *http;
 	admin->tokens = admin_tokens_new(mail_store_engine(admin->context->store));
 	admin->history = admin_history_start();
 	admin->work = admin_work_new((unsigned)admin_config.threads, work_on, admin);
-	TRY(open_door(op, &admin->local, admin->listener, &admin->local.daemon));
-	admin->listener = -1; /* the daemon closes it */
+	admin->is_started = true;
+	TRY(open_local_door(op, admin));
 	TRY(open_door(op, &admin->http, -1, &http));
 	AUTO_LOCK(&admin->lock);
 	admin->http.daemon = http;

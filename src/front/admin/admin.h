@@ -44,6 +44,12 @@ extern const size_t admin_setting_count;
 MUST_CHECK struct error *admin_bind(struct op *op, struct net *net, const char *socket_path,
 	const struct admin_context *context, struct admin **ret_admin);
 
+/* Optional, before admin_start: answers readiness, status and health on the local socket while the
+ * stores are not open, and everything else with 503. Of `context`, which is copied, only version,
+ * engine, is_ready and find_faults are used. */
+MUST_CHECK struct error *admin_start_early(
+	struct op *op, struct admin *admin, const struct admin_context *context);
+
 MUST_CHECK struct error *admin_start(struct op *op, struct admin *admin);
 
 /* Finishes what is under way and closes; who connects from here on is turned away. NULL is fine. */

@@ -22,7 +22,9 @@ static const struct admin_field status_fields[] = {
 	{"engine", ADMIN_TEXT, "What stores rows"},
 	{"pid", ADMIN_NUMBER, "The process"},
 	{"ready", ADMIN_BOOL, "Mail can be taken and read"},
-	{"uncertain", ADMIN_NUMBER, "Writes whose outcome is not known yet"},
+	{"uncertain", ADMIN_NUMBER,
+		"Writes whose outcome is not known yet; null while the node starts",
+		ADMIN_NULLABLE},
 	{"bus", ADMIN_TEXT, "What tells other nodes of changes, and how it is"},
 	{0},
 };
@@ -102,11 +104,14 @@ static const char *describe_bus(struct arena *arena, struct bus *bus)
 static struct error *get_status(struct admin_request *request)
 {
 	const struct admin_context *context = request->context;
-	request->answer = json_pack("{s:s, s:s, s:I, s:b, s:I, s:s}", "version", context->version,
+	bool is_starting = !context->ledger;
+	request->answer = json_pack("{s:s, s:s, s:I, s:b, s:o, s:s}", "version", context->version,
 		"engine", context->engine, "pid", (json_int_t)getpid(), "ready",
 		context->is_ready(context->ready_context), "uncertain",
-		(json_int_t)ledger_length(context->ledger), "bus",
-		describe_bus(&request->op.arena, context->bus));
+		is_starting ? json_null()
+			    : json_integer((json_int_t)ledger_length(context->ledger)),
+		"bus",
+		is_starting ? "not started yet" : describe_bus(&request->op.arena, context->bus));
 	return NULL;
 }
 
