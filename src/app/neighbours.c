@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/hash_map.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "consistency/trail.h"
@@ -16,6 +17,13 @@ METRIC_COUNTER(news, "watched_account_news_total", "Polls that found another nod
 METRIC_COUNTER(hints, "watched_account_hints_total",
 	"Hints of another node's commit to an account, from the bus");
 METRIC_COUNTER(failures, "watched_account_failures_total", "Polls that failed");
+
+HEALTH_SIGNAL(announce_health, 3,
+	"this node keeps failing to write its heartbeat, so it is listed as silent; check the row "
+	"store");
+HEALTH_SIGNAL(ended_health, 10,
+	"this node keeps failing to read what other nodes did, so IDLE is late and sessions of "
+	"disabled users stay open; check the row store");
 
 #define ANNOUNCE_EVERY_NS (5 * NS_PER_S)
 /* One poll waits so long; what it missed is asked again in the next round. */
@@ -155,6 +163,7 @@ static void announce(struct neighbours *neighbours)
 	op.deadline_ns = now_ns + POLL_TIMEOUT_NS;
 	struct error *err =
 		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
+	health_record(&announce_health, &op, err);
 	if (err)
 		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
 }
@@ -188,6 +197,7 @@ static void end_sessions(struct neighbours *neighbours)
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
 	struct error *err =
 		node_find_ended(&op, engine, neighbours->ended_us - TOLD_LATE_US, &ended, &count);
+	health_record(&ended_health, &op, err);
 	if (err) {
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
 		return;

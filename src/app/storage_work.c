@@ -3,6 +3,7 @@
 #include "app/storage_private.h"
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "consistency/levels.h"
@@ -11,6 +12,11 @@ METRIC_COUNTER(reclaimed, "reclaimed_blobs_total", "Contents removed after their
 METRIC_COUNTER(unfinished_removed, "unfinished_content_removed_total",
 	"Contents of which only a part was ever stored, removed");
 METRIC_COUNTER(reclaim_failures, "reclaim_failures_total", "Rounds of reclaiming that failed");
+
+HEALTH_SIGNAL(reclaim_health, 2,
+	"the removal of deleted content keeps failing, so its space is not freed; check the "
+	"content "
+	"store and the row store");
 
 #define WORK_INTERVAL_NS (100 * NS_PER_MS)
 /* What is not cleaned up in this time is in the next round. */
@@ -52,6 +58,7 @@ static void reclaim(struct storage *storage)
 	checkpoints_end_removal(storage->checkpoints);
 	metric_add(&reclaimed, (int64_t)removed);
 	metric_add(&unfinished_removed, (int64_t)unfinished);
+	health_record(&reclaim_health, &op, err);
 	if (err) {
 		metric_add(&reclaim_failures, 1);
 		log_warn(&op, "reclaim-failed", FIELD_ERROR(&op, err));
@@ -77,6 +84,8 @@ static void *work(void *argument)
 	while (wait_for_next(storage, clock_monotonic_ns() + WORK_INTERVAL_NS)) {
 		AUTO_OP(op, "background");
 		mail_store_work(&op, storage->mails);
+		if (!wait_for_next(storage, 0))
+			break;
 		struct error *err = accounts_hold_used(&op, storage->accounts);
 		if (err)
 			log_info(&op, "names-not-held", FIELD_ERROR(&op, err));

@@ -1,9 +1,11 @@
 #include "commit/commit_private.h"
 #include "commit/unread.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -14,6 +16,16 @@ METRIC_COUNTER(apply_failures, "projection_write_failures_total",
 	"Projection writes that failed and are owed");
 METRIC_GAUGE(accounts_owed, "projection_accounts_owed", "Accounts whose log is not applied yet");
 METRIC_COUNTER(swept, "swept_accounts_total", "Accounts that the sweeper looked at");
+
+HEALTH_SIGNAL(apply_health, 1,
+	"the projections of an account keep failing to be written, so reads get slower; check the "
+	"row store");
+HEALTH_SIGNAL(sweep_health, 3,
+	"the sweeper keeps failing, so work left by a crashed node is not finished; check the row "
+	"store");
+
+/* Consecutive failures of one account that make a health finding: a few seconds of them. */
+#define FAILURES_REPORTED 6
 
 /* A quiet account gets a commit of its own so that `applied` moves: later where a commit costs
  * several round trips, since reading its log's tail along costs none. */
@@ -96,6 +108,11 @@ static struct error *move_applied(struct op *op, struct commit_plan *plan, void 
 	/* The commit point itself puts `applied` into each CAS. */
 	plan_log(plan, SLICE(""));
 	return NULL;
+}
+
+static struct error *check_running(struct op *op, const struct commit *commit)
+{
+	return commit->is_stopping ? op_fail(op, ERR_CANCELLED, "the node is stopping") : NULL;
 }
 
 static uint64_t quiet_ns(const struct commit *commit)
@@ -240,13 +257,28 @@ static uint64_t retry_pause_ns(unsigned failures)
 	return most / 2 + random_below(most / 2 + 1);
 }
 
-static void give_back(struct commit *commit, struct account_id account, bool is_clean,
-	bool has_failed, const struct turn *turn)
+/* With owed_lock held. The finding stays until no account keeps failing. */
+static void count_failure(
+	struct op *op, struct commit *commit, struct owed *owed, const struct error *err)
+{
+	bool was_failing = owed->failures >= FAILURES_REPORTED;
+	owed->failures = err ? owed->failures + 1 : 0;
+	if (owed->failures >= FAILURES_REPORTED) {
+		commit->failing += !was_failing;
+		health_record(&apply_health, op,
+			op_wrap(op, err, "account %s", uuid_text(&op->arena, owed->account.uuid)));
+	} else if (was_failing && !--commit->failing) {
+		health_clear(&apply_health);
+	}
+}
+
+static void give_back(struct op *op, struct commit *commit, struct account_id account,
+	bool is_clean, bool has_failed, const struct turn *turn)
 {
 	AUTO_LOCK(&commit->owed_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	owed->is_taken = false;
-	owed->failures = has_failed ? owed->failures + 1 : 0;
+	count_failure(op, commit, owed, has_failed ? turn->err : NULL);
 	if (has_failed)
 		owed->due_ns = clock_monotonic_ns() + retry_pause_ns(owed->failures);
 	else if (!owed->is_renewed)
@@ -281,7 +313,7 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 		log_debug(op, "projection-owed", FIELD_ID("account", op, id.uuid),
 			FIELD_ERROR(op, err));
 	}
-	give_back(commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
+	give_back(op, commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
 }
 
 /* Those that need a commit come last: it may be slow, and the others are free for whoever has news
@@ -289,6 +321,8 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 static void end_turns(struct op *op, struct commit *commit, struct turn *turns, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
+		if (!turns[i].err)
+			turns[i].err = check_running(op, commit);
 		if (!turns[i].err)
 			turns[i].err = note_applied(op, commit, &turns[i]);
 		if (!turns[i].is_quiet)
@@ -298,7 +332,9 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 		if (!turns[i].is_quiet)
 			continue;
 		struct commit_change change = {.plan = move_applied};
-		turns[i].err = commit_run(op, commit, turns[i].account->id, &change);
+		turns[i].err = check_running(op, commit);
+		if (!turns[i].err)
+			turns[i].err = commit_run(op, commit, turns[i].account->id, &change);
 		end_turn(op, commit, &turns[i]);
 	}
 }
@@ -310,10 +346,11 @@ static void write_turns(struct op *op, struct commit *commit, struct turn *turns
 	struct error *err = engine_write(commit->engine, op, all->items, all->count, DURABLE);
 	for (size_t i = 0; err && i < count; i++)
 		if (!turns[i].err)
-			turns[i].err = count == 1 ? err
-						  : engine_write(commit->engine, op,
-							    all->items + turns[i].first,
-							    turns[i].written, DURABLE);
+			turns[i].err = count == 1 || commit->is_stopping
+					       ? err
+					       : engine_write(commit->engine, op,
+							 all->items + turns[i].first,
+							 turns[i].written, DURABLE);
 }
 
 /* Applies the logs of the first accounts, in one write: where that is a round trip, and a request
@@ -328,7 +365,7 @@ static size_t apply_together(
 	mutations_init(&all, &op->arena);
 	bool is_alone = false;
 	while (seen < count && taken < TOGETHER_ACCOUNTS && all.count < TOGETHER_ROWS &&
-		!is_alone) {
+		!is_alone && !commit->is_stopping) {
 		is_alone = has_failed(commit, accounts[seen]);
 		if (is_alone && taken)
 			break;
@@ -345,7 +382,7 @@ size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any)
 {
 	struct account_id *accounts;
 	size_t count = list_due(op, commit, &accounts);
-	for (size_t done = 0; done < count;) {
+	for (size_t done = 0; done < count && !commit->is_stopping;) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		done += apply_together(op, commit, accounts + done, count - done);
 		arena_release(&op->arena, mark);
@@ -431,6 +468,7 @@ struct sweep_pass {
 	uint64_t now_us, since_ns;
 	struct unread_accounts unread; /* for the time being, one after the other */
 	bool is_partial;
+	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
 static struct error *pass_over(
@@ -438,6 +476,8 @@ static struct error *pass_over(
 {
 	log_warn(op, "sweep-account-unread", FIELD_ID("account", op, account.uuid),
 		FIELD_ERROR(op, err));
+	snprintf(pass->trouble, sizeof(pass->trouble), "account %s: %s",
+		uuid_text(&op->arena, account.uuid), error_chain(&op->arena, err));
 	/* What is damaged stays so, and the whole is done without it. */
 	if (err->kind == ERR_CORRUPT)
 		return NULL;
@@ -459,8 +499,7 @@ static struct error *sweep_slice(struct op *op, struct commit *commit, struct sl
 	mutations_init(&cleared, &op->arena);
 	for (size_t i = 0; i < rows.count; i++) {
 		struct account_id account;
-		if (commit->is_stopping)
-			return op_fail(op, ERR_CANCELLED, "the rest is left to the next sweep");
+		TRY(check_running(op, commit));
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &account.uuid))
 			return op_fail(op, ERR_CORRUPT, "a row of dirty has a key of %zu bytes",
 				rows.rows[i].key.len);
@@ -498,6 +537,7 @@ static struct error *clear_followed(struct op *op, struct commit *commit, struct
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		struct account_id account;
+		TRY(check_running(op, commit));
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &account.uuid) ||
 			is_followed(commit, account))
 			mutations_delete(&cleared, &dirty_table, partition, rows.rows[i].key,
@@ -532,10 +572,9 @@ static void note_old_slices_swept(struct commit *commit, uint64_t now_us)
 	commit->swept_old_us = now_us;
 }
 
-struct error *commit_sweep(struct op *op, struct commit *commit)
+static struct error *sweep_all(struct op *op, struct commit *commit, struct sweep_pass *pass)
 {
-	uint64_t now_us = clock_realtime_us();
-	struct sweep_pass pass = {.now_us = now_us, .since_ns = begin_sweep(commit)};
+	uint64_t now_us = pass->now_us;
 	bool with_old = wants_old_slices(commit, now_us);
 	struct slice after = SLICE_NONE;
 	for (;;) {
@@ -549,16 +588,27 @@ struct error *commit_sweep(struct op *op, struct commit *commit)
 			struct reader reader = reader_of(partitions[i]);
 			bool owes = reader_u8(&reader) < DIRTY_FOLLOWED;
 			uint32_t slice = reader_u32(&reader);
+			TRY(check_running(op, commit));
 			if (!owes && with_old && is_older(slice, SLICE_KEEP_US, now_us))
 				TRY(clear_followed(op, commit, partitions[i]));
 			if (!owes)
 				continue;
 			if (with_old || !is_older(slice, SLICE_FRESH_US, now_us))
-				TRY(sweep_slice(op, commit, partitions[i], slice, &pass));
+				TRY(sweep_slice(op, commit, partitions[i], slice, pass));
 		}
 		after = partitions[count - 1];
 	}
-	if (with_old && !pass.is_partial)
+	if (with_old && !pass->is_partial)
 		note_old_slices_swept(commit, now_us);
 	return NULL;
+}
+
+struct error *commit_sweep(struct op *op, struct commit *commit)
+{
+	struct sweep_pass pass = {.now_us = clock_realtime_us(), .since_ns = begin_sweep(commit)};
+	struct error *err = sweep_all(op, commit, &pass);
+	bool has_skipped = !err && pass.trouble[0];
+	health_record(&sweep_health, op,
+		has_skipped ? op_fail(op, ERR_UNAVAILABLE, "%s", pass.trouble) : err);
+	return err;
 }

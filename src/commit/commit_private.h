@@ -64,6 +64,7 @@ struct commit {
 	uint64_t swept_ns;     /* when the last sweep began */
 	struct hash_map owed;  /* account_id -> struct owed: log rows not applied yet */
 	struct due_queue due;  /* those of them that nobody works on */
+	size_t failing;        /* those of them that keep failing */
 	atomic_bool is_stopping;
 };
 
@@ -165,6 +166,11 @@ MUST_CHECK struct error *map_behind_commit(struct op *op, struct commit *commit,
 /* There too: copies what a trim will move before it has to wait for it. */
 MUST_CHECK struct error *copy_behind_commit(
 	struct op *op, struct commit *commit, struct commit_account *account);
+
+/* ---- gaps.c ---- */
+
+/* Sets cas->gaps to the empty key ranges around the rows that the CAS deletes from this head. */
+void gaps_find(struct arena *arena, const struct head *head, struct cas *cas);
 
 /* ---- resolve.c ---- */
 

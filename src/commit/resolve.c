@@ -177,6 +177,11 @@ struct round {
 	struct error *first;
 };
 
+static bool goes_on(const struct round *round)
+{
+	return round->failures < FAILURES_MOST && !round->commit->is_stopping;
+}
+
 static void count_outcome(struct round *round, struct error *err)
 {
 	round->failures = err ? round->failures + 1 : 0;
@@ -227,7 +232,7 @@ static void resolve_account(
 	struct error *err = count > 1 ? read_history(op, round->commit, entries, &history) : NULL;
 	if (err && err->kind != ERR_NOT_FOUND)
 		count_outcome(round, err);
-	for (size_t i = count; i-- > 0 && round->failures < FAILURES_MOST;) {
+	for (size_t i = count; i-- > 0 && goes_on(round);) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		count_outcome(round,
 			op_release(op, mark, resolve_by(op, round->commit, &history, &entries[i])));
@@ -268,7 +273,7 @@ struct error *commit_resolve_owed(
 	starts[accounts] = count;
 	/* Not always from the same one: what cannot be resolved must not bar the rest. */
 	size_t first_at = random_below(accounts);
-	for (size_t i = 0; i < accounts && round.failures < FAILURES_MOST; i++) {
+	for (size_t i = 0; i < accounts && goes_on(&round); i++) {
 		const size_t *start = &starts[(first_at + i) % accounts];
 		const struct error *before = round.first;
 		struct arena_mark mark = arena_mark(&op->arena);
