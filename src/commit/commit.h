@@ -270,8 +270,12 @@ size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any)
 /* Finds accounts that a crash left with unapplied log rows, by the `dirty` slices that have ended.
  */
 MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
-/* A sweep that is under way ends with ERR_CANCELLED, and so does each further one. */
+/* A sweep that is under way ends with ERR_CANCELLED, and so does each further one. Applying and
+ * resolving stop too; the next start finds what they leave. */
 void commit_stop_sweeping(struct commit *commit);
+
+/* Has mailbox_map brought up to date soon, for a caller that is about to open many mailboxes. */
+void commit_hurry_map(struct commit *commit, struct account_id account);
 
 /* Works off one of `parts` parts of the ledger, so that several threads may share it; returns the
  * first error. An engine that does not answer is not asked about every entry. */

@@ -1,6 +1,7 @@
 sources += files(
   'accounts.c',
   'apply.c',
+  'gaps.c',
   'group.c',
   'head.c',
   'log.c',

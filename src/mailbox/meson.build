@@ -13,6 +13,7 @@ sources += files(
   'folder.c',
   'heal.c',
   'in_use.c',
+  'intents.c',
   'log_entry.c',
   'log_share.c',
   'map.c',
@@ -45,6 +46,7 @@ mail_world = files('mail_world.c')
 unit_tests += {
   'mailbox_acl': [files('acl_test.c'), mail_world],
   'mailbox': [files('mailbox_test.c'), mail_world],
+  'mailbox_background': [files('background_test.c'), mail_world],
   'mailbox_batch': [files('batch_test.c'), mail_world],
   'mailbox_metadata': [files('metadata_test.c'), mail_world],
   'mailbox_inline': [files('inline_test.c'), mail_world, rocksdb_scratch],

@@ -20,6 +20,8 @@ void snapshot_cache_init(struct mail_store *store)
 	for (size_t i = 0; i < SNAPSHOT_SHARDS; i++) {
 		mutex_init(&store->shards[i].lock);
 		hash_map_init(&store->shards[i].snapshots);
+		hash_map_init(&store->shards[i].building);
+		condition_init(&store->shards[i].built);
 	}
 }
 
@@ -56,6 +58,8 @@ void snapshot_cache_done(struct mail_store *store)
 		while (shard->oldest)
 			drop_cached(shard, shard->oldest);
 		hash_map_done(&shard->snapshots);
+		hash_map_done(&shard->building);
+		condition_done(&shard->built);
 		mutex_done(&shard->lock);
 	}
 }
@@ -98,12 +102,40 @@ static void keep(struct mail_store *store, struct snapshot *snapshot)
 		drop_cached(shard, shard->oldest);
 }
 
+/* Of many callers that need the same snapshot, one builds it. Returns true to that one, which must
+ * call end_build. The others return false when that build has ended, and look in the cache again.
+ */
+static bool begin_build(struct op *op, struct mail_store *store, struct mailbox_id mailbox)
+{
+	struct snapshot_shard *shard = shard_of(store, mailbox);
+	AUTO_LOCK(&shard->lock);
+	const void *running = hash_map_find(&shard->building, ID_SLICE(mailbox));
+	if (!running)
+		hash_map_put(&shard->building, ID_SLICE(mailbox), (void *)++shard->builds);
+	while (running && hash_map_find(&shard->building, ID_SLICE(mailbox)) == running) {
+		if (!op->deadline_ns)
+			condition_wait(&shard->built, &shard->lock);
+		else if (!condition_wait_until(&shard->built, &shard->lock, op->deadline_ns))
+			break;
+	}
+	return !running;
+}
+
+static void end_build(struct mail_store *store, struct mailbox_id mailbox)
+{
+	struct snapshot_shard *shard = shard_of(store, mailbox);
+	AUTO_LOCK(&shard->lock);
+	hash_map_remove(&shard->building, ID_SLICE(mailbox));
+	condition_broadcast(&shard->built);
+}
+
 /* The mailbox's own numbers, copied. */
 struct mailbox_numbers {
 	struct mailbox_id mailbox;
 	struct account_mailbox row;
 	uint64_t modseq; /* of the account */
 	uint64_t mapped;
+	uint64_t trimmed;
 };
 
 static struct error *copy_numbers(struct op *op, const struct head *head, void *context)
@@ -117,6 +149,7 @@ static struct error *copy_numbers(struct op *op, const struct head *head, void *
 	numbers->row.keywords = arena_dup(&op->arena, mailbox->row.keywords);
 	numbers->modseq = head->state.modseq;
 	numbers->mapped = head->state.mapped;
+	numbers->trimmed = head->state.trimmed;
 	return NULL;
 }
 
@@ -131,6 +164,7 @@ static struct error *numbers_now(struct op *op, struct mail_store *store, struct
 	numbers->row = *row;
 	numbers->modseq = plan_state(plan)->modseq;
 	numbers->mapped = plan_head(plan)->state.mapped;
+	numbers->trimmed = head_log_floor(plan_head(plan));
 	return NULL;
 }
 
@@ -165,6 +199,15 @@ static uint64_t map_has(const struct mailbox_numbers *numbers, const struct buil
 	return MIN_OF(has, numbers->modseq);
 }
 
+/* Was a chunk written after the numbers were read? */
+static bool map_is_ahead(const struct mailbox_numbers *numbers, const struct builder_scope *scope)
+{
+	for (size_t chunk = 0; chunk < scope->chunk_count; chunk++)
+		if (scope->as_of[chunk] > numbers->modseq)
+			return true;
+	return false;
+}
+
 /* From the map and the log above it. */
 static struct error *build_from_map(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_numbers *numbers,
@@ -178,6 +221,12 @@ static struct error *build_from_map(struct op *op, struct mail_store *store,
 	TRY(map_load(op, store->engine, numbers->mailbox, builder, &as_of, &scope.chunk_count));
 	scope.as_of = as_of;
 	uint64_t has = MAX_OF(numbers->mapped, map_has(numbers, &scope));
+	/* The log says nothing about a mailbox before its creation or after its last change. */
+	if (numbers->row.created_modseq > has)
+		has = numbers->row.created_modseq - 1;
+	*ret_as_of = numbers->modseq;
+	if (numbers->row.highest_modseq <= has && !map_is_ahead(numbers, &scope))
+		return NULL;
 	TRY(log_after(op, store, account, plan, has, &rows, &count, &complete));
 	if (!complete)
 		return op_fail(op, ERR_CORRUPT, "the log does not reach back to the map");
@@ -211,6 +260,10 @@ static struct error *build(struct op *op, struct mail_store *store, struct accou
 	uint64_t as_of = 0;
 	bool done = false;
 	struct error *err = NULL;
+	/* A cached snapshot does not move while only other mailboxes change, so the log above it
+	 * can be of any length. The log above the map is bounded. */
+	if (base && base->as_of < MIN_OF(numbers->mapped, numbers->trimmed))
+		base = NULL;
 	builder_begin(&builder, base);
 	if (base)
 		err = build_from_snapshot(
@@ -230,9 +283,20 @@ static struct error *build(struct op *op, struct mail_store *store, struct accou
 	return err;
 }
 
+/* Has nothing happened to the mailbox since the snapshot was made? */
+static bool is_current(const struct snapshot *snapshot, const struct mailbox_numbers *numbers)
+{
+	return snapshot && snapshot->as_of >= numbers->row.highest_modseq &&
+	       snapshot->uidnext == numbers->row.uidnext &&
+	       snapshot->highest_modseq == numbers->row.highest_modseq &&
+	       snapshot->is_deleted == (numbers->row.deleted_modseq != 0);
+}
+
+/* `ret_builds`: the caller must call end_build. NULL: the caller must not wait for another's build,
+ * as a plan must not, since that build may need to lead the account. */
 static struct error *snapshot_now(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_id mailbox,
-	struct snapshot **ret_snapshot)
+	bool *ret_builds, struct snapshot **ret_snapshot)
 {
 	struct mailbox_numbers numbers = {.mailbox = mailbox};
 	struct snapshot *base = find_cached(store, mailbox);
@@ -241,13 +305,15 @@ static struct error *snapshot_now(struct op *op, struct mail_store *store,
 		err = numbers_now(op, store, account, plan, &numbers);
 		if (err)
 			break;
-		/* Nothing has happened to this mailbox since. */
-		if (base && base->as_of >= numbers.row.highest_modseq &&
-			base->uidnext == numbers.row.uidnext &&
-			base->highest_modseq == numbers.row.highest_modseq &&
-			base->is_deleted == (numbers.row.deleted_modseq != 0)) {
+		if (is_current(base, &numbers)) {
 			*ret_snapshot = base;
 			return NULL;
+		}
+		if (ret_builds && !attempt) {
+			*ret_builds = begin_build(op, store, mailbox);
+			snapshot_unref(base);
+			base = find_cached(store, mailbox);
+			continue;
 		}
 		struct snapshot *built;
 		err = build(op, store, account, plan, &numbers, base, &built);
@@ -286,16 +352,22 @@ static struct error *snapshot_now(struct op *op, struct mail_store *store,
 struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct account_id account,
 	struct mailbox_id mailbox, struct snapshot **ret_snapshot)
 {
-	struct error *err = snapshot_now(op, store, account, NULL, mailbox, ret_snapshot);
+	bool builds = false;
+	struct error *err = snapshot_now(
+		op, store, account, NULL, mailbox, op->may_not_wait ? NULL : &builds, ret_snapshot);
+	if (!err)
+		keep(store, *ret_snapshot);
+	if (builds)
+		end_build(store, mailbox);
 	/* A map that cannot be read, or does not hold what is counted, is made anew from the rows.
 	 */
 	bool is_healed;
-	if (err && err->kind == ERR_CORRUPT) {
-		TRY(heal_account(op, store, account, &is_healed));
-		if (is_healed)
-			err = snapshot_now(op, store, account, NULL, mailbox, ret_snapshot);
-	}
-	TRY(err);
+	if (!err || err->kind != ERR_CORRUPT)
+		return err;
+	TRY(heal_account(op, store, account, &is_healed));
+	if (!is_healed)
+		return err;
+	TRY(snapshot_now(op, store, account, NULL, mailbox, NULL, ret_snapshot));
 	keep(store, *ret_snapshot);
 	return NULL;
 }
@@ -306,7 +378,7 @@ struct error *plan_snapshot(struct op *op, struct mail_store *store, struct comm
 	const struct log_row *earlier;
 	size_t count;
 	plan_earlier(plan, &earlier, &count);
-	TRY(snapshot_now(op, store, plan_account(plan), plan, mailbox, ret_snapshot));
+	TRY(snapshot_now(op, store, plan_account(plan), plan, mailbox, NULL, ret_snapshot));
 	/* With changes of the group in it, it is not true yet, and not kept. */
 	if (!count)
 		keep(store, *ret_snapshot);

@@ -5,6 +5,7 @@
 
 #include "base/byte_cache.h"
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -13,6 +14,20 @@ METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background 
 
 METRIC_GAUGE(
 	summary_bytes, "summary_cache_bytes", "Summaries and rows of messages that are in memory");
+
+/* Consecutive failed rounds of one step that make a health finding. */
+#define FAILURES_REPORTED 5
+
+HEALTH_SIGNAL(resolve_health, 1,
+	"uncertain commits keep failing to be resolved; see `holdfastctl uncertain list` and check "
+	"the row store");
+HEALTH_SIGNAL(intents_health, FAILURES_REPORTED,
+	"the clean-up of deleted folders or interrupted copies keeps failing; check the row store");
+HEALTH_SIGNAL(find_intents_health, 3,
+	"the search for unfinished clean-ups keeps failing; check the row store");
+HEALTH_SIGNAL(undo_health, FAILURES_REPORTED,
+	"the content of failed deliveries keeps failing to be marked for removal; check the row "
+	"store");
 
 struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.purge_after_ms = 7200 * 1000,
@@ -29,8 +44,8 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 #define OWED_UNDOS_MOST 100000
 #define SWEEP_EVERY_NS (30 * NS_PER_S)
 #define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after one that failed */
-#define RESOLVE_FIRST_NS (100 * NS_PER_MS)
-#define RESOLVE_MOST_NS (5 * NS_PER_S)
+#define RETRY_FIRST_NS (100 * NS_PER_MS)
+#define RETRY_MAX_NS (5 * NS_PER_S)
 
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
@@ -156,6 +171,15 @@ void report_step(struct op *op, const char *step, struct error *err)
 			FIELD_ERROR(op, err));
 }
 
+/* When to try a step again after so many consecutive failures. */
+static uint64_t retry_at_ns(unsigned failures)
+{
+	if (!failures)
+		return 0;
+	return clock_monotonic_ns() +
+	       MIN_OF(RETRY_FIRST_NS << MIN_OF(failures - 1, 8u), RETRY_MAX_NS);
+}
+
 void owe_undo(struct mail_store *store, struct slice detail)
 {
 	AUTO_LOCK(&store->lock);
@@ -194,15 +218,16 @@ static void work_on_undos(struct op *op, struct mail_store *store)
 {
 	struct slice detail;
 	struct error *err = NULL;
-	while (!err && take_owed_undo(store, &detail)) {
+	while (!err && !store->is_stopping && take_owed_undo(store, &detail)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		err = undo_append(op, store->engine, detail);
 		if (err)
 			owe_undo_again(store, detail);
 		report_step(op, "undo", err);
-		arena_release(&op->arena, mark);
+		err = op_release(op, mark, err);
 		free((void *)(uintptr_t)detail.ptr);
 	}
+	health_record(&undo_health, op, err);
 }
 
 /* Any of them: those that fail must not bar the others. */
@@ -229,15 +254,24 @@ static void work_on_intents(struct op *op, struct mail_store *store)
 	struct account_id failed[64];
 	size_t failures = 0;
 	struct account_id account;
+	struct error *last = NULL;
+	if (clock_monotonic_ns() < store->next_intents_ns)
+		return;
 	while (!store->is_stopping && failures < ARRAY_SIZE(failed) &&
 		take_owed_intents(store, &account)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err = drive_intents(op, store, account);
-		if (err && err->kind != ERR_NOT_FOUND)
-			failed[failures++] = account;
 		report_step(op, "intents", err);
-		arena_release(&op->arena, mark);
+		err = op_release(op, mark, err);
+		if (!err || err->kind == ERR_NOT_FOUND)
+			continue;
+		failed[failures++] = account;
+		last = op_wrap(op, err, "account %s", uuid_text(&op->arena, account.uuid));
 	}
+	health_record(&intents_health, op, last);
+	store->intent_failures = last ? store->intent_failures + 1 : 0;
+	if (store->intent_failures > FAILURES_REPORTED)
+		store->next_intents_ns = retry_at_ns(store->intent_failures - FAILURES_REPORTED);
 	for (size_t i = 0; i < failures; i++)
 		owe_intents(store, failed[i]);
 }
@@ -247,13 +281,14 @@ static struct error *find_intents(struct op *op, struct mail_store *store)
 {
 	struct dirty_walk walk = {.only_owing = true};
 	struct account_id account;
-	for (;;) {
+	while (!store->is_stopping) {
 		bool more;
 		TRY(dirty_next(op, store, &walk, &account, &more));
 		if (!more)
 			return NULL;
 		owe_intents(store, account);
 	}
+	return NULL;
 }
 
 /* False when it could not be done to the end. */
@@ -263,6 +298,7 @@ static bool sweep(struct op *op, struct mail_store *store)
 	report_step(op, "sweep", err);
 	struct error *left = find_intents(op, store);
 	report_step(op, "find-intents", left);
+	health_record(&find_intents_health, op, left);
 	return !err && !left;
 }
 
@@ -272,22 +308,28 @@ void mail_store_stop_work(struct mail_store *store)
 	commit_stop_sweeping(store->commit);
 }
 
+/* Helpers share the signal, so only one that has raised it clears it. */
+static void note_resolved(struct op *op, struct mail_helper *helper, struct error *err)
+{
+	report_step(op, "resolve", err);
+	if (helper->resolve_failures + (err != NULL) >= FAILURES_REPORTED)
+		health_record(&resolve_health, op, err);
+	helper->resolve_failures = err ? helper->resolve_failures + 1 : 0;
+	helper->next_resolve_ns = retry_at_ns(helper->resolve_failures);
+}
+
 bool mail_helper_work(struct op *op, struct mail_helper *helper)
 {
 	struct commit *commit = helper->store->commit;
 	bool is_any;
 	commit_apply_owed(op, commit, &is_any);
-	if (!ledger_length(commit_ledger(commit)))
+	if (!ledger_length(commit_ledger(commit))) {
+		note_resolved(op, helper, NULL);
 		return is_any;
+	}
 	if (clock_monotonic_ns() < helper->next_resolve_ns)
 		return true;
-	struct error *err = commit_resolve_owed(op, commit, helper->part, helper->parts);
-	report_step(op, "resolve", err);
-	helper->resolve_pause_ns =
-		err ? MIN_OF(MAX_OF(helper->resolve_pause_ns * 2, RESOLVE_FIRST_NS),
-			      RESOLVE_MOST_NS)
-		    : 0;
-	helper->next_resolve_ns = clock_monotonic_ns() + helper->resolve_pause_ns;
+	note_resolved(op, helper, commit_resolve_owed(op, commit, helper->part, helper->parts));
 	return true;
 }
 

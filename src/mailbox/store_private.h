@@ -17,13 +17,16 @@ struct snapshot_shard {
 	struct cached_snapshot *newest;
 	struct cached_snapshot *oldest;
 	size_t bytes;
+	struct hash_map building; /* mailbox_id -> number of the build that is under way */
+	uintptr_t builds;
+	struct condition built;
 };
 
 struct mail_helper {
 	struct mail_store *store;
 	unsigned part, parts;
 	uint64_t next_resolve_ns;
-	uint64_t resolve_pause_ns;
+	unsigned resolve_failures; /* consecutive rounds */
 };
 
 /* Mailboxes and accounts in which healing by reading has found nothing to put right, lately. */
@@ -56,6 +59,8 @@ struct mail_store {
 	size_t owed_undo_capacity;
 	struct vain_repair vain_repairs[VAIN_REPAIRS];
 	uint64_t next_sweep_ns;
+	uint64_t next_intents_ns;
+	unsigned intent_failures; /* consecutive rounds */
 	struct mail_watch *watch; /* over accounts in use */
 };
 
@@ -365,6 +370,10 @@ void report_step(struct op *op, const char *step, struct error *err);
  * the others are reported. */
 MUST_CHECK struct error *drive_intents(
 	struct op *op, struct mail_store *store, struct account_id account);
+
+/* Expunges all messages of a deleted mailbox. ERR_CANCELLED when the store stops. */
+MUST_CHECK struct error *expunge_removed(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox);
 
 /* Expunges what a COPY that did not get to its end has put into `target`; `rest` is the intent's
  * detail behind the target. Does nothing to one that may still be under way. */

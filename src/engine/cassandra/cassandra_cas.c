@@ -64,11 +64,24 @@ static struct error *bind_condition(
 	return NULL;
 }
 
+static bool is_within(struct slice key, struct key_gap gap)
+{
+	return gap.to.len && slice_compare(key, gap.from) >= 0 && slice_compare(key, gap.to) < 0;
+}
+
+static struct key_gap cleared_range(const struct cas *cas)
+{
+	return (struct key_gap){cas->cleared_from, cas->cleared_to};
+}
+
 static bool is_cleared(const struct cas *cas, const struct mutation *mutation)
 {
-	return cas->cleared_to.len && mutation->is_delete &&
-	       slice_compare(mutation->key, cas->cleared_from) >= 0 &&
-	       slice_compare(mutation->key, cas->cleared_to) < 0;
+	if (!mutation->is_delete)
+		return false;
+	for (size_t i = 0; i < cas->gap_count; i++)
+		if (is_within(mutation->key, cas->gaps[i]))
+			return true;
+	return is_within(mutation->key, cleared_range(cas));
 }
 
 static struct cql_bound bind_row(const struct table_statements *statements, struct arena *arena,
@@ -83,13 +96,13 @@ static struct cql_bound bind_row(const struct table_statements *statements, stru
 	return (struct cql_bound){statements->put, NULL, values, 3};
 }
 
-static struct cql_bound bind_range(
-	const struct table_statements *statements, struct arena *arena, const struct cas *cas)
+static struct cql_bound bind_range(const struct table_statements *statements, struct arena *arena,
+	const struct cas *cas, struct key_gap gap)
 {
 	struct cql_value *values = ARENA_ARRAY(arena, struct cql_value, 3);
 	values[0] = cql_from_bytes(cas->partition);
-	values[1] = cql_from_bytes(cas->cleared_from);
-	values[2] = cql_from_bytes(cas->cleared_to);
+	values[1] = cql_from_bytes(gap.from);
+	values[2] = cql_from_bytes(gap.to);
 	return (struct cql_bound){statements->remove_range, NULL, values, 3};
 }
 
@@ -98,11 +111,13 @@ static struct error *bind_all(struct replicated *store, struct op *op, const str
 {
 	const struct table_statements *statements = cassandra_statements(store, cas->table);
 	struct cql_bound *bound =
-		ARENA_ARRAY(&op->arena, struct cql_bound, cas->mutation_count + 2);
+		ARENA_ARRAY(&op->arena, struct cql_bound, cas->mutation_count + cas->gap_count + 2);
 	size_t count = 0;
 	TRY(bind_condition(store, op, cas, &bound[count++]));
 	if (cas->cleared_to.len)
-		bound[count++] = bind_range(statements, &op->arena, cas);
+		bound[count++] = bind_range(statements, &op->arena, cas, cleared_range(cas));
+	for (size_t i = 0; i < cas->gap_count; i++)
+		bound[count++] = bind_range(statements, &op->arena, cas, cas->gaps[i]);
 	for (size_t i = 0; i < cas->mutation_count; i++)
 		if (cas->mutations[i].key.len && !is_cleared(cas, &cas->mutations[i]))
 			bound[count++] = bind_row(statements, &op->arena, &cas->mutations[i]);
