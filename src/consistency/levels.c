@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/hash_map.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/sync.h"
@@ -30,6 +31,21 @@ PER_KIND(primary_failures, METRIC_COUNTER_LABELLED, "consistency_primary_failure
 
 static const char *const kind_names[FALLBACK_KIND_COUNT] = {
 	[FALLBACK_READ] = "read", [FALLBACK_WRITE] = "write", [FALLBACK_DELETE] = "delete"};
+
+/* The pauses between probes double from 50 ms, so this is after some ten seconds. */
+#define PROBES_REPORTED 8
+#define PROBE_PROBLEM(kind)                                                                   \
+	"probes of the primary consistency level for " kind " keep failing; check `nodetool " \
+	"status`"
+
+HEALTH_SIGNAL(read_probes, PROBES_REPORTED, PROBE_PROBLEM("reads"));
+HEALTH_SIGNAL(write_probes, PROBES_REPORTED, PROBE_PROBLEM("writes"));
+HEALTH_SIGNAL(delete_probes, PROBES_REPORTED, PROBE_PROBLEM("deletes"));
+
+static struct health_signal *const probe_health[FALLBACK_KIND_COUNT] = {
+	[FALLBACK_READ] = &read_probes,
+	[FALLBACK_WRITE] = &write_probes,
+	[FALLBACK_DELETE] = &delete_probes};
 
 struct levels_engine {
 	struct engine engine;
@@ -290,6 +306,8 @@ static struct error *send_read(struct op *op, const struct request *request, enu
 	if (level == READ_SERIAL)
 		return send_at(
 			op, request, serial_level(request->levels, request->table), &failure);
+	if (level == READ_EVERYWHERE)
+		return send_at(op, request, LEVEL_EACH_QUORUM, &failure);
 	enum level seeing = seeing_level(config, request->table);
 	bool any_does = seeing == reads->primary &&
 			(reads->fallback == LEVEL_NONE ||
@@ -554,6 +572,7 @@ static void probe_kind(struct op *op, struct levels_engine *levels, enum fallbac
 	op->deadline_ns = deadline_ns ? MIN_OF(deadline_ns, most_ns) : most_ns;
 	struct failure failure;
 	struct error *err = send_probe(op, levels, kind, &failure);
+	health_record(probe_health[kind], op, err);
 	op->deadline_ns = deadline_ns;
 	bool changed;
 	struct fallback_warning warning;
@@ -572,7 +591,10 @@ uint64_t levels_probe(struct op *op, struct engine *engine)
 	for (int kind = 0; kind < FALLBACK_KIND_COUNT; kind++) {
 		probe_kind(op, levels, kind);
 		AUTO_LOCK(&levels->lock);
-		next_ns = MIN_OF(next_ns, fallback_next_probe_ns(&levels->kinds[kind]));
+		uint64_t due_ns = fallback_next_probe_ns(&levels->kinds[kind]);
+		if (due_ns == UINT64_MAX)
+			health_clear(probe_health[kind]);
+		next_ns = MIN_OF(next_ns, due_ns);
 	}
 	return next_ns;
 }

@@ -5,6 +5,7 @@
 #include "base/metric.h"
 #include "base/world.h"
 #include "commit/unread.h"
+#include "mailbox/follow.h"
 
 /* Content last: a blob is removed when nothing has referred to it for the grace period. Reclaim
  * looks at candidates only: messages whose last place may have gone. Content is shared by the
@@ -45,6 +46,17 @@ static struct error *is_referred_to(
 	struct sharers sharers;
 	TRY(sharers_list(op, engine, blob, 1, &sharers));
 	*ret_is = sharers.count != 0;
+	return NULL;
+}
+
+/* Does any data centre know a message that shares the content? */
+static struct error *is_shared_anywhere(
+	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &blob_ref_table, key_id(&op->arena, blob.uuid), SLICE_NONE,
+		SLICE_NONE, 1, false, READ_EVERYWHERE, &rows));
+	*ret_is = rows.count != 0;
 	return NULL;
 }
 
@@ -180,6 +192,11 @@ static struct error *remove_message(
 	if (!ID_EQUAL(c->message, c->blob)) /* its own part of what it shared */
 		TRY(remove_in_time(op, store, &(struct blob_id){c->message.uuid}, 1));
 	TRY(is_referred_to(op, store->engine, c->blob, &is_shared));
+	/* A recipient that was never committed may be at home elsewhere than the delivery's other
+	 * recipients, whose references need not have arrived here. */
+	if (!is_shared && !c->has_gone && !ID_EQUAL(c->message, c->blob) &&
+		store->engine->has_remote_datacenters)
+		TRY(is_shared_anywhere(op, store->engine, c->blob, &is_shared));
 	*ret_was_last = !is_shared;
 	return NULL;
 }
@@ -292,13 +309,38 @@ static struct error *lives_by_log(
 	return NULL;
 }
 
+/* Only the account's home is sure to read all of its rows: elsewhere they lag after a cut, and live
+ * content would look deleted. So with several data centres, content whose account is not known here
+ * is not collected either. */
+static struct error *is_at_home(
+	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
+{
+	struct account_facts facts;
+	*ret_is = !store->engine->has_remote_datacenters;
+	if (*ret_is)
+		return NULL;
+	struct error *err = account_facts_get(op, store, c->account, &facts);
+	*ret_is = !err && facts.is_here;
+	c->account_is_unread = err && err->kind != ERR_NOT_FOUND;
+	return c->account_is_unread ? err : NULL;
+}
+
+static bool is_running(void *context, size_t rows)
+{
+	(void)rows;
+	const struct mail_store *store = context;
+	return !store->is_stopping;
+}
+
 /* *ret_settled: the candidate needs no further look, once its content is removed if *ret_was_last.
  */
 static struct error *reclaim_one(struct op *op, struct mail_store *store, struct candidate *c,
 	uint64_t before_us, bool *ret_was_last, bool *ret_settled)
 {
 	*ret_was_last = false;
-	TRY(is_applied(op, store, c, ret_settled));
+	TRY(is_at_home(op, store, c, ret_settled));
+	if (*ret_settled)
+		TRY(is_applied(op, store, c, ret_settled));
 	if (!*ret_settled)
 		return NULL;
 	TRY(look_at_places(op, store, c));
@@ -312,7 +354,9 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 		TRY(lives_by_log(op, store, c, &lives));
 		if (lives) {
 			metric_add(&candidates_kept, 1);
-			return repair_by_log(op, store, c->account, NULL, &report);
+			const struct solve_scope scope = {
+				.pace = is_running, .pace_context = store};
+			return repair_by_log(op, store, c->account, &scope, &report);
 		}
 	}
 	if (!is_due(c, before_us))
@@ -495,6 +539,7 @@ static struct error *reclaim_all(struct op *op, struct round *round)
 			uint32_t day = reader_u32(&reader);
 			if (day * DAY_US > round->before_us)
 				continue;
+			TRY(go_on(op, round));
 			const struct error *first = round->first;
 			struct arena_mark mark = arena_mark(&op->arena);
 			TRY(reclaim_partition(
