@@ -268,6 +268,8 @@ static struct error *build_cas(struct sending *s)
 		s->cas.cleared_from = key_account_log(arena, 0);
 		s->cas.cleared_to = key_account_log(arena, s->plan.state.trimmed + 1);
 	}
+	if (!engine_is_atomic(s->commit->engine))
+		gaps_find(arena, head, &s->cas);
 	return NULL;
 }
 

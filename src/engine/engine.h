@@ -17,6 +17,7 @@ enum read_level {
 	 * client is only shown, and nothing is decided by. */
 	READ_RELAXED,
 	READ_SERIAL, /* sees every CAS that was applied, and excludes older ones still under way */
+	READ_EVERYWHERE, /* asks a quorum of every data centre, and fails if one is cut off */
 };
 
 struct engine_row {
@@ -64,6 +65,11 @@ struct mutations {
 	struct arena *arena;
 };
 
+/* The keys with from <= key < to. */
+struct key_gap {
+	struct slice from, to;
+};
+
 /* A conditional, atomic change of one partition. Each row is named once. */
 struct cas {
 	const struct table *table; /* a CAS table */
@@ -76,6 +82,9 @@ struct cas {
 	/* Of the keys from <= key < to every row that there is is deleted by the mutations, and
 	 * none is put: an engine may delete the range instead. `to` empty: no such range. */
 	struct slice cleared_from, cleared_to;
+	/* More ranges of the same kind. */
+	const struct key_gap *gaps;
+	size_t gap_count;
 	/* Written atomically with them, whatever their partition: plain tables, and only where
 	 * engine_is_atomic() says so. */
 	const struct mutation *also;

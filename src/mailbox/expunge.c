@@ -139,6 +139,9 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 	struct expunge_result *result)
 {
 	do {
+		/* An intent makes the next start go on with it. */
+		if (e->store->is_stopping && (e->of_removed_mailbox || !uuid_is_nil(e->intent)))
+			return op_fail(op, ERR_CANCELLED, "the node is stopping");
 		struct commit_change change = {.plan = plan_expunge, .context = e};
 		struct error *err =
 			commit_healed(op, e->store, account, &change, &e->rows_are_behind);
@@ -179,121 +182,11 @@ struct error *expunge_for_intent(struct op *op, struct mail_store *store, struct
 	return expunge_all(op, &e, account, &result);
 }
 
-/* ---- Removed mailboxes ---- */
-
-struct removal {
-	struct mailbox_id mailbox;
-	struct uuid intent;
-};
-
-static struct error *plan_forget(struct op *op, struct commit_plan *plan, void *context)
+struct error *expunge_removed(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox)
 {
-	struct removal *removal = context;
-	if (!plan_mailbox(plan, removal->mailbox))
-		return NULL;
-	plan_remove_mailbox(plan, removal->mailbox);
-	plan_remove_intent(plan, removal->intent);
-	struct buf entry = log_entry_begin(&op->arena);
-	log_entry_mailbox(&entry, removal->mailbox);
-	plan_log(plan, buf_as_slice(&entry));
-	return NULL;
-}
-
-/* The map's rows of a mailbox whose messages are all gone. */
-static struct error *remove_map(struct op *op, struct mail_store *store, struct mailbox_id mailbox)
-{
-	struct slice partition = key_id(&op->arena, mailbox.uuid);
-	struct engine_rows rows;
-	TRY(engine_scan(store->engine, op, &mailbox_map_table, partition, SLICE_NONE, SLICE_NONE,
-		SIZE_MAX, false, READ_NORMAL, &rows));
-	struct mutations gone;
-	mutations_init(&gone, &op->arena);
-	for (size_t i = 0; i < rows.count; i++)
-		mutations_delete(&gone, &mailbox_map_table, partition, rows.rows[i].key,
-			rows.rows[i].version + 1);
-	return engine_write(store->engine, op, gone.items, gone.count, DURABLE);
-}
-
-static struct error *finish_removal(struct op *op, struct mail_store *store,
-	struct account_id account, const struct removal *removal)
-{
-	struct expunging e = {
-		.store = store, .mailbox = removal->mailbox, .of_removed_mailbox = true};
+	struct expunging e = {.store = store, .mailbox = mailbox, .of_removed_mailbox = true};
 	struct expunge_result result = {0};
-	struct commit_change forget = {.plan = plan_forget, .context = (void *)removal};
 	uid_set_init(&result.expunged, &op->arena);
-	struct error *err = expunge_all(op, &e, account, &result);
-	if (err && err->kind != ERR_NOT_FOUND)
-		return err;
-	TRY(remove_map(op, store, removal->mailbox));
-	return commit_run(op, store->commit, account, &forget);
-}
-
-/* ---- Intents ---- */
-
-struct open_intent {
-	struct uuid id;
-	uint8_t kind;
-	struct slice detail;
-};
-
-struct intent_list {
-	struct open_intent *items;
-	size_t count;
-};
-
-static struct error *copy_intents(struct op *op, const struct head *head, void *context)
-{
-	struct intent_list *list = context;
-	list->count = 0;
-	list->items = ARENA_ARRAY(
-		&op->arena, struct open_intent, head->intents.count ? head->intents.count : 1);
-	void *value;
-	struct hash_cursor cursor = {0};
-	while (hash_map_next(&head->intents, &cursor, NULL, &value)) {
-		struct head_intent *intent = value;
-		list->items[list->count++] = (struct open_intent){.id = intent->operation_id,
-			.kind = intent->row.kind,
-			.detail = arena_dup(&op->arena, intent->row.detail)};
-	}
-	return NULL;
-}
-
-static struct error *drive_intent(struct op *op, struct mail_store *store,
-	struct account_id account, const struct open_intent *intent)
-{
-	struct removal removal = {.intent = intent->id};
-	struct reader reader = reader_of(intent->detail);
-	if (!uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)), &removal.mailbox.uuid))
-		return op_fail(op, ERR_CORRUPT, "an intent does not name its mailbox");
-	switch ((enum intent_kind)intent->kind) {
-	case INTENT_REMOVE_MAILBOX:
-		return finish_removal(op, store, account, &removal);
-	case INTENT_UNDO_COPY:
-		return undo_copy(op, store, account, intent->id, removal.mailbox, &reader);
-	}
-	return op_fail(op, ERR_CORRUPT, "an intent of unknown kind %u", intent->kind);
-}
-
-/* What failed may be done later; what is not there any more has come to its end. */
-static bool is_worse(const struct error *err, const struct error *than)
-{
-	return err && (!than || (than->kind == ERR_NOT_FOUND && err->kind != ERR_NOT_FOUND));
-}
-
-struct error *drive_intents(struct op *op, struct mail_store *store, struct account_id account)
-{
-	struct intent_list list;
-	struct error *worst = NULL;
-	TRY(commit_read(op, store->commit, account, copy_intents, &list));
-	for (size_t i = 0; i < list.count; i++) {
-		struct error *other = drive_intent(op, store, account, &list.items[i]);
-		if (is_worse(other, worst)) {
-			struct error *err = other;
-			other = worst;
-			worst = err;
-		}
-		report_step(op, "intents", other);
-	}
-	return worst;
+	return expunge_all(op, &e, account, &result);
 }
