@@ -396,6 +396,23 @@ size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any)
 	return left;
 }
 
+struct error *commit_apply_now(struct op *op, struct commit *commit, struct account_id id)
+{
+	struct account_static state;
+	struct turn turn;
+	struct mutations rows;
+	TRY(commit_read_state(op, commit, id, &state));
+	if (state.applied == state.modseq || !commit_is_at_home(commit->engine, &state))
+		return NULL;
+	struct arena_mark mark = arena_mark(&op->arena);
+	mutations_init(&rows, &op->arena);
+	begin_turn(op, commit, id, &turn, &rows);
+	write_turns(op, commit, &turn, 1, &rows);
+	struct error *err = turn.err ? turn.err : note_applied(op, commit, &turn);
+	account_put(commit, turn.account);
+	return op_release(op, mark, err);
+}
+
 struct sweep_note {
 	struct commit *commit;
 	uint64_t since_ns; /* the sweep before this one */

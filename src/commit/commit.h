@@ -267,6 +267,11 @@ MUST_CHECK struct error *plan_find_once(struct op *op, struct commit_plan *plan,
  * *ret_is_any: any were due; NULL: it does not matter. Several threads may do it at once. */
 size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any);
 
+/* Writes the account's pending projections now, whichever node committed them. It does nothing
+ * outside the account's home. */
+MUST_CHECK struct error *commit_apply_now(
+	struct op *op, struct commit *commit, struct account_id account);
+
 /* Finds accounts that a crash left with unapplied log rows, by the `dirty` slices that have ended.
  */
 MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);

@@ -67,7 +67,7 @@ static struct error *heal(struct op *op, struct mail_store *store, struct accoun
 	unsigned parts, bool *ret_healed)
 {
 	struct solve_report report = {0};
-	struct solve_scope scope = {.parts = parts};
+	struct solve_scope scope = {.parts = parts, .leaves_pending = true};
 	*ret_healed = false;
 	if (is_vain(store, account.uuid))
 		return NULL;

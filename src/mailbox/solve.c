@@ -273,6 +273,10 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
 	if (scope->parts & SOLVE_ROWS) {
 		TRY(take_home(op, store, account));
+		/* Rows of changes that are not applied yet cannot be judged, and another node may
+		 * take half a minute to record that it has applied them. */
+		if (!scope->leaves_pending)
+			TRY(commit_apply_now(op, store->commit, account));
 		TRY(repair(op, &all));
 		uint64_t checked = inout_report->rows.checked;
 		TRY(solve_grants(op, store, account, inout_report));

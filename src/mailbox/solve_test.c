@@ -94,6 +94,23 @@ static void a_sound_account_has_nothing_to_solve(void **state)
 	assert_int_equal(report.content_lost, 0);
 }
 
+/* The other node has written the rows, and has not yet recorded that in a commit. */
+static void the_first_solve_repairs_rows_of_another_nodes_latest_commit(void **state)
+{
+	struct world w = {0};
+	mail_world_open(&w.mail, memory_engine_new(false), NULL, 0);
+	mail_world_make_account(&w.mail, SLICE("a@example.org"));
+	append(&w);
+	w.inbox = mail_world_status(&w.mail, "INBOX").id;
+	commit_apply_owed(&w.mail.op, mail_store_commit(w.mail.store), NULL);
+	mail_world_restart(&w.mail);
+	write_row(&w, 1, NULL);
+	assert_int_equal(solve(&w).rows.fixed, 1);
+	mail_world_commit_nothing(&w.mail);
+	assert_int_equal(solve(&w).rows.fixed, 0);
+	mail_world_close(&w.mail);
+}
+
 struct meanwhile {
 	struct world *world;
 	int steps_left;
@@ -1057,6 +1074,7 @@ int main(void)
 		SCENARIO(a_place_counts_though_the_row_of_its_mailbox_is_lost),
 		SCENARIO(an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other),
 		SCENARIO(an_account_in_use_is_put_right_though_nobody_reads_it),
+		cmocka_unit_test(the_first_solve_repairs_rows_of_another_nodes_latest_commit),
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
 		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),

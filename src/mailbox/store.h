@@ -88,7 +88,8 @@ struct solve_scope {
 	 * ERR_CANCELLED, what was put right until then stays so. NULL: as fast as it goes. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
-	bool keeps_old; /* summaries of an older format */
+	bool leaves_pending; /* changes that are not applied yet are skipped */
+	bool keeps_old;      /* summaries of an older format */
 };
 
 /* As mail_store_solve, of some parts; adds to the report, to which an error has added what was done

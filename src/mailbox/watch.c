@@ -103,7 +103,7 @@ struct error *mail_store_tend(struct op *op, struct mail_store *store, struct ac
 	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_PLACES;
 	if (!store->engine->is_shared)
 		scope.parts |= SOLVE_STRAYS;
-	scope.keeps_old = true;
+	scope.keeps_old = scope.leaves_pending = true;
 	struct error *err = mail_store_solve_parts(op, store, account, &scope, &solved);
 	if (!err)
 		err = mail_store_fill_summaries(op, store, account, &scope, &filled);
