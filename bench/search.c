@@ -21,7 +21,7 @@
 #include "format/find_text.h"
 #include "format/mime.h"
 #include "index/fts5/fts5.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 #include "search/search.h"
 
 #define WORDS 20000

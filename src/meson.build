@@ -2,13 +2,15 @@
 # `concurrent_tests` (names of unit tests that run threads: they run under ThreadSanitizer too).
 # `engine_tests` are built here and run by tests/engines, which starts what they need.
 sources = []
+holdfastd_sources = []
+holdfastctl_sources = []
+testing_sources = []
 unit_tests = {}
 concurrent_tests = []
 fuzz_targets = {}
 engine_tests = {}
 
-# Lowest layer first; a folder is built once it has a meson.build.
-fs = import('fs')
+# Lowest layer first.
 folders = [
   'base',
   'format',
@@ -29,24 +31,33 @@ folders = [
   'bus/rabbitmq',
   'consistency',
   'backup',
+  'cluster',
   'commit',
-  'mailbox',
-  'account',
+  'mail/model',
+  'mail/snapshot',
+  'mail/store',
+  'mail/vault',
+  'mail/repair',
+  'mail/gc',
   'search',
+  'directory',
+  'auth',
   'consumer',
-  'import',
+  'migrate',
   'task',
   'delivery',
   'front/imap',
   'front/smtp',
   'front/pop3',
   'front/admin',
-  'app',
+  'config',
+  'runtime',
+  'holdfastd',
+  'holdfastctl',
+  'testing',
 ]
 foreach folder : folders
-  if fs.exists(folder / 'meson.build')
-    subdir(folder)
-  endif
+  subdir(folder)
 endforeach
 
 holdfast = static_library(
@@ -56,9 +67,18 @@ holdfast = static_library(
   dependencies: dependencies,
 )
 
+# Test doubles and contract suites. The two programs never link this.
+testing = static_library(
+  'testing',
+  testing_sources,
+  include_directories: includes,
+  dependencies: dependencies + [cmocka],
+  build_by_default: false,
+)
+
 holdfastd = executable(
   'holdfastd',
-  'app/main.c',
+  holdfastd_sources,
   include_directories: includes,
   link_with: holdfast,
   dependencies: dependencies,
@@ -68,12 +88,7 @@ holdfastd = executable(
 
 executable(
   'holdfastctl',
-  files('app/ctl.c', 'app/ctl_backup.c', 'app/ctl_client.c', 'app/ctl_export.c', 'app/ctl_import.c', 'app/ctl_import_imap.c',
-    'app/ctl_letters.c', 'app/ctl_password.c', 'app/ctl_progress.c', 'app/ctl_restore.c',
-    'app/ctl_offline.c', 'app/ctl_salvage.c',
-    'app/ctl_schema.c', 'app/ctl_table.c', 'app/ctl_users.c',
-    'app/ctl_vault.c',
-    'app/import.c', 'app/maildir_keywords.c', 'app/mbox_file.c'),
+  holdfastctl_sources,
   include_directories: includes,
   link_with: holdfast,
   dependencies: dependencies,
@@ -86,7 +101,7 @@ foreach name, file : unit_tests
     'test_' + name,
     file,
     include_directories: includes,
-    link_with: holdfast,
+    link_with: [testing, holdfast],
     dependencies: dependencies + [cmocka],
   )
   test(
@@ -107,7 +122,7 @@ foreach name, file : engine_tests
     'test_' + name,
     file,
     include_directories: includes,
-    link_with: holdfast,
+    link_with: [testing, holdfast],
     dependencies: dependencies + [cmocka],
   )
 endforeach
@@ -118,7 +133,7 @@ if get_option('fuzz')
       'fuzz_' + name,
       file,
       include_directories: includes,
-      link_with: holdfast,
+      link_with: [testing, holdfast],
       dependencies: dependencies,
       link_args: '-fsanitize=fuzzer',
     )

@@ -5,9 +5,9 @@
 #include "backup/checkpoint.h"
 #include "backup/folder.h"
 #include "base/clock.h"
-#include "base/scratch.h"
-#include "base/test.h"
-#include "engine/memory.h"
+#include "testing/scratch.h"
+#include "testing/test.h"
+#include "testing/engine_memory.h"
 #include "engine/rocksdb.h"
 #include "schema/tables.h"
 

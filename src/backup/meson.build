@@ -9,8 +9,9 @@ sources += files(
 )
 
 unit_tests += {
-  'backup': [files('backup_test.c'), scratch],
+  'backup': files('backup_test.c'),
 }
+
 fuzz_targets += {
   'manifest': files('manifest_fuzz.c'),
 }

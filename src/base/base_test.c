@@ -3,7 +3,7 @@
 
 #include "base/metric.h"
 #include "base/steps.h"
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/buf.h"
 #include "base/clock.h"

@@ -1,6 +1,6 @@
 #include "base/health.h"
 
-#include "base/test.h"
+#include "testing/test.h"
 
 HEALTH_SIGNAL(store, 2, "The store is unavailable");
 

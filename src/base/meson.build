@@ -19,9 +19,6 @@ sources += files(
   'uuid.c',
 )
 
-# For tests.
-scratch = files('scratch.c')
-
 unit_tests += {
   'base': files('base_test.c'),
   'health': files('health_test.c'),

@@ -1,10 +1,10 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/random.h"
 #include "base/sync.h"
 #include "blob/blob_cache.h"
-#include "blob/contract.h"
-#include "engine/memory.h"
+#include "testing/blob_contract.h"
+#include "testing/engine_memory.h"
 
 /* A store that counts what it is asked for, over one in the memory engine. */
 struct counting {

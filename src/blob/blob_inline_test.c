@@ -1,14 +1,14 @@
 /* Small content among the rows of its message, the rest in a store below. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
-#include "base/scratch.h"
+#include "testing/scratch.h"
 #include "blob/blob_inline.h"
 #include "blob/blob_sealed.h"
-#include "blob/contract.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
-#include "engine/rocksdb_scratch.h"
+#include "testing/blob_contract.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/rocksdb_scratch.h"
 
 #define LIMIT 4096
 

@@ -1,11 +1,11 @@
 /* The suite of all blob stores, and what is S3's own, on a gateway that tests/engines starts. It is
  * told of by HOLDFAST_S3_ENDPOINT, _BUCKET, _ACCESS_KEY and _SECRET_FILE. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/clock.h"
 #include "blob/blob_s3.h"
-#include "blob/contract.h"
+#include "testing/blob_contract.h"
 #include "wire/s3/s3_private.h"
 
 static struct blob_s3_config config = {

@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <limits.h>
 #include <sys/syscall.h>
@@ -7,9 +7,9 @@
 #include "base/clock.h"
 #include "blob/blob_by_size.h"
 #include "blob/blob_sealed.h"
-#include "blob/contract.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
+#include "testing/blob_contract.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
 
 static struct engine *engine;
 static char folder[64] = "/tmp/holdfast-blob-test-XXXXXX";

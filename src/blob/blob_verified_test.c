@@ -1,9 +1,9 @@
 #include "blob/blob_verified.h"
 
 #include "base/clock.h"
-#include "base/test.h"
-#include "blob/contract.h"
-#include "engine/memory.h"
+#include "testing/test.h"
+#include "testing/blob_contract.h"
+#include "testing/engine_memory.h"
 
 #define LARGE (KIB(700) + 5) /* one row of the store below */
 

@@ -1,8 +1,8 @@
 #include "blob/installation.h"
 
 #include "base/sync.h"
-#include "base/test.h"
-#include "engine/memory.h"
+#include "testing/test.h"
+#include "testing/engine_memory.h"
 
 #define NODES 8
 #define ROUNDS 20

@@ -15,19 +15,19 @@ sources += files(
 )
 
 unit_tests += {
-  'blob': files('blob_test.c', 'contract.c'),
-  'blob_cache': files('blob_cache_test.c', 'contract.c'),
-  'blob_inline': [files('blob_inline_test.c', 'contract.c'), rocksdb_scratch],
+  'blob': files('blob_test.c'),
+  'blob_cache': files('blob_cache_test.c'),
+  'blob_inline': files('blob_inline_test.c'),
   'blob_installation': files('installation_test.c'),
   'blob_seal': files('seal_test.c'),
-  'blob_verified': files('blob_verified_test.c', 'contract.c'),
+  'blob_verified': files('blob_verified_test.c'),
 }
 concurrent_tests += ['blob_cache']
 
-engine_tests += {
-  'blob_s3': files('blob_s3_gateway_test.c', 'contract.c'),
-}
-
 fuzz_targets += {
   'seal': files('seal_fuzz.c'),
+}
+
+engine_tests += {
+  'blob_s3': files('blob_s3_gateway_test.c'),
 }

@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "blob/seal.h"
 

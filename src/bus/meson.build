@@ -1,13 +1,12 @@
 sources += files(
   'bus.c',
-  'fault.c',
   'hint_format.c',
   'local.c',
   'outbox.c',
 )
 
 unit_tests += {
-  'bus': files('bus_test.c', 'contract.c'),
+  'bus': files('bus_test.c'),
 }
 concurrent_tests += ['bus']
 

@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/clock.h"
 #include "base/world.h"

@@ -1,6 +1,6 @@
 /* The accounts that a consumer is behind with, without threads. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "bus/local.h"
 #include "consumer/consumer_private.h"

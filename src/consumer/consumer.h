@@ -8,7 +8,7 @@
 
 #include "base/setting.h"
 #include "bus/bus.h"
-#include "mailbox/mailbox.h"
+#include "mail/store/mailbox.h"
 #include "schema/tables.h"
 #include "search/search.h"
 
@@ -24,7 +24,7 @@ struct consumer_event {
 	struct slice address; /* of the account; a dead letter's is as it was called then */
 	uint64_t modseq;
 	struct uuid operation_id;
-	struct slice entry; /* mailbox/log_entry.h */
+	struct slice entry; /* mail/model/log_entry.h */
 };
 
 enum delivery {

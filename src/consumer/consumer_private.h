@@ -8,7 +8,7 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "consumer/consumer.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 struct consumer_config {
 	uint64_t tries;          /* of one event, before it is given up on */

@@ -1,15 +1,15 @@
 /* Consumers over an engine that fails as engines fail. The realtime clock, by which tries are put
  * off, is moved by hand. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/metric.h"
-#include "bus/fault.h"
+#include "testing/bus_fault.h"
 #include "bus/local.h"
 #include "consumer/consumer_private.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
-#include "mailbox/mail_world.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)
 #define SEEN_MOST 500

@@ -1,13 +1,13 @@
 /* Messages that the search index does not take, over an index that is picky. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
-#include "base/scratch.h"
+#include "testing/scratch.h"
 #include "consumer/consumer_private.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
 #include "index/fts5/fts5.h"
-#include "mailbox/mail_world.h"
+#include "testing/mail_world.h"
 
 #define PATIENCE_NS (20 * NS_PER_S)
 

@@ -1,8 +1,8 @@
 sources += files(
+  'backlog.c',
   'cursor.c',
   'left_out.c',
   'letters.c',
-  'backlog.c',
   'runner.c',
   'turn.c',
   'usage.c',
@@ -12,10 +12,10 @@ sources += files(
 )
 
 unit_tests += {
+  'consumer': files('consumer_test.c'),
   'consumer_backlog': files('backlog_test.c'),
-  'consumer_left_out': [files('left_out_test.c'), mail_world, scratch],
-  'consumer': [files('consumer_test.c'), mail_world],
-  'webhook': [files('webhook_test.c'), mail_world],
+  'consumer_left_out': files('left_out_test.c'),
+  'webhook': files('webhook_test.c'),
 }
 concurrent_tests += ['consumer', 'consumer_left_out']
 

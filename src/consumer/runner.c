@@ -6,7 +6,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 
 METRIC_COUNTER(troubles, "consumer_troubles_total",
 	"Turns of consumers that ended because the store did not answer");

@@ -1,8 +1,8 @@
 #include "consumer/usage.h"
 
 #include "base/clock.h"
-#include "mailbox/follow.h"
-#include "mailbox/store.h"
+#include "mail/store/follow.h"
+#include "mail/store/store.h"
 
 static struct {
 	bool is_on;

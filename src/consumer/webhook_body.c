@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "consumer/webhook.h"
-#include "mailbox/log_entry.h"
+#include "mail/model/log_entry.h"
 
 /* What a webhook is told of one commit. */
 

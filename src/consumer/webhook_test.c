@@ -1,14 +1,14 @@
 /* What webhooks are told to do, and what they say. The receiver is tests/test_webhooks.py's. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <jansson.h>
 
 #include "consumer/usage.h"
 #include "consumer/webhook_private.h"
-#include "engine/memory.h"
-#include "mailbox/follow.h"
-#include "mailbox/mail_world.h"
+#include "testing/engine_memory.h"
+#include "mail/store/follow.h"
+#include "testing/mail_world.h"
 
 struct world {
 	struct mail_world m;

@@ -7,7 +7,7 @@
 #include "base/steps.h"
 #include "delivery/same_delivery.h"
 #include "delivery/smtp_envelope.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages put into a mailbox by delivery");
 METRIC_COUNTER(delivered_before, "deliveries_repeated_total",

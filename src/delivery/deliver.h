@@ -4,8 +4,8 @@
  * topmost Received field has an id is recognised by its idempotency key and gives one copy. Other
  * mail has no key: equal bytes may be two intended mails. */
 
-#include "account/account.h"
-#include "mailbox/mailbox.h"
+#include "directory/account.h"
+#include "mail/store/mailbox.h"
 
 struct delivery_service {
 	struct accounts *accounts;

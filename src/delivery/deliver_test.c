@@ -1,13 +1,13 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <stdlib.h>
 
-#include "account/accounts.h"
+#include "directory/accounts.h"
 #include "delivery/deliver.h"
 #include "delivery/smtp_envelope.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
-#include "mailbox/mail_world.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
 
 struct world {
 	struct mail_world mail;

@@ -5,9 +5,10 @@ sources += files(
 )
 
 unit_tests += {
-  'deliver': [files('deliver_test.c'), mail_world],
+  'deliver': files('deliver_test.c'),
   'same_delivery': files('same_delivery_test.c'),
 }
+
 fuzz_targets += {
   'same_delivery': files('same_delivery_fuzz.c'),
 }

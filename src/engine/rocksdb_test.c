@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/test.h"
-#include "engine/contract.h"
+#include "testing/test.h"
+#include "testing/engine_contract.h"
 #include "engine/rocksdb_private.h"
 #include "schema/tables.h"
 

@@ -1,7 +1,7 @@
 /* Wrong bytes of a row are never taken for the row. */
 
-#include "base/test.h"
-#include "engine/memory.h"
+#include "testing/test.h"
+#include "testing/engine_memory.h"
 #include "engine/seal.h"
 #include "schema/tables.h"
 

@@ -5,8 +5,8 @@
 #include <rocksdb/c.h>
 #include <stdio.h>
 
-#include "base/scratch.h"
-#include "base/test.h"
+#include "testing/scratch.h"
+#include "testing/test.h"
 #include "engine/rocksdb_files.h"
 
 #define WRITES 12

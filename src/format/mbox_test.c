@@ -1,6 +1,6 @@
 #include "format/mbox.h"
 
-#include "base/test.h"
+#include "testing/test.h"
 
 struct world {
 	struct arena arena;

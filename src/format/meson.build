@@ -1,8 +1,7 @@
 sources += files(
-  'base_subject.c',
-  'thread.c',
   'address.c',
   'attachments.c',
+  'base_subject.c',
   'bodystructure.c',
   'charset.c',
   'date.c',
@@ -19,32 +18,33 @@ sources += files(
   'imap_url.c',
   'mbox.c',
   'mime.c',
+  'mime_field.c',
   'mime_settings.c',
   'preview.c',
-  'mime_field.c',
   'search_texts.c',
   'search_words.c',
   'section.c',
   'summary.c',
+  'thread.c',
   'utf7.c',
 )
 
 unit_tests += {
-  'threads': files('thread_test.c'),
-  'format_attachments': files('attachments_test.c'),
   'format_address': files('address_test.c'),
+  'format_attachments': files('attachments_test.c'),
   'format_date': files('date_test.c'),
   'format_header': files('header_test.c'),
   'format_html': files('html_test.c'),
-  'format_mime_field': files('mime_field_test.c'),
   'format_imap_url': files('imap_url_test.c'),
   'format_mbox': files('mbox_test.c'),
+  'format_mime_field': files('mime_field_test.c'),
   'format_preview': files('preview_test.c'),
   'format_search_texts': files('search_texts_test.c'),
   'format_search_words': files('search_words_test.c'),
   'format_section': files('section_test.c'),
   'format_summary': files('summary_test.c'),
   'format_text': files('text_test.c'),
+  'threads': files('thread_test.c'),
 }
 
 fuzz_targets += {

@@ -1,1 +1,3 @@
-sources += files('index.c')
+sources += files(
+  'index.c',
+)

@@ -47,8 +47,8 @@ struct account_mailbox {
 	uint32_t special_use;
 	uint64_t created_modseq;
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
-	struct slice acl;                  /* what others may do: mailbox/acl.h */
-	struct slice former_uidvalidities; /* mailbox/uidvalidity.h */
+	struct slice acl;                  /* what others may do: mail/store/acl.h */
+	struct slice former_uidvalidities; /* mail/store/uidvalidity.h */
 };
 
 struct account_log {
@@ -123,7 +123,7 @@ extern const struct row_type mailbox_message_row;
 
 struct mailbox_map {
 	uint64_t as_of;
-	struct slice chunk; /* mailbox/map.h */
+	struct slice chunk; /* mail/snapshot/map.h */
 };
 
 extern const struct table mailbox_map_table;
@@ -348,7 +348,7 @@ struct node {
 
 struct node_steps {
 	struct slice name;  /* the node's */
-	struct slice notes; /* as consistency/trail.c writes them */
+	struct slice notes; /* as cluster/trail.c writes them */
 	uint32_t left_out;  /* there was no room for so many */
 	struct slice sent;  /* how each of them went out to the store */
 };

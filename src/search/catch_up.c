@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 METRIC_COUNTER(documents, "index_documents_total", "Messages whose text was put into an index");
 METRIC_COUNTER(places, "index_places_total", "Places of messages put into an index");

@@ -1,19 +1,19 @@
 /* An index that is told of changes by a work group on the bus, which may lose, double and reorder
  * what it says. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/scratch.h"
-#include "bus/fault.h"
+#include "testing/scratch.h"
+#include "testing/bus_fault.h"
 #include "bus/local.h"
-#include "engine/memory.h"
+#include "testing/engine_memory.h"
 #include "index/fts5/fts5.h"
-#include "mailbox/mail_world.h"
+#include "testing/mail_world.h"
 #include "search/search_private.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)

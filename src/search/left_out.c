@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 
 METRIC_COUNTER(refusals, "index_refused_total",
 	"Messages that an index takes neither now nor later: searches read them");

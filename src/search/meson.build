@@ -12,8 +12,8 @@ sources += files(
 )
 
 unit_tests += {
-  'search': [files('search_test.c'), mail_world, scratch],
+  'search': files('search_test.c'),
+  'search_hints': files('hints_test.c'),
   'search_tika': files('tika_test.c'),
-  'search_hints': [files('hints_test.c'), mail_world, scratch],
 }
 concurrent_tests += ['search', 'search_hints']

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 METRIC_COUNTER(found, "index_found_behind_total",
 	"Accounts that a look at the notes found the nodes' common index behind with");

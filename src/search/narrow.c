@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 METRIC_COUNTER_LABELLED(
 	narrowed, "search_texts_total", "Texts that were searched for", "path=\"index\"");

@@ -6,7 +6,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 METRIC_COUNTER(failures, "index_failures_total", "Turns of the indexer that failed");
 HEALTH_SIGNAL(notes_fail, 3,

@@ -8,7 +8,7 @@
 #include "base/setting.h"
 #include "bus/bus.h"
 #include "index/index.h"
-#include "mailbox/mailbox.h"
+#include "mail/store/mailbox.h"
 
 struct search;
 

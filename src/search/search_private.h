@@ -5,7 +5,7 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "format/attachments.h"
-#include "mailbox/in_use.h"
+#include "mail/repair/in_use.h"
 #include "search/search.h"
 #include "search/tika.h"
 

@@ -1,18 +1,18 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "base/scratch.h"
-#include "engine/memory.h"
+#include "testing/scratch.h"
+#include "testing/engine_memory.h"
 #include "format/charset.h"
 #include "format/find_text.h"
 #include "format/header.h"
 #include "index/fts5/fts5.h"
-#include "mailbox/follow.h"
-#include "mailbox/mail_world.h"
+#include "mail/store/follow.h"
+#include "testing/mail_world.h"
 #include "search/search_private.h"
 
 struct world {

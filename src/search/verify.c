@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 METRIC_COUNTER(mended, "index_entries_mended_total",
 	"Entries of indexes that differed from their messages and were put right");

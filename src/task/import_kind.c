@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "import/import.h"
+#include "migrate/import.h"
 
 /* Mail from and to another server: what a run keeps open is `import`'s. */
 

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "mailbox/follow.h"
+#include "mail/store/follow.h"
 
 /* ---- What is put into a report ---- */
 

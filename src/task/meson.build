@@ -8,6 +8,6 @@ sources += files(
 )
 
 unit_tests += {
-  'task': [files('task_test.c'), mail_world, rocksdb_scratch],
+  'task': files('task_test.c'),
 }
-concurrent_tests += 'task'
+concurrent_tests += ['task']

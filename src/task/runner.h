@@ -2,9 +2,9 @@
 
 /* The threads of a node that run tasks. */
 
-#include "account/account.h"
+#include "directory/account.h"
 #include "base/setting.h"
-#include "consistency/nodes.h"
+#include "cluster/nodes.h"
 
 struct task_runner;
 struct accounts;

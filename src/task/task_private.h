@@ -2,9 +2,9 @@
 
 /* Inside task/ only. */
 
-#include "account/accounts.h"
+#include "directory/accounts.h"
 #include "base/sync.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 #include "search/search.h"
 #include "task/runner.h"
 #include "task/task.h"

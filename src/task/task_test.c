@@ -6,12 +6,12 @@
 #include "base/byte_cache.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/scratch.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
-#include "engine/rocksdb_scratch.h"
+#include "testing/scratch.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/rocksdb_scratch.h"
 #include "index/fts5/fts5.h"
-#include "mailbox/mail_world.h"
+#include "testing/mail_world.h"
 
 /* RocksDB is not built with ThreadSanitizer, which then sees its memory and not its locks. */
 const char *__tsan_default_suppressions(void);

@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/test.h"
+#include "testing/test.h"
 #include "consistency/levels.h"
 #include "engine/cassandra/cassandra.h"
-#include "engine/contract.h"
+#include "testing/engine_contract.h"
 #include "schema/tables.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)

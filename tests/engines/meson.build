@@ -8,9 +8,9 @@ executable(
 )
 executable(
   'cassandra_contract',
-  files('cassandra_contract.c', '../../src/engine/contract.c'),
+  'cassandra_contract.c',
   include_directories: includes,
-  link_with: holdfast,
+  link_with: [testing, holdfast],
   dependencies: dependencies + [cmocka],
 )
 executable(

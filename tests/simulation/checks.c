@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "engine/engine.h"
-#include "mailbox/vault.h"
+#include "mail/vault/vault.h"
 
 #define DAY_NS (86400 * NS_PER_S)
 

@@ -5,8 +5,8 @@
 
 #include "consistency/ledger.h"
 #include "blob/blob.h"
-#include "mailbox/acl.h"
-#include "mailbox/store.h"
+#include "mail/store/acl.h"
+#include "mail/store/store.h"
 
 #define NODES 2
 #define CLIENTS_MAX 8

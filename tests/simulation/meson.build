@@ -2,6 +2,6 @@ executable(
   'simulation',
   files('checks.c', 'clients.c', 'fibers.c', 'simulation.c', 'worlds.c'),
   include_directories: [includes, include_directories('..')],
-  link_with: holdfast,
+  link_with: [testing, holdfast],
   dependencies: dependencies,
 )

@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "consistency/levels.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
-#include "engine/model.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/engine_model.h"
 #include "simulation/fibers.h"
 
 static const struct levels_config levels_by_centres[] = {

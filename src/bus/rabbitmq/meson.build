@@ -8,5 +8,5 @@ sources += files(
 )
 
 engine_tests += {
-  'bus_rabbitmq': files('rabbitmq_broker_test.c', '../contract.c'),
+  'bus_rabbitmq': files('rabbitmq_broker_test.c'),
 }

@@ -1,7 +1,7 @@
 /* Over a real broker: the contract, and what others may do to exchange and queues.
  * HOLDFAST_RABBITMQ: host:port of one, user and password guest. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <sys/time.h>
 
@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "bus/contract.h"
+#include "testing/bus_contract.h"
 #include "bus/rabbitmq/rabbitmq.h"
 
 #define PREFETCH 50

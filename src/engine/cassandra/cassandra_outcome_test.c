@@ -1,6 +1,6 @@
 /* What is known when Cassandra, or the way to it, has failed. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "engine/cassandra/cassandra_private.h"
 

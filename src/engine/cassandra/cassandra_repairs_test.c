@@ -1,6 +1,6 @@
 /* Which repair runs add up to a repair of the whole keyspace. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "engine/cassandra/cassandra_repairs.h"
 #include "schema/tables.h"

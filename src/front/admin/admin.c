@@ -15,7 +15,7 @@
 #include "base/sync.h"
 #include "front/admin/admin_private.h"
 #include "front/admin/admin_token.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 #include "net/relay.h"
 
 #define UPLOAD_MAX MIB(1)

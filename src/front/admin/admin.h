@@ -4,7 +4,7 @@
  * root may use, and over HTTP and HTTPS for who has a token. holdfastctl speaks to nothing but the
  * socket. */
 
-#include "account/account.h"
+#include "directory/account.h"
 #include "base/setting.h"
 #include "consistency/ledger.h"
 

@@ -1,11 +1,11 @@
-#include "account/password.h"
+#include "auth/password.h"
 #include "base/clock.h"
-#include "consistency/nodes.h"
+#include "cluster/nodes.h"
 #include "front/admin/admin_private.h"
 #include "front/admin/admin_token.h"
-#include "import/import.h"
-#include "mailbox/follow.h"
-#include "mailbox/store.h"
+#include "migrate/import.h"
+#include "mail/store/follow.h"
+#include "mail/store/store.h"
 #include "session/session.h"
 
 /* Where the name stands in "v1/users/{address}" and the like. */

@@ -3,9 +3,9 @@
 #include "base/clock.h"
 #include "commit/commit.h"
 #include "consistency/levels.h"
-#include "consistency/nodes.h"
+#include "cluster/nodes.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 
 /* ---- levels ---- */
 

@@ -6,7 +6,7 @@
 #include "consumer/consumer.h"
 #include "consumer/usage.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/log_entry.h"
+#include "mail/model/log_entry.h"
 
 /* Of one request on many letters; what is left is for the next one. */
 #define GROUP_NS (5 * NS_PER_S)

@@ -1,7 +1,7 @@
 #include "base/digest.h"
 #include "front/admin/admin_private.h"
-#include "import/import.h"
-#include "mailbox/store.h"
+#include "migrate/import.h"
+#include "mail/store/store.h"
 #include "task/runner.h"
 #include "task/task.h"
 

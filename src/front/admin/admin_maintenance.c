@@ -4,7 +4,7 @@
 #include "front/admin/admin_maintenance.h"
 
 #include "base/clock.h"
-#include "mailbox/uidvalidity.h"
+#include "mail/store/uidvalidity.h"
 
 #define REQUEST_NS (20 * NS_PER_S)
 

@@ -1,9 +1,9 @@
 #include "base/digest.h"
 #include "format/encoding.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/snapshot.h"
-#include "mailbox/store.h"
-#include "mailbox/keywords.h"
+#include "mail/snapshot/snapshot.h"
+#include "mail/store/store.h"
+#include "mail/store/keywords.h"
 
 /* Single messages of an account: for import, and for whoever compares what came with what is
  * there. */

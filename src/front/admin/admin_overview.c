@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
-#include "consistency/nodes.h"
+#include "cluster/nodes.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 #include "net/net.h"
 #include "task/task.h"
 

@@ -4,7 +4,7 @@
 #include "base/metric.h"
 #include "bus/bus.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 
 static const char *const lives[] = {"alive", NULL};
 static const struct admin_field alive_fields[] = {

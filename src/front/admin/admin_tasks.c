@@ -1,5 +1,5 @@
 #include "front/admin/admin_private.h"
-#include "mailbox/store.h"
+#include "mail/store/store.h"
 #include "task/runner.h"
 #include "task/task.h"
 

@@ -5,14 +5,14 @@
 #include "base/clock.h"
 #include "base/steps.h"
 #include "commit/commit.h"
-#include "consistency/trail.h"
+#include "cluster/trail.h"
 #include "format/charset.h"
 #include "format/header.h"
 #include "format/summary.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/named.h"
-#include "mailbox/store.h"
-#include "mailbox/vault.h"
+#include "mail/store/named.h"
+#include "mail/store/store.h"
+#include "mail/vault/vault.h"
 #include "search/search.h"
 
 /* An answer comes in this time. If it has not found the mail by then it says where to go on. */

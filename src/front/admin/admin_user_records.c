@@ -1,8 +1,8 @@
 /* Many users at a time, with the hashes of their passwords: moving them from another server, or to
  * another Holdfast. */
 
-#include "account/foreign_hash.h"
-#include "account/password.h"
+#include "auth/foreign_hash.h"
+#include "auth/password.h"
 #include "base/sync.h"
 #include "front/admin/admin_private.h"
 

@@ -1,7 +1,7 @@
 #include "format/envelope_texts.h"
 #include "front/admin/admin_private.h"
-#include "mailbox/store.h"
-#include "mailbox/vault.h"
+#include "mail/store/store.h"
+#include "mail/vault/vault.h"
 
 /* "v1/users/{account}/vault/{message}": an address or an account's id, and a message's. */
 #define ACCOUNT(request) ((request)->parts[2])

@@ -29,10 +29,6 @@ sources += files(
   'admin_work.c',
 )
 
-unit_tests += {
-  'admin': files('admin_test.c'),
-}
-
 page_files = files(
   'page/index.html',
   'page/app.css',
@@ -51,3 +47,7 @@ sources += custom_target(
   input: page_files,
   command: [find_program('../../../tools/embed'), '@OUTPUT@', '@INPUT@'],
 )
+
+unit_tests += {
+  'admin': files('admin_test.c'),
+}

@@ -6,10 +6,10 @@
 #include "base/metric.h"
 #include "front/imap/imap_limit.h"
 #include "front/imap/imap_live.h"
-#include "front/imap/imap_metadata.h"
-#include "front/imap/imap_notify.h"
+#include "front/imap/cmd/imap_metadata.h"
+#include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "front/imap/imap_sort_keys.h"
+#include "front/imap/cmd/imap_sort_keys.h"
 #include "session/watch.h"
 
 METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands run");

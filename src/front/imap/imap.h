@@ -2,7 +2,7 @@
 
 /* The IMAP front end: IMAP4rev1 (RFC 3501), IMAP4rev2 (RFC 9051) and their extensions. */
 
-#include "account/account.h"
+#include "directory/account.h"
 #include "base/setting.h"
 #include "search/search.h"
 #include "session/session.h"

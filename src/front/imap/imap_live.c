@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "format/imap_string.h"
-#include "front/imap/imap_notify.h"
+#include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 
 /* The keys are kept as they were written, and parsed anew for each update. */

@@ -2,7 +2,7 @@
 
 /* Searches whose result is kept up to date (RFC 5267 4.3). Included only inside front/imap. */
 
-#include "front/imap/imap_search.h"
+#include "front/imap/cmd/imap_search.h"
 
 /* Of one session. */
 #define LIVE_SEARCHES_MAX 8

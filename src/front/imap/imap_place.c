@@ -1,4 +1,4 @@
-#include "account/account.h"
+#include "directory/account.h"
 #include "front/imap/imap_private.h"
 
 const char *imap_other_users = "Other Users";

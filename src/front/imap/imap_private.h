@@ -3,11 +3,11 @@
 /* What the commands of a session share. Included only inside front/imap. */
 
 #include "front/imap/imap.h"
-#include "front/imap/imap_framer.h"
-#include "front/imap/imap_parser.h"
+#include "front/imap/parse/imap_framer.h"
+#include "front/imap/parse/imap_parser.h"
 #include "front/imap/imap_registry.h"
 #include "front/imap/imap_view.h"
-#include "mailbox/acl.h"
+#include "mail/store/acl.h"
 
 struct imap_session {
 	struct session *session;

@@ -1,6 +1,6 @@
 #include "front/imap/imap_special_use.h"
 
-#include "mailbox/mailbox.h"
+#include "mail/store/mailbox.h"
 
 const struct special_use_name special_use_names[SPECIAL_USE_COUNT] = {
 	{SPECIAL_ALL, SLICE_INIT("\\All")},

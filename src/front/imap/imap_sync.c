@@ -1,9 +1,9 @@
 #include "base/log.h"
 #include "format/imap_string.h"
 #include "front/imap/imap_live.h"
-#include "front/imap/imap_notify.h"
+#include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "mailbox/keywords.h"
+#include "mail/store/keywords.h"
 
 static const struct {
 	uint16_t flag;

@@ -1,17 +1,17 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "account/accounts.h"
-#include "account/password.h"
+#include "directory/accounts.h"
+#include "auth/password.h"
 #include "base/clock.h"
-#include "engine/fault.h"
-#include "engine/memory.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
 #include "front/imap/imap.h"
-#include "mailbox/mail_world.h"
+#include "testing/mail_world.h"
 #include "net/net.h"
 #include "session/session_settings.h"
 

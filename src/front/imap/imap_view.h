@@ -4,8 +4,8 @@
  * shows one snapshot and moves to a later one only where the protocol lets it tell the client.
  * Owned by a session; pure but for the snapshot's memory. */
 
-#include "front/imap/imap_parser.h"
-#include "mailbox/snapshot.h"
+#include "front/imap/parse/imap_parser.h"
+#include "mail/snapshot/snapshot.h"
 
 struct imap_view {
 	struct snapshot *shown; /* owns a reference */

@@ -1,7 +1,7 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "front/imap/imap_limit.h"
-#include "mailbox/snapshot_private.h"
+#include "mail/snapshot/snapshot_private.h"
 
 static struct snapshot *snapshot_with(const uint32_t *uids, size_t count, uint32_t uidnext)
 {

@@ -11,6 +11,7 @@ sources += files(
 unit_tests += {
   'pop3': files('pop3_test.c'),
 }
+
 fuzz_targets += {
   'pop3': files('pop3_fuzz.c'),
 }

@@ -3,9 +3,9 @@
 /* POP3 (RFC 1939) over an account's INBOX. `app` hands the service to session_listen as the
  * context. */
 
-#include "account/account.h"
+#include "directory/account.h"
 #include "base/setting.h"
-#include "mailbox/mailbox.h"
+#include "mail/store/mailbox.h"
 #include "session/session.h"
 
 struct pop3_service {

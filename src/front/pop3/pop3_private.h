@@ -2,7 +2,7 @@
 
 /* Within front/pop3 only. */
 
-#include "account/auth.h"
+#include "auth/auth.h"
 #include "front/pop3/pop3.h"
 #include "front/pop3/pop3_framer.h"
 #include "front/pop3/pop3_stuffing.h"

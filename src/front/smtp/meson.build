@@ -14,6 +14,7 @@ sources += files(
 unit_tests += {
   'smtp': files('smtp_test.c'),
 }
+
 fuzz_targets += {
   'smtp': files('smtp_fuzz.c'),
 }

@@ -2,7 +2,7 @@
 
 /* Within front/smtp only. */
 
-#include "account/auth.h"
+#include "auth/auth.h"
 #include "front/smtp/smtp.h"
 #include "front/smtp/smtp_framer.h"
 #include "front/smtp/smtp_path.h"

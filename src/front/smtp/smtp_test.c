@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "front/smtp/smtp_frame_trace_test.h"
 #include "front/smtp/smtp_path.h"

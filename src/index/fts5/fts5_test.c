@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/scratch.h"
-#include "index/contract.h"
+#include "testing/scratch.h"
+#include "testing/index_contract.h"
 #include "index/fts5/fts5.h"
 
 #define OPEN_FILES 4

@@ -7,5 +7,5 @@ sources += files(
 )
 
 unit_tests += {
-  'index_fts5': [files('fts5_test.c', '../contract.c'), scratch],
+  'index_fts5': files('fts5_test.c'),
 }

@@ -1,5 +1,3 @@
-embed = find_program('embed')
-
 sources += files(
   'answer.c',
   'bulk.c',
@@ -10,6 +8,9 @@ sources += files(
   'settings.c',
   'write.c',
 )
+
+embed = find_program('embed')
+
 sources += custom_target(
   'opensearch_mapping.c',
   input: 'mapping.json',
@@ -21,11 +22,10 @@ unit_tests += {
   'index_opensearch': files('opensearch_test.c'),
 }
 
-# Run by tests/engines, which starts what it needs.
-engine_tests += {
-  'opensearch_contract': files('opensearch_contract_test.c', '../contract.c'),
-}
-
 fuzz_targets += {
   'opensearch_answer': files('answer_fuzz.c'),
+}
+
+engine_tests += {
+  'opensearch_contract': files('opensearch_contract_test.c'),
 }

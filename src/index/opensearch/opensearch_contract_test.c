@@ -1,10 +1,10 @@
 /* The contract of an index over a real OpenSearch, which tests/engines starts: its address is the
  * first argument. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "base/random.h"
-#include "index/contract.h"
+#include "testing/index_contract.h"
 #include "index/opensearch/opensearch.h"
 
 static const char *hosts;

@@ -1,7 +1,7 @@
 /* What is sent and what is made of answers, without an OpenSearch; with one that misbehaves in
  * every way, too. The real one: opensearch_contract_test.c. */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <netinet/in.h>
 #include <pthread.h>

@@ -1,11 +1,11 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "wire/cql/cql.h"
-#include "wire/cql/cql_fake_server.h"
+#include "testing/cql_fake_server.h"
 
 /* A server, a client of it, and what came of the last request. */
 struct scene {

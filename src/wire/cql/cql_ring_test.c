@@ -1,4 +1,4 @@
-#include "base/test.h"
+#include "testing/test.h"
 
 #include "wire/cql/cql_murmur3.h"
 #include "wire/cql/cql_ring.h"

@@ -29,7 +29,7 @@ sources += files(
 )
 
 unit_tests += {
-  'cql_client': files('cql_client_test.c', 'cql_fake_server.c'),
+  'cql_client': files('cql_client_test.c'),
   'cql_codec': files('cql_codec_test.c'),
   'cql_ring': files('cql_ring_test.c'),
 }

@@ -1,1 +1,3 @@
-sources += files('http.c')
+sources += files(
+  'http.c',
+)

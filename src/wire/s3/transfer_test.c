@@ -1,7 +1,7 @@
 /* What the client makes of a store's behaviour: each test is a script of answers, one a connection.
  */
 
-#include "base/test.h"
+#include "testing/test.h"
 
 #include <arpa/inet.h>
 #include <sys/socket.h>

@@ -1,0 +1,151 @@
+#include "cluster/nodes.h"
+
+#include "base/clock.h"
+#include "schema/tables.h"
+
+#define NODES_MOST 10000
+
+struct error *node_announce(struct op *op, struct engine *engine, const struct node_info *node)
+{
+	struct arena *arena = &op->arena;
+	struct node row = {.name = node->name,
+		.datacenter = node->datacenter,
+		.version = node->version,
+		.started_us = node->started_us,
+		.seen_us = clock_realtime_us()};
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &node_table, key_shard(arena, 0, 0), key_id_row(arena, 0, node->id),
+		row_encode_in(arena, &node_row, &row), row.seen_us);
+	return engine_write(engine, op, rows.items, rows.count, RELAXED);
+}
+
+struct error *node_list(
+	struct op *op, struct engine *engine, struct node_info **ret_nodes, size_t *ret_count)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &node_table, key_shard(&op->arena, 0, 0), SLICE_NONE,
+		SLICE_NONE, NODES_MOST, false, READ_NORMAL, &rows));
+	struct node_info *nodes = ARENA_ARRAY(&op->arena, struct node_info, rows.count + 1);
+	size_t count = 0;
+	for (size_t i = 0; i < rows.count; i++) {
+		struct node row;
+		struct error *err = row_decode(op, &node_row, rows.rows[i].value, &row);
+		if (engine_passes_over(op, &node_table, err))
+			continue;
+		TRY(err);
+		nodes[count] = (struct node_info){.name = row.name,
+			.datacenter = row.datacenter,
+			.version = row.version,
+			.started_us = row.started_us,
+			.seen_us = row.seen_us};
+		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &nodes[count++].id))
+			return op_fail(op, ERR_CORRUPT, "a row of node has a key of %zu bytes",
+				rows.rows[i].key.len);
+	}
+	*ret_nodes = nodes;
+	*ret_count = count;
+	return NULL;
+}
+
+/* ---- Sessions that are to end ---- */
+
+static struct slice key_ended(struct arena *arena, uint64_t period)
+{
+	return key_shard(arena, 2, (uint32_t)period);
+}
+
+struct error *node_tell_ended(
+	struct op *op, struct engine *engine, const struct ended_account *ended)
+{
+	struct arena *arena = &op->arena;
+	struct node_ended row = {.at_us = ended->at_us};
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &node_table, key_ended(arena, row.at_us / NODE_ENDED_PERIOD_US),
+		key_id_row(arena, NODE_ENDED, ended->account),
+		row_encode_in(arena, &node_ended_row, &row), row.at_us);
+	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+}
+
+static struct error *find_ended_in(
+	struct op *op, struct engine *engine, uint64_t period, uint64_t since_us, struct buf *found)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &node_table, key_ended(&op->arena, period), SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct node_ended row;
+		struct ended_account ended;
+		struct error *err = row_decode(op, &node_ended_row, rows.rows[i].value, &row);
+		if (engine_passes_over(op, &node_table, err))
+			continue;
+		TRY(err);
+		ended.at_us = row.at_us;
+		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &ended.account))
+			return op_fail(op, ERR_CORRUPT, "a row of node has a key of %zu bytes",
+				rows.rows[i].key.len);
+		if (row.at_us >= since_us)
+			buf_append(found, slice_of((const char *)&ended, sizeof(ended)));
+	}
+	return NULL;
+}
+
+struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t since_us,
+	struct ended_account **ret_ended, size_t *ret_count)
+{
+	struct buf found = buf_in(&op->arena);
+	uint64_t now_us = clock_realtime_us();
+	uint64_t first_us = MAX_OF(since_us, now_us - NODE_KEEP_S * US_PER_S);
+	for (uint64_t period = first_us / NODE_ENDED_PERIOD_US;
+		period <= now_us / NODE_ENDED_PERIOD_US; period++)
+		TRY(find_ended_in(op, engine, period, since_us, &found));
+	*ret_count = found.len / sizeof(**ret_ended);
+	*ret_ended = ARENA_ARRAY(&op->arena, struct ended_account, *ret_count + 1);
+	if (*ret_count)
+		memcpy(*ret_ended, found.ptr, found.len);
+	return NULL;
+}
+
+/* ---- Accounts that one node looks after ---- */
+
+/* A clock that is wrong by more than that bars nobody. */
+#define CLAIM_MOST_US (3600 * US_PER_S)
+
+static struct error *find_claim(struct op *op, struct engine *engine, struct slice partition,
+	struct slice key, uint64_t *ret_until_us)
+{
+	bool found;
+	struct engine_row stored;
+	struct node_claim claim;
+	*ret_until_us = 0;
+	TRY(engine_get(engine, op, &node_table, partition, key, READ_NORMAL, &found, &stored));
+	if (!found)
+		return NULL;
+	struct error *err = row_decode(op, &node_claim_row, stored.value, &claim);
+	if (!err)
+		*ret_until_us = claim.until_us;
+	return err && err->kind == ERR_CORRUPT ? NULL : err;
+}
+
+struct error *node_claim(struct op *op, struct engine *engine, struct uuid account, uint64_t for_us,
+	uint64_t *ret_wait_us)
+{
+	struct arena *arena = &op->arena;
+	struct mutations rows;
+	uint64_t until_us;
+	uint64_t now_us = clock_realtime_us();
+	struct node_claim claim = {.until_us = now_us + MIN_OF(for_us, CLAIM_MOST_US)};
+	struct reader part = reader_of(slice_from(uuid_as_slice(&account), 12));
+	struct slice partition = key_shard(arena, NODE_CLAIM, reader_u32(&part));
+	struct slice key = key_id_row(arena, NODE_CLAIM, account);
+	TRY(find_claim(op, engine, partition, key, &until_us));
+	*ret_wait_us =
+		until_us > now_us && until_us <= now_us + CLAIM_MOST_US ? until_us - now_us : 0;
+	if (*ret_wait_us)
+		return NULL;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &node_table, partition, key,
+		row_encode_in(arena, &node_claim_row, &claim), now_us);
+	return engine_write(engine, op, rows.items, rows.count, RELAXED);
+}

@@ -1,0 +1,184 @@
+#include "front/imap/imap_limit.h"
+#include "mail/store/mailbox.h"
+
+struct copy_args {
+	struct uid_set uids;
+	struct slice path;
+};
+
+static struct error *parse_copy(struct op *op, struct imap_session *session, struct imap_args *args,
+	struct copy_args *ret_copy)
+{
+	struct imap_sequence messages;
+	TRY(imap_space(op, args));
+	TRY(imap_sequence(op, args, &messages));
+	TRY(imap_space(op, args));
+	TRY(imap_mailbox(op, args, &ret_copy->path));
+	TRY(imap_end(op, args));
+	return imap_view_uids(op, args, session->view, &messages, args->is_uid, &ret_copy->uids);
+}
+
+static void print_numbers(struct op *op, struct buf *out, const uint32_t *numbers, size_t count)
+{
+	struct uid_set set;
+	uid_set_init(&set, &op->arena);
+	for (size_t i = 0; i < count; i++)
+		uid_set_add(&set, numbers[i]);
+	uid_set_print(&set, out);
+}
+
+/* "COPYUID validity from to": both sets ascend, so the n-th of one is the n-th of the other. */
+static struct slice copyuid(struct op *op, const struct copy_result *result)
+{
+	struct buf code = buf_in(&op->arena);
+	buf_printf(&code, "COPYUID %u ", result->uidvalidity);
+	print_numbers(op, &code, result->from, result->count);
+	buf_append_char(&code, ' ');
+	print_numbers(op, &code, result->to, result->count);
+	return buf_as_slice(&code);
+}
+
+static struct error *find_target(struct op *op, struct imap_session *session,
+	struct imap_args *args, struct slice path, struct imap_found *ret_target)
+{
+	struct error *err = imap_find(op, session, path, RIGHT_INSERT, ret_target);
+	if (err && err->kind == ERR_NOT_FOUND)
+		args->no_code = SLICE("TRYCREATE");
+	return err;
+}
+
+/* RFC 4315 3: not who may not select it. */
+static bool may_know_uids(const struct imap_found *target)
+{
+	return target->rights & RIGHT_READ;
+}
+
+/* By number all are copied or none (RFC 9051 6.4.7); a UID that is not there is passed over. */
+enum copy_kind { COPY_ALL, COPY_THOSE_THERE, MOVE };
+
+static struct error *run_copy(struct op *op, struct imap_session *session,
+	const struct uid_set *uids, const struct imap_found *target, enum copy_kind kind,
+	struct copy_result *result)
+{
+	bool keeps_all = (target->rights & RIGHTS_OF_FLAGS) == RIGHTS_OF_FLAGS;
+	if (keeps_all && ID_EQUAL(session->mailbox_account, target->place.account))
+		return (kind == MOVE       ? mailbox_move
+			: kind == COPY_ALL ? mailbox_copy_all
+					   : mailbox_copy)(op, session->store,
+			session->mailbox_account, session->mailbox, uids, target->status.id,
+			result);
+	struct copy_across across = {.from_account = session->mailbox_account,
+		.to_account = target->place.account,
+		.from = session->mailbox,
+		.to = target->status.id,
+		.uids = uids,
+		.flags = imap_flags_of_rights(target->rights),
+		.keeps_keywords = target->rights & RIGHT_WRITE,
+		.is_move = kind == MOVE,
+		.needs_all = kind == COPY_ALL};
+	return mailbox_copy_across(op, session->store, &across, result);
+}
+
+/* A COPY or MOVE of many messages, which is one step. */
+struct telling {
+	struct op_watcher watcher;
+	struct imap_session *session;
+	const struct imap_args *args;
+	struct imap_progress progress;
+	uint64_t goal;
+};
+
+static void tell_part(struct op_watcher *watcher, uint64_t done)
+{
+	struct telling *telling = (struct telling *)watcher;
+	struct imap_session *session = telling->session;
+	imap_progress_tell(session, telling->args, &telling->progress, done, telling->goal);
+	session_flush(session->session);
+}
+
+static struct error *copy_or_move(struct op *op, struct imap_session *session,
+	const struct imap_args *args, const struct uid_set *uids, const struct imap_found *target,
+	enum copy_kind kind, struct copy_result *result)
+{
+	struct telling telling = {.watcher.part_done = tell_part,
+		.session = session,
+		.args = args,
+		.goal = uid_set_size(uids)};
+	imap_progress_begin(&telling.progress);
+	op->watcher = &telling.watcher;
+	struct error *err = run_copy(op, session, uids, target, kind, result);
+	op->watcher = NULL;
+	return err;
+}
+
+static struct error *note_quota(struct imap_args *args, struct error *err)
+{
+	if (err && err->kind == ERR_LIMIT)
+		args->no_code = SLICE("OVERQUOTA");
+	return err;
+}
+
+static struct error *check_all(
+	struct op *op, struct imap_args *args, const struct copy_args *copy, size_t done)
+{
+	if (args->is_uid || done == uid_set_size(&copy->uids))
+		return NULL;
+	args->no_code = SLICE("EXPUNGEISSUED");
+	return op_fail(op, ERR_NOT_FOUND, "Some of the messages are gone");
+}
+
+/* COPY (RFC 9051 6.4.7) */
+IMAP_HANDLER(imap_copy)
+{
+	struct copy_args copy;
+	struct imap_found target;
+	struct copy_result result = {0};
+	TRY(parse_copy(op, session, args, &copy));
+	TRY(find_target(op, session, args, copy.path, &target));
+	if (uid_set_is_empty(&copy.uids))
+		return NULL;
+	TRY(imap_limit_check(op, args, uid_set_size(&copy.uids), &copy.uids));
+	enum copy_kind kind = args->is_uid ? COPY_THOSE_THERE : COPY_ALL;
+	struct error *err = copy_or_move(op, session, args, &copy.uids, &target, kind, &result);
+	if (result.is_refused)
+		args->no_code = SLICE("EXPUNGEISSUED");
+	TRY(note_quota(args, err));
+	if (result.count && may_know_uids(&target))
+		args->ok_code = copyuid(op, &result);
+	return NULL;
+}
+
+/* RFC 6851 4.4: behind the EXPUNGE lines, whether all have moved or not. */
+static void tell_modseq(struct op *op, struct imap_session *session)
+{
+	if (session->has_condstore && imap_sync_done(op, session))
+		imap_write_highest_modseq(session, "Moved");
+}
+
+/* MOVE (RFC 9051 6.4.8): COPYUID comes untagged, before the EXPUNGE lines (RFC 6851 4.3). */
+IMAP_HANDLER(imap_move)
+{
+	struct copy_args copy;
+	struct imap_found target;
+	struct copy_result result = {0};
+	TRY(parse_copy(op, session, args, &copy));
+	if (session->is_read_only)
+		return op_fail(op, ERR_DENIED, "The mailbox is open for reading only");
+	const unsigned needs = RIGHT_DELETE_MAIL | RIGHT_EXPUNGE;
+	if ((session->rights & needs) != needs)
+		return op_fail(op, ERR_DENIED, "You may not remove messages here");
+	TRY(find_target(op, session, args, copy.path, &target));
+	if (uid_set_is_empty(&copy.uids))
+		return NULL;
+	imap_limit_keep(op, args, &copy.uids);
+	struct error *err = copy_or_move(op, session, args, &copy.uids, &target, MOVE, &result);
+	/* What has moved has moved, even if the rest could not. */
+	if (result.count && may_know_uids(&target)) {
+		struct slice code = copyuid(op, &result);
+		buf_printf(session->out, "* OK [" SLICE_FMT "] Moved\r\n", SLICE_ARG(code));
+	}
+	if (result.count)
+		tell_modseq(op, session);
+	TRY(note_quota(args, err));
+	return check_all(op, args, &copy, result.count);
+}

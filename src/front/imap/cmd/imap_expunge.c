@@ -1,0 +1,50 @@
+#include "front/imap/imap_limit.h"
+#include "mail/store/mailbox.h"
+
+/* RFC 9738 3.1: what is \Deleted counts, and what one command may not take is left as it is. */
+static struct error *limit_deleted(
+	struct op *op, struct imap_session *session, struct imap_args *args, struct uid_set *uids)
+{
+	struct snapshot *now;
+	struct uid_set deleted;
+	struct uid_cursor cursor = {0};
+	uint32_t uid, position;
+	struct snapshot_message message;
+	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	uid_set_init(&deleted, &op->arena);
+	while (uid_cursor_next(uids, &cursor, &uid))
+		if (snapshot_find(now, uid, &position, &message) && message.flags & FLAG_DELETED)
+			uid_set_add(&deleted, uid);
+	snapshot_unref(now);
+	imap_limit_keep(op, args, &deleted);
+	if (args->limited_to)
+		*uids = deleted;
+	return NULL;
+}
+
+/* EXPUNGE (RFC 9051 6.4.3) and UID EXPUNGE (6.4.9). The update that follows every command tells
+ * which messages went. */
+IMAP_HANDLER(imap_expunge)
+{
+	struct expunge_result result;
+	struct uid_set uids;
+	if (args->is_uid) {
+		struct imap_sequence messages;
+		TRY(imap_space(op, args));
+		TRY(imap_sequence(op, args, &messages));
+		TRY(imap_view_uids(op, args, session->view, &messages, true, &uids));
+	}
+	TRY(imap_end(op, args));
+	if (session->is_read_only)
+		return op_fail(op, ERR_DENIED, "The mailbox is open for reading only");
+	if (!(session->rights & RIGHT_EXPUNGE))
+		return op_fail(op, ERR_DENIED, "You may not expunge here");
+	if (args->is_uid && imap_message_limit)
+		TRY(limit_deleted(op, session, args, &uids));
+	TRY(mailbox_expunge(op, session->store, session->mailbox_account, session->mailbox,
+		args->is_uid ? &uids : NULL, true, &result));
+	if (imap_sync_done(op, session) && session->has_condstore && result.modseq)
+		args->ok_code = slice_from_cstr(arena_printf(&op->arena, "HIGHESTMODSEQ %llu",
+			(unsigned long long)imap_view_modseq(session->view)));
+	return NULL;
+}

@@ -1,0 +1,559 @@
+#include <assert.h>
+
+#include "base/hash_map.h"
+#include "format/imap_list_match.h"
+#include "front/imap/cmd/imap_metadata.h"
+#include "front/imap/imap_private.h"
+#include "front/imap/imap_special_use.h"
+#include "mail/store/mailbox.h"
+
+static_assert(MAILBOX_PATH_MAX <= IMAP_LIST_NAME_MAX, "every name can match");
+
+enum list_option {
+	LIST_SELECT_SUBSCRIBED = 1 << 0,
+	LIST_SELECT_SPECIAL_USE = 1 << 1,
+	LIST_RECURSIVE_MATCH = 1 << 2,
+	LIST_REMOTE = 1 << 3, /* there are none */
+	LIST_RETURN_SUBSCRIBED = 1 << 4,
+	LIST_RETURN_CHILDREN = 1 << 5,
+	LIST_RETURN_SPECIAL_USE = 1 << 6,
+	LIST_RETURN_STATUS = 1 << 7,
+	LIST_IS_EXTENDED = 1 << 8,
+	LIST_IS_LSUB = 1 << 9,
+	LIST_RETURN_METADATA = 1 << 10,
+	LIST_RETURN_MYRIGHTS = 1 << 11,
+};
+
+#define PATTERNS_MAX 100
+/* Of all patterns together: each byte may cost a walk over each name. */
+#define PATTERN_BYTES_MAX 4000
+
+struct list_request {
+	unsigned options;
+	struct slice reference;
+	struct slice patterns[PATTERNS_MAX];
+	size_t pattern_count;
+	size_t pattern_bytes;
+	bool has_empty_pattern; /* without its reference */
+	struct imap_status_items status;
+	struct imap_words metadata_names;
+	const struct metadata_list *metadata; /* of the user */
+};
+
+/* A name that a list speaks of: a mailbox, or a subscription to what is not there. */
+struct entry {
+	struct slice path;
+	const struct mailbox_status *mailbox; /* NULL: no such mailbox */
+	const struct metadata_list *metadata; /* of its account; if it is asked for */
+	unsigned rights;
+	bool is_root; /* of a namespace, or of one user's part of it */
+	bool has_children;
+	bool is_subscribed;
+	bool is_matched;  /* by a pattern */
+	bool is_selected; /* by the selection options; else shown for its children alone */
+	bool has_matched_child, has_unmatched_child; /* that is selected */
+};
+
+struct entries {
+	struct entry *items;
+	size_t count;
+	struct hash_map by_path; /* to 1 + the place in `items`; heap */
+};
+
+struct option {
+	struct slice name;
+	unsigned bit;
+};
+
+static struct error *take_option(struct op *op, struct imap_args *args,
+	const struct option *options, size_t count, struct list_request *request)
+{
+	struct slice name;
+	TRY(imap_atom(op, args, &name));
+	for (size_t i = 0; i < count; i++) {
+		if (!slice_equal_nocase(name, options[i].name))
+			continue;
+		request->options |= options[i].bit;
+		if (options[i].bit == LIST_RETURN_STATUS) {
+			TRY(imap_space(op, args));
+			TRY(imap_status_items_parse(op, args, &request->status));
+		}
+		if (options[i].bit == LIST_RETURN_METADATA) {
+			TRY(imap_space(op, args));
+			TRY(imap_metadata_names(op, args, &request->metadata_names));
+		}
+		return NULL;
+	}
+	return imap_bad(op, args, "There is no such LIST option");
+}
+
+static struct error *take_options(struct op *op, struct imap_args *args,
+	const struct option *options, size_t count, struct list_request *request)
+{
+	request->options |= LIST_IS_EXTENDED;
+	if (!imap_take_char(args, '('))
+		return imap_bad(op, args, "LIST options are a list");
+	for (bool first = true; !imap_take_char(args, ')'); first = false) {
+		if (!first)
+			TRY(imap_space(op, args));
+		TRY(take_option(op, args, options, count, request));
+	}
+	return NULL;
+}
+
+static const struct option select_options[] = {
+	{SLICE_INIT("SUBSCRIBED"), LIST_SELECT_SUBSCRIBED | LIST_RETURN_SUBSCRIBED},
+	{SLICE_INIT("SPECIAL-USE"), LIST_SELECT_SPECIAL_USE | LIST_RETURN_SPECIAL_USE},
+	{SLICE_INIT("RECURSIVEMATCH"), LIST_RECURSIVE_MATCH},
+	{SLICE_INIT("REMOTE"), LIST_REMOTE},
+};
+
+static const struct option return_options[] = {
+	{SLICE_INIT("SUBSCRIBED"), LIST_RETURN_SUBSCRIBED},
+	{SLICE_INIT("CHILDREN"), LIST_RETURN_CHILDREN},
+	{SLICE_INIT("SPECIAL-USE"), LIST_RETURN_SPECIAL_USE},
+	{SLICE_INIT("STATUS"), LIST_RETURN_STATUS},
+	{SLICE_INIT("METADATA"), LIST_RETURN_METADATA},
+	{SLICE_INIT("MYRIGHTS"), LIST_RETURN_MYRIGHTS},
+};
+
+static struct error *take_pattern(
+	struct op *op, struct imap_args *args, struct list_request *request)
+{
+	if (request->pattern_count == PATTERNS_MAX)
+		return imap_bad(op, args, "Too many patterns");
+	struct slice pattern;
+	TRY(imap_list_pattern(op, args, &pattern));
+	/* RFC 5258 3: with others, or in an extended LIST, it means nothing. */
+	request->has_empty_pattern |= !pattern.len;
+	if (!pattern.len)
+		return NULL;
+	/* The reference is a prefix (RFC 9051 6.3.9.1). */
+	struct buf whole = buf_in(&op->arena);
+	buf_append(&whole, request->reference);
+	buf_append(&whole, pattern);
+	request->pattern_bytes += whole.len;
+	if (request->pattern_bytes > PATTERN_BYTES_MAX)
+		return op_fail(op, ERR_LIMIT, "The patterns are too long");
+	struct slice text = buf_as_slice(&whole);
+	/* INBOX in any case. */
+	if (slice_starts_with_nocase(text, SLICE("INBOX")) &&
+		(text.len == 5 || text.ptr[5] == '/' || text.ptr[5] == '*' || text.ptr[5] == '%'))
+		memcpy(whole.ptr, "INBOX", 5);
+	request->patterns[request->pattern_count++] = text;
+	return NULL;
+}
+
+static struct error *take_patterns(
+	struct op *op, struct imap_args *args, struct list_request *request)
+{
+	if (!imap_take_char(args, '('))
+		return take_pattern(op, args, request);
+	request->options |= LIST_IS_EXTENDED;
+	do {
+		TRY(take_pattern(op, args, request));
+	} while (imap_take_char(args, ' '));
+	if (!imap_take_char(args, ')'))
+		return imap_bad(op, args, "A list is not closed");
+	return NULL;
+}
+
+static struct error *parse_list(
+	struct op *op, struct imap_args *args, bool is_lsub, struct list_request *request)
+{
+	memset(request, 0, sizeof(*request));
+	TRY(imap_space(op, args));
+	if (!is_lsub && imap_next_is(args, '(')) {
+		TRY(take_options(op, args, select_options, ARRAY_SIZE(select_options), request));
+		TRY(imap_space(op, args));
+	}
+	TRY(imap_list_pattern(op, args, &request->reference));
+	TRY(imap_space(op, args));
+	TRY(take_patterns(op, args, request));
+	if (!is_lsub && imap_take_char(args, ' ')) {
+		if (!imap_take_word(args, SLICE("RETURN")))
+			return imap_bad(op, args, "RETURN was expected");
+		TRY(imap_space(op, args));
+		TRY(take_options(op, args, return_options, ARRAY_SIZE(return_options), request));
+	}
+	TRY(imap_end(op, args));
+	if ((request->options & LIST_RECURSIVE_MATCH) &&
+		!(request->options & (LIST_SELECT_SUBSCRIBED | LIST_SELECT_SPECIAL_USE)))
+		return imap_bad(op, args, "RECURSIVEMATCH needs SUBSCRIBED or SPECIAL-USE");
+	if (is_lsub)
+		request->options |= LIST_IS_LSUB | LIST_SELECT_SUBSCRIBED;
+	return NULL;
+}
+
+static struct entry *find_entry(struct entries *entries, struct slice path)
+{
+	uintptr_t place = (uintptr_t)hash_map_find(&entries->by_path, path);
+	return place ? &entries->items[place - 1] : NULL;
+}
+
+/* Of those that stand there under one name the first is found. */
+static void note_path(struct entries *entries, size_t at)
+{
+	if (!find_entry(entries, entries->items[at].path))
+		hash_map_put(&entries->by_path, entries->items[at].path, (void *)(at + 1));
+}
+
+/* A list of subscriptions may be made to have very many. */
+#define LOST_PARENTS_MOST 10000
+
+struct collecting {
+	unsigned lost_parents; /* that were looked for */
+	struct imap_session *session;
+	struct list_request *request;
+	struct entries entries;
+	size_t capacity;
+};
+
+static struct entry *add_entry(struct op *op, struct collecting *c)
+{
+	struct entries *entries = &c->entries;
+	if (entries->count == c->capacity) {
+		size_t larger = c->capacity * 2 + 16;
+		entries->items = arena_grow(&op->arena, entries->items,
+			c->capacity * sizeof(struct entry), larger * sizeof(struct entry));
+		c->capacity = larger;
+	}
+	entries->items[entries->count] = (struct entry){.rights = RIGHTS_ALL};
+	return &entries->items[entries->count++];
+}
+
+static struct error *read_metadata(struct op *op, struct collecting *c, struct account_id account,
+	const struct metadata_list **ret_list)
+{
+	struct metadata_list *list = ARENA_NEW(&op->arena, struct metadata_list);
+	*ret_list = list;
+	return c->request->options & LIST_RETURN_METADATA
+		       ? mailbox_metadata(op, c->session->store, account, list)
+		       : NULL;
+}
+
+/* Could a name that begins so match? Patterns are compared up to their first wildcard. */
+static bool may_match_below(const struct list_request *request, struct slice prefix)
+{
+	for (size_t i = 0; i < request->pattern_count; i++) {
+		struct slice pattern = request->patterns[i];
+		size_t plain = MIN_OF(slice_find_char(pattern, '*'), slice_find_char(pattern, '%'));
+		size_t common = MIN_OF(plain, prefix.len);
+		if (slice_equal(slice_range(pattern, 0, common), slice_range(prefix, 0, common)))
+			return true;
+	}
+	return false;
+}
+
+static struct error *add_shared(struct op *op, struct collecting *c, const struct imap_place *place)
+{
+	struct mailbox_list list;
+	const struct metadata_list *metadata;
+	unsigned *rights;
+	TRY(imap_mailboxes_of(op, c->session, place, &list, &rights));
+	if (!list.count)
+		return NULL;
+	TRY(read_metadata(op, c, place->account, &metadata));
+	struct entry *above = add_entry(op, c);
+	above->path = slice_range(place->prefix, 0, place->prefix.len - 1);
+	above->is_root = true;
+	for (size_t i = 0; i < list.count; i++) {
+		struct entry *entry = add_entry(op, c);
+		entry->path = list.items[i].path;
+		entry->mailbox = &list.items[i];
+		entry->metadata = metadata;
+		entry->rights = rights[i];
+		entry->has_children = list.items[i].has_children;
+	}
+	return NULL;
+}
+
+static struct error *add_other_users(struct op *op, struct collecting *c)
+{
+	struct imap_place *sharers;
+	size_t count;
+	struct slice root = slice_from_cstr(imap_other_users);
+	if (!root.len || !may_match_below(c->request, root))
+		return NULL;
+	TRY(imap_sharers(op, c->session, &sharers, &count));
+	size_t before = c->entries.count;
+	*add_entry(op, c) = (struct entry){.path = root, .is_root = true};
+	for (size_t i = 0; i < count; i++)
+		TRY(add_shared(op, c, &sharers[i]));
+	/* Nothing that may be shown: no root either. */
+	if (c->entries.count == before + 1)
+		c->entries.count = before;
+	return NULL;
+}
+
+static struct error *add_shared_account(struct op *op, struct collecting *c)
+{
+	struct imap_place place;
+	if (!may_match_below(c->request, slice_from_cstr(imap_shared_name)))
+		return NULL;
+	TRY(imap_shared_place(op, c->session, &place));
+	return place.prefix.len ? add_shared(op, c, &place) : NULL;
+}
+
+static struct error *note_subscribed(struct op *op, struct collecting *c, size_t from)
+{
+	struct slice *names;
+	size_t count;
+	if (from == c->entries.count)
+		return NULL;
+	TRY(mailbox_subscriptions(op, c->session->store, c->session->account, &names, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct entry *entry = find_entry(&c->entries, names[i]);
+		if (entry && entry >= &c->entries.items[from])
+			entry->is_subscribed = true;
+	}
+	return NULL;
+}
+
+/* They may match where what is below them does not (RFC 3501 6.3.9, RFC 5258 3.5). */
+static void add_lost_parents(struct op *op, struct collecting *c, struct slice path)
+{
+	for (size_t at = path.len; at-- > 0 && c->lost_parents < LOST_PARENTS_MOST;) {
+		struct slice parent = slice_range(path, 0, at);
+		if (path.ptr[at] != '/')
+			continue;
+		c->lost_parents++;
+		if (find_entry(&c->entries, parent))
+			continue;
+		add_entry(op, c)->path = parent;
+		note_path(&c->entries, c->entries.count - 1);
+	}
+}
+
+/* Subscriptions to mailboxes that are gone, behind the mailboxes. */
+static struct error *add_lost_subscriptions(struct op *op, struct collecting *c)
+{
+	struct slice *names;
+	size_t count;
+	TRY(mailbox_subscriptions(op, c->session->store, c->session->account, &names, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct entry *entry = find_entry(&c->entries, names[i]);
+		if (!entry) {
+			add_lost_parents(op, c, names[i]);
+			entry = add_entry(op, c);
+			entry->path = names[i];
+			note_path(&c->entries, c->entries.count - 1);
+		}
+		entry->is_subscribed = true;
+	}
+	return NULL;
+}
+
+static struct error *collect_all(struct op *op, struct collecting *c)
+{
+	struct imap_session *session = c->session;
+	struct mailbox_list list;
+	const struct metadata_list *metadata;
+	TRY(mailbox_list(op, session->store, session->account, &list));
+	TRY(read_metadata(op, c, session->account, &metadata));
+	c->request->metadata = metadata;
+	for (size_t i = 0; i < list.count; i++) {
+		struct entry *entry = add_entry(op, c);
+		entry->path = list.items[i].path;
+		entry->mailbox = &list.items[i];
+		entry->metadata = metadata;
+		entry->is_subscribed = list.items[i].is_subscribed;
+		entry->has_children = list.items[i].has_children;
+	}
+	TRY(add_other_users(op, c));
+	TRY(add_shared_account(op, c));
+	for (size_t i = 0; i < c->entries.count; i++)
+		note_path(&c->entries, i);
+	TRY(note_subscribed(op, c, list.count));
+	return c->request->options & LIST_SELECT_SUBSCRIBED ? add_lost_subscriptions(op, c) : NULL;
+}
+
+/* Whatever it returns, the map is for the caller to release. */
+static struct error *collect(struct op *op, struct imap_session *session,
+	struct list_request *request, struct entries *ret_entries)
+{
+	struct collecting c = {.session = session, .request = request};
+	hash_map_init(&c.entries.by_path);
+	struct error *err = collect_all(op, &c);
+	*ret_entries = c.entries;
+	return err;
+}
+
+static bool is_matched(const struct list_request *request, struct slice path)
+{
+	for (size_t i = 0; i < request->pattern_count; i++)
+		if (imap_list_match(request->patterns[i], path))
+			return true;
+	return false;
+}
+
+/* To all entries above it. What has been said to one has been said to those above that. */
+static void tell_parents(struct entries *entries, const struct entry *child)
+{
+	for (size_t at = child->path.len; at-- > 0;) {
+		struct entry *above = child->path.ptr[at] == '/'
+					      ? find_entry(entries, slice_range(child->path, 0, at))
+					      : NULL;
+		if (!above)
+			continue;
+		bool *has_one =
+			child->is_matched ? &above->has_matched_child : &above->has_unmatched_child;
+		if (*has_one)
+			return;
+		*has_one = true;
+	}
+}
+
+static bool is_selected(const struct list_request *request, const struct entry *entry)
+{
+	if ((request->options & LIST_SELECT_SUBSCRIBED) && !entry->is_subscribed)
+		return false;
+	if ((request->options & LIST_SELECT_SPECIAL_USE) &&
+		!(entry->mailbox && entry->mailbox->special_use))
+		return false;
+	return true;
+}
+
+static void write_attribute(struct buf *out, struct slice name, bool *first)
+{
+	if (!*first)
+		buf_append_char(out, ' ');
+	*first = false;
+	buf_append(out, name);
+}
+
+static void write_attributes(
+	struct buf *out, const struct list_request *request, const struct entry *entry)
+{
+	bool first = true;
+	unsigned options = request->options;
+	if (entry->is_root)
+		write_attribute(out, SLICE("\\Noselect \\HasChildren"), &first);
+	else if (!entry->mailbox)
+		write_attribute(out,
+			options & LIST_IS_LSUB ? SLICE("\\Noselect") : SLICE("\\NonExistent"),
+			&first);
+	else if (!(options & LIST_IS_LSUB))
+		write_attribute(out,
+			entry->has_children ? SLICE("\\HasChildren") : SLICE("\\HasNoChildren"),
+			&first);
+	/* RFC 5819 2: why there is no STATUS. */
+	if ((options & LIST_RETURN_STATUS) && entry->mailbox && !(entry->rights & RIGHT_READ))
+		write_attribute(out, SLICE("\\Noselect"), &first);
+	if ((options & LIST_RETURN_SUBSCRIBED) && entry->is_subscribed)
+		write_attribute(out, SLICE("\\Subscribed"), &first);
+	/* RFC 6154 2: a plain LIST may tell them too, and clients rely on it. */
+	for (size_t i = 0; entry->mailbox && i < SPECIAL_USE_COUNT; i++)
+		if (!(options & LIST_IS_LSUB) &&
+			(entry->mailbox->special_use & special_use_names[i].use))
+			write_attribute(out, special_use_names[i].name, &first);
+}
+
+static void write_details(struct op *op, struct imap_session *session,
+	const struct list_request *request, const struct entry *entry)
+{
+	const struct imap_metadata_lists lists = {request->metadata, entry->metadata};
+	if (request->options & LIST_RETURN_MYRIGHTS)
+		imap_write_myrights(op, session, entry->path, entry->rights);
+	/* RFC 5819 2, RFC 5464 3.3: as STATUS and GETMETADATA would be answered. */
+	if ((request->options & LIST_RETURN_STATUS) && (entry->rights & RIGHT_READ))
+		imap_write_status(op, session, entry->mailbox, request->status);
+	if ((request->options & LIST_RETURN_METADATA) && (entry->rights & RIGHTS_OF_METADATA))
+		imap_metadata_write(op, session, &lists, entry->mailbox, &request->metadata_names);
+}
+
+/* " ("CHILDINFO" ("SUBSCRIBED"))" (RFC 5258 3.5) */
+static void write_childinfo(struct buf *out, unsigned options)
+{
+	const char *gap = "";
+	buf_append(out, SLICE(" (\"CHILDINFO\" ("));
+	if (options & LIST_SELECT_SUBSCRIBED) {
+		buf_append(out, SLICE("\"SUBSCRIBED\""));
+		gap = " ";
+	}
+	if (options & LIST_SELECT_SPECIAL_USE)
+		buf_printf(out, "%s\"SPECIAL-USE\"", gap);
+	buf_append(out, SLICE("))"));
+}
+
+static void write_entry(struct op *op, struct imap_session *session,
+	const struct list_request *request, const struct entry *entry)
+{
+	struct buf *out = session->out;
+	buf_append(out, request->options & LIST_IS_LSUB ? SLICE("* LSUB (") : SLICE("* LIST ("));
+	write_attributes(out, request, entry);
+	buf_append(out, SLICE(") \"/\" "));
+	imap_write_name(op, session, entry->path);
+	if ((request->options & LIST_RECURSIVE_MATCH) &&
+		(entry->has_matched_child || entry->has_unmatched_child))
+		write_childinfo(out, request->options);
+	buf_append(out, SLICE("\r\n"));
+	/* RFC 5819 2, RFC 8440 4: not of what is shown for its children alone. */
+	if (entry->mailbox && entry->is_selected)
+		write_details(op, session, request, entry);
+}
+
+/* RFC 3501 6.3.9: LSUB "%" shows a parent whose child alone is subscribed, as \Noselect, but not
+ * beside the child. */
+static bool shows_lsub_parent(const struct list_request *request, const struct entry *entry)
+{
+	return (request->options & LIST_IS_LSUB) && !entry->is_subscribed &&
+	       entry->has_unmatched_child && !entry->has_matched_child;
+}
+
+static void write_matches(struct op *op, struct imap_session *session,
+	const struct list_request *request, struct entries *entries)
+{
+	for (size_t i = 0; i < entries->count; i++) {
+		struct entry *entry = &entries->items[i];
+		entry->is_matched = is_matched(request, entry->path);
+		entry->is_selected = is_selected(request, entry);
+	}
+	for (size_t i = 0; i < entries->count; i++)
+		if (entries->items[i].is_selected)
+			tell_parents(entries, &entries->items[i]);
+	for (size_t i = 0; i < entries->count; i++) {
+		struct entry entry = entries->items[i];
+		if (!entry.is_matched)
+			continue;
+		if (!entry.is_selected && shows_lsub_parent(request, &entry)) {
+			entry.mailbox = NULL;
+			entry.is_selected = true;
+		}
+		/* RFC 5258 3.5: nothing is shown for children that are shown themselves. */
+		if (entry.is_selected ||
+			((request->options & LIST_RECURSIVE_MATCH) && entry.has_unmatched_child))
+			write_entry(op, session, request, &entry);
+	}
+}
+
+static struct error *run_list(
+	struct op *op, struct imap_session *session, struct imap_args *args, bool is_lsub)
+{
+	struct list_request request;
+	struct entries entries;
+	TRY(parse_list(op, args, is_lsub, &request));
+	if (request.has_empty_pattern && !(request.options & LIST_IS_EXTENDED)) {
+		/* LIST "" "" asks for the delimiter, whatever the reference. */
+		buf_printf(session->out, "* %s (\\Noselect) \"/\" \"\"\r\n",
+			is_lsub ? "LSUB" : "LIST");
+		return NULL;
+	}
+	struct error *err = collect(op, session, &request, &entries);
+	if (!err)
+		write_matches(op, session, &request, &entries);
+	hash_map_done(&entries.by_path);
+	return err;
+}
+
+/* LIST (RFC 9051 6.3.9, RFC 5258, RFC 5819, RFC 8440, RFC 9590) */
+IMAP_HANDLER(imap_list)
+{
+	return run_list(op, session, args, false);
+}
+
+/* LSUB (RFC 3501 6.3.9) */
+IMAP_HANDLER(imap_lsub)
+{
+	return run_list(op, session, args, true);
+}

@@ -1,0 +1,145 @@
+#include "directory/account.h"
+#include "base/log.h"
+#include "format/imap_string.h"
+#include "front/imap/imap_private.h"
+#include "mail/store/mailbox.h"
+
+/* One root for all mailboxes of an account (RFC 9208), named "" to its owner and by the owner's
+ * address to others. */
+static struct error *write_quota(
+	struct op *op, struct imap_session *session, struct account_id account, struct slice root)
+{
+	struct quota quota;
+	TRY(mailbox_quota(op, session->store, account, &quota));
+	struct buf *out = session->out;
+	buf_append(out, SLICE("* QUOTA "));
+	imap_print_string(out, root);
+	buf_append(out, SLICE(" ("));
+	if (quota.limit_bytes)
+		buf_printf(out, "STORAGE %llu %llu",
+			(unsigned long long)imap_storage_units(quota.used_bytes),
+			(unsigned long long)quota.limit_bytes / 1024);
+	if (quota.limit_count)
+		buf_printf(out, "%sMESSAGE %llu %llu", quota.limit_bytes ? " " : "",
+			(unsigned long long)quota.used_count,
+			(unsigned long long)quota.limit_count);
+	buf_append(out, SLICE(")\r\n"));
+	return NULL;
+}
+
+/* The user whose quota root this is: "" is one's own, others have their address. *ret_may: may it
+ * be set? ERR_NOT_FOUND: there is none that one may know of. */
+static struct error *find_root(struct op *op, struct imap_session *session, struct slice root,
+	struct user_info *ret_user, bool *ret_may)
+{
+	struct slice address = root;
+	if (!root.len)
+		TRY(account_address(op, session->accounts, session->account, &address));
+	struct error *err =
+		account_may_set_quota(op, session->accounts, session->account, address, ret_may);
+	if (!err)
+		err = user_get(op, session->accounts, address, ret_user);
+	bool is_known = !err && (*ret_may || imap_is_own(session, ret_user->account));
+	if (is_known || (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID))
+		return err;
+	return op_fail(op, ERR_NOT_FOUND, "There is no such quota root");
+}
+
+IMAP_HANDLER(imap_getquota)
+{
+	struct slice root;
+	struct user_info user;
+	bool may_set;
+	TRY(imap_space(op, args));
+	TRY(imap_astring(op, args, &root));
+	TRY(imap_end(op, args));
+	if (!root.len)
+		return write_quota(op, session, session->account, root);
+	TRY(find_root(op, session, root, &user, &may_set));
+	return write_quota(op, session, user.account, root);
+}
+
+/* RFC 9208 4.1.2: of one's own mailboxes it may be one that is yet to be made. */
+static struct error *find_rooted(
+	struct op *op, struct imap_session *session, struct slice path, struct imap_found *found)
+{
+	TRY(imap_place_of(op, session, path, &found->place));
+	struct error *err = imap_find(op, session, path, RIGHT_READ, found);
+	if (!err || err->kind != ERR_NOT_FOUND || !imap_is_own(session, found->place.account))
+		return err;
+	found->status.path = path;
+	return NULL;
+}
+
+IMAP_HANDLER(imap_getquotaroot)
+{
+	struct slice path;
+	struct imap_found found;
+	struct slice root = SLICE("");
+	TRY(imap_space(op, args));
+	TRY(imap_mailbox(op, args, &path));
+	TRY(imap_end(op, args));
+	TRY(find_rooted(op, session, path, &found));
+	if (!imap_is_own(session, found.place.account))
+		TRY(account_address(op, session->accounts, found.place.account, &root));
+	buf_append(session->out, SLICE("* QUOTAROOT "));
+	imap_write_name(op, session, found.status.path);
+	buf_append_char(session->out, ' ');
+	imap_print_string(session->out, root);
+	buf_append(session->out, SLICE("\r\n"));
+	return write_quota(op, session, found.place.account, root);
+}
+
+static struct error *take_limit(struct op *op, struct imap_args *args, struct quota_limits *limits)
+{
+	struct slice name;
+	uint64_t limit;
+	TRY(imap_atom(op, args, &name));
+	TRY(imap_space(op, args));
+	TRY(imap_u64(op, args, &limit));
+	bool is_storage = slice_equal_nocase(name, SLICE("STORAGE"));
+	if (!is_storage && !slice_equal_nocase(name, SLICE("MESSAGE")))
+		return op_fail(op, ERR_INVALID, "Quotas are of STORAGE and of MESSAGE");
+	/* 0 stands for none of the user's own. */
+	if (limit == 0 || limit > INT64_MAX / 1024)
+		return op_fail(op, ERR_INVALID, "That cannot be a limit");
+	*(is_storage ? &limits->bytes : &limits->count) = is_storage ? limit * 1024 : limit;
+	return NULL;
+}
+
+struct error *imap_quota_parse(
+	struct op *op, struct imap_args *args, struct quota_limits *ret_limits)
+{
+	*ret_limits = (struct quota_limits){0};
+	if (!imap_take_char(args, '('))
+		return imap_bad(op, args, "SETQUOTA takes a list");
+	for (bool first = true; !imap_take_char(args, ')'); first = false) {
+		if (!first)
+			TRY(imap_space(op, args));
+		TRY(take_limit(op, args, ret_limits));
+	}
+	return imap_end(op, args);
+}
+
+/* SETQUOTA (RFC 9208 4.1.3): what is not named has no limit of the user's own any more. */
+IMAP_HANDLER(imap_setquota)
+{
+	struct slice root;
+	struct quota_limits limits;
+	struct user_info user;
+	bool may_set = false;
+	TRY(imap_space(op, args));
+	TRY(imap_astring(op, args, &root));
+	TRY(imap_space(op, args));
+	TRY(imap_quota_parse(op, args, &limits));
+	struct error *err = find_root(op, session, root, &user, &may_set);
+	/* Who may set nothing learns nothing of who there is. */
+	if (!may_set && (!err || err->kind == ERR_NOT_FOUND))
+		return op_fail(op, ERR_DENIED, "You may not set this quota");
+	TRY(err);
+	TRY(user_set_quota(op, session->accounts, user.address, limits));
+	log_info(op, "imap-quota-set", FIELD_ID("by", op, session->account.uuid),
+		FIELD_SLICE("user", user.address), FIELD_U64("bytes", limits.bytes),
+		FIELD_U64("messages", limits.count));
+	return write_quota(op, session, user.account, root);
+}

@@ -1,0 +1,621 @@
+/* holdfastctl: what an administrator types. It knows the admin interface and nothing else. */
+
+#include <locale.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "holdfastctl/ctl_backup.h"
+#include "holdfastctl/ctl_client.h"
+#include "holdfastctl/ctl_export.h"
+#include "holdfastctl/ctl_import.h"
+#include "holdfastctl/ctl_import_imap.h"
+#include "holdfastctl/ctl_letters.h"
+#include "holdfastctl/ctl_password.h"
+#include "holdfastctl/ctl_salvage.h"
+#include "holdfastctl/ctl_schema.h"
+#include "holdfastctl/ctl_table.h"
+#include "holdfastctl/ctl_users.h"
+#include "holdfastctl/ctl_vault.h"
+#include "runtime/all_settings.h"
+#include "base/buf.h"
+#include "base/clock.h"
+
+struct ctl {
+	struct op op;
+	const char *socket_path;
+	const char *config_path; /* of the server; NULL: the usual one */
+	bool wants_json;
+	char **arguments; /* behind the command's words */
+	int argument_count;
+	struct ctl_parts parts; /* of a long list: what has been printed */
+};
+
+struct ctl_command {
+	const char *noun, *verb; /* verb NULL: the noun is the whole command */
+	const char *usage;       /* of the arguments */
+	int min, max;            /* how many there may be; max -1: any number */
+	const char *method;
+	const char *path;     /* as its route has it; "{…}": the next argument, encoded */
+	const char *argument; /* sent behind '?' with what stands next, if there is any */
+	json_t *(*body)(struct ctl *ctl);
+	const char *list; /* the field that holds the list to print; NULL: print the fields. What
+			   * comes in several answers is read to its end. */
+	const struct ctl_column *columns;
+	bool awaits; /* asks again until the task has ended */
+	bool shows;  /* what it has set, as it is then */
+};
+
+/* ---- bodies ---- */
+
+static json_t *quota_body(struct ctl *ctl)
+{
+	uint64_t bytes;
+	uint64_t count;
+	if (!slice_parse_u64(slice_from_cstr(ctl->arguments[1]), &bytes) ||
+		!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &count)) {
+		fputs("holdfastctl: bytes and count are whole numbers, 0 for none\n", stderr);
+		exit(EX_USAGE);
+	}
+	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
+}
+
+static json_t *enable_body(struct ctl *ctl)
+{
+	return json_pack("{s:b}", "enabled", true);
+}
+
+static json_t *disable_body(struct ctl *ctl)
+{
+	return json_pack("{s:b}", "enabled", false);
+}
+
+static json_t *targets_body(struct ctl *ctl)
+{
+	json_t *targets = json_array();
+	for (int i = 1; i < ctl->argument_count; i++)
+		json_array_append_new(targets, json_string(ctl->arguments[i]));
+	return json_pack("{s:o}", "targets", targets);
+}
+
+static json_t *path_body(struct ctl *ctl)
+{
+	return json_pack("{s:s}", "path", ctl->arguments[1]);
+}
+
+static json_t *name_body(struct ctl *ctl)
+{
+	return json_pack("{s:s}", "name", ctl->arguments[0]);
+}
+
+static json_t *level_body(struct ctl *ctl)
+{
+	return json_pack("{s:s}", "level", ctl->arguments[1]);
+}
+
+/* "0" days: it does not end. */
+static json_t *token_body(struct ctl *ctl)
+{
+	json_t *body =
+		json_pack("{s:s, s:s}", "name", ctl->arguments[0], "role", ctl->arguments[1]);
+	uint64_t days = 0;
+	if (ctl->argument_count > 2 &&
+		!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &days)) {
+		fputs("holdfastctl: days are a whole number, 0 for no end\n", stderr);
+		exit(EX_USAGE);
+	}
+	if (days)
+		json_object_set_new(body, "days", json_integer((json_int_t)days));
+	if (ctl->argument_count > 3)
+		json_object_set_new(body, "domain", json_string(ctl->arguments[3]));
+	return body;
+}
+
+static json_t *task_body(struct ctl *ctl)
+{
+	json_t *body = json_pack("{s:s}", "kind", ctl->arguments[0]);
+	uint64_t rate;
+	if (ctl->argument_count > 1 && strcmp(ctl->arguments[1], "all") != 0)
+		json_object_set_new(body, "subject", json_string(ctl->arguments[1]));
+	if (ctl->argument_count < 3)
+		return body;
+	if (!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &rate)) {
+		fputs("holdfastctl: a rate is a whole number of rows in a second\n", stderr);
+		exit(EX_USAGE);
+	}
+	json_object_set_new(body, "rate", json_integer((json_int_t)rate));
+	return body;
+}
+
+static json_t *password_body(struct ctl *ctl)
+{
+	char password[CTL_PASSWORD_SIZE];
+	if (!ctl_read_password(password, true))
+		exit(EX_USAGE);
+	json_t *body = json_pack("{s:s}", "password", password);
+	explicit_bzero(password, sizeof(password));
+	return body;
+}
+
+static json_t *new_user_body(struct ctl *ctl)
+{
+	json_t *body = password_body(ctl);
+	json_object_set_new(body, "address", json_string(ctl->arguments[0]));
+	return body;
+}
+
+/* ---- commands ---- */
+
+static const struct ctl_column domain_columns[] = {{"DOMAIN", "name", CTL_TEXT},
+	{"QUOTA", "quota.bytes", CTL_SIZE_LIMIT}, {"MAX MESSAGES", "quota.count", CTL_LIMIT}, {0}};
+static const struct ctl_column user_columns[] = {{"USER", "address", CTL_TEXT},
+	{"ENABLED", "enabled", CTL_TEXT}, {"QUOTA", "quota.bytes", CTL_SIZE_LIMIT},
+	{"MAX MESSAGES", "quota.count", CTL_LIMIT}, {"SINCE", "created_us", CTL_DATE}, {0}};
+static const struct ctl_column folder_columns[] = {{"FOLDER", "path", CTL_TEXT},
+	{"MESSAGES", "messages", CTL_NUMBER}, {"UNSEEN", "unseen", CTL_NUMBER},
+	{"SIZE", "bytes", CTL_SIZE}, {"SUBSCRIBED", "subscribed", CTL_TEXT}, {0}};
+static const struct ctl_column alias_columns[] = {
+	{"ALIAS", "address", CTL_TEXT}, {"TARGETS", "targets", CTL_TEXT}, {0}};
+static const struct ctl_column uncertain_columns[] = {{"OPERATION", "operation", CTL_TEXT},
+	{"ACCOUNT", "account", CTL_TEXT}, {"MODSEQ", "modseq", CTL_NUMBER},
+	{"SINCE", "recorded_us", CTL_DATE}, {0}};
+
+static const struct ctl_column level_columns[] = {{"KIND", "kind", CTL_TEXT},
+	{"PRIMARY", "primary", CTL_TEXT}, {"FALLBACK", "fallback", CTL_TEXT},
+	{"IN FORCE", "in_force", CTL_TEXT}, {"FOR (MS)", "in_force_ms", CTL_NUMBER},
+	{"NEXT PROBE (MS)", "next_probe_ms", CTL_NUMBER}, {"PINNED", "pinned", CTL_TEXT},
+	{"FAILURES", "failures", CTL_NUMBER}, {0}};
+static const struct ctl_column node_columns[] = {{"NODE", "id", CTL_TEXT},
+	{"NAME", "name", CTL_TEXT}, {"DATA CENTER", "data_center", CTL_TEXT},
+	{"VERSION", "version", CTL_TEXT}, {"SINCE", "started_us", CTL_DATE},
+	{"SILENT FOR (S)", "silent_s", CTL_NUMBER}, {0}};
+
+static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
+	{"NAME", "name", CTL_TEXT}, {"ROLE", "role", CTL_TEXT}, {"DOMAIN", "domain", CTL_TEXT},
+	{"SINCE", "created_us", CTL_DATE}, {"UNTIL", "expires_us", CTL_DATE},
+	{"LAST USED", "used_us", CTL_DATE}, {0}};
+static const struct ctl_column step_columns[] = {{"AT", "at_us", CTL_DATE},
+	{"STEP", "step", CTL_TEXT}, {"OUTCOME", "outcome", CTL_TEXT},
+	{"DETAIL", "detail", CTL_TEXT}, {0}};
+static const struct ctl_column series_columns[] = {
+	{"WHAT", "name", CTL_TEXT}, {"UNIT", "unit", CTL_TEXT}, {"LAST", "last", CTL_NUMBER}, {0}};
+static const struct ctl_column session_columns[] = {{"SESSION", "session", CTL_NUMBER},
+	{"PROTOCOL", "protocol", CTL_TEXT}, {"PEER", "peer", CTL_TEXT}, {"TLS", "tls", CTL_TEXT},
+	{"USER", "address", CTL_TEXT}, {"SINCE", "since_us", CTL_DATE}, {0}};
+
+static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
+	{"KIND", "kind", CTL_TEXT}, {"SUBJECT", "subject", CTL_TEXT}, {"STATE", "state", CTL_TEXT},
+	{"SINCE", "created_us", CTL_DATE}, {"NODE", "node", CTL_TEXT}, {"ERROR", "error", CTL_TEXT},
+	{0}};
+static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
+	{"OF AN ACCOUNT", "account", CTL_TEXT}, {"WHAT IT DOES", "help", CTL_TEXT}, {0}};
+
+static const struct ctl_column consumer_columns[] = {{"CONSUMER", "name", CTL_TEXT},
+	{"BEHIND WITH", "waiting", CTL_NUMBER}, {"RETRYING", "retrying", CTL_NUMBER},
+	{"OLDEST (MS)", "oldest_ms", CTL_NUMBER}, {"DEAD LETTERS", "dead_letters", CTL_NUMBER},
+	{"DONE", "done", CTL_NUMBER}, {"FAILURES", "failures", CTL_NUMBER},
+	{"GAPS", "gaps", CTL_NUMBER}, {0}};
+static const struct ctl_column usage_columns[] = {{"DOMAIN", "domain", CTL_TEXT},
+	{"ACCOUNTS", "accounts", CTL_NUMBER}, {"MESSAGES", "messages", CTL_NUMBER},
+	{"SIZE", "bytes", CTL_SIZE}, {0}};
+
+static const struct ctl_column checkpoint_columns[] = {{"CHECKPOINT", "id", CTL_TEXT},
+	{"TAKEN", "taken_us", CTL_DATE}, {"HELD UNTIL", "held_until_us", CTL_DATE},
+	{"FOLDER", "folder", CTL_TEXT}, {0}};
+
+static const struct ctl_column renewal_columns[] = {{"ACCOUNT", "account", CTL_TEXT},
+	{"ADDRESS", "address", CTL_TEXT}, {"OUTCOME", "outcome", CTL_TEXT}, {0}};
+
+/* clang-format off */
+static const struct ctl_command commands[] = {
+	{"status", NULL, "", 0, 0, "GET", "v1/status", NULL, NULL, NULL, NULL},
+	{"alive", NULL, "", 0, 0, "GET", "health", NULL, NULL, NULL, NULL},
+	{"openapi", NULL, "", 0, 0, "GET", "openapi.json", NULL, NULL, NULL, NULL},
+	{"health", NULL, "", 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
+	{"overview", NULL, "", 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
+	{"history", NULL, "[MINUTES]", 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
+	{"ready", NULL, "", 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
+	{"metrics", NULL, "", 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
+	{"uncertain", "list", "", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
+	{"uncertain", "show", "OPERATION", 1, 1, "GET", "v1/uncertain/{operation}", NULL, NULL, NULL, NULL},
+	{"uncertain", "resolve", "OPERATION", 1, 1, "POST", "v1/uncertain/{operation}/resolve", NULL, NULL, NULL, NULL},
+	{"consistency", "status", "", 0, 0, "GET", "v1/consistency", NULL, NULL, "levels", level_columns},
+	{"consistency", "pin", "read|write|delete primary|fallback", 2, 2, "PUT", "v1/consistency/{kind}/pin", NULL, level_body, NULL, NULL},
+	{"consistency", "release", "read|write|delete", 1, 1, "DELETE", "v1/consistency/{kind}/pin", NULL, NULL, NULL, NULL},
+	{"nodes", NULL, "", 0, 0, "GET", "v1/nodes", NULL, NULL, "nodes", node_columns},
+	{"blobs", "audit", "", 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
+	{"blobs", "tidy", "", 0, 0, "POST", "v1/blobs/tidy", NULL, NULL, NULL, NULL},
+	{"audit", NULL, "", 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
+	{"domain", "list", "", 0, 0, "GET", "v1/domains", NULL, NULL, "domains", domain_columns},
+	{"domain", "show", "DOMAIN", 1, 1, "GET", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
+	{"domain", "add", "DOMAIN", 1, 1, "POST", "v1/domains", NULL, name_body, NULL, NULL},
+	{"domain", "remove", "DOMAIN", 1, 1, "DELETE", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
+	{"domain", "quota", "DOMAIN BYTES MESSAGES", 3, 3, "PUT", "v1/domains/{domain}/quota", NULL, quota_body, NULL, NULL},
+	{"user", "list", "[DOMAIN]", 0, 1, "GET", "v1/users", "domain", NULL, "users", user_columns},
+	{"user", "show", "ADDRESS", 1, 1, "GET", "v1/users/{address}", NULL, NULL, NULL, NULL},
+	{"user", "add", "ADDRESS  (password on standard input)", 1, 1, "POST", "v1/users", NULL, new_user_body, NULL, NULL},
+	{"user", "remove", "ADDRESS", 1, 1, "DELETE", "v1/users/{address}", NULL, NULL, NULL, NULL},
+	{"user", "password", "ADDRESS  (password on standard input)", 1, 1, "PUT", "v1/users/{address}/password", NULL, password_body, NULL, NULL},
+	{"user", "quota", "ADDRESS BYTES MESSAGES", 3, 3, "PUT", "v1/users/{address}/quota", NULL, quota_body, NULL, NULL},
+	{"user", "solve", "ADDRESS", 1, 1, "POST", "v1/users/{address}/solve", NULL, NULL, NULL, NULL},
+	{"user", "enable", "ADDRESS", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, enable_body, NULL, NULL},
+	{"user", "disable", "ADDRESS", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, disable_body, NULL, NULL},
+	{"folder", "list", "ADDRESS", 1, 1, "GET", "v1/users/{address}/folders", NULL, NULL, "folders", folder_columns},
+	{"folder", "add", "ADDRESS PATH", 2, 2, "POST", "v1/users/{address}/folders", NULL, path_body, NULL, NULL},
+	{"folder", "remove", "ADDRESS PATH", 2, 2, "DELETE", "v1/users/{address}/folders", "path", NULL, NULL, NULL},
+	{"trace", NULL, "MESSAGE-ID [ADDRESS]", 1, 2, "GET", "v1/trace/{id}", "address", NULL, "steps", step_columns},
+	{"token", "list", "", 0, 0, "GET", "v1/tokens", NULL, NULL, "tokens", token_columns},
+	{"token", "create", "NAME read|operate|admin [DAYS [DOMAIN]]", 2, 4, "POST", "v1/tokens", NULL, token_body, NULL, NULL},
+	{"token", "revoke", "TOKEN", 1, 1, "DELETE", "v1/tokens/{token}", NULL, NULL, NULL, NULL},
+	{"session", "list", "[ADDRESS]", 0, 1, "GET", "v1/sessions", "address", NULL, "sessions", session_columns},
+	{"session", "disconnect", "SESSION", 1, 1, "DELETE", "v1/sessions/{session}", NULL, NULL, NULL, NULL},
+	{"index", "status", "ADDRESS", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
+	{"index", "rebuild", "ADDRESS", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
+	{"import", "forget", "ADDRESS", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"task", "kinds", "", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},
+	{"task", "submit", "KIND [SUBJECT|all [ROWS-IN-A-SECOND]]", 1, 3, "POST", "v1/tasks", NULL, task_body, NULL, NULL},
+	{"task", "list", "", 0, 0, "GET", "v1/tasks", NULL, NULL, "tasks", task_columns},
+	{"task", "show", "TASK", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL},
+	{"task", "await", "TASK", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL, true},
+	{"task", "cancel", "TASK", 1, 1, "POST", "v1/tasks/{task}/cancel", NULL, NULL, NULL, NULL},
+	{"consumer", "list", "", 0, 0, "GET", "v1/consumers", NULL, NULL, "consumers", consumer_columns},
+	{"usage", NULL, "[DOMAIN]", 0, 1, "GET", "v1/usage", "domain", NULL, "domains", usage_columns},
+	{"checkpoint", "list", "", 0, 0, "GET", "v1/checkpoints", NULL, NULL, "checkpoints", checkpoint_columns},
+	{"checkpoint", "take", "", 0, 0, "POST", "v1/checkpoints", NULL, NULL, NULL, NULL},
+	{"checkpoint", "drop", "CHECKPOINT", 1, 1, "DELETE", "v1/checkpoints/{checkpoint}", NULL, NULL, NULL, NULL},
+	{"uidvalidity", "renew", "", 0, 0, "POST", "v1/uidvalidity/renew", NULL, NULL, "accounts", renewal_columns},
+	{"uidvalidity", "renew", "ADDRESS", 1, 1, "POST", "v1/users/{address}/uidvalidity/renew", NULL, NULL, NULL, NULL},
+	{"compact", NULL, "", 0, 0, "POST", "v1/compact", NULL, NULL, NULL, NULL},
+	{"bus", "status", "", 0, 0, "GET", "v1/bus", NULL, NULL, NULL, NULL},
+	{"alias", "list", "[DOMAIN]", 0, 1, "GET", "v1/aliases", "domain", NULL, "aliases", alias_columns},
+	{"alias", "show", "ADDRESS", 1, 1, "GET", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
+	{"alias", "set", "ADDRESS TARGET...", 2, -1, "PUT", "v1/aliases/{address}", NULL, targets_body, NULL, NULL, false, true},
+	{"alias", "remove", "ADDRESS", 1, 1, "DELETE", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
+};
+/* clang-format on */
+
+static void print_command(FILE *out, const char *before, const struct ctl_command *command)
+{
+	fprintf(out, "%s%s%s%s %s\n", before, command->noun, command->verb ? " " : "",
+		command->verb ? command->verb : "", command->usage);
+}
+
+static NORETURN void print_usage(FILE *out, int code)
+{
+	fputs("holdfastctl [--data DIR | --socket PATH | --config FILE] [--json] COMMAND\n", out);
+	fputs("  schema create|check|upgrade\n", out);
+	fputs("  requests\n", out);
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
+		print_command(out, "  ", &commands[i]);
+	for (size_t i = 0; ctl_users_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_users_usage[i]);
+	for (size_t i = 0; ctl_vault_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_vault_usage[i]);
+	for (size_t i = 0; ctl_letters_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_letters_usage[i]);
+	for (size_t i = 0; ctl_backup_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_backup_usage[i]);
+	for (size_t i = 0; ctl_salvage_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_salvage_usage[i]);
+	for (size_t i = 0; ctl_import_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_import_usage[i]);
+	for (size_t i = 0; ctl_import_imap_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_import_imap_usage[i]);
+	for (size_t i = 0; ctl_export_usage[i]; i++)
+		fprintf(out, "  %s\n", ctl_export_usage[i]);
+	exit(code);
+}
+
+static bool is_called(const struct ctl_command *command, char **words, int count)
+{
+	return strcmp(words[0], command->noun) == 0 &&
+	       (!command->verb || (count > 1 && strcmp(words[1], command->verb) == 0));
+}
+
+/* Says how the command is meant, or those that begin like it. */
+static NORETURN void print_near(char **words, int count)
+{
+	bool has_one = false;
+	for (int pass = 0; pass < 2 && !has_one; pass++) {
+		for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+			bool is_near = pass ? strcmp(words[0], commands[i].noun) == 0
+					    : is_called(&commands[i], words, count);
+			if (!is_near)
+				continue;
+			print_command(stderr, "usage: holdfastctl ", &commands[i]);
+			has_one = true;
+		}
+	}
+	if (!has_one)
+		fprintf(stderr,
+			"holdfastctl: there is no command \"%s\"; --help lists what there is\n",
+			words[0]);
+	exit(EX_USAGE);
+}
+
+static const struct ctl_command *find_command(char **words, int count)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
+		const struct ctl_command *command = &commands[i];
+		int word_count = command->verb ? 2 : 1;
+		int given = count - word_count;
+		if (given >= command->min && (command->max < 0 || given <= command->max) &&
+			is_called(command, words, count))
+			return command;
+	}
+	print_near(words, count);
+}
+
+static const char *request_path(struct ctl *ctl, const struct ctl_command *command)
+{
+	struct arena *arena = &ctl->op.arena;
+	struct buf path = buf_in(arena);
+	int next = 0;
+	for (const char *at = command->path; *at; at++) {
+		if (*at == '{') {
+			buf_printf(&path, "%s", ctl_encode(arena, ctl->arguments[next++]));
+			at = strchr(at, '}');
+		} else {
+			buf_append_char(&path, *at);
+		}
+	}
+	if (command->argument && next < ctl->argument_count)
+		buf_printf(&path, "?%s=%s", command->argument,
+			ctl_encode(arena, ctl->arguments[next]));
+	return arena_cstr(arena, buf_as_slice(&path));
+}
+
+static void print_reply(
+	struct ctl *ctl, const struct ctl_command *command, const struct ctl_reply *reply)
+{
+	json_t *list = command->list ? json_object_get(reply->json, command->list) : NULL;
+	if (!reply->json)
+		printf(SLICE_FMT, SLICE_ARG(reply->text));
+	else if (ctl->wants_json && ctl->parts.has_begun)
+		ctl_print_json_part(&ctl->parts, command->list, list, reply->json);
+	else if (ctl->wants_json || strcmp(command->noun, "openapi") == 0)
+		ctl_print_json(reply->json);
+	else if (command->list)
+		ctl_print_table_part(&ctl->parts, list, command->columns);
+	else if (json_object_size(reply->json))
+		ctl_print_fields(reply->json);
+}
+
+static bool says(const struct ctl_reply *reply, const char *name, const char *value)
+{
+	const char *said = json_string_value(json_object_get(reply->json, name));
+	return said && strcmp(said, value) == 0;
+}
+
+#define AWAIT_EVERY_NS (200 * NS_PER_MS)
+
+static struct error *ask(struct ctl *ctl, const struct ctl_command *command, json_t *body,
+	struct ctl_reply *ret_reply)
+{
+	const char *path = request_path(ctl, command);
+	for (;;) {
+		struct arena_mark mark = arena_mark(&ctl->op.arena);
+		*ret_reply = (struct ctl_reply){0};
+		TRY(ctl_request(
+			&ctl->op, ctl->socket_path, command->method, path, body, ret_reply));
+		if (!command->awaits || !(says(ret_reply, "state", "queued") ||
+						says(ret_reply, "state", "running")))
+			return NULL;
+		json_decref(ret_reply->json);
+		arena_release(&ctl->op.arena, mark);
+		clock_sleep_ns(AWAIT_EVERY_NS);
+	}
+}
+
+/* Rows of a list that are held at a time. */
+#define ROWS_MOST 2000
+
+struct reading {
+	struct ctl *ctl;
+	const struct ctl_command *command;
+	struct ctl_reply *reply; /* what came so far, but for the rows that have been printed */
+};
+
+static struct error *take_page(struct op *op, json_t *page, void *context)
+{
+	(void)op;
+	struct reading *reading = context;
+	struct ctl *ctl = reading->ctl;
+	const struct ctl_command *command = reading->command;
+	json_t *list = command->list ? json_object_get(reading->reply->json, command->list) : NULL;
+	/* What stands beside the list is true of the last one. */
+	if (list) {
+		json_array_extend(list, json_object_get(page, command->list));
+		json_object_set(page, command->list, list);
+	}
+	json_decref(reading->reply->json);
+	reading->reply->json = json_incref(page);
+	if (json_array_size(list) < ROWS_MOST)
+		return NULL;
+	if (ctl->wants_json)
+		ctl_print_json_part(&ctl->parts, command->list, list, NULL);
+	else
+		ctl_print_table_part(&ctl->parts, list, command->columns);
+	json_array_clear(list);
+	return NULL;
+}
+
+/* Goes on where an answer says that there is more. */
+static struct error *read_on(
+	struct ctl *ctl, const struct ctl_command *command, struct ctl_reply *reply)
+{
+	struct reading reading = {ctl, command, reply};
+	const char *path = request_path(ctl, command);
+	const char *next = json_string_value(json_object_get(reply->json, "next"));
+	if (next)
+		TRY(ctl_each_page(&ctl->op, ctl->socket_path, command->method,
+			arena_printf(&ctl->op.arena, "%s%c", path, strchr(path, '?') ? '&' : '?'),
+			next, take_page, &reading));
+	if (!command->list)
+		json_object_del(reply->json, "next");
+	return NULL;
+}
+
+/* What was set is shown as it is now: an alias may lead to nobody yet. */
+static void show(struct ctl *ctl, const struct ctl_command *command)
+{
+	struct ctl_reply reply = {0};
+	if (ctl_ask(&ctl->op, ctl->socket_path, "GET", request_path(ctl, command), NULL, &reply) ==
+		EXIT_SUCCESS)
+		print_reply(ctl, command, &reply);
+	json_decref(reply.json);
+}
+
+static int run(struct ctl *ctl, const struct ctl_command *command)
+{
+	struct ctl_reply reply = {0};
+	json_t *body = command->body ? command->body(ctl) : NULL;
+	struct error *err = ask(ctl, command, body, &reply);
+	json_decref(body);
+	if (!err)
+		err = read_on(ctl, command, &reply);
+	if (err) {
+		json_decref(reply.json);
+		fprintf(stderr, "holdfastctl: %s\n", error_chain(&ctl->op.arena, err));
+		return ctl_exit_code(err);
+	}
+	const char *fault = ctl_fault(&reply);
+	if (fault && !ctl->wants_json)
+		fprintf(stderr, "holdfastctl: %s\n", fault);
+	else
+		print_reply(ctl, command, &reply);
+	if (!fault && command->shows)
+		show(ctl, command);
+	bool is_good = reply.status < 300 && !says(&reply, "status", "ailing") &&
+		       (!command->awaits || says(&reply, "state", "done"));
+	json_decref(reply.json);
+	return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
+}
+
+/* What each command asks for, one a line: for whoever compares it with the interface. */
+static int print_requests(void)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
+		printf("%s /%s %s%s%s\n", commands[i].method, commands[i].path, commands[i].noun,
+			commands[i].verb ? " " : "", commands[i].verb ? commands[i].verb : "");
+	for (size_t i = 0; ctl_users_requests[i]; i++)
+		printf("%s\n", ctl_users_requests[i]);
+	for (size_t i = 0; ctl_vault_requests[i]; i++)
+		printf("%s\n", ctl_vault_requests[i]);
+	for (size_t i = 0; ctl_letters_requests[i]; i++)
+		printf("%s\n", ctl_letters_requests[i]);
+	for (size_t i = 0; ctl_backup_requests[i]; i++)
+		printf("%s\n", ctl_backup_requests[i]);
+	for (size_t i = 0; ctl_import_requests[i]; i++)
+		printf("%s\n", ctl_import_requests[i]);
+	for (size_t i = 0; ctl_import_imap_requests[i]; i++)
+		printf("%s\n", ctl_import_imap_requests[i]);
+	for (size_t i = 0; ctl_export_requests[i]; i++)
+		printf("%s\n", ctl_export_requests[i]);
+	return EXIT_SUCCESS;
+}
+
+/* "--name=value", or "--name" and the next argument. */
+static bool take_value(const char *name, char **argv, int argc, int *at, const char **ret_value)
+{
+	size_t len = strlen(name);
+	const char *given = argv[*at];
+	if (strncmp(given, name, len) != 0 || (given[len] && given[len] != '='))
+		return false;
+	if (!given[len] && *at + 1 == argc) {
+		fprintf(stderr, "holdfastctl: %s wants a value\n", name);
+		exit(EX_USAGE);
+	}
+	*ret_value = given[len] ? given + len + 1 : argv[++*at];
+	return true;
+}
+
+/* Takes these options out, wherever they stand; what a command has of its own is left to it. */
+static int take_options(struct ctl *ctl, int argc, char **argv)
+{
+	int left = 0;
+	const char *data = NULL;
+	for (int i = 0; i < argc; i++) {
+		if (take_value("--data", argv, argc, &i, &data))
+			ctl->socket_path = arena_printf(&ctl->op.arena, "%s/control", data);
+		else if (take_value("--socket", argv, argc, &i, &ctl->socket_path) ||
+			 take_value("--config", argv, argc, &i, &ctl->config_path))
+			continue;
+		else if (strcmp(argv[i], "--json") == 0)
+			ctl->wants_json = true;
+		else if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
+			print_usage(stdout, EXIT_SUCCESS);
+		else
+			argv[left++] = argv[i];
+	}
+	return left;
+}
+
+/* Where the settings say that the data is. */
+static const char *find_socket(struct ctl *ctl)
+{
+	struct config *config = server_config_new();
+	struct error *err = config_load(&ctl->op, config, config_find(ctl->config_path));
+	/* The usual file may be for the server alone. */
+	if (err && ctl->config_path) {
+		fprintf(stderr, "%s\n", error_chain(&ctl->op.arena, err));
+		config_free(config);
+		exit(EX_CONFIG);
+	}
+	const char *path = arena_printf(&ctl->op.arena, "%s/control",
+		err ? "/var/lib/holdfast" : config_value(config, "data"));
+	config_free(config);
+	return path;
+}
+
+static int dispatch(struct ctl *ctl, int argc, char **argv)
+{
+	struct op *op = &ctl->op;
+	const char *word = argv[0];
+	if (strcmp(word, "requests") == 0 && argc == 1)
+		return print_requests();
+	if (strcmp(word, "schema") == 0 && argc == 2)
+		return ctl_schema(op, ctl->config_path, argv[1]);
+	if (strcmp(word, "user") == 0 && argc > 1 && ctl_users_has(argv[1]))
+		return ctl_users(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (strcmp(word, "vault") == 0)
+		return ctl_vault(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (strcmp(word, "dead-letter") == 0)
+		return ctl_letters(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0)
+		return ctl_backup(
+			op, ctl->socket_path, ctl->config_path, ctl->wants_json, argc, argv);
+	if (ctl_salvage_has(argc, argv))
+		return ctl_salvage(op, ctl->config_path, ctl->wants_json, argc, argv);
+	if (strcmp(word, "import") == 0 && (argc < 2 || strcmp(argv[1], "forget") != 0))
+		return ctl_import(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (strcmp(word, "export") == 0)
+		return ctl_export(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	const struct ctl_command *command = find_command(argv, argc);
+	int words = command->verb ? 2 : 1;
+	ctl->arguments = argv + words;
+	ctl->argument_count = argc - words;
+	return run(ctl, command);
+}
+
+int main(int argc, char **argv)
+{
+	struct ctl ctl = {0};
+	/* Without it the tables print everything beyond ASCII as \x… */
+	setlocale(LC_ALL, "");
+	op_init(&ctl.op, "holdfastctl");
+	int count = take_options(&ctl, argc - 1, argv + 1);
+	if (!count)
+		print_usage(stderr, EX_USAGE);
+	if (argv[1][0] == '-') {
+		fprintf(stderr, "holdfastctl: there is no option \"%s\"\n", argv[1]);
+		return EX_USAGE;
+	}
+	if (!ctl.socket_path)
+		ctl.socket_path = find_socket(&ctl);
+	int code = dispatch(&ctl, count, argv + 1);
+	op_done(&ctl.op);
+	return code;
+}

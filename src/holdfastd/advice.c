@@ -1,0 +1,66 @@
+#include "holdfastd/advice.h"
+
+#include <time.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "net/net.h"
+
+/* Who renews certificates by a program does so a month before, or more seldom than that. */
+#define ENDS_SOON_US (14 * 24 * 3600 * US_PER_S)
+
+const char *advice_on_end(struct arena *arena, uint64_t end_us)
+{
+	uint64_t now_us = clock_realtime_us();
+	if (!end_us || end_us > now_us + ENDS_SOON_US)
+		return NULL;
+	time_t seconds = (time_t)(end_us / US_PER_S);
+	struct tm end;
+	char date[16] = "";
+	if (gmtime_r(&seconds, &end))
+		strftime(date, sizeof(date), "%Y-%m-%d", &end);
+	return arena_printf(arena, "%s on %s", end_us <= now_us ? "has ended" : "ends", date);
+}
+
+static const char *on_certificates(struct op *op, const struct config *config)
+{
+	uint64_t end_us;
+	/* With tls.self_sign it may be that there is none yet; server_check tells of all else. */
+	if (access(config_value(config, "tls.certificate"), F_OK) != 0 ||
+		net_check_certificates(op, &end_us))
+		return NULL;
+	const char *end = advice_on_end(&op->arena, end_us);
+	return end ? arena_printf(&op->arena, "tls.certificate %s", end) : NULL;
+}
+
+static const char *on_listener(struct op *op, const struct config *config, const char *setting)
+{
+	if (!net_reaches_out(op, config_value(config, setting)))
+		return NULL;
+	return arena_printf(&op->arena,
+		"%s is open to other machines, and without tls.certificate nobody can sign in from "
+		"there",
+		setting);
+}
+
+size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MOST])
+{
+	static const char *const for_signing_in[] = {
+		"submission.listen", "imap.listen", "pop3.listen"};
+	size_t count = 0;
+	const char *line = on_certificates(op, config);
+	if (line)
+		ret_lines[count++] = line;
+	for (size_t i = 0; i < ARRAY_SIZE(for_signing_in); i++)
+		if (!*config_value(config, "tls.certificate") &&
+			(line = on_listener(op, config, for_signing_in[i])))
+			ret_lines[count++] = line;
+	if (net_reaches_out(op, config_value(config, "admin.listen")))
+		ret_lines[count++] = "admin.listen is open to other machines: tokens and passwords "
+				     "cross the network in the clear (admin.listen_tls)";
+	if (geteuid() == 0 && !*config_value(config, "user"))
+		ret_lines[count++] =
+			"started as root it wants the setting \"user\"; what the server's own user "
+			"may read is seen by: runuser -u USER -- holdfastd --check";
+	return count;
+}

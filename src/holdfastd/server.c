@@ -1,0 +1,362 @@
+#include "holdfastd/server.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "holdfastd/advice.h"
+#include "runtime/app_settings.h"
+#include "runtime/data_directory.h"
+#include "runtime/event_bus.h"
+#include "runtime/listeners.h"
+#include "runtime/neighbours.h"
+#include "runtime/privileges.h"
+#include "runtime/search_index.h"
+#include "runtime/storage.h"
+#include "auth/password.h"
+#include "base/clock.h"
+#include "base/health.h"
+#include "blob/blob_s3.h"
+#include "bus/rabbitmq/rabbitmq.h"
+#include "consistency/levels.h"
+#include "consumer/usage.h"
+#include "consumer/webhook.h"
+#include "engine/cassandra/cassandra.h"
+#include "format/mime.h"
+#include "front/admin/admin.h"
+#include "index/opensearch/opensearch.h"
+#include "net/net.h"
+#include "session/lane.h"
+#include "session/session.h"
+#include "migrate/import.h"
+#include "session/session_settings.h"
+#include "task/runner.h"
+#include "holdfastd/storage_work.h"
+
+struct server {
+	void (*fail)(const char *reason);
+	struct data_directory data;
+	struct net *net;
+	struct fronts fronts;
+	struct admin_context admin_context;
+	struct admin *admin;
+	struct storage storage;
+	struct bus *bus;
+	struct neighbours *neighbours;
+	struct task_runner *tasks;
+	atomic_bool is_serving;
+	atomic_bool has_old_settings; /* the last reload has failed */
+};
+
+/* A file that a setting names must be there to be read. */
+static struct error *check_file(struct op *op, const struct config *config, const char *setting)
+{
+	const char *path = config_value(config, setting);
+	if (!*path || eaccess(path, R_OK) == 0)
+		return NULL;
+	const char *reason = strerror(errno);
+	return config_fault(op, config, setting,
+		geteuid() == getuid()
+			? arena_printf(&op->arena, "%s cannot be read: %s", path, reason)
+			: arena_printf(&op->arena, "%s cannot be read by %s: %s", path,
+				  app_config.user, reason));
+}
+
+/* It goes into greetings, trace headers and a certificate: no place for a space or a line's end. */
+static struct error *check_name(struct op *op, const struct config *config)
+{
+	for (const char *at = config_value(config, "server.name"); *at; at++)
+		if ((unsigned char)*at <= ' ' || *at == 0x7f)
+			return config_fault(op, config, "server.name",
+				"spaces and control characters have no place in a name");
+	return NULL;
+}
+
+/* With tls.self_sign a certificate that is missing will be made; one that is there must do. */
+static struct error *check_tls(struct op *op, const struct config *config)
+{
+	const char *certificate = config_value(config, "tls.certificate");
+	bool has_certificate = *certificate != '\0';
+	bool has_key = *config_value(config, "tls.key") != '\0';
+	if (has_certificate && !has_key)
+		return config_fault(op, config, "tls.certificate", "needs tls.key");
+	if (has_key && !has_certificate)
+		return config_fault(op, config, "tls.key", "needs tls.certificate");
+	if (!has_certificate || (strcmp(config_value(config, "tls.self_sign"), "yes") == 0 &&
+					access(certificate, F_OK) != 0 && errno == ENOENT))
+		return NULL;
+	TRY(check_file(op, config, "tls.certificate"));
+	TRY(check_file(op, config, "tls.key"));
+	uint64_t end_us;
+	struct error *err = net_check_certificates(op, &end_us);
+	return err ? config_fault(op, config, "tls.certificate", err->message) : NULL;
+}
+
+static struct error *check_all(struct op *op, const struct config *config)
+{
+	TRY(check_name(op, config));
+	TRY(check_tls(op, config));
+	TRY(check_file(op, config, "s3.secret_file"));
+	TRY(check_file(op, config, "s3.ca_file"));
+	TRY(check_file(op, config, "content.key_file"));
+	TRY(check_file(op, config, "cassandra.password_file"));
+	TRY(check_file(op, config, "cassandra.tls_ca"));
+	TRY(check_file(op, config, "cassandra.tls_certificate"));
+	TRY(check_file(op, config, "cassandra.tls_key"));
+	TRY(check_file(op, config, "bus.tls_ca"));
+	TRY(check_file(op, config, "bus.tls_certificate"));
+	TRY(check_file(op, config, "bus.tls_key"));
+	TRY(check_file(op, config, "opensearch.password_file"));
+	TRY(check_file(op, config, "opensearch.ca_file"));
+	TRY(check_file(op, config, "webhook.ca_file"));
+	TRY(listeners_check(op, config));
+	const char *setting;
+	struct error *err = storage_check(op, &setting);
+	if (!err)
+		err = event_bus_check(op, &setting);
+	if (err)
+		return config_fault(op, config, setting, err->message);
+	return NULL;
+}
+
+struct error *server_check(struct op *op, const struct config *config, bool is_starting)
+{
+	struct error *err =
+		is_starting || app_config.user ? privileges_check(op, app_config.user) : NULL;
+	err = err ? err : privileges_lend(op, app_config.user);
+	if (err)
+		return config_fault(op, config, "user", err->message);
+	err = check_all(op, config);
+	privileges_take_back();
+	/* Read once, at the start. */
+	return err ? err : check_file(op, config, "admin.token_file");
+}
+
+static void engine_failed(void *context, const char *reason)
+{
+	struct server *server = context;
+	server->fail(reason);
+}
+
+/* Before the server serves, nobody else takes signals from the queue. */
+static bool is_told_to_stop(void)
+{
+	sigset_t waiting;
+	return sigpending(&waiting) == 0 &&
+	       (sigismember(&waiting, SIGTERM) || sigismember(&waiting, SIGINT));
+}
+
+static bool is_ready(void *context)
+{
+	struct server *server = context;
+	return server->is_serving && storage_is_in_reach(&server->storage);
+}
+
+static struct error *bind_all(struct op *op, struct server *server)
+{
+	TRY(net_new(op, &server->net));
+	TRY(listeners_bind(op, server->net, &server->fronts));
+	return admin_bind(op, server->net,
+		data_directory_file(&op->arena, &server->data, "control"), &server->admin_context,
+		&server->admin);
+}
+
+/* Everything that needs root comes first; then what it has made changes hands, also when it failed:
+ * the next start finds it, and reads it with fewer rights. */
+static struct error *bind_and_drop(struct op *op, struct server *server)
+{
+	TRY(data_directory_open(op, app_config.data, &server->data));
+	struct error *err = bind_all(op, server);
+	struct error *left = privileges_give(op, app_config.user, app_config.data);
+	const char *made[2];
+	for (size_t i = net_made_files(made); i > 0 && !left; i--)
+		left = privileges_give(op, app_config.user, made[i - 1]);
+	if (err || left)
+		return err ? err : left;
+	return privileges_drop(op, app_config.user);
+}
+
+/* This node's own sessions need no bus; those of others do. */
+static void account_changed(void *context, struct account_id account, uint64_t modseq)
+{
+	struct server *server = context;
+	const struct bus_hint hint = {.account = account, .modseq = modseq};
+	imap_account_changed(NULL, account);
+	mailbox_used(server->storage.mails, account);
+	bus_publish(server->bus, &hint);
+	/* While the bus does not carry hints, what this node does is indexed by itself. */
+	if (!search_is_shared(server->storage.search) || !bus_is_live(server->bus))
+		search_account_changed(server->storage.search, account);
+	if (!server->bus->reaches_others || !bus_is_live(server->bus))
+		consumers_account_changed(server->storage.consumers, account);
+}
+
+static struct error *find_faults(
+	struct op *op, void *context, struct slice **ret_findings, size_t *ret_count)
+{
+	struct server *server = context;
+	TRY(storage_find_faults(op, &server->storage, ret_findings, ret_count));
+	const char *bus = event_bus_fault(server->bus, &op->arena);
+	const char *end = advice_on_end(&op->arena, net_certificate_end_us(server->net));
+	const char *const more[STORAGE_FAULTS_MORE] = {bus,
+		end ? arena_printf(&op->arena,
+			      "a certificate %s (tls.certificate): renew and reload", end)
+		    : NULL,
+		server->has_old_settings ? "the settings could not be read again (reload-failed in "
+					   "the log): the old ones hold, certificates too"
+					 : NULL};
+	for (size_t i = 0; i < ARRAY_SIZE(more); i++)
+		if (more[i])
+			(*ret_findings)[(*ret_count)++] = slice_from_cstr(more[i]);
+	return NULL;
+}
+
+static struct error *find_start_faults(
+	struct op *op, void *context, struct slice **ret_findings, size_t *ret_count)
+{
+	(void)context;
+	health_findings(&op->arena, ret_findings, ret_count);
+	if (*ret_count)
+		return NULL;
+	*ret_findings = ARENA_NEW(&op->arena, struct slice);
+	(*ret_findings)[(*ret_count)++] = SLICE("the node is starting");
+	return NULL;
+}
+
+static bool is_never_ready(void *context)
+{
+	(void)context;
+	return false;
+}
+
+/* The wait for Cassandra has no end, so the operator must be able to ask about it. */
+static struct error *answer_while_waiting(struct op *op, struct server *server)
+{
+	const struct admin_context context = {.version = HOLDFAST_VERSION,
+		.engine = storage_engine_name(),
+		.is_ready = is_never_ready,
+		.find_faults = find_start_faults};
+	if (strcmp(context.engine, "cassandra") != 0)
+		return NULL;
+	return admin_start_early(op, server->admin, &context);
+}
+
+/* The doors are open by now, and nobody is served yet: whoever knocks waits. */
+static struct error *open_storage(struct op *op, struct server *server)
+{
+	const struct rocksdb_owner owner = {.engine_failed = engine_failed, .context = server};
+	TRY(answer_while_waiting(op, server));
+	TRY(event_bus_open(op, &server->bus));
+	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
+	struct mail_store *mails = server->storage.mails;
+	struct accounts *accounts = server->storage.accounts;
+	server->fronts.imap = (struct imap_context){
+		.store = mails, .accounts = accounts, .search = server->storage.search};
+	server->fronts.smtp.delivery =
+		(struct delivery_service){.store = mails, .accounts = accounts};
+	server->fronts.pop3 = (struct pop3_service){.store = mails, .accounts = accounts};
+	server->admin_context = (struct admin_context){.accounts = accounts,
+		.store = mails,
+		.ledger = server->storage.ledger,
+		.search = server->storage.search,
+		.checkpoints = server->storage.checkpoints,
+		.consumers = server->storage.consumers,
+		.version = HOLDFAST_VERSION,
+		.engine = storage_engine_name(),
+		.has_levels = server->storage.cluster != NULL,
+		.is_ready = is_ready,
+		.ready_context = server,
+		.bus = server->bus,
+		.find_faults = find_faults,
+		.faults_context = server};
+	mail_store_listen(mails, account_changed, server);
+	if (search_is_shared(server->storage.search))
+		search_join(server->storage.search, server->bus);
+	if (server->bus->reaches_others)
+		consumers_join(server->storage.consumers, server->bus);
+	return NULL;
+}
+
+static struct error *meet_neighbours(struct op *op, struct server *server)
+{
+	struct node_info node = {.name = slice_from_cstr(net_server_name()),
+		.datacenter = slice_from_cstr(storage_datacenter(&server->storage)),
+		.version = SLICE(HOLDFAST_VERSION),
+		.started_us = clock_realtime_us()};
+	TRY(data_directory_node_id(op, &server->data, &node.id));
+	server->neighbours = neighbours_start(server->storage.mails, server->bus, &node);
+	server->tasks = task_runner_start(
+		server->storage.mails, server->storage.accounts, server->storage.search, &node);
+	server->admin_context.tasks = server->tasks;
+	return NULL;
+}
+
+static struct error *begin_serving(struct op *op, struct server *server)
+{
+	TRY(meet_neighbours(op, server));
+	bus_start(server->bus);
+	storage_start(&server->storage);
+	lanes_start(mail_store_engine(server->storage.mails)->is_shared);
+	net_start(server->net);
+	server->is_serving = true;
+	return admin_start(op, server->admin);
+}
+
+struct error *server_start(
+	struct op *op, void (*fail)(const char *reason), struct server **ret_server)
+{
+	struct server *server = HEAP_NEW(struct server);
+	server->fail = fail;
+	server->data.lock = -1;
+	struct error *err = bind_and_drop(op, server);
+	if (!err)
+		err = open_storage(op, server);
+	if (!err)
+		err = begin_serving(op, server);
+	if (err) {
+		server_stop(server);
+		return err;
+	}
+	*ret_server = server;
+	return NULL;
+}
+
+struct error *server_reload(struct op *op, struct server *server)
+{
+	return net_reload_certificates(op, server->net);
+}
+
+void server_reloaded(struct server *server, bool has_failed)
+{
+	server->has_old_settings = has_failed;
+}
+
+static void stop_serving(struct server *server)
+{
+	net_stop_accepting(server->net);
+	sessions_stop();
+	/* Connections past their grace need a worker for their last step. */
+	net_stop(server->net);
+	lanes_stop();
+}
+
+void server_stop(struct server *server)
+{
+	bool was_serving = server->is_serving;
+	server->is_serving = false;
+	admin_stop(server->admin);
+	if (was_serving)
+		stop_serving(server);
+	net_free(server->net);
+	admin_free(server->admin);
+	task_runner_stop(server->tasks);
+	bus_stop(server->bus);
+	neighbours_stop(server->neighbours);
+	storage_stop_working(&server->storage);
+	storage_close(&server->storage);
+	bus_close(server->bus);
+	data_directory_close(&server->data);
+	free(server);
+}

@@ -1,0 +1,698 @@
+#include "mail/store/internal.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "blob/blob_owner.h"
+#include "commit/unread.h"
+#include "mail/store/follow.h"
+#include "mail/gc/orphan_guard.h"
+
+/* Holds what is stored as content against what refers to it. Finds what no list of work knows of:
+ * what a node left that never came back. It tells, and when told to leaves what is nobody's and old
+ * enough to reclaim, which looks once more after another grace period. An audit that only tells
+ * then goes the other way, from messages to their content. */
+
+#define PAGE 512
+#define MESSAGES_PAGE 64 /* each is a request to the store of content */
+
+#define NOT_EXCLUSIVE \
+	"the object store may hold another installation's mail; see holdfastctl health"
+#define TOO_MANY "over 10% and over 100 of the objects look orphaned; see holdfastctl health"
+
+/* A message of content that is old, without a place, and on no list of work. */
+struct orphan {
+	struct blob_id blob;
+	struct message_id message;
+	struct uuid account; /* whose it may be nevertheless; nil: never offered to any */
+};
+
+struct audit {
+	struct mail_store *store;
+	struct hash_map candidates; /* message_id, and blob_id -> non-NULL */
+	bool knows_candidates;      /* they were read for this page */
+	uint64_t leave_before_us;   /* what was put earlier and is nobody's is left; 0: only tell */
+	bool is_forced;
+	bool is_collecting; /* in the second pass of tidy */
+	struct unread_accounts unread;
+
+	/* Of the page, in the operation's arena. */
+	struct audit_report report;
+	struct hash_map mailboxes; /* those that are known to be there: mailbox_id -> non-NULL */
+	struct orphan *orphans;    /* those of one content behind each other */
+	size_t orphan_count, orphan_capacity;
+};
+
+static struct error *note_candidates(struct op *op, struct audit *a, struct slice partition)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(a->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct blob_candidate candidate;
+		struct error *err =
+			row_decode(op, &blob_candidate_row, rows.rows[i].value, &candidate);
+		hash_map_put(&a->candidates, slice_from(rows.rows[i].key, 1), a->store);
+		/* Of a damaged one the message is known, and not the content. */
+		if (err && err->kind == ERR_CORRUPT)
+			continue;
+		TRY(err);
+		hash_map_put(&a->candidates, uuid_as_slice(&candidate.blob_id), a->store);
+	}
+	return NULL;
+}
+
+static struct error *find_candidates(struct op *op, struct audit *a)
+{
+	struct slice after = SLICE_NONE;
+	for (;;) {
+		struct slice *partitions;
+		size_t count;
+		TRY(engine_partitions(a->store->engine, op, &blob_candidate_table, after, PAGE,
+			&partitions, &count));
+		if (!count)
+			return NULL;
+		for (size_t i = 0; i < count; i++)
+			TRY(note_candidates(op, a, partitions[i]));
+		after = partitions[count - 1];
+	}
+}
+
+/* ---- Places ---- */
+
+struct search_for_mailbox {
+	struct mailbox_id id;
+	bool has_gone;
+};
+
+/* A mailbox whose own row is lost is missed in what the account counts. */
+static struct error *look_for_mailbox(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	struct search_for_mailbox *search = context;
+	struct hash_cursor cursor = {0};
+	uint64_t messages = 0;
+	void *value;
+	while (hash_map_next(&head->mailboxes, &cursor, NULL, &value)) {
+		const struct head_mailbox *mailbox = value;
+		messages += mailbox->row.deleted_modseq ? 0 : mailbox->row.messages;
+	}
+	search->has_gone = !head_mailbox(head, search->id) && messages == head->state.used_count;
+	return NULL;
+}
+
+static struct error *mailbox_has_gone(struct op *op, struct audit *a, struct account_id account,
+	struct mailbox_id mailbox, bool *ret_gone)
+{
+	struct arena *arena = &op->arena;
+	struct engine_row row;
+	struct search_for_mailbox search = {.id = mailbox};
+	bool found = hash_map_find(&a->mailboxes, ID_SLICE(mailbox)) != NULL;
+	*ret_gone = false;
+	if (found)
+		return NULL;
+	TRY(engine_get(a->store->engine, op, &account_table, key_account(arena, account, 0),
+		key_account_row(arena, ACCOUNT_MAILBOX, ID_SLICE(mailbox)), READ_NORMAL, &found,
+		&row));
+	if (found) {
+		hash_map_put(&a->mailboxes, ID_SLICE(mailbox), a);
+		return NULL;
+	}
+	struct error *err = commit_read(op, a->store->commit, account, look_for_mailbox, &search);
+	/* Of an account that is lost or damaged nothing is known to have gone. */
+	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
+		return err;
+	*ret_gone = !err && search.has_gone;
+	return NULL;
+}
+
+/* One that is damaged is not found either. */
+static struct error *find_summary(struct op *op, struct audit *a, struct slice message,
+	bool *ret_found, bool *ret_damaged, struct message_summary_columns *ret_summary)
+{
+	struct engine_row row;
+	*ret_damaged = false;
+	TRY(engine_get(a->store->engine, op, &message_table, message,
+		key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL, ret_found, &row));
+	if (!*ret_found)
+		return NULL;
+	struct error *err = row_decode(op, &message_summary_row, row.value, ret_summary);
+	*ret_found = !err;
+	*ret_damaged = err && err->kind == ERR_CORRUPT;
+	return *ret_damaged ? NULL : err;
+}
+
+/* A message whose row was lost leaves its place behind when its mailbox goes: that is none. Where
+ * it is not to be told whose the message is, each counts. */
+static struct error *place_has_gone(struct op *op, struct audit *a, struct slice message,
+	const struct engine_row *place, bool *ret_gone)
+{
+	struct message_summary_columns summary;
+	struct reader key = reader_of(slice_from(place->key, 1));
+	struct mailbox_id mailbox;
+	bool found;
+	bool is_damaged;
+	*ret_gone = false;
+	if (!uuid_from_slice(reader_bytes(&key, sizeof(mailbox.uuid)), &mailbox.uuid) ||
+		hash_map_find(&a->mailboxes, ID_SLICE(mailbox)))
+		return NULL;
+	TRY(find_summary(op, a, message, &found, &is_damaged, &summary));
+	return found ? mailbox_has_gone(
+			       op, a, (struct account_id){summary.account_id}, mailbox, ret_gone)
+		     : NULL;
+}
+
+/* `out` NULL: only *ret_has is asked. Places that have gone are removed by it. */
+static struct error *look_at_places(
+	struct op *op, struct audit *a, struct slice message, bool *ret_has, struct mutations *out)
+{
+	struct engine_rows rows;
+	*ret_has = false;
+	TRY(engine_scan(a->store->engine, op, &message_table, message,
+		key_kind_row(&op->arena, MESSAGE_PLACE),
+		key_kind_row(&op->arena, MESSAGE_PLACE + 1), SIZE_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count && (out || !*ret_has); i++) {
+		bool has_gone;
+		TRY(place_has_gone(op, a, message, &rows.rows[i], &has_gone));
+		*ret_has |= !has_gone;
+		if (out && has_gone)
+			mutations_delete(out, &message_table, arena_dup(&op->arena, message),
+				rows.rows[i].key, rows.rows[i].version);
+	}
+	return NULL;
+}
+
+static struct error *has_place(struct op *op, struct audit *a, struct slice message, bool *ret_has)
+{
+	return look_at_places(op, a, message, ret_has, NULL);
+}
+
+/* ---- Owners ---- */
+
+/* Of an account that cannot be read nothing is nobody's, and the others are looked at. */
+static struct error *pass_over(struct op *op, struct audit *a, struct account_id account,
+	struct error *err, bool *inout_has_owner)
+{
+	if (!err || err->kind != ERR_CORRUPT)
+		return err;
+	if (unread_note(&a->unread, account))
+		log_error(op, "audit-account-unread", FIELD_ID("account", op, account.uuid),
+			FIELD_ERROR(op, err));
+	*inout_has_owner = true;
+	return NULL;
+}
+
+/* A commit may have taken the content although no place says so yet: while its account owes rows,
+ * nobody knows. Content without a summary was never offered to any. */
+static struct error *may_have_owner(struct op *op, struct audit *a, struct message_id message,
+	struct uuid *ret_account, bool *ret_may)
+{
+	bool found;
+	struct message_summary_columns summary;
+	*ret_account = (struct uuid){0};
+	/* Damaged: whose it may be is not to be told. */
+	TRY(find_summary(op, a, ID_SLICE(message), &found, ret_may, &summary));
+	if (!found)
+		return NULL;
+	*ret_account = summary.account_id;
+	struct account_id account = {summary.account_id};
+	return pass_over(op, a, account, account_owes(op, a->store, account, ret_may), ret_may);
+}
+
+/* No commit takes the content any more, since none is sent long after it was put. But one that was
+ * sent in time, and that few replicas have heard of, is finished by whoever comes next: this commit
+ * finishes or bars it. *ret_may: that is for the account's home to do, or cannot be done. */
+static struct error *end_earlier_commits(
+	struct op *op, struct audit *a, struct account_id account, bool *ret_may)
+{
+	struct account_facts facts = {.is_here = true};
+	uint64_t modseq;
+	struct error *err = account_facts_get(op, a->store, account, &facts);
+	*ret_may = !facts.is_here;
+	if (!err && facts.is_here)
+		err = step_modseq(op, a->store, account, &modseq);
+	return err && err->kind == ERR_NOT_FOUND ? NULL : pass_over(op, a, account, err, ret_may);
+}
+
+static void add_orphan(struct op *op, struct audit *a, const struct orphan *orphan)
+{
+	if (a->orphan_count == a->orphan_capacity) {
+		size_t capacity = a->orphan_capacity ? a->orphan_capacity * 2 : 16;
+		a->orphans = arena_grow(&op->arena, a->orphans,
+			a->orphan_capacity * sizeof(struct orphan),
+			capacity * sizeof(struct orphan));
+		a->orphan_capacity = capacity;
+	}
+	a->orphans[a->orphan_count++] = *orphan;
+}
+
+static struct error *note_message(struct op *op, struct audit *a, struct blob_id blob,
+	struct message_id message, bool *ret_has_owner)
+{
+	struct orphan orphan = {.blob = blob, .message = message};
+	TRY(may_have_owner(op, a, message, &orphan.account, ret_has_owner));
+	if (!*ret_has_owner && !uuid_is_nil(orphan.account)) {
+		TRY(end_earlier_commits(op, a, (struct account_id){orphan.account}, ret_has_owner));
+		if (!*ret_has_owner)
+			TRY(may_have_owner(op, a, message, &orphan.account, ret_has_owner));
+	}
+	/* What was applied between the two looks has its place now. */
+	if (!*ret_has_owner)
+		TRY(has_place(op, a, ID_SLICE(message), ret_has_owner));
+	if (!*ret_has_owner)
+		add_orphan(op, a, &orphan);
+	return NULL;
+}
+
+/* Content is nobody's when it is no message's: its own, or one that shares it. */
+static struct error *note_orphans(
+	struct op *op, struct audit *a, struct blob_id blob, const struct sharers *refs)
+{
+	bool has_owner;
+	size_t before = a->orphan_count;
+	if (blob_put_us(blob) >= a->leave_before_us)
+		return NULL;
+	TRY(note_message(op, a, blob, (struct message_id){blob.uuid}, &has_owner));
+	for (size_t i = 0; i < refs->count && !has_owner; i++)
+		TRY(note_message(op, a, blob, refs->messages[i], &has_owner));
+	if (has_owner)
+		a->orphan_count = before;
+	return NULL;
+}
+
+/* A place may have been lost: the account's mailboxes are asked themselves. */
+static struct error *find_owned(
+	struct op *op, struct audit *a, struct account_id account, struct hash_map *inout_owned)
+{
+	struct hash_map wanted;
+	bool owns_all = false;
+	hash_map_init(&wanted);
+	for (size_t i = 0; i < a->orphan_count; i++)
+		if (uuid_equal(a->orphans[i].account, account.uuid))
+			hash_map_put(&wanted, ID_SLICE(a->orphans[i].message), a);
+	struct error *err = pass_over(op, a, account,
+		restore_places(op, a->store, account, &wanted, inout_owned), &owns_all);
+	struct hash_cursor cursor = {0};
+	struct slice message;
+	while (owns_all && hash_map_next(&wanted, &cursor, &message, NULL))
+		hash_map_put(inout_owned, message, a);
+	hash_map_done(&wanted);
+	return err;
+}
+
+static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_map *inout_owned)
+{
+	struct hash_map asked;
+	struct error *err = NULL;
+	hash_map_init(&asked);
+	for (size_t i = 0; i < a->orphan_count && !err; i++) {
+		struct account_id account = {a->orphans[i].account};
+		if (uuid_is_nil(account.uuid) || hash_map_put(&asked, ID_SLICE(account), a))
+			continue;
+		struct arena_mark mark = arena_mark(&op->arena); /* for its whole log */
+		err = find_owned(op, a, account, inout_owned);
+		if (!err)
+			arena_release(&op->arena, mark);
+	}
+	hash_map_done(&asked);
+	return err;
+}
+
+/* ---- What is left to reclaim ---- */
+
+/* Some of the orphans: those of one content. */
+static struct error *leave_content(
+	struct op *op, struct audit *a, const struct orphan *orphans, size_t count)
+{
+	struct buf detail = buf_in(&op->arena);
+	struct mutations places;
+	bool has_place; /* since it was noted */
+	mutations_init(&places, &op->arena);
+	for (size_t i = 0; i < count; i++) {
+		TRY(look_at_places(op, a, ID_SLICE(orphans[i].message), &has_place, &places));
+		if (has_place)
+			return NULL;
+		buf_append(&detail, ID_SLICE(orphans[i].message));
+		buf_append(&detail, ID_SLICE(orphans[i].blob));
+		buf_append(&detail, uuid_as_slice(&orphans[i].account));
+	}
+	log_warn(op, "content-orphaned", FIELD_ID("blob", op, orphans->blob.uuid));
+	a->report.left++;
+	TRY(engine_write(a->store->engine, op, places.items, places.count, DURABLE));
+	return undo_append(op, a->store->engine, buf_as_slice(&detail));
+}
+
+static struct error *leave_orphans(struct op *op, struct audit *a)
+{
+	struct hash_map owned;
+	hash_map_init(&owned);
+	struct error *err = find_all_owned(op, a, &owned);
+	for (size_t i = 0, next; i < a->orphan_count && !err; i = next) {
+		bool is_owned = false;
+		for (next = i; next < a->orphan_count &&
+			       ID_EQUAL(a->orphans[next].blob, a->orphans[i].blob);
+			next++)
+			is_owned |=
+				hash_map_find(&owned, ID_SLICE(a->orphans[next].message)) != NULL;
+		a->report.orphaned -= is_owned;
+		a->report.live += is_owned;
+		if (!is_owned)
+			err = leave_content(op, a, &a->orphans[i], next - i);
+	}
+	hash_map_done(&owned);
+	return err;
+}
+
+/* ---- All content ---- */
+
+/* Is reclaim to come for it? What was read for an earlier page does for most; before content is
+ * called nobody's the candidates are read again, since mail is deleted meanwhile. */
+static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id blob,
+	const struct sharers *refs, bool *ret_is)
+{
+	*ret_is = hash_map_find(&a->candidates, ID_SLICE(blob)) != NULL;
+	for (size_t i = 0; i < refs->count && !*ret_is; i++)
+		*ret_is = hash_map_find(&a->candidates, ID_SLICE(refs->messages[i])) != NULL;
+	if (*ret_is || a->knows_candidates)
+		return NULL;
+	hash_map_done(&a->candidates);
+	hash_map_init(&a->candidates);
+	TRY(find_candidates(op, a));
+	a->knows_candidates = true;
+	return is_candidate(op, a, blob, refs, ret_is);
+}
+
+/* Without its notes what a message shares would seem nobody's. What it has for itself is
+ * among the rows, and so is listed before that. */
+static struct error *restore_note(
+	struct op *op, struct audit *a, struct message_id message, bool is_live, bool is_waiting)
+{
+	struct message_summary_columns summary;
+	bool found;
+	bool is_damaged;
+	TRY(find_summary(op, a, ID_SLICE(message), &found, &is_damaged, &summary));
+	if (!found || uuid_equal(summary.blob_id, message.uuid))
+		return NULL;
+	struct blob_id shared = {summary.blob_id};
+	struct account_id account = {summary.account_id};
+	struct engine_row gone;
+	bool is_committed = is_live;
+	if (!is_live)
+		TRY(engine_get(a->store->engine, op, &message_table, ID_SLICE(message),
+			key_kind_row(&op->arena, MESSAGE_GONE), READ_NORMAL, &is_committed, &gone));
+	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->leave_before_us))
+		return NULL; /* it was given up, or may be on its way */
+	TRY(sharer_is_noted(op, a->store->engine, shared, message, &found));
+	if (found)
+		return NULL;
+	log_warn(op, "reference-restored", FIELD_ID("message", op, message.uuid));
+	if (is_committed)
+		TRY(sharers_doubt(op, a->store->engine, shared, account));
+	return sharer_note(op, a->store->engine, shared, message, account);
+}
+
+static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id blob)
+{
+	struct sharers refs = {0};
+	bool is_live;
+	bool is_waiting = false;
+	TRY(has_place(op, a, ID_SLICE(blob), &is_live));
+	if (!is_live)
+		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
+	for (size_t i = 0; i < refs.count && !is_live; i++)
+		TRY(has_place(op, a, ID_SLICE(refs.messages[i]), &is_live));
+	if (!is_live)
+		TRY(is_candidate(op, a, blob, &refs, &is_waiting));
+	if (a->leave_before_us && blob_is_inline(blob))
+		TRY(restore_note(op, a, (struct message_id){blob.uuid}, is_live, is_waiting));
+	a->report.blobs++;
+	a->report.live += is_live;
+	a->report.waiting += !is_live && is_waiting;
+	if (is_live || is_waiting)
+		return NULL;
+	a->report.orphaned++;
+	if (a->leave_before_us)
+		return a->is_collecting ? note_orphans(op, a, blob, &refs) : NULL;
+	log_warn(op, "content-orphaned", FIELD_ID("blob", op, blob.uuid));
+	return NULL;
+}
+
+static struct error *content_page(
+	struct op *op, struct audit *a, struct uuid *inout_last, size_t *ret_count)
+{
+	struct blob_id *blobs;
+	struct slice after = uuid_is_nil(*inout_last) ? SLICE_NONE : uuid_as_slice(inout_last);
+	TRY(blob_list(a->store->blobs, op, after, PAGE, &blobs, ret_count));
+	for (size_t i = 0; i < *ret_count; i++)
+		TRY(audit_blob(op, a, blobs[i]));
+	if (*ret_count)
+		*inout_last = blobs[*ret_count - 1].uuid;
+	bool is_exclusive = true;
+	if (a->orphan_count)
+		TRY(blob_is_exclusive(a->store->blobs, op, &is_exclusive));
+	if (is_exclusive)
+		return leave_orphans(op, a);
+	a->report.refused = NOT_EXCLUSIVE;
+	*ret_count = 0;
+	return NULL;
+}
+
+/* Between the two passes of tidy. Sets `is_collecting`, or the reason for a refusal. */
+static struct error *decide_collection(
+	struct op *op, struct audit *a, const struct audit_report *counted)
+{
+	struct mail_store *store = a->store;
+	bool is_exclusive;
+	bool is_safe = true;
+	if (a->is_forced)
+		TRY(blob_owner_trust(op, store->blobs->owner));
+	TRY(blob_is_exclusive(store->blobs, op, &is_exclusive));
+	if (!is_exclusive)
+		a->report.refused = NOT_EXCLUSIVE;
+	else if (a->is_forced)
+		TRY(orphan_guard_clear(op, store->engine));
+	else
+		TRY(orphan_guard_judge(
+			op, store->engine, counted->blobs, counted->orphaned, &is_safe));
+	if (!is_safe)
+		a->report.refused = TOO_MANY;
+	a->is_collecting = !a->report.refused && counted->orphaned;
+	return NULL;
+}
+
+/* Nothing is collected before everything has been counted. */
+static struct error *tidy_page(struct op *op, struct audit *a, const struct audit_report *counted,
+	struct audit_position *inout_at, size_t *ret_count)
+{
+	a->is_collecting = inout_at->is_at_messages;
+	TRY(content_page(op, a, &inout_at->last, ret_count));
+	if (!*ret_count && !a->is_collecting) {
+		TRY(decide_collection(op, a, counted));
+		if (a->is_collecting) {
+			*inout_at = (struct audit_position){.is_at_messages = true};
+			TRY(content_page(op, a, &inout_at->last, ret_count));
+		}
+	}
+	if (a->report.refused)
+		log_warn(op, "orphans-not-collected", FIELD_TEXT("because", a->report.refused));
+	return NULL;
+}
+
+/* ---- All messages ---- */
+
+static void ask_store(struct op *op, struct audit *a, struct blob_part *parts, size_t count)
+{
+	op->asks_store = true;
+	blob_read_many(a->store->blobs, op, parts, count);
+	op->asks_store = false;
+}
+
+static bool is_missed(const struct blob_part *part)
+{
+	return part->err && (part->err->kind == ERR_NOT_FOUND || part->err->kind == ERR_CORRUPT);
+}
+
+/* Rows may be there before their content, a place never: so it is asked for once more. */
+static struct error *note_suspect(struct op *op, struct audit *a, struct message_id message,
+	struct blob_id blob, bool *ret_is)
+{
+	struct blob_part part = {.id = blob, .length = 1};
+	struct message_summary_columns summary;
+	bool found;
+	bool is_damaged;
+	TRY(has_place(op, a, ID_SLICE(message), ret_is));
+	if (!*ret_is)
+		return NULL;
+	ask_store(op, a, &part, 1);
+	*ret_is = is_missed(&part);
+	if (!*ret_is)
+		return part.err;
+	TRY(find_summary(op, a, ID_SLICE(message), &found, &is_damaged, &summary));
+	struct uuid account = found ? summary.account_id : (struct uuid){0};
+	a->report.suspect++;
+	log_error(op, "content-suspect", FIELD_ID("account", op, account),
+		FIELD_ID("message", op, message.uuid), FIELD_ID("blob", op, blob.uuid),
+		FIELD_ERROR(op, part.err));
+	return NULL;
+}
+
+/* The first bytes of the contents of a page of messages; those of one message behind each other. */
+struct probes {
+	struct blob_part parts[2 * MESSAGES_PAGE];
+	struct message_id owners[2 * MESSAGES_PAGE];
+	size_t count;
+};
+
+static void add_probe(struct probes *probes, struct message_id message, struct uuid blob)
+{
+	probes->owners[probes->count] = message;
+	probes->parts[probes->count++] = (struct blob_part){.id.uuid = blob, .length = 1};
+}
+
+/* Only a message whose own part is among its rows may share the rest. */
+static struct error *add_probes(
+	struct op *op, struct audit *a, struct message_id message, struct probes *probes)
+{
+	struct message_summary_columns summary;
+	bool found;
+	bool is_damaged;
+	add_probe(probes, message, message.uuid);
+	if (!blob_is_inline((struct blob_id){message.uuid}))
+		return NULL;
+	TRY(find_summary(op, a, ID_SLICE(message), &found, &is_damaged, &summary));
+	if (found && !uuid_equal(summary.blob_id, message.uuid))
+		add_probe(probes, message, summary.blob_id);
+	return NULL;
+}
+
+static struct error *messages_page(
+	struct op *op, struct audit *a, struct uuid *inout_last, size_t *ret_count)
+{
+	struct slice *messages;
+	struct probes *probes = ARENA_NEW(&op->arena, struct probes);
+	struct slice after = uuid_is_nil(*inout_last) ? SLICE_NONE : uuid_as_slice(inout_last);
+	TRY(engine_partitions(
+		a->store->engine, op, &message_table, after, MESSAGES_PAGE, &messages, ret_count));
+	if (!*ret_count)
+		return NULL;
+	for (size_t i = 0; i < *ret_count; i++) {
+		if (!uuid_from_slice(messages[i], inout_last))
+			return op_fail(op, ERR_CORRUPT, "a message has an id of %zu bytes",
+				messages[i].len);
+		TRY(add_probes(op, a, (struct message_id){*inout_last}, probes));
+	}
+	ask_store(op, a, probes->parts, probes->count);
+	bool is_suspect = false;
+	for (size_t i = 0; i < probes->count; i++) {
+		const struct blob_part *part = &probes->parts[i];
+		is_suspect = is_suspect && ID_EQUAL(probes->owners[i], probes->owners[i - 1]);
+		if (!is_missed(part))
+			TRY(part->err);
+		else if (!is_suspect)
+			TRY(note_suspect(op, a, probes->owners[i], part->id, &is_suspect));
+	}
+	return NULL;
+}
+
+/* ---- The walk ---- */
+
+struct audit *audit_begin(struct mail_store *store, uint64_t grace_us)
+{
+	struct audit *audit = HEAP_NEW(struct audit);
+	uint64_t now_us = clock_realtime_us();
+	audit->store = store;
+	audit->leave_before_us = grace_us && now_us > grace_us ? now_us - grace_us : 0;
+	hash_map_init(&audit->candidates);
+	hash_map_init(&audit->mailboxes);
+	return audit;
+}
+
+void audit_end(struct audit *audit)
+{
+	if (!audit)
+		return;
+	hash_map_done(&audit->candidates);
+	hash_map_done(&audit->mailboxes);
+	free(audit);
+}
+
+void audit_force(struct audit *audit)
+{
+	audit->is_forced = true;
+}
+
+static struct error *check_page(
+	struct op *op, struct audit *a, struct audit_position *inout_at, size_t *ret_count)
+{
+	if (!inout_at->is_at_messages) {
+		TRY(content_page(op, a, &inout_at->last, ret_count));
+		if (*ret_count)
+			return NULL;
+		*inout_at = (struct audit_position){.is_at_messages = true};
+	}
+	return messages_page(op, a, &inout_at->last, ret_count);
+}
+
+struct error *audit_page(struct op *op, struct audit *audit, struct audit_position *inout_at,
+	size_t *ret_count, struct audit_report *inout_report)
+{
+	struct audit_position at = *inout_at;
+	const struct audit_report *report = &audit->report;
+	audit->report = (struct audit_report){0};
+	audit->knows_candidates = false;
+	audit->orphans = NULL;
+	audit->orphan_count = audit->orphan_capacity = 0;
+	hash_map_done(&audit->mailboxes);
+	hash_map_init(&audit->mailboxes);
+	if (audit->leave_before_us)
+		TRY(tidy_page(op, audit, inout_report, &at, ret_count));
+	else
+		TRY(check_page(op, audit, &at, ret_count));
+	if (audit->is_collecting && !inout_at->is_at_messages)
+		*inout_report = (struct audit_report){.left = inout_report->left};
+	*inout_at = at;
+	inout_report->refused = report->refused;
+	inout_report->blobs += report->blobs;
+	inout_report->live += report->live;
+	inout_report->waiting += report->waiting;
+	inout_report->orphaned += report->orphaned;
+	inout_report->left += report->left;
+	inout_report->suspect += report->suspect;
+	return NULL;
+}
+
+static struct error *audit_pages(
+	struct op *op, struct audit *audit, struct audit_report *ret_report)
+{
+	struct audit_position at = {0};
+	size_t count;
+	*ret_report = (struct audit_report){0};
+	do {
+		struct arena_mark mark = arena_mark(&op->arena);
+		TRY(audit_page(op, audit, &at, &count, ret_report));
+		arena_release(&op->arena, mark);
+	} while (count);
+	return NULL;
+}
+
+static struct error *audit_all(
+	struct op *op, struct mail_store *store, uint64_t grace_us, struct audit_report *ret_report)
+{
+	struct audit *audit = audit_begin(store, grace_us);
+	struct error *err = audit_pages(op, audit, ret_report);
+	audit_end(audit);
+	return err;
+}
+
+struct error *mail_store_audit(
+	struct op *op, struct mail_store *store, struct audit_report *ret_report)
+{
+	return audit_all(op, store, 0, ret_report);
+}
+
+struct error *mail_store_tidy(
+	struct op *op, struct mail_store *store, uint64_t grace_us, struct audit_report *ret_report)
+{
+	return audit_all(op, store, grace_us, ret_report);
+}

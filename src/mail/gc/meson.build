@@ -1,0 +1,5 @@
+sources += files(
+  'audit.c',
+  'orphan_guard.c',
+  'reclaim.c',
+)

@@ -1,0 +1,580 @@
+#include "mail/store/internal.h"
+
+#include "base/byte_cache.h"
+#include "base/clock.h"
+#include "base/metric.h"
+#include "base/world.h"
+#include "commit/unread.h"
+#include "mail/store/follow.h"
+
+/* Content last: a blob is removed when nothing has referred to it for the grace period. Reclaim
+ * looks at candidates only: messages whose last place may have gone. Content is shared by the
+ * messages of one delivery alone, whose commits are sent within an hour of it: nobody comes to
+ * share what is old enough to be removed. */
+
+METRIC_COUNTER(blobs_removed, "blobs_removed_total", "Blobs removed after the grace period");
+METRIC_COUNTER(candidates_left, "blob_candidates_left_total",
+	"Candidates that could not be dealt with, and are left for the next round");
+METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
+	"Candidates that turned out to have a place still");
+
+#define DAY_US (86400 * US_PER_S)
+/* For so long the log surely tells what a commit did. */
+#define LOG_KEPT_US (account_log_table.ttl_s * US_PER_S - DAY_US)
+#define REMOVE_NS (10 * NS_PER_S)
+/* So many in a row that a store did not answer for end the round: it is down. */
+#define UNANSWERED_MOST 16
+/* The content of so many candidates is removed by one request. */
+#define REMOVED_AT_ONCE 100
+
+static struct error *has_summary(
+	struct op *op, struct engine *engine, struct uuid message, bool *ret_has)
+{
+	struct engine_row row;
+	return engine_get(engine, op, &message_table, key_id(&op->arena, message),
+		key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL, ret_has, &row);
+}
+
+/* Whose content is it still? Of the message of the same id, as long as that has its summary, and of
+ * whoever is noted as sharing it. */
+static struct error *is_referred_to(
+	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
+{
+	TRY(has_summary(op, engine, blob.uuid, ret_is));
+	if (*ret_is)
+		return NULL;
+	struct sharers sharers;
+	TRY(sharers_list(op, engine, blob, 1, &sharers));
+	*ret_is = sharers.count != 0;
+	return NULL;
+}
+
+/* Does any data centre know a message that shares the content? */
+static struct error *is_shared_anywhere(
+	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
+{
+	struct engine_rows rows;
+	TRY(engine_scan(engine, op, &blob_ref_table, key_id(&op->arena, blob.uuid), SLICE_NONE,
+		SLICE_NONE, 1, false, READ_EVERYWHERE, &rows));
+	*ret_is = rows.count != 0;
+	return NULL;
+}
+
+/* The round as a whole has no deadline: a content store that hangs must not make it endless. */
+static struct error *remove_in_time(
+	struct op *op, struct mail_store *store, const struct blob_id *blobs, size_t count)
+{
+	uint64_t deadline_ns = op->deadline_ns;
+	op->deadline_ns = clock_monotonic_ns() + REMOVE_NS;
+	struct error *err = count == 1 ? blob_remove(store->blobs, op, *blobs)
+				       : blob_remove_many(store->blobs, op, blobs, count);
+	op->deadline_ns = deadline_ns;
+	return err;
+}
+
+/* One candidate, and what its message's rows say. */
+struct candidate {
+	struct message_id message;
+	struct blob_id blob;
+	struct account_id account;
+	uint64_t version; /* when its last place may have gone */
+	bool is_purged;   /* it does not wait for the grace period */
+	bool has_place;
+	bool has_gone;
+	bool account_is_unread; /* that is why it failed */
+	uint64_t gone_version;
+	struct message_gone gone;
+	uint64_t name_hash; /* of its summary; 0: none */
+};
+
+/* An audit that finds a message's own part does not know what else the message shared. Where a
+ * damaged summary said that the name is, the row of it stays. */
+static struct error *take_summary(struct op *op, const struct engine_row *row, struct candidate *c)
+{
+	struct message_summary_columns summary;
+	struct error *err = row_decode(op, &message_summary_row, row->value, &summary);
+	c->name_hash = err ? 0 : summary.name_hash;
+	if (!err)
+		c->blob.uuid = summary.blob_id;
+	return err && err->kind == ERR_CORRUPT ? NULL : err;
+}
+
+static struct error *look_at_places(struct op *op, struct mail_store *store, struct candidate *c)
+{
+	struct arena *arena = &op->arena;
+	struct engine_rows rows;
+	c->has_place = c->has_gone = false;
+	TRY(engine_scan(store->engine, op, &message_table, key_id(arena, c->message.uuid),
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE + 1),
+		SIZE_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		const struct engine_row *row = &rows.rows[i];
+		if (row->key.ptr[0] == MESSAGE_SUMMARY) {
+			TRY(take_summary(op, row, c));
+			continue;
+		}
+		if (row->key.ptr[0] == MESSAGE_PLACE) {
+			c->has_place = true;
+			continue;
+		}
+		/* A damaged one says nothing but when it was written. */
+		struct error *err = row_decode(op, &message_gone_row, row->value, &c->gone);
+		if (err && err->kind != ERR_CORRUPT)
+			return err;
+		if (err)
+			c->gone = (struct message_gone){.modseq = row->version};
+		c->has_gone = true;
+		c->gone_version = row->version;
+	}
+	return NULL;
+}
+
+/* What made this candidate is no longer to be seen; what is newer stays. */
+static struct error *forget_gone(
+	struct op *op, struct mail_store *store, const struct candidate *c, uint64_t version)
+{
+	struct arena *arena = &op->arena;
+	struct mutations rows;
+	if (!c->has_gone)
+		return NULL;
+	mutations_init(&rows, arena);
+	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
+		key_kind_row(arena, MESSAGE_GONE), version);
+	struct slice earlier = key_vault(arena, c->account, c->version);
+	struct slice latest = key_vault(arena, c->account, c->gone.modseq);
+	mutations_delete(
+		&rows, &vault_table, earlier, key_id_row(arena, 0, c->message.uuid), version);
+	if (!slice_equal(earlier, latest))
+		mutations_delete(&rows, &vault_table, latest, key_id_row(arena, 0, c->message.uuid),
+			version);
+	if (c->is_purged)
+		mutations_delete(&rows, &blob_candidate_table,
+			key_candidates(arena, c->message, c->gone.modseq),
+			key_id_row(arena, 0, c->message.uuid), version);
+	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
+}
+
+/* A message that was committed is noted for as long as it has its summary. */
+static struct error *keep_if_note_is_lost(
+	struct op *op, struct engine *engine, const struct candidate *c)
+{
+	bool is_noted;
+	bool is_lost = false;
+	TRY(sharer_is_noted(op, engine, c->blob, c->message, &is_noted));
+	if (!is_noted && c->has_gone)
+		TRY(has_summary(op, engine, c->message.uuid, &is_lost));
+	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
+}
+
+/* All but the content, and what tells that it is to go. *ret_was_last: that is nobody's now. */
+static struct error *remove_message(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_was_last)
+{
+	struct arena *arena = &op->arena;
+	uint64_t now_us = clock_realtime_us();
+	bool is_shared;
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
+		key_kind_row(arena, MESSAGE_SUMMARY), now_us);
+	if (!ID_EQUAL(c->message, c->blob)) {
+		TRY(keep_if_note_is_lost(op, store->engine, c));
+		/* Before its note, which would else seem lost to whoever tries again. */
+		TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
+		mutations_init(&rows, arena);
+	}
+	delete_sharer(&rows, c->message, c->blob, now_us);
+	if (c->name_hash)
+		mutations_delete(&rows, &message_name_table, key_message_names(arena, c->name_hash),
+			key_message_name(arena, c->account, c->message), now_us);
+	byte_cache_forget(store->summaries, c->message.uuid);
+	TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
+	if (!ID_EQUAL(c->message, c->blob)) /* its own part of what it shared */
+		TRY(remove_in_time(op, store, &(struct blob_id){c->message.uuid}, 1));
+	TRY(is_referred_to(op, store->engine, c->blob, &is_shared));
+	/* A recipient that was never committed may be at home elsewhere than the delivery's other
+	 * recipients, whose references need not have arrived here. */
+	if (!is_shared && !c->has_gone && !ID_EQUAL(c->message, c->blob) &&
+		store->engine->has_remote_datacenters)
+		TRY(is_shared_anywhere(op, store->engine, c->blob, &is_shared));
+	*ret_was_last = !is_shared;
+	return NULL;
+}
+
+static struct error *forget_removed(
+	struct op *op, struct mail_store *store, const struct candidate *c)
+{
+	return forget_gone(op, store, c, MAX_OF(clock_realtime_us(), c->gone_version + 1));
+}
+
+/* A message that was moved or copied and expunged later has a candidate for each time: the last one
+ * counts. One that was purged counts as long as nobody has restored it. */
+static bool is_due(const struct candidate *c, uint64_t before_us)
+{
+	if (c->is_purged)
+		return c->has_gone && c->gone.state == GONE_PURGED;
+	return !c->has_gone || c->gone.modseq <= before_us;
+}
+
+/* Do the rows tell all that was known when this became a candidate? A node may have stopped for
+ * long between two rows of one commit: what they say before the rest has come is not so. What was
+ * purged was nowhere then, so no later change can bring it back. */
+static struct error *is_applied(
+	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
+{
+	struct account_static state;
+	bool owes;
+	*ret_is = true;
+	if (c->is_purged)
+		TRY(look_at_places(op, store, c));
+	else if (engine_is_atomic(store->engine))
+		return NULL;
+	struct error *err = commit_read_state(op, store->commit, c->account, &state);
+	*ret_is = err || state.applied >= (c->is_purged ? c->gone.known_modseq : c->version);
+	c->account_is_unread = err && err->kind != ERR_NOT_FOUND;
+	if (err)
+		return c->account_is_unread ? err : NULL;
+	if (*ret_is)
+		return NULL;
+	TRY(account_owes(op, store, c->account, &owes));
+	*ret_is = !owes;
+	return NULL;
+}
+
+/* The places that one change gave the message, and those that it took. */
+static struct error *count_places(struct op *op, const struct candidate *c,
+	const struct log_row *row, size_t *inout_given, size_t *inout_taken)
+{
+	if (!row->row.entry.len)
+		return NULL;
+	struct log_reader log = log_entry_read(op, row->row.entry);
+	struct log_item item;
+	while (log_reader_next(&log, &item)) {
+		if (item.kind == LOG_APPEND)
+			*inout_given += uuid_equal(item.row.message_id, c->message.uuid);
+		for (size_t i = 0; item.kind == LOG_EXPUNGE && i < item.expunged_count; i++)
+			*inout_taken += ID_EQUAL(item.expunged[i].message, c->message);
+	}
+	return log.err;
+}
+
+/* Its account's mailboxes themselves are asked. */
+static struct error *lives_by_rows(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
+{
+	struct hash_map wanted;
+	struct hash_map found;
+	hash_map_init(&wanted);
+	hash_map_init(&found);
+	hash_map_put(&wanted, ID_SLICE(c->message), store);
+	struct error *err = restore_places(op, store, c->account, &wanted, &found);
+	*ret_lives = found.count != 0;
+	hash_map_done(&wanted);
+	hash_map_done(&found);
+	return err;
+}
+
+/* A message that was moved when it became a candidate, and never deleted, has a place; if its rows
+ * do not tell of one, that is damage, and no reason to remove anything. */
+static struct error *lives_by_log(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
+{
+	struct log_walk log;
+	size_t given = 1; /* the place that it lost */
+	size_t taken = 0;
+	*ret_lives = false;
+	if (clock_realtime_us() > c->version + LOG_KEPT_US)
+		return lives_by_rows(op, store, c, ret_lives);
+	struct error *err = commit_log_walk(op, store->commit, c->account, c->version - 1, &log);
+	/* The account has gone, and all that was its own. */
+	if (err && err->kind == ERR_NOT_FOUND)
+		return NULL;
+	TRY(err);
+	if (log.damaged_count)
+		return op_fail(
+			op, ERR_CORRUPT, "the log is damaged: it does not tell of all places");
+	/* Content that no commit took became a candidate at no commit, but perhaps in the same
+	 * microsecond as one. */
+	if (!log.count || log.rows[0].modseq != c->version)
+		return NULL;
+	TRY(count_places(op, c, &log.rows[0], &given, &taken));
+	if (!taken)
+		return NULL;
+	if (!log.is_complete)
+		return op_fail(
+			op, ERR_CORRUPT, "the log has a hole: it does not tell of all places");
+	for (size_t i = 1; i < log.count; i++)
+		TRY(count_places(op, c, &log.rows[i], &given, &taken));
+	*ret_lives = given > taken;
+	return NULL;
+}
+
+/* Only the account's home is sure to read all of its rows: elsewhere they lag after a cut, and live
+ * content would look deleted. So with several data centres, content whose account is not known here
+ * is not collected either. */
+static struct error *is_at_home(
+	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
+{
+	struct account_facts facts;
+	*ret_is = !store->engine->has_remote_datacenters;
+	if (*ret_is)
+		return NULL;
+	struct error *err = account_facts_get(op, store, c->account, &facts);
+	*ret_is = !err && facts.is_here;
+	c->account_is_unread = err && err->kind != ERR_NOT_FOUND;
+	return c->account_is_unread ? err : NULL;
+}
+
+static bool is_running(void *context, size_t rows)
+{
+	(void)rows;
+	const struct mail_store *store = context;
+	return !store->is_stopping;
+}
+
+/* *ret_settled: the candidate needs no further look, once its content is removed if *ret_was_last.
+ */
+static struct error *reclaim_one(struct op *op, struct mail_store *store, struct candidate *c,
+	uint64_t before_us, bool *ret_was_last, bool *ret_settled)
+{
+	*ret_was_last = false;
+	TRY(is_at_home(op, store, c, ret_settled));
+	if (*ret_settled)
+		TRY(is_applied(op, store, c, ret_settled));
+	if (!*ret_settled)
+		return NULL;
+	TRY(look_at_places(op, store, c));
+	if (c->has_place && !is_planted(BUG_FORGOTTEN_PLACE)) {
+		metric_add(&candidates_kept, 1);
+		return forget_gone(op, store, c, c->version);
+	}
+	if (!c->has_gone && !c->has_place) {
+		struct solve_report report = {0};
+		bool lives;
+		TRY(lives_by_log(op, store, c, &lives));
+		if (lives) {
+			metric_add(&candidates_kept, 1);
+			const struct solve_scope scope = {
+				.pace = is_running, .pace_context = store};
+			return repair_by_log(op, store, c->account, &scope, &report);
+		}
+	}
+	if (!is_due(c, before_us))
+		return c->is_purged ? NULL : forget_gone(op, store, c, c->version);
+	TRY(remove_message(op, store, c, ret_was_last));
+	return *ret_was_last ? NULL : forget_removed(op, store, c);
+}
+
+struct round {
+	struct mail_store *store;
+	uint64_t before_us;
+	bool (*goes_on)(void *context); /* NULL: to the end */
+	void *context;
+	size_t removed;
+	size_t left;
+	size_t unanswered;             /* in a row */
+	struct unread_accounts unread; /* what else is theirs is left with the first */
+	struct error *first;           /* why the first one was left */
+	struct candidate *last;        /* of one partition: their content is still to be removed */
+	size_t last_count;
+};
+
+/* Of what was purged. Whatever is set, shared content stays while its delivery may go on. */
+static bool is_too_young(const struct candidate *c)
+{
+	uint64_t age_ms = mail_settings.purge_after_ms;
+	if (!ID_EQUAL(c->message, c->blob))
+		age_ms = MAX_OF(age_ms, 2 * commit_settings.content_age_ms);
+	return blob_put_us(c->blob) + age_ms * 1000 > clock_realtime_us();
+}
+
+static struct error *forget_candidate(
+	struct op *op, struct mail_store *store, struct slice partition, const struct candidate *c)
+{
+	struct mutations done;
+	mutations_init(&done, &op->arena);
+	mutations_delete(&done, &blob_candidate_table, partition,
+		key_id_row(&op->arena, 0, c->message.uuid), c->version);
+	return engine_write(store->engine, op, done.items, done.count, DURABLE);
+}
+
+static struct error *reclaim_row(struct op *op, struct round *round, struct slice partition,
+	bool is_purged, const struct engine_row *stored)
+{
+	struct blob_candidate row;
+	struct candidate candidate = {.version = stored->version, .is_purged = is_purged};
+	bool was_last;
+	bool settled;
+	TRY(row_decode(op, &blob_candidate_row, stored->value, &row));
+	candidate.blob.uuid = row.blob_id;
+	candidate.account.uuid = row.account_id;
+	if (!uuid_from_slice(slice_from(stored->key, 1), &candidate.message.uuid))
+		return op_fail(
+			op, ERR_CORRUPT, "a candidate has a key of %zu bytes", stored->key.len);
+	if (is_purged && is_too_young(&candidate))
+		return NULL;
+	/* An orphan that no row ever named may have turned out to be another installation's. */
+	bool is_ours = !uuid_is_nil(candidate.account.uuid);
+	if (!is_ours) {
+		uint64_t deadline_ns = op->deadline_ns;
+		op->deadline_ns = clock_monotonic_ns() + REMOVE_NS;
+		struct error *unknown = blob_is_exclusive(round->store->blobs, op, &is_ours);
+		op->deadline_ns = deadline_ns;
+		if (unknown || !is_ours)
+			return unknown;
+	}
+	if (unread_has(&round->unread, candidate.account)) {
+		metric_add(&candidates_left, 1);
+		round->left++;
+		return NULL;
+	}
+	struct error *err =
+		reclaim_one(op, round->store, &candidate, round->before_us, &was_last, &settled);
+	if (err && candidate.account_is_unread)
+		unread_note(&round->unread, candidate.account);
+	TRY(err);
+	if (was_last) {
+		round->last[round->last_count++] = candidate;
+		return NULL;
+	}
+	round->unanswered = 0;
+	return settled ? forget_candidate(op, round->store, partition, &candidate) : NULL;
+}
+
+/* One that fails, for a store of content that does not answer, an account that cannot be read or a
+ * damaged row, does not hold up the others. */
+static void leave(struct round *round, struct error *err)
+{
+	metric_add(&candidates_left, 1);
+	round->left++;
+	if (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT || err->kind == ERR_UNCERTAIN)
+		round->unanswered++;
+	if (!round->first)
+		round->first = err;
+}
+
+static struct error *go_on(struct op *op, const struct round *round)
+{
+	if (round->goes_on && !round->goes_on(round->context))
+		return op_fail(op, ERR_CANCELLED, "the rest is left to the next round");
+	return NULL;
+}
+
+/* Behind the work on one candidate, begun at `mark`. Returns what ends the round. */
+static struct error *end_step(
+	struct op *op, struct round *round, struct arena_mark mark, struct error *err)
+{
+	if (err && err->kind == ERR_CANCELLED)
+		return err;
+	if (err)
+		leave(round, err);
+	if (round->unanswered == UNANSWERED_MOST)
+		return op_wrap(op, err, "%d contents in a row", UNANSWERED_MOST);
+	/* The first error is told at the end. */
+	if (!err || round->first != err)
+		arena_release(&op->arena, mark);
+	return NULL;
+}
+
+static struct error *finish_last(struct op *op, struct round *round, struct slice partition,
+	const struct candidate *c, bool is_removed)
+{
+	if (!is_removed)
+		TRY(remove_in_time(op, round->store, &c->blob, 1));
+	TRY(forget_removed(op, round->store, c));
+	round->unanswered = 0;
+	round->removed++;
+	metric_add(&blobs_removed, 1);
+	return forget_candidate(op, round->store, partition, c);
+}
+
+/* A store may refuse one of many, or not know such a request: then each is tried by itself. */
+static struct error *remove_contents(struct op *op, struct round *round, struct slice partition)
+{
+	struct blob_id blobs[REMOVED_AT_ONCE];
+	size_t count = round->last_count;
+	struct arena_mark mark = arena_mark(&op->arena);
+	round->last_count = 0;
+	for (size_t i = 0; i < count; i++)
+		blobs[i] = round->last[i].blob;
+	bool are_removed = count > 1 && !remove_in_time(op, round->store, blobs, count);
+	arena_release(&op->arena, mark);
+	for (size_t i = 0; i < count; i++) {
+		if (count > 1 && !are_removed)
+			TRY(go_on(op, round));
+		mark = arena_mark(&op->arena);
+		struct error *err = finish_last(op, round, partition, &round->last[i], are_removed);
+		TRY(end_step(op, round, mark, err));
+	}
+	return NULL;
+}
+
+/* Candidates of one day and shard whose time has come. */
+static struct error *reclaim_partition(
+	struct op *op, struct round *round, struct slice partition, bool is_purged)
+{
+	struct engine_rows rows;
+	struct error *stopped = NULL;
+	TRY(engine_scan(round->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
+		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		if (!is_purged && rows.rows[i].version > round->before_us)
+			continue;
+		stopped = go_on(op, round);
+		if (stopped)
+			break;
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err = reclaim_row(op, round, partition, is_purged, &rows.rows[i]);
+		TRY(end_step(op, round, mark, err));
+		if (round->last_count == REMOVED_AT_ONCE)
+			TRY(remove_contents(op, round, partition));
+	}
+	TRY(remove_contents(op, round, partition));
+	return stopped;
+}
+
+static struct error *reclaim_all(struct op *op, struct round *round)
+{
+	struct slice after = SLICE_NONE;
+	for (;;) {
+		struct slice *partitions;
+		size_t count;
+		TRY(engine_partitions(round->store->engine, op, &blob_candidate_table, after, 64,
+			&partitions, &count));
+		if (!count)
+			return NULL;
+		for (size_t i = 0; i < count; i++) {
+			struct reader reader = reader_of(partitions[i]);
+			reader_u8(&reader);
+			uint32_t day = reader_u32(&reader);
+			if (day * DAY_US > round->before_us)
+				continue;
+			TRY(go_on(op, round));
+			const struct error *first = round->first;
+			struct arena_mark mark = arena_mark(&op->arena);
+			TRY(reclaim_partition(
+				op, round, partitions[i], day == CANDIDATE_DAY_PURGED));
+			if (round->first == first)
+				arena_release(&op->arena, mark);
+		}
+		after = partitions[count - 1];
+	}
+}
+
+struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64_t grace_us,
+	bool (*goes_on)(void *context), void *context, size_t *ret_removed)
+{
+	uint64_t now_us = clock_realtime_us();
+	struct round round = {.store = store,
+		.before_us = now_us - MIN_OF(grace_us, now_us),
+		.goes_on = goes_on,
+		.context = context,
+		.last = ARENA_ARRAY(&op->arena, struct candidate, REMOVED_AT_ONCE)};
+	struct error *err = reclaim_all(op, &round);
+	*ret_removed = round.removed;
+	if (err && err->kind != ERR_CANCELLED)
+		return err;
+	return round.left ? op_wrap(op, round.first, "%zu contents are left to the next round",
+				    round.left)
+			  : NULL;
+}

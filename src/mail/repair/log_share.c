@@ -1,0 +1,149 @@
+#include "mail/repair/log_share.h"
+
+#include <xxhash.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/metric.h"
+
+METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
+
+#define PAGE 512
+/* A page is one request: so many of its rows count as one that is read by itself. */
+#define SCANNED_AS_ONE 16
+
+struct reading {
+	struct account_id account;
+	const struct log_selection *only;
+	uint64_t newest;
+	uint64_t last; /* MODSEQ of the row before */
+	struct log_share *share;
+	struct solve_report *report;
+};
+
+static bool is_gone(const struct row_change *change)
+{
+	return change->table == &message_table && change->key.ptr[0] == MESSAGE_GONE;
+}
+
+static bool is_selected(const struct log_selection *only, const struct row_change *change)
+{
+	/* A place that came back would hide its message from the vault. */
+	if (only->is_vault)
+		return is_gone(change) ||
+		       (change->table == &message_table && change->kind == ROW_DELETE);
+	if (uuid_is_nil(only->mailbox.uuid))
+		return change->table == &mailbox_message_table || change->table == &message_table ||
+		       change->table == &shared_to_table || change->table == &once_table;
+	struct reader key = reader_of(slice_from(change->key, 1));
+	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
+	if (!is_place && change->table != &mailbox_message_table)
+		return false;
+	struct slice mailbox =
+		is_place ? reader_bytes(&key, sizeof(struct uuid)) : change->partition;
+	return slice_starts_with(mailbox, ID_SLICE(only->mailbox)) &&
+	       uid_set_contains(only->uids, reader_u32(&key));
+}
+
+static bool is_in_share(const struct log_selection *only, const struct row_change *change)
+{
+	uint64_t seed = XXH64(change->partition.ptr, change->partition.len, 0);
+	return !only->shares ||
+	       XXH64(change->key.ptr, change->key.len, seed) % only->shares == only->share;
+}
+
+static void keep_changes(struct op *op, const struct reading *r, const struct row_changes *all)
+{
+	struct log_share *share = r->share;
+	bool is_kept = false;
+	for (size_t i = 0; i < all->count; i++) {
+		const struct row_change *change = &all->items[i];
+		/* A row of the vault follows its deletion, and goes with it. */
+		bool is_vault = change->table == &vault_table;
+		if (!is_vault)
+			is_kept = is_selected(r->only, change) && is_in_share(r->only, change);
+		share->change_count += is_kept;
+		share->is_too_large =
+			!r->only->shares && share->change_count > mail_settings.compared_changes;
+		if (!is_kept || share->is_too_large)
+			continue;
+		bool is_other = is_vault || is_gone(change) || change->table == &once_table;
+		keep_derived(is_other ? &share->others : &share->rows, change);
+		if (is_vault)
+			vault_expect_marks(op, &share->marks, &share->arena, change);
+	}
+}
+
+static void follow_chain(struct op *op, struct reading *r, const struct log_row *row)
+{
+	uint64_t before = r->last;
+	r->last = row->modseq;
+	if (!before) {
+		r->share->first = row->modseq;
+		r->share->has_beginning = !row->row.previous;
+	}
+	if (!before || row->row.previous == before)
+		return;
+	r->share->whole_from = row->modseq;
+	/* The oldest rows may expire faster than they are read. */
+	bool has_expired =
+		row->row.previous + account_log_table.ttl_s * US_PER_S <= clock_realtime_us();
+	if (r->only->shares || has_expired)
+		return;
+	r->report->log_holes++;
+	metric_add(&holes, 1);
+	log_error(op, "log-hole", FIELD_ID("account", op, r->account.uuid),
+		FIELD_U64("after", before), FIELD_U64("before", row->modseq));
+}
+
+static struct error *take_row(struct op *op, struct reading *r, const struct log_row *row)
+{
+	struct row_changes all;
+	row_changes_init(&all, &op->arena);
+	follow_chain(op, r, row);
+	vault_note_mark(&r->share->marks, row);
+	if (row->modseq <= r->newest)
+		TRY(derive_projections(op, r->account, row, &all));
+	keep_changes(op, r, &all);
+	return NULL;
+}
+
+static struct error *take_page(struct op *op, void *context, const struct log_walk *page)
+{
+	struct reading *r = context;
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < page->count; i++)
+		TRY(op_release(op, mark, take_row(op, r, &page->rows[i])));
+	for (size_t i = 0; i < page->damaged_count && !r->only->shares; i++) {
+		r->report->log_damaged++;
+		log_error(op, "log-row-damaged", FIELD_ID("account", op, r->account.uuid),
+			FIELD_U64("modseq", page->damaged[i]));
+	}
+	return solve_keep_pace(op, r->only->scope, page->count / SCANNED_AS_ONE);
+}
+
+struct error *log_share_read(struct op *op, struct mail_store *store, struct account_id account,
+	const struct log_selection *only, uint64_t newest, struct log_share *ret_share,
+	struct solve_report *inout_report)
+{
+	struct reading r = {.account = account,
+		.only = only,
+		.newest = newest,
+		.share = ret_share,
+		.report = inout_report};
+	const struct log_taker taker = {
+		MIN_OF(mail_settings.compared_changes, (size_t)PAGE), take_page, &r};
+	*ret_share = (struct log_share){0};
+	arena_init(&ret_share->arena);
+	row_changes_init(&ret_share->rows, &ret_share->arena);
+	row_changes_init(&ret_share->others, &ret_share->arena);
+	hash_map_init(&ret_share->marks);
+	return commit_log_each(
+		op, store->commit, account, only->is_vault ? vault_solved_from() : 0, &taker);
+}
+
+void log_share_done(struct log_share *share)
+{
+	hash_map_done(&share->marks);
+	arena_done(&share->arena);
+}

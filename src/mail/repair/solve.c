@@ -1,0 +1,309 @@
+#include "mail/store/internal.h"
+
+#include "base/clock.h"
+#include "mail/store/follow.h"
+#include "mail/repair/log_share.h"
+
+/* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
+ * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
+ * map and the counts are held against the rows. */
+
+/* The log is read once for each share: beyond so many they grow instead. */
+#define SHARES_MOST 32
+
+/* A message is stored before its commit, and by a clock of its own. */
+#define CLOCKS_APART_US (3600 * US_PER_S)
+
+static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
+{
+	(void)op;
+	(void)context;
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+struct error *step_modseq(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq)
+{
+	struct commit_change step = {.plan = plan_step};
+	TRY(commit_run(op, store->commit, account, &step));
+	*ret_modseq = step.modseq;
+	return NULL;
+}
+
+struct error *commit_key(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice key)
+{
+	struct commit_change step = {.plan = plan_step, .once_key = key};
+	return commit_run(op, store->commit, account, &step);
+}
+
+/* What this node has written counts as written, as it does for whoever reads here. */
+static struct error *read_state(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	struct account_static *state = context;
+	*state = head->state;
+	state->applied = head_applied(head);
+	return NULL;
+}
+
+struct error *read_applied(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied)
+{
+	struct account_static state;
+	TRY(commit_read(op, store->commit, account, read_state, &state));
+	*ret_applied = state.applied;
+	return NULL;
+}
+
+/* What is certain across a hole. */
+struct crossing {
+	struct op *op;
+	struct mail_store *store;
+	struct account_id account;
+	const struct solve_scope *scope;
+	uint64_t whole_from;
+	struct known_mailbox {
+		struct mailbox_id id;
+		struct snapshot *snapshot; /* by its map; NULL: that cannot be read */
+		struct known_mailbox *next;
+	} * known;
+};
+
+static const struct snapshot *known_of(struct crossing *crossing, struct mailbox_id mailbox)
+{
+	struct known_mailbox *known = crossing->known;
+	for (; known; known = known->next)
+		if (ID_EQUAL(known->id, mailbox))
+			return known->snapshot;
+	known = ARENA_NEW(&crossing->op->arena, struct known_mailbox);
+	known->id = mailbox;
+	known->next = crossing->known;
+	crossing->known = known;
+	/* Without one nothing is certain of its messages, and that is no failure. */
+	if (snapshot_of_map(
+		    crossing->op, crossing->store, crossing->account, mailbox, &known->snapshot))
+		known->snapshot = NULL;
+	return known->snapshot;
+}
+
+static void forget_known(struct crossing *crossing)
+{
+	for (struct known_mailbox *known = crossing->known; known; known = known->next)
+		snapshot_unref(known->snapshot);
+}
+
+/* A message that has gone does not come back. One that is there, and that has not changed since its
+ * last change that the log tells, is as the log tells. */
+static bool is_certain(void *context, const struct made_row *row)
+{
+	struct crossing *crossing = context;
+	struct mailbox_id mailbox;
+	struct snapshot_message message;
+	uint32_t position;
+	bool is_place = row->table == &message_table;
+	bool is_row = row->table == &mailbox_message_table;
+	if (row->begun >= crossing->whole_from)
+		return true;
+	if (!is_place && !is_row)
+		return false;
+	if (!row->exists)
+		return true;
+	struct reader key = reader_of(slice_from(row->key, 1));
+	struct slice id = is_place ? reader_bytes(&key, sizeof(mailbox.uuid.bytes))
+				   : slice_range(row->partition, 0, sizeof(mailbox.uuid.bytes));
+	uint32_t uid = reader_u32(&key);
+	if (!reader_is_complete(&key) || !uuid_from_slice(id, &mailbox.uuid))
+		return false;
+	const struct snapshot *known = known_of(crossing, mailbox);
+	return known && snapshot_find(known, uid, &position, &message) &&
+	       (is_place || message.modseq == row->version);
+}
+
+static struct error *find_later(
+	struct op *op, void *context, uint64_t newest, struct row_changes *out)
+{
+	const struct crossing *crossing = context;
+	op_look_again(op);
+	return derive_since(op, crossing->store, crossing->account, newest, out);
+}
+
+static struct error *go_on(struct op *op, void *context, size_t rows)
+{
+	const struct crossing *crossing = context;
+	return solve_keep_pace(op, crossing->scope, rows);
+}
+
+struct repairing {
+	struct mail_store *store;
+	struct account_id account;
+	struct log_selection only;
+	struct solve_report *report;
+	uint64_t told_from; /* out: the log tells all from there on, 0: from the start */
+};
+
+static struct error *hold_share(struct op *op, const struct repairing *r,
+	const struct log_share *share, const struct repair_bounds *reach,
+	struct repair_report *report)
+{
+	struct crossing crossing = {.op = op,
+		.store = r->store,
+		.account = r->account,
+		.scope = r->only.scope,
+		.whole_from = share->whole_from};
+	const struct vault_bounds of_vault = {
+		share->whole_from, reach->applied, reach->version, &share->marks, r->only.scope};
+	struct repair_bounds bounds = *reach;
+	bounds.is_certain = share->whole_from ? is_certain : NULL;
+	bounds.find_later = find_later;
+	bounds.go_on = go_on;
+	bounds.context = &crossing;
+	struct error *err = projection_repair(op, r->store->engine, &share->rows, &bounds, report);
+	forget_known(&crossing);
+	if (err || !share->others.count)
+		return err;
+	TRY(solve_vault(op, r->store, r->account, &share->others, &of_vault, report));
+	return solve_once(op, r->store->engine, &share->others, &bounds, report);
+}
+
+/* The first reading of the log finds out how many shares it takes. */
+static struct error *read_share(
+	struct op *op, struct repairing *r, uint64_t newest, struct log_share *ret_share)
+{
+	TRY(log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report));
+	if (!ret_share->is_too_large) {
+		r->only.shares = MAX_OF(r->only.shares, 1U);
+		return NULL;
+	}
+	size_t shares = (ret_share->change_count - 1) / mail_settings.compared_changes + 1;
+	r->only.shares = (uint32_t)MIN_OF(shares, (size_t)SHARES_MOST);
+	log_share_done(ret_share);
+	return log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report);
+}
+
+static struct error *hold_against_log(
+	struct op *op, struct repairing *r, uint64_t version, struct repair_report *report)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct account_static state;
+	struct log_share share;
+	TRY(commit_read(op, r->store->commit, r->account, read_state, &state));
+	const struct repair_bounds reach = {.applied = state.applied,
+		.newest = version ? version : state.modseq,
+		.version = version};
+	struct error *err = read_share(op, r, reach.newest, &share);
+	if (!err)
+		err = hold_share(op, r, &share, &reach, report);
+	if (share.whole_from || !share.has_beginning)
+		r->told_from = MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
+	log_share_done(&share);
+	return op_release(op, mark, err);
+}
+
+static struct error *repair_share(struct op *op, struct repairing *r)
+{
+	struct repair_report found = {0};
+	uint64_t version;
+	TRY(hold_against_log(op, r, 0, &found));
+	if (!(found.missing + found.stale + found.orphaned)) {
+		r->report->rows.checked += found.checked;
+		return NULL;
+	}
+	/* So that a round does the rest at its higher rate. */
+	if (r->only.scope)
+		mail_watch_damaged(r->store->watch, r->account);
+	TRY(step_modseq(op, r->store, r->account, &version));
+	return hold_against_log(op, r, version, &r->report->rows);
+}
+
+static struct error *repair(struct op *op, struct repairing *r)
+{
+	do
+		TRY(repair_share(op, r));
+	while (++r->only.share < r->only.shares);
+	return NULL;
+}
+
+struct error *repair_by_log(struct op *op, struct mail_store *store, struct account_id account,
+	const struct solve_scope *scope, struct solve_report *inout_report)
+{
+	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
+	return repair(op, &all);
+}
+
+struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	struct solve_report *inout_report)
+{
+	struct repairing some = {
+		store, account, {.mailbox = mailbox, .uids = uids}, inout_report, 0};
+	return repair(op, &some);
+}
+
+struct error *repair_vault_by_log(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct solve_report report = {0};
+	struct repairing vault = {store, account, {.is_vault = true}, &report, 0};
+	return repair(op, &vault);
+}
+
+/* Before there is another data centre again, the account must say that this one is its home. */
+static struct error *take_home(struct op *op, struct mail_store *store, struct account_id account)
+{
+	struct account_facts facts = {0};
+	uint64_t modseq;
+	TRY(account_facts_get(op, store, account, &facts));
+	return facts.was_away ? step_modseq(op, store, account, &modseq) : NULL;
+}
+
+struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, size_t rows)
+{
+	if (!scope || !scope->pace || scope->pace(scope->pace_context, rows))
+		return NULL;
+	return op_fail(op, ERR_CANCELLED, "solving was stopped");
+}
+
+struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *scope,
+	struct solve_report *inout_report)
+{
+	struct mailbox_list list;
+	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
+	if (scope->parts & SOLVE_ROWS) {
+		TRY(take_home(op, store, account));
+		/* Rows of changes that are not applied yet cannot be judged, and another node may
+		 * take half a minute to record that it has applied them. */
+		if (!scope->leaves_pending)
+			TRY(commit_apply_now(op, store->commit, account));
+		TRY(repair(op, &all));
+		uint64_t checked = inout_report->rows.checked;
+		TRY(solve_grants(op, store, account, inout_report));
+		TRY(solve_keep_pace(op, scope, inout_report->rows.checked - checked));
+	}
+	if (!(scope->parts & ~(unsigned)SOLVE_ROWS))
+		return NULL;
+	TRY(mailbox_list(op, store, account, &list));
+	for (size_t i = 0; i < list.count; i++) {
+		struct error *err =
+			solve_mailbox(op, store, account, list.items[i].path, scope, inout_report);
+		if (!err && all.told_from && scope->parts & SOLVE_PLACES)
+			err = solve_places(op, store, account, &list.items[i],
+				all.told_from + CLOCKS_APART_US, scope, &inout_report->rows);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	return NULL;
+}
+
+struct error *mail_store_solve(struct op *op, struct mail_store *store, struct account_id account,
+	bool with_content, struct solve_report *ret_report)
+{
+	struct solve_scope scope = {
+		.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS};
+	if (with_content)
+		scope.parts |= SOLVE_CONTENT;
+	*ret_report = (struct solve_report){0};
+	return mail_store_solve_parts(op, store, account, &scope, ret_report);
+}

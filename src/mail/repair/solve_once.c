@@ -1,0 +1,81 @@
+#include "mail/store/internal.h"
+
+#include "base/clock.h"
+
+/* Keys of deliveries. The log tells which delivery had a key last, but not whether its sender saw
+ * the answer, and a key that is wrongly held drops a new mail. So a row that is certainly wrong is
+ * removed, and none is made: no row means what a released one means. */
+
+#define PAGE 100
+
+struct page {
+	bool writes;
+	struct engine_read reads[PAGE];
+	uint64_t modseqs[PAGE]; /* of the deliveries */
+	size_t count;
+};
+
+static bool is_wrong(struct op *op, const struct engine_row *row, uint64_t modseq)
+{
+	struct once once;
+	return row_decode(op, &once_row, row->value, &once) ||
+	       (!once.released && once.modseq < modseq);
+}
+
+static struct error *solve_page(
+	struct op *op, struct engine *engine, struct page *page, struct repair_report *report)
+{
+	struct mutations out;
+	mutations_init(&out, &op->arena);
+	TRY(engine_get_many(engine, op, page->reads, page->count, READ_NORMAL));
+	for (size_t i = 0; i < page->count; i++) {
+		const struct engine_read *read = &page->reads[i];
+		/* Exactly what was seen: a later delivery wins. */
+		if (read->found && is_wrong(op, &read->row, page->modseqs[i]))
+			mutations_delete(
+				&out, &once_table, read->partition, read->key, read->row.version);
+	}
+	report->checked += page->count;
+	report->stale += out.count;
+	page->count = 0;
+	return page->writes ? projection_mend(op, engine, &out, report) : NULL;
+}
+
+static struct error *solve_keys(struct op *op, struct engine *engine, const struct hash_map *last,
+	const struct repair_bounds *bounds, struct repair_report *report)
+{
+	struct page *page = ARENA_NEW(&op->arena, struct page);
+	struct hash_cursor cursor = {0};
+	struct slice key;
+	void *value;
+	page->writes = bounds->version != 0;
+	while (hash_map_next(last, &cursor, &key, &value)) {
+		const struct row_change *change = value;
+		page->modseqs[page->count] = change->modseq;
+		page->reads[page->count++] = (struct engine_read){
+			.table = &once_table, .partition = change->partition, .key = change->key};
+		if (page->count < PAGE)
+			continue;
+		TRY(bounds->go_on(op, bounds->context, page->count));
+		TRY(solve_page(op, engine, page, report));
+	}
+	TRY(bounds->go_on(op, bounds->context, page->count));
+	return solve_page(op, engine, page, report);
+}
+
+struct error *solve_once(struct op *op, struct engine *engine, const struct row_changes *changes,
+	const struct repair_bounds *bounds, struct repair_report *inout_report)
+{
+	struct hash_map last; /* partition -> struct row_change */
+	uint64_t now_us = clock_realtime_us();
+	hash_map_init(&last);
+	for (size_t i = 0; i < changes->count; i++) {
+		struct row_change *change = &changes->items[i];
+		if (change->table == &once_table && change->modseq <= bounds->applied &&
+			change->modseq + once_table.ttl_s * US_PER_S > now_us)
+			hash_map_put(&last, change->partition, change);
+	}
+	struct error *err = solve_keys(op, engine, &last, bounds, inout_report);
+	hash_map_done(&last);
+	return err;
+}

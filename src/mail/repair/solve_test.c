@@ -1,0 +1,1089 @@
+/* Damage to what is derived is found and put right; damage to what is true is found and told. */
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "mail/repair/in_use.h"
+#include "testing/mail_world.h"
+
+#define MESSAGES 30
+
+struct world {
+	struct mail_world mail;
+	struct mailbox_id inbox;
+};
+
+static void append(struct world *w)
+{
+	struct append_result result;
+	struct append_request request = {
+		.account = w->mail.account, .path = SLICE("INBOX"), .content = SLICE("a\r\n")};
+	assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+}
+
+static int set_up(void **state)
+{
+	struct world *w = HEAP_NEW(struct world);
+	log_set_level(LOG_LEVEL_ERROR + 1);
+	mail_world_open(&w->mail, memory_engine_new(true), NULL, 0);
+	mail_world_make_account(&w->mail, SLICE("a@example.org"));
+	for (int i = 0; i < MESSAGES; i++)
+		append(w);
+	w->inbox = mail_world_status(&w->mail, "INBOX").id;
+	*state = w;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct world *w = *state;
+	mail_world_close(&w->mail);
+	free(w);
+	return 0;
+}
+
+static void write_row(struct world *w, uint32_t uid, const struct message *message)
+{
+	struct mutations rows;
+	/* Damage is newer than what it damages, and not newer than the account. */
+	struct mailbox_status status;
+	assert_null(
+		mailbox_find(&w->mail.op, w->mail.store, w->mail.account, SLICE("INBOX"), &status));
+	uint64_t version = status.highest_modseq;
+	struct slice partition = key_message_bucket(&w->mail.op.arena, w->inbox, uid);
+	struct slice key = key_u32_row(&w->mail.op.arena, uid);
+	mutations_init(&rows, &w->mail.op.arena);
+	if (message) {
+		struct mailbox_message row;
+		message_to_row(&w->mail.op.arena, message, &row);
+		mutations_put(&rows, &mailbox_message_table, partition, key,
+			row_encode_in(&w->mail.op.arena, &mailbox_message_row, &row), version);
+	} else {
+		mutations_delete(&rows, &mailbox_message_table, partition, key, version);
+	}
+	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
+}
+
+static size_t read_all(struct world *w, struct message **ret_messages)
+{
+	size_t count;
+	struct uid_set all = {.arena = &w->mail.op.arena};
+	uid_set_add_range(&all, 1, UINT32_MAX);
+	assert_null(mailbox_messages(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &all, ret_messages, &count));
+	return count;
+}
+
+static struct solve_report solve(struct world *w)
+{
+	struct solve_report report;
+	assert_null(mail_store_solve(&w->mail.op, w->mail.store, w->mail.account, true, &report));
+	return report;
+}
+
+static void a_sound_account_has_nothing_to_solve(void **state)
+{
+	struct world *w = *state;
+	struct solve_report report = solve(w);
+	assert_int_equal(report.mailboxes, 6);
+	assert_true(report.rows.checked >= 2 * MESSAGES);
+	assert_int_equal(report.rows.fixed, 0);
+	assert_int_equal(report.maps_fixed, 0);
+	assert_int_equal(report.counts_wrong, 0);
+	assert_int_equal(report.content_lost, 0);
+}
+
+/* The other node has written the rows, and has not yet recorded that in a commit. */
+static void the_first_solve_repairs_rows_of_another_nodes_latest_commit(void **state)
+{
+	struct world w = {0};
+	mail_world_open(&w.mail, memory_engine_new(false), NULL, 0);
+	mail_world_make_account(&w.mail, SLICE("a@example.org"));
+	append(&w);
+	w.inbox = mail_world_status(&w.mail, "INBOX").id;
+	commit_apply_owed(&w.mail.op, mail_store_commit(w.mail.store), NULL);
+	mail_world_restart(&w.mail);
+	write_row(&w, 1, NULL);
+	assert_int_equal(solve(&w).rows.fixed, 1);
+	mail_world_commit_nothing(&w.mail);
+	assert_int_equal(solve(&w).rows.fixed, 0);
+	mail_world_close(&w.mail);
+}
+
+struct meanwhile {
+	struct world *world;
+	int steps_left;
+};
+
+static void solve_meanwhile(void *context)
+{
+	struct meanwhile *m = context;
+	struct solve_report report;
+	AUTO_OP(op, "another");
+	if (--m->steps_left == 0)
+		assert_null(mail_store_solve(
+			&op, m->world->mail.store, m->world->mail.account, false, &report));
+}
+
+static void what_has_come_right_meanwhile_is_not_taken_for_lost(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	w->mail.engine = fault_engine_new(w->mail.engine, 1);
+	mail_world_restart(&w->mail);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	for (int steps = 1; steps <= 6; steps++) { /* before and behind each of three reads */
+		struct meanwhile meanwhile = {.world = w, .steps_left = steps};
+		write_row(w, (uint32_t)steps, NULL);
+		fault_on_step(w->mail.engine, solve_meanwhile, &meanwhile);
+		size_t count = read_all(w, &messages);
+		fault_on_step(w->mail.engine, NULL, NULL);
+		assert_int_equal(count, MESSAGES);
+	}
+}
+
+static bool stop(void *context, size_t rows)
+{
+	return false;
+}
+
+/* A log may be long, and a server that ends does not wait for it. */
+static void comparing_rows_with_the_log_can_be_stopped(void **state)
+{
+	struct world *w = *state;
+	struct solve_report report = {0};
+	const struct solve_scope scope = {.parts = SOLVE_ROWS, .pace = stop};
+	struct error *err = mail_store_solve_parts(
+		&w->mail.op, w->mail.store, w->mail.account, &scope, &report);
+	assert_int_equal(err->kind, ERR_CANCELLED);
+	assert_int_equal(report.rows.checked, 0);
+}
+
+static void lost_and_damaged_rows_are_put_right(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	struct message damaged = messages[4];
+	damaged.flags = FLAG_DRAFT;
+	damaged.size = 999;
+	write_row(w, 5, &damaged);
+	write_row(w, 6, NULL);
+	write_row(w, 7, NULL);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.missing, 2);
+	assert_int_equal(report.rows.stale, 1);
+	assert_int_equal(report.rows.fixed, 3);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	assert_int_equal(messages[4].flags, 0);
+	assert_int_equal(messages[4].size, 3);
+	report = solve(w);
+	assert_int_equal(report.rows.fixed, 0);
+	assert_int_equal(report.maps_fixed, 0);
+}
+
+/* On an engine that changes one partition at a time rows come after the commit, and the account
+ * says so with the next one only. */
+static void what_was_written_and_lost_since_the_last_commit_is_put_right(void **state)
+{
+	struct world *w = HEAP_NEW(struct world);
+	(void)state;
+	mail_world_open(&w->mail, memory_engine_new(false), NULL, 0);
+	mail_world_make_account(&w->mail, SLICE("a@example.org"));
+	for (int i = 0; i < 3; i++)
+		append(w);
+	w->inbox = mail_world_status(&w->mail, "INBOX").id;
+	commit_apply_owed(&w->mail.op, mail_store_commit(w->mail.store), NULL);
+	write_row(w, 2, NULL);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.missing, 1);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(report.counts_wrong, 0);
+	void *world = w;
+	tear_down(&world);
+}
+
+static void an_expunged_message_that_came_back_goes_again(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	struct expunge_result result;
+	struct uid_set one = {.arena = &w->mail.op.arena};
+	read_all(w, &messages);
+	uid_set_add(&one, 3);
+	assert_null(mailbox_expunge(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &one, false, &result));
+	append(w);
+	write_row(w, 3, &messages[2]);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.orphaned, 1);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+}
+
+static void a_read_repairs_what_it_finds_missing(void **state)
+{
+	struct world *w = *state;
+	struct snapshot *snapshot;
+	struct message *messages;
+	assert_null(
+		mailbox_snapshot(&w->mail.op, w->mail.store, w->mail.account, w->inbox, &snapshot));
+	read_all(w, &messages);
+	mail_world_lose_place(&w->mail, messages[8].id);
+	write_row(w, 9, NULL);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	assert_int_equal(mail_world_places(&w->mail, messages[8].id), 1);
+	snapshot_unref(snapshot);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static void a_damaged_map_is_written_anew(void **state)
+{
+	struct world *w = *state;
+	struct mutations rows;
+	for (int i = 0; i < 500; i++)
+		append(w);
+	mutations_init(&rows, &w->mail.op.arena);
+	struct mailbox_map map = {.as_of = clock_realtime_us(), .chunk = SLICE("damage")};
+	mutations_put(&rows, &mailbox_map_table, key_id(&w->mail.op.arena, w->inbox.uuid),
+		key_u32_row(&w->mail.op.arena, 0),
+		row_encode_in(&w->mail.op.arena, &mailbox_map_row, &map), map.as_of);
+	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
+	struct solve_report report = solve(w);
+	assert_int_equal(report.maps_fixed, 1);
+	mail_world_restart(&w->mail);
+	struct snapshot *snapshot;
+	assert_null(
+		mailbox_snapshot(&w->mail.op, w->mail.store, w->mail.account, w->inbox, &snapshot));
+	assert_int_equal(snapshot_count(snapshot), MESSAGES + 500);
+	snapshot_unref(snapshot);
+	assert_int_equal(solve(w).maps_fixed, 0);
+}
+
+static void lost_content_is_told(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	assert_null(blob_remove(w->mail.blobs, &w->mail.op, messages[0].blob_id));
+	assert_int_equal(solve(w).content_lost, 1);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+}
+
+/* Past engine.c, as damage does: what stood there before, with one bit changed. */
+static void damage_row(
+	struct world *w, const struct table *table, struct slice partition, struct slice key)
+{
+	bool found;
+	struct engine *engine = w->mail.engine;
+	struct engine_row row;
+	assert_null(engine->ops->get(
+		engine, &w->mail.op, table, partition, key, READ_NORMAL, &found, &row));
+	assert_true(found);
+	char *bytes = (char *)(uintptr_t)arena_dup(&w->mail.op.arena, row.value).ptr;
+	bytes[row.value.len / 2] ^= 4;
+	struct mutation change = {.table = table,
+		.partition = partition,
+		.key = key,
+		.value = slice_of(bytes, row.value.len),
+		.version = row.version + 1};
+	assert_null(engine->ops->write(engine, &w->mail.op, &change, 1, DURABLE));
+}
+
+static void damage_message(struct world *w, uint32_t uid)
+{
+	damage_row(w, &mailbox_message_table, key_message_bucket(&w->mail.op.arena, w->inbox, uid),
+		key_u32_row(&w->mail.op.arena, uid));
+}
+
+/* The last change of the account made this row. */
+static void damage_that_is_newer_than_the_account_is_put_right(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	damage_message(w, MESSAGES);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(report.rows_lost + report.counts_wrong, 0);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+}
+
+static void damage_log(struct world *w, uint64_t from, uint64_t to)
+{
+	struct engine_rows rows;
+	struct mutations gone;
+	struct slice segment = key_log_segment(&w->mail.op.arena, w->mail.account, 0);
+	assert_null(engine_scan(w->mail.engine, &w->mail.op, &account_log_table, segment,
+		key_u64_row(&w->mail.op.arena, from), key_u64_row(&w->mail.op.arena, to), SIZE_MAX,
+		false, READ_NORMAL, &rows));
+	assert_true(rows.count);
+	mutations_init(&gone, &w->mail.op.arena);
+	for (size_t i = 0; i < rows.count; i++)
+		mutations_delete(
+			&gone, &account_log_table, segment, rows.rows[i].key, rows.rows[i].version);
+	assert_null(engine_write(w->mail.engine, &w->mail.op, gone.items, gone.count, DURABLE));
+}
+
+static struct flag_result set_flags(struct world *w, uint32_t uid, uint16_t flags)
+{
+	struct flag_result result;
+	struct uid_set one = {.arena = &w->mail.op.arena};
+	struct flag_change change = {.mode = FLAGS_ADD, .flags = flags};
+	uid_set_add(&one, uid);
+	assert_null(mailbox_change_flags(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &one, &change, &result));
+	return result;
+}
+
+/* So many commits that the log above them is all that the account has in itself. */
+static void let_the_log_be_trimmed(struct world *w)
+{
+	for (unsigned i = 0; i < commit_settings.tail_entries + 2; i++)
+		append(w);
+}
+
+static void a_damaged_row_is_read_right_at_once(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	for (uint32_t uid = 3; uid < 9; uid++)
+		damage_message(w, uid);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	for (uint32_t i = 0; i < MESSAGES; i++) {
+		assert_int_equal(messages[i].uid, i + 1);
+		assert_int_equal(messages[i].size, 3);
+	}
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static void a_change_heals_the_rows_that_it_counts_by(void **state)
+{
+	struct world *w = *state;
+	struct expunge_result result;
+	damage_message(w, 4);
+	write_row(w, 5, NULL);
+	set_flags(w, 4, FLAG_DELETED);
+	set_flags(w, 5, FLAG_DELETED);
+	struct mailbox_status status = mail_world_status(&w->mail, "INBOX");
+	assert_int_equal(status.deleted, 2);
+	assert_int_equal(status.deleted_bytes, 6);
+	damage_message(w, 4);
+	assert_null(mailbox_expunge(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, NULL, true, &result));
+	status = mail_world_status(&w->mail, "INBOX");
+	assert_int_equal(status.messages, MESSAGES - 2);
+	assert_int_equal(status.deleted_bytes, 0);
+	assert_int_equal(status.bytes, 3 * (MESSAGES - 2));
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.fixed, 0);
+	assert_int_equal(report.counts_wrong, 0);
+}
+
+static void a_hole_in_the_log_is_told_and_nothing_is_made_up_across_it(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	uint64_t before = mail_world_status(&w->mail, "INBOX").highest_modseq;
+	uint64_t flagged = set_flags(w, 5, FLAG_FLAGGED).modseq;
+	let_the_log_be_trimmed(w);
+	damage_log(w, before + 1, flagged + 1);
+	mail_world_restart(&w->mail);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.log_holes, 1);
+	assert_int_equal(report.rows.fixed, 0);
+	read_all(w, &messages);
+	assert_int_equal(messages[4].flags, FLAG_FLAGGED);
+}
+
+static void damage_log_row(struct world *w, uint64_t modseq)
+{
+	damage_row(w, &account_log_table, key_log_segment(&w->mail.op.arena, w->mail.account, 0),
+		key_u64_row(&w->mail.op.arena, modseq));
+}
+
+static void a_damaged_row_of_the_log_is_told_and_stops_nothing(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	struct expunge_result result;
+	struct uid_set gone = {.arena = &w->mail.op.arena};
+	set_flags(w, 3, FLAG_ANSWERED);
+	read_all(w, &messages);
+	uid_set_add(&gone, 8);
+	assert_null(mailbox_expunge(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &gone, false, &result));
+	uint64_t lost = set_flags(w, 5, FLAG_FLAGGED).modseq;
+	set_flags(w, 6, FLAG_SEEN);
+	let_the_log_be_trimmed(w);
+	uint32_t count = mail_world_status(&w->mail, "INBOX").messages;
+	damage_log_row(w, lost);
+	damage_message(w, 3);
+	write_row(w, 4, NULL);
+	write_row(w, 8, &messages[7]);
+	mail_world_restart(&w->mail);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.log_damaged, 1);
+	assert_int_equal(report.log_holes, 1);
+	assert_int_equal(report.rows.missing, 1);
+	assert_int_equal(report.rows.stale, 1);
+	assert_int_equal(report.rows.orphaned, 1);
+	assert_int_equal(report.rows.fixed, 3);
+	assert_int_equal(report.rows_lost, 0);
+	assert_int_equal(report.counts_wrong, 0);
+	assert_int_equal(read_all(w, &messages), count);
+	assert_int_equal(messages[2].flags, FLAG_ANSWERED);
+	assert_int_equal(messages[4].flags, FLAG_FLAGGED);
+	assert_int_equal(messages[5].flags, FLAG_SEEN);
+}
+
+/* What its row and the log both do not tell any more is not made up from before. */
+static void what_only_a_damaged_row_of_the_log_told_is_told_as_lost(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	uint64_t lost = set_flags(w, 5, FLAG_FLAGGED).modseq;
+	let_the_log_be_trimmed(w);
+	uint32_t count = mail_world_status(&w->mail, "INBOX").messages;
+	damage_log_row(w, lost);
+	damage_message(w, 4);
+	damage_message(w, 5);
+	mail_world_restart(&w->mail);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.log_damaged, 1);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(report.rows_lost, 1);
+	struct uid_set all = {.arena = &w->mail.op.arena};
+	uid_set_add_range(&all, 1, UINT32_MAX);
+	size_t read;
+	assert_null(mailbox_messages(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &all, &messages, &read));
+	assert_int_equal(read, count - 1);
+	assert_int_equal(messages[3].uid, 4);
+	assert_int_equal(messages[4].uid, 6);
+}
+
+/* The log that knew a message's beginning has gone. */
+static void forget_the_log(struct world *w)
+{
+	let_the_log_be_trimmed(w);
+	damage_log(w, 0, mail_world_status(&w->mail, "INBOX").highest_modseq);
+	mail_world_restart(&w->mail);
+}
+
+static void a_row_that_came_back_without_its_log_is_removed(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	struct expunge_result result;
+	struct uid_set one = {.arena = &w->mail.op.arena};
+	read_all(w, &messages);
+	uid_set_add(&one, 3);
+	assert_null(mailbox_expunge(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &one, false, &result));
+	struct message gone = messages[2];
+	forget_the_log(w);
+	write_row(w, 3, &gone);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.orphaned, 1);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(report.maps_fixed, 0);
+	assert_int_equal(report.counts_wrong, 0);
+	report = solve(w);
+	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
+	assert_int_equal(read_all(w, &messages), mail_world_status(&w->mail, "INBOX").messages);
+}
+
+static void an_old_row_without_its_log_is_put_right_by_the_map(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	struct message old = messages[6];
+	set_flags(w, 7, FLAG_SEEN | FLAG_DRAFT);
+	forget_the_log(w);
+	write_row(w, 7, &old);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.stale, 1);
+	assert_int_equal(report.rows.fixed, 1);
+	assert_int_equal(report.counts_wrong, 0);
+	read_all(w, &messages);
+	assert_int_equal(messages[6].flags, FLAG_SEEN | FLAG_DRAFT);
+	report = solve(w);
+	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
+}
+
+static void a_lost_row_without_its_log_is_told_and_the_map_keeps_it(void **state)
+{
+	struct world *w = *state;
+	forget_the_log(w);
+	damage_message(w, 7);
+	for (int i = 0; i < 2; i++) {
+		struct solve_report report = solve(w);
+		assert_int_equal(report.rows_lost, 1);
+		assert_int_equal(report.counts_wrong, 1);
+		assert_int_equal(report.maps_fixed, 0);
+		assert_int_equal(report.rows.fixed, 0);
+	}
+	struct flag_result result;
+	struct uid_set one = {.arena = &w->mail.op.arena};
+	struct flag_change change = {.mode = FLAGS_ADD, .flags = FLAG_DELETED};
+	uid_set_add(&one, 7);
+	struct error *err = mailbox_change_flags(
+		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &one, &change, &result);
+	assert_int_equal(err->kind, ERR_CORRUPT);
+}
+
+static struct audit_report tidy(struct world *w)
+{
+	struct audit_report report;
+	/* What it leaves is older than a microsecond. */
+	clock_sleep_ns(2 * NS_PER_MS);
+	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	return report;
+}
+
+static void delete_of_message(struct world *w, const struct message *message, struct slice key)
+{
+	struct mutations rows;
+	mutations_init(&rows, &w->mail.op.arena);
+	mutations_delete(&rows, &message_table, key_id(&w->mail.op.arena, message->id.uuid), key,
+		mail_world_status(&w->mail, "INBOX").highest_modseq);
+	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
+}
+
+static bool has_of_message(struct world *w, const struct message *message, struct slice key)
+{
+	bool found;
+	struct engine_row row;
+	assert_null(engine_get(w->mail.engine, &w->mail.op, &message_table,
+		key_id(&w->mail.op.arena, message->id.uuid), key, READ_NORMAL, &found, &row));
+	return found;
+}
+
+static void an_account_in_use_is_put_right_though_nobody_reads_it(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	struct slice place = key_place(&w->mail.op.arena, w->inbox, messages[5].uid);
+	struct slice summary = key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY);
+	write_row(w, 9, NULL);
+	delete_of_message(w, &messages[5], place);
+	delete_of_message(w, &messages[6], summary);
+	mail_store_start_watch(w->mail.store);
+	mailbox_used(w->mail.store, w->mail.account);
+	uint64_t until_ns = clock_monotonic_ns() + 60 * NS_PER_S;
+	while (clock_monotonic_ns() < until_ns && !has_of_message(w, &messages[6], summary))
+		clock_sleep_ns(20 * NS_PER_MS);
+	mail_store_end_watch(w->mail.store);
+	assert_true(has_of_message(w, &messages[6], summary));
+	assert_true(has_of_message(w, &messages[5], place));
+	struct solve_report report = solve(w);
+	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
+}
+
+/* The account's own MODSEQ shows it. */
+static void looking_at_a_sound_account_commits_nothing(void **state)
+{
+	struct world *w = *state;
+	bool is_vain;
+	uint64_t before, after;
+	const struct solve_scope scope = {0};
+	struct commit *commit = mail_store_commit(w->mail.store);
+	assert_null(commit_stored_modseq(&w->mail.op, commit, w->mail.account, &before));
+	assert_null(mail_store_tend(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_vain));
+	assert_null(commit_stored_modseq(&w->mail.op, commit, w->mail.account, &after));
+	assert_false(is_vain);
+	assert_int_equal(before, after);
+}
+
+static struct error *count_intents(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	*(size_t *)context = head->intents.count;
+	return NULL;
+}
+
+static void a_removed_mailbox_goes_though_a_row_of_it_is_lost(void **state)
+{
+	struct world *w = *state;
+	size_t open = 1;
+	size_t removed;
+	forget_the_log(w);
+	uint32_t count = mail_world_status(&w->mail, "INBOX").messages;
+	damage_message(w, 7);
+	assert_null(mail_store_empty_account(&w->mail.op, w->mail.store, w->mail.account));
+	assert_null(drive_intents(&w->mail.op, w->mail.store, w->mail.account));
+	assert_null(commit_read(&w->mail.op, mail_store_commit(w->mail.store), w->mail.account,
+		count_intents, &open));
+	assert_int_equal(open, 0);
+	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_int_equal(removed, count - 1);
+	/* The place of the lost one names a mailbox that has gone. */
+	assert_int_equal(tidy(w).left, 1);
+	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_int_equal(removed, 1);
+}
+
+static const struct engine_ops *whole_ops;
+
+static struct error *scan_without_log(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice from, struct slice to,
+	size_t limit, bool backwards, enum read_level level, struct engine_rows *ret_rows)
+{
+	if (table == &account_log_table)
+		return op_fail(op, ERR_TIMEOUT, "no answer");
+	return whole_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
+}
+
+static void given_scans_by(struct world *w,
+	struct error *(*scan)(struct engine *engine, struct op *op, const struct table *table,
+		struct slice partition, struct slice from, struct slice to, size_t limit,
+		bool backwards, enum read_level level, struct engine_rows *ret_rows))
+{
+	static struct engine_ops others;
+	whole_ops = w->mail.engine->ops;
+	others = *whole_ops;
+	others.scan = scan;
+	w->mail.engine->ops = &others;
+}
+
+static void a_removed_mailbox_waits_for_rows_that_may_come_back(void **state)
+{
+	struct world *w = *state;
+	size_t removed;
+	let_the_log_be_trimmed(w);
+	uint32_t count = mail_world_status(&w->mail, "INBOX").messages;
+	damage_message(w, 7);
+	mail_world_restart(&w->mail);
+	assert_null(mail_store_empty_account(&w->mail.op, w->mail.store, w->mail.account));
+	given_scans_by(w, scan_without_log);
+	struct error *err = drive_intents(&w->mail.op, w->mail.store, w->mail.account);
+	w->mail.engine->ops = whole_ops;
+	assert_non_null(err);
+	assert_int_equal(err->kind, ERR_TIMEOUT);
+	assert_null(drive_intents(&w->mail.op, w->mail.store, w->mail.account));
+	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_int_equal(removed, count);
+}
+
+static unsigned maps_scanned;
+
+/* The first map has gone already, the others do not answer. */
+static struct error *scan_without_maps(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice from, struct slice to,
+	size_t limit, bool backwards, enum read_level level, struct engine_rows *ret_rows)
+{
+	if (table == &mailbox_map_table)
+		return op_fail(op, maps_scanned++ ? ERR_TIMEOUT : ERR_NOT_FOUND, "no map");
+	return whole_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
+}
+
+static void an_intent_that_failed_is_not_hidden_by_one_before_it(void **state)
+{
+	struct world *w = *state;
+	static const char *const names[] = {"Trash", "Archive", "Drafts"};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		struct snapshot *snapshot;
+		assert_null(mailbox_snapshot(&w->mail.op, w->mail.store, w->mail.account,
+			mail_world_status(&w->mail, names[i]).id, &snapshot));
+		snapshot_unref(snapshot);
+		assert_null(mailbox_delete(&w->mail.op, w->mail.store, w->mail.account,
+			slice_from_cstr(names[i]), NULL));
+	}
+	given_scans_by(w, scan_without_maps);
+	struct error *err = drive_intents(&w->mail.op, w->mail.store, w->mail.account);
+	w->mail.engine->ops = whole_ops;
+	assert_int_equal(maps_scanned, ARRAY_SIZE(names));
+	assert_int_equal(err->kind, ERR_TIMEOUT);
+	assert_null(drive_intents(&w->mail.op, w->mail.store, w->mail.account));
+}
+
+/* ---- Content of which no place tells any more ---- */
+
+static void what_the_log_still_tells_is_not_tidied_away(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	mail_world_lose_place(&w->mail, messages[8].id);
+	write_row(w, 9, NULL);
+	struct audit_report report = tidy(w);
+	assert_int_equal(report.left + report.orphaned, 0);
+	assert_int_equal(report.live, MESSAGES);
+	assert_int_equal(mail_world_places(&w->mail, messages[8].id), 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+/* Nobody knows any more which content is that of the message whose row is lost. */
+static void an_account_that_lacks_a_row_owns_what_is_in_question(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	forget_the_log(w);
+	mail_world_lose_place(&w->mail, messages[8].id);
+	damage_message(w, 9);
+	struct audit_report report = tidy(w);
+	assert_int_equal(report.left + report.orphaned, 0);
+	assert_int_equal(report.live, mail_world_status(&w->mail, "INBOX").messages);
+}
+
+static void a_place_counts_though_the_row_of_its_mailbox_is_lost(void **state)
+{
+	struct world *w = *state;
+	struct arena *arena = &w->mail.op.arena;
+	bool found;
+	struct engine_row row;
+	struct slice partition = key_account(arena, w->mail.account, 0);
+	struct slice key = key_account_row(arena, ACCOUNT_MAILBOX, ID_SLICE(w->inbox));
+	assert_null(engine_get(w->mail.engine, &w->mail.op, &account_table, partition, key,
+		READ_NORMAL, &found, &row));
+	assert_true(found);
+	struct mutation lost = {.table = &account_table,
+		.partition = partition,
+		.key = key,
+		.is_delete = true,
+		.version = row.version + 1};
+	assert_null(w->mail.engine->ops->write(w->mail.engine, &w->mail.op, &lost, 1, DURABLE));
+	mail_world_restart(&w->mail);
+	struct audit_report report = tidy(w);
+	assert_int_equal(report.live, MESSAGES);
+	assert_int_equal(report.left + report.orphaned, 0);
+}
+
+static void an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	mail_world_lose_place(&w->mail, messages[8].id);
+	damage_row(
+		w, &account_table, key_account(&w->mail.op.arena, w->mail.account, 0), SLICE_NONE);
+	mail_world_make_account(&w->mail, SLICE("b@example.org"));
+	append(w);
+	w->inbox = mail_world_status(&w->mail, "INBOX").id;
+	read_all(w, &messages);
+	mail_world_lose_place(&w->mail, messages[0].id);
+	mail_world_restart(&w->mail);
+	struct audit_report report = tidy(w);
+	assert_int_equal(report.left, 0);
+	assert_int_equal(report.orphaned, 1);
+	assert_int_equal(mail_world_places(&w->mail, messages[0].id), 1);
+}
+
+static struct error *make_folder(struct world *w, const char *path)
+{
+	struct mail_world *mail = &w->mail;
+	return mailbox_create(
+		&mail->op, mail->store, mail->account, slice_from_cstr(path), 0, NULL);
+}
+
+/* dc1 is taken out, dc2 is left, and dc3 comes. */
+static void an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left(void **state)
+{
+	struct world *w = *state;
+	struct engine *engine = w->mail.engine;
+	engine->has_remote_datacenters = true;
+	engine->datacenter = SLICE("dc1");
+	mail_world_make_account(&w->mail, SLICE("b@example.org"));
+	engine->datacenter = SLICE("dc2");
+	assert_int_equal(make_folder(w, "Both")->kind, ERR_UNAVAILABLE);
+	engine->has_remote_datacenters = false;
+	assert_null(make_folder(w, "Left"));
+	mail_world_make_account(&w->mail, SLICE("c@example.org"));
+	engine->datacenter = SLICE("dc3");
+	solve(w);
+	engine->has_remote_datacenters = true;
+	mail_world_restart(&w->mail);
+	assert_null(make_folder(w, "Solved"));
+}
+
+/* Another node that deletes some messages at one of the steps of an operation here. */
+struct deletion {
+	struct world *world;
+	struct mail_store *elsewhere;
+	unsigned steps_left;
+};
+
+static void maybe_delete(void *context)
+{
+	struct deletion *deletion = context;
+	if (!deletion->steps_left || --deletion->steps_left)
+		return;
+	struct expunge_result expunged;
+	AUTO_OP(op, "elsewhere");
+	struct uid_set some = {.arena = &op.arena};
+	uid_set_add_range(&some, 10, 20);
+	assert_null(mailbox_expunge(&op, deletion->elsewhere, deletion->world->mail.account,
+		deletion->world->inbox, &some, false, &expunged));
+	assert_int_equal(uid_set_size(&expunged.expunged), 11);
+}
+
+/* False: it had ended before. */
+static bool solves_while_another_deletes(unsigned step)
+{
+	struct engine *rows = memory_engine_new(true);
+	struct world world = {0};
+	struct mail_world *mail = &world.mail;
+	struct solve_report report;
+	mail_world_open(mail, fault_engine_new(rows, 1), NULL, 0);
+	rows->is_shared = mail->engine->is_shared = true;
+	mail_world_make_account(mail, SLICE("a@example.org"));
+	for (int i = 0; i < MESSAGES; i++)
+		append(&world);
+	world.inbox = mail_world_status(mail, "INBOX").id;
+	write_row(&world, 5, NULL);
+	struct deletion deletion = {&world, mail_store_new(rows, mail->ledger, mail->blobs), step};
+	fault_on_step(mail->engine, maybe_delete, &deletion);
+	AUTO_OP(op, "solve");
+	assert_null(mail_store_solve(&op, mail->store, mail->account, false, &report));
+	assert_int_equal(report.rows.missing, 1);
+	assert_int_equal(report.rows.orphaned + report.rows.stale, 0);
+	mail_store_free(deletion.elsewhere);
+	mail_world_close(mail);
+	return !deletion.steps_left;
+}
+
+static void what_another_node_deletes_meanwhile_is_no_damage(void **state)
+{
+	(void)state;
+	unsigned step = 1;
+	while (solves_while_another_deletes(step))
+		step++;
+	assert_true(step > 10);
+}
+
+static void places_older_than_the_log_are_put_right_by_the_mailboxes(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct arena *arena = &m->op.arena;
+	struct message *messages;
+	struct copy_result result = {0};
+	struct uid_set one = {.arena = arena};
+	read_all(w, &messages);
+	uid_set_add(&one, 1);
+	assert_null(mailbox_copy(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Trash").id, &result));
+	assert_null(mailbox_move(&m->op, m->store, m->account, w->inbox, &one,
+		mail_world_status(m, "Archive").id, &result));
+	forget_the_log(w);
+	const struct mutation back = {.table = &message_table,
+		.partition = key_id(arena, messages[0].id.uuid),
+		.key = key_place(arena, w->inbox, 1),
+		.value = row_encode_in(arena, &message_place_row, &(struct message_place){1}),
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	mail_world_lose_place(m, messages[1].id);
+	damage_row(w, &message_table, key_id(arena, messages[2].id.uuid),
+		key_place(arena, w->inbox, 3));
+	assert_int_equal(solve(w).rows.fixed, 3);
+	assert_int_equal(mail_world_places(m, messages[0].id), 2);
+	assert_false(has_of_message(w, &messages[0], back.key));
+	assert_int_equal(mail_world_places(m, messages[1].id), 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static bool is_delivered(struct world *w, struct slice key)
+{
+	struct append_result result;
+	struct append_request request = {.account = w->mail.account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("a\r\n"),
+		.once_key = key};
+	assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+	return !result.was_done_before;
+}
+
+static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct slice key = SLICE("0123456789abcdef0123456789abcdef");
+	struct engine_read first = {.table = &once_table,
+		.partition = key_once(&m->op.arena, m->account, key),
+		.key = key_kind_row(&m->op.arena, 0)};
+	assert_true(is_delivered(w, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	assert_false(is_delivered(w, key));
+	assert_null(engine_get_many(m->engine, &m->op, &first, 1, READ_NORMAL));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_true(is_delivered(w, key));
+	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_int_equal(solve(w).rows.fixed, 0);
+	const struct mutation back = {.table = &once_table,
+		.partition = first.partition,
+		.key = first.key,
+		.value = first.row.value,
+		.version = clock_realtime_us()};
+	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_true(is_delivered(w, key));
+	damage_row(w, &once_table, first.partition, first.key);
+	assert_int_equal(solve(w).rows.fixed, 1);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static bool sample_shows_damage(struct world *w)
+{
+	bool is_damaged;
+	const struct solve_scope scope = {0};
+	assert_null(
+		sample_account(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_damaged));
+	return is_damaged;
+}
+
+static void a_sample_shows_a_lost_row_place_or_summary(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	read_all(w, &messages);
+	assert_false(sample_shows_damage(w));
+	write_row(w, 9, NULL);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	mail_world_lose_place(&w->mail, messages[5].id);
+	assert_true(sample_shows_damage(w));
+	solve(w);
+	assert_false(sample_shows_damage(w));
+	delete_of_message(w, &messages[6], key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY));
+	assert_true(sample_shows_damage(w));
+}
+
+static void a_damaged_account_comes_first_but_not_for_ever(void **state)
+{
+	const struct world *w = *state;
+	struct metric round = {.value = -1};
+	const struct in_use_terms terms = {.size = sizeof(struct used_account),
+		.most = 2,
+		.rate = &mail_settings.watch_rate,
+		.round = &round};
+	struct in_use in_use = {0};
+	struct used_account turn;
+	in_use_init(&in_use, &terms);
+	struct used_account *overdue = in_use_note(&in_use, (struct account_id){uuid_v7()});
+	struct used_account *damaged = in_use_note(&in_use, w->mail.account);
+	overdue->due_ns = 1;
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use.hurry_until_ns > damaged->used_ns);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, damaged->account));
+	in_use_give_back(&in_use, turn.account, true);
+	assert_true(metric_value(&round) >= 0);
+	damaged->urgent_until_ns = clock_monotonic_ns();
+	in_use_hurry(&in_use, damaged->account);
+	assert_true(in_use_take(&in_use, &turn));
+	assert_true(ID_EQUAL(turn.account, overdue->account));
+	in_use_done(&in_use);
+}
+
+static bool note_most(void *context, size_t rows)
+{
+	size_t *most = context;
+	*most = MAX_OF(*most, rows);
+	return true;
+}
+
+static void a_long_log_is_held_against_its_rows_share_by_share(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct expunge_result expunged;
+	struct uid_set some = {.arena = &m->op.arena};
+	struct solve_report whole = {0}, shared = {0};
+	size_t most = 0, usual = mail_settings.compared_changes;
+	const struct solve_scope scope = {
+		.parts = SOLVE_ROWS, .pace = note_most, .pace_context = &most};
+	uid_set_add_range(&some, 21, MESSAGES);
+	assert_null(
+		mailbox_expunge(&m->op, m->store, m->account, w->inbox, &some, false, &expunged));
+	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &whole));
+	for (uint32_t uid = 1; uid <= 20; uid++)
+		write_row(w, uid, NULL);
+	most = 0;
+	mail_settings.compared_changes = 10;
+	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &shared));
+	mail_settings.compared_changes = usual;
+	assert_int_equal(shared.rows.checked, whole.rows.checked);
+	assert_int_equal(shared.rows.fixed, 20);
+	assert_in_range(most, 1, MESSAGES);
+	assert_int_equal(solve(w).rows.fixed, 0);
+}
+
+static void a_row_of_the_log_may_stand_in_the_next_segment(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *m = &w->mail;
+	struct account_static account = {0};
+	struct engine_rows last;
+	struct mutations moved;
+	while (!account.segment) {
+		mail_world_commit_nothing(m);
+		assert_null(commit_read_state(&m->op, m->store->commit, m->account, &account));
+	}
+	struct slice first = key_log_segment(&m->op.arena, m->account, 0);
+	assert_null(engine_scan(m->engine, &m->op, &account_log_table, first, SLICE_NONE,
+		SLICE_NONE, 4, true, READ_NORMAL, &last));
+	mutations_init(&moved, &m->op.arena);
+	for (size_t i = 1; i < last.count; i++)
+		mutations_put(&moved, &account_log_table,
+			key_log_segment(&m->op.arena, m->account, 1), last.rows[i].key,
+			last.rows[i].value, last.rows[i].version);
+	mutations_delete(&moved, &account_log_table, first, last.rows[1].key, account.modseq);
+	assert_null(engine_write(m->engine, &m->op, moved.items, moved.count, DURABLE));
+	damage_row(w, &account_log_table, first, last.rows[2].key);
+	write_row(w, 5, NULL);
+	struct solve_report report = solve(w);
+	assert_int_equal(report.log_holes + report.log_damaged, 0);
+	assert_int_equal(report.rows.fixed, 1);
+}
+
+int main(void)
+{
+#define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_damaged_row_of_the_log_is_told_and_stops_nothing, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			what_only_a_damaged_row_of_the_log_told_is_told_as_lost, set_up, tear_down),
+		SCENARIO(a_sound_account_has_nothing_to_solve),
+		SCENARIO(what_has_come_right_meanwhile_is_not_taken_for_lost),
+		SCENARIO(comparing_rows_with_the_log_can_be_stopped),
+		SCENARIO(lost_and_damaged_rows_are_put_right),
+		cmocka_unit_test(what_was_written_and_lost_since_the_last_commit_is_put_right),
+		SCENARIO(damage_that_is_newer_than_the_account_is_put_right),
+		SCENARIO(an_expunged_message_that_came_back_goes_again),
+		SCENARIO(a_read_repairs_what_it_finds_missing),
+		SCENARIO(a_damaged_map_is_written_anew),
+		SCENARIO(lost_content_is_told),
+		SCENARIO(a_damaged_row_is_read_right_at_once),
+		SCENARIO(a_change_heals_the_rows_that_it_counts_by),
+		SCENARIO(a_hole_in_the_log_is_told_and_nothing_is_made_up_across_it),
+		SCENARIO(a_row_that_came_back_without_its_log_is_removed),
+		SCENARIO(an_old_row_without_its_log_is_put_right_by_the_map),
+		SCENARIO(a_lost_row_without_its_log_is_told_and_the_map_keeps_it),
+		SCENARIO(a_removed_mailbox_goes_though_a_row_of_it_is_lost),
+		SCENARIO(a_removed_mailbox_waits_for_rows_that_may_come_back),
+		SCENARIO(an_intent_that_failed_is_not_hidden_by_one_before_it),
+		SCENARIO(what_the_log_still_tells_is_not_tidied_away),
+		SCENARIO(an_account_that_lacks_a_row_owns_what_is_in_question),
+		SCENARIO(a_place_counts_though_the_row_of_its_mailbox_is_lost),
+		SCENARIO(an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other),
+		SCENARIO(an_account_in_use_is_put_right_though_nobody_reads_it),
+		cmocka_unit_test(the_first_solve_repairs_rows_of_another_nodes_latest_commit),
+		SCENARIO(looking_at_a_sound_account_commits_nothing),
+		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
+		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),
+		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
+		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
+		SCENARIO(a_sample_shows_a_lost_row_place_or_summary),
+		SCENARIO(a_damaged_account_comes_first_but_not_for_ever),
+		SCENARIO(a_long_log_is_held_against_its_rows_share_by_share),
+		SCENARIO(a_row_of_the_log_may_stand_in_the_next_segment),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,297 @@
+#include "mail/store/internal.h"
+
+#include "base/clock.h"
+
+/* The vault's rows: what a deletion wrote, and reclaim removes later, which no log tells. So they
+ * are known for as long as the deletion waits for reclaim. A restore and a purge mark them, and
+ * leave a key in the log. */
+
+/* Reclaim comes to a deletion so long after its grace period at the latest; what is older may be
+ * dealt with, and is not read. */
+#define RECLAIM_LATE_US (86400 * US_PER_S)
+#define PAGE 100
+
+/* The last deletion of a message. */
+struct deletion {
+	const struct row_change *gone;
+	const struct row_change *vault; /* NULL: the vault was off */
+	struct message_id id;
+	enum gone_state state;
+	uint64_t marked; /* the MODSEQ that tells of its purge */
+	bool lacks_gone, lacks_vault, lacks_mark;
+	bool has_rows;
+	struct deletion *next;
+};
+
+struct vault_repair {
+	struct op *op;
+	struct mail_store *store;
+	struct account_id account;
+	const struct vault_bounds *bounds;
+	struct hash_map deletions; /* partition of the message -> struct deletion */
+	struct deletion *first;
+	struct deletion *page[PAGE];
+	size_t count;
+};
+
+uint64_t vault_solved_from(void)
+{
+	uint64_t now_us = clock_realtime_us();
+	uint64_t kept_us = mail_settings.grace_ms * 1000 + RECLAIM_LATE_US;
+	return now_us - MIN_OF(kept_us, now_us);
+}
+
+static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
+{
+	uint64_t from = MAX_OF(r->bounds->whole_from, vault_solved_from());
+	for (size_t i = 0; i < changes->count; i++) {
+		const struct row_change *change = &changes->items[i];
+		bool is_gone =
+			change->table == &message_table && change->key.ptr[0] == MESSAGE_GONE;
+		if (!is_gone || change->modseq < from || change->modseq > r->bounds->applied)
+			continue;
+		struct deletion *deletion = hash_map_find(&r->deletions, change->partition);
+		if (!deletion) {
+			deletion = ARENA_NEW(&r->op->arena, struct deletion);
+			if (!uuid_from_slice(change->partition, &deletion->id.uuid))
+				continue;
+			deletion->next = r->first;
+			r->first = deletion;
+			hash_map_put(&r->deletions, change->partition, deletion);
+		}
+		bool has_vault = i + 1 < changes->count && change[1].table == &vault_table;
+		deletion->gone = change;
+		deletion->vault = has_vault ? &change[1] : NULL;
+	}
+}
+
+/* What the log tells of a deletion, as MODSEQs. Found by what their keys have in common. */
+struct marks {
+	uint8_t first_byte; /* of vault_once_key */
+	uint64_t back, away, purged;
+};
+
+void vault_expect_marks(
+	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault)
+{
+	struct message_id id;
+	if (vault->modseq < vault_solved_from() ||
+		!uuid_from_slice(slice_from(vault->key, 1), &id.uuid))
+		return;
+	struct slice key = vault_once_key(op, id, vault->modseq);
+	struct marks *told = ARENA_NEW(arena, struct marks);
+	told->first_byte = (uint8_t)key.ptr[0];
+	hash_map_put(marks, slice_from(key, 1), told);
+}
+
+void vault_note_mark(const struct hash_map *marks, const struct log_row *row)
+{
+	struct slice key = row->row.once_key;
+	struct marks *told = key.len ? hash_map_find(marks, slice_from(key, 1)) : NULL;
+	if (!told)
+		return;
+	int state = (uint8_t)key.ptr[0] ^ told->first_byte;
+	if (state == GONE_PURGED)
+		told->purged = row->modseq;
+	else if (state == GONE_RESTORED)
+		told->away = row->modseq;
+	else if (!state)
+		told->back = row->modseq;
+}
+
+static void find_mark(struct vault_repair *r, struct deletion *deletion)
+{
+	struct slice key = vault_once_key(r->op, deletion->id, deletion->gone->modseq);
+	const struct marks *told = hash_map_find(r->bounds->marks, slice_from(key, 1));
+	if (!told)
+		return;
+	if (told->purged) {
+		deletion->state = GONE_PURGED;
+		deletion->marked = told->purged;
+	} else if (told->away || (told->back && told->back <= r->bounds->applied)) {
+		deletion->state = GONE_RESTORED;
+	}
+}
+
+static struct engine_read read_of(const struct row_change *change)
+{
+	return (struct engine_read){
+		.table = change->table, .partition = change->partition, .key = change->key};
+}
+
+/* Missing, not to be read, or of an earlier deletion. */
+static bool is_lacking(
+	struct op *op, const struct row_type *type, const struct engine_read *read, uint64_t modseq)
+{
+	union {
+		struct message_gone gone;
+		struct vault vault;
+	} row;
+	if (!read->found || row_decode(op, type, read->row.value, &row))
+		return true;
+	return (type == &vault_row ? row.vault.modseq : row.gone.modseq) < modseq;
+}
+
+/* Whether the rows are there; most are. */
+static struct error *look_at_page(struct vault_repair *r, struct repair_report *report)
+{
+	struct engine_read reads[2 * PAGE];
+	size_t count = 0;
+	for (size_t i = 0; i < r->count; i++) {
+		reads[count++] = read_of(r->page[i]->gone);
+		if (r->page[i]->vault)
+			reads[count++] = read_of(r->page[i]->vault);
+	}
+	TRY(solve_keep_pace(r->op, r->bounds->scope, count));
+	TRY(engine_get_many(r->store->engine, r->op, reads, count, READ_NORMAL));
+	report->checked += count;
+	const struct engine_read *read = reads;
+	for (size_t i = 0; i < r->count; i++) {
+		struct deletion *deletion = r->page[i];
+		uint64_t modseq = deletion->gone->modseq;
+		deletion->has_rows = read[0].found || (deletion->vault && read[1].found);
+		deletion->lacks_mark = deletion->state != GONE_KEPT && read->found &&
+				       slice_equal(read->row.value, deletion->gone->value);
+		deletion->lacks_gone = is_lacking(r->op, &message_gone_row, read++, modseq) ||
+				       deletion->lacks_mark;
+		deletion->lacks_vault =
+			deletion->vault && is_lacking(r->op, &vault_row, read++, modseq);
+	}
+	r->count = 0;
+	return NULL;
+}
+
+enum fate {
+	FATE_OTHER,   /* it is in a mailbox, or reclaim is about to take it */
+	FATE_WAITING, /* for the end of its grace period */
+	FATE_RECLAIMED,
+};
+
+/* Reclaim removes a message's own content before the rows of its deletion: while that is there,
+ * they were lost. */
+static struct error *has_content(
+	struct vault_repair *r, const struct deletion *deletion, bool *ret_has)
+{
+	struct slice bytes;
+	struct arena_mark mark = arena_mark(&r->op->arena);
+	r->op->asks_store = true;
+	struct error *err = blob_read(
+		r->store->blobs, r->op, (struct blob_id){deletion->id.uuid}, 0, 1, &bytes);
+	r->op->asks_store = false;
+	*ret_has = !err;
+	bool is_told = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
+	return op_release(r->op, mark, is_told ? NULL : err);
+}
+
+static struct error *find_fate(
+	struct vault_repair *r, const struct deletion *deletion, enum fate *ret_fate)
+{
+	struct arena *arena = &r->op->arena;
+	struct engine_rows rows;
+	struct slice key = key_id_row(arena, 0, deletion->id.uuid);
+	struct slice purged = key_shard(arena, candidate_shard(deletion->id), CANDIDATE_DAY_PURGED);
+	struct engine_read reads[] = {
+		{.table = &blob_candidate_table,
+			.partition = key_candidates(arena, deletion->id, deletion->gone->modseq),
+			.key = key},
+		{.table = &blob_candidate_table, .partition = purged, .key = key}};
+	*ret_fate = FATE_OTHER;
+	TRY(engine_get_many(r->store->engine, r->op, reads, ARRAY_SIZE(reads), READ_NORMAL));
+	if (reads[1].found && !deletion->lacks_mark)
+		return NULL;
+	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
+		READ_NORMAL, &rows));
+	bool is_kept = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
+	if (reads[0].found && !rows.count)
+		TRY(has_content(r, deletion, &is_kept));
+	if (reads[0].found && is_kept)
+		*ret_fate = FATE_WAITING;
+	else if (!reads[0].found && !rows.count)
+		*ret_fate = FATE_RECLAIMED;
+	return NULL;
+}
+
+/* Read again: reclaim may have been at it the first time. */
+static struct error *remove_rows(struct vault_repair *r, const struct deletion *deletion,
+	struct mutations *out, struct repair_report *report)
+{
+	struct engine_read reads[] = {read_of(deletion->gone), read_of(deletion->vault)};
+	TRY(engine_get_many(r->store->engine, r->op, reads, ARRAY_SIZE(reads), READ_NORMAL));
+	for (size_t i = 0; i < ARRAY_SIZE(reads); i++) {
+		report->orphaned += reads[i].found;
+		if (reads[i].found)
+			mutations_delete(out, reads[i].table, reads[i].partition, reads[i].key,
+				reads[i].row.version);
+	}
+	return NULL;
+}
+
+static void put(struct vault_repair *r, const struct row_change *change, struct mutations *out)
+{
+	mutations_put(out, change->table, change->partition, change->key, change->value,
+		r->bounds->version);
+}
+
+static struct error *put_gone(
+	struct vault_repair *r, const struct deletion *deletion, struct mutations *out)
+{
+	struct row_change change = *deletion->gone;
+	struct message_gone gone;
+	TRY(row_decode(r->op, &message_gone_row, change.value, &gone));
+	gone.state = (uint8_t)deletion->state;
+	gone.known_modseq = deletion->marked;
+	if (deletion->state == GONE_PURGED)
+		put_purged(out, deletion->id, &gone);
+	change.value = row_encode_in(&r->op->arena, &message_gone_row, &gone);
+	put(r, &change, out);
+	return NULL;
+}
+
+static struct error *mend(struct vault_repair *r, struct repair_report *report)
+{
+	struct mutations out;
+	mutations_init(&out, &r->op->arena);
+	for (const struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
+		enum fate fate;
+		bool may_be_back =
+			deletion->state == GONE_PURGED && deletion->has_rows && deletion->vault;
+		if (!deletion->lacks_gone && !deletion->lacks_vault && !may_be_back)
+			continue;
+		TRY(find_fate(r, deletion, &fate));
+		if (fate == FATE_RECLAIMED && may_be_back)
+			TRY(remove_rows(r, deletion, &out, report));
+		if (fate != FATE_WAITING)
+			continue;
+		report->missing += deletion->lacks_gone + deletion->lacks_vault;
+		if (deletion->lacks_gone)
+			TRY(put_gone(r, deletion, &out));
+		if (deletion->lacks_vault)
+			put(r, deletion->vault, &out);
+	}
+	return r->bounds->version ? projection_mend(r->op, r->store->engine, &out, report) : NULL;
+}
+
+static struct error *repair(struct vault_repair *r, struct repair_report *report)
+{
+	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
+		find_mark(r, deletion);
+		r->page[r->count++] = deletion;
+		if (r->count == PAGE)
+			TRY(look_at_page(r, report));
+	}
+	TRY(look_at_page(r, report));
+	return mend(r, report);
+}
+
+struct error *solve_vault(struct op *op, struct mail_store *store, struct account_id account,
+	const struct row_changes *changes, const struct vault_bounds *bounds,
+	struct repair_report *inout_report)
+{
+	struct vault_repair r = {.op = op, .store = store, .account = account, .bounds = bounds};
+	hash_map_init(&r.deletions);
+	find_deletions(&r, changes);
+	struct error *err = repair(&r, inout_report);
+	hash_map_done(&r.deletions);
+	return err;
+}

@@ -1,0 +1,43 @@
+#pragma once
+
+/* Keywords by name. A message stores one bit for each of its mailbox's keyword slots. A slot that
+ * no message uses may get another name, so bits mean something only together with the slot names
+ * of the same moment. */
+
+#include "commit/commit.h"
+#include "mail/store/mailbox.h"
+
+/* The slots that at least one message uses. Reads every message of the snapshot. */
+struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot);
+bool snapshot_takes_new_keyword(const struct snapshot *snapshot);
+
+/* From bits to names, which are borrowed from `slots`, and back. Unknown names are left out. */
+struct keyword_names keyword_names_in(
+	struct arena *arena, const struct keyword_names *slots, const struct keyword_set *set);
+struct keyword_set keyword_set_of(
+	const struct keyword_names *slots, const struct slice *names, size_t count);
+struct keyword_set keyword_set_translate(const struct keyword_set *set,
+	const struct keyword_names *from, const struct keyword_names *to);
+bool keyword_names_equal(const struct keyword_names *a, const struct keyword_names *b);
+
+/* The keywords that a message has in this snapshot, borrowed from it; none if it is not there. */
+struct keyword_names message_keywords(
+	struct arena *arena, const struct snapshot *snapshot, const struct message *message);
+
+/* ---- For plan functions ---- */
+
+MUST_CHECK struct error *mailbox_keyword_slots(
+	struct op *op, const struct account_mailbox *row, struct keyword_names *ret_slots);
+
+/* The mailbox's slots with one for each valid name in `wanted`; empty if nothing is wanted. Call it
+ * once for all names of a change, before the change touches the mailbox row, and write the result
+ * with keyword_slots_store(). ERR_LIMIT: all slots are in use. */
+MUST_CHECK struct error *plan_keyword_slots(struct op *op, struct mail_store *store,
+	struct commit_plan *plan, struct mailbox_id mailbox, const struct keyword_names *wanted,
+	struct keyword_names *ret_slots);
+/* The same for appends and copies, where ERR_LIMIT means "over quota": fails with ERR_INVALID. */
+MUST_CHECK struct error *plan_incoming_keywords(struct op *op, struct mail_store *store,
+	struct commit_plan *plan, struct mailbox_id mailbox, const struct keyword_names *wanted,
+	struct keyword_names *ret_slots);
+void keyword_slots_store(
+	struct arena *arena, const struct keyword_names *slots, struct account_mailbox *row);

@@ -1,0 +1,38 @@
+sources += files(
+  'acl.c',
+  'append.c',
+  'change_flags.c',
+  'copy.c',
+  'copy_across.c',
+  'expunge.c',
+  'expunged.c',
+  'folder.c',
+  'follow.c',
+  'intents.c',
+  'keywords.c',
+  'message_rows.c',
+  'messages.c',
+  'metadata.c',
+  'named.c',
+  'planning.c',
+  'sharers.c',
+  'snapshots.c',
+  'store.c',
+  'uidvalidity.c',
+)
+
+unit_tests += {
+  'mailbox': files('mailbox_test.c'),
+  'mailbox_acl': files('acl_test.c'),
+  'mailbox_background': files('background_test.c'),
+  'mailbox_batch': files('batch_test.c'),
+  'mailbox_inline': files('inline_test.c'),
+  'mailbox_metadata': files('metadata_test.c'),
+  'mailbox_shared': files('shared_test.c'),
+  'mailbox_uncertain': files('uncertain_test.c'),
+}
+concurrent_tests += ['mailbox']
+
+fuzz_targets += {
+  'stored': files('stored_fuzz.c'),
+}

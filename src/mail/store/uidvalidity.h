@@ -1,0 +1,46 @@
+#pragma once
+
+/* Renews UIDVALIDITY after data has been rolled back, so that no client takes a reused UID for a
+ * message that it already knows. Messages keep their UIDs. Each mailbox records its former values,
+ * because POP3 UIDLs and export records name a message by the UIDVALIDITY at its arrival. */
+
+#include "mail/store/store.h"
+
+struct uidvalidity_history {
+	uint32_t current;
+	/* For each renewal, oldest first: UIDNEXT at the time and the replaced value, as two u32.
+	 */
+	struct slice former;
+};
+
+/* ERR_NOT_FOUND: no such mailbox. */
+MUST_CHECK struct error *uidvalidity_history_get(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox,
+	struct uidvalidity_history *ret_history);
+
+/* The UIDVALIDITY that the mailbox had when it assigned this UID. */
+uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid);
+
+/* Does this pair, recorded at some earlier time, name the message that has the UID now? */
+bool uidvalidity_still_names(
+	struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid);
+
+enum renewal_outcome {
+	RENEWAL_DONE,
+	RENEWAL_ELSEWHERE, /* its home is another data centre, where it must be renewed */
+	RENEWAL_DAMAGED,   /* it cannot be read or changed, so it assigns no UIDs either */
+};
+
+struct renewal {
+	struct account_id account;
+	struct slice address; /* empty if it cannot be read */
+	enum renewal_outcome outcome;
+};
+
+/* Renews every mailbox of the account in one commit. ERR_NOT_FOUND: no such account. */
+MUST_CHECK struct error *uidvalidity_renew(struct op *op, struct mail_store *store,
+	struct account_id account, struct renewal *ret_renewal);
+
+/* Renews the account that follows `after` (nil: the first). *ret_found false: there is none. */
+MUST_CHECK struct error *uidvalidity_renew_next(struct op *op, struct mail_store *store,
+	struct account_id after, bool *ret_found, struct renewal *ret_renewal);

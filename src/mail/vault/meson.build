@@ -1,0 +1,7 @@
+sources += files(
+  'vault.c',
+)
+
+unit_tests += {
+  'mailbox_vault': files('vault_test.c'),
+}

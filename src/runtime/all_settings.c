@@ -1,0 +1,71 @@
+/* Lists the settings of every part. */
+
+#include "runtime/all_settings.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "runtime/app_settings.h"
+#include "runtime/data_directory.h"
+#include "runtime/event_bus.h"
+#include "runtime/listeners.h"
+#include "runtime/neighbours.h"
+#include "runtime/privileges.h"
+#include "runtime/search_index.h"
+#include "runtime/storage.h"
+#include "auth/password.h"
+#include "base/clock.h"
+#include "base/health.h"
+#include "blob/blob_s3.h"
+#include "bus/rabbitmq/rabbitmq.h"
+#include "consistency/levels.h"
+#include "consumer/usage.h"
+#include "consumer/webhook.h"
+#include "engine/cassandra/cassandra.h"
+#include "format/mime.h"
+#include "front/admin/admin.h"
+#include "index/opensearch/opensearch.h"
+#include "net/net.h"
+#include "session/lane.h"
+#include "session/session.h"
+#include "migrate/import.h"
+#include "session/session_settings.h"
+#include "task/runner.h"
+
+static const struct setting_group groups[] = {
+	{app_settings, &app_setting_count},
+	{net_settings, &net_setting_count},
+	{session_settings, &session_setting_count},
+	{account_settings, &account_setting_count},
+	{password_settings, &password_setting_count},
+	{mime_settings, &mime_setting_count},
+	{smtp_settings, &smtp_setting_count},
+	{listener_settings, &listener_setting_count},
+	{imap_settings, &imap_setting_count},
+	{pop3_settings, &pop3_setting_count},
+	{admin_settings, &admin_setting_count},
+	{storage_settings, &storage_setting_count},
+	{neighbours_settings, &neighbours_setting_count},
+	{event_bus_settings, &event_bus_setting_count},
+	{rabbitmq_settings, &rabbitmq_setting_count},
+	{search_index_settings, &search_index_setting_count},
+	{search_settings, &search_setting_count},
+	{opensearch_settings, &opensearch_setting_count},
+	{task_settings, &task_setting_count},
+	{import_settings, &import_setting_count},
+	{consumer_settings, &consumer_setting_count},
+	{usage_settings, &usage_setting_count},
+	{webhook_settings, &webhook_setting_count},
+	{rocksdb_settings, &rocksdb_setting_count},
+	{levels_settings, &levels_setting_count},
+	{cassandra_settings, &cassandra_setting_count},
+	{blob_s3_settings, &blob_s3_setting_count},
+};
+
+struct config *server_config_new(void)
+{
+	return config_new(groups, ARRAY_SIZE(groups));
+}

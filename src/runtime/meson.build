@@ -1,0 +1,18 @@
+sources += files(
+  'all_settings.c',
+  'app_settings.c',
+  'content.c',
+  'data_directory.c',
+  'event_bus.c',
+  'listeners.c',
+  'neighbours.c',
+  'privileges.c',
+  'search_index.c',
+  'storage.c',
+  'storage_cassandra.c',
+  'storage_monitor.c',
+)
+
+unit_tests += {
+  'app': files('app_test.c'),
+}

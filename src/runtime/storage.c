@@ -1,0 +1,231 @@
+#include "runtime/storage.h"
+
+#include "runtime/content.h"
+#include "runtime/search_index.h"
+#include "runtime/storage_monitor.h"
+#include "runtime/storage_private.h"
+#include "blob/blob_inline.h"
+#include "blob/blob_sealed.h"
+#include "consistency/levels.h"
+#include "consumer/usage.h"
+#include "consumer/webhook.h"
+#include "engine/cassandra/cassandra.h"
+
+uint64_t storage_reclaim_interval_ms;
+
+enum engine_kind { ENGINE_ROCKSDB, ENGINE_CASSANDRA };
+
+static const char *const engine_kinds[] = {
+	[ENGINE_ROCKSDB] = "rocksdb", [ENGINE_CASSANDRA] = "cassandra", NULL};
+
+static const char *const content_stores[] = {
+	[CONTENT_ENGINE] = "rocksdb", [CONTENT_FILE] = "file", [CONTENT_S3] = "s3", NULL};
+
+static struct {
+	int engine_kind;   /* enum engine_kind */
+	int content_store; /* enum content_store */
+} config;
+
+/* clang-format off */
+const struct setting storage_settings[] = {
+	{"engine.kind", SETTING_CHOICE, &config.engine_kind, "rocksdb", 0, 0, engine_kinds, false,
+		"What stores rows: RocksDB within this process, or a Cassandra cluster that several nodes share."},
+	{"content.store", SETTING_CHOICE, &config.content_store, "rocksdb", 0, 0, content_stores, false,
+		"Where the bytes of new messages go: to the store of rows (those of 256 KiB and more to files beside RocksDB), each to a file of its own, or to an S3 store."},
+	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, "none", 0, 0, content_compressions, false,
+		"How new content is compressed."},
+	{"content.key_file", SETTING_TEXT, &blob_sealed_config.key_file, "", 0, 0, NULL, false,
+		"Keys that content is encrypted with: lines of a name and 64 hexadecimal digits; the first one seals, all of them open."},
+	{"content.accept_plain", SETTING_BOOL, &blob_sealed_config.accept_plain, "no", 0, 0, NULL, false,
+		"With content.key_file: content that was stored without encryption is served too."},
+	{"content.cache", SETTING_BYTES, &content_cache_bytes, "64 MiB", 0, 1099511627776, NULL, false,
+		"Memory for content lately stored in or read from an S3 store, up to 256 KiB each; 0: none."},
+	{"content.summary_cache", SETTING_BYTES, &mail_settings.summary_cache_bytes, "32 MiB", 0, 1099511627776, NULL, false,
+		"Memory for envelopes and structures of messages lately shown, some 2 KiB each; 0: none."},
+	{"content.inline_max", SETTING_BYTES, &content_inline_max, "0", 0, BLOB_INLINE_MOST, NULL, false,
+		"New messages up to this size are kept among the rows of engine.kind instead of in content.store; 0: none."},
+	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
+		"A mail of this size or more that comes for several recipients at once is stored once for all of them; 0: never."},
+	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
+		"Content that nothing refers to any more is kept for so long, and so is deleted mail in the vault."},
+	{"content.purge_after", SETTING_DURATION, &mail_settings.purge_after_ms, "2 h", 0, 86400000, NULL, true,
+		"Purged content goes when it came so long ago. What is stored once for several recipients stays for two hours at least: its delivery may still go on."},
+	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, "yes", 0, 0, NULL, true,
+		"Deleted mail can be listed and restored by holdfastctl vault until its content is removed."},
+	{"content.reclaim_interval", SETTING_DURATION, &storage_reclaim_interval_ms, "1 h", 100, 604800000, NULL, true,
+		"How often content past its grace is looked for."},
+	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
+		"Rows of accounts in use that each of three threads looks at in a second, so that damage is put right before it is met; over Cassandra a tenth of it; twenty times as many for a minute after damage was found. 0: none."},
+	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
+		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
+	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
+		"Changes of one account that go into one commit at most."},
+	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,
+		"Changes of one account that may wait for their turn; further ones are told to come back."},
+	{"commit.resolve_budget", SETTING_DURATION, &commit_settings.resolve_budget_ms, "800 ms", 0, 600000, NULL, true,
+		"How long a client waits while the outcome of its change is found out."},
+	{"commit.projection_delay", SETTING_DURATION, &commit_settings.projection_delay_ms, "50 ms", 0, 60000, NULL, true,
+		"How long copies of what a commit did wait for further commits, where they do not go with it (Cassandra). Unless it is 0, up to a second in an account that changes flags hundreds of times a second."},
+	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, "5000", 16, 10000000, NULL, true,
+		"Accounts whose state is kept in memory."},
+};
+const size_t storage_setting_count = ARRAY_SIZE(storage_settings);
+/* clang-format on */
+
+static struct error *check_webhooks(struct op *op, const char **ret_setting)
+{
+	struct webhook_options hooks[WEBHOOKS_MOST];
+	size_t count;
+	*ret_setting = "webhook.hooks";
+	return webhooks_read(op, hooks, &count);
+}
+
+static struct error *open_consumers(struct op *op, struct storage *storage)
+{
+	struct consumer consumer;
+	struct webhook_options hooks[WEBHOOKS_MOST];
+	size_t count;
+	storage->consumers = consumers_new(storage->mails);
+	if (usage_is_wanted()) {
+		usage_consumer(storage->mails, &consumer);
+		consumers_add(storage->consumers, &consumer);
+	}
+	TRY(webhooks_read(op, hooks, &count));
+	for (size_t i = 0; i < count; i++) {
+		webhook_consumer(storage->mails, &hooks[i], &consumer);
+		consumers_add(storage->consumers, &consumer);
+	}
+	return NULL;
+}
+
+struct error *storage_check(struct op *op, const char **ret_setting)
+{
+	struct cassandra_options options;
+	struct levels_config levels;
+	TRY(content_check(op, (enum content_store)config.content_store, ret_setting));
+	TRY(search_index_check(op, ret_setting));
+	TRY(check_webhooks(op, ret_setting));
+	if (config.engine_kind != ENGINE_CASSANDRA)
+		return NULL;
+	*ret_setting = "consistency.data_centre";
+	if (!levels_data_centre())
+		return op_fail(op, ERR_INVALID,
+			"the local data centre must be named: it is never guessed");
+	*ret_setting = "content.store";
+	if (config.content_store == CONTENT_FILE)
+		return op_fail(op, ERR_INVALID,
+			"files of one machine cannot be read by other nodes: s3, or rocksdb for "
+			"content among Cassandra's rows");
+	TRY(levels_config_read(op, &levels, ret_setting));
+	*ret_setting = "cassandra.contact_points";
+	return cassandra_read_settings(op, levels_data_centre(), &options);
+}
+
+static struct error *open_rows(struct op *op, const struct data_directory *data,
+	struct rocksdb_owner owner, struct storage *storage)
+{
+	/* What is written from now on has seals. */
+	TRY(data_directory_need_format(op, data, DATA_FORMAT_SEALED));
+	return rocksdb_engine_open(op, data_directory_file(&op->arena, data, DATA_ROWS),
+		&rocksdb_limits, owner, &storage->engine);
+}
+
+static struct error *open_mail(
+	struct op *op, const struct data_directory *data, struct storage *storage)
+{
+	TRY(ledger_open(op, data_directory_file(&op->arena, data, DATA_LEDGER), &storage->ledger));
+	TRY(content_open(op, (enum content_store)config.content_store, data, storage->engine,
+		&storage->content, &storage->blobs));
+	storage->mails = mail_store_new(storage->engine, storage->ledger, storage->blobs);
+	storage->accounts = accounts_new(storage->mails);
+	return NULL;
+}
+
+/* The search index is not among them: it is made anew. */
+static struct error *open_checkpoints(
+	struct op *op, const struct data_directory *data, struct storage *storage)
+{
+	static const char *const files[] = {DATA_LEDGER, DATA_NODE, DATA_FORMAT_FILE, NULL};
+	const struct checkpoints_options options = {.engine = storage->engine,
+		.data = data->path,
+		.rows = DATA_ROWS,
+		.files = files,
+		.content = config.content_store == CONTENT_S3 ? NULL : DATA_CONTENT,
+		.content_store = content_stores[config.content_store]};
+	return checkpoints_open(op, &options, &storage->checkpoints);
+}
+
+struct error *storage_open(struct op *op, const struct data_directory *data,
+	struct rocksdb_owner owner, bool (*is_told_to_stop)(void), struct storage *storage)
+{
+	mutex_init(&storage->lock);
+	condition_init(&storage->stopping);
+	storage->folder = data->path;
+	if (config.engine_kind == ENGINE_CASSANDRA)
+		TRY(storage_wait_for_cassandra(op, data, storage, is_told_to_stop));
+	else
+		TRY(open_rows(op, data, owner, storage));
+	TRY(open_mail(op, data, storage));
+	TRY(content_claim(op, &storage->content));
+	TRY(open_checkpoints(op, data, storage));
+	TRY(open_consumers(op, storage));
+	TRY(search_index_open(op, data, storage->mails, !storage->cluster, &storage->search));
+	consumers_keep_for_search(storage->consumers, storage->search);
+	storage->monitor = storage_monitor_start(storage);
+	return NULL;
+}
+
+struct error *storage_open_copy(struct op *op, const struct data_directory *data,
+	const char *content_store, struct storage *storage)
+{
+	mutex_init(&storage->lock);
+	condition_init(&storage->stopping);
+	int store = 0;
+	while (content_stores[store] && strcmp(content_stores[store], content_store) != 0)
+		store++;
+	if (!content_stores[store])
+		return op_fail(op, ERR_INVALID,
+			"content is kept in \"%s\", which is not known here", content_store);
+	config.engine_kind = ENGINE_ROCKSDB;
+	config.content_store = store;
+	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));
+	return open_mail(op, data, storage);
+}
+
+const char *storage_engine_name(void)
+{
+	return engine_kinds[config.engine_kind];
+}
+
+const char *storage_datacenter(const struct storage *storage)
+{
+	return storage->datacenter ? storage->datacenter : "";
+}
+
+bool storage_is_in_reach(const struct storage *storage)
+{
+	AUTO_OP(op, "ready");
+	struct cql_host *hosts;
+	size_t count = 0;
+	bool is_in_reach = !storage->cluster;
+	if (storage->cluster)
+		cql_cluster_hosts(storage->cluster, &op.arena, &hosts, &count);
+	for (size_t i = 0; i < count; i++)
+		is_in_reach |= hosts[i].is_up;
+	return is_in_reach;
+}
+
+void storage_close(struct storage *storage)
+{
+	search_stop(storage->search);
+	storage_monitor_stop(storage->monitor);
+	consumers_free(storage->consumers);
+	checkpoints_close(storage->checkpoints);
+	search_free(storage->search);
+	accounts_free(storage->accounts);
+	mail_store_free(storage->mails);
+	blob_store_close(storage->blobs);
+	content_source_done(&storage->content);
+	ledger_close(storage->ledger);
+	engine_close(storage->engine);
+}

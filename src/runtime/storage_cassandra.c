@@ -1,0 +1,90 @@
+/* Connects to Cassandra at start-up and waits while it is unavailable. */
+
+#include "runtime/storage_private.h"
+
+#include "base/clock.h"
+#include "base/health.h"
+#include "base/log.h"
+#include "consistency/levels.h"
+
+/* How long the store of rows has to show itself, each time it is asked at the start. */
+#define OPEN_TIMEOUT_NS (30 * NS_PER_S)
+
+/* In the data directory: the host IDs of the cluster that this node has used. */
+#define IDENTITY_FILE "CASSANDRA_HOSTS"
+
+/* The reason for waiting is logged again this often. */
+#define LOG_AGAIN_NS (30 * NS_PER_S)
+
+HEALTH_SIGNAL(waiting, 1, "the node is waiting for Cassandra");
+
+/* A server's tables must be the ones that this program knows, before it touches them. */
+static struct error *check_schema(
+	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
+{
+	struct slice *differences;
+	size_t count;
+	TRY(cassandra_schema_check(op, cluster, options, &differences, &count));
+	if (!count)
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"Cassandra: " SLICE_FMT "%s (`holdfastctl schema check` tells all, `schema create` "
+		"and `schema upgrade` mend it)",
+		SLICE_ARG(differences[0]), count > 1 ? ", and more" : "");
+}
+
+static struct error *open_cassandra(
+	struct op *op, const struct data_directory *data, struct storage *storage)
+{
+	struct cassandra_options options;
+	struct levels_config levels;
+	const char *setting;
+	struct cql_cluster *cluster;
+	storage->datacenter = levels_data_centre();
+	op->deadline_ns = clock_monotonic_ns() + OPEN_TIMEOUT_NS;
+	TRY(cassandra_read_settings(op, storage->datacenter, &options));
+	TRY(levels_config_read(op, &levels, &setting));
+	TRY(data_directory_node_id(op, data, &levels.node_id));
+	options.cql.identity_file = data_directory_file(&op->arena, data, IDENTITY_FILE);
+	TRY(cql_cluster_open(op, &options.cql, &cluster));
+	struct error *err = check_schema(op, cluster, &options);
+	/* Only now: a first start against the wrong cluster must not tie the node to it. */
+	if (!err)
+		err = cql_cluster_save_identity(op, cluster);
+	if (err) {
+		cql_cluster_close(cluster);
+		return err;
+	}
+	storage->cluster = cluster;
+	storage->cassandra = (struct cassandra_options){
+		.keyspace = options.keyspace, .replication = options.replication};
+	storage->engine = levels_engine_new(cassandra_store_new(cluster, &options), &levels);
+	storage->engine->datacenter = slice_from_cstr(storage->datacenter);
+	storage->engine->has_remote_datacenters = strchr(options.replication, ',') != NULL;
+	return NULL;
+}
+
+/* Engines come up in any order: a cluster that does not answer yet is waited for. */
+struct error *storage_wait_for_cassandra(struct op *op, const struct data_directory *data,
+	struct storage *storage, bool (*is_told_to_stop)(void))
+{
+	uint64_t log_at_ns = 0;
+	health_raise(&waiting, "connecting");
+	for (;;) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err = open_cassandra(op, data, storage);
+		op->deadline_ns = 0;
+		health_record(&waiting, op, err);
+		if (!err)
+			return NULL;
+		bool may_come = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
+		if (!may_come || is_told_to_stop())
+			return err;
+		if (clock_monotonic_ns() >= log_at_ns) {
+			log_warn(op, "waiting-for-cassandra", FIELD_ERROR(op, err));
+			log_at_ns = clock_monotonic_ns() + LOG_AGAIN_NS;
+		}
+		arena_release(&op->arena, mark);
+		clock_sleep_ns(NS_PER_S);
+	}
+}

@@ -1,0 +1,103 @@
+#include "runtime/storage_monitor.h"
+
+#include <stdlib.h>
+
+#include "runtime/storage.h"
+#include "base/clock.h"
+#include "base/health.h"
+#include "mail/gc/orphan_guard.h"
+
+HEALTH_SIGNAL(rows_fail, 3, "the row store cannot be read");
+
+/* A failure is confirmed, and a recovery noticed, sooner than the interval. */
+#define AFTER_FAILURE_NS NS_PER_S
+#define ROWS_TIMEOUT_NS (3 * NS_PER_S)
+
+uint64_t storage_probe_interval_ms;
+
+enum probe_kind { PROBE_ROWS, PROBE_CONTENT, PROBE_SEARCH, PROBE_KIND_COUNT };
+
+/* Each has its own thread: a store that hangs must not delay the findings about another. */
+struct prober {
+	struct storage_monitor *monitor;
+	enum probe_kind kind;
+	pthread_t thread;
+};
+
+struct storage_monitor {
+	struct storage *storage;
+	struct prober probers[PROBE_KIND_COUNT];
+	struct mutex lock;
+	struct condition stopping;
+	_Atomic bool is_stopping; /* set under the lock */
+};
+
+static bool probe_rows(struct storage *storage)
+{
+	AUTO_OP(op, "rows probe");
+	op.deadline_ns = clock_monotonic_ns() + ROWS_TIMEOUT_NS;
+	struct error *err = orphan_guard_refresh(&op, storage->engine);
+	health_record(&rows_fail, &op, err);
+	return !err;
+}
+
+static bool probe(struct storage_monitor *monitor, enum probe_kind kind)
+{
+	struct storage *storage = monitor->storage;
+	if (kind == PROBE_CONTENT)
+		return content_probe(&storage->content, &monitor->is_stopping);
+	return kind == PROBE_SEARCH ? search_probe(storage->search) : probe_rows(storage);
+}
+
+/* False when it is time to stop. */
+static bool wait_for(struct storage_monitor *monitor, uint64_t pause_ns)
+{
+	uint64_t until_ns = clock_monotonic_ns() + pause_ns;
+	AUTO_LOCK(&monitor->lock);
+	while (!monitor->is_stopping &&
+		condition_wait_until(&monitor->stopping, &monitor->lock, until_ns))
+		;
+	return !monitor->is_stopping;
+}
+
+static void *run(void *argument)
+{
+	struct prober *prober = argument;
+	uint64_t pause_ns;
+	do {
+		bool is_healthy = probe(prober->monitor, prober->kind);
+		pause_ns = storage_probe_interval_ms * NS_PER_MS;
+		if (!is_healthy)
+			pause_ns = MIN_OF(pause_ns, AFTER_FAILURE_NS);
+	} while (wait_for(prober->monitor, pause_ns));
+	return NULL;
+}
+
+struct storage_monitor *storage_monitor_start(struct storage *storage)
+{
+	struct storage_monitor *monitor = HEAP_NEW(struct storage_monitor);
+	monitor->storage = storage;
+	mutex_init(&monitor->lock);
+	condition_init(&monitor->stopping);
+	for (int i = 0; i < PROBE_KIND_COUNT; i++) {
+		struct prober *prober = &monitor->probers[i];
+		*prober = (struct prober){.monitor = monitor, .kind = (enum probe_kind)i};
+		thread_start(&prober->thread, "health-probe", run, prober);
+	}
+	return monitor;
+}
+
+void storage_monitor_stop(struct storage_monitor *monitor)
+{
+	if (!monitor)
+		return;
+	mutex_lock(&monitor->lock);
+	monitor->is_stopping = true;
+	condition_broadcast(&monitor->stopping);
+	mutex_unlock(&monitor->lock);
+	for (int i = 0; i < PROBE_KIND_COUNT; i++)
+		thread_join(monitor->probers[i].thread);
+	condition_done(&monitor->stopping);
+	mutex_done(&monitor->lock);
+	free(monitor);
+}
