@@ -23,6 +23,7 @@
 #include "index/fts5/fts5.h"
 #include "mail/store/store.h"
 #include "search/search.h"
+#include "mail/repair/repair.h"
 
 #define WORDS 20000
 #define WORDS_OF_A_MAIL 300
@@ -338,6 +339,7 @@ static void open_all(struct op *op, const char *folder, bool has_words, struct e
 	check(op, ledger_open(op, NULL, ret_ledger));
 	*ret_blobs = blob_engine_new(*ret_engine);
 	store = mail_store_new(*ret_engine, *ret_ledger, *ret_blobs);
+	mail_repair_attach(store);
 	const struct fts5_options options = {.folder = arena_printf(&op->arena, "%s/index", folder),
 		.open_files = 4,
 		.rules = search_texts_rules(),

@@ -7,6 +7,7 @@
 
 #include "holdfastctl/ctl_offline.h"
 #include "base/log.h"
+#include "mail/repair/repair.h"
 
 struct check {
 	uint64_t accounts;

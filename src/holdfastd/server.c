@@ -34,6 +34,7 @@
 #include "session/session_settings.h"
 #include "task/runner.h"
 #include "holdfastd/storage_work.h"
+#include "mail/repair/repair.h"
 
 struct server {
 	void (*fail)(const char *reason);

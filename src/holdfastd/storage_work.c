@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "consistency/levels.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 METRIC_COUNTER(reclaimed, "reclaimed_blobs_total", "Contents removed after their grace period");
 METRIC_COUNTER(unfinished_removed, "unfinished_content_removed_total",

@@ -17,8 +17,6 @@
 #include "runtime/search_index.h"
 #include "runtime/storage.h"
 #include "auth/password.h"
-#include "base/clock.h"
-#include "base/health.h"
 #include "blob/blob_s3.h"
 #include "bus/rabbitmq/rabbitmq.h"
 #include "consistency/levels.h"

@@ -10,6 +10,7 @@
 #include "consumer/usage.h"
 #include "consumer/webhook.h"
 #include "engine/cassandra/cassandra.h"
+#include "mail/repair/repair.h"
 
 uint64_t storage_reclaim_interval_ms;
 
@@ -137,6 +138,7 @@ static struct error *open_mail(
 	TRY(content_open(op, (enum content_store)config.content_store, data, storage->engine,
 		&storage->content, &storage->blobs));
 	storage->mails = mail_store_new(storage->engine, storage->ledger, storage->blobs);
+	mail_repair_attach(storage->mails);
 	storage->accounts = accounts_new(storage->mails);
 	return NULL;
 }

@@ -14,6 +14,7 @@
 #include "mail/store/follow.h"
 #include "testing/mail_world.h"
 #include "search/search_private.h"
+#include "mail/repair/repair.h"
 
 struct world {
 	struct mail_world m;
@@ -551,6 +552,7 @@ static void no_account_no_index(void **state)
 	/* Rows of another engine: the account is not in it. */
 	struct engine *empty = memory_engine_new(true);
 	struct mail_store *other = mail_store_new(empty, w->m.ledger, w->m.blobs);
+	mail_repair_attach(other);
 	struct mail_store *own = w->m.store;
 	w->search->store = other;
 	catch_up(w);

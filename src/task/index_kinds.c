@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "consumer/usage.h"
+#include "mail/repair/repair.h"
 
 /* Kinds that make anew what can be made anew: texts of messages in the search index, their
  * summaries, what accounts hold. */

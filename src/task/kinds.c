@@ -3,6 +3,8 @@
 #include <assert.h>
 
 #include "mail/store/follow.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 /* ---- What is put into a report ---- */
 

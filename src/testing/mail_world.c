@@ -1,6 +1,7 @@
 #include "testing/mail_world.h"
 
 #include "blob/blob_inline.h"
+#include "mail/repair/repair.h"
 
 void mail_world_open(struct mail_world *w, struct engine *engine, struct blob_store *content,
 	uint64_t inline_max)
@@ -10,6 +11,7 @@ void mail_world_open(struct mail_world *w, struct engine *engine, struct blob_st
 	w->blobs = blob_inline_new(content ? content : blob_engine_new(engine), engine, inline_max);
 	assert_null(ledger_open(&w->op, NULL, &w->ledger));
 	w->store = mail_store_new(w->engine, w->ledger, w->blobs);
+	mail_repair_attach(w->store);
 }
 
 void mail_world_close(struct mail_world *w)
@@ -31,6 +33,7 @@ void mail_world_restart(struct mail_world *w)
 {
 	mail_store_free(w->store);
 	w->store = mail_store_new(w->engine, w->ledger, w->blobs);
+	mail_repair_attach(w->store);
 }
 
 struct mailbox_status mail_world_status(struct mail_world *w, const char *path)

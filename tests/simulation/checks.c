@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "engine/engine.h"
 #include "mail/vault/vault.h"
+#include "mail/gc/gc.h"
 
 #define DAY_NS (86400 * NS_PER_S)
 

@@ -18,6 +18,8 @@
 #include "simulation/clients.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 static struct sim_world world;
 
@@ -33,6 +35,7 @@ static void start_node(struct sim_world *w, int number)
 {
 	struct sim_node *node = &w->nodes[number];
 	node->store = mail_store_new(node->engine, node->ledger, w->blobs[number]);
+	mail_repair_attach(node->store);
 	node->is_down = false;
 }
 

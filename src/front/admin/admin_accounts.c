@@ -7,6 +7,7 @@
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
 #include "session/session.h"
+#include "mail/repair/repair.h"
 
 /* Where the name stands in "v1/users/{address}" and the like. */
 #define NAME(request) ((request)->parts[2])

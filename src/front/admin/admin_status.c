@@ -5,6 +5,7 @@
 #include "bus/bus.h"
 #include "front/admin/admin_private.h"
 #include "mail/store/store.h"
+#include "mail/gc/gc.h"
 
 static const char *const lives[] = {"alive", NULL};
 static const struct admin_field alive_fields[] = {

@@ -1,7 +1,7 @@
 #include "testing/test.h"
 
 #include "front/imap/imap_limit.h"
-#include "mail/snapshot/snapshot_private.h"
+#include "mail/snapshot/internal.h"
 
 static struct snapshot *snapshot_with(const uint32_t *uids, size_t count, uint32_t uidnext)
 {

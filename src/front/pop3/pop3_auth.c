@@ -1,6 +1,7 @@
 /* USER and PASS, AUTH (RFC 5034). */
 
 #include "front/pop3/pop3_private.h"
+#include "mail/repair/repair.h"
 
 struct sasl_terms pop3_sasl_terms(const struct pop3 *pop3)
 {

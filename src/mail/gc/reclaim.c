@@ -6,6 +6,8 @@
 #include "base/world.h"
 #include "commit/unread.h"
 #include "mail/store/follow.h"
+#include "mail/repair/internal.h"
+#include "mail/gc/gc.h"
 
 /* Content last: a blob is removed when nothing has referred to it for the grace period. Reclaim
  * looks at candidates only: messages whose last place may have gone. Content is shared by the

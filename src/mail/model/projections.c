@@ -1,4 +1,4 @@
-#include "mail/store/internal.h"
+#include "mail/model/projections.h"
 
 /* What a log entry means in the tables that copy it. The only place that knows; the commit point,
  * the overlay and every healing task use it. */
@@ -209,16 +209,4 @@ void keep_derived(struct row_changes *out, const struct row_change *change)
 		copy.edit_data = memcpy(ARENA_NEW(out->arena, struct flag_edit), change->edit_data,
 			sizeof(struct flag_edit));
 	row_changes_add(out, &copy);
-}
-
-struct error *derive_since(struct op *op, struct mail_store *store, struct account_id account,
-	uint64_t modseq, struct row_changes *out)
-{
-	struct log_row *rows;
-	size_t count;
-	bool is_complete;
-	TRY(commit_log_since(op, store->commit, account, modseq, &rows, &count, &is_complete));
-	for (size_t i = 0; i < count; i++)
-		TRY(derive_projections(op, account, &rows[i], out));
-	return NULL;
 }

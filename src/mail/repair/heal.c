@@ -1,10 +1,10 @@
+/* Repairs the damage that a read or a commit has found. */
+
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
 #include "base/log.h"
-
-/* Healing by whoever meets damage: a read that finds rows unlike their snapshot, a change that
- * cannot be planned on what is stored. */
+#include "mail/repair/internal.h"
 
 /* What cannot be healed would be tried by every read of it. */
 #define VAIN_FOR_NS (5 * NS_PER_S)
@@ -37,8 +37,9 @@ static bool begin_healing(struct op *op)
 	return only_shows;
 }
 
-struct error *heal_messages(struct op *op, struct mail_store *store, struct account_id account,
-	struct mailbox_id mailbox, const struct uid_set *uids, bool *ret_healed)
+static struct error *repair_messages(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	bool *ret_healed)
 {
 	struct solve_report report = {0};
 	*ret_healed = false;
@@ -63,11 +64,12 @@ struct error *heal_messages(struct op *op, struct mail_store *store, struct acco
 	return NULL;
 }
 
-static struct error *heal(struct op *op, struct mail_store *store, struct account_id account,
-	unsigned parts, bool *ret_healed)
+static struct error *repair_account(struct op *op, struct mail_store *store,
+	struct account_id account, bool with_maps, bool *ret_healed)
 {
 	struct solve_report report = {0};
-	struct solve_scope scope = {.parts = parts, .leaves_pending = true};
+	struct solve_scope scope = {
+		.parts = SOLVE_ROWS | (with_maps ? SOLVE_MAPS : 0), .leaves_pending = true};
 	*ret_healed = false;
 	if (is_vain(store, account.uuid))
 		return NULL;
@@ -83,13 +85,7 @@ static struct error *heal(struct op *op, struct mail_store *store, struct accoun
 	return NULL;
 }
 
-struct error *heal_account(
-	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed)
-{
-	return heal(op, store, account, SOLVE_ROWS | SOLVE_MAPS, ret_healed);
-}
-
-void heal_vault(struct op *op, struct mail_store *store, struct account_id account)
+static void repair_vault(struct op *op, struct mail_store *store, struct account_id account)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	bool only_shows = begin_healing(op);
@@ -100,29 +96,15 @@ void heal_vault(struct op *op, struct mail_store *store, struct account_id accou
 			FIELD_ERROR(op, err));
 }
 
-/* Whatever became of the repair, nothing of the change was written. */
-static struct error *not_healed_yet(struct op *op, struct error *failure)
+static void detach(struct mail_store *store)
 {
-	bool is_certain = error_nothing_written(failure);
-	struct error *err = op_wrap(op, failure, "heal what the change is planned on");
-	if (!is_certain)
-		err->kind = ERR_UNAVAILABLE;
-	return err;
+	mail_watch_free(store->watch);
 }
 
-struct error *commit_healed(struct op *op, struct mail_store *store, struct account_id account,
-	struct commit_change *change, const bool *rows_are_behind)
+void mail_repair_attach(struct mail_store *store)
 {
-	bool is_healed;
-	struct error *err = commit_run(op, store->commit, account, change);
-	/* Where others write the same rows, what does not fit together is first taken for news of
-	 * theirs, and in the end for a conflict. */
-	bool may_be_rows = err && err->kind == ERR_CONFLICT && *rows_are_behind;
-	if (!err || (err->kind != ERR_CORRUPT && !may_be_rows))
-		return err;
-	struct error *failure = heal(op, store, account,
-		*rows_are_behind ? SOLVE_ROWS : SOLVE_ROWS | SOLVE_MAPS, &is_healed);
-	if (failure && failure->kind != ERR_CORRUPT)
-		return not_healed_yet(op, failure);
-	return failure || !is_healed ? err : commit_run(op, store->commit, account, change);
+	static const struct repair_hook hook = {
+		repair_messages, repair_account, repair_vault, detach};
+	store->repair = &hook;
+	store->watch = mail_watch_new(store);
 }

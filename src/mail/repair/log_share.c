@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/repair/internal.h"
+#include "mail/model/projections.h"
 
 METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
 

@@ -4,6 +4,7 @@
  * kept. All changes of one row are in the same share. */
 
 #include "mail/store/internal.h"
+#include "mail/repair/repair.h"
 
 struct log_selection {
 	struct mailbox_id mailbox; /* nil: all rows that are held against the log */

@@ -1,4 +1,5 @@
 sources += files(
+  'grants.c',
   'heal.c',
   'in_use.c',
   'log_share.c',

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/log.h"
+#include "mail/repair/internal.h"
 
 /* Places say which mailboxes have a message, and are a projection like others: one that was lost
  * says nothing. The mailbox's own rows say where their content is, and what their places are; and

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/random.h"
+#include "mail/repair/internal.h"
 
 /* Damage to a share of the rows shows in a few of them, however many there are. A sample writes
  * nothing and decides nothing but what is looked at first. */

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
+#include "mail/repair/internal.h"
 
 /* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
  * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
@@ -13,30 +14,6 @@
 
 /* A message is stored before its commit, and by a clock of its own. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
-
-static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
-{
-	(void)op;
-	(void)context;
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
-struct error *step_modseq(
-	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq)
-{
-	struct commit_change step = {.plan = plan_step};
-	TRY(commit_run(op, store->commit, account, &step));
-	*ret_modseq = step.modseq;
-	return NULL;
-}
-
-struct error *commit_key(
-	struct op *op, struct mail_store *store, struct account_id account, struct slice key)
-{
-	struct commit_change step = {.plan = plan_step, .once_key = key};
-	return commit_run(op, store->commit, account, &step);
-}
 
 /* What this node has written counts as written, as it does for whoever reads here. */
 static struct error *read_state(struct op *op, const struct head *head, void *context)

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/repair/internal.h"
 
 /* One mailbox: its rows, its map and its counts are held against each other. The counts stand in
  * the account and are the truth. Of rows and map the one that fits them is right, and where both

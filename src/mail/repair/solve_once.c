@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "mail/repair/internal.h"
 
 /* Keys of deliveries. The log tells which delivery had a key last, but not whether its sender saw
  * the answer, and a key that is wrongly held drops a new mail. So a row that is certainly wrong is

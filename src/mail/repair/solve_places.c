@@ -1,4 +1,5 @@
 #include "mail/store/message_rows.h"
+#include "mail/repair/internal.h"
 
 /* Places of messages whose beginning the log does not tell any more: the mailboxes are their truth.
  * A place is written where row and map both have the message, and removed where neither has. */

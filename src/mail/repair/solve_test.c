@@ -6,6 +6,8 @@
 #include "testing/engine_memory.h"
 #include "mail/repair/in_use.h"
 #include "testing/mail_world.h"
+#include "mail/repair/internal.h"
+#include "mail/gc/gc.h"
 
 #define MESSAGES 30
 

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "mail/repair/internal.h"
 
 /* The vault's rows: what a deletion wrote, and reclaim removes later, which no log tells. So they
  * are known for as long as the deletion waits for reclaim. A restore and a purge mark them, and

@@ -1,18 +1,13 @@
 #include "mail/store/internal.h"
 
-#include "base/byte_cache.h"
 #include "base/clock.h"
-#include "base/digest.h"
-#include "base/log.h"
-#include "base/metric.h"
 #include "mail/store/message_rows.h"
+#include "mail/repair/internal.h"
 
 /* Fill-in of summaries: a message whose summary is missing is served from its content, which costs
  * a read of all of it each time. One of an older format is served as it is, and made anew.
  * The notes that were written with it are put back too: its Message-ID, and that it shares content.
  */
-
-METRIC_COUNTER(filled, "summaries_filled_total", "Summaries of messages made anew and stored");
 
 #define PAGE 100
 
@@ -23,68 +18,6 @@ struct filling {
 	const struct solve_scope *scope;
 	struct fill_report *report;
 };
-
-/* How the message came is not in its content: what the row still has of it is kept, else a report
- * of its delivery is made without it. */
-static struct error *write_summary(struct op *op, struct mail_store *store,
-	struct account_id account, const struct message *message, struct slice smtp_envelope,
-	const struct message_summary *summary, struct slice content)
-{
-	struct mutations out;
-	uint8_t sha256[SHA256_SIZE];
-	sha256_of(content, sha256);
-	struct message_summary_columns columns = {.account_id = account.uuid,
-		.blob_id = message->blob_id.uuid,
-		.size = content.len,
-		.header_length = summary->header_length,
-		.envelope = summary->envelope,
-		.body = summary->body,
-		.bodystructure = summary->bodystructure,
-		.sent_at = (uint64_t)summary->sent_at,
-		.sha256 = slice_of(sha256, sizeof(sha256)),
-		.smtp_envelope = smtp_envelope,
-		.format = SUMMARY_FORMAT,
-		.name_hash = summary->message_id_hash};
-	mutations_init(&out, &op->arena);
-	mutations_put(&out, &message_table, key_id(&op->arena, message->id.uuid),
-		key_kind_row(&op->arena, MESSAGE_SUMMARY),
-		row_encode_in(&op->arena, &message_summary_row, &columns), clock_realtime_us());
-	/* One that the message came with says more, and is newer than its id. */
-	put_message_name(&out, account, message->id, columns.name_hash, (struct uuid){0},
-		uuid_made_at_us(message->id.uuid));
-	TRY(engine_write(store->engine, op, out.items, out.count, DURABLE));
-	byte_cache_forget(store->summaries, message->id.uuid);
-	metric_add(&filled, 1);
-	return NULL;
-}
-
-static struct error *write_if_missing(struct op *op, struct mail_store *store,
-	struct account_id account, const struct message *message,
-	const struct message_summary *summary, struct slice content)
-{
-	bool found;
-	struct message_summary_columns stored;
-	TRY(summary_find(op, store, message, &found, &stored));
-	return found ? NULL
-		     : write_summary(
-			       op, store, account, message, stored.smtp_envelope, summary, content);
-}
-
-void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,
-	const struct message *message, const struct message_summary *summary, struct slice content)
-{
-	/* Reclaim has removed it, or will. */
-	if (message->is_expunged)
-		return;
-	/* Whoever only shows may have missed one that is there. */
-	bool only_shows = op->only_shows;
-	op->only_shows = false;
-	struct error *err = write_if_missing(op, store, account, message, summary, content);
-	op->only_shows = only_shows;
-	if (err)
-		log_info(op, "summary-not-written", FIELD_ID("message", op, message->id.uuid),
-			FIELD_ERROR(op, err));
-}
 
 static bool is_outdated(const struct filling *f, const struct message_summary_columns *stored)
 {

@@ -9,6 +9,7 @@
 #include "cluster/nodes.h"
 #include "mail/store/follow.h"
 #include "mail/repair/in_use.h"
+#include "mail/repair/internal.h"
 
 /* What is derived of accounts in use is held against its truth before anybody needs it, by the code
  * of the tasks `solve` and `summaries`. Large accounts have a thread of their own, so that they do

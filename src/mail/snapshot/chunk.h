@@ -4,7 +4,7 @@
  * is read; its messages are unpacked a block at a time when somebody first needs them, since who
  * opens a large mailbox needs few. Immutable and counted. */
 
-#include "mail/snapshot/snapshot_private.h"
+#include "mail/snapshot/internal.h"
 
 #define MAP_FORMAT 1
 #define CHUNK_MESSAGES (UINT32_C(1) << MAILBOX_MAP_CHUNK_BITS)

@@ -4,7 +4,7 @@
  * 65,536 UIDs as compressed bitmaps. It lags behind the log by design; a chunk says as of which
  * MODSEQ it is. */
 
-#include "mail/snapshot/snapshot_private.h"
+#include "mail/snapshot/internal.h"
 
 /* Loads all chunks into the builder; as_of[chunk], and how many, in the arena. */
 MUST_CHECK struct error *map_load(struct op *op, struct engine *engine, struct mailbox_id mailbox,

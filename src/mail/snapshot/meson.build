@@ -1,5 +1,6 @@
 sources += files(
   'chunk.c',
+  'diff.c',
   'map.c',
   'snapshot.c',
 )

@@ -1,10 +1,10 @@
-#include "mail/snapshot/snapshot_private.h"
+#include "mail/snapshot/internal.h"
 
 #include <stdlib.h>
 
 #include "base/metric.h"
 #include "mail/snapshot/chunk.h"
-#include "mail/store/keywords.h"
+#include "mail/model/keywords.h"
 
 METRIC_GAUGE(snapshots_alive, "snapshots", "Mailbox snapshots in memory");
 
@@ -110,8 +110,6 @@ static uint32_t last_uid(const struct block *block)
 	return __atomic_load_n(&block->is_packed, __ATOMIC_ACQUIRE) ? block->last_uid
 								    : block->uids[block->count - 1];
 }
-
-/* ---- Builder ---- */
 
 void builder_begin(struct snapshot_builder *builder, const struct snapshot *base)
 {
@@ -563,8 +561,6 @@ struct snapshot *snapshot_with_expunged(
 	return snapshot;
 }
 
-/* ---- Reading ---- */
-
 struct snapshot *snapshot_ref(struct snapshot *snapshot)
 {
 	__atomic_fetch_add(&snapshot->references, 1, __ATOMIC_RELAXED);
@@ -629,7 +625,7 @@ static size_t block_at(const struct snapshot *snapshot, uint32_t position)
 	return low;
 }
 
-static struct snapshot_message message_in(struct block *block, uint32_t at)
+struct snapshot_message message_in(struct block *block, uint32_t at)
 {
 	block_open(block);
 	return (struct snapshot_message){.uid = block->uids[at],
@@ -721,71 +717,6 @@ uint32_t snapshot_first_unseen(const struct snapshot *snapshot)
 				return snapshot->starts[i] + j;
 	}
 	return snapshot->count;
-}
-
-/* A place in a snapshot's blocks. */
-struct place {
-	const struct snapshot *snapshot;
-	size_t block;
-	uint32_t at;
-};
-
-static bool place_has(const struct place *place)
-{
-	return place->block < place->snapshot->block_count;
-}
-
-static struct snapshot_message place_message(const struct place *place)
-{
-	return message_in(place->snapshot->blocks[place->block], place->at);
-}
-
-static void place_next(struct place *place)
-{
-	if (++place->at == place->snapshot->blocks[place->block]->count) {
-		place->block++;
-		place->at = 0;
-	}
-}
-
-static bool skip_shared_block(struct place *before, struct place *after)
-{
-	if (before->at || after->at || !place_has(before) || !place_has(after) ||
-		before->snapshot->blocks[before->block] != after->snapshot->blocks[after->block])
-		return false;
-	before->block++;
-	after->block++;
-	return true;
-}
-
-void snapshot_diff(struct arena *arena, const struct snapshot *before, const struct snapshot *after,
-	struct snapshot_difference *ret_difference)
-{
-	uid_set_init(&ret_difference->expunged, arena);
-	uid_set_init(&ret_difference->added, arena);
-	uid_set_init(&ret_difference->changed, arena);
-	struct place old = {.snapshot = before};
-	struct place new = {.snapshot = after};
-	while (place_has(&old) || place_has(&new)) {
-		if (skip_shared_block(&old, &new))
-			continue;
-		struct snapshot_message was =
-			place_has(&old) ? place_message(&old) : (struct snapshot_message){0};
-		struct snapshot_message is =
-			place_has(&new) ? place_message(&new) : (struct snapshot_message){0};
-		if (!place_has(&new) || (place_has(&old) && was.uid < is.uid)) {
-			uid_set_add(&ret_difference->expunged, was.uid);
-			place_next(&old);
-		} else if (!place_has(&old) || is.uid < was.uid) {
-			uid_set_add(&ret_difference->added, is.uid);
-			place_next(&new);
-		} else {
-			if (was.modseq != is.modseq)
-				uid_set_add(&ret_difference->changed, is.uid);
-			place_next(&old);
-			place_next(&new);
-		}
-	}
 }
 
 size_t snapshot_memory(const struct snapshot *snapshot)

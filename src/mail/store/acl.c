@@ -1,81 +1,11 @@
+/* Changes and reads the ACLs of mailboxes. */
+
 #include "mail/store/acl.h"
 
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "mail/store/internal.h"
-
-#define ACL_FORMAT 1
-
-struct slice acl_encode(struct arena *arena, const struct acl *acl)
-{
-	struct buf bytes = buf_in(arena);
-	if (!acl->count)
-		return SLICE_NONE;
-	buf_u8(&bytes, ACL_FORMAT);
-	for (size_t i = 0; i < acl->count; i++) {
-		buf_append(&bytes, ID_SLICE(acl->entries[i].account));
-		buf_slice(&bytes, acl->entries[i].name);
-		buf_u8(&bytes, acl->entries[i].is_negative);
-		buf_varint(&bytes, acl->entries[i].rights);
-	}
-	return buf_as_slice(&bytes);
-}
-
-bool acl_decode(struct arena *arena, struct slice bytes, struct acl *ret_acl)
-{
-	struct reader reader = reader_of(bytes);
-	size_t most = bytes.len / sizeof(struct uuid) + 1;
-	*ret_acl = (struct acl){.entries = ARENA_ARRAY(arena, struct acl_entry, most)};
-	if (!bytes.len)
-		return true;
-	if (reader_u8(&reader) != ACL_FORMAT)
-		return false;
-	while (reader.rest.len && !reader.failed) {
-		struct acl_entry *entry = &ret_acl->entries[ret_acl->count++];
-		struct slice id = reader_bytes(&reader, sizeof(struct uuid));
-		*entry = (struct acl_entry){.name = reader_slice(&reader)};
-		entry->is_negative = reader_u8(&reader) != 0;
-		entry->rights = (unsigned)reader_varint(&reader) & RIGHTS_ALL;
-		if (!uuid_from_slice(id, &entry->account.uuid))
-			return false;
-	}
-	return ret_acl->count && reader_is_complete(&reader);
-}
-
-unsigned acl_rights_of(const struct acl *acl, struct account_id who)
-{
-	unsigned given = 0;
-	unsigned taken = 0;
-	for (size_t i = 0; i < acl->count; i++) {
-		const struct acl_entry *entry = &acl->entries[i];
-		if (!ID_IS_NIL(entry->account) && !ID_EQUAL(entry->account, who))
-			continue;
-		if (entry->is_negative)
-			taken |= entry->rights;
-		else
-			given |= entry->rights;
-	}
-	return given & ~taken;
-}
-
-static struct error *decode(struct op *op, struct slice bytes, struct acl *ret_acl)
-{
-	if (!acl_decode(&op->arena, bytes, ret_acl))
-		return op_fail(op, ERR_CORRUPT, "the access list of a mailbox cannot be read");
-	return NULL;
-}
-
-struct error *acl_rights(
-	struct op *op, struct slice acl, struct account_id who, unsigned *ret_rights)
-{
-	struct acl list;
-	TRY(decode(op, acl, &list));
-	*ret_rights = acl_rights_of(&list, who);
-	return NULL;
-}
-
-/* ---- Changing ---- */
 
 static struct acl_entry *find_entry(struct acl *acl, const struct acl_entry *wanted)
 {
@@ -141,7 +71,7 @@ static struct error *plan_acl(struct op *op, struct commit_plan *plan, void *con
 	struct acl acl;
 	bool has_changed;
 	TRY(plan_live_mailbox(op, plan, change->mailbox, &row));
-	TRY(decode(op, row->acl, &acl));
+	TRY(acl_read(op, row->acl, &acl));
 	if (!ID_EQUAL(change->by, plan_account(plan)) &&
 		!(acl_rights_of(&acl, change->by) & RIGHT_ADMIN))
 		return op_fail(op, ERR_DENIED, "you may not change who may do what here");
@@ -204,7 +134,7 @@ static struct error *read_is_given_nothing(struct op *op, const struct head *hea
 	return NULL;
 }
 
-static struct error *expect_gift(struct op *op, struct mail_store *store, struct account_id grantee)
+struct error *expect_gift(struct op *op, struct mail_store *store, struct account_id grantee)
 {
 	struct commit_change commit = {.plan = plan_given};
 	bool is_given_nothing;
@@ -250,8 +180,6 @@ void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct
 				(struct log_grant){list.entries[i].account, is_granted_now};
 	log_entry_grants(entry, mailbox, grants, count);
 }
-
-/* ---- Reading ---- */
 
 struct rights_request {
 	struct mailbox_id mailbox;
@@ -317,93 +245,5 @@ struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct ac
 		if (!ID_EQUAL(owners[i], who) && (!i || !ID_EQUAL(owners[i], owners[i - 1])))
 			owners[(*ret_count)++] = owners[i];
 	*ret_owners = owners;
-	return NULL;
-}
-
-/* ---- Healing ---- */
-
-struct granting {
-	struct mail_store *store;
-	struct account_id account;
-	struct row_changes owed; /* by the log: they are on their way */
-	struct mutations missing;
-	uint64_t checked;
-};
-
-static struct error *look_for_row(struct op *op, struct granting *g, struct slice partition,
-	const struct mailbox_status *status)
-{
-	struct shared_to given = {.modseq = status->highest_modseq};
-	struct slice key = key_shared_to(&op->arena, g->account, status->id);
-	struct engine_row row;
-	bool found;
-	TRY(engine_get(
-		g->store->engine, op, &shared_to_table, partition, key, READ_NORMAL, &found, &row));
-	g->checked++;
-	found = found && !row.is_damaged;
-	if (!found)
-		TRY(projection_overlay(
-			op, &g->owed, &shared_to_table, partition, key, &found, &row));
-	if (!found)
-		mutations_put(&g->missing, &shared_to_table, partition, key,
-			row_encode_in(&op->arena, &shared_to_row, &given), 0);
-	return NULL;
-}
-
-static struct error *look_at_grants(
-	struct op *op, struct granting *g, const struct mailbox_status *status)
-{
-	struct acl acl;
-	if (!status->acl.len)
-		return NULL;
-	/* Whom it names is not known; the rest of the account is looked at. */
-	if (!acl_decode(&op->arena, status->acl, &acl)) {
-		log_warn(op, "access-list-unreadable", FIELD_ID("mailbox", op, status->id.uuid));
-		return NULL;
-	}
-	for (size_t i = 0; i < acl.count; i++) {
-		if (acl.entries[i].is_negative)
-			continue;
-		/* It was given this while there was another data centre. Whether that can be told
-		 * now is nothing to the owner's account. */
-		struct error *err = expect_gift(op, g->store, acl.entries[i].account);
-		if (err && err->kind != ERR_NOT_FOUND)
-			log_info(op, "gift-untold", FIELD_ERROR(op, err));
-		TRY(look_for_row(op, g, key_id(&op->arena, acl.entries[i].account.uuid), status));
-	}
-	return NULL;
-}
-
-static struct error *find_missing(struct op *op, struct granting *g)
-{
-	struct account_static state;
-	struct mailbox_list list;
-	mutations_init(&g->missing, &op->arena);
-	row_changes_init(&g->owed, &op->arena);
-	TRY(commit_read_state(op, g->store->commit, g->account, &state));
-	TRY(mailbox_list(op, g->store, g->account, &list));
-	TRY(derive_since(op, g->store, g->account, state.applied, &g->owed));
-	for (size_t i = 0; i < list.count; i++)
-		TRY(look_at_grants(op, g, &list.items[i]));
-	return NULL;
-}
-
-struct error *solve_grants(struct op *op, struct mail_store *store, struct account_id account,
-	struct solve_report *inout_report)
-{
-	struct granting g = {.store = store, .account = account};
-	uint64_t version;
-	TRY(find_missing(op, &g));
-	inout_report->rows.checked += g.checked;
-	if (!g.missing.count)
-		return NULL;
-	/* Looked at again behind it: what is taken back from then on has a later version. */
-	TRY(step_modseq(op, store, account, &version));
-	TRY(find_missing(op, &g));
-	for (size_t i = 0; i < g.missing.count; i++)
-		g.missing.items[i].version = version;
-	inout_report->rows.missing += g.missing.count;
-	TRY(engine_write(store->engine, op, g.missing.items, g.missing.count, DURABLE));
-	inout_report->rows.fixed += g.missing.count;
 	return NULL;
 }

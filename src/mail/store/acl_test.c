@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "mail/repair/repair.h"
 
 /* Alice's mailboxes, and Bob. */
 struct people {

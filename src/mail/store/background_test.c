@@ -7,6 +7,7 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "mail/gc/gc.h"
 
 #define SESSIONS 32
 

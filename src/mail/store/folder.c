@@ -1,3 +1,5 @@
+/* Lists, creates, renames and deletes folders. */
+
 #include "mail/store/internal.h"
 
 #include <stdlib.h>
@@ -5,15 +7,9 @@
 #include "base/clock.h"
 #include "engine/reserve.h"
 
-/* The folder tree. Names are paths; every change is one commit, a rename of a whole subtree
- * included. */
-
-#define MAILBOXES_MAX 10000
-
 static const struct slice inbox = SLICE_INIT("INBOX");
 
-/* INBOX in any case is INBOX, also as the first part of a longer path. */
-static struct slice canonical(struct op *op, struct slice path)
+struct slice canonical_path(struct op *op, struct slice path)
 {
 	if (!slice_starts_with_nocase(path, inbox) ||
 		(path.len > inbox.len && path.ptr[inbox.len] != '/'))
@@ -38,7 +34,7 @@ static bool begins_wrongly(struct slice text)
 	       slice_starts_with(text, SLICE("\u2028")) || slice_starts_with(text, SLICE("\u2029"));
 }
 
-static struct error *check_path(struct op *op, struct slice path)
+struct error *check_path(struct op *op, struct slice path)
 {
 	if (!path.len || path.len > MAILBOX_PATH_MAX)
 		return op_fail(
@@ -60,8 +56,6 @@ static struct error *check_path(struct op *op, struct slice path)
 	}
 	return NULL;
 }
-
-/* ---- Listing ---- */
 
 struct listing {
 	struct mailbox_list *list;
@@ -157,94 +151,9 @@ static struct error *find_one(struct op *op, const struct head *head, void *cont
 struct error *mailbox_find(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice path, struct mailbox_status *ret_status)
 {
-	struct listing listing = {.path = canonical(op, path), .status = ret_status};
+	struct listing listing = {.path = canonical_path(op, path), .status = ret_status};
 	return commit_read(op, store->commit, account, find_one, &listing);
 }
-
-struct names {
-	struct slice *items;
-	size_t count;
-};
-
-static struct error *list_names(struct op *op, const struct head *head, void *context)
-{
-	struct names *names = context;
-	names->count = 0;
-	names->items = ARENA_ARRAY(&op->arena, struct slice,
-		head->subscriptions.count ? head->subscriptions.count : 1);
-	struct hash_cursor cursor = {0};
-	struct slice name;
-	while (hash_map_next(&head->subscriptions, &cursor, &name, NULL))
-		names->items[names->count++] = arena_dup(&op->arena, name);
-	return NULL;
-}
-
-static int compare_names(const void *left, const void *right)
-{
-	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
-}
-
-struct error *mailbox_subscriptions(struct op *op, struct mail_store *store,
-	struct account_id account, struct slice **ret_names, size_t *ret_count)
-{
-	struct names names;
-	TRY(commit_read(op, store->commit, account, list_names, &names));
-	qsort(names.items, names.count, sizeof(*names.items), compare_names);
-	*ret_names = names.items;
-	*ret_count = names.count;
-	return NULL;
-}
-
-static struct error *read_usage(struct op *op, const struct head *head, void *context)
-{
-	struct account_static *state = context;
-	*state = head->state;
-	state->address = arena_dup(&op->arena, head->state.address);
-	return NULL;
-}
-
-static struct error *quota_of(struct op *op, struct mail_store *store, struct account_id account,
-	const struct account_static *state, struct quota *ret_quota)
-{
-	*ret_quota =
-		(struct quota){.used_bytes = state->used_bytes, .used_count = state->used_count};
-	if (!store->quota)
-		return NULL;
-	return store->quota(op, store->quota_context, account, state->address,
-		&ret_quota->limit_bytes, &ret_quota->limit_count);
-}
-
-struct error *mailbox_quota(
-	struct op *op, struct mail_store *store, struct account_id account, struct quota *ret_quota)
-{
-	struct account_static state;
-	TRY(commit_read(op, store->commit, account, read_usage, &state));
-	return quota_of(op, store, account, &state, ret_quota);
-}
-
-static bool has_room(const struct quota *quota, uint64_t size)
-{
-	bool bytes_full =
-		quota->limit_bytes && (quota->used_bytes >= quota->limit_bytes ||
-					      size > quota->limit_bytes - quota->used_bytes);
-	bool count_full = quota->limit_count && quota->used_count >= quota->limit_count;
-	return !bytes_full && !count_full;
-}
-
-struct error *mailbox_has_room(struct op *op, struct mail_store *store, struct account_id account,
-	uint64_t size, bool *ret_has_room)
-{
-	struct account_static state;
-	struct quota quota;
-	TRY(commit_read_known(op, store->commit, account, read_usage, &state));
-	TRY(quota_of(op, store, account, &state, &quota));
-	if (!has_room(&quota, size))
-		TRY(mailbox_quota(op, store, account, &quota));
-	*ret_has_room = has_room(&quota, size);
-	return NULL;
-}
-
-/* ---- Creating ---- */
 
 struct creation {
 	struct slice path;
@@ -272,8 +181,8 @@ static struct slice inherited_acl(struct op *op, struct commit_plan *plan, struc
 	return SLICE_NONE;
 }
 
-static void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry,
-	struct mailbox_id id, struct slice path, uint32_t special_use)
+void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id,
+	struct slice path, uint32_t special_use)
 {
 	struct slice acl = inherited_acl(op, plan, path);
 	struct account_mailbox *row = plan_add_mailbox(plan, id);
@@ -327,7 +236,7 @@ struct error *mailbox_create(struct op *op, struct mail_store *store, struct acc
 	struct slice path, uint32_t special_use, struct mailbox_id *ret_id)
 {
 	struct creation creation = {
-		.path = canonical(op, path), .special_use = special_use, .id.uuid = uuid_v7()};
+		.path = canonical_path(op, path), .special_use = special_use, .id.uuid = uuid_v7()};
 	TRY(check_path(op, creation.path));
 	struct commit_change change = {.plan = plan_create, .context = &creation};
 	TRY(commit_run(op, store->commit, account, &change));
@@ -335,8 +244,6 @@ struct error *mailbox_create(struct op *op, struct mail_store *store, struct acc
 		*ret_id = creation.id;
 	return NULL;
 }
-
-/* ---- Deleting ---- */
 
 struct deletion {
 	struct slice path;
@@ -352,8 +259,7 @@ static struct error *find_expected(struct op *op, struct commit_plan *plan, stru
 	return NULL;
 }
 
-static void plan_removal(
-	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id)
+void plan_removal(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id)
 {
 	struct account_mailbox *row = plan_change_mailbox(plan, id);
 	struct account_static *state = plan_state(plan);
@@ -394,7 +300,7 @@ struct error *mailbox_delete(struct op *op, struct mail_store *store, struct acc
 	struct slice path, const struct mailbox_id *expected)
 {
 	USE_DISK_RESERVE(op);
-	struct deletion deletion = {.path = canonical(op, path), .expected = expected};
+	struct deletion deletion = {.path = canonical_path(op, path), .expected = expected};
 	struct commit_change change = {.plan = plan_delete, .context = &deletion};
 	if (is_inbox(deletion.path))
 		return op_fail(op, ERR_INVALID, "INBOX cannot be deleted");
@@ -403,34 +309,6 @@ struct error *mailbox_delete(struct op *op, struct mail_store *store, struct acc
 	owe_intents(store, account);
 	return NULL;
 }
-
-static struct error *plan_delete_all(struct op *op, struct commit_plan *plan, void *context)
-{
-	(void)context;
-	struct mailbox_id *ids;
-	const struct account_mailbox **rows;
-	size_t count;
-	struct buf entry = log_entry_begin(&op->arena);
-	plan_all_mailboxes(op, plan, &ids, &rows, &count);
-	for (size_t i = 0; i < count; i++)
-		if (!rows[i]->deleted_modseq)
-			plan_removal(op, plan, &entry, ids[i]);
-	plan_forget_metadata(op, plan, NULL);
-	plan_log(plan, buf_as_slice(&entry));
-	return NULL;
-}
-
-struct error *mail_store_empty_account(
-	struct op *op, struct mail_store *store, struct account_id account)
-{
-	USE_DISK_RESERVE(op);
-	struct commit_change change = {.plan = plan_delete_all};
-	TRY(commit_run(op, store->commit, account, &change));
-	owe_intents(store, account);
-	return NULL;
-}
-
-/* ---- Renaming ---- */
 
 struct renaming {
 	struct slice from;
@@ -492,79 +370,14 @@ static struct error *rename_inbox(
 struct error *mailbox_rename(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice from, const struct mailbox_id *expected, struct slice to)
 {
-	struct renaming renaming = {
-		.from = canonical(op, from), .expected = expected, .to = canonical(op, to)};
+	struct renaming renaming = {.from = canonical_path(op, from),
+		.expected = expected,
+		.to = canonical_path(op, to)};
 	struct commit_change change = {.plan = plan_rename, .context = &renaming};
 	TRY(check_path(op, renaming.to));
 	if (is_below(renaming.to, renaming.from))
 		return op_fail(op, ERR_INVALID, "a mailbox cannot be moved below itself");
 	if (is_inbox(renaming.from))
 		return rename_inbox(op, store, account, renaming.to);
-	return commit_run(op, store->commit, account, &change);
-}
-
-/* ---- Subscribing ---- */
-
-struct subscription {
-	struct slice path;
-	bool subscribed;
-};
-
-static struct error *plan_subscription(struct op *op, struct commit_plan *plan, void *context)
-{
-	struct subscription *subscription = context;
-	if (plan_is_subscribed(plan, subscription->path) == subscription->subscribed)
-		return NULL;
-	if (subscription->subscribed && plan_head(plan)->subscriptions.count >= MAILBOXES_MAX)
-		return op_fail(op, ERR_LIMIT, "at most %d subscriptions", MAILBOXES_MAX);
-	plan_subscribe(plan, subscription->path, subscription->subscribed);
-	struct buf entry = log_entry_begin(&op->arena);
-	log_entry_mailbox(&entry, (struct mailbox_id){0});
-	plan_log(plan, buf_as_slice(&entry));
-	return NULL;
-}
-
-struct error *mailbox_subscribe(struct op *op, struct mail_store *store, struct account_id account,
-	struct slice path, bool subscribed)
-{
-	struct subscription subscription = {.path = canonical(op, path), .subscribed = subscribed};
-	struct commit_change change = {
-		.plan = plan_subscription, .context = &subscription, .is_promised = true};
-	TRY(check_path(op, subscription.path));
-	return commit_run(op, store->commit, account, &change);
-}
-
-/* ---- Making an account ---- */
-
-static struct error *plan_account_made(struct op *op, struct commit_plan *plan, void *context)
-{
-	static const struct {
-		struct slice path;
-		uint32_t special_use;
-	} usual[] = {
-		{SLICE_INIT("INBOX"), 0},
-		{SLICE_INIT("Archive"), SPECIAL_ARCHIVE},
-		{SLICE_INIT("Drafts"), SPECIAL_DRAFTS},
-		{SLICE_INIT("Junk"), SPECIAL_JUNK},
-		{SLICE_INIT("Sent"), SPECIAL_SENT},
-		{SLICE_INIT("Trash"), SPECIAL_TRASH},
-	};
-	struct buf entry = log_entry_begin(&op->arena);
-	plan_state(plan)->address = *(const struct slice *)context;
-	plan_state(plan)->is_given_nothing = true;
-	for (size_t i = 0; i < ARRAY_SIZE(usual); i++) {
-		add_mailbox(op, plan, &entry, (struct mailbox_id){uuid_v7()}, usual[i].path,
-			usual[i].special_use);
-		plan_subscribe(plan, usual[i].path, true);
-	}
-	plan_log(plan, buf_as_slice(&entry));
-	return NULL;
-}
-
-struct error *mail_store_make_account(
-	struct op *op, struct mail_store *store, struct account_id account, struct slice address)
-{
-	struct commit_change change = {
-		.plan = plan_account_made, .context = &address, .makes_account = true};
 	return commit_run(op, store->commit, account, &change);
 }

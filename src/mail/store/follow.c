@@ -1,6 +1,7 @@
 #include "mail/store/follow.h"
 
 #include "mail/store/internal.h"
+#include "mail/model/projections.h"
 
 #include <stdlib.h>
 
@@ -266,4 +267,16 @@ void mail_store_follow(struct mail_store *store,
 	bool (*is_behind)(void *context, struct account_id account), void *context)
 {
 	commit_follow(store->commit, is_behind, context);
+}
+
+struct error *derive_since(struct op *op, struct mail_store *store, struct account_id account,
+	uint64_t modseq, struct row_changes *out)
+{
+	struct log_row *rows;
+	size_t count;
+	bool is_complete;
+	TRY(commit_log_since(op, store->commit, account, modseq, &rows, &count, &is_complete));
+	for (size_t i = 0; i < count; i++)
+		TRY(derive_projections(op, account, &rows[i], out));
+	return NULL;
 }

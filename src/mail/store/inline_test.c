@@ -9,6 +9,8 @@
 #include "testing/engine_memory.h"
 #include "testing/rocksdb_scratch.h"
 #include "mail/vault/vault.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 #define LIMIT 1024
 

@@ -1,12 +1,13 @@
 #pragma once
 
-/* Inside mailbox/ only: the store and what its files share. */
+/* The store's structure and the functions that its files share. Only folders under mail/ include
+ * this. */
 
 #include <stdatomic.h>
 
 #include "base/sync.h"
 #include "blob/blob.h"
-#include "mail/snapshot/snapshot_private.h"
+#include "mail/snapshot/internal.h"
 #include "mail/store/store.h"
 
 #define SNAPSHOT_SHARDS 16
@@ -36,6 +37,18 @@ struct vain_repair {
 	uint64_t until_ns; /* it is not tried again before */
 };
 
+/* How the store reaches mail/repair, which lies above it. *ret_healed: something was repaired, so
+ * the operation that failed should be retried. */
+struct repair_hook {
+	struct error *(*messages)(struct op *op, struct mail_store *store,
+		struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+		bool *ret_healed);
+	struct error *(*account)(struct op *op, struct mail_store *store, struct account_id account,
+		bool with_maps, bool *ret_healed);
+	void (*vault)(struct op *op, struct mail_store *store, struct account_id account);
+	void (*detach)(struct mail_store *store);
+};
+
 struct mail_store {
 	struct mail_helper own_helper; /* does their work where there are no others */
 	bool has_helpers;
@@ -60,19 +73,10 @@ struct mail_store {
 	struct vain_repair vain_repairs[VAIN_REPAIRS];
 	uint64_t next_sweep_ns;
 	uint64_t next_intents_ns;
-	unsigned intent_failures; /* consecutive rounds */
-	struct mail_watch *watch; /* over accounts in use */
+	unsigned intent_failures;         /* consecutive rounds */
+	const struct repair_hook *repair; /* NULL: damage is reported, not repaired */
+	struct mail_watch *watch;         /* the hook's own */
 };
-
-struct mail_watch *mail_watch_new(struct mail_store *store);
-void mail_watch_free(struct mail_watch *watch);
-/* Damage was met: if the account is in use, all of it is looked at soon and fast. */
-void mail_watch_damaged(struct mail_watch *watch, struct account_id account);
-
-/* Looks at rows, places and summaries of some hundred messages, chosen by chance. Of the scope only
- * the pace. */
-MUST_CHECK struct error *sample_account(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope, bool *ret_is_damaged);
 
 void snapshot_cache_init(struct mail_store *store);
 void snapshot_cache_done(struct mail_store *store);
@@ -193,17 +197,6 @@ MUST_CHECK struct error *snapshot_of_map(struct op *op, struct mail_store *store
 /* The snapshot that is in the cache, if any; the caller owns a reference. */
 struct snapshot *snapshot_cached(struct mail_store *store, struct mailbox_id mailbox);
 
-/* Puts message rows right by the log, as far back as that is whole. Tables besides them and the
- * places have lives of their own. The scope may stop it; NULL: nobody does. */
-MUST_CHECK struct error *repair_by_log(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
-	struct solve_report *inout_report);
-
-/* Of some messages of one mailbox only, and their places there. */
-MUST_CHECK struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
-	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-	struct solve_report *inout_report);
-
 /* A commit of nothing, for the MODSEQ that a repair is written at. */
 MUST_CHECK struct error *step_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
@@ -212,64 +205,6 @@ MUST_CHECK struct error *step_modseq(
 MUST_CHECK struct error *commit_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
 
-/* Looks through all mailboxes of the account for these messages (keys: message_id) and writes their
- * places again. Those that it has are put into `inout_found`; all of them as long as it has
- * messages whose rows are lost for good. Reads every row of the account, and its log. */
-MUST_CHECK struct error *restore_places(struct op *op, struct mail_store *store,
-	struct account_id account, const struct hash_map *wanted, struct hash_map *inout_found);
-
-/* Holds the rows, the map and the counts of one mailbox against each other. */
-MUST_CHECK struct error *solve_mailbox(struct op *op, struct mail_store *store,
-	struct account_id account, struct slice path, const struct solve_scope *scope,
-	struct solve_report *inout_report);
-/* Of the append that restores: one deletion is restored once, whatever is repeated. */
-struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq);
-/* Of the empty commit that tells that a deletion was restored or purged: the same key, with the
- * state XORed into its first byte. */
-struct slice vault_mark_key(
-	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
-/* The candidate that does not wait for the grace period. */
-void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone);
-/* Deletions before this MODSEQ are not held against the log. */
-uint64_t vault_solved_from(void);
-/* As repair_by_log, of the vault's rows alone. */
-MUST_CHECK struct error *repair_vault_by_log(
-	struct op *op, struct mail_store *store, struct account_id account);
-/* While the log is read: makes room in `marks` for the deletion that made this row of the vault,
- * and notes there what a later row of the log tells of it. */
-void vault_expect_marks(
-	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
-void vault_note_mark(const struct hash_map *marks, const struct log_row *row);
-/* Holds the rows that show deleted messages against the log's changes, which reach up to now. */
-struct vault_bounds {
-	uint64_t whole_from; /* the log has a hole before */
-	uint64_t applied;    /* rows of later changes are still owed */
-	uint64_t version;    /* as repair_bounds has it */
-	const struct hash_map *marks;
-	const struct solve_scope *scope;
-};
-MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
-	struct account_id account, const struct row_changes *changes,
-	const struct vault_bounds *bounds, struct repair_report *inout_report);
-/* The same for the keys of deliveries. */
-MUST_CHECK struct error *solve_once(struct op *op, struct engine *engine,
-	const struct row_changes *changes, const struct repair_bounds *bounds,
-	struct repair_report *inout_report);
-/* Holds the places of messages that were stored before `before_us` against the mailbox's rows. */
-MUST_CHECK struct error *solve_places(struct op *op, struct mail_store *store,
-	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
-	const struct solve_scope *scope, struct repair_report *inout_report);
-/* Those of the messages whose places are missing or damaged, and not owed. `applied` is from before
- * they were read. */
-MUST_CHECK struct error *find_unplaced(struct op *op, struct engine *engine,
-	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
-	struct uid_set *out);
-/* The MODSEQ up to which the account's rows are written. */
-MUST_CHECK struct error *read_applied(
-	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);
-MUST_CHECK struct error *solve_keep_pace(
-	struct op *op, const struct solve_scope *scope, size_t rows);
-
 /* Healing by those who meet damage. *ret_healed: something was put right, and what failed is to be
  * tried again. What cannot be healed is not tried again by each of many. */
 MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
@@ -277,10 +212,6 @@ MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
 	bool *ret_healed);
 MUST_CHECK struct error *heal_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed);
-
-/* Deleted messages whose grace period has ended on no node, restored and purged ones too. */
-MUST_CHECK struct error *vault_young(struct op *op, struct mail_store *store,
-	struct account_id account, struct message_id **ret_ids, size_t *ret_count);
 
 /* What fails is logged: the vault is then listed as it is. */
 void heal_vault(struct op *op, struct mail_store *store, struct account_id account);
@@ -291,13 +222,7 @@ void heal_vault(struct op *op, struct mail_store *store, struct account_id accou
 MUST_CHECK struct error *commit_healed(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_change *change, const bool *rows_are_behind);
 
-/* commit_rules.derive and .undo */
-MUST_CHECK struct error *derive_projections(struct op *op, struct account_id account,
-	const struct log_row *log, struct row_changes *out);
 MUST_CHECK struct error *undo_append(struct op *op, struct engine *engine, struct slice detail);
-
-/* Adds a copy of a derived change that needs no arena but that of `out`. */
-void keep_derived(struct row_changes *out, const struct row_change *change);
 
 /* Adds what the account's log above `modseq` means for other tables. */
 MUST_CHECK struct error *derive_since(struct op *op, struct mail_store *store,
@@ -310,10 +235,6 @@ MUST_CHECK struct error *plan_live_mailbox(struct op *op, struct commit_plan *pl
 /* Who is named by an ACL may do something with the mailbox now, or may no more. */
 void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct slice acl,
 	bool is_granted);
-
-/* The rows that list what is shared are there: adds to the report. */
-MUST_CHECK struct error *solve_grants(struct op *op, struct mail_store *store,
-	struct account_id account, struct solve_report *inout_report);
 
 /* A COPY in several commits: an intent in the account of the target says what has been copied so
  * far, so that a crash leaves nothing of it. The last commit removes it. */
@@ -356,12 +277,6 @@ MUST_CHECK struct error *plan_take_quota(struct op *op, struct mail_store *store
 /* Counts a message in (+1) or out (-1) of a mailbox row. */
 void count_message(struct account_mailbox *row, uint16_t flags, uint64_t size, int direction);
 
-struct slice message_row_encode(struct arena *arena, const struct message *message);
-MUST_CHECK struct error *message_row_decode(
-	struct op *op, uint32_t uid, struct slice value, struct message *ret_message);
-void message_to_row(
-	struct arena *arena, const struct message *message, struct mailbox_message *ret_row);
-
 /* Counts and logs why a step of background work failed; NULL: it did not. */
 void report_step(struct op *op, const char *step, struct error *err);
 
@@ -395,3 +310,21 @@ enum intent_kind { INTENT_REMOVE_MAILBOX = 1, INTENT_UNDO_COPY = 2 };
 
 /* Entries of one commit: so many messages at the most. */
 #define CHUNK_OF_MESSAGES 1000
+
+#define MAILBOXES_MAX 10000
+
+/* INBOX in any case is INBOX, also as the first part of a longer path. */
+struct slice canonical_path(struct op *op, struct slice path);
+
+MUST_CHECK struct error *check_path(struct op *op, struct slice path);
+
+void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id,
+	struct slice path, uint32_t special_use);
+
+void plan_removal(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id);
+
+/* How the message came is not in its content: what the row still has of it is kept, else a report
+ * of its delivery is made without it. */
+MUST_CHECK struct error *write_summary(struct op *op, struct mail_store *store,
+	struct account_id account, const struct message *message, struct slice smtp_envelope,
+	const struct message_summary *summary, struct slice content);

@@ -6,19 +6,11 @@
 
 #include "commit/commit.h"
 #include "mail/store/mailbox.h"
+#include "mail/model/keywords.h"
 
 /* The slots that at least one message uses. Reads every message of the snapshot. */
 struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot);
 bool snapshot_takes_new_keyword(const struct snapshot *snapshot);
-
-/* From bits to names, which are borrowed from `slots`, and back. Unknown names are left out. */
-struct keyword_names keyword_names_in(
-	struct arena *arena, const struct keyword_names *slots, const struct keyword_set *set);
-struct keyword_set keyword_set_of(
-	const struct keyword_names *slots, const struct slice *names, size_t count);
-struct keyword_set keyword_set_translate(const struct keyword_set *set,
-	const struct keyword_names *from, const struct keyword_names *to);
-bool keyword_names_equal(const struct keyword_names *a, const struct keyword_names *b);
 
 /* The keywords that a message has in this snapshot, borrowed from it; none if it is not there. */
 struct keyword_names message_keywords(

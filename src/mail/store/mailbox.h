@@ -12,6 +12,7 @@
 #include "mail/snapshot/snapshot.h"
 #include "mail/model/uid_set.h"
 #include "schema/ids.h"
+#include "mail/model/message.h"
 
 struct mail_store; /* mail/store/store.h: engine, commit point, content, limits */
 
@@ -159,23 +160,6 @@ MUST_CHECK struct error *mailbox_metadata_since(struct op *op, struct mail_store
 /* The mailbox as it is now; the caller owns one reference. */
 MUST_CHECK struct error *mailbox_snapshot(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, struct snapshot **ret_snapshot);
-
-struct message {
-	uint32_t uid;
-	uint64_t modseq;
-	uint16_t flags;
-	struct keyword_set keywords;
-	struct message_id id; /* OBJECTID: copies share it */
-	struct blob_id blob_id;
-	uint64_t internal_date_us;
-	uint64_t save_date_us;
-	uint64_t size; /* octets */
-	uint32_t header_length;
-	uint32_t
-		first_uidvalidity; /* where it came first, if it was copied or moved here; else 0 */
-	uint32_t first_uid;
-	bool is_expunged; /* of mailbox_expunged_messages */
-};
 
 /* The messages with these UIDs, ascending; those that are gone are left out. One call reads many:
  * ask for a page of some hundreds at a time. */
@@ -347,9 +331,6 @@ MUST_CHECK struct error *mailbox_copy_all(struct op *op, struct mail_store *stor
 MUST_CHECK struct error *mailbox_move(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id from, const struct uid_set *uids,
 	struct mailbox_id to, struct copy_result *ret_result);
-
-/* Somebody uses the account: what is derived of its mail is looked after for a while. Quick. */
-void mailbox_used(struct mail_store *store, struct account_id account);
 
 /* ---- News ---- */
 

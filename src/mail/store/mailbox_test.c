@@ -6,6 +6,7 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "mail/store/internal.h"
+#include "mail/gc/gc.h"
 
 static bool engine_is_weak;
 static bool content_is_inline;

@@ -1,4 +1,5 @@
 #include "mail/store/message_rows.h"
+#include "mail/model/projections.h"
 
 /* ---- What is not applied yet ---- */
 

@@ -43,3 +43,27 @@ void count_message(struct account_mailbox *row, uint16_t flags, uint64_t size, i
 		row->deleted_bytes += (uint64_t)direction * size;
 	}
 }
+
+static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
+{
+	(void)op;
+	(void)context;
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+struct error *step_modseq(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq)
+{
+	struct commit_change step = {.plan = plan_step};
+	TRY(commit_run(op, store->commit, account, &step));
+	*ret_modseq = step.modseq;
+	return NULL;
+}
+
+struct error *commit_key(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice key)
+{
+	struct commit_change step = {.plan = plan_step, .once_key = key};
+	return commit_run(op, store->commit, account, &step);
+}

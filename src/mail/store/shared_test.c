@@ -7,6 +7,8 @@
 #include "testing/engine_memory.h"
 #include "testing/rocksdb_scratch.h"
 #include "mail/vault/vault.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 #define COMMON "Subject: to all\r\n\r\nbody\r\n"
 #define TO_ALICE "Delivered-To: alice\r\n"

@@ -4,30 +4,11 @@
 #include <stdlib.h>
 
 #include "base/byte_cache.h"
-#include "base/clock.h"
-#include "base/health.h"
-#include "base/log.h"
 #include "base/metric.h"
-#include "base/random.h"
-
-METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background work that failed");
+#include "mail/model/projections.h"
 
 METRIC_GAUGE(
 	summary_bytes, "summary_cache_bytes", "Summaries and rows of messages that are in memory");
-
-/* Consecutive failed rounds of one step that make a health finding. */
-#define FAILURES_REPORTED 5
-
-HEALTH_SIGNAL(resolve_health, 1,
-	"uncertain commits keep failing to be resolved; see `holdfastctl uncertain list` and check "
-	"the row store");
-HEALTH_SIGNAL(intents_health, FAILURES_REPORTED,
-	"the clean-up of deleted folders or interrupted copies keeps failing; check the row store");
-HEALTH_SIGNAL(find_intents_health, 3,
-	"the search for unfinished clean-ups keeps failing; check the row store");
-HEALTH_SIGNAL(undo_health, FAILURES_REPORTED,
-	"the content of failed deliveries keeps failing to be marked for removal; check the row "
-	"store");
 
 struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.purge_after_ms = 7200 * 1000,
@@ -40,12 +21,6 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 /* A longer summary, of a message of very many parts, is read anew each time. */
 #define SUMMARY_KEPT_MOST KIB(64)
 #define PLACE_KEPT_MOST KIB(1)
-
-#define OWED_UNDOS_MOST 100000
-#define SWEEP_EVERY_NS (30 * NS_PER_S)
-#define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after one that failed */
-#define RETRY_FIRST_NS (100 * NS_PER_MS)
-#define RETRY_MAX_NS (5 * NS_PER_S)
 
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
@@ -67,7 +42,6 @@ struct mail_store *mail_store_new(
 	hash_map_init(&store->copying);
 	hash_map_init(&store->owed_intents);
 	snapshot_cache_init(store);
-	store->watch = mail_watch_new(store);
 	return store;
 }
 
@@ -75,7 +49,8 @@ void mail_store_free(struct mail_store *store)
 {
 	if (!store)
 		return;
-	mail_watch_free(store->watch);
+	if (store->repair)
+		store->repair->detach(store);
 	snapshot_cache_done(store);
 	byte_cache_free(store->summaries);
 	byte_cache_free(store->places);
@@ -133,12 +108,6 @@ struct error *account_owes(
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-void owe_intents(struct mail_store *store, struct account_id account)
-{
-	AUTO_LOCK(&store->lock);
-	hash_map_put(&store->owed_intents, ID_SLICE(account), store);
-}
-
 void note_copying(struct mail_store *store, struct account_id account, int change)
 {
 	AUTO_LOCK(&store->lock);
@@ -153,207 +122,4 @@ bool is_copying(struct mail_store *store, struct account_id account)
 {
 	AUTO_LOCK(&store->lock);
 	return hash_map_find(&store->copying, ID_SLICE(account)) != NULL;
-}
-
-void report_step(struct op *op, const char *step, struct error *err)
-{
-	if (!err)
-		return;
-	metric_add(&work_failures, 1);
-	/* What waits for an engine is tried again; only surprises deserve a line each time. */
-	bool is_expected = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
-			   err->kind == ERR_UNCERTAIN || err->kind == ERR_CANCELLED;
-	if (is_expected)
-		log_debug(op, "background-step-failed", FIELD_TEXT("step", step),
-			FIELD_ERROR(op, err));
-	else
-		log_warn(op, "background-step-failed", FIELD_TEXT("step", step),
-			FIELD_ERROR(op, err));
-}
-
-/* When to try a step again after so many consecutive failures. */
-static uint64_t retry_at_ns(unsigned failures)
-{
-	if (!failures)
-		return 0;
-	return clock_monotonic_ns() +
-	       MIN_OF(RETRY_FIRST_NS << MIN_OF(failures - 1, 8u), RETRY_MAX_NS);
-}
-
-void owe_undo(struct mail_store *store, struct slice detail)
-{
-	AUTO_LOCK(&store->lock);
-	if (store->owed_undo_count >= OWED_UNDOS_MOST)
-		return; /* left to the audit */
-	if (store->owed_undo_count == store->owed_undo_capacity) {
-		store->owed_undo_capacity = store->owed_undo_capacity * 2 + 16;
-		store->owed_undos = heap_realloc(
-			store->owed_undos, store->owed_undo_capacity * sizeof(struct slice));
-	}
-	store->owed_undos[store->owed_undo_count++] = slice_of(heap_cstr(detail), detail.len);
-}
-
-static bool take_owed_undo(struct mail_store *store, struct slice *ret_detail)
-{
-	AUTO_LOCK(&store->lock);
-	if (!store->owed_undo_count)
-		return false;
-	*ret_detail = store->owed_undos[--store->owed_undo_count];
-	return true;
-}
-
-/* Behind the others: what cannot be done must not bar them. */
-static void owe_undo_again(struct mail_store *store, struct slice detail)
-{
-	owe_undo(store, detail);
-	AUTO_LOCK(&store->lock);
-	if (!store->owed_undo_count)
-		return;
-	struct slice last = store->owed_undos[store->owed_undo_count - 1];
-	store->owed_undos[store->owed_undo_count - 1] = store->owed_undos[0];
-	store->owed_undos[0] = last;
-}
-
-static void work_on_undos(struct op *op, struct mail_store *store)
-{
-	struct slice detail;
-	struct error *err = NULL;
-	while (!err && !store->is_stopping && take_owed_undo(store, &detail)) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		err = undo_append(op, store->engine, detail);
-		if (err)
-			owe_undo_again(store, detail);
-		report_step(op, "undo", err);
-		err = op_release(op, mark, err);
-		free((void *)(uintptr_t)detail.ptr);
-	}
-	health_record(&undo_health, op, err);
-}
-
-/* Any of them: those that fail must not bar the others. */
-static bool take_owed_intents(struct mail_store *store, struct account_id *ret_account)
-{
-	AUTO_LOCK(&store->lock);
-	const struct hash_map *owed = &store->owed_intents;
-	struct slice key;
-	if (!owed->count)
-		return false;
-	struct hash_cursor cursor = {.bucket = random_below(owed->bucket_count)};
-	if (!hash_map_next(owed, &cursor, &key, NULL)) {
-		cursor = (struct hash_cursor){0};
-		hash_map_next(owed, &cursor, &key, NULL);
-	}
-	if (!uuid_from_slice(key, &ret_account->uuid))
-		return false;
-	hash_map_remove(&store->owed_intents, ID_SLICE(*ret_account));
-	return true;
-}
-
-static void work_on_intents(struct op *op, struct mail_store *store)
-{
-	struct account_id failed[64];
-	size_t failures = 0;
-	struct account_id account;
-	struct error *last = NULL;
-	if (clock_monotonic_ns() < store->next_intents_ns)
-		return;
-	while (!store->is_stopping && failures < ARRAY_SIZE(failed) &&
-		take_owed_intents(store, &account)) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = drive_intents(op, store, account);
-		report_step(op, "intents", err);
-		err = op_release(op, mark, err);
-		if (!err || err->kind == ERR_NOT_FOUND)
-			continue;
-		failed[failures++] = account;
-		last = op_wrap(op, err, "account %s", uuid_text(&op->arena, account.uuid));
-	}
-	health_record(&intents_health, op, last);
-	store->intent_failures = last ? store->intent_failures + 1 : 0;
-	if (store->intent_failures > FAILURES_REPORTED)
-		store->next_intents_ns = retry_at_ns(store->intent_failures - FAILURES_REPORTED);
-	for (size_t i = 0; i < failures; i++)
-		owe_intents(store, failed[i]);
-}
-
-/* A restart forgets which accounts have open intents: the notes for the sweeper say. */
-static struct error *find_intents(struct op *op, struct mail_store *store)
-{
-	struct dirty_walk walk = {.only_owing = true};
-	struct account_id account;
-	while (!store->is_stopping) {
-		bool more;
-		TRY(dirty_next(op, store, &walk, &account, &more));
-		if (!more)
-			return NULL;
-		owe_intents(store, account);
-	}
-	return NULL;
-}
-
-/* False when it could not be done to the end. */
-static bool sweep(struct op *op, struct mail_store *store)
-{
-	struct error *err = commit_sweep(op, store->commit);
-	report_step(op, "sweep", err);
-	struct error *left = find_intents(op, store);
-	report_step(op, "find-intents", left);
-	health_record(&find_intents_health, op, left);
-	return !err && !left;
-}
-
-void mail_store_stop_work(struct mail_store *store)
-{
-	store->is_stopping = true;
-	commit_stop_sweeping(store->commit);
-}
-
-/* Helpers share the signal, so only one that has raised it clears it. */
-static void note_resolved(struct op *op, struct mail_helper *helper, struct error *err)
-{
-	report_step(op, "resolve", err);
-	if (helper->resolve_failures + (err != NULL) >= FAILURES_REPORTED)
-		health_record(&resolve_health, op, err);
-	helper->resolve_failures = err ? helper->resolve_failures + 1 : 0;
-	helper->next_resolve_ns = retry_at_ns(helper->resolve_failures);
-}
-
-bool mail_helper_work(struct op *op, struct mail_helper *helper)
-{
-	struct commit *commit = helper->store->commit;
-	bool is_any;
-	commit_apply_owed(op, commit, &is_any);
-	if (!ledger_length(commit_ledger(commit))) {
-		note_resolved(op, helper, NULL);
-		return is_any;
-	}
-	if (clock_monotonic_ns() < helper->next_resolve_ns)
-		return true;
-	note_resolved(op, helper, commit_resolve_owed(op, commit, helper->part, helper->parts));
-	return true;
-}
-
-struct mail_helper *mail_helper_new(struct mail_store *store, unsigned part, unsigned parts)
-{
-	struct mail_helper *helper = HEAP_NEW(struct mail_helper);
-	*helper = (struct mail_helper){.store = store, .part = part, .parts = parts};
-	store->has_helpers = true;
-	return helper;
-}
-
-void mail_helper_free(struct mail_helper *helper)
-{
-	free(helper);
-}
-
-void mail_store_work(struct op *op, struct mail_store *store)
-{
-	uint64_t now = clock_monotonic_ns();
-	if (!store->has_helpers)
-		mail_helper_work(op, &store->own_helper);
-	if (now >= store->next_sweep_ns) {
-		store->next_sweep_ns = now + (sweep(op, store) ? SWEEP_EVERY_NS : SWEEP_AGAIN_NS);
-	}
-	work_on_intents(op, store);
-	work_on_undos(op, store);
 }

@@ -7,6 +7,8 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 struct world {
 	struct mail_world mail;
@@ -569,6 +571,7 @@ static void given_a_commit_by_a_node_that_is_killed(struct world *w)
 {
 	struct mail_store *here = w->mail.store;
 	w->mail.store = mail_store_new(w->mail.engine, w->mail.ledger, w->mail.blobs);
+	mail_repair_attach(w->mail.store);
 	when_appended(w, NULL);
 	assert_null(w->err);
 	mail_store_free(w->mail.store);
@@ -981,6 +984,7 @@ static void a_change_gets_its_turn_beside_a_busy_node(void **state)
 	now_ns = clock_monotonic_ns();
 	w->mail.engine->is_shared = true;
 	elsewhere = mail_store_new(w->mail.engine, w->mail.ledger, w->mail.blobs);
+	mail_repair_attach(elsewhere);
 	world_hooks = &hooks;
 	when_appended(w, NULL);
 	struct error *first = w->err;
@@ -1069,6 +1073,7 @@ static void an_account_that_another_node_has_made_is_found_by_a_delivery(void **
 	assert_non_null(
 		commit_read(&w->mail.op, w->mail.store->commit, w->mail.account, look, NULL));
 	other.store = mail_store_new(w->mail.engine, w->mail.ledger, w->mail.blobs);
+	mail_repair_attach(other.store);
 	assert_null(mail_store_make_account(
 		&w->mail.op, other.store, other.account, SLICE("b@example.org")));
 	w->mail.op.begun_ns = clock_monotonic_ns(); /* an operation of its own */

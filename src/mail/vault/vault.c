@@ -13,6 +13,7 @@
 #include "format/header.h"
 #include "mail/store/message_rows.h"
 #include "engine/reserve.h"
+#include "mail/vault/internal.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");

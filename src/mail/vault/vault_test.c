@@ -5,6 +5,8 @@
 #include "testing/mail_world.h"
 #include "mail/store/named.h"
 #include "mail/vault/vault.h"
+#include "mail/repair/repair.h"
+#include "mail/gc/gc.h"
 
 static const char mail[] = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n"
 			   "From: Carol <carol@example.net>\r\n"

@@ -2,6 +2,7 @@
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "session/watch.h"
+#include "mail/repair/repair.h"
 
 #include <stdlib.h>
 

@@ -4,6 +4,7 @@
 #include "mail/store/mailbox.h"
 #include "session/watch.h"
 #include "mail/store/keywords.h"
+#include "mail/repair/repair.h"
 
 struct qresync {
 	bool wanted;

@@ -118,3 +118,5 @@ MUST_CHECK struct error *builder_apply(struct op *op, struct snapshot_builder *b
 MUST_CHECK struct error *builder_finish(struct op *op, struct snapshot_builder *builder,
 	struct mailbox_id mailbox, const struct account_mailbox *row, uint64_t as_of,
 	struct snapshot **ret_snapshot);
+
+struct snapshot_message message_in(struct block *block, uint32_t at);

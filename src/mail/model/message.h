@@ -1,0 +1,32 @@
+#pragma once
+
+/* A message in a mailbox, and its stored row. */
+
+#include "base/op.h"
+#include "mail/model/flags.h"
+#include "schema/ids.h"
+
+struct mailbox_message;
+
+struct message {
+	uint32_t uid;
+	uint64_t modseq;
+	uint16_t flags;
+	struct keyword_set keywords;
+	struct message_id id; /* OBJECTID: copies share it */
+	struct blob_id blob_id;
+	uint64_t internal_date_us;
+	uint64_t save_date_us;
+	uint64_t size; /* octets */
+	uint32_t header_length;
+	uint32_t
+		first_uidvalidity; /* where it came first, if it was copied or moved here; else 0 */
+	uint32_t first_uid;
+	bool is_expunged; /* of mailbox_expunged_messages */
+};
+
+struct slice message_row_encode(struct arena *arena, const struct message *message);
+MUST_CHECK struct error *message_row_decode(
+	struct op *op, uint32_t uid, struct slice value, struct message *ret_message);
+void message_to_row(
+	struct arena *arena, const struct message *message, struct mailbox_message *ret_row);

@@ -1,0 +1,82 @@
+#pragma once
+
+/* The steps of a repair. Only folders under mail/ include this. */
+
+#include "mail/repair/repair.h"
+#include "mail/store/internal.h"
+#include "mail/vault/internal.h"
+
+struct mail_watch *mail_watch_new(struct mail_store *store);
+void mail_watch_free(struct mail_watch *watch);
+/* Damage was met: if the account is in use, all of it is looked at soon and fast. */
+void mail_watch_damaged(struct mail_watch *watch, struct account_id account);
+
+/* Looks at rows, places and summaries of some hundred messages, chosen by chance. Of the scope only
+ * the pace. */
+MUST_CHECK struct error *sample_account(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *scope, bool *ret_is_damaged);
+
+/* Puts message rows right by the log, as far back as that is whole. Tables besides them and the
+ * places have lives of their own. The scope may stop it; NULL: nobody does. */
+MUST_CHECK struct error *repair_by_log(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *scope,
+	struct solve_report *inout_report);
+
+/* Of some messages of one mailbox only, and their places there. */
+MUST_CHECK struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	struct solve_report *inout_report);
+
+/* Looks through all mailboxes of the account for these messages (keys: message_id) and writes their
+ * places again. Those that it has are put into `inout_found`; all of them as long as it has
+ * messages whose rows are lost for good. Reads every row of the account, and its log. */
+MUST_CHECK struct error *restore_places(struct op *op, struct mail_store *store,
+	struct account_id account, const struct hash_map *wanted, struct hash_map *inout_found);
+
+/* Holds the rows, the map and the counts of one mailbox against each other. */
+MUST_CHECK struct error *solve_mailbox(struct op *op, struct mail_store *store,
+	struct account_id account, struct slice path, const struct solve_scope *scope,
+	struct solve_report *inout_report);
+/* Deletions before this MODSEQ are not held against the log. */
+uint64_t vault_solved_from(void);
+/* As repair_by_log, of the vault's rows alone. */
+MUST_CHECK struct error *repair_vault_by_log(
+	struct op *op, struct mail_store *store, struct account_id account);
+/* While the log is read: makes room in `marks` for the deletion that made this row of the vault,
+ * and notes there what a later row of the log tells of it. */
+void vault_expect_marks(
+	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
+void vault_note_mark(const struct hash_map *marks, const struct log_row *row);
+/* Holds the rows that show deleted messages against the log's changes, which reach up to now. */
+struct vault_bounds {
+	uint64_t whole_from; /* the log has a hole before */
+	uint64_t applied;    /* rows of later changes are still owed */
+	uint64_t version;    /* as repair_bounds has it */
+	const struct hash_map *marks;
+	const struct solve_scope *scope;
+};
+MUST_CHECK struct error *solve_vault(struct op *op, struct mail_store *store,
+	struct account_id account, const struct row_changes *changes,
+	const struct vault_bounds *bounds, struct repair_report *inout_report);
+/* The same for the keys of deliveries. */
+MUST_CHECK struct error *solve_once(struct op *op, struct engine *engine,
+	const struct row_changes *changes, const struct repair_bounds *bounds,
+	struct repair_report *inout_report);
+/* Holds the places of messages that were stored before `before_us` against the mailbox's rows. */
+MUST_CHECK struct error *solve_places(struct op *op, struct mail_store *store,
+	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
+	const struct solve_scope *scope, struct repair_report *inout_report);
+/* Those of the messages whose places are missing or damaged, and not owed. `applied` is from before
+ * they were read. */
+MUST_CHECK struct error *find_unplaced(struct op *op, struct engine *engine,
+	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
+	struct uid_set *out);
+/* The MODSEQ up to which the account's rows are written. */
+MUST_CHECK struct error *read_applied(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);
+MUST_CHECK struct error *solve_keep_pace(
+	struct op *op, const struct solve_scope *scope, size_t rows);
+
+/* The rows that list what is shared are there: adds to the report. */
+MUST_CHECK struct error *solve_grants(struct op *op, struct mail_store *store,
+	struct account_id account, struct solve_report *inout_report);

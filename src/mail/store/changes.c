@@ -1,0 +1,58 @@
+/* Reports what changed in a mailbox since a MODSEQ, for CONDSTORE and QRESYNC. */
+
+#include "mail/store/internal.h"
+
+#include "format/header.h"
+
+static struct error *collect_vanished(struct op *op, struct mailbox_id mailbox,
+	const struct log_row *row, struct uid_set *vanished)
+{
+	if (!row->row.entry.len)
+		return NULL;
+	struct log_reader log = log_entry_read(op, row->row.entry);
+	struct log_item item;
+	while (log_reader_next(&log, &item))
+		if (item.kind == LOG_EXPUNGE && ID_EQUAL(item.mailbox, mailbox))
+			for (size_t i = 0; i < item.expunged_count; i++)
+				uid_set_add(vanished, item.expunged[i].uid);
+	return log.err;
+}
+
+static void everything_absent(const struct snapshot *snapshot, struct uid_set *vanished)
+{
+	uint64_t next = 1;
+	for (uint32_t i = 0; i < snapshot_count(snapshot); i++) {
+		uint32_t uid = snapshot_at(snapshot, i).uid;
+		if (uid > next)
+			uid_set_add_range(vanished, (uint32_t)next, uid - 1);
+		next = (uint64_t)uid + 1;
+	}
+	if (next < snapshot_uidnext(snapshot))
+		uid_set_add_range(vanished, (uint32_t)next, snapshot_uidnext(snapshot) - 1);
+}
+
+struct error *mailbox_changes_since(struct op *op, struct mail_store *store,
+	struct account_id account, struct snapshot *snapshot, uint64_t modseq,
+	struct mailbox_changes *ret_changes)
+{
+	uid_set_init(&ret_changes->changed, &op->arena);
+	uid_set_init(&ret_changes->vanished, &op->arena);
+	for (size_t i = 0; i < snapshot->block_count; i++) {
+		const struct block *block = block_open(snapshot->blocks[i]);
+		for (uint32_t j = 0; j < block->count; j++)
+			if (block->modseqs[j] > modseq)
+				uid_set_add(&ret_changes->changed, block->uids[j]);
+	}
+	struct log_row *rows;
+	size_t count;
+	TRY(commit_log_since(
+		op, store->commit, account, modseq, &rows, &count, &ret_changes->is_exact));
+	if (!ret_changes->is_exact) {
+		everything_absent(snapshot, &ret_changes->vanished);
+		return NULL;
+	}
+	/* Up to what the snapshot shows: later news comes with later snapshots. */
+	for (size_t i = 0; i < count && rows[i].modseq <= snapshot->as_of; i++)
+		TRY(collect_vanished(op, snapshot->mailbox, &rows[i], &ret_changes->vanished));
+	return NULL;
+}

@@ -1,0 +1,66 @@
+/* Reads the content of messages. */
+
+#include "mail/store/internal.h"
+
+#include "base/metric.h"
+#include "format/header.h"
+
+METRIC_COUNTER(contents_missing, "contents_missing_total",
+	"Reads of messages whose content the store says it does not have");
+
+/* What a message has for itself stands before what it shares. */
+static struct error *read_shared(struct op *op, struct mail_store *store, struct message_id message,
+	struct blob_id blob, uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct slice own;
+	struct slice rest;
+	TRY(blob_read(store->blobs, op, (struct blob_id){message.uuid}, 0, UINT64_MAX, &own));
+	if (offset >= own.len)
+		return blob_read(store->blobs, op, blob, offset - own.len, length, ret_bytes);
+	own = slice_from(own, offset);
+	if (length <= own.len) {
+		*ret_bytes = slice_range(own, 0, length);
+		return NULL;
+	}
+	TRY(blob_read(store->blobs, op, blob, 0, length - own.len, &rest));
+	struct buf all = buf_in(&op->arena);
+	buf_reserve(&all, own.len + rest.len);
+	buf_append(&all, own);
+	buf_append(&all, rest);
+	*ret_bytes = buf_as_slice(&all);
+	return NULL;
+}
+
+struct error *read_content(struct op *op, struct mail_store *store, struct message_id message,
+	struct blob_id blob, uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	return ID_EQUAL(message, blob)
+		       ? blob_read(store->blobs, op, blob, offset, length, ret_bytes)
+		       : read_shared(op, store, message, blob, offset, length, ret_bytes);
+}
+
+struct error *message_content(struct op *op, struct mail_store *store,
+	const struct message *message, uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct error *err =
+		read_content(op, store, message->id, message->blob_id, offset, length, ret_bytes);
+	if (!err || err->kind != ERR_NOT_FOUND || message->is_expunged)
+		return err;
+	/* The message is there: without its content it is damaged, and is kept as it is. */
+	metric_add(&contents_missing, 1);
+	err = op_wrap(op, err, "read message %s", uuid_text(&op->arena, message->id.uuid));
+	err->kind = ERR_CORRUPT;
+	return err;
+}
+
+struct error *messages_read_ahead(struct op *op, struct mail_store *store,
+	const struct message *messages, size_t count, size_t *ret_count)
+{
+	struct blob_id ids[BLOB_AHEAD_MOST];
+	size_t wanted = 0;
+	*ret_count = MIN_OF(count, BLOB_AHEAD_MOST);
+	for (size_t i = 0; i < *ret_count; i++)
+		if (messages[i].size <= store->blobs->ahead_max)
+			ids[wanted++] = messages[i].blob_id;
+	return wanted > 1 ? blob_read_ahead(store->blobs, op, ids, wanted) : NULL;
+}

@@ -1,0 +1,58 @@
+/* Lets reads and commits that find damage call the repair layer above. */
+
+#include "mail/store/internal.h"
+
+struct error *heal_messages(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox, const struct uid_set *uids, bool *ret_healed)
+{
+	*ret_healed = false;
+	return store->repair
+		       ? store->repair->messages(op, store, account, mailbox, uids, ret_healed)
+		       : NULL;
+}
+
+static struct error *heal(struct op *op, struct mail_store *store, struct account_id account,
+	bool with_maps, bool *ret_healed)
+{
+	*ret_healed = false;
+	return store->repair ? store->repair->account(op, store, account, with_maps, ret_healed)
+			     : NULL;
+}
+
+struct error *heal_account(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed)
+{
+	return heal(op, store, account, true, ret_healed);
+}
+
+void heal_vault(struct op *op, struct mail_store *store, struct account_id account)
+{
+	if (store->repair)
+		store->repair->vault(op, store, account);
+}
+
+/* Whatever became of the repair, nothing of the change was written. */
+static struct error *not_healed_yet(struct op *op, struct error *failure)
+{
+	bool is_certain = error_nothing_written(failure);
+	struct error *err = op_wrap(op, failure, "heal what the change is planned on");
+	if (!is_certain)
+		err->kind = ERR_UNAVAILABLE;
+	return err;
+}
+
+struct error *commit_healed(struct op *op, struct mail_store *store, struct account_id account,
+	struct commit_change *change, const bool *rows_are_behind)
+{
+	bool is_healed;
+	struct error *err = commit_run(op, store->commit, account, change);
+	/* Where others write the same rows, what does not fit together is first taken for news of
+	 * theirs, and in the end for a conflict. */
+	bool may_be_rows = err && err->kind == ERR_CONFLICT && *rows_are_behind;
+	if (!err || (err->kind != ERR_CORRUPT && !may_be_rows))
+		return err;
+	struct error *failure = heal(op, store, account, !*rows_are_behind, &is_healed);
+	if (failure && failure->kind != ERR_CORRUPT)
+		return not_healed_yet(op, failure);
+	return failure || !is_healed ? err : commit_run(op, store->commit, account, change);
+}
