@@ -9,7 +9,7 @@
 #include "testing/test.h"
 #include "testing/engine_memory.h"
 #include "engine/rocksdb.h"
-#include "schema/tables.h"
+#include "schema/message.h"
 
 struct world {
 	struct op op;

@@ -5,7 +5,7 @@
 
 #include "base/digest.h"
 #include "engine/engine.h"
-#include "schema/tables.h"
+#include "schema/keys.h"
 
 struct blob_store;
 struct blob_owner;

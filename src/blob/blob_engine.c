@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "schema/content.h"
 
 #define CHUNK_SIZE MIB(1)
 #define CHUNKS_AT_ONCE 4

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "schema/message.h"
 
 METRIC_COUNTER(inline_puts, "content_inline_puts_total",
 	"Contents that were put among the rows of their message");

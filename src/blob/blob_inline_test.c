@@ -9,6 +9,8 @@
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/rocksdb_scratch.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 #define LIMIT 4096
 

@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "blob/blob_s3.h"
 #include "blob/installation.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 HEALTH_SIGNAL(foreign_store, 1,
 	"the object store is not this installation's, so no orphans are collected");

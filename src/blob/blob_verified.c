@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "schema/message.h"
 
 METRIC_COUNTER(read_whole, "content_read_whole_total",
 	"Reads of a part of large content that took all of it to be verified");

@@ -4,6 +4,7 @@
 #include "testing/test.h"
 #include "testing/blob_contract.h"
 #include "testing/engine_memory.h"
+#include "schema/message.h"
 
 #define LARGE (KIB(700) + 5) /* one row of the store below */
 

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "schema/admin.h"
 
 #define ATTEMPTS 10
 #define CONFLICT_PAUSE_NS (50 * NS_PER_MS)

@@ -1,6 +1,8 @@
 #include "blob/row_checksum.h"
 
 #include "blob/seal.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 /* Any one of the messages that share the content is enough; some may have lost their rows. */
 #define SHARERS_TRIED 8

@@ -9,6 +9,7 @@
 #include "base/digest.h"
 #include "base/op.h"
 #include "schema/ids.h"
+#include "schema/keys.h"
 
 #define SEAL_KEY_BYTES 32
 #define SEAL_KEY_ID_BYTES 16

@@ -1,7 +1,7 @@
 #include "cluster/nodes.h"
 
 #include "base/clock.h"
-#include "schema/tables.h"
+#include "schema/cluster.h"
 
 #define NODES_MOST 10000
 

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "cluster/nodes.h"
 #include "testing/engine_memory.h"
-#include "schema/tables.h"
+#include "schema/cluster.h"
 
 static size_t told_since(struct op *op, struct engine *engine, uint64_t since_us)
 {

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "schema/tables.h"
+#include "schema/cluster.h"
 
 /* Of one write and minute: some 180 notes. */
 #define NOTES_BYTES KIB(20)

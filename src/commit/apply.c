@@ -10,6 +10,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/world.h"
+#include "schema/dirty.h"
 
 METRIC_COUNTER(rows_applied, "projection_rows_total", "Projection rows written after a commit");
 METRIC_COUNTER(apply_failures, "projection_write_failures_total",

@@ -9,6 +9,7 @@
 #include "commit/head.h"
 #include "consistency/ledger.h"
 #include "consistency/projection.h"
+#include "schema/account.h"
 
 struct commit;
 

@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "base/steps.h"
 #include "base/world.h"
+#include "schema/dirty.h"
 
 METRIC_COUNTER(groups_sent, "commits_total", "CASes sent to commit a group of changes");
 METRIC_COUNTER(changes_done, "commit_changes_total", "Changes that became true");

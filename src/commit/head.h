@@ -7,7 +7,7 @@
 
 #include "base/hash_map.h"
 #include "engine/engine.h"
-#include "schema/tables.h"
+#include "schema/account.h"
 
 struct head_mailbox {
 	struct mailbox_id id;

@@ -9,7 +9,7 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "base/world.h"
-#include "schema/tables.h"
+#include "schema/cluster.h"
 
 #define PER_KIND(variable, macro, name, help)                         \
 	macro(variable##_read, name, help, "kind=\"read\"");          \

@@ -3,7 +3,11 @@
 #include "base/clock.h"
 #include "base/world.h"
 #include "consistency/levels.h"
-#include "schema/tables.h"
+#include "schema/account.h"
+#include "schema/message.h"
+#include "schema/directory.h"
+#include "schema/cluster.h"
+#include "schema/dirty.h"
 
 /* A replicated store that does what the test wrote down, and writes down what it was asked. */
 

@@ -9,8 +9,8 @@
 #include "base/setting.h"
 #include "bus/bus.h"
 #include "mail/store/mailbox.h"
-#include "schema/tables.h"
 #include "search/search.h"
+#include "schema/consumer.h"
 
 struct consumers;
 

@@ -4,7 +4,7 @@
 #include "directory/recent.h"
 #include "base/hash_map.h"
 #include "base/sync.h"
-#include "schema/tables.h"
+#include "schema/directory.h"
 
 enum record_state { RECORD_LIVE = 0, RECORD_DELETED = 1, USER_DISABLED = 2, USER_LEAVING = 3 };
 

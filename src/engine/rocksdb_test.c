@@ -11,7 +11,9 @@
 #include "testing/test.h"
 #include "testing/engine_contract.h"
 #include "engine/rocksdb_private.h"
-#include "schema/tables.h"
+#include "schema/account.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 static const struct rocksdb_limits small = {
 	.write_buffer_bytes = KIB(256), .cache_bytes = MIB(4), .open_files = 64};

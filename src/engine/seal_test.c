@@ -3,7 +3,7 @@
 #include "testing/test.h"
 #include "testing/engine_memory.h"
 #include "engine/seal.h"
-#include "schema/tables.h"
+#include "schema/message.h"
 
 static const struct table *const table = &mailbox_map_table;
 

@@ -4,7 +4,7 @@
 
 #include "base/hash_map.h"
 #include "migrate/import.h"
-#include "schema/tables.h"
+#include "schema/import.h"
 
 struct import_limits {
 	uint64_t message_bytes;

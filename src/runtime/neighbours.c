@@ -8,9 +8,9 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "cluster/trail.h"
-#include "schema/tables.h"
 #include "session/session.h"
 #include "session/watch.h"
+#include "schema/cluster.h"
 
 METRIC_COUNTER(polls, "watched_account_polls_total", "Reads of watched accounts' MODSEQ");
 METRIC_COUNTER(news, "watched_account_news_total", "Polls that found another node's commit");

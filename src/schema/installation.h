@@ -3,7 +3,7 @@
 /* The rows that describe the installation as a whole. They are in a partition of the task table
  * that no task list uses (shard 1), and are changed by CAS on that partition's revision. */
 
-#include "schema/tables.h"
+#include "schema/keys.h"
 
 enum installation_row_kind { INSTALLATION_ID = 1, INSTALLATION_ORPHANS = 2 };
 

@@ -68,3 +68,8 @@ MUST_CHECK struct error *row_decode(
 
 /* True when the first `count` columns of two encodings hold the same values. Undecodable: false. */
 bool row_columns_equal(const struct row_type *type, size_t count, struct slice a, struct slice b);
+
+/* Defines the row type of a struct from its columns. */
+#define ROW(variable, struct_tag, ...)                                     \
+	static const struct column struct_tag##_columns[] = {__VA_ARGS__}; \
+	const struct row_type variable = ROW_TYPE(struct_tag, struct_tag##_columns)

@@ -15,6 +15,7 @@
 #include "index/fts5/fts5.h"
 #include "testing/mail_world.h"
 #include "search/search_private.h"
+#include "schema/dirty.h"
 
 #define PATIENCE_NS (30 * NS_PER_S)
 

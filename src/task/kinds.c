@@ -5,6 +5,7 @@
 #include "mail/store/follow.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
+#include "schema/directory.h"
 
 /* ---- What is put into a report ---- */
 

@@ -5,7 +5,7 @@
  * with those of a node that was killed. Any thread. */
 
 #include "engine/engine.h"
-#include "schema/tables.h"
+#include "schema/admin.h"
 
 #define TASK_COUNTS_MOST 16
 /* Tasks in the list, ended ones among them. */

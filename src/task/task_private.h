@@ -8,6 +8,7 @@
 #include "search/search.h"
 #include "task/runner.h"
 #include "task/task.h"
+#include "schema/admin.h"
 
 /* ---- The list ---- */
 

@@ -12,6 +12,7 @@
 #include "testing/rocksdb_scratch.h"
 #include "index/fts5/fts5.h"
 #include "testing/mail_world.h"
+#include "schema/directory.h"
 
 /* RocksDB is not built with ThreadSanitizer, which then sees its memory and not its locks. */
 const char *__tsan_default_suppressions(void);

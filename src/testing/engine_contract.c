@@ -2,7 +2,9 @@
 
 #include "base/sync.h"
 #include "testing/test.h"
-#include "schema/tables.h"
+#include "schema/account.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 struct world {
 	struct op op;

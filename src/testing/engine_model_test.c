@@ -3,7 +3,8 @@
 #include "consistency/levels.h"
 #include "testing/engine_contract.h"
 #include "testing/engine_model.h"
-#include "schema/tables.h"
+#include "schema/account.h"
+#include "schema/message.h"
 
 static const struct levels_config one_centre = {
 	.kinds =

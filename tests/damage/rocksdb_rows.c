@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "engine/rocksdb.h"
-#include "schema/tables.h"
+#include "schema/keys.h"
 
 #define PARTITIONS_MOST 1000000
 

@@ -9,7 +9,9 @@
 #include "consistency/levels.h"
 #include "engine/cassandra/cassandra.h"
 #include "testing/engine_contract.h"
-#include "schema/tables.h"
+#include "schema/account.h"
+#include "schema/content.h"
+#include "schema/message.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
 

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "schema/tables.h"
+#include "schema/keys.h"
 
 /* The tokens above `left`, up to and including `right`. */
 struct span {

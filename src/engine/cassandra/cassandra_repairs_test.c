@@ -3,7 +3,7 @@
 #include "testing/test.h"
 
 #include "engine/cassandra/cassandra_repairs.h"
-#include "schema/tables.h"
+#include "schema/keys.h"
 #include "wire/cql/cql_wire.h"
 
 #define LOW "(-100,50]"

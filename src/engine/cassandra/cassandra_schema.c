@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/digest.h"
-#include "schema/tables.h"
+#include "schema/cluster.h"
 
 /* Part of each table's comment. A higher one stands for tables that this program does not know.
  * 2: rows have seals (engine/seal.h). */

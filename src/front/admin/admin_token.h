@@ -6,7 +6,7 @@
  * bounded time: administration is needed most then. Any thread. */
 
 #include "engine/engine.h"
-#include "schema/tables.h"
+#include "schema/admin.h"
 
 struct admin_tokens;
 

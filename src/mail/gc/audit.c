@@ -10,6 +10,7 @@
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/gc.h"
+#include "schema/content.h"
 
 /* Holds what is stored as content against what refers to it. Finds what no list of work knows of:
  * what a node left that never came back. It tells, and when told to leaves what is nobody's and old

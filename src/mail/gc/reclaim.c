@@ -8,6 +8,7 @@
 #include "mail/store/follow.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/gc.h"
+#include "schema/content.h"
 
 /* Content last: a blob is removed when nothing has referred to it for the grace period. Reclaim
  * looks at candidates only: messages whose last place may have gone. Content is shared by the

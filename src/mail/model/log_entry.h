@@ -7,7 +7,7 @@
 #include "base/op.h"
 #include "mail/model/flags.h"
 #include "mail/model/uid_set.h"
-#include "schema/tables.h"
+#include "schema/message.h"
 
 enum log_item_kind {
 	LOG_APPEND = 1,  /* a message has come to a mailbox: appended, copied or moved in */

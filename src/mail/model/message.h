@@ -5,6 +5,7 @@
 #include "base/op.h"
 #include "mail/model/flags.h"
 #include "schema/ids.h"
+#include "schema/message.h"
 
 struct mailbox_message;
 

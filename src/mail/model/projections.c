@@ -1,4 +1,5 @@
 #include "mail/model/projections.h"
+#include "schema/content.h"
 
 /* What a log entry means in the tables that copy it. The only place that knows; the commit point,
  * the overlay and every healing task use it. */

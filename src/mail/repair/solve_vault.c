@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "mail/repair/internal.h"
+#include "schema/content.h"
 
 /* The vault's rows: what a deletion wrote, and reclaim removes later, which no log tells. So they
  * are known for as long as the deletion waits for reclaim. A restore and a purge mark them, and

@@ -7,6 +7,7 @@
 #include "commit/commit.h"
 #include "mail/model/log_entry.h"
 #include "mail/snapshot/snapshot.h"
+#include "schema/account.h"
 
 #define BLOCK_MESSAGES 1024
 

@@ -8,6 +8,7 @@
 #include "base/world.h"
 #include "blob/blob_by_size.h"
 #include "mail/store/keywords.h"
+#include "schema/content.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages that came to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Deliveries found to be done already");

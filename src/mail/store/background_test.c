@@ -8,6 +8,8 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "mail/gc/gc.h"
+#include "schema/content.h"
+#include "schema/dirty.h"
 
 #define SESSIONS 32
 

@@ -2,6 +2,7 @@
 
 #include "mail/store/internal.h"
 #include "mail/model/projections.h"
+#include "schema/dirty.h"
 
 #include <stdlib.h>
 

@@ -7,6 +7,7 @@
 #include "commit/commit.h"
 #include "mail/store/mailbox.h"
 #include "mail/model/keywords.h"
+#include "schema/account.h"
 
 /* The slots that at least one message uses. Reads every message of the snapshot. */
 struct keyword_set snapshot_used_keywords(const struct snapshot *snapshot);

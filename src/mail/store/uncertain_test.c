@@ -9,6 +9,8 @@
 #include "testing/mail_world.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
+#include "schema/content.h"
+#include "schema/dirty.h"
 
 struct world {
 	struct mail_world mail;

@@ -14,6 +14,7 @@
 #include "mail/store/message_rows.h"
 #include "engine/reserve.h"
 #include "mail/vault/internal.h"
+#include "schema/content.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
 METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");

@@ -7,6 +7,7 @@
 #include "mail/vault/vault.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
+#include "schema/content.h"
 
 static const char mail[] = "Subject: =?utf-8?q?Gr=C3=BC=C3=9Fe?=\r\n"
 			   "From: Carol <carol@example.net>\r\n"

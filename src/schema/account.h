@@ -1,0 +1,103 @@
+#pragma once
+
+/* An account's partition, its log, and idempotency keys. */
+
+#include "schema/keys.h"
+
+/* ---- account: the commit point. Everything of one account that needs one order. ---- */
+
+struct account_static {
+	uint64_t modseq;  /* hybrid clock, microseconds: max(now, last + 1) */
+	uint32_t epoch;   /* these two are what a CAS compares */
+	uint64_t applied; /* every projection holds the log up to here */
+	uint64_t trimmed; /* log rows up to here are in account_log only */
+	uint64_t mapped;  /* mailbox_map holds the log up to here */
+	uint64_t used_bytes;
+	uint32_t used_count;
+	uint32_t uidvalidity_last;
+	uint32_t segment;         /* of account_log, where the next trim writes */
+	uint32_t segment_entries; /* so many it holds */
+	struct slice address;     /* whose account it is */
+	uint64_t oldest_change;   /* changes up to here are no longer listed one by one */
+	struct slice home;        /* the data centre that decides its changes; empty: any */
+	uint8_t is_given_nothing; /* no list of another's mailbox has ever named it */
+};
+
+enum account_row_kind {
+	ACCOUNT_MAILBOX = 1,
+	ACCOUNT_LOG = 2,
+	ACCOUNT_INTENT = 3,
+	ACCOUNT_SUBSCRIPTION = 4,
+	ACCOUNT_ANNOTATION = 5
+};
+
+struct account_mailbox {
+	struct slice path; /* NFC, hierarchy delimiter '/' */
+	uint32_t uidvalidity;
+	uint32_t uidnext;
+	uint64_t highest_modseq;
+	uint32_t messages;
+	uint32_t unseen;
+	uint32_t deleted;
+	uint64_t bytes;
+	uint64_t deleted_bytes;
+	struct slice keywords; /* varint-counted names; the place of a name is its bit, for ever */
+	uint32_t special_use;
+	uint64_t created_modseq;
+	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
+	struct slice acl;                  /* what others may do: mail/store/acl.h */
+	struct slice former_uidvalidities; /* mail/store/uidvalidity.h */
+};
+
+struct account_log {
+	struct uuid operation_id;
+	uint64_t previous; /* the MODSEQ of the log row before this one: a hole is seen */
+	struct slice once_key;
+	struct slice entry; /* schema/log_entry.h */
+};
+
+struct account_intent {
+	uint8_t kind;
+	struct slice detail;
+};
+
+struct account_subscription {
+	uint64_t modseq;
+};
+
+/* Metadata (RFC 5464) of a mailbox or, under the nil id, of the account. The mailbox may be another
+ * account's: then it is what this one alone notes of it. */
+struct account_annotation {
+	uint64_t modseq;
+	struct slice value;
+};
+
+extern const struct table account_table;
+extern const struct row_type account_static_row, account_mailbox_row, account_log_row,
+	account_intent_row, account_subscription_row, account_annotation_row;
+
+/* The log rows trimmed from `account`, immutable. */
+extern const struct table account_log_table;
+
+/* ---- once: is this delivery done already? ---- */
+
+struct once {
+	struct uuid operation_id;
+	uint8_t released; /* its sender has seen the answer: the same bytes again are meant again */
+	uint64_t modseq;
+	struct uuid mailbox_id;
+	uint32_t uid;
+	uint32_t uidvalidity;
+	struct uuid message_id;
+};
+
+extern const struct table once_table;
+extern const struct row_type once_row;
+
+/* Keys, each in the arena. */
+struct slice key_account(struct arena *arena, struct account_id account, uint32_t epoch);
+struct slice key_account_row(struct arena *arena, enum account_row_kind kind, struct slice id);
+struct slice key_annotation(struct arena *arena, struct mailbox_id mailbox, struct slice name);
+struct slice key_account_log(struct arena *arena, uint64_t modseq);
+struct slice key_log_segment(struct arena *arena, struct account_id account, uint32_t segment);
+struct slice key_once(struct arena *arena, struct account_id account, struct slice once_key);

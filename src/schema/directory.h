@@ -1,0 +1,61 @@
+#pragma once
+
+/* Users, domains, aliases and their listing. */
+
+#include "schema/keys.h"
+
+/* ---- people ---- */
+
+struct user {
+	uint32_t revision;
+	struct uuid account_id;
+	uint8_t state;         /* enum user_state */
+	struct slice password; /* argon2id, PHC string */
+	struct slice scram_salt;
+	uint32_t scram_iterations;
+	struct slice scram_stored_key;
+	struct slice scram_server_key;
+	uint64_t quota_bytes; /* 0: not set here */
+	uint64_t quota_count;
+	uint64_t created_us;
+};
+
+extern const struct table user_table;
+extern const struct row_type user_row;
+
+struct domain {
+	uint32_t revision;
+	uint8_t state;
+	uint64_t quota_bytes; /* of each account in it; 0: not set here */
+	uint64_t quota_count;
+	uint64_t created_us;
+	uint64_t salt_key; /* secret: see domain_salt_key(); 0: the domain is from before there were
+			      any */
+};
+
+extern const struct table domain_table;
+extern const struct row_type domain_row;
+
+struct alias {
+	uint32_t revision;
+	uint8_t state;
+	struct slice targets; /* varint-counted addresses */
+};
+
+extern const struct table alias_table;
+extern const struct row_type alias_row;
+
+/* Names for listing: a projection of the three above. Partition: kind, shard; key: the name. */
+enum directory_kind { DIRECTORY_DOMAIN = 1, DIRECTORY_USER = 2, DIRECTORY_ALIAS = 3 };
+#define DIRECTORY_SHARDS 16
+
+struct directory {
+	struct uuid account_id;
+};
+
+extern const struct table directory_table;
+extern const struct row_type directory_row;
+
+/* Keys, each in the arena. */
+struct slice key_directory(struct arena *arena, enum directory_kind kind, struct slice name);
+struct slice key_directory_shard(struct arena *arena, enum directory_kind kind, uint8_t shard);
