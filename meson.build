@@ -48,6 +48,9 @@ if get_option('b_sanitize') != 'none'
       '-Wno-maybe-uninitialized',
       '-Wno-stringop-overflow',
     ),
+    '-DHOLDFAST_PLANTED_BUGS',
+    # By default UBSan prints a report and continues, which no test would notice.
+    '-fno-sanitize-recover=all',
     language: 'c',
   )
 endif

@@ -6,7 +6,8 @@
 
 #include "base/macros.h"
 
-/* Bugs that the simulation plants to show that it finds them: never in a server. */
+/* Bugs that the simulation plants to show that it finds them. They are compiled only into builds
+ * with a sanitizer. */
 enum planted_bug {
 	BUG_NONE,
 	BUG_LOST_PROJECTION, /* `applied` moves although a row was not written */
@@ -40,5 +41,9 @@ extern const struct world_hooks *world_hooks;
 
 static inline bool is_planted(enum planted_bug bug)
 {
-	return __builtin_expect(world_hooks != NULL, 0) && world_hooks->planted == bug;
+#ifdef HOLDFAST_PLANTED_BUGS
+	return world_hooks && world_hooks->planted == bug;
+#else
+	return false;
+#endif
 }

@@ -36,6 +36,8 @@ static const char *default_text(const struct setting *row)
 static void print_sample_row(void *context, const struct setting *row)
 {
 	struct printer *printer = context;
+	if (slice_equal(section_of(row), SLICE("tests")))
+		return;
 	bool is_new = enter_section(printer, row);
 	const char *indent = printer->section.len ? "  " : "";
 	if (is_new && printer->section.len)

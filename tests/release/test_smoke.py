@@ -24,3 +24,9 @@ def test_mail_survives_a_kill_and_is_read_over_tls(server):
 
 def test_the_program_tells_its_version():
     assert "0.1" in subprocess.run([HOLDFASTD, "--version"], capture_output=True, text=True, check=True).stdout
+
+
+def test_the_program_contains_no_test_doubles():
+    symbols = subprocess.run(["nm", HOLDFASTD], capture_output=True, text=True, check=True).stdout.split()
+    assert "mailbox_append" in symbols
+    assert not [name for name in symbols if name.startswith(("fault_", "model_", "memory_engine_", "mail_world_"))]

@@ -316,6 +316,10 @@ static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 
 static int show_planted(uint64_t seed, unsigned scenarios)
 {
+#ifndef HOLDFAST_PLANTED_BUGS
+	fprintf(stderr, "simulation: --planted requires a build with a sanitizer\n");
+	return 2;
+#endif
 	static const struct {
 		const char *name;
 		unsigned before; /* so many scenarios were tried in vain once: they are left out */
