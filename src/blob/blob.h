@@ -56,6 +56,8 @@ struct blob_store {
 	/* Set on the outermost store if other installations can reach the same objects; borrowed.
 	 */
 	struct blob_owner *owner;
+	/* The layer that encrypts content, or NULL; borrowed. See blob_encrypt_value(). */
+	struct blob_store *encrypter;
 };
 
 /* An id tells where its content is, so that neither a message's rows nor a setting need to say it:

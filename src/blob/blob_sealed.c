@@ -207,6 +207,26 @@ static void sealed_close(struct blob_store *store)
 	free(sealed);
 }
 
+struct error *blob_encrypt_value(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice value, struct slice *ret_stored)
+{
+	uint8_t digest[SHA256_SIZE];
+	*ret_stored = value;
+	if (!store->encrypter)
+		return NULL;
+	sha256_of(value, digest);
+	return seal(op, &self(store->encrypter)->keys, false, id, value,
+		slice_of(digest, sizeof(digest)), ret_stored);
+}
+
+struct error *blob_decrypt_value(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice stored, struct slice *ret_value)
+{
+	static const struct blob_sealed without_keys;
+	return open_whole(op, store->encrypter ? self(store->encrypter) : &without_keys, id, stored,
+		ret_value);
+}
+
 static const struct blob_ops sealed_ops = {
 	.name = "sealed",
 	.put = sealed_put,
@@ -267,6 +287,7 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 	if (size)
 		memcpy(sealed->keys.items, keys.items, size);
 	OPENSSL_cleanse(keys.items, size);
+	sealed->store.encrypter = keys.count ? &sealed->store : NULL;
 	*ret_store = &sealed->store;
 	return NULL;
 }

@@ -16,6 +16,7 @@ sources += files(
   'imap_list_match.c',
   'imap_string.c',
   'imap_url.c',
+  'list_fields.c',
   'mbox.c',
   'mime.c',
   'mime_field.c',
@@ -30,6 +31,7 @@ sources += files(
 )
 
 unit_tests += {
+  'format_list_fields': files('list_fields_test.c'),
   'format_address': files('address_test.c'),
   'format_attachments': files('attachments_test.c'),
   'format_date': files('date_test.c'),

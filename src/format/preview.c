@@ -8,6 +8,9 @@
 
 /* Style sheets may stand before the first word. */
 #define TEXT_BYTES_MOST KIB(256)
+#define TEXT_BYTES_FIRST KIB(2)
+/* A character or an entity at the end of a cut text may be incomplete. */
+#define CUT_MARGIN 64
 
 static bool is_blank(UChar32 c)
 {
@@ -29,7 +32,7 @@ static void append_character(struct buf *out, UChar32 c)
 	buf_append(out, slice_of(bytes, (size_t)len));
 }
 
-static struct slice first_words(struct arena *arena, struct slice text)
+static struct slice first_words(struct arena *arena, struct slice text, size_t *ret_unread)
 {
 	struct buf out = buf_in(arena);
 	bool is_apart = false;
@@ -51,6 +54,7 @@ static struct slice first_words(struct arena *arena, struct slice text)
 		append_character(&out, c);
 		count++;
 	}
+	*ret_unread = text.len - (size_t)at;
 	return buf_as_slice(&out);
 }
 
@@ -62,16 +66,34 @@ static bool is_read(const struct mime_part *part)
 		       slice_equal_nocase(part->subtype, SLICE("html")));
 }
 
+/* Every delivery makes a preview, so only as much is decoded as it takes. */
+static struct slice words_of(
+	struct arena *arena, struct slice message, const struct mime_part *part)
+{
+	for (size_t most = TEXT_BYTES_FIRST;; most = MIN_OF(most * 8, TEXT_BYTES_MOST)) {
+		size_t unread;
+		struct slice words =
+			first_words(arena, part_shown_text(arena, message, part, most), &unread);
+		if (unread > CUT_MARGIN || most >= part->body_end - part->body_start ||
+			most == TEXT_BYTES_MOST)
+			return words;
+	}
+}
+
 struct slice preview_make(struct arena *arena, struct slice message)
 {
-	const struct mime_part *root = mime_scan(arena, message);
+	return preview_of_parts(arena, message, mime_scan(arena, message));
+}
+
+struct slice preview_of_parts(
+	struct arena *arena, struct slice message, const struct mime_part *root)
+{
 	struct slice words = SLICE("");
 	/* What is encrypted has no words, whatever stands beside it. */
 	if (slice_equal_nocase(root->subtype, SLICE("encrypted")))
 		return words;
 	for (const struct mime_part *part = root; part && !words.len; part = mime_next(root, part))
 		if (is_read(part))
-			words = first_words(
-				arena, part_shown_text(arena, message, part, TEXT_BYTES_MOST));
+			words = words_of(arena, message, part);
 	return words;
 }

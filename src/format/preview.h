@@ -10,3 +10,8 @@
 /* UTF-8, white space collapsed, no control characters; empty when the message has no text. Also of
  * the first bytes of a message. */
 struct slice preview_make(struct arena *arena, struct slice message);
+
+/* The same for a message that has been scanned. */
+struct mime_part;
+struct slice preview_of_parts(
+	struct arena *arena, struct slice message, const struct mime_part *root);

@@ -7,6 +7,8 @@
 #include "format/date.h"
 #include "format/envelope.h"
 #include "format/header.h"
+#include "format/list_fields.h"
+#include "format/preview.h"
 
 uint64_t message_id_hash(struct slice value)
 {
@@ -67,6 +69,9 @@ struct error *mime_summarise(
 		.bodystructure = buf_as_slice(&bodystructure),
 		.sent_at = has_date ? sent.seconds : 0,
 		.message_id_hash = message_id_hash(fields.message_id),
+		.preview = preview_of_parts(&op->arena, message, root),
+		.references = header_references(&op->arena, mime_header(root, message)),
+		.list_fields = list_fields_pick(&op->arena, mime_header(root, message)),
 		.has_attachment = has_attachment(root),
 	};
 	return NULL;

@@ -7,7 +7,9 @@
 
 /* To be raised when mime_summarise makes another summary of some message than before: the task
  * `summaries` then makes the stored ones anew, which are served as they are until then. */
-#define SUMMARY_FORMAT 3
+#define SUMMARY_FORMAT 4
+/* The preview, the references, the list fields and has_attachment are stored since this one. */
+#define SUMMARY_FORMAT_DETAILS 4
 /* What clients are shown is the same since this one. 3: message_id_hash is stored. */
 #define SUMMARY_FORMAT_SHOWN 2
 
@@ -19,6 +21,11 @@ struct message_summary {
 	struct slice bodystructure;
 	int64_t sent_at;          /* seconds since 1970 of the Date field; 0 without one */
 	uint64_t message_id_hash; /* of the Message-ID without brackets; 0 without one */
+	/* These four are protocol-neutral. Of a stored summary, message_details_find() fills them.
+	 */
+	struct slice preview;     /* UTF-8 */
+	struct slice references;  /* see header_references() */
+	struct slice list_fields; /* see list_fields_pick() */
 	bool has_attachment;      /* some part is meant to be saved rather than shown */
 	bool is_current;          /* of SUMMARY_FORMAT_SHOWN or later: it stays as it is */
 };

@@ -145,6 +145,7 @@ struct error *content_open(struct op *op, enum content_store store,
 	bool is_far = store == CONTENT_S3 && content_cache_bytes;
 	*ret_blobs = is_far ? blob_cache_new(blobs, content_cache_bytes) : blobs;
 	(*ret_blobs)->owner = source->owner;
+	(*ret_blobs)->encrypter = blobs->encrypter;
 	return NULL;
 }
 

@@ -34,7 +34,12 @@ ROW(message_summary_row, message_summary_columns,
 	COLUMN(message_summary_columns, sha256, COLUMN_BYTES),
 	COLUMN(message_summary_columns, smtp_envelope, COLUMN_BYTES),
 	COLUMN(message_summary_columns, format, COLUMN_U16),
-	COLUMN(message_summary_columns, name_hash, COLUMN_U64));
+	COLUMN(message_summary_columns, name_hash, COLUMN_U64),
+	COLUMN(message_summary_columns, has_attachment, COLUMN_U8),
+	COLUMN(message_summary_columns, details, COLUMN_BYTES));
+
+ROW(content_hold_row, content_hold,
+	COLUMN(content_hold, until_us, COLUMN_U64));
 
 ROW(message_place_row, message_place,
 	COLUMN(message_place, modseq, COLUMN_U64));
@@ -94,7 +99,8 @@ const struct table message_table = {
 	.partition = {{"message_id", KEY_UUID}},
 	.row_key = {[MESSAGE_PLACE] = {{"mailbox_id", KEY_UUID}, {"uid", KEY_U32}},
 		[MESSAGE_SHARER] = {{"sharer_id", KEY_UUID}}},
-	.rows = {[MESSAGE_SUMMARY] = &message_summary_row,
+	.rows = {[MESSAGE_HOLD] = &content_hold_row,
+		[MESSAGE_SUMMARY] = &message_summary_row,
 		[MESSAGE_PLACE] = &message_place_row,
 		[MESSAGE_GONE] = &message_gone_row,
 		[MESSAGE_CONTENT] = &message_content_row,

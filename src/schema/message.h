@@ -40,6 +40,7 @@ extern const struct row_type mailbox_map_row;
 /* ---- message: what never changes about it, and where it is ---- */
 
 enum message_row_kind {
+	MESSAGE_HOLD = 0, /* under the id of content that belongs to no message */
 	MESSAGE_SUMMARY = 1,
 	MESSAGE_PLACE = 2,
 	MESSAGE_GONE = 3,
@@ -62,7 +63,15 @@ struct message_summary_columns {
 	struct slice smtp_envelope; /* delivery/smtp_envelope.h; empty: it came by APPEND */
 	uint16_t format;    /* SUMMARY_FORMAT when it was made; 0: from before there was one */
 	uint64_t name_hash; /* of the Message-ID: where its row in message_name is; 0: none */
+	uint8_t has_attachment;
+	struct slice details; /* preview, references and list fields; encrypted like content */
 };
+
+struct content_hold {
+	uint64_t until_us; /* 0: until it is released */
+};
+
+extern const struct row_type content_hold_row;
 
 struct message_place {
 	uint64_t modseq;

@@ -94,6 +94,11 @@ MUST_CHECK struct error *summary_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found,
 	struct message_summary_columns *ret_columns);
 
+/* Fills in the columns that come from the message and its summary. */
+MUST_CHECK struct error *summary_to_columns(struct op *op, struct mail_store *store,
+	const struct message *message, const struct message_summary *summary,
+	struct message_summary_columns *inout_columns);
+
 /* Of several at once; one that is not found is all zero. */
 MUST_CHECK struct error *summaries_find(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, enum read_level level,

@@ -186,6 +186,11 @@ MUST_CHECK struct error *message_summary_get(struct op *op, struct mail_store *s
 	struct account_id account, const struct message *message,
 	struct message_summary *ret_summary);
 
+/* Fills in the preview, the references, the list fields and has_attachment without reading content.
+ * Not found: the summary is missing, or older than these; mime_summarise() makes them. */
+MUST_CHECK struct error *message_details_find(struct op *op, struct mail_store *store,
+	const struct message *message, bool *ret_found, struct message_summary *inout_summary);
+
 /* ENVELOPEs of many, read together; empty where it is not known without the content. */
 MUST_CHECK struct error *message_envelopes_get(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, struct slice **ret_envelopes);

@@ -8,10 +8,14 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/log.h"
+#include "blob/blob_sealed.h"
 
 METRIC_COUNTER(
 	summaries_hit, "summary_cache_hits_total", "Reads of summaries answered from memory");
 METRIC_COUNTER(summaries_missed, "summary_cache_misses_total", "Reads of summaries that were not");
+
+/* The first byte of the details. It also tells them from an encrypted value. */
+#define DETAILS_FORMAT 1
 
 static struct error *read_summary_row(struct op *op, struct mail_store *store,
 	const struct message *message, enum read_level level, bool *ret_found,
@@ -118,6 +122,55 @@ struct error *message_summary_get(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
+static bool read_details(struct op *op, struct mail_store *store, const struct message *message,
+	struct slice stored, struct message_summary *inout_summary)
+{
+	struct slice plain;
+	/* The content has the same facts, and reading it reports a missing key. */
+	if (blob_decrypt_value(
+		    store->blobs, op, (struct blob_id){message->id.uuid}, stored, &plain))
+		return false;
+	struct reader reader = reader_of(plain);
+	bool is_known = reader_u8(&reader) == DETAILS_FORMAT;
+	inout_summary->preview = reader_slice(&reader);
+	inout_summary->references = reader_slice(&reader);
+	inout_summary->list_fields = reader_slice(&reader);
+	return is_known && reader_is_complete(&reader);
+}
+
+struct error *message_details_find(struct op *op, struct mail_store *store,
+	const struct message *message, bool *ret_found, struct message_summary *inout_summary)
+{
+	struct message_summary_columns columns;
+	TRY(read_summary(op, store, message, ret_found, &columns));
+	*ret_found = *ret_found && columns.format >= SUMMARY_FORMAT_DETAILS &&
+		     read_details(op, store, message, columns.details, inout_summary);
+	inout_summary->has_attachment = *ret_found && columns.has_attachment;
+	return NULL;
+}
+
+struct error *summary_to_columns(struct op *op, struct mail_store *store,
+	const struct message *message, const struct message_summary *summary,
+	struct message_summary_columns *inout_columns)
+{
+	struct buf details = buf_in(&op->arena);
+	buf_u8(&details, DETAILS_FORMAT);
+	buf_slice(&details, summary->preview);
+	buf_slice(&details, summary->references);
+	buf_slice(&details, summary->list_fields);
+	inout_columns->blob_id = message->blob_id.uuid;
+	inout_columns->header_length = summary->header_length;
+	inout_columns->envelope = summary->envelope;
+	inout_columns->body = summary->body;
+	inout_columns->bodystructure = summary->bodystructure;
+	inout_columns->sent_at = (uint64_t)summary->sent_at;
+	inout_columns->format = SUMMARY_FORMAT;
+	inout_columns->name_hash = summary->message_id_hash;
+	inout_columns->has_attachment = summary->has_attachment;
+	return blob_encrypt_value(store->blobs, op, (struct blob_id){message->id.uuid},
+		buf_as_slice(&details), &inout_columns->details);
+}
+
 struct error *summaries_find(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, enum read_level level,
 	struct message_summary_columns **ret_columns)
@@ -166,17 +219,10 @@ struct error *write_summary(struct op *op, struct mail_store *store, struct acco
 	uint8_t sha256[SHA256_SIZE];
 	sha256_of(content, sha256);
 	struct message_summary_columns columns = {.account_id = account.uuid,
-		.blob_id = message->blob_id.uuid,
 		.size = content.len,
-		.header_length = summary->header_length,
-		.envelope = summary->envelope,
-		.body = summary->body,
-		.bodystructure = summary->bodystructure,
-		.sent_at = (uint64_t)summary->sent_at,
 		.sha256 = slice_of(sha256, sizeof(sha256)),
-		.smtp_envelope = smtp_envelope,
-		.format = SUMMARY_FORMAT,
-		.name_hash = summary->message_id_hash};
+		.smtp_envelope = smtp_envelope};
+	TRY(summary_to_columns(op, store, message, summary, &columns));
 	mutations_init(&out, &op->arena);
 	mutations_put(&out, &message_table, key_id(&op->arena, message->id.uuid),
 		key_kind_row(&op->arena, MESSAGE_SUMMARY),

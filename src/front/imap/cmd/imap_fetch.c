@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "front/imap/imap_limit.h"
+#include "format/list_fields.h"
 
 /* Rows are read by the page; the output is looked at behind each message. */
 #define PAGE_SIZE 64
@@ -273,12 +274,15 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* A lazy preview does not: it may be left out. */
+/* Previews and the list fields come from the summary. */
 static bool reads_each(const struct fetch_request *request)
 {
-	for (size_t i = 0; i < request->item_count; i++)
-		if (request->items[i].kind >= FETCH_SECTION && !request->items[i].is_lazy)
+	for (size_t i = 0; i < request->item_count; i++) {
+		const struct fetch_item *item = &request->items[i];
+		if (item->kind >= FETCH_SECTION && item->kind < FETCH_PREVIEW &&
+			!list_fields_cover(&item->section))
 			return true;
+	}
 	return false;
 }
 

@@ -5,12 +5,15 @@
 #include "format/preview.h"
 #include "front/imap/cmd/imap_fetch.h"
 #include "front/imap/imap_private.h"
+#include "format/list_fields.h"
 
 /* What has been read of a message so far. */
 struct content {
 	struct fetch_message *message;
 	bool has_summary;
 	struct message_summary summary;
+	bool has_asked_details, has_details;
+	struct message_summary details;
 	bool has_header, has_bytes;
 	struct slice header, bytes;
 	const struct mime_part *root;
@@ -25,6 +28,16 @@ static struct error *read_summary(
 		&content->summary));
 	content->has_summary = true;
 	return NULL;
+}
+
+static struct error *read_details(
+	struct op *op, struct imap_session *session, struct content *content)
+{
+	if (content->has_asked_details)
+		return NULL;
+	content->has_asked_details = true;
+	return message_details_find(op, session->store, content->message->row,
+		&content->has_details, &content->details);
 }
 
 static struct error *read_header(
@@ -71,6 +84,14 @@ static struct error *locate_whole(struct op *op, struct imap_session *session,
 				? content->bytes
 				: slice_from(content->bytes, content->message->row->header_length);
 		return NULL;
+	}
+	if (list_fields_cover(section)) {
+		TRY(read_details(op, session, content));
+		if (content->has_details && content->details.list_fields.len) {
+			*ret_bytes = section_pick_fields(
+				&op->arena, content->details.list_fields, section);
+			return NULL;
+		}
 	}
 	TRY(read_header(op, session, content));
 	*ret_bytes = section->text == SECTION_HEADER
@@ -201,23 +222,35 @@ static void write_date(struct buf *out, struct slice name, uint64_t us)
 /* What is made at once for those who want only what costs little. */
 #define PREVIEW_LAZY_BYTES KIB(64)
 
+/* For a message whose summary has no preview. */
+static struct error *make_preview(struct op *op, struct imap_session *session,
+	struct content *content, struct slice *ret_text)
+{
+	const struct message *row = content->message->row;
+	struct slice bytes = content->bytes;
+	if (!content->has_bytes)
+		TRY(message_content(op, session->store, row, 0, PREVIEW_LEAD_BYTES, &bytes));
+	*ret_text = preview_make(&op->arena, bytes);
+	if (ret_text->len == 0 && bytes.len < row->size) {
+		TRY(read_bytes(op, session, content));
+		*ret_text = preview_make(&op->arena, content->bytes);
+	}
+	return NULL;
+}
+
 static struct error *write_preview_text(struct op *op, struct imap_session *session,
 	struct content *content, const struct fetch_item *item)
 {
 	struct buf *out = session->out;
-	const struct message *row = content->message->row;
-	struct slice bytes = content->bytes;
-	if (item->is_lazy && row->size > PREVIEW_LAZY_BYTES) {
+	TRY(read_details(op, session, content));
+	struct slice text = content->details.preview.len ? content->details.preview : SLICE("");
+	if (!content->has_details && item->is_lazy &&
+		content->message->row->size > PREVIEW_LAZY_BYTES) {
 		buf_append(out, SLICE("NIL"));
 		return NULL;
 	}
-	if (!content->has_bytes)
-		TRY(message_content(op, session->store, row, 0, PREVIEW_LEAD_BYTES, &bytes));
-	struct slice text = preview_make(&op->arena, bytes);
-	if (text.len == 0 && bytes.len < row->size) {
-		TRY(read_bytes(op, session, content));
-		text = preview_make(&op->arena, content->bytes);
-	}
+	if (!content->has_details)
+		TRY(make_preview(op, session, content, &text));
 	if (imap_speaks_utf8(session))
 		imap_print_utf8(out, text);
 	else
