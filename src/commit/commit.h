@@ -234,6 +234,11 @@ void plan_annotations(struct op *op, struct commit_plan *plan,
 /* What this change did; the entry's bytes must live in the change's op. */
 void plan_log(struct commit_plan *plan, struct slice entry);
 
+/* Ends one step of a change and begins the next. Each step that calls plan_log has a MODSEQ and a
+ * log row of its own, and sees what the earlier steps did. All steps go in the same CAS, and an
+ * error drops them all. The last row carries the idempotency key. */
+void plan_next_step(struct commit_plan *plan);
+
 /* The head that the group is planned on. The leader's alone: nothing changes under it. */
 const struct head *plan_head(const struct commit_plan *plan);
 

@@ -52,49 +52,76 @@ static bool account_is_as_wanted(struct commit_plan *plan, struct commit_change 
 	return !change->err;
 }
 
-static void begin_change(struct commit_plan *plan, struct commit_change *change)
+static void begin_step(struct commit_plan *plan)
 {
 	plan->state_before = plan->state;
 	plan->layer = plan->mailbox_count;
 	plan->extras_layer = plan->extras.count;
-	plan->current = change;
 	plan->modseq = MAX_OF(clock_realtime_us(), plan->state.modseq + 1);
 	plan->entry = SLICE_NONE;
+}
+
+static void begin_change(struct commit_plan *plan, struct commit_change *change)
+{
+	begin_step(plan);
+	plan->current = change;
 	change->err = NULL;
 	change->modseq = 0;
 }
 
-static void log_change(struct commit_plan *plan, struct commit_change *change)
+static void end_step(struct commit_plan *plan)
 {
+	if (!plan->entry.ptr) {
+		undo_layer(plan);
+		return;
+	}
 	struct log_row row = {.modseq = plan->modseq,
-		.row = {.operation_id = change->operation.uuid,
+		.row = {.operation_id = plan->current->operation.uuid,
 			.previous = plan->state.modseq,
-			.once_key = change->once_key,
 			.entry = plan->entry}};
 	append_log(plan, &row);
 	plan->state.modseq = plan->modseq;
-	change->modseq = plan->modseq;
+}
+
+void plan_next_step(struct commit_plan *plan)
+{
+	end_step(plan);
+	begin_step(plan);
+}
+
+static void end_change(struct commit_plan *plan, struct commit_change *change)
+{
+	struct log_row *last = &plan->logs[plan->log_count - 1];
+	last->row.once_key = change->once_key;
+	change->modseq = last->modseq;
 }
 
 bool plan_one(struct commit_plan *plan, struct commit_change *change)
 {
 	begin_change(plan, change);
+	const struct commit_plan before = *plan;
 	if (!account_is_as_wanted(plan, change))
 		return false;
 	change->err = change->plan(change->op, plan, change->context);
-	if (change->err || !plan->entry.ptr) {
-		undo_layer(plan);
-		return false;
+	if (!change->err)
+		end_step(plan);
+	if (!change->err && plan->log_count > before.log_count) {
+		end_change(plan, change);
+		return true;
 	}
-	log_change(plan, change);
-	return true;
+	plan->state = before.state;
+	plan->mailbox_count = before.mailbox_count;
+	plan->extras.count = before.extras.count;
+	plan->log_count = before.log_count;
+	return false;
 }
 
 void plan_empty(struct commit_plan *plan, struct commit_change *change)
 {
 	begin_change(plan, change);
 	plan->entry = SLICE("");
-	log_change(plan, change);
+	end_step(plan);
+	end_change(plan, change);
 }
 
 struct account_id plan_account(const struct commit_plan *plan)

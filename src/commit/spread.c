@@ -13,11 +13,13 @@ struct error *spread_log(struct op *op, struct commit *commit, struct account_id
 	mutations_init(&rows, arena);
 	for (size_t i = 0; i < count; i++) {
 		const struct log_row *row = head_find_operation(head, operations[i]);
-		/* Trimmed meanwhile: written to account_log by whoever trimmed it. */
-		if (!row)
-			continue;
-		mutations_put(&rows, &account_log_table, segment, key_u64_row(arena, row->modseq),
-			row_encode_in(arena, &account_log_row, &row->row), row->modseq);
+		/* A change of several steps has several rows, of which this is the last. Rows that
+		 * were trimmed meanwhile have been written to account_log by the trimming node. */
+		for (; row && uuid_equal(row->row.operation_id, operations[i]);
+			row = row == head->tail ? NULL : row - 1)
+			mutations_put(&rows, &account_log_table, segment,
+				key_u64_row(arena, row->modseq),
+				row_encode_in(arena, &account_log_row, &row->row), row->modseq);
 	}
 	struct error *err = engine_write(commit->engine, op, rows.items, rows.count, DURABLE);
 	return err ? op_wrap(op, err, "write the commit to the other data centres") : NULL;

@@ -71,14 +71,19 @@ static void derive_append(struct op *op, struct account_id account, const struct
 				     .modseq = log->modseq,
 				     .kind = ROW_PUT,
 				     .value = row_encode_in(arena, &message_place_row, &place)});
-	if (!log->row.once_key.len)
-		return;
+}
+
+/* `append`: the entry's last one, whose result a retry is told; all zero if it has none. */
+static void derive_once(struct op *op, struct account_id account, const struct log_item *append,
+	const struct log_row *log, struct row_changes *out)
+{
+	struct arena *arena = &op->arena;
 	struct once once = {.operation_id = log->row.operation_id,
 		.modseq = log->modseq,
-		.mailbox_id = item->mailbox.uuid,
-		.uid = item->uid,
-		.uidvalidity = item->uidvalidity,
-		.message_id = row.message_id};
+		.mailbox_id = append->mailbox.uuid,
+		.uid = append->uid,
+		.uidvalidity = append->uidvalidity,
+		.message_id = append->row.message_id};
 	row_changes_add(out, &(struct row_change){.table = &once_table,
 				     .partition = key_once(arena, account, log->row.once_key),
 				     .key = key_kind_row(arena, 0),
@@ -177,11 +182,12 @@ struct error *derive_projections(struct op *op, struct account_id account,
 	if (!log->row.entry.len)
 		return NULL;
 	struct log_reader reader = log_entry_read(op, log->row.entry);
-	struct log_item item;
+	struct log_item item, append = {0};
 	while (log_reader_next(&reader, &item))
 		switch (item.kind) {
 		case LOG_APPEND:
 			derive_append(op, account, &item, log, out);
+			append = item;
 			break;
 		case LOG_FLAGS:
 			derive_flags(op, &item, log->modseq, out);
@@ -197,6 +203,8 @@ struct error *derive_projections(struct op *op, struct account_id account,
 		case LOG_METADATA:
 			break;
 		}
+	if (log->row.once_key.len && !reader.err)
+		derive_once(op, account, &append, log, out);
 	return reader.err;
 }
 

@@ -9,6 +9,7 @@
 #include "blob/blob_by_size.h"
 #include "mail/store/keywords.h"
 #include "schema/content.h"
+#include "mail/store/steps.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages that came to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Deliveries found to be done already");
@@ -30,9 +31,10 @@ struct append {
 	struct append_result *result;         /* of the first */
 	struct part *parts;
 	size_t part_count;
-	uint64_t begun_ns;          /* by clock_boottime_ns(): no content is older */
-	struct append_batch *batch; /* NULL: one message, in place of none */
-	struct once once;           /* as read before the commit */
+	uint64_t begun_ns;             /* by clock_boottime_ns(): no content is older */
+	const struct append_plan *own; /* NULL: all go to one mailbox */
+	struct append_batch *batch;    /* NULL: one message, in place of none */
+	struct once once;              /* as read before the commit */
 	bool has_once;
 	struct op_sent sent;   /* how the content's rows went out */
 	uint64_t once_applied; /* what was applied when the row was read: it tells of the log up to
@@ -94,7 +96,8 @@ static struct error *done_before(struct op *op, const struct append *append,
 	metric_add(&duplicates, 1);
 	if (row) {
 		TRY(plan_spread(op, plan, row));
-		return result_of_log(op, row, append->result);
+		append->result->was_done_before = true;
+		return append->own ? NULL : result_of_log(op, row, append->result);
 	}
 	*append->result = (struct append_result){.mailbox.uuid = append->once.mailbox_id,
 		.message.uuid = append->once.message_id,
@@ -105,10 +108,9 @@ static struct error *done_before(struct op *op, const struct append *append,
 	return NULL;
 }
 
-static struct error *target_of(struct op *op, const struct append *append, struct commit_plan *plan,
-	struct mailbox_id *ret_mailbox)
+static struct error *target_of(struct op *op, const struct append_request *request,
+	struct commit_plan *plan, struct mailbox_id *ret_mailbox)
 {
-	const struct append_request *request = append->request;
 	if (!ID_IS_NIL(request->mailbox)) {
 		*ret_mailbox = request->mailbox;
 		return NULL;
@@ -173,19 +175,57 @@ static struct error *plan_replaced(
 	return err;
 }
 
-static struct keyword_names all_keywords(struct op *op, const struct append *append)
+static struct keyword_names all_keywords(struct op *op, const struct part *parts, size_t part_count)
 {
 	struct keyword_names all = {0};
 	size_t count = 0;
-	for (size_t i = 0; i < append->part_count; i++)
-		count += append->parts[i].request->keyword_count;
+	for (size_t i = 0; i < part_count; i++)
+		count += parts[i].request->keyword_count;
 	if (!count)
 		return all;
 	all.names = ARENA_ARRAY(&op->arena, struct slice, count);
-	for (size_t i = 0; i < append->part_count; i++)
-		for (size_t k = 0; k < append->parts[i].request->keyword_count; k++)
-			all.names[all.count++] = append->parts[i].request->keywords[k];
+	for (size_t i = 0; i < part_count; i++)
+		for (size_t k = 0; k < parts[i].request->keyword_count; k++)
+			all.names[all.count++] = parts[i].request->keywords[k];
 	return all;
+}
+
+/* `count` messages from `first` on go to the mailbox that the first one names. */
+static struct error *plan_parts(
+	struct op *op, struct commit_plan *plan, struct append *append, size_t first, size_t count)
+{
+	struct mailbox_id mailbox;
+	const struct account_mailbox *before;
+	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
+	TRY(plan_live_mailbox(op, plan, mailbox, &before));
+	if (UINT32_MAX - before->uidnext < count)
+		return op_fail(op, ERR_LIMIT, "the mailbox has given out every UID");
+	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
+	if (pieces)
+		TRY(check_pieces(op, plan, pieces));
+	uint32_t first_uid = before->uidnext;
+	const struct keyword_names wanted = all_keywords(op, append->parts + first, count);
+	struct keyword_names slots;
+	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
+	struct buf entry = log_entry_begin(&op->arena);
+	/* First, so that what goes makes room for what comes. */
+	if (append->batch && append->batch->replaced_uid)
+		TRY(plan_replaced(op, append, plan, &entry));
+	for (size_t i = first; i < first + count; i++)
+		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
+	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
+	if (pieces)
+		plan_pieces(op, append->store, plan, pieces, mailbox, first_uid, count);
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+struct error *plan_append_step(struct op *op, struct commit_plan *plan, struct append *append,
+	size_t index, struct append_result *ret_result)
+{
+	TRY(plan_parts(op, plan, append, index, 1));
+	*ret_result = append->result[index];
+	return NULL;
 }
 
 static struct error *plan_append(struct op *op, struct commit_plan *plan, void *context)
@@ -196,31 +236,9 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 	TRY(look_for_earlier(op, append, plan, &is_done, &done));
 	if (is_done)
 		return done_before(op, append, plan, done);
-	struct mailbox_id mailbox;
-	const struct account_mailbox *before;
-	TRY(target_of(op, append, plan, &mailbox));
-	TRY(plan_live_mailbox(op, plan, mailbox, &before));
-	if (UINT32_MAX - before->uidnext < append->part_count)
-		return op_fail(op, ERR_LIMIT, "the mailbox has given out every UID");
-	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
-	if (pieces)
-		TRY(check_pieces(op, plan, pieces));
-	uint32_t first_uid = before->uidnext;
-	const struct keyword_names wanted = all_keywords(op, append);
-	struct keyword_names slots;
-	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
-	struct buf entry = log_entry_begin(&op->arena);
-	/* First, so that what goes makes room for what comes. */
-	if (append->batch && append->batch->replaced_uid)
-		TRY(plan_replaced(op, append, plan, &entry));
-	for (size_t i = 0; i < append->part_count; i++)
-		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
-	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
-	if (pieces)
-		plan_pieces(
-			op, append->store, plan, pieces, mailbox, first_uid, append->part_count);
-	plan_log(plan, buf_as_slice(&entry));
-	return NULL;
+	append->result->was_done_before = false;
+	return append->own ? append->own->plan(op, plan, append, append->own->context)
+			   : plan_parts(op, plan, append, 0, append->part_count);
 }
 
 static struct error *read_once(struct op *op, struct append *append)
@@ -261,29 +279,23 @@ static struct error *settle_earlier(struct op *op, struct append *append)
 }
 
 /* What refers to the content, and the summary: nothing of it is visible before the commit. */
-static void stage_rows(
-	struct op *op, const struct part *part, struct slice sha256, struct mutations *staged)
+static struct error *stage_rows(struct op *op, struct mail_store *store, const struct part *part,
+	struct slice sha256, struct mutations *staged)
 {
 	const struct append_request *request = part->request;
 	struct arena *arena = &op->arena;
 	uint64_t now_us = clock_realtime_us();
 	struct message_summary_columns columns = {.account_id = request->account.uuid,
-		.blob_id = part->message.blob_id.uuid,
 		.size = request->content.len,
-		.header_length = part->summary->header_length,
-		.envelope = part->summary->envelope,
-		.body = part->summary->body,
-		.bodystructure = part->summary->bodystructure,
-		.sent_at = (uint64_t)part->summary->sent_at,
 		.sha256 = sha256,
-		.smtp_envelope = request->smtp_envelope,
-		.format = SUMMARY_FORMAT,
-		.name_hash = part->summary->message_id_hash};
+		.smtp_envelope = request->smtp_envelope};
+	TRY(summary_to_columns(op, store, &part->message, part->summary, &columns));
 	mutations_put(staged, &message_table, key_id(arena, part->message.id.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY),
 		row_encode_in(arena, &message_summary_row, &columns), now_us);
 	put_message_name(
 		staged, request->account, part->message.id, columns.name_hash, op->id, now_us);
+	return NULL;
 }
 
 static struct slice digest_of(struct op *op, struct slice bytes)
@@ -435,7 +447,7 @@ static struct error *store_content(
 	struct error *err;
 	bool waits_elsewhere =
 		!is_stored(request) && blob_is_apart(store->blobs, part->message.blob_id);
-	stage_rows(op, part, sha256, staged);
+	TRY(stage_rows(op, append->store, part, sha256, staged));
 	if (request->shared)
 		TRY(stage_own_part(op, append, part, staged));
 	if (!engine_is_atomic(store->engine) && waits_elsewhere) {
@@ -553,7 +565,7 @@ static struct error *refuse_early(struct op *op, struct append *append)
 	for (size_t i = 0; i < append->part_count; i++)
 		size += request[i].content.len;
 	/* What is replaced makes room. */
-	if (size < BLOB_LARGE || (append->batch && append->batch->replaced_uid))
+	if (size < BLOB_LARGE || append->own || (append->batch && append->batch->replaced_uid))
 		return NULL;
 	TRY(mailbox_has_room(op, append->store, request->account, size, &has_room));
 	if (!has_room && request->once_key.len)
@@ -570,6 +582,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 	mutations_init(&staged, &op->arena);
 	struct commit_change change = {.plan = plan_append,
 		.context = append,
+		.is_promised = append->own != NULL,
 		.once_key = request->once_key,
 		.ledger_detail = undo_detail(op, append, false),
 		.content_put_ns = request->shared ? request->shared->made_ns : append->begun_ns};
@@ -578,7 +591,10 @@ static struct error *commit_append(struct op *op, struct append *append)
 	bool is_unused = true;
 	struct error *err = read_once_and_store(op, append, &staged);
 	if (!err) {
-		err = commit_run(op, append->store->commit, request->account, &change);
+		err = append->own
+			      ? commit_healed(op, append->store, request->account, &change,
+					append->own->rows_are_behind)
+			      : commit_run(op, append->store->commit, request->account, &change);
 		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
 	}
 	struct slice put = undo_detail(op, append, true);
@@ -684,6 +700,21 @@ struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 	batch->replaced_is_gone = false;
 	struct error *err = append_messages(op, &append);
 	note(op, &append, err);
+	return err;
+}
+
+struct error *append_with_plan(struct op *op, struct mail_store *store,
+	const struct append_plan *own, bool *ret_was_done_before)
+{
+	struct append append = {.store = store,
+		.request = own->requests,
+		.result = ARENA_ARRAY(&op->arena, struct append_result, own->count + 1),
+		.parts = ARENA_ARRAY(&op->arena, struct part, own->count + 1),
+		.part_count = own->count,
+		.own = own};
+	struct error *err = append_messages(op, &append);
+	note(op, &append, err);
+	*ret_was_done_before = !err && append.result->was_done_before;
 	return err;
 }
 

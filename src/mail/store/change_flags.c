@@ -2,6 +2,7 @@
 #include "mail/store/internal.h"
 
 #include "engine/reserve.h"
+#include "mail/store/steps.h"
 
 struct flagging {
 	struct mail_store *store;
@@ -197,6 +198,18 @@ static struct error *plan_flags(struct op *op, struct commit_plan *plan, void *c
 	TRY(plan_snapshot(op, f->store, plan, f->mailbox, &snapshot));
 	struct error *err = plan_on_snapshot(op, f, plan, snapshot);
 	snapshot_unref(snapshot);
+	return err;
+}
+
+struct error *plan_flags_step(struct op *op, const struct step_scope *scope, struct mail_step *step)
+{
+	struct flagging f = {.store = scope->store,
+		.mailbox = scope->mailbox,
+		.uids = scope->uids,
+		.change = &step->flags};
+	struct error *err = plan_flags(op, scope->plan, &f);
+	*scope->rows_are_behind = f.rows_are_behind;
+	step->flagged = (struct flag_result){f.changed, f.modified, f.modseq};
 	return err;
 }
 

@@ -4,6 +4,7 @@
 #include "mail/store/keywords.h"
 #include "engine/reserve.h"
 #include "mail/store/uidvalidity.h"
+#include "mail/store/steps.h"
 
 /* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
  * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
@@ -279,6 +280,18 @@ static struct copying copying_of(struct op *op, struct mail_store *store, struct
 		.wanted = *uids,
 		.result = ret_result,
 		.pieces = {.begun_us = clock_realtime_us(), .copied = {.arena = &op->arena}}};
+}
+
+struct error *plan_copy_step(struct op *op, const struct step_scope *scope, struct mail_step *step)
+{
+	struct copying c =
+		copying_of(op, scope->store, scope->mailbox, scope->uids, step->to, &step->copied);
+	c.is_move = step->kind == MAIL_MOVE;
+	struct error *err = plan_chunk(op, scope->plan, &c);
+	*scope->rows_are_behind = c.rows_are_behind;
+	if (!err && c.modseq)
+		add_result(op, &c);
+	return err;
 }
 
 struct error *mailbox_copy(struct op *op, struct mail_store *store, struct account_id account,

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "engine/reserve.h"
+#include "mail/store/steps.h"
 
 struct expunging {
 	struct mail_store *store;
@@ -134,6 +135,17 @@ static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void 
 	choose(op, e, snapshot);
 	struct error *err = uid_set_is_empty(&e->gone) ? NULL : plan_gone(op, e, plan, snapshot);
 	snapshot_unref(snapshot);
+	return err;
+}
+
+struct error *plan_expunge_step(
+	struct op *op, const struct step_scope *scope, struct mail_step *step)
+{
+	struct expunging e = {
+		.store = scope->store, .mailbox = scope->mailbox, .uids = scope->uids};
+	struct error *err = plan_expunge(op, scope->plan, &e);
+	*scope->rows_are_behind = e.rows_are_behind;
+	step->expunged = (struct expunge_result){e.gone, e.modseq};
 	return err;
 }
 

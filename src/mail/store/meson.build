@@ -10,6 +10,7 @@ sources += files(
   'expunged.c',
   'folder.c',
   'follow.c',
+  'held_content.c',
   'intents.c',
   'keywords.c',
   'lifecycle.c',
@@ -25,6 +26,7 @@ sources += files(
   'store.c',
   'subscriptions.c',
   'summary.c',
+  'transaction.c',
   'uidvalidity.c',
   'work.c',
 )
@@ -37,6 +39,7 @@ unit_tests += {
   'mailbox_inline': files('inline_test.c'),
   'mailbox_metadata': files('metadata_test.c'),
   'mailbox_shared': files('shared_test.c'),
+  'mailbox_transaction': files('transaction_test.c'),
   'mailbox_uncertain': files('uncertain_test.c'),
 }
 concurrent_tests += ['mailbox']

@@ -1,0 +1,46 @@
+/* Stores and releases content that no mailbox message owns. */
+
+#include "mail/store/held_content.h"
+
+#include "base/clock.h"
+#include "engine/reserve.h"
+#include "mail/store/internal.h"
+
+struct error *held_content_put(struct op *op, struct mail_store *store, struct slice content,
+	uint64_t until_us, struct mutations *rows, struct blob_id *ret_id)
+{
+	const struct content_hold hold = {.until_us = until_us};
+	const struct blob_id id = {uuid_v7()};
+	uint8_t digest[SHA256_SIZE];
+	sha256_of(content, digest);
+	TRY(blob_put(store->blobs, op, id, content, slice_of(digest, sizeof(digest)), NULL));
+	mutations_put(rows, &message_table, key_id(rows->arena, id.uuid),
+		key_kind_row(rows->arena, MESSAGE_HOLD),
+		row_encode_in(rows->arena, &content_hold_row, &hold), blob_put_us(id));
+	*ret_id = id;
+	return NULL;
+}
+
+struct error *held_content_release(struct op *op, struct mail_store *store, struct blob_id id)
+{
+	USE_DISK_RESERVE(op);
+	struct mutations rows;
+	TRY(blob_remove(store->blobs, op, id));
+	mutations_init(&rows, &op->arena);
+	mutations_delete(&rows, &message_table, key_id(&op->arena, id.uuid),
+		key_kind_row(&op->arena, MESSAGE_HOLD),
+		MAX_OF(clock_realtime_us(), blob_put_us(id)));
+	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
+}
+
+struct error *content_is_held(
+	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held)
+{
+	struct engine_row row;
+	struct content_hold hold;
+	TRY(engine_get(engine, op, &message_table, key_id(&op->arena, id.uuid),
+		key_kind_row(&op->arena, MESSAGE_HOLD), READ_NORMAL, ret_is_held, &row));
+	if (*ret_is_held && !row.is_damaged && !row_decode(op, &content_hold_row, row.value, &hold))
+		*ret_is_held = !hold.until_us || clock_realtime_us() < hold.until_us;
+	return NULL;
+}

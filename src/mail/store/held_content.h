@@ -1,0 +1,21 @@
+#pragma once
+
+/* Content that belongs to something other than a mailbox message, such as queued mail or an upload.
+ * A hold keeps orphan collection away from it. The owner shares it with nobody: delivering it to a
+ * mailbox stores it again. */
+
+#include "mail/store/store.h"
+
+/* Stores the content durably, and adds its hold to `rows`. The owner must write those, with its own
+ * rows, within an hour; until then the grace period protects the content. If they are never
+ * written, the content is an orphan. So it is after `until_us`, unless that is 0. */
+MUST_CHECK struct error *held_content_put(struct op *op, struct mail_store *store,
+	struct slice content, uint64_t until_us, struct mutations *rows, struct blob_id *ret_id);
+
+/* Removes the content, then its hold. It can be repeated. */
+MUST_CHECK struct error *held_content_release(
+	struct op *op, struct mail_store *store, struct blob_id id);
+
+/* A damaged hold counts as one without an end. */
+MUST_CHECK struct error *content_is_held(
+	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);

@@ -1,0 +1,41 @@
+#pragma once
+
+/* The operations of mail/store as steps of one commit, for transaction.c. Each plans at most
+ * CHUNK_OF_MESSAGES messages. */
+
+#include "mail/store/internal.h"
+#include "mail/store/transaction.h"
+
+struct step_scope {
+	struct mail_store *store;
+	struct commit_plan *plan;
+	struct mailbox_id mailbox;
+	const struct uid_set *uids;
+	bool *rows_are_behind; /* see commit_healed() */
+};
+
+MUST_CHECK struct error *plan_flags_step(
+	struct op *op, const struct step_scope *scope, struct mail_step *step);
+MUST_CHECK struct error *plan_copy_step(
+	struct op *op, const struct step_scope *scope, struct mail_step *step);
+MUST_CHECK struct error *plan_expunge_step(
+	struct op *op, const struct step_scope *scope, struct mail_step *step);
+
+/* A commit with new messages whose plan is the caller's. append.c stores their content, checks the
+ * idempotency key, and cleans up after a failure. */
+struct append;
+struct append_plan {
+	const struct append_request
+		*requests; /* the first has the account and the key, even if unused */
+	size_t count;
+	struct error *(*plan)(
+		struct op *op, struct commit_plan *plan, struct append *append, void *context);
+	void *context;
+	const bool *rows_are_behind;
+};
+MUST_CHECK struct error *append_with_plan(struct op *op, struct mail_store *store,
+	const struct append_plan *own, bool *ret_was_done_before);
+
+/* Plans the append of request `index`. */
+MUST_CHECK struct error *plan_append_step(struct op *op, struct commit_plan *plan,
+	struct append *append, size_t index, struct append_result *ret_result);

@@ -1,0 +1,79 @@
+/* Plans the steps of a transaction one after the other within one change. */
+
+#include "mail/store/steps.h"
+
+struct transacting {
+	struct mail_store *store;
+	struct mail_transaction *transaction;
+	bool rows_are_behind;
+};
+
+static struct error *plan_step(
+	struct op *op, struct commit_plan *plan, struct transacting *t, struct mail_step *step)
+{
+	struct uid_set appended = {.arena = &op->arena};
+	struct step_scope scope = {t->store, plan, step->mailbox, step->uids, &t->rows_are_behind};
+	if (step->of_append) {
+		uid_set_add(&appended, step->of_append->appended.uid);
+		scope.mailbox = step->of_append->appended.mailbox;
+		scope.uids = &appended;
+	}
+	if (step->kind == MAIL_CHANGE_FLAGS)
+		return plan_flags_step(op, &scope, step);
+	return step->kind == MAIL_EXPUNGE ? plan_expunge_step(op, &scope, step)
+					  : plan_copy_step(op, &scope, step);
+}
+
+static struct error *plan_steps(
+	struct op *op, struct commit_plan *plan, struct append *append, void *context)
+{
+	struct transacting *t = context;
+	size_t appends = 0;
+	for (size_t i = 0; i < t->transaction->count; i++) {
+		struct mail_step *step = &t->transaction->steps[i];
+		if (i)
+			plan_next_step(plan);
+		TRY(step->kind == MAIL_APPEND
+				? plan_append_step(op, plan, append, appends++, &step->appended)
+				: plan_step(op, plan, t, step));
+	}
+	return NULL;
+}
+
+static struct error *check_steps(struct op *op, const struct mail_transaction *transaction)
+{
+	uint64_t messages = 0;
+	for (size_t i = 0; i < transaction->count; i++) {
+		const struct mail_step *step = &transaction->steps[i];
+		const struct mail_step *source = step->of_append;
+		if (source && (source < transaction->steps || source >= step ||
+				      source->kind != MAIL_APPEND))
+			return op_fail(op, ERR_INVALID, "a step refers to no earlier append");
+		messages += step->kind == MAIL_APPEND || source ? 1 : uid_set_size(step->uids);
+	}
+	if (transaction->count > TRANSACTION_STEPS_MAX || messages > CHUNK_OF_MESSAGES)
+		return op_fail(op, ERR_LIMIT, "one commit takes at most %d steps on %d messages",
+			TRANSACTION_STEPS_MAX, CHUNK_OF_MESSAGES);
+	return NULL;
+}
+
+struct error *mailbox_transact(
+	struct op *op, struct mail_store *store, struct mail_transaction *transaction)
+{
+	TRY(check_steps(op, transaction));
+	struct transacting t = {.store = store, .transaction = transaction};
+	struct append_request *requests =
+		ARENA_ARRAY(&op->arena, struct append_request, transaction->count + 1);
+	struct append_plan own = {.requests = requests,
+		.plan = plan_steps,
+		.context = &t,
+		.rows_are_behind = &t.rows_are_behind};
+	for (size_t i = 0; i < transaction->count; i++)
+		if (transaction->steps[i].kind == MAIL_APPEND)
+			requests[own.count++] = transaction->steps[i].append;
+	for (size_t i = 0; i <= own.count; i++) {
+		requests[i].account = transaction->account;
+		requests[i].once_key = transaction->once_key;
+	}
+	return append_with_plan(op, store, &own, &transaction->was_done_before);
+}

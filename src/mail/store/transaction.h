@@ -1,0 +1,46 @@
+#pragma once
+
+/* Several operations on one account as one commit: appends to several folders, flag changes,
+ * copies, moves and expunges. All of them happen or none, and one idempotency key covers them all.
+ */
+
+#include "mail/store/mailbox.h"
+
+#define TRANSACTION_STEPS_MAX 100
+
+enum mail_step_kind { MAIL_APPEND, MAIL_CHANGE_FLAGS, MAIL_COPY, MAIL_MOVE, MAIL_EXPUNGE };
+
+/* Steps run in order, and each sees what the earlier ones did. */
+struct mail_step {
+	enum mail_step_kind kind;
+	struct append_request append; /* MAIL_APPEND; its account and key are ignored */
+
+	/* The other kinds work on these messages. UIDs that are gone are skipped. */
+	struct mailbox_id mailbox;
+	const struct uid_set *uids;
+	/* Instead of the two above: the message that this earlier step appends. Copying it is how
+	 * one message goes into several folders and is stored once. */
+	const struct mail_step *of_append;
+	struct flag_change flags; /* MAIL_CHANGE_FLAGS */
+	struct mailbox_id to;     /* MAIL_COPY, MAIL_MOVE */
+
+	/* Results, by kind. They are not filled in for a repeated transaction. */
+	struct append_result appended;
+	struct flag_result flagged;
+	struct copy_result copied;
+	struct expunge_result expunged;
+};
+
+struct mail_transaction {
+	struct account_id account;
+	struct slice
+		once_key; /* ONCE_KEY_SIZE bytes, or empty; used up only if something changes */
+	struct mail_step *steps;
+	size_t count;
+	bool was_done_before; /* result: the key was seen, and nothing was changed now */
+};
+
+/* Fails as the single operations do. ERR_LIMIT also means that it is too large for one commit: the
+ * steps may work on 1,000 messages in all. */
+MUST_CHECK struct error *mailbox_transact(
+	struct op *op, struct mail_store *store, struct mail_transaction *transaction);
