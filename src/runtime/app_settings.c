@@ -23,6 +23,8 @@ const struct setting app_settings[] = {
 		"For tests: the clock is ahead of the host's by this."},
 	{"tests.clock_behind", SETTING_DURATION, &app_config.clock_behind_ms, "0 ms", 0, 3600000, NULL, true,
 		"For tests: the clock is behind the host's by this."},
+	{"tests.feature_level", SETTING_NUMBER, &app_config.feature_level, "0", 0, 1000, NULL, false,
+		"For tests: the feature level that the node claims to support."},
 };
 const size_t app_setting_count = ARRAY_SIZE(app_settings);
 /* clang-format on */

@@ -4,6 +4,7 @@ sources += files(
   'content.c',
   'data_directory.c',
   'event_bus.c',
+  'feature_gate.c',
   'listeners.c',
   'neighbours.c',
   'privileges.c',

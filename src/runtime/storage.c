@@ -1,6 +1,7 @@
 #include "runtime/storage.h"
 
 #include "runtime/content.h"
+#include "runtime/feature_gate.h"
 #include "runtime/search_index.h"
 #include "runtime/storage_monitor.h"
 #include "runtime/storage_private.h"
@@ -167,6 +168,9 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 		TRY(storage_wait_for_cassandra(op, data, storage, is_told_to_stop));
 	else
 		TRY(open_rows(op, data, owner, storage));
+	storage->owner = owner;
+	TRY(data_directory_node_id(op, data, &storage->node));
+	TRY(feature_gate_pass(op, storage->engine, storage->node));
 	TRY(open_mail(op, data, storage));
 	TRY(content_claim(op, &storage->content));
 	TRY(open_checkpoints(op, data, storage));

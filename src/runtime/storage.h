@@ -28,6 +28,8 @@ struct storage {
 	struct engine *engine;
 	const char *folder;     /* the data directory */
 	const char *datacenter; /* NULL: the engine knows none */
+	struct uuid node;
+	struct rocksdb_owner owner; /* is told when the node must stop */
 	struct ledger *ledger;
 	struct blob_store *blobs;
 	struct content_source content;

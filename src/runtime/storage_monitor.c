@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 
+#include "runtime/feature_gate.h"
 #include "runtime/storage.h"
 #include "base/clock.h"
 #include "base/health.h"
+#include "base/log.h"
 #include "mail/gc/orphan_guard.h"
 
 HEALTH_SIGNAL(rows_fail, 3, "the row store cannot be read");
@@ -32,12 +34,26 @@ struct storage_monitor {
 	_Atomic bool is_stopping; /* set under the lock */
 };
 
+/* A node that was away for so long that the others enabled a level beyond it must stop. */
+static void check_feature_level(struct storage *storage)
+{
+	AUTO_OP(op, "rows probe");
+	struct error *err = feature_gate_pass(&op, storage->engine, storage->node);
+	if (!err)
+		return;
+	log_error(&op, "release-too-old", FIELD_ERROR(&op, err));
+	if (storage->owner.engine_failed)
+		storage->owner.engine_failed(storage->owner.context, err->message);
+}
+
 static bool probe_rows(struct storage *storage)
 {
 	AUTO_OP(op, "rows probe");
 	op.deadline_ns = clock_monotonic_ns() + ROWS_TIMEOUT_NS;
 	struct error *err = orphan_guard_refresh(&op, storage->engine);
 	health_record(&rows_fail, &op, err);
+	if (!err)
+		check_feature_level(storage);
 	return !err;
 }
 

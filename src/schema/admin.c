@@ -1,6 +1,7 @@
 /* Columns, tables and keys of schema/admin.h. */
 
 #include "schema/admin.h"
+#include "schema/features.h"
 #include "schema/installation.h"
 
 /* clang-format off */
@@ -47,6 +48,13 @@ ROW(installation_row, installation,
 ROW(orphan_alarm_row, orphan_alarm,
 	COLUMN(orphan_alarm, objects, COLUMN_U64),
 	COLUMN(orphan_alarm, orphaned, COLUMN_U64));
+
+ROW(feature_enabled_row, feature_enabled,
+	COLUMN(feature_enabled, since_us, COLUMN_U64));
+
+ROW(feature_node_row, feature_node,
+	COLUMN(feature_node, supported, COLUMN_U32),
+	COLUMN(feature_node, seen_us, COLUMN_U64));
 /* clang-format on */
 
 const struct table task_table = {
@@ -54,10 +62,12 @@ const struct table task_table = {
 	.id = 19,
 	.kind = TABLE_CAS,
 	.partition = {{"shard", KEY_U8}, {"data_center", KEY_BYTES}},
-	.row_key = {{{"task_id", KEY_UUID}}, [INSTALLATION_ID] = {{"installation_id", KEY_UUID}}},
+	.row_key = {{{"task_id", KEY_UUID}}, [INSTALLATION_ID] = {{"installation_id", KEY_UUID}},
+		[FEATURE_ENABLED] = {{"level", KEY_U32}}, [FEATURE_NODE] = {{"node_id", KEY_UUID}}},
 	.static_row = &task_list_row,
 	.rows = {&task_row, [INSTALLATION_ID] = &installation_row,
-		[INSTALLATION_ORPHANS] = &orphan_alarm_row},
+		[INSTALLATION_ORPHANS] = &orphan_alarm_row,
+		[FEATURE_ENABLED] = &feature_enabled_row, [FEATURE_NODE] = &feature_node_row},
 	.condition_columns = 1,
 	.no_read_repair = true,
 };
