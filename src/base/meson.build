@@ -5,6 +5,7 @@ sources += files(
   'clock.c',
   'digest.c',
   'due_queue.c',
+  'escape.c',
   'hash_map.c',
   'health.c',
   'log.c',

@@ -9,6 +9,7 @@
 
 #include "base/arena.h"
 #include "base/clock.h"
+#include "base/escape.h"
 
 static json_t *field_at(json_t *item, const char *path)
 {
@@ -82,10 +83,15 @@ static const char *value_text(struct arena *arena, json_t *value, int kind)
 
 static void add_cell(struct libscols_line *line, size_t at, const char *text)
 {
-	if (scols_line_set_data(line, at, text)) {
+	struct arena arena;
+	arena_init(&arena);
+	struct buf escaped = buf_in(&arena);
+	escape_text(&escaped, slice_from_cstr(text), "");
+	if (scols_line_set_data(line, at, arena_cstr(&arena, buf_as_slice(&escaped)))) {
 		fputs("holdfastctl: out of memory\n", stderr);
 		abort();
 	}
+	arena_done(&arena);
 }
 
 static struct libscols_table *table_new(bool has_titles)
