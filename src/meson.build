@@ -82,6 +82,7 @@ holdfastd_sources = files(
   'holdfastd/storage_work.c',
 )
 holdfastctl_sources = files(
+  'holdfastctl/completion.c',
   'holdfastctl/ctl.c',
   'holdfastctl/ctl_backup.c',
   'holdfastctl/ctl_client.c',
@@ -98,6 +99,8 @@ holdfastctl_sources = files(
   'holdfastctl/ctl_table.c',
   'holdfastctl/ctl_users.c',
   'holdfastctl/ctl_vault.c',
+  'holdfastctl/help.c',
+  'holdfastctl/help_text.c',
   'holdfastctl/import.c',
 )
 

@@ -32,9 +32,9 @@ def test_options_stand_anywhere_and_the_settings_say_where_the_data_is(shared_se
     [
         (["user", "add"], 64, "usage: holdfastctl user add ADDRESS"),
         (["alias", "list", "a", "b"], 64, "usage: holdfastctl alias list [DOMAIN]"),
-        (["nonsense"], 64, 'holdfastctl: there is no command "nonsense"'),
-        (["--nonsense", "status"], 64, 'holdfastctl: there is no option "--nonsense"'),
-        (["status", "--data"], 64, "holdfastctl: --data wants a value"),
+        (["nonsense"], 64, 'holdfastctl: unknown command "nonsense"'),
+        (["--nonsense", "status"], 64, 'holdfastctl: unknown option "--nonsense"'),
+        (["status", "--data"], 64, "holdfastctl: --data requires a value"),
         (["status", "--data", "/nonexistent"], 69, "holdfastctl: no server runs here: /nonexistent/control"),
         (["backup", "DIR/backup", "--data", "/nonexistent"], 69, "holdfastctl: no server runs here"),
         (["backup", "DIR/none/backup", "--data", "/nonexistent"], 1, "holdfastctl: cannot make "),
@@ -103,9 +103,5 @@ def test_the_manual_has_every_command():
         for bold in re.findall(r"\*([a-z][a-z -]*)\*", line):
             noun = bold.split()[0] if " " in bold or not noun else noun
             described |= {bold, f"{noun} {bold}"}
-    wanted = set()
-    for line in run("--help").stdout.splitlines():
-        if re.match(r"  \w", line):
-            words = re.match(r"  ([a-z-]+)(?: ([a-z|-]+)\b)?", line)
-            wanted |= {f"{words[1]} {verb}" if verb else words[1] for verb in (words[2] or "").split("|")}
+    wanted = set(re.findall(r"^holdfastctl ([a-z-]+(?: [a-z]+(?= |$))?)", run("help", "all").stdout, re.M))
     assert len(wanted) > 50 and wanted - described == set()

@@ -7,6 +7,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "holdfastctl/completion.h"
 #include "holdfastctl/ctl_backup.h"
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_export.h"
@@ -19,12 +20,15 @@
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/ctl_users.h"
 #include "holdfastctl/ctl_vault.h"
+#include "holdfastctl/help.h"
 #include "runtime/all_settings.h"
 #include "base/buf.h"
 #include "base/clock.h"
 
 struct ctl {
 	struct op op;
+	bool wants_help;
+	bool wants_version;
 	const char *socket_path;
 	const char *config_path; /* of the server; NULL: the usual one */
 	bool wants_json;
@@ -35,8 +39,7 @@ struct ctl {
 
 struct ctl_command {
 	const char *noun, *verb; /* verb NULL: the noun is the whole command */
-	const char *usage;       /* of the arguments */
-	int min, max;            /* how many there may be; max -1: any number */
+	int min, max;            /* how many arguments there may be; max -1: any number */
 	const char *method;
 	const char *path;     /* as its route has it; "{…}": the next argument, encoded */
 	const char *argument; /* sent behind '?' with what stands next, if there is any */
@@ -56,7 +59,8 @@ static json_t *quota_body(struct ctl *ctl)
 	uint64_t count;
 	if (!slice_parse_u64(slice_from_cstr(ctl->arguments[1]), &bytes) ||
 		!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &count)) {
-		fputs("holdfastctl: bytes and count are whole numbers, 0 for none\n", stderr);
+		fputs("holdfastctl: BYTES and MESSAGES must be integers (0 for no limit)\n",
+			stderr);
 		exit(EX_USAGE);
 	}
 	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
@@ -103,7 +107,7 @@ static json_t *token_body(struct ctl *ctl)
 	uint64_t days = 0;
 	if (ctl->argument_count > 2 &&
 		!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &days)) {
-		fputs("holdfastctl: days are a whole number, 0 for no end\n", stderr);
+		fputs("holdfastctl: DAYS must be an integer (0 for no expiry)\n", stderr);
 		exit(EX_USAGE);
 	}
 	if (days)
@@ -210,129 +214,76 @@ static const struct ctl_column renewal_columns[] = {{"ACCOUNT", "account", CTL_T
 
 /* clang-format off */
 static const struct ctl_command commands[] = {
-	{"status", NULL, "", 0, 0, "GET", "v1/status", NULL, NULL, NULL, NULL},
-	{"alive", NULL, "", 0, 0, "GET", "health", NULL, NULL, NULL, NULL},
-	{"openapi", NULL, "", 0, 0, "GET", "openapi.json", NULL, NULL, NULL, NULL},
-	{"health", NULL, "", 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
-	{"overview", NULL, "", 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
-	{"history", NULL, "[MINUTES]", 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
-	{"ready", NULL, "", 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
-	{"metrics", NULL, "", 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
-	{"uncertain", "list", "", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
-	{"uncertain", "show", "OPERATION", 1, 1, "GET", "v1/uncertain/{operation}", NULL, NULL, NULL, NULL},
-	{"uncertain", "resolve", "OPERATION", 1, 1, "POST", "v1/uncertain/{operation}/resolve", NULL, NULL, NULL, NULL},
-	{"consistency", "status", "", 0, 0, "GET", "v1/consistency", NULL, NULL, "levels", level_columns},
-	{"consistency", "pin", "read|write|delete primary|fallback", 2, 2, "PUT", "v1/consistency/{kind}/pin", NULL, level_body, NULL, NULL},
-	{"consistency", "release", "read|write|delete", 1, 1, "DELETE", "v1/consistency/{kind}/pin", NULL, NULL, NULL, NULL},
-	{"nodes", NULL, "", 0, 0, "GET", "v1/nodes", NULL, NULL, "nodes", node_columns},
-	{"blobs", "audit", "", 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
-	{"blobs", "tidy", "", 0, 0, "POST", "v1/blobs/tidy", NULL, NULL, NULL, NULL},
-	{"audit", NULL, "", 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
-	{"domain", "list", "", 0, 0, "GET", "v1/domains", NULL, NULL, "domains", domain_columns},
-	{"domain", "show", "DOMAIN", 1, 1, "GET", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
-	{"domain", "add", "DOMAIN", 1, 1, "POST", "v1/domains", NULL, name_body, NULL, NULL},
-	{"domain", "remove", "DOMAIN", 1, 1, "DELETE", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
-	{"domain", "quota", "DOMAIN BYTES MESSAGES", 3, 3, "PUT", "v1/domains/{domain}/quota", NULL, quota_body, NULL, NULL},
-	{"user", "list", "[DOMAIN]", 0, 1, "GET", "v1/users", "domain", NULL, "users", user_columns},
-	{"user", "show", "ADDRESS", 1, 1, "GET", "v1/users/{address}", NULL, NULL, NULL, NULL},
-	{"user", "add", "ADDRESS  (password on standard input)", 1, 1, "POST", "v1/users", NULL, new_user_body, NULL, NULL},
-	{"user", "remove", "ADDRESS", 1, 1, "DELETE", "v1/users/{address}", NULL, NULL, NULL, NULL},
-	{"user", "password", "ADDRESS  (password on standard input)", 1, 1, "PUT", "v1/users/{address}/password", NULL, password_body, NULL, NULL},
-	{"user", "quota", "ADDRESS BYTES MESSAGES", 3, 3, "PUT", "v1/users/{address}/quota", NULL, quota_body, NULL, NULL},
-	{"user", "solve", "ADDRESS", 1, 1, "POST", "v1/users/{address}/solve", NULL, NULL, NULL, NULL},
-	{"user", "enable", "ADDRESS", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, enable_body, NULL, NULL},
-	{"user", "disable", "ADDRESS", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, disable_body, NULL, NULL},
-	{"folder", "list", "ADDRESS", 1, 1, "GET", "v1/users/{address}/folders", NULL, NULL, "folders", folder_columns},
-	{"folder", "add", "ADDRESS PATH", 2, 2, "POST", "v1/users/{address}/folders", NULL, path_body, NULL, NULL},
-	{"folder", "remove", "ADDRESS PATH", 2, 2, "DELETE", "v1/users/{address}/folders", "path", NULL, NULL, NULL},
-	{"trace", NULL, "MESSAGE-ID [ADDRESS]", 1, 2, "GET", "v1/trace/{id}", "address", NULL, "steps", step_columns},
-	{"token", "list", "", 0, 0, "GET", "v1/tokens", NULL, NULL, "tokens", token_columns},
-	{"token", "create", "NAME read|operate|admin [DAYS [DOMAIN]]", 2, 4, "POST", "v1/tokens", NULL, token_body, NULL, NULL},
-	{"token", "revoke", "TOKEN", 1, 1, "DELETE", "v1/tokens/{token}", NULL, NULL, NULL, NULL},
-	{"session", "list", "[ADDRESS]", 0, 1, "GET", "v1/sessions", "address", NULL, "sessions", session_columns},
-	{"session", "disconnect", "SESSION", 1, 1, "DELETE", "v1/sessions/{session}", NULL, NULL, NULL, NULL},
-	{"index", "status", "ADDRESS", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
-	{"index", "rebuild", "ADDRESS", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
-	{"import", "forget", "ADDRESS", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
-	{"task", "kinds", "", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},
-	{"task", "submit", "KIND [SUBJECT|all [ROWS-IN-A-SECOND]]", 1, 3, "POST", "v1/tasks", NULL, task_body, NULL, NULL},
-	{"task", "list", "", 0, 0, "GET", "v1/tasks", NULL, NULL, "tasks", task_columns},
-	{"task", "show", "TASK", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL},
-	{"task", "await", "TASK", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL, true},
-	{"task", "cancel", "TASK", 1, 1, "POST", "v1/tasks/{task}/cancel", NULL, NULL, NULL, NULL},
-	{"consumer", "list", "", 0, 0, "GET", "v1/consumers", NULL, NULL, "consumers", consumer_columns},
-	{"usage", NULL, "[DOMAIN]", 0, 1, "GET", "v1/usage", "domain", NULL, "domains", usage_columns},
-	{"checkpoint", "list", "", 0, 0, "GET", "v1/checkpoints", NULL, NULL, "checkpoints", checkpoint_columns},
-	{"checkpoint", "take", "", 0, 0, "POST", "v1/checkpoints", NULL, NULL, NULL, NULL},
-	{"checkpoint", "drop", "CHECKPOINT", 1, 1, "DELETE", "v1/checkpoints/{checkpoint}", NULL, NULL, NULL, NULL},
-	{"uidvalidity", "renew", "", 0, 0, "POST", "v1/uidvalidity/renew", NULL, NULL, "accounts", renewal_columns},
-	{"uidvalidity", "renew", "ADDRESS", 1, 1, "POST", "v1/users/{address}/uidvalidity/renew", NULL, NULL, NULL, NULL},
-	{"compact", NULL, "", 0, 0, "POST", "v1/compact", NULL, NULL, NULL, NULL},
-	{"bus", "status", "", 0, 0, "GET", "v1/bus", NULL, NULL, NULL, NULL},
-	{"alias", "list", "[DOMAIN]", 0, 1, "GET", "v1/aliases", "domain", NULL, "aliases", alias_columns},
-	{"alias", "show", "ADDRESS", 1, 1, "GET", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
-	{"alias", "set", "ADDRESS TARGET...", 2, -1, "PUT", "v1/aliases/{address}", NULL, targets_body, NULL, NULL, false, true},
-	{"alias", "remove", "ADDRESS", 1, 1, "DELETE", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
+	{"status", NULL, 0, 0, "GET", "v1/status", NULL, NULL, NULL, NULL},
+	{"alive", NULL, 0, 0, "GET", "health", NULL, NULL, NULL, NULL},
+	{"openapi", NULL, 0, 0, "GET", "openapi.json", NULL, NULL, NULL, NULL},
+	{"health", NULL, 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
+	{"overview", NULL, 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
+	{"history", NULL, 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
+	{"ready", NULL, 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
+	{"metrics", NULL, 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
+	{"uncertain", "list", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
+	{"uncertain", "show", 1, 1, "GET", "v1/uncertain/{operation}", NULL, NULL, NULL, NULL},
+	{"uncertain", "resolve", 1, 1, "POST", "v1/uncertain/{operation}/resolve", NULL, NULL, NULL, NULL},
+	{"consistency", "status", 0, 0, "GET", "v1/consistency", NULL, NULL, "levels", level_columns},
+	{"consistency", "pin", 2, 2, "PUT", "v1/consistency/{kind}/pin", NULL, level_body, NULL, NULL},
+	{"consistency", "release", 1, 1, "DELETE", "v1/consistency/{kind}/pin", NULL, NULL, NULL, NULL},
+	{"nodes", NULL, 0, 0, "GET", "v1/nodes", NULL, NULL, "nodes", node_columns},
+	{"blobs", "audit", 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
+	{"blobs", "tidy", 0, 0, "POST", "v1/blobs/tidy", NULL, NULL, NULL, NULL},
+	{"audit", NULL, 0, 0, "GET", "v1/blobs", NULL, NULL, NULL, NULL},
+	{"domain", "list", 0, 0, "GET", "v1/domains", NULL, NULL, "domains", domain_columns},
+	{"domain", "show", 1, 1, "GET", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
+	{"domain", "add", 1, 1, "POST", "v1/domains", NULL, name_body, NULL, NULL},
+	{"domain", "remove", 1, 1, "DELETE", "v1/domains/{domain}", NULL, NULL, NULL, NULL},
+	{"domain", "quota", 3, 3, "PUT", "v1/domains/{domain}/quota", NULL, quota_body, NULL, NULL},
+	{"user", "list", 0, 1, "GET", "v1/users", "domain", NULL, "users", user_columns},
+	{"user", "show", 1, 1, "GET", "v1/users/{address}", NULL, NULL, NULL, NULL},
+	{"user", "add", 1, 1, "POST", "v1/users", NULL, new_user_body, NULL, NULL},
+	{"user", "remove", 1, 1, "DELETE", "v1/users/{address}", NULL, NULL, NULL, NULL},
+	{"user", "password", 1, 1, "PUT", "v1/users/{address}/password", NULL, password_body, NULL, NULL},
+	{"user", "quota", 3, 3, "PUT", "v1/users/{address}/quota", NULL, quota_body, NULL, NULL},
+	{"user", "solve", 1, 1, "POST", "v1/users/{address}/solve", NULL, NULL, NULL, NULL},
+	{"user", "enable", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, enable_body, NULL, NULL},
+	{"user", "disable", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, disable_body, NULL, NULL},
+	{"folder", "list", 1, 1, "GET", "v1/users/{address}/folders", NULL, NULL, "folders", folder_columns},
+	{"folder", "add", 2, 2, "POST", "v1/users/{address}/folders", NULL, path_body, NULL, NULL},
+	{"folder", "remove", 2, 2, "DELETE", "v1/users/{address}/folders", "path", NULL, NULL, NULL},
+	{"trace", NULL, 1, 2, "GET", "v1/trace/{id}", "address", NULL, "steps", step_columns},
+	{"token", "list", 0, 0, "GET", "v1/tokens", NULL, NULL, "tokens", token_columns},
+	{"token", "create", 2, 4, "POST", "v1/tokens", NULL, token_body, NULL, NULL},
+	{"token", "revoke", 1, 1, "DELETE", "v1/tokens/{token}", NULL, NULL, NULL, NULL},
+	{"session", "list", 0, 1, "GET", "v1/sessions", "address", NULL, "sessions", session_columns},
+	{"session", "disconnect", 1, 1, "DELETE", "v1/sessions/{session}", NULL, NULL, NULL, NULL},
+	{"index", "status", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
+	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
+	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"task", "kinds", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},
+	{"task", "submit", 1, 3, "POST", "v1/tasks", NULL, task_body, NULL, NULL},
+	{"task", "list", 0, 0, "GET", "v1/tasks", NULL, NULL, "tasks", task_columns},
+	{"task", "show", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL},
+	{"task", "await", 1, 1, "GET", "v1/tasks/{task}", NULL, NULL, NULL, NULL, true},
+	{"task", "cancel", 1, 1, "POST", "v1/tasks/{task}/cancel", NULL, NULL, NULL, NULL},
+	{"consumer", "list", 0, 0, "GET", "v1/consumers", NULL, NULL, "consumers", consumer_columns},
+	{"usage", NULL, 0, 1, "GET", "v1/usage", "domain", NULL, "domains", usage_columns},
+	{"checkpoint", "list", 0, 0, "GET", "v1/checkpoints", NULL, NULL, "checkpoints", checkpoint_columns},
+	{"checkpoint", "take", 0, 0, "POST", "v1/checkpoints", NULL, NULL, NULL, NULL},
+	{"checkpoint", "drop", 1, 1, "DELETE", "v1/checkpoints/{checkpoint}", NULL, NULL, NULL, NULL},
+	{"uidvalidity", "renew", 0, 0, "POST", "v1/uidvalidity/renew", NULL, NULL, "accounts", renewal_columns},
+	{"uidvalidity", "renew", 1, 1, "POST", "v1/users/{address}/uidvalidity/renew", NULL, NULL, NULL, NULL},
+	{"compact", NULL, 0, 0, "POST", "v1/compact", NULL, NULL, NULL, NULL},
+	{"bus", "status", 0, 0, "GET", "v1/bus", NULL, NULL, NULL, NULL},
+	{"alias", "list", 0, 1, "GET", "v1/aliases", "domain", NULL, "aliases", alias_columns},
+	{"alias", "show", 1, 1, "GET", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
+	{"alias", "set", 2, -1, "PUT", "v1/aliases/{address}", NULL, targets_body, NULL, NULL, false, true},
+	{"alias", "remove", 1, 1, "DELETE", "v1/aliases/{address}", NULL, NULL, NULL, NULL},
 };
 /* clang-format on */
-
-static void print_command(FILE *out, const char *before, const struct ctl_command *command)
-{
-	fprintf(out, "%s%s%s%s %s\n", before, command->noun, command->verb ? " " : "",
-		command->verb ? command->verb : "", command->usage);
-}
-
-static NORETURN void print_usage(FILE *out, int code)
-{
-	fputs("holdfastctl [--data DIR | --socket PATH | --config FILE] [--json] COMMAND\n", out);
-	fputs("  schema create|check|upgrade\n", out);
-	fputs("  requests\n", out);
-	for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
-		print_command(out, "  ", &commands[i]);
-	for (size_t i = 0; ctl_users_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_users_usage[i]);
-	for (size_t i = 0; ctl_vault_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_vault_usage[i]);
-	for (size_t i = 0; ctl_letters_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_letters_usage[i]);
-	for (size_t i = 0; ctl_backup_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_backup_usage[i]);
-	for (size_t i = 0; ctl_salvage_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_salvage_usage[i]);
-	for (size_t i = 0; ctl_import_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_import_usage[i]);
-	for (size_t i = 0; ctl_import_imap_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_import_imap_usage[i]);
-	for (size_t i = 0; ctl_export_usage[i]; i++)
-		fprintf(out, "  %s\n", ctl_export_usage[i]);
-	exit(code);
-}
 
 static bool is_called(const struct ctl_command *command, char **words, int count)
 {
 	return strcmp(words[0], command->noun) == 0 &&
 	       (!command->verb || (count > 1 && strcmp(words[1], command->verb) == 0));
-}
-
-/* Says how the command is meant, or those that begin like it. */
-static NORETURN void print_near(char **words, int count)
-{
-	bool has_one = false;
-	for (int pass = 0; pass < 2 && !has_one; pass++) {
-		for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-			bool is_near = pass ? strcmp(words[0], commands[i].noun) == 0
-					    : is_called(&commands[i], words, count);
-			if (!is_near)
-				continue;
-			print_command(stderr, "usage: holdfastctl ", &commands[i]);
-			has_one = true;
-		}
-	}
-	if (!has_one)
-		fprintf(stderr,
-			"holdfastctl: there is no command \"%s\"; --help lists what there is\n",
-			words[0]);
-	exit(EX_USAGE);
 }
 
 static const struct ctl_command *find_command(char **words, int count)
@@ -345,7 +296,7 @@ static const struct ctl_command *find_command(char **words, int count)
 			is_called(command, words, count))
 			return command;
 	}
-	print_near(words, count);
+	exit(help_usage_error(words[0], count > 1 ? words[1] : NULL));
 }
 
 static const char *request_path(struct ctl *ctl, const struct ctl_command *command)
@@ -525,7 +476,7 @@ static bool take_value(const char *name, char **argv, int argc, int *at, const c
 	if (strncmp(given, name, len) != 0 || (given[len] && given[len] != '='))
 		return false;
 	if (!given[len] && *at + 1 == argc) {
-		fprintf(stderr, "holdfastctl: %s wants a value\n", name);
+		fprintf(stderr, "holdfastctl: %s requires a value\n", name);
 		exit(EX_USAGE);
 	}
 	*ret_value = given[len] ? given + len + 1 : argv[++*at];
@@ -546,7 +497,9 @@ static int take_options(struct ctl *ctl, int argc, char **argv)
 		else if (strcmp(argv[i], "--json") == 0)
 			ctl->wants_json = true;
 		else if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
-			print_usage(stdout, EXIT_SUCCESS);
+			ctl->wants_help = true;
+		else if (strcmp(argv[i], "--version") == 0)
+			ctl->wants_version = true;
 		else
 			argv[left++] = argv[i];
 	}
@@ -576,6 +529,8 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 	const char *word = argv[0];
 	if (strcmp(word, "requests") == 0 && argc == 1)
 		return print_requests();
+	if (strcmp(word, "completion") == 0 && argc == 2)
+		return completion_print(argv[1]);
 	if (strcmp(word, "schema") == 0 && argc == 2)
 		return ctl_schema(op, ctl->config_path, argv[1]);
 	if (strcmp(word, "user") == 0 && argc > 1 && ctl_users_has(argv[1]))
@@ -600,6 +555,30 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 	return run(ctl, command);
 }
 
+static int start(struct ctl *ctl, int count, char **words)
+{
+	if (ctl->wants_version) {
+		puts("holdfastctl " HOLDFAST_VERSION);
+		return EXIT_SUCCESS;
+	}
+	if (ctl->wants_help || (count && help_is_requested(words, count)))
+		return help_print(words, count);
+	if (!count) {
+		help_print_overview(stderr);
+		return EX_USAGE;
+	}
+	if (words[0][0] == '-') {
+		fprintf(stderr, "holdfastctl: unknown option \"%s\"\n", words[0]);
+		return EX_USAGE;
+	}
+	/* A group's own options may come before its verb. */
+	if (help_reports_unknown(words, count > 1 && words[1][0] == '-' ? 1 : count))
+		return EX_USAGE;
+	if (!ctl->socket_path)
+		ctl->socket_path = find_socket(ctl);
+	return dispatch(ctl, count, words);
+}
+
 int main(int argc, char **argv)
 {
 	struct ctl ctl = {0};
@@ -607,15 +586,7 @@ int main(int argc, char **argv)
 	setlocale(LC_ALL, "");
 	op_init(&ctl.op, "holdfastctl");
 	int count = take_options(&ctl, argc - 1, argv + 1);
-	if (!count)
-		print_usage(stderr, EX_USAGE);
-	if (argv[1][0] == '-') {
-		fprintf(stderr, "holdfastctl: there is no option \"%s\"\n", argv[1]);
-		return EX_USAGE;
-	}
-	if (!ctl.socket_path)
-		ctl.socket_path = find_socket(&ctl);
-	int code = dispatch(&ctl, count, argv + 1);
+	int code = start(&ctl, count, argv + 1);
 	op_done(&ctl.op);
 	return code;
 }

@@ -12,12 +12,9 @@
 #include "holdfastctl/ctl_progress.h"
 #include "holdfastctl/ctl_restore.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/help.h"
 #include "runtime/data_directory.h"
 #include "base/clock.h"
-
-const char *const ctl_backup_usage[] = {"backup FOLDER [--full]", "backup list FOLDER",
-	"backup verify FOLDER [BACKUP]", "backup remove FOLDER BACKUP",
-	"restore FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]", NULL};
 
 const char *const ctl_backup_requests[] = {"POST /v1/checkpoints backup",
 	"POST /v1/checkpoints/{checkpoint}/renew backup",
@@ -38,9 +35,8 @@ struct backup_call {
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_backup_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_backup_usage[i]);
-	return EX_USAGE;
+	help_usage_error("backup", NULL);
+	return help_usage_error("restore", NULL);
 }
 
 /* ---- Progress ---- */

@@ -8,7 +8,5 @@
 int ctl_backup(struct op *op, const char *socket_path, const char *config_path, bool wants_json,
 	int argument_count, char **arguments);
 
-/* For the usage text: one line a verb, NULL at the end. */
-extern const char *const ctl_backup_usage[];
 /* What the commands ask for; as `holdfastctl requests` prints it. */
 extern const char *const ctl_backup_requests[];

@@ -16,6 +16,7 @@
 #include "holdfastctl/ctl_progress.h"
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/import.h"
+#include "holdfastctl/help.h"
 #include "migrate/maildir_keywords.h"
 #include "migrate/mbox_file.h"
 #include "base/buf.h"
@@ -24,10 +25,6 @@
 #include "base/hash_map.h"
 #include "format/mbox.h"
 #include "format/utf7.h"
-
-const char *const ctl_export_usage[] = {
-	"export maildir ADDRESS FOLDER [--mailbox PATH] [--manifest FILE]",
-	"export mbox ADDRESS FILE --mailbox PATH [--manifest FILE]", NULL};
 
 const char *const ctl_export_requests[] = {"GET /v1/users/{address}/messages export",
 	"GET /v1/users/{address}/messages/{uid}/content export", NULL};
@@ -60,9 +57,7 @@ typedef struct error *(*writer)(
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_export_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_export_usage[i]);
-	return EX_USAGE;
+	return help_usage_error("export", NULL);
 }
 
 static struct error *fail_io(struct op *op, const char *what, const char *path)

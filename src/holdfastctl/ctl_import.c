@@ -14,15 +14,11 @@
 #include "holdfastctl/ctl_import_imap.h"
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/import.h"
+#include "holdfastctl/help.h"
 #include "migrate/maildir_keywords.h"
 #include "base/clock.h"
 #include "base/digest.h"
 #include "format/mbox.h"
-
-const char *const ctl_import_usage[] = {
-	"import maildir FOLDER ADDRESS --manifest FILE [--into PATH]",
-	"import mbox FILE ADDRESS --manifest FILE [--into PATH] [--mboxo]",
-	"import verify MANIFEST ADDRESS", NULL};
 
 const char *const ctl_import_requests[] = {"POST /v1/users/{address}/messages import",
 	"GET /v1/users/{address}/messages/{uid} import verify", NULL};
@@ -39,9 +35,7 @@ struct import_call {
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_import_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_import_usage[i]);
-	return EX_USAGE;
+	return help_usage_error("import", NULL);
 }
 
 static struct error *fail_io(struct op *op, const char *what, const char *path)

@@ -11,15 +11,10 @@
 #include "holdfastctl/ctl_password.h"
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/import.h"
+#include "holdfastctl/help.h"
 
 /* Certificates of whoever signs: more is not one server's. */
 #define CERTIFICATES_MOST KIB(16)
-
-const char *const ctl_import_imap_usage[] = {
-	"import imap HOST USER ADDRESS  (password on standard input)",
-	"    [--port N] [--starttls | --clear] [--ca FILE] [--act-as USER]",
-	"    [--into PATH] [--mailbox PATTERN]... [--compare] [--rate N]",
-	"import manifest ADDRESS", "export imap ADDRESS HOST USER  (and the same options)", NULL};
 
 const char *const ctl_import_imap_requests[] = {"POST /v1/users/{address}/imports import imap",
 	"POST /v1/users/{address}/exports export imap",
@@ -27,9 +22,9 @@ const char *const ctl_import_imap_requests[] = {"POST /v1/users/{address}/import
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_import_imap_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_import_imap_usage[i]);
-	return EX_USAGE;
+	help_usage_error("import", "imap");
+	help_usage_error("import", "manifest");
+	return help_usage_error("export", "imap");
 }
 
 static bool set_certificates(json_t *body, const char *path)

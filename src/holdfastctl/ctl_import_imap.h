@@ -4,7 +4,6 @@
 
 #include "base/op.h"
 
-extern const char *const ctl_import_imap_usage[];    /* NULL-ended */
 extern const char *const ctl_import_imap_requests[]; /* NULL-ended */
 
 /* The exit code; `arguments` from "imap" or "manifest" on. */

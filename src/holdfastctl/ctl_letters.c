@@ -8,16 +8,8 @@
 
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/help.h"
 #include "base/buf.h"
-
-const char *const ctl_letters_usage[] = {
-	"dead-letter list [--consumer NAME] [--domain DOMAIN] [--address ADDRESS]",
-	"dead-letter show LETTER",
-	"dead-letter redeliver LETTER...|--all [--consumer NAME] [--domain DOMAIN] [--address "
-	"ADDRESS]",
-	"dead-letter delete LETTER...|--all [--consumer NAME] [--domain DOMAIN] [--address "
-	"ADDRESS]",
-	NULL};
 
 const char *const ctl_letters_requests[] = {"GET /v1/dead-letters dead-letter list",
 	"GET /v1/dead-letters/{letter} dead-letter show",
@@ -44,9 +36,7 @@ static const struct ctl_column columns[] = {{"LETTER", "id", CTL_TEXT},
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_letters_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_letters_usage[i]);
-	return EX_USAGE;
+	return help_usage_error("dead-letter", NULL);
 }
 
 static int ask(const struct letters_call *call, const char *method, const char *path, json_t *body,

@@ -4,8 +4,7 @@
 
 #include "base/op.h"
 
-/* Usage lines, and the requests that it makes; each ends with NULL. */
-extern const char *const ctl_letters_usage[];
+/* The requests that it makes; ends with NULL. */
 extern const char *const ctl_letters_requests[];
 
 /* The arguments behind "dead-letter". Returns the exit code. */

@@ -11,11 +11,9 @@
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_offline.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/help.h"
 #include "backup/file.h"
 #include "engine/rocksdb_wal.h"
-
-const char *const ctl_salvage_usage[] = {
-	"salvage DIRECTORY", "uidvalidity renew --offline DIRECTORY", NULL};
 
 static bool is_embedded(void)
 {
@@ -106,7 +104,7 @@ int ctl_salvage(struct op *op, const char *config_path, bool wants_json, int arg
 	struct offline offline;
 	bool is_salvage = strcmp(arguments[0], "salvage") == 0;
 	if (argument_count != (is_salvage ? 2 : 4)) {
-		fprintf(stderr, "usage: holdfastctl %s\n", ctl_salvage_usage[!is_salvage]);
+		help_usage_error(is_salvage ? "salvage" : "uidvalidity", NULL);
 		return EX_USAGE;
 	}
 	json_t *result = json_object();

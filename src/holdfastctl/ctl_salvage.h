@@ -4,8 +4,6 @@
 
 #include "base/op.h"
 
-extern const char *const ctl_salvage_usage[];
-
 /* Is this command line one of them? */
 bool ctl_salvage_has(int argument_count, char **arguments);
 

@@ -12,6 +12,7 @@
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_progress.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/help.h"
 #include "base/hash_map.h"
 
 /* Users that go in one request, which the server adds several at once. */
@@ -22,9 +23,6 @@
 /* What a request takes, in characters. */
 #define ADDRESS_MOST 320
 #define HASH_MOST 1000
-
-const char *const ctl_users_usage[] = {
-	"user import FILE|- [--domain DOMAIN] [--domains]", "user export [DOMAIN]", NULL};
 
 const char *const ctl_users_requests[] = {
 	"POST /v1/user-records user import", "GET /v1/user-records user export", NULL};
@@ -47,9 +45,8 @@ static char is_there, is_missing;
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_users_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_users_usage[i]);
-	return EX_USAGE;
+	help_usage_error("user", "import");
+	return help_usage_error("user", "export");
 }
 
 static void tell(struct user_import *import, uint64_t line, const char *what)

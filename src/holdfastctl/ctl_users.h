@@ -10,7 +10,5 @@ int ctl_users(struct op *op, const char *socket_path, bool wants_json, int argum
 /* Is it one of these verbs? */
 bool ctl_users_has(const char *verb);
 
-/* For the usage text: one line a verb, NULL at the end. */
-extern const char *const ctl_users_usage[];
 /* What the commands ask for; as `holdfastctl requests` prints it. */
 extern const char *const ctl_users_requests[];

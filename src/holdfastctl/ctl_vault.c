@@ -12,18 +12,12 @@
 
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/help.h"
 #include "migrate/mbox_file.h"
 #include "base/buf.h"
 #include "base/clock.h"
 
 #define LIST_LIMIT "1000"
-
-const char *const ctl_vault_usage[] = {
-	"vault list ACCOUNT [--since DATE] [--until DATE] [--mailbox PATH] [--limit N]",
-	"vault search ACCOUNT TERM... [--since DATE] [--until DATE] [--mailbox PATH] [--limit N]",
-	"vault restore ACCOUNT MESSAGE... [--mailbox PATH] [--to ADDRESS]",
-	"vault export ACCOUNT FILE|- [--since DATE] [--until DATE] [--mailbox PATH]",
-	"vault purge ACCOUNT MESSAGE...|--all", NULL};
 
 const char *const ctl_vault_requests[] = {"GET /v1/users/{account}/vault vault list",
 	"GET /v1/users/{account}/vault vault search",
@@ -54,9 +48,7 @@ static const struct ctl_column columns[] = {{"ID", "id", CTL_TEXT},
 
 static int usage(void)
 {
-	for (size_t i = 0; ctl_vault_usage[i]; i++)
-		fprintf(stderr, "holdfastctl %s\n", ctl_vault_usage[i]);
-	return EX_USAGE;
+	return help_usage_error("vault", NULL);
 }
 
 static const char *path_of(const struct vault_call *call, const char *message, const char *action)

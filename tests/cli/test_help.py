@@ -1,0 +1,114 @@
+"""holdfastctl's help, suggestions and shell completion."""
+
+import json
+import re
+import shlex
+import subprocess
+
+import pytest
+
+from support.server import HOLDFASTCTL, Server
+
+
+def run(*arguments, **more):
+    return subprocess.run([HOLDFASTCTL, *arguments], capture_output=True, text=True, timeout=30, check=False, **more)
+
+
+def commands():
+    return re.findall(r"^holdfastctl ([a-z-]+(?: [a-z]+(?= |$))?)", run("help", "all").stdout, re.M)
+
+
+def test_the_overview_describes_each_group_on_one_line():
+    groups = re.findall(r"^  ([a-z][a-z-]*) +[A-Z].+$", run("--help").stdout, re.M)
+    assert sorted(groups) == sorted({command.split()[0] for command in commands()})
+
+
+def test_every_command_that_makes_a_request_has_help():
+    requesting = {line.split(" ", 2)[2] for line in run("requests").stdout.splitlines()}
+    known = set(commands()) | {command.split()[0] for command in commands()}
+    assert len(requesting) > 50
+    assert requesting - known == set()
+
+
+@pytest.mark.parametrize("words", [["user", "add", "--help"], ["help", "user", "add"], ["-h", "user", "add", "x"]])
+def test_a_command_has_its_own_help(words):
+    lines = run(*words).stdout.splitlines()
+    assert lines[0] == "holdfastctl user add ADDRESS"
+    assert lines[-1] == "    Example: holdfastctl user add alice@example.org"
+
+
+def test_every_example_is_accepted(tmp_path):
+    """No server runs here, so each example stops at the missing socket or file."""
+    examples = re.findall(r"Example: holdfastctl (.*?)(?: > .*)?$", run("help", "all").stdout, re.M)
+    assert len(examples) == len(commands())
+    for example in examples:
+        words = [str(tmp_path) + word if word.startswith("/") else word for word in shlex.split(example)]
+        done = run(*words, "--data", tmp_path, input="a long password\n", cwd=tmp_path)
+        assert done.returncode >= 0 and done.returncode != 64, (example, done.stderr)
+
+
+def test_backup_help_creates_no_backup(shared_server, tmp_path):
+    done = run("--data", shared_server.data, "backup", "help", cwd=tmp_path)
+    assert done.returncode == 0
+    assert "holdfastctl backup verify FOLDER" in done.stdout
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_version():
+    assert re.fullmatch(r"holdfastctl \d+\.\d+\.\d+\n", run("--version").stdout)
+
+
+@pytest.mark.parametrize(
+    ("words", "advice"),
+    [
+        (["stauts"], 'did you mean "status"?'),
+        (["users", "list"], 'did you mean "user"?'),
+        (["vault", "serach", "x"], 'did you mean "vault search"?'),
+        (["user", "frobnicate"], "see `holdfastctl user --help`"),
+        (["x" * 200], "see `holdfastctl --help`"),
+    ],
+)
+def test_a_mistyped_command_gets_advice(words, advice):
+    done = run(*words)
+    assert done.returncode == 64
+    assert done.stderr.endswith(advice + "\n")
+
+
+BASH = 'COMP_WORDS=(holdfastctl "$@"); COMP_CWORD=$#; _holdfastctl; printf "%s\\n" "${COMPREPLY[@]}"'
+# zsh provides these functions only inside an interactive completion.
+ZSH_SETUP = 'compdef() { :; }; _files() { :; }; compadd() { shift; print -l -- ${(M)@:#$PREFIX*}; }\n'
+ZSH = 'words=(holdfastctl "$@"); CURRENT=$#words; PREFIX=$words[-1]; _holdfastctl'
+
+
+@pytest.mark.parametrize("shell", ["bash", "zsh"])
+@pytest.mark.parametrize(
+    ("words", "expected"),
+    [
+        (["va"], ["vault"]),
+        (["--data", "/x", "user", "e"], ["enable", "export"]),
+        (["vault", "list", "a@example.org", "--s"], ["--socket", "--since"]),
+        (["backup", "/x", "--f"], ["--full"]),
+        (["--data", "va"], []),
+    ],
+)
+def test_completion(shell, words, expected):
+    script = run("completion", shell).stdout
+    script = script + BASH if shell == "bash" else ZSH_SETUP + script + ZSH
+    done = subprocess.run([shell, "-c", script, shell, *words], capture_output=True, text=True, check=True)
+    assert done.stdout.split() == expected
+
+
+def test_control_characters_are_escaped_in_tables_and_logs(tmp_path):
+    with Server(tmp_path, {"log.format": "json"}).start() as server:
+        name = "gr\u00fc\u202e\u2066n"
+        server.ctl("token", "create", name, "read")
+        assert "\\u202e\\u2066n" in server.ctl("token", "list").stdout
+
+        user = "a\u009b\u202e@example.org"
+        client = server.imap(None)
+        client.send(b"a LOGIN {%d+}\r\n%s wrong\r\n" % (len(user.encode()), user.encode()))
+        assert client.readline().startswith(b"a NO")
+        client.shutdown()
+        [line, *_] = [line for line in server.log_text().splitlines() if "a\\u009b\\u202e" in line]
+        assert user in json.loads(line).values()
+        assert not re.search("[\u0080-\u009f\u202e]", server.log_text())
