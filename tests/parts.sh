@@ -40,8 +40,9 @@ build_tsan() {
 		compile build-tsan concurrent-tests
 }
 
+# The same build that ./run makes.
 build_release() {
-	configure build-release -Dbuildtype=release && compile build-release src/holdfastd src/holdfastctl
+	configure build -Dbuildtype=release && compile build src/holdfastd src/holdfastctl
 }
 
 build_clang() {
@@ -133,7 +134,7 @@ part_simulation() {
 part_server() {
 	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples &&
 		step counterparts tools/install-counterparts dovecot &&
-		python_tests server build-asan 10000 "$(tier_markers)" tests --ignore=tests/engines
+		python_tests server build-asan 10000 "$(tier_markers)" tests --ignore=tests/engines --ignore=tests/release
 }
 
 part_engines() {
@@ -160,8 +161,12 @@ part_lint() {
 	fi
 }
 
+part_optimised() {
+	check "release build" build_release
+}
+
 part_release() {
-	step "release build" build_release && python_tests release build-release 22000 "" tests/release
+	step "release build" build_release && python_tests release build 22000 "" tests/release
 }
 
 part_browser() {

@@ -1,0 +1,86 @@
+"""./run builds and starts a working server."""
+
+import http.client
+import pathlib
+import re
+import signal
+import subprocess
+import time
+
+import pytest
+
+from support.server import OFFSETS, free_port_base
+
+ROOT = pathlib.Path(__file__).parent.parent.parent
+
+
+class Run:
+    """./run on a directory and ports of its own."""
+
+    def __init__(self, data):
+        self.base = free_port_base()
+        self.data = data
+        self.log = data.with_suffix(".log")
+        with self.log.open("wb") as log:
+            command = [ROOT / "run", "--data", data, "--port-base", str(self.base)]
+            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+
+    def wait_until_ready(self, seconds):
+        started = time.monotonic()
+        while time.monotonic() - started < seconds:
+            if re.search(r"^ready$", self.log.read_text(), re.M):
+                return time.monotonic() - started
+            assert self.process.poll() is None, self.log.read_text()
+            time.sleep(0.02)
+        raise TimeoutError(self.log.read_text())
+
+    def stop(self):
+        self.process.send_signal(signal.SIGTERM)
+        assert self.process.wait(30) == 0, self.log.read_text()
+
+
+@pytest.mark.timeout(1200)
+def test_run_gives_a_working_server_and_starts_again_without_building(tmp_path):
+    first = Run(tmp_path / "var")
+    first.wait_until_ready(1100)
+    port = first.base + OFFSETS["smtp"]
+    said = first.log.read_text()
+    assert str(port) in said and "bob@example.org" in said
+    commands = said[said.index("  printf") : said.index("Show the server")]
+    shown = subprocess.run(["bash", "-ec", commands], capture_output=True, text=True, timeout=60, check=True)
+    assert "How are you?" in shown.stdout
+    first.stop()
+
+    again = Run(tmp_path / "var")
+    again.wait_until_ready(60)
+    assert "Compiling" not in again.log.read_text()
+    token = (tmp_path / "var/admin-token").read_text()
+    client = http.client.HTTPConnection("127.0.0.1", again.base + OFFSETS["admin"])
+    client.request("GET", "/v1/users", headers={"Authorization": f"Bearer {token}"})
+    assert b"alice@example.org" in client.getresponse().read()
+    again.stop()
+
+
+@pytest.mark.timeout(1200)
+def test_a_second_run_on_the_same_data_is_refused_and_writes_nothing(tmp_path):
+    first = Run(tmp_path / "var")
+    first.wait_until_ready(1100)
+    before = {path: path.read_bytes() for path in (tmp_path / "var").iterdir() if path.suffix in (".conf", ".pem")}
+    (tmp_path / "var.log").rename(tmp_path / "first.log")
+    first.log = tmp_path / "first.log"
+    second = Run(tmp_path / "var")
+    assert second.process.wait(30) == 1
+    said = second.log.read_text()
+    assert said.count("\n") == 1 and f"a server is already running on {tmp_path}/var" in said
+    assert before == {path: path.read_bytes() for path in before}
+    first.stop()
+
+
+def test_run_notices_a_server_that_another_hand_started(bare_server):
+    bare_server.start()
+    second = Run(bare_server.data)
+    assert second.process.wait(600) == 1
+    said = second.log.read_text()
+    assert said.count("\n") == 1 and "already" in said
+    assert not (bare_server.data / "holdfast.conf").exists()
+    assert bare_server.ctl("ready").returncode == 0
