@@ -5,25 +5,15 @@
 
 #include <gsasl.h>
 
-#include "directory/accounts.h"
-#include "auth/foreign_hash.h"
 #include "auth/password.h"
-#include "base/clock.h"
 #include "base/digest.h"
-#include "base/log.h"
 #include "base/random.h"
 #include "base/sync.h"
 #include "format/encoding.h"
+#include "session/session.h"
 
 /* What one step may bring; SCRAM messages are far below. */
 #define INPUT_MAX KIB(16)
-
-/* A name that nobody has is asked for a password as any other is, with a salt that stays the same.
- */
-#define UNKNOWN_SALT_SIZE 16
-
-/* A store that cannot be written to keeps nobody waiting for longer. */
-#define RENEW_NS NS_PER_S
 
 struct sasl_exchange {
 	struct sasl_terms terms;
@@ -43,53 +33,23 @@ struct sasl_exchange {
 };
 
 static Gsasl *library;
-static uint8_t unknown_secret[32];
 
-/* ---- Looking up ---- */
-
-/* *ret_found false: nobody, or nobody who may sign in. */
-static struct error *find(struct op *op, const struct sasl_terms *terms, struct slice name,
-	struct login *ret_login, bool *ret_found)
+struct sasl_terms sasl_terms_of(const struct auth_backend *backend, struct session *session)
 {
-	*ret_login = (struct login){0};
-	struct error *err = terms->find_login(op, terms->accounts, name, ret_login);
-	*ret_found = !err && ret_login->is_enabled;
-	if (err &&
-		(err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID || err->kind == ERR_DENIED))
-		return NULL;
-	return err;
-}
-
-/* Another server's hash makes way for ours, with keys for SCRAM. Who has signed in is in, whatever
- * comes of it: the next sign-in tries again. */
-static void renew_password(struct op *op, const struct sasl_terms *terms, const struct login *login,
-	struct slice password)
-{
-	struct password_record record;
-	uint64_t deadline_ns = op->deadline_ns;
-	struct error *err = password_make(op, password, password_wants_scram(), &record);
-	uint64_t most_ns = clock_monotonic_ns() + RENEW_NS;
-	op->deadline_ns = deadline_ns ? MIN_OF(deadline_ns, most_ns) : most_ns;
-	if (!err)
-		err = terms->renew_password(op, terms->accounts, login, &record);
-	op->deadline_ns = deadline_ns;
-	/* A password that SASLprep does not allow stays as it is. */
-	if (err && err->kind != ERR_INVALID && err->kind != ERR_CONFLICT)
-		log_warn(op, "password-not-renewed", FIELD_ERROR(op, err));
+	return (struct sasl_terms){.backend = backend,
+		.is_private = session_is_tls(session) || session_is_loopback(session),
+		.channel_binding = session_channel_binding(session)};
 }
 
 struct error *sasl_login(struct op *op, const struct sasl_terms *terms, struct slice user_name,
 	struct slice password, struct account_id *ret_account, enum sasl_outcome *ret_outcome)
 {
-	struct login login;
-	bool found, matches = false;
-	TRY(find(op, terms, user_name, &login, &found));
-	TRY(password_check(op, found ? &login : NULL, password, &matches));
-	if (found && matches)
-		*ret_account = login.account;
-	if (found && matches && hash_is_foreign(login.password))
-		renew_password(op, terms, &login, password);
-	*ret_outcome = found && matches ? SASL_SIGNED_IN : SASL_WRONG;
+	struct auth_identity identity;
+	bool is_valid = false;
+	TRY(terms->backend->verify(op, terms->backend, user_name, password, &identity, &is_valid));
+	if (is_valid)
+		*ret_account = identity.account;
+	*ret_outcome = is_valid ? SASL_SIGNED_IN : SASL_WRONG;
 	return NULL;
 }
 
@@ -124,23 +84,6 @@ static void set_base64(
 	gsasl_property_set(native, property, text.ptr);
 }
 
-/* As one who is there: the same salt whenever the same name is tried, however it is written, and on
- * whichever node. Of a domain that is not ours there is nobody to be hidden. */
-static void pretend_somebody(
-	struct op *op, struct slice name, uint64_t salt_key, struct login *login)
-{
-	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-	struct sha256 *hash = sha256_new();
-	if (salt_key)
-		sha256_add(hash, slice_of(&salt_key, sizeof(salt_key)));
-	else
-		sha256_add(hash, slice_of(unknown_secret, sizeof(unknown_secret)));
-	sha256_add(hash, login->address.len ? login->address : lower_ascii(op, name));
-	sha256_end(hash, digest);
-	login->scram_salt = slice_of(digest, UNKNOWN_SALT_SIZE);
-	login->scram_iterations = password_scram_iterations();
-}
-
 /* For who is not to sign in, whatever the password is. */
 static struct slice no_key(struct op *op)
 {
@@ -149,40 +92,28 @@ static struct slice no_key(struct op *op)
 	return slice_of(key, SHA256_SIZE);
 }
 
-/* 0: the domain is not ours, has none, or cannot be read now: that keeps nobody from signing in. */
-static uint64_t find_salt_key(struct op *op, const struct sasl_terms *terms, struct slice name)
-{
-	uint64_t key = 0;
-	struct error *err = terms->find_salt_key(op, terms->accounts, name, &key);
-	return err ? 0 : key;
-}
-
 static int load_scram(struct sasl_exchange *exchange, Gsasl_session *native)
 {
 	struct op *op = exchange->op;
 	struct slice name = slice_from_cstr(gsasl_property_fast(native, GSASL_AUTHID));
 	struct slice other = slice_from_cstr(gsasl_property_fast(native, GSASL_AUTHZID));
-	struct login login;
-	bool found;
-	exchange->error = find(op, &exchange->terms, name, &login, &found);
+	const struct auth_backend *backend = exchange->terms.backend;
+	struct scram_keys keys;
+	exchange->error = backend->find_scram_keys(op, backend, name, &keys);
 	if (exchange->error)
 		return GSASL_AUTHENTICATION_ERROR;
-	/* Asked whoever it is, so that the time it takes tells nothing. */
-	uint64_t salt_key = find_salt_key(op, &exchange->terms, name);
 	/* Nobody acts for somebody else, and who tries sees what he would see otherwise. */
 	bool is_self = !other.len || slice_equal_nocase(other, name);
-	if (!found || !login.scram_stored_key.len)
-		pretend_somebody(op, name, salt_key, &login);
-	exchange->has_account = found && login.scram_stored_key.len && is_self;
+	exchange->has_account = keys.stored_key.len && is_self;
 	if (exchange->has_account)
-		exchange->account = login.account;
+		exchange->account = keys.identity.account;
 	else
-		login.scram_stored_key = login.scram_server_key = no_key(op);
+		keys.stored_key = keys.server_key = no_key(op);
 	gsasl_property_set(native, GSASL_SCRAM_ITER,
-		arena_printf(&op->arena, "%u", (unsigned)login.scram_iterations));
-	set_base64(op, native, GSASL_SCRAM_SALT, login.scram_salt);
-	set_base64(op, native, GSASL_SCRAM_STOREDKEY, login.scram_stored_key);
-	set_base64(op, native, GSASL_SCRAM_SERVERKEY, login.scram_server_key);
+		arena_printf(&op->arena, "%u", (unsigned)keys.iterations));
+	set_base64(op, native, GSASL_SCRAM_SALT, keys.salt);
+	set_base64(op, native, GSASL_SCRAM_STOREDKEY, keys.stored_key);
+	set_base64(op, native, GSASL_SCRAM_SERVERKEY, keys.server_key);
 	return GSASL_OK;
 }
 
@@ -228,7 +159,7 @@ const char *const *sasl_mechanisms(const struct sasl_terms *terms)
 	static const char *const unbound[] = {"SCRAM-SHA-256", "PLAIN", "LOGIN", NULL};
 	static const char *const in_the_open[] = {"SCRAM-SHA-256", NULL};
 	static const char *const without_scram[] = {"PLAIN", "LOGIN", NULL};
-	if (!password_offers_scram())
+	if (!terms->backend->find_scram_keys || !password_offers_scram())
 		return terms->is_private ? without_scram : without_scram + 2;
 	if (!terms->is_private)
 		return in_the_open;
@@ -253,7 +184,6 @@ static const struct mechanism *mechanism_find(const struct sasl_terms *terms, st
 
 static void start_library(void)
 {
-	random_bytes(unknown_secret, sizeof(unknown_secret));
 	int rc = gsasl_init(&library);
 	assert(rc == GSASL_OK);
 	gsasl_callback_set(library, answer_library);

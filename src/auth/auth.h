@@ -4,26 +4,20 @@
  * SCRAM-SHA-256-PLUS (RFC 5802, 7677, 9266). An exchange takes several commands; each of its steps
  * may look up a user and hash a password, so they run in LANE_AUTH. */
 
-#include "directory/account.h"
-#include "auth/password.h"
+#include "auth/backend.h"
 
+struct session;
 struct sasl_exchange;
 
 /* How this connection may sign in. */
 struct sasl_terms {
-	/* account_find_login, and what it takes. */
-	struct error *(*find_login)(struct op *op, struct accounts *accounts,
-		struct slice user_name, struct login *ret_login);
-	/* user_renew_password */
-	struct error *(*renew_password)(struct op *op, struct accounts *accounts,
-		const struct login *login, const struct password_record *password);
-	/* domain_salt_key */
-	struct error *(*find_salt_key)(struct op *op, struct accounts *accounts,
-		struct slice user_name, uint64_t *ret_key);
-	struct accounts *accounts;
+	const struct auth_backend *backend;
 	bool is_private;              /* TLS or loopback: passwords may be sent as they are */
 	struct slice channel_binding; /* tls-exporter, or empty */
 };
+
+/* The terms for a client connection in its current state. */
+struct sasl_terms sasl_terms_of(const struct auth_backend *backend, struct session *session);
 
 enum sasl_outcome {
 	SASL_CONTINUE,  /* send the output, wait for the next input */

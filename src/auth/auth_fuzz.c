@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "auth/auth.h"
+#include "auth/local_backend.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
@@ -33,8 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	if (!size)
 		return 0;
 	AUTO_OP(op, "fuzz");
-	const struct sasl_terms terms = {.find_login = find_login,
-		.find_salt_key = find_salt_key,
+	struct local_backend local = local_backend_of(NULL);
+	local.find_login = find_login;
+	local.find_salt_key = find_salt_key;
+	const struct sasl_terms terms = {.backend = &local.backend,
 		.is_private = true,
 		.channel_binding = SLICE("0123456789abcdef0123456789abcdef")};
 	const char *mechanism = sasl_mechanisms(&terms)[bytes[0] % 4];

@@ -5,12 +5,15 @@
 #include <gsasl.h>
 
 #include "auth/auth.h"
+#include "auth/local_backend.h"
+#include "auth/password.h"
 #include "format/encoding.h"
 
 static struct password_record stored;
 static const uint8_t binding[32] = "the same on both ends of lines.";
 static bool store_is_down;
 static unsigned renewals;
+static struct local_backend local;
 
 static struct error *find_login(
 	struct op *op, struct accounts *accounts, struct slice name, struct login *ret_login)
@@ -56,9 +59,7 @@ static struct error *find_salt_key(
 
 static struct sasl_terms terms(bool is_private, bool is_bound)
 {
-	return (struct sasl_terms){.find_login = find_login,
-		.renew_password = renew_password,
-		.find_salt_key = find_salt_key,
+	return (struct sasl_terms){.backend = &local.backend,
 		.is_private = is_private,
 		.channel_binding = is_bound ? slice_of(binding, sizeof(binding)) : SLICE_NONE};
 }
@@ -70,6 +71,10 @@ static int set_up(void **state)
 	*state = &op;
 	store_is_down = false;
 	renewals = 0;
+	local = local_backend_of(NULL);
+	local.find_login = find_login;
+	local.renew_password = renew_password;
+	local.find_salt_key = find_salt_key;
 	for (size_t i = 0; i < password_setting_count; i++)
 		assert_null(setting_store(&op, &password_settings[i],
 			slice_from_cstr(password_settings[i].default_value)));
@@ -143,6 +148,48 @@ static void plain_and_login_take_name_and_password(void **state)
 	assert_int_equal(step(op, exchange, "YWxpY2VAZXhhbXBsZS5vcmc=", &output), SASL_CONTINUE);
 	assert_int_equal(step(op, exchange, "aG9sZCBmYXN0", &output), SASL_SIGNED_IN);
 	sasl_free(exchange);
+}
+
+/* Like an LDAP bind: it answers yes or no and has no hash. */
+static struct error *verify_by_bind(struct op *op, const struct auth_backend *backend,
+	struct slice name, struct slice password, struct auth_identity *ret_identity,
+	bool *ret_is_valid)
+{
+	(void)backend;
+	if (store_is_down)
+		return op_fail(op, ERR_UNAVAILABLE, "no directory server");
+	*ret_identity = (struct auth_identity){.account.uuid.bytes = {9}};
+	*ret_is_valid = slice_equal(name, SLICE("bob")) && slice_equal(password, SLICE("pw"));
+	return NULL;
+}
+
+static void a_backend_needs_only_verify(void **state)
+{
+	struct op *op = *state;
+	const struct auth_backend backend = {.verify = verify_by_bind};
+	struct sasl_terms bind = terms(true, true);
+	struct sasl_exchange *exchange;
+	struct slice output;
+	struct account_id account;
+	enum sasl_outcome outcome;
+	bind.backend = &backend;
+	const char *const *offered = sasl_mechanisms(&bind);
+	assert_string_equal(offered[0], "PLAIN");
+	assert_string_equal(offered[1], "LOGIN");
+	assert_null(offered[2]);
+	assert_int_equal(
+		sasl_begin(op, &bind, SLICE("SCRAM-SHA-256"), &exchange)->kind, ERR_INVALID);
+	assert_null(sasl_begin(op, &bind, SLICE("PLAIN"), &exchange));
+	assert_int_equal(step(op, exchange, "AGJvYgBwdw==", &output), SASL_SIGNED_IN);
+	assert_int_equal(sasl_account(exchange).uuid.bytes[0], 9);
+	sasl_free(exchange);
+	assert_null(sasl_login(op, &bind, SLICE("bob"), SLICE("other"), &account, &outcome));
+	assert_int_equal(outcome, SASL_WRONG);
+	store_is_down = true;
+	assert_int_equal(sasl_login(op, &bind, SLICE("bob"), SLICE("pw"), &account, &outcome)->kind,
+		ERR_UNAVAILABLE);
+	bind.is_private = false;
+	assert_null(sasl_mechanisms(&bind)[0]);
 }
 
 static void login_takes_the_name_as_an_initial_response(void **state)
@@ -350,7 +397,7 @@ static void who_has_keys_signs_in_though_his_domain_cannot_be_read(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms open = terms(false, false);
-	open.find_login = find_and_go_down;
+	local.find_login = find_and_go_down;
 	const char *const alice[3] = {"alice@example.org", "hold fast", NULL};
 	assert_int_equal(talk(op, &open, "SCRAM-SHA-256", alice), SASL_SIGNED_IN);
 }
@@ -361,7 +408,7 @@ static void who_signs_in_is_in_though_his_hash_cannot_be_replaced(void **state)
 	struct sasl_terms private = terms(true, false);
 	struct account_id account;
 	enum sasl_outcome outcome;
-	private.find_login = find_and_go_down;
+	local.find_login = find_and_go_down;
 	assert_null(password_take(op, SLICE(HASH_OF_TYPED), true, &stored));
 	assert_null(sasl_login(
 		op, &private, SLICE("alice@example.org"), SLICE(TYPED), &account, &outcome));
@@ -397,6 +444,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		PREPARED(a_password_matches_itself_only),
 		PREPARED(plain_and_login_take_name_and_password),
+		PREPARED(a_backend_needs_only_verify),
 		PREPARED(login_takes_the_name_as_an_initial_response),
 		PREPARED(what_is_wrong_malformed_or_cancelled_is_told_apart),
 		PREPARED(passwords_in_the_open_are_not_asked_for),

@@ -1,6 +1,7 @@
 sources += files(
   'auth.c',
   'foreign_hash.c',
+  'local_backend.c',
   'passwd_line.c',
   'password.c',
 )

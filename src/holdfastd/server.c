@@ -15,6 +15,7 @@
 #include "runtime/privileges.h"
 #include "runtime/search_index.h"
 #include "runtime/storage.h"
+#include "auth/local_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -40,6 +41,7 @@ struct server {
 	void (*fail)(const char *reason);
 	struct data_directory data;
 	struct net *net;
+	struct local_backend logins;
 	struct fronts fronts;
 	struct admin_context admin_context;
 	struct admin *admin;
@@ -253,11 +255,17 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	struct mail_store *mails = server->storage.mails;
 	struct accounts *accounts = server->storage.accounts;
-	server->fronts.imap = (struct imap_context){
-		.store = mails, .accounts = accounts, .search = server->storage.search};
+	server->logins = local_backend_of(accounts);
+	const struct auth_backend *auth = &server->logins.backend;
+	server->fronts.imap = (struct imap_context){.store = mails,
+		.accounts = accounts,
+		.auth = auth,
+		.search = server->storage.search};
 	server->fronts.smtp.delivery =
 		(struct delivery_service){.store = mails, .accounts = accounts};
-	server->fronts.pop3 = (struct pop3_service){.store = mails, .accounts = accounts};
+	server->fronts.smtp.auth = auth;
+	server->fronts.pop3 =
+		(struct pop3_service){.store = mails, .accounts = accounts, .auth = auth};
 	server->admin_context = (struct admin_context){.accounts = accounts,
 		.store = mails,
 		.ledger = server->storage.ledger,

@@ -2,6 +2,7 @@
 
 /* The IMAP front end: IMAP4rev1 (RFC 3501), IMAP4rev2 (RFC 9051) and their extensions. */
 
+#include "auth/backend.h"
 #include "directory/account.h"
 #include "base/setting.h"
 #include "search/search.h"
@@ -11,6 +12,7 @@
 struct imap_context {
 	struct mail_store *store;
 	struct accounts *accounts;
+	const struct auth_backend *auth;
 	struct search *search; /* NULL: every search reads the messages */
 };
 

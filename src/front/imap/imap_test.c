@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "directory/accounts.h"
+#include "auth/local_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
 #include "testing/engine_fault.h"
@@ -21,6 +22,7 @@
 
 struct world {
 	struct mail_world mail;
+	struct local_backend logins;
 	struct imap_context context;
 	struct net *net;
 	int client;
@@ -119,6 +121,8 @@ static int set_up(void **state)
 	mail_store_listen(w->mail.store, committed, w);
 	w->context.store = w->mail.store;
 	w->context.accounts = accounts_new(w->mail.store);
+	w->logins = local_backend_of(w->context.accounts);
+	w->context.auth = &w->logins.backend;
 	given_alice(w);
 	lanes_start(false);
 	assert_null(net_new(&w->mail.op, &w->net));

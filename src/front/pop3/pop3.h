@@ -3,12 +3,14 @@
 /* POP3 (RFC 1939) over an account's INBOX. `app` hands the service to session_listen as the
  * context. */
 
+#include "auth/backend.h"
 #include "directory/account.h"
 #include "base/setting.h"
 #include "mail/store/mailbox.h"
 #include "session/session.h"
 
 struct pop3_service {
+	const struct auth_backend *auth;
 	struct accounts *accounts;
 	struct mail_store *store;
 };

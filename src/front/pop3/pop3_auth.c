@@ -3,16 +3,6 @@
 #include "front/pop3/pop3_private.h"
 #include "mail/repair/repair.h"
 
-struct sasl_terms pop3_sasl_terms(const struct pop3 *pop3)
-{
-	return (struct sasl_terms){.find_login = account_find_login,
-		.renew_password = user_renew_password,
-		.find_salt_key = domain_salt_key,
-		.accounts = pop3->service->accounts,
-		.is_private = session_is_tls(pop3->session) || session_is_loopback(pop3->session),
-		.channel_binding = session_channel_binding(pop3->session)};
-}
-
 /* The lane for passwords has few threads, and a maildrop may be large: it is read in another. */
 static enum step signed_in(struct pop3 *pop3, struct command *command, struct account_id account,
 	struct slice name, struct slice mechanism)
@@ -54,7 +44,7 @@ enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, s
 {
 	(void)op;
 	(void)command;
-	struct sasl_terms terms = pop3_sasl_terms(pop3);
+	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	struct slice name = slice_trim(args);
 	if (!terms.is_private) {
 		pop3_reply(pop3, "-ERR [AUTH] STLS comes first");
@@ -79,7 +69,7 @@ enum step pop3_pass(struct op *op, struct pop3 *pop3, struct command *command, s
 		pop3_reply(pop3, "-ERR USER comes first");
 		return STEP_DONE;
 	}
-	struct sasl_terms terms = pop3_sasl_terms(pop3);
+	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	struct slice name = arena_dup(&op->arena, slice_from_cstr(pop3->user));
 	pop3->user[0] = '\0';
 	struct account_id account;
@@ -138,7 +128,7 @@ static enum step auth_answer(struct op *op, struct session *session, struct comm
 
 static void list_mechanisms(struct pop3 *pop3)
 {
-	struct sasl_terms terms = pop3_sasl_terms(pop3);
+	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	pop3_reply(pop3, "+OK");
 	for (const char *const *name = sasl_mechanisms(&terms); *name; name++)
 		pop3_reply(pop3, "%s", *name);
@@ -157,7 +147,7 @@ enum step pop3_auth(struct op *op, struct pop3 *pop3, struct command *command, s
 	slice_split(&rest, ' ', &mechanism);
 	if (rest.ptr)
 		initial = slice_trim(rest);
-	struct sasl_terms terms = pop3_sasl_terms(pop3);
+	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	struct error *err = sasl_begin(op, &terms, mechanism, &pop3->exchange);
 	if (err) {
 		pop3_answer_error(op, pop3, err);

@@ -41,7 +41,6 @@ void pop3_reply(struct pop3 *pop3, const char *format, ...) PRINTF_LIKE(2, 3);
 void pop3_answer_error(struct op *op, struct pop3 *pop3, const struct error *err);
 
 /* pop3_auth.c */
-struct sasl_terms pop3_sasl_terms(const struct pop3 *pop3);
 enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 enum step pop3_pass(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 enum step pop3_auth(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);

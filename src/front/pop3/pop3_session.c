@@ -74,7 +74,7 @@ static enum step pop3_capa(
 	for (size_t i = 0; i < ARRAY_SIZE(always); i++)
 		pop3_reply(pop3, "%s", always[i]);
 	if (!pop3->is_open) {
-		struct sasl_terms terms = pop3_sasl_terms(pop3);
+		struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 		const char *const *name = sasl_mechanisms(&terms);
 		const char *line = *name ? "SASL" : NULL;
 		for (; *name; name++)

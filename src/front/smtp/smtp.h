@@ -3,12 +3,14 @@
 /* SMTP for our domains (RFC 5321), submission (RFC 6409) and LMTP (RFC 2033). `app` hands the
  * service to session_listen as the context of all three. */
 
+#include "auth/backend.h"
 #include "base/setting.h"
 #include "delivery/deliver.h"
 #include "session/session.h"
 
 struct smtp_service {
 	struct delivery_service delivery;
+	const struct auth_backend *auth;
 };
 
 extern const struct protocol smtp_protocol;

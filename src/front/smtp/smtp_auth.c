@@ -2,16 +2,6 @@
 
 #include "front/smtp/smtp_private.h"
 
-struct sasl_terms smtp_sasl_terms(const struct smtp *smtp)
-{
-	return (struct sasl_terms){.find_login = account_find_login,
-		.renew_password = user_renew_password,
-		.find_salt_key = domain_salt_key,
-		.accounts = smtp->service->delivery.accounts,
-		.is_private = session_is_tls(smtp->session) || session_is_loopback(smtp->session),
-		.channel_binding = session_channel_binding(smtp->session)};
-}
-
 static enum step signed_in(struct smtp *smtp)
 {
 	smtp->account = sasl_account(smtp->exchange);
@@ -75,7 +65,7 @@ enum step smtp_auth(struct op *op, struct smtp *smtp, struct command *command, s
 	slice_split(&rest, ' ', &mechanism);
 	if (rest.ptr)
 		initial = slice_trim(rest);
-	struct sasl_terms terms = smtp_sasl_terms(smtp);
+	struct sasl_terms terms = sasl_terms_of(smtp->service->auth, smtp->session);
 	struct error *err = sasl_begin(op, &terms, mechanism, &smtp->exchange);
 	if (err && err->kind == ERR_INVALID)
 		return smtp_refuse(smtp, "504 5.5.4 %s", err->message);

@@ -67,7 +67,6 @@ enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, s
 
 /* smtp_auth.c */
 enum step smtp_auth(struct op *op, struct smtp *smtp, struct command *command, struct slice args);
-struct sasl_terms smtp_sasl_terms(const struct smtp *smtp);
 
 /* smtp_trace.c: the Received field (RFC 5321 4.4). */
 struct slice smtp_received(struct op *op, const struct smtp *smtp);

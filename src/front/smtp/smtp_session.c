@@ -72,7 +72,7 @@ static void offer_auth(struct op *op, struct smtp *smtp)
 {
 	if (smtp->kind != SMTP_SUBMISSION || session_is_signed_in(smtp->session))
 		return;
-	struct sasl_terms terms = smtp_sasl_terms(smtp);
+	struct sasl_terms terms = sasl_terms_of(smtp->service->auth, smtp->session);
 	const char *const *name = sasl_mechanisms(&terms);
 	const char *line = "250-AUTH";
 	if (!*name)

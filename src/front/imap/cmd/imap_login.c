@@ -8,15 +8,7 @@
 
 static struct sasl_terms terms_of(struct imap_session *session)
 {
-	return (struct sasl_terms){
-		.find_login = account_find_login,
-		.renew_password = user_renew_password,
-		.find_salt_key = domain_salt_key,
-		.accounts = session->accounts,
-		.is_private =
-			session_is_tls(session->session) || session_is_loopback(session->session),
-		.channel_binding = session_channel_binding(session->session),
-	};
+	return sasl_terms_of(imap_context(session)->auth, session->session);
 }
 
 void imap_write_mechanisms(struct imap_session *session)
