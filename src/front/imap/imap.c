@@ -9,7 +9,7 @@
 #include "front/imap/cmd/imap_metadata.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "front/imap/cmd/imap_sort_keys.h"
+#include "query/sort_keys.h"
 #include "session/watch.h"
 
 METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands run");

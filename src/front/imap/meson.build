@@ -16,10 +16,8 @@ sources += files(
   'cmd/imap_notify.c',
   'cmd/imap_quota.c',
   'cmd/imap_search.c',
-  'cmd/imap_search_match.c',
   'cmd/imap_select.c',
   'cmd/imap_sort.c',
-  'cmd/imap_sort_keys.c',
   'cmd/imap_status.c',
   'cmd/imap_store.c',
   'imap.c',
@@ -48,7 +46,6 @@ unit_tests += {
   'imap': files('imap_test.c'),
   'imap_framer': files('parse/imap_framer_test.c'),
   'imap_parser': files('parse/imap_parser_test.c'),
-  'imap_sort_keys': files('cmd/imap_sort_keys_test.c'),
   'imap_view': files('imap_view_test.c'),
 }
 

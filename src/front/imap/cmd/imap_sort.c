@@ -6,7 +6,7 @@
 #include "format/imap_string.h"
 #include "format/thread.h"
 #include "front/imap/imap_limit.h"
-#include "front/imap/cmd/imap_sort_keys.h"
+#include "query/sort_keys.h"
 
 #define PAGE_SIZE 200
 /* What messages are sorted by is kept in memory meanwhile. */

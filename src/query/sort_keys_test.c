@@ -1,6 +1,6 @@
 #include "testing/test.h"
 
-#include "front/imap/cmd/imap_sort_keys.h"
+#include "query/sort_keys.h"
 
 static struct arena arena;
 static struct slice references[] = {SLICE_INIT("<a@example.org>"), SLICE_INIT("")};

@@ -1,4 +1,4 @@
-#include "front/imap/cmd/imap_sort_keys.h"
+#include "query/sort_keys.h"
 
 #include <pthread.h>
 
