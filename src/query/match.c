@@ -1,3 +1,7 @@
+/* Evaluates a filter for one message, reading only what the conditions need. */
+
+#include "query/match.h"
+
 #include <assert.h>
 
 #include "base/clock.h"
@@ -7,12 +11,10 @@
 #include "format/envelope.h"
 #include "format/find_text.h"
 #include "format/header.h"
-#include "front/imap/imap_private.h"
-#include "front/imap/cmd/imap_search.h"
 
 struct matcher {
 	struct op *op;
-	struct imap_session *session;
+	const struct query_scope *scope;
 	struct search_message *message;
 };
 
@@ -27,7 +29,7 @@ static struct error *read_header(struct matcher *matcher)
 	if (message->has_bytes)
 		message->header = slice_range(message->bytes, 0, message->row->header_length);
 	else
-		TRY(message_content(matcher->op, matcher->session->store, message->row, 0,
+		TRY(message_content(matcher->op, matcher->scope->store, message->row, 0,
 			message->row->header_length, &message->header));
 	message->has_header = true;
 	return NULL;
@@ -39,7 +41,7 @@ static struct error *read_bytes(struct matcher *matcher)
 	if (message->has_bytes)
 		return NULL;
 	TRY(message_content(
-		matcher->op, matcher->session->store, message->row, 0, SIZE_MAX, &message->bytes));
+		matcher->op, matcher->scope->store, message->row, 0, SIZE_MAX, &message->bytes));
 	message->has_bytes = true;
 	return NULL;
 }
@@ -87,8 +89,8 @@ static struct error *match_sent(
 	struct search_message *message = matcher->message;
 	struct date date;
 	if (!message->has_summary)
-		TRY(message_summary_get(matcher->op, matcher->session->store,
-			matcher->session->mailbox_account, message->row, &message->summary));
+		TRY(message_summary_get(matcher->op, matcher->scope->store, matcher->scope->account,
+			message->row, &message->summary));
 	message->has_summary = true;
 	*ret_matches = false;
 	if (!envelope_date(message->summary.envelope, &date))
@@ -125,13 +127,12 @@ static bool match_simple(const struct matcher *matcher, const struct search_node
 {
 	const struct search_message *message = matcher->message;
 	const struct message *row = message->row;
-	bool is_recent = message->at.uid >= matcher->session->view->recent_from;
+	bool is_recent = message->at.uid >= matcher->scope->recent_from;
 	int64_t day = row ? day_of(row->internal_date_us) : 0;
 	int64_t saved_day = row ? day_of(row->save_date_us) : 0;
 	switch ((int)node->kind) {
 	case SEARCH_ALL:
 		return true;
-	case SEARCH_SEQUENCE:
 	case SEARCH_UID:
 		return uid_set_contains(&node->uids, message->at.uid);
 	case SEARCH_FLAG:
@@ -201,8 +202,7 @@ static struct error *note_unread(struct matcher *matcher)
 {
 	struct search_message *message = matcher->message;
 	TRY(read_bytes(matcher));
-	message->has_unread |=
-		search_may_owe(matcher->op, matcher->session->search, message->bytes);
+	message->has_unread |= search_may_owe(matcher->op, matcher->scope->search, message->bytes);
 	return NULL;
 }
 
@@ -216,7 +216,7 @@ static struct error *match_fuzzy(
 	if (!search_ranking_score(&node->ranking, message->at.uid, &score)) {
 		TRY(read_bytes(matcher));
 		score = search_score_message(matcher->op, message->bytes,
-			message->row->header_length, imap_search_fields(node), node->words);
+			message->row->header_length, search_node_fields(node), node->words);
 		if (!score && node->attached)
 			TRY(note_unread(matcher));
 	}
@@ -289,10 +289,10 @@ static struct error *matches(
 	}
 }
 
-struct error *imap_search_match(struct op *op, struct imap_session *session,
+struct error *query_match(struct op *op, const struct query_scope *scope,
 	const struct search_node *root, struct search_message *message, bool *ret_matches)
 {
-	struct matcher matcher = {op, session, message};
+	struct matcher matcher = {op, scope, message};
 	return matches(&matcher, root, ret_matches);
 }
 
@@ -348,11 +348,10 @@ static enum certainty certainty(const struct matcher *matcher, const struct sear
 	}
 }
 
-bool imap_search_may_match(const struct imap_session *session, const struct search_node *root,
+bool query_may_match(const struct query_scope *scope, const struct search_node *root,
 	const struct search_message *message)
 {
-	/* Nothing is written to either. */
-	struct matcher matcher = {NULL, (struct imap_session *)(uintptr_t)session,
-		(struct search_message *)(uintptr_t)message};
+	/* The message is not written to. */
+	struct matcher matcher = {NULL, scope, (struct search_message *)(uintptr_t)message};
 	return certainty(&matcher, root) != CERTAINLY_NOT;
 }

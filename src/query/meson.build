@@ -1,8 +1,15 @@
 sources += files(
+  'filter.c',
   'match.c',
+  'page.c',
+  'run.c',
+  'sort.c',
   'sort_keys.c',
+  'thread.c',
 )
 
 unit_tests += {
-  'sort_keys': files('sort_keys_test.c'),
+  'query': files('query_test.c'),
+  'query_sort_keys': files('sort_keys_test.c'),
+  'query_thread': files('thread_test.c'),
 }

@@ -1,3 +1,5 @@
+/* Reads the keys that a message is sorted and threaded by, and caches them. */
+
 #include "query/sort_keys.h"
 
 #include <pthread.h>
@@ -110,7 +112,7 @@ bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid
 
 /* ---- From the row, the summary and the header ---- */
 
-unsigned sort_keys_wanted(const struct sort_request *request)
+unsigned sort_keys_wanted(const struct sort_order *request)
 {
 	unsigned wanted = 0;
 	for (size_t i = 0; i < request->key_count; i++)
@@ -153,7 +155,7 @@ static void take_texts(struct op *op, struct slice envelope, struct sort_keys *k
 }
 
 /* *ret_is_current: it has today's format, and is not about to be made anew. */
-static struct error *take_summary(struct op *op, struct imap_session *session,
+static struct error *take_summary(struct op *op, const struct query_scope *scope,
 	const struct message *row, struct sort_keys *keys, bool *ret_is_current)
 {
 	struct message_summary summary;
@@ -161,7 +163,7 @@ static struct error *take_summary(struct op *op, struct imap_session *session,
 	*ret_is_current = true;
 	if (!(keys->known & (text_keys | SORT_KNOWS(SORT_DATE))))
 		return NULL;
-	TRY(message_summary_get(op, session->store, session->mailbox_account, row, &summary));
+	TRY(message_summary_get(op, scope->store, scope->account, row, &summary));
 	if (summary.sent_at)
 		keys->sent_at = summary.sent_at;
 	*ret_is_current = summary.is_current;
@@ -179,7 +181,7 @@ static struct slice field_of(struct slice header, struct slice name)
 }
 
 /* References, or else the first of In-Reply-To (RFC 5256 3). They are not in the summary. */
-static struct error *take_references(struct op *op, struct imap_session *session,
+static struct error *take_references(struct op *op, const struct query_scope *scope,
 	const struct message *row, struct sort_keys *keys)
 {
 	struct slice header;
@@ -188,7 +190,7 @@ static struct error *take_references(struct op *op, struct imap_session *session
 	struct arena *arena = &op->arena;
 	if (!(keys->known & SORT_KNOWS_REFERENCES))
 		return NULL;
-	TRY(message_content(op, session->store, row, 0, row->header_length, &header));
+	TRY(message_content(op, scope->store, row, 0, row->header_length, &header));
 	message_ids_read(arena, field_of(header, SLICE("Message-ID")), 1, &ids, &count);
 	keys->message_id = count ? ids[0] : SLICE_NONE;
 	message_ids_read(arena, field_of(header, SLICE("References")), REFERENCES_MOST,
@@ -201,25 +203,25 @@ static struct error *take_references(struct op *op, struct imap_session *session
 	return NULL;
 }
 
-static struct error *read_keys(struct op *op, struct imap_session *session,
+static struct error *read_keys(struct op *op, const struct query_scope *scope,
 	const struct message *row, struct sort_keys *keys, struct buf *out)
 {
 	bool is_current;
-	TRY(take_summary(op, session, row, keys, &is_current));
-	TRY(take_references(op, session, row, keys));
-	buf_append(out, ID_SLICE(session->mailbox));
+	TRY(take_summary(op, scope, row, keys, &is_current));
+	TRY(take_references(op, scope, row, keys));
+	buf_append(out, ID_SLICE(scope->mailbox));
 	buf_u32(out, row->uid);
 	sort_keys_encode(keys, out);
 	if (!is_current)
 		return NULL;
-	struct uuid id = id_of(session->mailbox, row->uid);
+	struct uuid id = id_of(scope->mailbox, row->uid);
 	byte_cache_forget(cache, id);
 	byte_cache_put(cache, id, buf_as_slice(out));
 	return NULL;
 }
 
-struct error *sort_keys_read(struct op *op, struct imap_session *session, const struct message *row,
-	unsigned wanted, struct sort_keys *ret_keys)
+struct error *sort_keys_read(struct op *op, const struct query_scope *scope,
+	const struct message *row, unsigned wanted, struct sort_keys *ret_keys)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct buf encoded = buf_heap();
@@ -227,11 +229,11 @@ struct error *sort_keys_read(struct op *op, struct imap_session *session, const 
 		.known = wanted | SORT_KNOWS(SORT_ARRIVAL) | SORT_KNOWS(SORT_SIZE),
 		.arrival_us = row->internal_date_us,
 		.size = row->size};
-	struct error *err = read_keys(op, session, row, ret_keys, &encoded);
+	struct error *err = read_keys(op, scope, row, ret_keys, &encoded);
 	if (!err) {
 		arena_release(&op->arena, mark);
 		struct slice bytes = arena_dup(&op->arena, buf_as_slice(&encoded));
-		size_t name = sizeof(session->mailbox.uuid.bytes) + sizeof(row->uid);
+		size_t name = sizeof(scope->mailbox.uuid.bytes) + sizeof(row->uid);
 		if (!sort_keys_decode(&op->arena, slice_from(bytes, name), ret_keys))
 			err = op_fail(
 				op, ERR_INTERNAL, "the keys of a message cannot be read back");

@@ -1,11 +1,10 @@
 #pragma once
 
 /* What a message is sorted and threaded by. It never changes, so that it stays in memory from one
- * command to the next: neither the message's row nor its summary is read again. Included only
- * inside front/imap. */
+ * command to the next: neither the message's row nor its summary is read again. */
 
-#include "front/imap/imap_private.h"
-#include "front/imap/cmd/imap_sort.h"
+#include "query/order.h"
+#include "query/scope.h"
 
 struct sort_keys {
 	unsigned known; /* bits of SORT_KNOWS: what of this has been looked up */
@@ -22,7 +21,7 @@ struct sort_keys {
 #define SORT_KNOWS_REFERENCES SORT_KNOWS(SORT_KEY_COUNT)
 
 /* All that the request asks of a message, but for its score. */
-unsigned sort_keys_wanted(const struct sort_request *request);
+unsigned sort_keys_wanted(const struct sort_order *request);
 
 /* In the arena. False: `wanted` is not in memory; *ret_keys says what is known all the same. */
 bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid, unsigned wanted,
@@ -30,7 +29,7 @@ bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid
 
 /* Reads what is `wanted` of the message, and keeps it in memory. In the operation's arena the keys
  * alone stay. */
-MUST_CHECK struct error *sort_keys_read(struct op *op, struct imap_session *session,
+MUST_CHECK struct error *sort_keys_read(struct op *op, const struct query_scope *scope,
 	const struct message *row, unsigned wanted, struct sort_keys *ret_keys);
 
 /* Bytes of memory that they may take; of the settings. */

@@ -6,6 +6,7 @@
 #include "format/imap_string.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
+#include "query/match.h"
 
 /* The keys are kept as they were written, and parsed anew for each update. */
 struct live_search {
@@ -70,7 +71,7 @@ static void write_noupdate(struct imap_session *session, struct slice tag)
 /* Numbers stand still in no update: such keys are not followed. */
 static bool names_messages(const struct search_node *node)
 {
-	if (node->kind == SEARCH_SEQUENCE || node->kind == SEARCH_UID)
+	if (node->kind == SEARCH_UID)
 		return true;
 	for (const struct search_node *child = node->first; child; child = child->next)
 		if (names_messages(child))
@@ -106,12 +107,13 @@ static void forget(struct live_search **link)
 	live_free(live);
 }
 
-void imap_live_begin(struct imap_session *session, const struct imap_args *args,
-	const struct search_request *request, const struct uid_set *uids)
+void imap_live_begin(
+	struct imap_session *session, const struct imap_args *args, const struct search_run *run)
 {
+	const struct search_request *request = run->request;
 	if (count_live(session) == LIVE_SEARCHES_MAX ||
 		request->keys.len + request->items.len > LIVE_KEYS_BYTES_MAX ||
-		names_messages(request->root) || request->sees_attached || args->limited_to) {
+		names_messages(request->root) || run->query.sees_attached || args->limited_to) {
 		write_noupdate(session, args->tag);
 		return;
 	}
@@ -125,7 +127,7 @@ void imap_live_begin(struct imap_session *session, const struct imap_args *args,
 	live->charset = arena_dup(&live->arena, request->charset);
 	live->keys = arena_dup(&live->arena, request->keys);
 	live->items = arena_dup(&live->arena, request->items);
-	keep(live, NULL, uids);
+	keep(live, NULL, run->query.result);
 	live->next = session->live;
 	session->live = live;
 }
@@ -178,12 +180,13 @@ static struct error *match_one(struct op *op, struct imap_session *session,
 	const struct live_search *live, struct update *update, const struct message *row,
 	uint32_t uid)
 {
+	const struct query_scope scope = imap_query_scope(session);
 	struct search_message message = {.snapshot = update->now, .row = row};
 	uint32_t position;
 	bool matches = false;
 	struct arena_mark mark = arena_mark(&op->arena);
 	if (snapshot_find(update->now, uid, &position, &message.at))
-		TRY(imap_search_match(op, session, update->root, &message, &matches));
+		TRY(query_match(op, &scope, update->root, &message, &matches));
 	arena_release(&op->arena, mark);
 	bool matched = uid_set_contains(&live->found, uid);
 	if (matches != matched)
@@ -222,7 +225,7 @@ static struct error *bring_up(struct op *op, struct imap_session *session, struc
 		.has_utf8 = live->has_utf8,
 		.has_fuzzy = live->has_fuzzy};
 	TRY(imap_search_parse_keys(op, &args, &request));
-	imap_search_set_instants(request.root);
+	search_node_set_instants(request.root);
 	update->root = request.root;
 	uid_set_init(&update->come, &op->arena);
 	uid_set_init(&update->gone, &op->arena);

@@ -13,8 +13,8 @@
 struct live_search;
 
 /* Follows a search that has found `uids`; says so if it cannot. */
-void imap_live_begin(struct imap_session *session, const struct imap_args *args,
-	const struct search_request *request, const struct uid_set *uids);
+void imap_live_begin(
+	struct imap_session *session, const struct imap_args *args, const struct search_run *run);
 
 /* Is one followed by this tag? */
 bool imap_live_has(struct imap_session *session, struct slice tag);

@@ -8,6 +8,7 @@
 #include "front/imap/imap_registry.h"
 #include "front/imap/imap_view.h"
 #include "mail/store/acl.h"
+#include "query/scope.h"
 
 struct imap_session {
 	struct session *session;
@@ -252,6 +253,16 @@ bool imap_progress_ends_step(struct imap_session *session, const struct imap_pro
 
 /* ERR_CANCELLED: nobody waits for the answer. */
 MUST_CHECK struct error *imap_progress_check(struct op *op, struct imap_session *session);
+
+/* The two functions above, for a query. */
+struct imap_pace {
+	struct query_pace pace;
+	struct imap_session *session;
+	const struct imap_progress *progress;
+};
+
+/* Begins a step. */
+struct imap_pace imap_pace_begin(struct imap_session *session, struct imap_progress *progress);
 
 /* If it is time to, between two steps. `goal` 0: it is not known. */
 void imap_progress_tell(struct imap_session *session, const struct imap_args *args,

@@ -41,6 +41,23 @@ bool imap_progress_ends_step(struct imap_session *session, const struct imap_pro
 	return now_ns >= progress->until_ns || is_due(session, progress, now_ns);
 }
 
+static bool pace_ends_step(const struct query_pace *pace)
+{
+	const struct imap_pace *imap = (const struct imap_pace *)pace;
+	return imap_progress_ends_step(imap->session, imap->progress);
+}
+
+static struct error *pace_check(struct op *op, const struct query_pace *pace)
+{
+	return imap_progress_check(op, ((const struct imap_pace *)pace)->session);
+}
+
+struct imap_pace imap_pace_begin(struct imap_session *session, struct imap_progress *progress)
+{
+	imap_progress_begin_step(progress);
+	return (struct imap_pace){{pace_ends_step, pace_check}, session, progress};
+}
+
 void imap_progress_tell(struct imap_session *session, const struct imap_args *args,
 	struct imap_progress *progress, uint64_t done, uint64_t goal)
 {

@@ -107,19 +107,6 @@ void imap_view_save(struct imap_view *view, const struct uid_set *uids)
 	view->saved_count = uids->count;
 }
 
-bool uid_cursor_next(const struct uid_set *set, struct uid_cursor *cursor, uint32_t *ret_uid)
-{
-	if (cursor->range >= set->count)
-		return false;
-	const struct uid_range *range = &set->ranges[cursor->range];
-	uint32_t uid = MAX_OF(cursor->next, range->first);
-	*ret_uid = uid;
-	if (uid == range->last)
-		cursor->range++;
-	cursor->next = uid == UINT32_MAX ? uid : uid + 1;
-	return true;
-}
-
 void uid_set_intersect(struct arena *arena, const struct uid_set *a, const struct uid_set *b,
 	struct uid_set *ret_both)
 {

@@ -5,6 +5,7 @@
  * Owned by a session; pure but for the snapshot's memory. */
 
 #include "front/imap/parse/imap_parser.h"
+#include "mail/model/uid_cursor.h"
 #include "mail/snapshot/snapshot.h"
 
 struct imap_view {
@@ -39,13 +40,6 @@ MUST_CHECK struct error *imap_view_uids(struct op *op, struct imap_args *args,
 	struct uid_set *ret_uids);
 
 void imap_view_save(struct imap_view *view, const struct uid_set *uids);
-
-/* Walks the members of a set. */
-struct uid_cursor {
-	size_t range;
-	uint32_t next;
-};
-bool uid_cursor_next(const struct uid_set *set, struct uid_cursor *cursor, uint32_t *ret_uid);
 
 /* UIDs in both. */
 void uid_set_intersect(struct arena *arena, const struct uid_set *a, const struct uid_set *b,

@@ -30,6 +30,7 @@ sources += files(
   'imap_registry.c',
   'imap_special_use.c',
   'imap_sync.c',
+  'imap_thread_print.c',
   'imap_view.c',
   'parse/imap_acl_parse.c',
   'parse/imap_append_parse.c',

@@ -6,6 +6,7 @@
 
 #include "base/op.h"
 #include "mail/model/uid_set.h"
+#include "query/page.h"
 #include "session/spool.h"
 
 /* Lists within lists, parentheses in SEARCH. */
@@ -100,19 +101,10 @@ MUST_CHECK struct error *imap_sequence(
 	struct op *op, struct imap_args *args, struct imap_sequence *ret_sequence);
 
 /* "1:100", or "-1:-100" from the end: a page of a result (RFC 9394 3.1). */
-struct imap_page {
-	bool is_wanted;
-	bool is_from_end;
-	uint32_t first, last; /* as they were said, from 1 */
-};
 MUST_CHECK struct error *imap_page_range(
-	struct op *op, struct imap_args *args, struct imap_page *ret_page);
+	struct op *op, struct imap_args *args, struct query_page *ret_page);
 
-/* Positions [*ret_from, *ret_to) of the page in a result of `count`. */
-void imap_page_bounds(
-	const struct imap_page *page, uint64_t count, uint64_t *ret_from, uint64_t *ret_to);
-uint64_t imap_page_size(const struct imap_page *page);
-void imap_page_print(const struct imap_page *page, struct buf *out);
+void imap_page_print(const struct query_page *page, struct buf *out);
 
 /* A bracketed list of atoms up to its end, nesting allowed, passed over. */
 MUST_CHECK struct error *imap_skip_value(struct op *op, struct imap_args *args);

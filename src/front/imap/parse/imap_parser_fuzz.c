@@ -16,7 +16,7 @@ static struct error *parse(struct op *op, struct imap_args *args, unsigned what)
 	struct imap_words words;
 	struct slice text;
 	struct append_args append;
-	struct imap_page page;
+	struct query_page page;
 	struct notify_request *notify = ARENA_NEW(&op->arena, struct notify_request);
 	struct getmetadata get;
 	struct setmetadata set;

@@ -181,7 +181,8 @@ static void searches_ask_cheap_keys_first(void **state)
 	assert_null(imap_search_parse(&op, &args, &request));
 	assert_int_equal(request.returns, SEARCH_RETURN_MIN | SEARCH_RETURN_COUNT);
 	const struct search_node *node = request.root->first;
-	assert_int_equal(node->kind, SEARCH_SEQUENCE);
+	assert_int_equal(node->kind, SEARCH_UID);
+	assert_true(((const struct imap_set_node *)node)->is_by_number);
 	assert_int_equal(node->next->kind, SEARCH_NOT);
 	assert_int_equal(node->next->cost, SEARCH_COSTS_ROW);
 	assert_int_equal(node->next->next->kind, SEARCH_TEXT);
@@ -208,11 +209,12 @@ static void uids_on_one_side_are_a_range(void **state)
 		assert_null(imap_search_parse(&op, &args, &request));
 		const struct search_node *node = request.root->first;
 		assert_int_equal(node->kind, SEARCH_UID);
-		assert_int_equal(node->sequence.count, cases[i].count);
+		const struct imap_set_node *set = (const struct imap_set_node *)node;
+		assert_int_equal(set->sequence.count, cases[i].count);
 		if (!cases[i].count)
 			continue;
-		assert_int_equal(node->sequence.ranges->first, cases[i].first);
-		assert_int_equal(node->sequence.ranges->last, cases[i].last);
+		assert_int_equal(set->sequence.ranges->first, cases[i].first);
+		assert_int_equal(set->sequence.ranges->last, cases[i].last);
 	}
 }
 

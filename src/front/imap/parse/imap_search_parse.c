@@ -81,34 +81,6 @@ static const struct key keys[] = {
 	{SLICE_INIT("YOUNGER"), SEARCH_YOUNGER, TAKES_INTERVAL},
 };
 
-static enum search_cost cost_of(enum search_kind kind)
-{
-	switch ((int)kind) {
-	case SEARCH_BEFORE:
-	case SEARCH_ON:
-	case SEARCH_SINCE:
-	case SEARCH_OLDER:
-	case SEARCH_YOUNGER:
-	case SEARCH_SAVEDBEFORE:
-	case SEARCH_SAVEDON:
-	case SEARCH_SAVEDSINCE:
-	case SEARCH_LARGER:
-	case SEARCH_SMALLER:
-	case SEARCH_EMAILID:
-		return SEARCH_COSTS_ROW;
-	case SEARCH_SENTBEFORE:
-	case SEARCH_SENTON:
-	case SEARCH_SENTSINCE:
-		return SEARCH_COSTS_SUMMARY;
-	case SEARCH_HEADER:
-	case SEARCH_BODY:
-	case SEARCH_TEXT:
-		return SEARCH_COSTS_CONTENT;
-	default:
-		return SEARCH_COSTS_NOTHING;
-	}
-}
-
 static struct error *take_key(struct op *op, struct imap_args *args, struct search_request *request,
 	struct search_node **ret_node);
 
@@ -117,38 +89,12 @@ static struct error *new_node(struct op *op, struct imap_args *args, struct sear
 {
 	if (++request->node_count > SEARCH_NODES_MAX)
 		return imap_bad(op, args, "The search has too many keys");
-	*ret_node = ARENA_NEW(&op->arena, struct search_node);
-	(*ret_node)->kind = kind;
-	(*ret_node)->cost = cost_of(kind);
+	size_t size =
+		kind == SEARCH_UID ? sizeof(struct imap_set_node) : sizeof(struct search_node);
+	*ret_node = arena_alloc(&op->arena, size);
+	memset(*ret_node, 0, size);
+	search_node_init(*ret_node, kind);
 	return NULL;
-}
-
-/* Cheap children first, so that the others are seldom asked. */
-static void add_child(struct search_node *parent, struct search_node *child)
-{
-	struct search_node **at = &parent->first;
-	while (*at && (*at)->cost <= child->cost)
-		at = &(*at)->next;
-	child->next = *at;
-	*at = child;
-	parent->cost = MAX_OF(parent->cost, child->cost);
-}
-
-unsigned imap_search_fields(const struct search_node *node)
-{
-	if (node->kind == SEARCH_HEADER)
-		return 1U << text_field_of(node->field);
-	return node->kind == SEARCH_BODY ? 1U << TEXT_BODY : INDEX_ALL_FIELDS;
-}
-
-/* RFC 6203 5: where nearness means nothing, a key is matched exactly; so are fields that are no
- * prose, and texts without words. */
-static void take_words(struct op *op, struct search_node *node)
-{
-	struct search_words *words = ARENA_NEW(&op->arena, struct search_words);
-	search_words_ask(&op->arena, node->text, words);
-	if (words->count && (imap_search_fields(node) & SEARCH_WORDS_FIELDS))
-		node->words = words;
 }
 
 /* What is looked for, folded as the messages will be. */
@@ -160,9 +106,7 @@ static struct error *take_text(struct op *op, struct imap_args *args,
 	TRY(imap_astring(op, args, &text));
 	if (!charset_to_utf8(&op->arena, request->charset, text, &utf8))
 		return op_fail(op, ERR_INVALID, "The text is not in its charset");
-	node->text = utf8_fold(&op->arena, utf8);
-	if (request->fuzzy_keys)
-		take_words(op, node);
+	search_node_set_text(&op->arena, node, utf8, request->fuzzy_keys > 0);
 	return NULL;
 }
 
@@ -233,7 +177,7 @@ static struct error *take_child(struct op *op, struct imap_args *args,
 	TRY(imap_space(op, args));
 	TRY(take_key(op, args, request, &child));
 	assert(child);
-	add_child(parent, child);
+	search_node_add(parent, child);
 	return NULL;
 }
 
@@ -262,10 +206,11 @@ static struct error *take_argument(struct op *op, struct imap_args *args,
 		return imap_astring(op, args, &node->text);
 	case TAKES_SET:
 		TRY(imap_space(op, args));
-		return imap_sequence(op, args, &node->sequence);
+		return imap_sequence(op, args, &((struct imap_set_node *)node)->sequence);
 	case TAKES_LOWER_BOUND:
 	case TAKES_UPPER_BOUND:
-		return take_bound(op, args, argument == TAKES_UPPER_BOUND, &node->sequence);
+		return take_bound(op, args, argument == TAKES_UPPER_BOUND,
+			&((struct imap_set_node *)node)->sequence);
 	case TAKES_MODSEQ:
 		return take_modseq(op, args, request, node);
 	case TAKES_KEY:
@@ -320,7 +265,7 @@ static struct error *take_group(struct op *op, struct imap_args *args,
 		struct search_node *child;
 		TRY(take_key(op, args, request, &child));
 		assert(child);
-		add_child(parent, child);
+		search_node_add(parent, child);
 		if (imap_take_char(args, ')'))
 			return NULL;
 		TRY(imap_space(op, args));
@@ -338,8 +283,10 @@ static struct error *take_key(struct op *op, struct imap_args *args, struct sear
 		TRY(take_group(op, args, request, *ret_node));
 	} else if (args->rest.len && (ascii_is_digit(args->rest.ptr[0]) ||
 					     imap_next_is(args, '*') || imap_next_is(args, '$'))) {
-		TRY(new_node(op, args, request, SEARCH_SEQUENCE, ret_node));
-		TRY(imap_sequence(op, args, &(*ret_node)->sequence));
+		TRY(new_node(op, args, request, SEARCH_UID, ret_node));
+		struct imap_set_node *set = (struct imap_set_node *)*ret_node;
+		set->is_by_number = true;
+		TRY(imap_sequence(op, args, &set->sequence));
 	} else {
 		TRY(take_named_key(op, args, request, ret_node));
 	}
@@ -440,7 +387,7 @@ struct error *imap_search_parse_keys(
 		struct search_node *child;
 		TRY(take_key(op, args, request, &child));
 		assert(child);
-		add_child(request->root, child);
+		search_node_add(request->root, child);
 		if (imap_at_end(args))
 			break;
 		TRY(imap_space(op, args));

@@ -17,7 +17,7 @@ static const struct slice key_names[SORT_KEY_COUNT] = {
 static struct error *take_key(struct op *op, struct imap_args *args, struct sort_request *request)
 {
 	struct slice name;
-	if (request->key_count == SORT_KEYS_MAX)
+	if (request->order.key_count == SORT_KEYS_MAX)
 		return imap_bad(op, args, "There are too many sort keys");
 	TRY(imap_atom(op, args, &name));
 	bool is_reverse = slice_equal_nocase(name, SLICE("REVERSE"));
@@ -27,8 +27,8 @@ static struct error *take_key(struct op *op, struct imap_args *args, struct sort
 	}
 	for (int key = 0; key < SORT_KEY_COUNT; key++)
 		if (slice_equal_nocase(name, key_names[key])) {
-			request->keys[request->key_count].key = (enum sort_key)key;
-			request->keys[request->key_count++].is_reverse = is_reverse;
+			request->order.keys[request->order.key_count].key = (enum sort_key)key;
+			request->order.keys[request->order.key_count++].is_reverse = is_reverse;
 			return NULL;
 		}
 	return imap_bad(op, args, "There is no such sort key");
@@ -39,7 +39,7 @@ static struct error *take_keys(struct op *op, struct imap_args *args, struct sor
 	if (!imap_take_char(args, '('))
 		return imap_bad(op, args, "The sort keys are a list");
 	do {
-		if (request->key_count)
+		if (request->order.key_count)
 			TRY(imap_space(op, args));
 		TRY(take_key(op, args, request));
 	} while (!imap_take_char(args, ')'));
@@ -67,8 +67,9 @@ struct error *imap_sort_parse(
 		return imap_bad(op, args, "PARTIAL and UPDATE are for SEARCH");
 	TRY(take_keys(op, args, ret_request));
 	TRY(take_search(op, args, &ret_request->search));
-	for (size_t i = 0; i < ret_request->key_count; i++)
-		if (ret_request->keys[i].key == SORT_RELEVANCY && !ret_request->search.has_fuzzy)
+	for (size_t i = 0; i < ret_request->order.key_count; i++)
+		if (ret_request->order.keys[i].key == SORT_RELEVANCY &&
+			!ret_request->search.has_fuzzy)
 			return imap_bad(op, args, "RELEVANCY goes with FUZZY");
 	return NULL;
 }
@@ -77,11 +78,11 @@ struct error *imap_thread_parse(
 	struct op *op, struct imap_args *args, struct sort_request *ret_request)
 {
 	struct slice name;
-	*ret_request = (struct sort_request){.is_thread = true};
+	*ret_request = (struct sort_request){.order.is_thread = true};
 	TRY(imap_space(op, args));
 	TRY(imap_atom(op, args, &name));
 	if (slice_equal_nocase(name, SLICE("REFERENCES")))
-		ret_request->algorithm = THREAD_REFERENCES;
+		ret_request->order.algorithm = THREAD_REFERENCES;
 	else if (!slice_equal_nocase(name, SLICE("ORDEREDSUBJECT")))
 		return imap_bad(op, args, "There is no such way of threading");
 	return take_search(op, args, &ret_request->search);
