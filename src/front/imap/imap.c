@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "access/sharing.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "front/imap/imap_limit.h"
@@ -137,7 +138,7 @@ const struct setting imap_settings[] = {
 	{
 		.name = "imap.shared_account",
 		.type = SETTING_TEXT,
-		.target = &imap_shared_account,
+		.target = &sharing_config.shared_account,
 		.default_value = "",
 		.help = "The address of an account whose mailboxes have a namespace of their own, "
 			"and may be shared with anyone.",
@@ -152,7 +153,7 @@ const struct setting imap_settings[] = {
 	{
 		.name = "imap.acl_anyone",
 		.type = SETTING_BOOL,
-		.target = &imap_anyone_is_allowed,
+		.target = &sharing_config.allows_anyone,
 		.default_value = "no",
 		.help = "May every user share mailboxes with everybody (\"anyone\")?",
 	},

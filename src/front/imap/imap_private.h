@@ -2,12 +2,12 @@
 
 /* What the commands of a session share. Included only inside front/imap. */
 
+#include "access/access.h"
 #include "front/imap/imap.h"
 #include "front/imap/parse/imap_framer.h"
 #include "front/imap/parse/imap_parser.h"
 #include "front/imap/imap_registry.h"
 #include "front/imap/imap_view.h"
-#include "mail/store/acl.h"
 #include "query/scope.h"
 
 struct imap_session {
@@ -22,10 +22,7 @@ struct imap_session {
 
 	/* Selected: */
 	struct imap_view *view;
-	struct account_id mailbox_account; /* whose it is */
-	struct mailbox_id mailbox;
-	unsigned rights; /* enum right; of another's mailbox they are looked up with each command */
-	bool is_read_only; /* EXAMINE, or nothing may be changed */
+	struct access_mailbox selected; /* the rights are refreshed with each command */
 
 	/* What the client has enabled, once and for all (RFC 5161). */
 	bool has_condstore, has_qresync, has_rev2, has_utf8, has_uidonly, has_metadata;
@@ -55,6 +52,13 @@ static inline struct imap_context *imap_context(struct imap_session *session)
 	return session_context(session->session);
 }
 
+static inline struct principal imap_principal(const struct imap_session *session)
+{
+	return (struct principal){.account = session->account,
+		.store = session->store,
+		.accounts = session->accounts};
+}
+
 /* ---- imap_answers.c ---- */
 
 void imap_write_ok(struct imap_session *session, const struct imap_args *args, struct slice name);
@@ -80,17 +84,22 @@ void imap_write_name(struct op *op, struct imap_session *session, struct slice p
 
 /* ---- imap_place.c: whose mailbox a name means (RFC 2342, RFC 4314) ---- */
 
-/* Names of the other namespaces, without a delimiter, and whose mailboxes the shared one has; NULL:
- * there is none. */
-extern const char *imap_other_users, *imap_shared_name, *imap_shared_account;
-extern bool imap_anyone_is_allowed;
+/* Names of the other namespaces, without a delimiter; NULL: there is none. */
+extern const char *imap_other_users, *imap_shared_name;
 extern bool imap_unauthenticate_is_offered;
 
 struct imap_place {
 	struct account_id account;
 	struct slice prefix; /* of its names as this client sees them; empty: one's own */
 	struct slice path;   /* in the account; empty: the root of a namespace */
+	struct slice name;   /* as the client gave it */
 };
+
+static inline struct access_name imap_access_name(const struct imap_place *place)
+{
+	return (struct access_name){
+		.owner = place->account, .path = place->path, .shown = place->name};
+}
 
 /* ERR_NOT_FOUND: nobody's. */
 MUST_CHECK struct error *imap_place_of(struct op *op, struct imap_session *session,
@@ -107,15 +116,13 @@ MUST_CHECK struct error *imap_sharers(struct op *op, struct imap_session *sessio
 /* Another's mailboxes that one may look up, by their whole names, and one's rights to each. None
  * where the account is gone or damaged: another's damage is not this user's. */
 MUST_CHECK struct error *imap_mailboxes_of(struct op *op, struct imap_session *session,
-	const struct imap_place *place, struct mailbox_list *ret_list, unsigned **ret_rights);
-
-/* The answer where there is no mailbox, or none that may be known of. */
-MUST_CHECK struct error *imap_no_mailbox(struct op *op, struct slice name);
+	const struct imap_place *place, struct mailbox_list *ret_list,
+	struct access_mailbox **ret_access);
 
 struct imap_found {
 	struct imap_place place;
 	struct mailbox_status status; /* its path is the whole name */
-	unsigned rights;
+	struct access_mailbox access;
 };
 
 static inline bool imap_is_own(const struct imap_session *session, struct account_id account)
@@ -123,16 +130,11 @@ static inline bool imap_is_own(const struct imap_session *session, struct accoun
 	return ID_EQUAL(session->account, account);
 }
 
-/* ERR_NOT_FOUND; ERR_DENIED without all rights of `needs`, if it may be known of. */
+/* access_find and access_open, by the name that the client uses. */
 MUST_CHECK struct error *imap_find(struct op *op, struct imap_session *session, struct slice name,
-	unsigned needs, struct imap_found *ret_found);
-
-/* May a mailbox be made at this place (RFC 4314 4: "k" of the nearest one above)? */
-MUST_CHECK struct error *imap_may_create(struct op *op, struct imap_session *session,
-	struct slice name, const struct imap_place *place);
-
-/* The system flags that these rights let one set. */
-uint16_t imap_flags_of_rights(unsigned rights);
+	enum access_action action, struct imap_found *ret_found);
+MUST_CHECK struct error *imap_open(struct op *op, struct imap_session *session, struct slice name,
+	bool read_only, struct imap_found *ret_found);
 
 /* The selected mailbox is another's: the rights as they are now. Without "r" it is left, with BYE.
  */

@@ -266,7 +266,7 @@ struct error *imap_sync(struct op *op, struct imap_session *session, bool may_ex
 	if (session->state != IMAP_SELECTED)
 		return NULL;
 	struct error *err = mailbox_snapshot(
-		op, session->store, session->mailbox_account, session->mailbox, &now);
+		op, session->store, session->selected.owner, session->selected.id, &now);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return leave_deleted(session);
 	if (err)

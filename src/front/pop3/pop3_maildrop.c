@@ -8,6 +8,13 @@
 /* UIDs asked for at a time. */
 #define PAGE 500
 
+static struct principal principal_of(const struct pop3 *pop3)
+{
+	return (struct principal){.account = pop3->account,
+		.store = pop3->service->store,
+		.accounts = pop3->service->accounts};
+}
+
 static uint64_t place(uint32_t uidvalidity, uint32_t uid)
 {
 	return (uint64_t)uidvalidity << 32 | uid;
@@ -23,8 +30,8 @@ static struct error *read_page(struct op *op, struct pop3 *pop3, const struct sn
 		uid_set_add(&uids, snapshot_at(snapshot, i).uid);
 	struct message *found;
 	size_t count;
-	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox, &uids,
-		&found, &count));
+	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
+		&uids, &found, &count));
 	for (size_t i = 0; i < count; i++)
 		pop3->maildrop.messages[pop3->maildrop.count++] = (struct pop3_message){
 			.uid = found[i].uid,
@@ -67,7 +74,7 @@ static struct error *read_all(struct op *op, struct pop3 *pop3, const struct sna
 	struct pop3_maildrop *maildrop = &pop3->maildrop;
 	struct uidvalidity_history history;
 	TRY(uidvalidity_history_get(
-		op, pop3->service->store, pop3->account, maildrop->mailbox, &history));
+		op, pop3->service->store, pop3->account, maildrop->mailbox.id, &history));
 	maildrop->messages = heap_alloc((count + (size_t)1) * sizeof(*maildrop->messages));
 	for (uint32_t first = 0; first < count; first += PAGE)
 		TRY(read_page(op, pop3, snapshot, history, first, MIN_OF(first + PAGE, count)));
@@ -78,8 +85,9 @@ static struct error *read_all(struct op *op, struct pop3 *pop3, const struct sna
 struct error *pop3_maildrop_open(struct op *op, struct pop3 *pop3)
 {
 	struct mailbox_status inbox;
-	TRY(mailbox_find(op, pop3->service->store, pop3->account, SLICE("INBOX"), &inbox));
-	pop3->maildrop.mailbox = inbox.id;
+	const struct access_name name = {
+		.owner = pop3->account, .path = SLICE("INBOX"), .shown = SLICE("INBOX")};
+	TRY(access_open(op, principal_of(pop3), name, false, &pop3->maildrop.mailbox, &inbox));
 	struct snapshot *snapshot;
 	TRY(mailbox_snapshot(op, pop3->service->store, pop3->account, inbox.id, &snapshot));
 	struct error *err = read_all(op, pop3, snapshot);
@@ -213,8 +221,8 @@ static struct error *delete_marked(struct op *op, struct pop3 *pop3)
 	if (uid_set_is_empty(&uids))
 		return NULL;
 	struct expunge_result result;
-	return mailbox_expunge(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox,
-		&uids, false, &result);
+	return access_expunge(
+		op, principal_of(pop3), &pop3->maildrop.mailbox, &uids, false, &result);
 }
 
 enum step pop3_quit(struct op *op, struct pop3 *pop3, struct command *command, struct slice args)

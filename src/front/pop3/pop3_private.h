@@ -2,6 +2,7 @@
 
 /* Within front/pop3 only. */
 
+#include "access/messages.h"
 #include "auth/auth.h"
 #include "front/pop3/pop3.h"
 #include "front/pop3/pop3_framer.h"
@@ -19,7 +20,7 @@ struct pop3_message {
 
 /* What the INBOX held when the client signed in (RFC 1939 3: numbers do not change later). */
 struct pop3_maildrop {
-	struct mailbox_id mailbox;
+	struct access_mailbox mailbox;
 	struct pop3_message *messages; /* on the heap */
 	size_t count;
 };

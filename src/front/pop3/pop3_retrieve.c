@@ -20,8 +20,8 @@ static struct error *begin(
 	uid_set_add(&uids, uid);
 	struct message *found;
 	size_t count;
-	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox, &uids,
-		&found, &count));
+	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
+		&uids, &found, &count));
 	*ret_retrieval = NULL;
 	if (!count)
 		return NULL;

@@ -1,3 +1,4 @@
+#include "access/sharing.h"
 #include "directory/account.h"
 #include "base/clock.h"
 #include "format/imap_string.h"
@@ -220,7 +221,7 @@ IMAP_HANDLER(imap_namespace)
 	TRY(imap_end(op, args));
 	buf_append(session->out, SLICE("* NAMESPACE ((\"\" \"/\"))"));
 	write_namespace(session, imap_other_users);
-	write_namespace(session, imap_shared_account ? imap_shared_name : NULL);
+	write_namespace(session, sharing_config.shared_account ? imap_shared_name : NULL);
 	buf_append(session->out, SLICE("\r\n"));
 	return NULL;
 }

@@ -36,8 +36,8 @@ static struct error *find_mailbox(struct op *op, struct imap_session *session,
 	struct imap_found found;
 	struct slice path;
 	*ret_found = false;
-	*ret_account = session->mailbox_account;
-	*ret_mailbox = session->mailbox;
+	*ret_account = session->selected.owner;
+	*ret_mailbox = session->selected.id;
 	if (!url->mailbox.len) {
 		*ret_found = session->state == IMAP_SELECTED;
 		return NULL;
@@ -46,7 +46,7 @@ static struct error *find_mailbox(struct op *op, struct imap_session *session,
 	if (err && err->kind == ERR_INVALID)
 		return NULL;
 	TRY(err);
-	err = imap_find(op, session, path, RIGHT_READ, &found);
+	err = imap_find(op, session, path, ACCESS_READ, &found);
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED))
 		return NULL;
 	TRY(err);

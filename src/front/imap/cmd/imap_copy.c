@@ -1,3 +1,4 @@
+#include "access/messages.h"
 #include "front/imap/imap_limit.h"
 #include "mail/store/mailbox.h"
 
@@ -41,7 +42,7 @@ static struct slice copyuid(struct op *op, const struct copy_result *result)
 static struct error *find_target(struct op *op, struct imap_session *session,
 	struct imap_args *args, struct slice path, struct imap_found *ret_target)
 {
-	struct error *err = imap_find(op, session, path, RIGHT_INSERT, ret_target);
+	struct error *err = imap_find(op, session, path, ACCESS_APPEND, ret_target);
 	if (err && err->kind == ERR_NOT_FOUND)
 		args->no_code = SLICE("TRYCREATE");
 	return err;
@@ -50,33 +51,7 @@ static struct error *find_target(struct op *op, struct imap_session *session,
 /* RFC 4315 3: not who may not select it. */
 static bool may_know_uids(const struct imap_found *target)
 {
-	return target->rights & RIGHT_READ;
-}
-
-/* By number all are copied or none (RFC 9051 6.4.7); a UID that is not there is passed over. */
-enum copy_kind { COPY_ALL, COPY_THOSE_THERE, MOVE };
-
-static struct error *run_copy(struct op *op, struct imap_session *session,
-	const struct uid_set *uids, const struct imap_found *target, enum copy_kind kind,
-	struct copy_result *result)
-{
-	bool keeps_all = (target->rights & RIGHTS_OF_FLAGS) == RIGHTS_OF_FLAGS;
-	if (keeps_all && ID_EQUAL(session->mailbox_account, target->place.account))
-		return (kind == MOVE       ? mailbox_move
-			: kind == COPY_ALL ? mailbox_copy_all
-					   : mailbox_copy)(op, session->store,
-			session->mailbox_account, session->mailbox, uids, target->status.id,
-			result);
-	struct copy_across across = {.from_account = session->mailbox_account,
-		.to_account = target->place.account,
-		.from = session->mailbox,
-		.to = target->status.id,
-		.uids = uids,
-		.flags = imap_flags_of_rights(target->rights),
-		.keeps_keywords = target->rights & RIGHT_WRITE,
-		.is_move = kind == MOVE,
-		.needs_all = kind == COPY_ALL};
-	return mailbox_copy_across(op, session->store, &across, result);
+	return access_allows(&target->access, ACCESS_READ);
 }
 
 /* A COPY or MOVE of many messages, which is one step. */
@@ -98,7 +73,7 @@ static void tell_part(struct op_watcher *watcher, uint64_t done)
 
 static struct error *copy_or_move(struct op *op, struct imap_session *session,
 	const struct imap_args *args, const struct uid_set *uids, const struct imap_found *target,
-	enum copy_kind kind, struct copy_result *result)
+	enum access_copy_kind kind, struct copy_result *result)
 {
 	struct telling telling = {.watcher.part_done = tell_part,
 		.session = session,
@@ -106,7 +81,8 @@ static struct error *copy_or_move(struct op *op, struct imap_session *session,
 		.goal = uid_set_size(uids)};
 	imap_progress_begin(&telling.progress);
 	op->watcher = &telling.watcher;
-	struct error *err = run_copy(op, session, uids, target, kind, result);
+	struct error *err = access_copy(op, imap_principal(session), &session->selected, uids,
+		&target->access, kind, result);
 	op->watcher = NULL;
 	return err;
 }
@@ -138,7 +114,8 @@ IMAP_HANDLER(imap_copy)
 	if (uid_set_is_empty(&copy.uids))
 		return NULL;
 	TRY(imap_limit_check(op, args, uid_set_size(&copy.uids), &copy.uids));
-	enum copy_kind kind = args->is_uid ? COPY_THOSE_THERE : COPY_ALL;
+	/* By number all are copied or none (RFC 9051 6.4.7); a UID that is gone is skipped. */
+	enum access_copy_kind kind = args->is_uid ? ACCESS_COPY_EXISTING : ACCESS_COPY_ALL;
 	struct error *err = copy_or_move(op, session, args, &copy.uids, &target, kind, &result);
 	if (result.is_refused)
 		args->no_code = SLICE("EXPUNGEISSUED");
@@ -162,16 +139,13 @@ IMAP_HANDLER(imap_move)
 	struct imap_found target;
 	struct copy_result result = {0};
 	TRY(parse_copy(op, session, args, &copy));
-	if (session->is_read_only)
-		return op_fail(op, ERR_DENIED, "The mailbox is open for reading only");
-	const unsigned needs = RIGHT_DELETE_MAIL | RIGHT_EXPUNGE;
-	if ((session->rights & needs) != needs)
-		return op_fail(op, ERR_DENIED, "You may not remove messages here");
+	TRY(access_check(op, &session->selected, ACCESS_REMOVE));
 	TRY(find_target(op, session, args, copy.path, &target));
 	if (uid_set_is_empty(&copy.uids))
 		return NULL;
 	imap_limit_keep(op, args, &copy.uids);
-	struct error *err = copy_or_move(op, session, args, &copy.uids, &target, MOVE, &result);
+	struct error *err =
+		copy_or_move(op, session, args, &copy.uids, &target, ACCESS_MOVE, &result);
 	/* What has moved has moved, even if the rest could not. */
 	if (result.count && may_know_uids(&target)) {
 		struct slice code = copyuid(op, &result);

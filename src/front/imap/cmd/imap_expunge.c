@@ -1,3 +1,4 @@
+#include "access/messages.h"
 #include "front/imap/imap_limit.h"
 #include "mail/store/mailbox.h"
 
@@ -10,7 +11,8 @@ static struct error *limit_deleted(
 	struct uid_cursor cursor = {0};
 	uint32_t uid, position;
 	struct snapshot_message message;
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	uid_set_init(&deleted, &op->arena);
 	while (uid_cursor_next(uids, &cursor, &uid))
 		if (snapshot_find(now, uid, &position, &message) && message.flags & FLAG_DELETED)
@@ -35,13 +37,10 @@ IMAP_HANDLER(imap_expunge)
 		TRY(imap_view_uids(op, args, session->view, &messages, true, &uids));
 	}
 	TRY(imap_end(op, args));
-	if (session->is_read_only)
-		return op_fail(op, ERR_DENIED, "The mailbox is open for reading only");
-	if (!(session->rights & RIGHT_EXPUNGE))
-		return op_fail(op, ERR_DENIED, "You may not expunge here");
+	TRY(access_check(op, &session->selected, ACCESS_EXPUNGE));
 	if (args->is_uid && imap_message_limit)
 		TRY(limit_deleted(op, session, args, &uids));
-	TRY(mailbox_expunge(op, session->store, session->mailbox_account, session->mailbox,
+	TRY(access_expunge(op, imap_principal(session), &session->selected,
 		args->is_uid ? &uids : NULL, true, &result));
 	if (imap_sync_done(op, session) && session->has_condstore && result.modseq)
 		args->ok_code = slice_from_cstr(arena_printf(&op->arena, "HIGHESTMODSEQ %llu",

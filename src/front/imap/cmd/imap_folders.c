@@ -1,3 +1,4 @@
+#include "access/folders.h"
 #include "front/imap/imap_private.h"
 #include "front/imap/imap_special_use.h"
 #include "mail/store/mailbox.h"
@@ -52,12 +53,12 @@ IMAP_HANDLER(imap_create)
 	TRY(parse_use(op, args, &use));
 	struct imap_place place;
 	TRY(imap_place_of(op, session, path, &place));
-	TRY(imap_may_create(op, session, path, &place));
-	if (use && !imap_is_own(session, place.account)) {
+	bool use_is_denied;
+	struct error *err = access_create(
+		op, imap_principal(session), imap_access_name(&place), use, &id, &use_is_denied);
+	if (use_is_denied)
 		args->no_code = SLICE("USEATTR");
-		return op_fail(op, ERR_DENIED, "Special uses are for one's own mailboxes");
-	}
-	TRY(mailbox_create(op, session->store, place.account, place.path, use, &id));
+	TRY(err);
 	args->ok_code = slice_from_cstr(
 		arena_printf(&op->arena, "MAILBOXID (F%s)", uuid_text(&op->arena, id.uuid)));
 	return NULL;
@@ -68,11 +69,10 @@ IMAP_HANDLER(imap_delete)
 	struct slice path;
 	struct imap_found found;
 	TRY(parse_one(op, args, &path));
-	TRY(imap_find(op, session, path, RIGHT_DELETE, &found));
-	TRY(mailbox_delete(
-		op, session->store, found.place.account, found.place.path, &found.status.id));
+	TRY(imap_find(op, session, path, ACCESS_DELETE, &found));
+	TRY(access_delete(op, imap_principal(session), &found.access, found.place.path));
 	/* Deleting the mailbox one stands in is leaving it. */
-	if (session->state == IMAP_SELECTED && ID_EQUAL(session->mailbox, found.status.id))
+	if (session->state == IMAP_SELECTED && ID_EQUAL(session->selected.id, found.status.id))
 		imap_leave_mailbox(session);
 	return NULL;
 }
@@ -85,30 +85,22 @@ IMAP_HANDLER(imap_rename)
 	TRY(parse_one(op, args, &to));
 	struct imap_found found;
 	struct imap_place place;
-	TRY(imap_find(op, session, from, RIGHT_DELETE, &found));
-	/* INBOX stays, and its messages move. */
-	const unsigned moves = RIGHT_READ | RIGHT_DELETE_MAIL | RIGHT_EXPUNGE;
-	if (!imap_is_own(session, found.place.account) && (found.rights & moves) != moves &&
-		slice_equal_nocase(found.place.path, SLICE("INBOX")))
-		return op_fail(op, ERR_DENIED, "You may not take messages from here");
+	TRY(imap_find(op, session, from, ACCESS_RENAME, &found));
 	TRY(imap_place_of(op, session, to, &place));
-	TRY(imap_may_create(op, session, to, &place));
-	if (!ID_EQUAL(found.place.account, place.account))
-		return op_fail(op, ERR_INVALID, "A mailbox stays with its account");
-	return mailbox_rename(
-		op, session->store, place.account, found.place.path, &found.status.id, place.path);
+	return access_rename(op, imap_principal(session), &found.access, found.place.path,
+		imap_access_name(&place));
 }
 
 IMAP_HANDLER(imap_subscribe)
 {
 	struct slice path;
 	TRY(parse_one(op, args, &path));
-	return mailbox_subscribe(op, session->store, session->account, path, true);
+	return access_subscribe(op, imap_principal(session), path, true);
 }
 
 IMAP_HANDLER(imap_unsubscribe)
 {
 	struct slice path;
 	TRY(parse_one(op, args, &path));
-	return mailbox_subscribe(op, session->store, session->account, path, false);
+	return access_subscribe(op, imap_principal(session), path, false);
 }

@@ -37,16 +37,16 @@ struct list_request {
 	bool has_empty_pattern; /* without its reference */
 	struct imap_status_items status;
 	struct imap_words metadata_names;
-	const struct metadata_list *metadata; /* of the user */
+	struct access_metadata metadata; /* of the user; if it is asked for */
 };
 
 /* A name that a list speaks of: a mailbox, or a subscription to what is not there. */
 struct entry {
 	struct slice path;
-	const struct mailbox_status *mailbox; /* NULL: no such mailbox */
-	const struct metadata_list *metadata; /* of its account; if it is asked for */
-	unsigned rights;
-	bool is_root; /* of a namespace, or of one user's part of it */
+	const struct mailbox_status *mailbox;   /* NULL: no such mailbox */
+	const struct access_metadata *metadata; /* of its account; if it is asked for */
+	const struct access_mailbox *access;    /* with `mailbox` */
+	bool is_root;                           /* of a namespace, or of one user's part of it */
 	bool has_children;
 	bool is_subscribed;
 	bool is_matched;  /* by a pattern */
@@ -218,17 +218,18 @@ static struct entry *add_entry(struct op *op, struct collecting *c)
 			c->capacity * sizeof(struct entry), larger * sizeof(struct entry));
 		c->capacity = larger;
 	}
-	entries->items[entries->count] = (struct entry){.rights = RIGHTS_ALL};
+	entries->items[entries->count] = (struct entry){0};
 	return &entries->items[entries->count++];
 }
 
-static struct error *read_metadata(struct op *op, struct collecting *c, struct account_id account,
-	const struct metadata_list **ret_list)
+static struct error *read_metadata(struct op *op, struct collecting *c, struct account_id owner,
+	const struct access_metadata **ret_metadata)
 {
-	struct metadata_list *list = ARENA_NEW(&op->arena, struct metadata_list);
-	*ret_list = list;
+	struct access_metadata *metadata = ARENA_NEW(&op->arena, struct access_metadata);
+	*metadata = c->request->metadata;
+	*ret_metadata = metadata;
 	return c->request->options & LIST_RETURN_METADATA
-		       ? mailbox_metadata(op, c->session->store, account, list)
+		       ? access_metadata_read_owner(op, imap_principal(c->session), owner, metadata)
 		       : NULL;
 }
 
@@ -248,9 +249,9 @@ static bool may_match_below(const struct list_request *request, struct slice pre
 static struct error *add_shared(struct op *op, struct collecting *c, const struct imap_place *place)
 {
 	struct mailbox_list list;
-	const struct metadata_list *metadata;
-	unsigned *rights;
-	TRY(imap_mailboxes_of(op, c->session, place, &list, &rights));
+	const struct access_metadata *metadata;
+	struct access_mailbox *access;
+	TRY(imap_mailboxes_of(op, c->session, place, &list, &access));
 	if (!list.count)
 		return NULL;
 	TRY(read_metadata(op, c, place->account, &metadata));
@@ -262,7 +263,7 @@ static struct error *add_shared(struct op *op, struct collecting *c, const struc
 		entry->path = list.items[i].path;
 		entry->mailbox = &list.items[i];
 		entry->metadata = metadata;
-		entry->rights = rights[i];
+		entry->access = &access[i];
 		entry->has_children = list.items[i].has_children;
 	}
 	return NULL;
@@ -348,15 +349,16 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 {
 	struct imap_session *session = c->session;
 	struct mailbox_list list;
-	const struct metadata_list *metadata;
-	TRY(mailbox_list(op, session->store, session->account, &list));
-	TRY(read_metadata(op, c, session->account, &metadata));
-	c->request->metadata = metadata;
+	struct access_mailbox *access;
+	TRY(access_list(op, imap_principal(session), session->account, &list, &access));
+	if (c->request->options & LIST_RETURN_METADATA)
+		TRY(access_metadata_read(op, imap_principal(session), &c->request->metadata));
 	for (size_t i = 0; i < list.count; i++) {
 		struct entry *entry = add_entry(op, c);
 		entry->path = list.items[i].path;
 		entry->mailbox = &list.items[i];
-		entry->metadata = metadata;
+		entry->metadata = &c->request->metadata;
+		entry->access = &access[i];
 		entry->is_subscribed = list.items[i].is_subscribed;
 		entry->has_children = list.items[i].has_children;
 	}
@@ -438,7 +440,8 @@ static void write_attributes(
 			entry->has_children ? SLICE("\\HasChildren") : SLICE("\\HasNoChildren"),
 			&first);
 	/* RFC 5819 2: why there is no STATUS. */
-	if ((options & LIST_RETURN_STATUS) && entry->mailbox && !(entry->rights & RIGHT_READ))
+	if ((options & LIST_RETURN_STATUS) && entry->mailbox &&
+		!access_allows(entry->access, ACCESS_READ))
 		write_attribute(out, SLICE("\\Noselect"), &first);
 	if ((options & LIST_RETURN_SUBSCRIBED) && entry->is_subscribed)
 		write_attribute(out, SLICE("\\Subscribed"), &first);
@@ -452,14 +455,15 @@ static void write_attributes(
 static void write_details(struct op *op, struct imap_session *session,
 	const struct list_request *request, const struct entry *entry)
 {
-	const struct imap_metadata_lists lists = {request->metadata, entry->metadata};
 	if (request->options & LIST_RETURN_MYRIGHTS)
-		imap_write_myrights(op, session, entry->path, entry->rights);
+		imap_write_myrights(op, session, entry->path, entry->access->rights);
 	/* RFC 5819 2, RFC 5464 3.3: as STATUS and GETMETADATA would be answered. */
-	if ((request->options & LIST_RETURN_STATUS) && (entry->rights & RIGHT_READ))
+	if ((request->options & LIST_RETURN_STATUS) && access_allows(entry->access, ACCESS_READ))
 		imap_write_status(op, session, entry->mailbox, request->status);
-	if ((request->options & LIST_RETURN_METADATA) && (entry->rights & RIGHTS_OF_METADATA))
-		imap_metadata_write(op, session, &lists, entry->mailbox, &request->metadata_names);
+	if ((request->options & LIST_RETURN_METADATA) &&
+		access_allows(entry->access, ACCESS_METADATA))
+		imap_metadata_write(op, session, entry->metadata, entry->access, entry->mailbox,
+			&request->metadata_names);
 }
 
 /* " ("CHILDINFO" ("SUBSCRIBED"))" (RFC 5258 3.5) */

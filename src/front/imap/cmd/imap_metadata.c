@@ -11,11 +11,6 @@ const char *imap_server_comment = "";
 /* RFC 6154 4: another way to see and set what a mailbox is for. */
 static const struct slice special_use_entry = SLICE_INIT("/private/specialuse");
 
-static bool is_shared(struct slice name)
-{
-	return slice_starts_with(name, SLICE("/shared"));
-}
-
 /* ---- Reading ---- */
 
 /* What is told of one mailbox. */
@@ -108,26 +103,14 @@ static struct slice special_use_text(struct op *op, uint32_t use)
 	return buf_as_slice(&text);
 }
 
-static void add_part(struct metadata_list *whole, const struct metadata_list *all,
-	struct mailbox_id mailbox, bool wants_shared)
+/* With what is kept elsewhere. `status` and `mailbox` NULL: the server's. */
+static struct metadata_list whole_list(struct op *op, const struct access_metadata *metadata,
+	const struct access_mailbox *mailbox, const struct mailbox_status *status)
 {
-	struct metadata_list part = metadata_of(all, mailbox);
-	for (size_t i = 0; i < part.count; i++)
-		if (is_shared(part.items[i].name) == wants_shared)
-			whole->items[whole->count++] = part.items[i];
-}
-
-/* With what is kept elsewhere. `status` NULL: the server's. */
-static struct metadata_list whole_list(
-	struct op *op, const struct imap_metadata_lists *lists, const struct mailbox_status *status)
-{
-	struct mailbox_id mailbox = {0};
-	size_t most = lists->of_user->count + lists->of_owner->count + 2;
-	struct metadata_list whole = {ARENA_ARRAY(&op->arena, struct metadata_entry, most), 0};
-	if (status)
-		mailbox = status->id;
-	add_part(&whole, lists->of_user, mailbox, false);
-	add_part(&whole, lists->of_owner, mailbox, true);
+	struct metadata_list stored = access_metadata_of(&op->arena, metadata, mailbox);
+	struct metadata_list whole = {
+		ARENA_ARRAY(&op->arena, struct metadata_entry, stored.count + 2), stored.count};
+	memcpy(whole.items, stored.items, stored.count * sizeof(*stored.items));
 	if (status) {
 		add_entry(&whole, special_use_entry, special_use_text(op, status->special_use));
 		return whole;
@@ -138,12 +121,12 @@ static struct metadata_list whole_list(
 }
 
 void imap_metadata_write(struct op *op, struct imap_session *session,
-	const struct imap_metadata_lists *lists, const struct mailbox_status *status,
-	const struct imap_words *names)
+	const struct access_metadata *metadata, const struct access_mailbox *mailbox,
+	const struct mailbox_status *status, const struct imap_words *names)
 {
 	struct getmetadata request = {.names = *names};
 	struct telling telling = {.session = session, .request = &request, .path = status->path};
-	struct metadata_list entries = whole_list(op, lists, status);
+	struct metadata_list entries = whole_list(op, metadata, mailbox, status);
 	tell_asked(op, &telling, &entries);
 	end_telling(&telling);
 }
@@ -157,23 +140,9 @@ static struct error *find_subject(struct op *op, struct imap_session *session, s
 	found->place.account = session->account;
 	if (!name.len)
 		return NULL;
-	TRY(imap_find(op, session, name, RIGHT_LOOKUP, found));
+	TRY(imap_find(op, session, name, ACCESS_METADATA, found));
 	*ret_status = &found->status;
-	return found->rights & RIGHTS_OF_METADATA
-		       ? NULL
-		       : op_fail(op, ERR_DENIED, "You may not do that with this mailbox");
-}
-
-static struct error *read_lists(struct op *op, struct imap_session *session,
-	struct account_id owner, struct imap_metadata_lists *ret_lists)
-{
-	struct metadata_list *lists = ARENA_ARRAY(&op->arena, struct metadata_list, 2);
-	TRY(mailbox_metadata(op, session->store, session->account, &lists[0]));
-	*ret_lists = (struct imap_metadata_lists){&lists[0], &lists[0]};
-	if (imap_is_own(session, owner))
-		return NULL;
-	ret_lists->of_owner = &lists[1];
-	return mailbox_metadata(op, session->store, owner, &lists[1]);
+	return NULL;
 }
 
 /* GETMETADATA (RFC 5464 4.2) */
@@ -182,11 +151,14 @@ IMAP_HANDLER(imap_getmetadata)
 	struct getmetadata request;
 	struct imap_found found;
 	const struct mailbox_status *status;
-	struct imap_metadata_lists lists;
+	struct access_metadata metadata;
 	TRY(imap_getmetadata_parse(op, args, &request));
 	TRY(find_subject(op, session, request.path, &found, &status));
-	TRY(read_lists(op, session, found.place.account, &lists));
-	struct metadata_list entries = whole_list(op, &lists, status);
+	TRY(access_metadata_read(op, imap_principal(session), &metadata));
+	TRY(access_metadata_read_owner(
+		op, imap_principal(session), found.place.account, &metadata));
+	struct metadata_list entries =
+		whole_list(op, &metadata, status ? &found.access : NULL, status);
 	struct telling telling = {
 		.session = session, .request = &request, .path = status ? status->path : SLICE("")};
 	tell_asked(op, &telling, &entries);
@@ -223,9 +195,6 @@ static struct error *set_apart(
 	size_t kept = 0;
 	for (size_t i = 0; i < request->count; i++) {
 		struct metadata_entry *entry = &request->entries[i];
-		if (is_server && is_shared(entry->name))
-			return op_fail(op, ERR_DENIED,
-				"Only an administrator sets what the server shares");
 		if (!is_server && slice_equal(entry->name, special_use_entry))
 			TRY(read_special_use(
 				op, entry->is_absent ? SLICE_NONE : entry->value, change));
@@ -247,29 +216,6 @@ static struct error *name_fault(
 	return NULL;
 }
 
-/* The entries of one command are one commit, in one account. */
-static struct error *choose_account(struct op *op, struct imap_session *session,
-	const struct setmetadata *request, const struct imap_found *found,
-	struct metadata_change *change, struct account_id *ret_account)
-{
-	size_t shared = 0;
-	*ret_account = session->account;
-	if (imap_is_own(session, found->place.account))
-		return NULL;
-	for (size_t i = 0; i < request->count; i++)
-		shared += is_shared(request->entries[i].name);
-	change->is_elsewhere = !shared;
-	if (shared)
-		*ret_account = found->place.account;
-	if (change->sets_special_use || (shared && !(found->rights & RIGHT_WRITE)))
-		return op_fail(op, ERR_DENIED, "You may not do that with this mailbox");
-	if (shared && shared != request->count)
-		return op_fail(op, ERR_INVALID,
-			"Of another's mailbox, private and shared entries are set one after the "
-			"other");
-	return NULL;
-}
-
 /* SETMETADATA (RFC 5464 4.3): all of it or nothing. */
 IMAP_HANDLER(imap_setmetadata)
 {
@@ -277,19 +223,17 @@ IMAP_HANDLER(imap_setmetadata)
 	struct imap_found found;
 	const struct mailbox_status *status;
 	struct metadata_change change = {0};
-	struct account_id account;
 	TRY(imap_setmetadata_parse(op, args, &request));
 	TRY(find_subject(op, session, request.path, &found, &status));
 	TRY(set_apart(op, &request, &change));
-	TRY(choose_account(op, session, &request, &found, &change, &account));
-	if (status)
-		change.mailbox = status->id;
 	change.entries = request.entries;
 	change.count = request.count;
-	struct error *err = mailbox_change_metadata(op, session->store, account, &change);
+	struct error *err = access_change_metadata(
+		op, imap_principal(session), status ? &found.access : NULL, &change);
 	if (err)
 		TRY(name_fault(op, args, &change));
-	session->metadata_own = change.modseq;
+	else
+		session->metadata_own = change.modseq;
 	return err;
 }
 
@@ -339,7 +283,7 @@ struct error *imap_metadata_tell(struct op *op, struct imap_session *session)
 	session->metadata_told = MAX_OF(session->metadata_told, news.modseq);
 	if (!news.count)
 		return NULL;
-	TRY(mailbox_list(op, session->store, session->account, &list));
+	TRY(access_list(op, imap_principal(session), session->account, &list, NULL));
 	for (size_t i = 0; i < news.count; i++)
 		if (news.items[i].modseq != session->metadata_own)
 			tell_change(op, session, &list, &news.items[i]);

@@ -2,6 +2,7 @@
 
 /* Metadata of mailboxes and of the server (RFC 5464, RFC 9590). Included only inside front/imap. */
 
+#include "access/metadata.h"
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/mailbox.h"
 
@@ -41,15 +42,10 @@ struct imap_session;
 /* What the server says of itself: /shared/admin (RFC 5464 6.2.2) and /shared/comment. */
 extern const char *imap_server_admin, *imap_server_comment;
 
-/* What an account shares stands with it, what somebody notes for himself with him. */
-struct imap_metadata_lists {
-	const struct metadata_list *of_user, *of_owner;
-};
-
 /* "* METADATA mailbox (…)" of entries as they are, NIL where there are none. */
 void imap_metadata_write(struct op *op, struct imap_session *session,
-	const struct imap_metadata_lists *lists, const struct mailbox_status *status,
-	const struct imap_words *names);
+	const struct access_metadata *metadata, const struct access_mailbox *mailbox,
+	const struct mailbox_status *status, const struct imap_words *names);
 
 /* What others have changed since, to who has asked to be told. */
 MUST_CHECK struct error *imap_metadata_tell(struct op *op, struct imap_session *session);

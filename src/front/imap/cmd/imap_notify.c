@@ -59,7 +59,7 @@ static void unwatch_others(struct imap_session *session)
 {
 	for (size_t i = 0; session->notify && i < session->notify->other_count; i++) {
 		struct account_id account = session->notify->others[i].account;
-		if (session->state != IMAP_SELECTED || !ID_EQUAL(account, session->mailbox_account))
+		if (session->state != IMAP_SELECTED || !ID_EQUAL(account, session->selected.owner))
 			session_unwatch(session->session, ID_SLICE(account));
 	}
 }
@@ -122,8 +122,8 @@ static struct error *write_added(struct op *op, struct imap_session *session,
 	/* RFC 7162 3.2.4 */
 	request.by_uid |= session->has_condstore;
 	request.has_changed_since |= session->has_condstore;
-	TRY(mailbox_messages(op, session->store, session->mailbox_account, session->mailbox, added,
-		&rows, &count));
+	TRY(mailbox_messages(op, session->store, session->selected.owner, session->selected.id,
+		added, &rows, &count));
 	for (size_t i = 0; i < count && !session_output_is_full(session->session); i++) {
 		struct fetch_message message = {.snapshot = now, .row = &rows[i]};
 		uint32_t position;
@@ -285,7 +285,7 @@ static void write_status(struct op *op, struct imap_session *session,
 
 static bool is_selected(const struct imap_session *session, struct mailbox_id id)
 {
-	return session->state == IMAP_SELECTED && ID_EQUAL(id, session->mailbox);
+	return session->state == IMAP_SELECTED && ID_EQUAL(id, session->selected.id);
 }
 
 static void tell_messages(struct op *op, struct imap_session *session, const struct known *old,
@@ -429,13 +429,13 @@ static struct error *look_at_other(struct op *op, struct imap_session *session,
 	const struct imap_place *other, const struct hash_map *subscribed, struct look *look)
 {
 	struct mailbox_list list;
-	unsigned *rights;
-	TRY(imap_mailboxes_of(op, session, other, &list, &rights));
+	struct access_mailbox *access;
+	TRY(imap_mailboxes_of(op, session, other, &list, &access));
 	for (size_t i = 0; i < list.count; i++) {
 		struct mailbox_status *status = &list.items[i];
 		status->is_subscribed = hash_map_find(subscribed, status->path) != NULL;
 		unsigned events = events_of(session->notify, status, false);
-		if (!(rights[i] & RIGHT_READ))
+		if (!access_allows(&access[i], ACCESS_READ))
 			events &= NOTIFY_MAILBOX_NAME | NOTIFY_SUBSCRIPTION_CHANGE;
 		add_seen(op, look, status, events);
 	}
@@ -467,7 +467,7 @@ static struct error *look_around(struct op *op, struct imap_session *session,
 {
 	struct mailbox_list own;
 	*ret_look = (struct look){0};
-	TRY(mailbox_list(op, session->store, session->account, &own));
+	TRY(access_list(op, imap_principal(session), session->account, &own, NULL));
 	for (size_t i = 0; i < own.count; i++)
 		add_seen(op, ret_look, &own.items[i], events_of(notify, &own.items[i], true));
 	TRY(look_at_others(op, session, notify, ret_look));
@@ -527,10 +527,10 @@ static struct error *tell_closed(
 {
 	for (size_t i = 0; i < group->path_count; i++) {
 		struct imap_found found;
-		struct error *err = imap_find(op, session, group->paths[i], RIGHT_LOOKUP, &found);
+		struct error *err = imap_find(op, session, group->paths[i], ACCESS_LIST, &found);
 		if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_DENIED)
 			return err;
-		if (!err && !(found.rights & RIGHT_READ))
+		if (!err && !access_allows(&found.access, ACCESS_READ))
 			write_list(op, session, SLICE("\\NoAccess"), found.status.path, SLICE_NONE);
 	}
 	return NULL;

@@ -1,4 +1,4 @@
-#include "directory/account.h"
+#include "access/quota.h"
 #include "base/log.h"
 #include "format/imap_string.h"
 #include "front/imap/imap_private.h"
@@ -6,11 +6,11 @@
 
 /* One root for all mailboxes of an account (RFC 9208), named "" to its owner and by the owner's
  * address to others. */
-static struct error *write_quota(
-	struct op *op, struct imap_session *session, struct account_id account, struct slice root)
+static struct error *write_quota(struct op *op, struct imap_session *session,
+	const struct access_quota_root *found, struct slice root)
 {
 	struct quota quota;
-	TRY(mailbox_quota(op, session->store, account, &quota));
+	TRY(access_quota(op, imap_principal(session), found, &quota));
 	struct buf *out = session->out;
 	buf_append(out, SLICE("* QUOTA "));
 	imap_print_string(out, root);
@@ -27,67 +27,46 @@ static struct error *write_quota(
 	return NULL;
 }
 
-/* The user whose quota root this is: "" is one's own, others have their address. *ret_may: may it
- * be set? ERR_NOT_FOUND: there is none that one may know of. */
-static struct error *find_root(struct op *op, struct imap_session *session, struct slice root,
-	struct user_info *ret_user, bool *ret_may)
-{
-	struct slice address = root;
-	if (!root.len)
-		TRY(account_address(op, session->accounts, session->account, &address));
-	struct error *err =
-		account_may_set_quota(op, session->accounts, session->account, address, ret_may);
-	if (!err)
-		err = user_get(op, session->accounts, address, ret_user);
-	bool is_known = !err && (*ret_may || imap_is_own(session, ret_user->account));
-	if (is_known || (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID))
-		return err;
-	return op_fail(op, ERR_NOT_FOUND, "There is no such quota root");
-}
-
 IMAP_HANDLER(imap_getquota)
 {
 	struct slice root;
-	struct user_info user;
-	bool may_set;
+	struct access_quota_root found;
 	TRY(imap_space(op, args));
 	TRY(imap_astring(op, args, &root));
 	TRY(imap_end(op, args));
-	if (!root.len)
-		return write_quota(op, session, session->account, root);
-	TRY(find_root(op, session, root, &user, &may_set));
-	return write_quota(op, session, user.account, root);
+	TRY(access_find_quota_root(op, imap_principal(session), root, &found));
+	return write_quota(op, session, &found, root);
 }
 
 /* RFC 9208 4.1.2: of one's own mailboxes it may be one that is yet to be made. */
-static struct error *find_rooted(
-	struct op *op, struct imap_session *session, struct slice path, struct imap_found *found)
+static struct error *find_rooted(struct op *op, struct imap_session *session, struct slice path,
+	struct imap_found *found, struct access_quota_root *ret_root)
 {
 	TRY(imap_place_of(op, session, path, &found->place));
-	struct error *err = imap_find(op, session, path, RIGHT_READ, found);
-	if (!err || err->kind != ERR_NOT_FOUND || !imap_is_own(session, found->place.account))
+	struct error *err = imap_find(op, session, path, ACCESS_READ, found);
+	if (!err)
+		return access_quota_root_of(op, imap_principal(session), &found->access, ret_root);
+	if (err->kind != ERR_NOT_FOUND || !imap_is_own(session, found->place.account))
 		return err;
 	found->status.path = path;
-	return NULL;
+	return access_find_quota_root(op, imap_principal(session), SLICE_NONE, ret_root);
 }
 
 IMAP_HANDLER(imap_getquotaroot)
 {
 	struct slice path;
 	struct imap_found found;
-	struct slice root = SLICE("");
+	struct access_quota_root root;
 	TRY(imap_space(op, args));
 	TRY(imap_mailbox(op, args, &path));
 	TRY(imap_end(op, args));
-	TRY(find_rooted(op, session, path, &found));
-	if (!imap_is_own(session, found.place.account))
-		TRY(account_address(op, session->accounts, found.place.account, &root));
+	TRY(find_rooted(op, session, path, &found, &root));
 	buf_append(session->out, SLICE("* QUOTAROOT "));
 	imap_write_name(op, session, found.status.path);
 	buf_append_char(session->out, ' ');
-	imap_print_string(session->out, root);
+	imap_print_string(session->out, root.address);
 	buf_append(session->out, SLICE("\r\n"));
-	return write_quota(op, session, found.place.account, root);
+	return write_quota(op, session, &root, root.address);
 }
 
 static struct error *take_limit(struct op *op, struct imap_args *args, struct quota_limits *limits)
@@ -126,20 +105,14 @@ IMAP_HANDLER(imap_setquota)
 {
 	struct slice root;
 	struct quota_limits limits;
-	struct user_info user;
-	bool may_set = false;
+	struct access_quota_root user;
 	TRY(imap_space(op, args));
 	TRY(imap_astring(op, args, &root));
 	TRY(imap_space(op, args));
 	TRY(imap_quota_parse(op, args, &limits));
-	struct error *err = find_root(op, session, root, &user, &may_set);
-	/* Who may set nothing learns nothing of who there is. */
-	if (!may_set && (!err || err->kind == ERR_NOT_FOUND))
-		return op_fail(op, ERR_DENIED, "You may not set this quota");
-	TRY(err);
-	TRY(user_set_quota(op, session->accounts, user.address, limits));
+	TRY(access_set_quota(op, imap_principal(session), root, limits, &user));
 	log_info(op, "imap-quota-set", FIELD_ID("by", op, session->account.uuid),
 		FIELD_SLICE("user", user.address), FIELD_U64("bytes", limits.bytes),
 		FIELD_U64("messages", limits.count));
-	return write_quota(op, session, user.account, root);
+	return write_quota(op, session, &user, root);
 }

@@ -160,8 +160,8 @@ struct query_scope imap_query_scope(const struct imap_session *session)
 {
 	return (struct query_scope){.store = session->store,
 		.search = session->search,
-		.account = session->mailbox_account,
-		.mailbox = session->mailbox,
+		.account = session->selected.owner,
+		.mailbox = session->selected.id,
 		.recent_from = session->view->recent_from};
 }
 
@@ -178,7 +178,8 @@ struct error *imap_search_begin(struct op *op, struct imap_session *session, str
 	TRY(resolve_sets(op, session, args, request->root));
 	if (request->uses_modseq)
 		imap_enable_condstore(session);
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	query_begin(op, &query, session->view->shown, now, &ret_run->query);
 	snapshot_unref(now);
 	args->limited_to = ret_run->query.limited_to;
@@ -242,7 +243,8 @@ static struct error *step(
 	struct op *op, struct imap_session *session, struct imap_args *args, struct search *search)
 {
 	struct snapshot *now;
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	struct error *err = imap_search_run(op, session, now, &search->run, &args->wants_more);
 	if (!err && !args->wants_more)
 		end(op, session, args, search, now);

@@ -1,3 +1,4 @@
+#include "access/messages.h"
 #include "front/imap/imap_live.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
@@ -27,9 +28,9 @@ void imap_leave_mailbox(struct imap_session *session)
 		return;
 	imap_live_end(session);
 	imap_notify_leave(session);
-	if (!imap_is_own(session, session->mailbox_account) &&
-		!imap_notify_watches(session, session->mailbox_account))
-		session_unwatch(session->session, ID_SLICE(session->mailbox_account));
+	if (!imap_is_own(session, session->selected.owner) &&
+		!imap_notify_watches(session, session->selected.owner))
+		session_unwatch(session->session, ID_SLICE(session->selected.owner));
 	imap_view_free(session->view);
 	session->view = NULL;
 	session->state = IMAP_AUTHED;
@@ -157,13 +158,13 @@ void imap_write_flag_lists(struct imap_session *session, const struct snapshot *
 	buf_append(out, SLICE("* FLAGS ("));
 	write_system_flags(out, FLAGS_ALL);
 	write_keywords(session, snapshot);
-	if (session->is_read_only) {
+	if (session->selected.is_read_only) {
 		buf_append(out, SLICE(")\r\n* OK [PERMANENTFLAGS ()] Read only\r\n"));
 		return;
 	}
 	buf_append(out, SLICE(")\r\n* OK [PERMANENTFLAGS ("));
-	write_system_flags(out, imap_flags_of_rights(session->rights));
-	if (session->rights & RIGHT_WRITE) {
+	write_system_flags(out, access_settable_flags(&session->selected));
+	if (access_allows(&session->selected, ACCESS_SET_KEYWORDS)) {
 		write_keywords(session, snapshot);
 		if (snapshot_takes_new_keyword(snapshot))
 			buf_append(out, SLICE(" \\*"));
@@ -220,7 +221,7 @@ static struct error *write_missed(struct op *op, struct imap_session *session,
 		return NULL;
 	struct mailbox_changes changes;
 	TRY(mailbox_changes_since(
-		op, session->store, session->mailbox_account, snapshot, qresync->modseq, &changes));
+		op, session->store, session->selected.owner, snapshot, qresync->modseq, &changes));
 	struct uid_set vanished = changes.vanished;
 	struct uid_set changed = changes.changed;
 	if (qresync->has_known) {
@@ -251,26 +252,21 @@ static struct error *open_mailbox(
 
 	struct imap_found found;
 	struct snapshot *snapshot;
-	TRY(imap_find(op, session, request.path, RIGHT_READ, &found));
+	TRY(imap_open(op, session, request.path, read_only, &found));
 	TRY(mailbox_snapshot(op, session->store, found.place.account, found.status.id, &snapshot));
-	/* RFC 4314 5.2: nothing of it may be changed. */
-	read_only |= !(found.rights & (RIGHT_INSERT | RIGHT_EXPUNGE | RIGHTS_OF_FLAGS));
 	session->view = imap_view_new(snapshot);
 	mailbox_used(session->store, found.place.account);
-	session->mailbox_account = found.place.account;
-	session->mailbox = found.status.id;
-	session->rights = found.rights;
-	session->is_read_only = read_only;
+	session->selected = found.access;
 	session->state = IMAP_SELECTED;
 	if (!imap_is_own(session, found.place.account))
-		session_watch(session->session, ID_SLICE(session->mailbox_account));
+		session_watch(session->session, ID_SLICE(session->selected.owner));
 	write_selected(op, session, &found.status, snapshot);
 	struct error *err = write_missed(op, session, &request.qresync, snapshot);
 	if (err) {
 		imap_leave_mailbox(session);
 		return err;
 	}
-	args->ok_code = read_only ? SLICE("READ-ONLY") : SLICE("READ-WRITE");
+	args->ok_code = found.access.is_read_only ? SLICE("READ-ONLY") : SLICE("READ-WRITE");
 	return NULL;
 }
 
@@ -298,10 +294,10 @@ IMAP_HANDLER(imap_close)
 {
 	TRY(imap_end(op, args));
 	/* RFC 4314 4: without the right it only closes. */
-	if (!session->is_read_only && (session->rights & RIGHT_EXPUNGE)) {
+	if (access_allows(&session->selected, ACCESS_EXPUNGE)) {
 		struct expunge_result result;
-		TRY(mailbox_expunge(op, session->store, session->mailbox_account, session->mailbox,
-			NULL, true, &result));
+		TRY(access_expunge(
+			op, imap_principal(session), &session->selected, NULL, true, &result));
 	}
 	imap_leave_mailbox(session);
 	return NULL;

@@ -1,3 +1,4 @@
+#include "access/messages.h"
 #include "base/log.h"
 #include "front/imap/imap_limit.h"
 #include "mail/model/log_entry.h"
@@ -176,7 +177,7 @@ static struct error *tell_result(struct op *op, struct imap_session *session,
 	struct snapshot *now;
 	struct uid_set gone;
 	struct error *err = mailbox_snapshot(
-		op, session->store, session->mailbox_account, session->mailbox, &now);
+		op, session->store, session->selected.owner, session->selected.id, &now);
 	if (err) {
 		/* What is set is set; the next command tells it. */
 		log_warn(op, "imap-sync-failed", FIELD_ERROR(op, err));
@@ -191,26 +192,6 @@ static struct error *tell_result(struct op *op, struct imap_session *session,
 	/* MODIFIED goes with either answer (RFC 7162 3.1.3). */
 	args->no_code = args->ok_code.len ? args->ok_code : SLICE("EXPUNGEISSUED");
 	return op_fail(op, ERR_NOT_FOUND, "Some of the messages are gone");
-}
-
-/* RFC 4314 4: what may not be set is passed over; nothing left of it is refused. */
-static struct error *keep_permitted(
-	struct op *op, struct imap_session *session, struct flag_change *change)
-{
-	uint16_t permitted = imap_flags_of_rights(session->rights);
-	bool has_keywords = session->rights & RIGHT_WRITE;
-	bool wants_some = change->flags || change->keyword_count;
-	change->flags &= permitted;
-	if (!has_keywords)
-		change->keyword_count = 0;
-	if (change->mode == FLAGS_REPLACE) {
-		change->kept_flags = FLAGS_ALL & ~permitted;
-		change->keeps_keywords = !has_keywords;
-	}
-	bool may_some = change->mode == FLAGS_REPLACE && !wants_some
-				? permitted != 0
-				: change->flags || change->keyword_count || !wants_some;
-	return may_some ? NULL : op_fail(op, ERR_DENIED, "You may not set these flags here");
 }
 
 /* Has nobody touched the flags that this is about, since the client knows the message? */
@@ -250,7 +231,8 @@ static struct error *try_untouched(struct op *op, struct imap_session *session,
 	if (change->mode == FLAGS_REPLACE || uid_set_is_empty(&result->modified) ||
 		change->unchanged_since > imap_view_modseq(session->view))
 		return NULL;
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	uid_set_init(&again, &op->arena);
 	uid_set_init(&left, &op->arena);
 	const struct keyword_set wanted = named_keywords(now, change);
@@ -260,8 +242,8 @@ static struct error *try_untouched(struct op *op, struct imap_session *session,
 	snapshot_unref(now);
 	if (uid_set_is_empty(&again))
 		return NULL;
-	TRY(mailbox_change_flags(op, session->store, session->mailbox_account, session->mailbox,
-		&again, &second, &more));
+	TRY(access_change_flags(
+		op, imap_principal(session), &session->selected, &again, &second, &more));
 	uid_set_add_all(&result->changed, &more.changed);
 	uid_set_add_all(&left, &more.modified);
 	result->modified = left;
@@ -276,15 +258,12 @@ IMAP_HANDLER(imap_store)
 	struct flag_result result;
 	TRY(parse_store(op, args, &request));
 	TRY(imap_view_uids(op, args, session->view, &request.messages, args->is_uid, &uids));
-	if (session->is_read_only)
-		return op_fail(op, ERR_DENIED, "The mailbox is open for reading only");
+	TRY(access_check(op, &session->selected, ACCESS_WRITE));
 	if (request.change.has_unchanged_since)
 		imap_enable_condstore(session);
 	imap_limit_keep(op, args, &uids);
-	if ((session->rights & RIGHTS_OF_FLAGS) != RIGHTS_OF_FLAGS)
-		TRY(keep_permitted(op, session, &request.change));
-	TRY(mailbox_change_flags(op, session->store, session->mailbox_account, session->mailbox,
-		&uids, &request.change, &result));
+	TRY(access_change_flags(
+		op, imap_principal(session), &session->selected, &uids, &request.change, &result));
 	struct error *err = try_untouched(op, session, &request.change, &result);
 	if (err && uid_set_is_empty(&result.changed))
 		return err;

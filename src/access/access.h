@@ -1,0 +1,86 @@
+#pragma once
+
+/* Finds and opens mailboxes for a logged-in user, and decides what that user may do with them
+ * (RFC 4314). Results live in the operation's arena. */
+
+#include "mail/store/acl.h"
+
+struct accounts;
+
+/* The logged-in user, and the stores on which the user's operations run. */
+struct principal {
+	struct account_id account;
+	struct mail_store *store;
+	struct accounts *accounts;
+};
+
+static inline bool principal_owns(struct principal who, struct account_id account)
+{
+	return ID_EQUAL(who.account, account);
+}
+
+/* A mailbox and the principal's rights on it. Only access/ fills it in. It holds no pointers, so a
+ * session can keep it between operations and update it with access_refresh. */
+struct access_mailbox {
+	struct account_id owner;
+	struct mailbox_id id;
+	unsigned rights; /* enum right; front ends only print them */
+	bool is_read_only;
+	bool is_inbox;
+};
+
+enum access_action {
+	ACCESS_LIST,        /* see its name */
+	ACCESS_READ,        /* read its messages, counts, UIDs and quota */
+	ACCESS_SHOW_RIGHTS, /* see one's own rights on it */
+	ACCESS_APPEND,
+	ACCESS_WRITE, /* it is not open read-only; each change needs its own right too */
+	ACCESS_SET_KEYWORDS,
+	ACCESS_EXPUNGE, /* remove the messages that are marked as deleted */
+	ACCESS_REMOVE,  /* remove any message: move, replace, POP3 DELE */
+	ACCESS_DELETE,  /* the mailbox */
+	ACCESS_RENAME,
+	ACCESS_ADMINISTER,
+	ACCESS_METADATA, /* read shared entries, read and write one's private entries */
+	ACCESS_ACTION_COUNT,
+};
+
+bool access_allows(const struct access_mailbox *mailbox, enum access_action action);
+
+/* The same as ERR_DENIED. Every operation checks for itself; a front end calls this only to refuse
+ * a command before it does other work. */
+MUST_CHECK struct error *access_check(
+	struct op *op, const struct access_mailbox *mailbox, enum access_action action);
+
+/* The system flags that the principal may set and clear. */
+uint16_t access_settable_flags(const struct access_mailbox *mailbox);
+
+struct access_name {
+	struct account_id owner;
+	struct slice path;  /* in the owner's account */
+	struct slice shown; /* what the client calls it, for error messages */
+};
+
+/* The error for a mailbox that does not exist or that the principal must not know about. */
+MUST_CHECK struct error *access_no_mailbox(struct op *op, struct slice shown);
+
+/* ERR_DENIED: the action is not allowed. ERR_NOT_FOUND: there is no such mailbox, or the action is
+ * not allowed and the principal may not list the mailbox (RFC 4314 6). */
+MUST_CHECK struct error *access_find(struct op *op, struct principal who, struct access_name name,
+	enum access_action action, struct access_mailbox *ret_mailbox,
+	struct mailbox_status *ret_status);
+
+/* Finds a mailbox for reading. It is opened read-only on request, and if the principal can change
+ * nothing in it (RFC 4314 5.2). The caller may then read it from mail/store by its owner and id. */
+MUST_CHECK struct error *access_open(struct op *op, struct principal who, struct access_name name,
+	bool read_only, struct access_mailbox *ret_mailbox, struct mailbox_status *ret_status);
+
+/* Reads the current rights on another user's mailbox. The caller must stop reading it when
+ * ACCESS_READ is no longer allowed. ERR_NOT_FOUND: the mailbox is gone. */
+MUST_CHECK struct error *access_refresh(
+	struct op *op, struct principal who, struct access_mailbox *mailbox);
+
+/* The owner's mailboxes that the principal may list, and the access to each (`ret_access` may be
+ * NULL). Another user's account that is gone or damaged has none. */
+MUST_CHECK struct error *access_list(struct op *op, struct principal who, struct account_id owner,
+	struct mailbox_list *ret_list, struct access_mailbox **ret_access);

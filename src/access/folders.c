@@ -1,0 +1,67 @@
+/* Checks the rights for changes to the folder tree. */
+
+#include "access/folders.h"
+
+static struct error *check_parent(struct op *op, struct principal who, struct access_name name,
+	const struct mailbox_status *parent)
+{
+	unsigned rights;
+	TRY(acl_rights(op, parent->acl, who.account, &rights));
+	if (rights & RIGHT_CREATE)
+		return NULL;
+	return rights & RIGHT_LOOKUP ? op_fail(op, ERR_DENIED, "You may not make mailboxes there")
+				     : access_no_mailbox(op, name.shown);
+}
+
+/* Only the nearest existing parent counts, visible or not (RFC 4314 4). */
+static struct error *check_create(struct op *op, struct principal who, struct access_name name)
+{
+	if (principal_owns(who, name.owner))
+		return NULL;
+	for (size_t at = name.path.len; at-- > 0;) {
+		struct mailbox_status parent;
+		if (name.path.ptr[at] != '/')
+			continue;
+		struct error *err = mailbox_find(
+			op, who.store, name.owner, slice_range(name.path, 0, at), &parent);
+		if (!err)
+			return check_parent(op, who, name, &parent);
+		if (err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	return access_no_mailbox(op, name.shown);
+}
+
+struct error *access_create(struct op *op, struct principal who, struct access_name name,
+	uint32_t special_use, struct mailbox_id *ret_id, bool *ret_use_is_denied)
+{
+	*ret_use_is_denied = false;
+	TRY(check_create(op, who, name));
+	*ret_use_is_denied = special_use && !principal_owns(who, name.owner);
+	if (*ret_use_is_denied)
+		return op_fail(op, ERR_DENIED, "Special uses are for one's own mailboxes");
+	return mailbox_create(op, who.store, name.owner, name.path, special_use, ret_id);
+}
+
+struct error *access_delete(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, struct slice path)
+{
+	TRY(access_check(op, mailbox, ACCESS_DELETE));
+	return mailbox_delete(op, who.store, mailbox->owner, path, &mailbox->id);
+}
+
+struct error *access_rename(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, struct slice path, struct access_name to)
+{
+	TRY(access_check(op, mailbox, ACCESS_RENAME));
+	TRY(check_create(op, who, to));
+	if (!ID_EQUAL(mailbox->owner, to.owner))
+		return op_fail(op, ERR_INVALID, "A mailbox stays with its account");
+	return mailbox_rename(op, who.store, to.owner, path, &mailbox->id, to.path);
+}
+
+struct error *access_subscribe(
+	struct op *op, struct principal who, struct slice name, bool subscribed)
+{
+	return mailbox_subscribe(op, who.store, who.account, name, subscribed);
+}

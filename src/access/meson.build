@@ -1,0 +1,12 @@
+sources += files(
+  'access.c',
+  'folders.c',
+  'messages.c',
+  'metadata.c',
+  'quota.c',
+  'sharing.c',
+)
+
+unit_tests += {
+  'access': files('access_test.c'),
+}

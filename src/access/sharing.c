@@ -1,0 +1,137 @@
+/* Decides who may be named in an access control list, and applies changes to the list. */
+
+#include "access/sharing.h"
+
+#include "directory/account.h"
+
+/* Sharing needs no consent, so the work that others can cause for one user is limited. */
+#define SHARERS_MAX 1000
+
+struct sharing_config sharing_config;
+
+static const struct slice anyone = SLICE_INIT("anyone");
+
+struct error *access_find_user(
+	struct op *op, struct principal who, struct slice name, struct access_user *ret_user)
+{
+	struct login login;
+	TRY(account_find_login(op, who.accounts, name, &login));
+	*ret_user = (struct access_user){.account = login.account, .address = login.address};
+	return NULL;
+}
+
+struct error *access_sharers(
+	struct op *op, struct principal who, struct account_id **ret_owners, size_t *ret_count)
+{
+	TRY(mailbox_sharers(
+		op, who.store, who.account, sharing_config.allows_anyone, ret_owners, ret_count));
+	*ret_count = MIN_OF(*ret_count, SHARERS_MAX);
+	return NULL;
+}
+
+static struct error *may_name_anyone(
+	struct op *op, struct principal who, struct account_id owner, bool *ret_may)
+{
+	struct access_user shared;
+	*ret_may = sharing_config.allows_anyone;
+	if (*ret_may || !sharing_config.shared_account)
+		return NULL;
+	struct error *err =
+		access_find_user(op, who, slice_from_cstr(sharing_config.shared_account), &shared);
+	if (err && err->kind == ERR_NOT_FOUND)
+		return NULL;
+	*ret_may = !err && ID_EQUAL(shared.account, owner);
+	return err;
+}
+
+/* A user who was deleted can still be removed from a list. */
+static struct error *find_former(struct op *op, const struct mailbox_status *status,
+	struct slice name, struct acl_entry *entry)
+{
+	struct acl list;
+	TRY(acl_read(op, status->acl, &list));
+	for (size_t i = 0; i < list.count; i++)
+		if (slice_equal_nocase(list.entries[i].name, name)) {
+			entry->account = list.entries[i].account;
+			entry->name = list.entries[i].name;
+			return NULL;
+		}
+	return op_fail(op, ERR_INVALID, "There is no such user");
+}
+
+static struct error *resolve(struct op *op, struct principal who, struct account_id owner,
+	const struct mailbox_status *status, struct access_grantee grantee, bool is_removal,
+	struct acl_entry *ret_entry)
+{
+	struct access_user user;
+	*ret_entry = (struct acl_entry){.is_negative = grantee.is_negative};
+	if (slice_equal_nocase(grantee.name, anyone)) {
+		bool may = true;
+		ret_entry->name = anyone;
+		if (!is_removal && !grantee.is_negative)
+			TRY(may_name_anyone(op, who, owner, &may));
+		return may ? NULL
+			   : op_fail(op, ERR_DENIED, "Nothing is shared with everybody here");
+	}
+	struct error *err = access_find_user(op, who, grantee.name, &user);
+	if (err && err->kind == ERR_NOT_FOUND)
+		return is_removal ? find_former(op, status, grantee.name, ret_entry)
+				  : op_fail(op, ERR_INVALID, "There is no such user");
+	TRY(err);
+	if (ID_EQUAL(user.account, owner))
+		return op_fail(op, ERR_DENIED, "The owner has all rights, always");
+	ret_entry->account = user.account;
+	ret_entry->name = user.address;
+	return NULL;
+}
+
+struct error *access_change_acl(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, const struct mailbox_status *status,
+	struct access_grantee grantee, enum acl_mode mode, unsigned rights)
+{
+	struct acl_change change = {.by = who.account, .mailbox = mailbox->id, .mode = mode};
+	TRY(access_check(op, mailbox, ACCESS_ADMINISTER));
+	TRY(resolve(op, who, mailbox->owner, status, grantee, mode == ACL_REMOVE || !rights,
+		&change.entry));
+	change.entry.rights = rights;
+	return mailbox_change_acl(op, who.store, mailbox->owner, &change);
+}
+
+struct error *access_get_acl(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, const struct mailbox_status *status,
+	struct acl *ret_acl)
+{
+	struct acl stored;
+	struct acl_entry owner = {.account = mailbox->owner, .rights = RIGHTS_ALL};
+	TRY(access_check(op, mailbox, ACCESS_ADMINISTER));
+	TRY(account_address(op, who.accounts, mailbox->owner, &owner.name));
+	TRY(acl_read(op, status->acl, &stored));
+	ret_acl->count = stored.count + 1;
+	ret_acl->entries = ARENA_ARRAY(&op->arena, struct acl_entry, ret_acl->count);
+	ret_acl->entries[0] = owner;
+	for (size_t i = 0; i < stored.count; i++)
+		ret_acl->entries[i + 1] = stored.entries[i];
+	return NULL;
+}
+
+struct error *access_grantable(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, struct access_grantee grantee, unsigned *ret_always,
+	bool *ret_is_possible)
+{
+	struct access_user user;
+	*ret_always = 0;
+	*ret_is_possible = true;
+	TRY(access_check(op, mailbox, ACCESS_ADMINISTER));
+	if (slice_equal_nocase(grantee.name, anyone))
+		return grantee.is_negative
+			       ? NULL
+			       : may_name_anyone(op, who, mailbox->owner, ret_is_possible);
+	struct error *err = access_find_user(op, who, grantee.name, &user);
+	if (err && err->kind == ERR_NOT_FOUND)
+		return op_fail(op, ERR_INVALID, "There is no such user");
+	TRY(err);
+	*ret_is_possible = !ID_EQUAL(user.account, mailbox->owner);
+	if (!*ret_is_possible && !grantee.is_negative)
+		*ret_always = RIGHTS_ALL;
+	return NULL;
+}

@@ -1,0 +1,44 @@
+#pragma once
+
+/* Reads and changes access control lists on behalf of a principal, and finds the users involved. */
+
+#include "access/access.h"
+
+struct sharing_config {
+	bool allows_anyone;         /* every user may grant rights to "anyone" */
+	const char *shared_account; /* this one may do so regardless; NULL: none */
+};
+extern struct sharing_config sharing_config;
+
+struct access_user {
+	struct account_id account;
+	struct slice address;
+};
+
+/* ERR_NOT_FOUND: there is no such user. */
+MUST_CHECK struct error *access_find_user(
+	struct op *op, struct principal who, struct slice name, struct access_user *ret_user);
+
+/* Up to 1000 accounts that may share something with the principal; access_list tells what. */
+MUST_CHECK struct error *access_sharers(
+	struct op *op, struct principal who, struct account_id **ret_owners, size_t *ret_count);
+
+struct access_grantee {
+	struct slice name; /* a user, or "anyone" */
+	bool is_negative;  /* the entry takes rights away */
+};
+
+/* These need ACCESS_ADMINISTER. `status` is the one that access_find returned with the mailbox. */
+
+/* The first entry is the owner's. */
+MUST_CHECK struct error *access_get_acl(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, const struct mailbox_status *status,
+	struct acl *ret_acl);
+MUST_CHECK struct error *access_change_acl(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, const struct mailbox_status *status,
+	struct access_grantee grantee, enum acl_mode mode, unsigned rights);
+
+/* The rights that the grantee always has, and whether an entry can be made for the grantee. */
+MUST_CHECK struct error *access_grantable(struct op *op, struct principal who,
+	const struct access_mailbox *mailbox, struct access_grantee grantee, unsigned *ret_always,
+	bool *ret_is_possible);
