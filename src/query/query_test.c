@@ -61,6 +61,7 @@ static int set_up(void **state)
 	struct world *w = HEAP_NEW(struct world);
 	*w = (struct world){.pace = {ends_every_step, go_on}};
 	mail_world_open(&w->mail, memory_engine_new(true), NULL, 0);
+	mail_world_make_account(&w->mail, SLICE("alice@example.org"));
 	for (size_t i = 0; i < ARRAY_SIZE(messages); i++) {
 		struct append_result result;
 		const struct append_request request = {.account = w->mail.account,
