@@ -414,11 +414,13 @@ def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(shared_server, m
     shared_server.ctl("alias", "set", team, full.address, mailbox.address)
     shared_server.ctl("user", "quota", full.address, "0", "1")
     shared_server.deliver(MAIL, full.address)
+    # Only mail with a Received id is recognised when it is sent again.
+    received = "Received: from a.example.net by b.example.net id 4Xy1; Fri, 2 Oct 2026 10:00:00 +0000\r\n"
 
     def send(to):
         with raw(shared_server, kind, "LHLO x" if kind == "lmtp" else "EHLO x") as client:
             begin(client, to)
-            client.send(f"{MAIL}.\r\n")
+            client.send(f"{received}{MAIL}.\r\n")
             answers = [client.reply() for _ in (to if kind == "lmtp" else to[:1])]
             assert client.say("QUIT")[:3] == "221"
         return answers
