@@ -2,8 +2,6 @@
 # `concurrent_tests` (names of unit tests that run threads: they run under ThreadSanitizer too).
 # `engine_tests` are built here and run by tests/engines, which starts what they need.
 sources = []
-holdfastd_sources = []
-holdfastctl_sources = []
 testing_sources = []
 unit_tests = {}
 concurrent_tests = []
@@ -42,6 +40,8 @@ folders = [
   'search',
   'directory',
   'auth',
+  'access',
+  'query',
   'consumer',
   'migrate',
   'task',
@@ -52,8 +52,6 @@ folders = [
   'front/admin',
   'config',
   'runtime',
-  'holdfastd',
-  'holdfastctl',
   'testing',
 ]
 foreach folder : folders
@@ -74,6 +72,35 @@ testing = static_library(
   include_directories: includes,
   dependencies: dependencies + [cmocka],
   build_by_default: false,
+)
+
+# These two folders have no meson.build: subdir() would create a build folder with the program's name.
+holdfastd_sources = files(
+  'holdfastd/advice.c',
+  'holdfastd/main.c',
+  'holdfastd/notify.c',
+  'holdfastd/server.c',
+  'holdfastd/storage_health.c',
+  'holdfastd/storage_work.c',
+)
+holdfastctl_sources = files(
+  'holdfastctl/ctl.c',
+  'holdfastctl/ctl_backup.c',
+  'holdfastctl/ctl_client.c',
+  'holdfastctl/ctl_export.c',
+  'holdfastctl/ctl_import.c',
+  'holdfastctl/ctl_import_imap.c',
+  'holdfastctl/ctl_letters.c',
+  'holdfastctl/ctl_offline.c',
+  'holdfastctl/ctl_password.c',
+  'holdfastctl/ctl_progress.c',
+  'holdfastctl/ctl_restore.c',
+  'holdfastctl/ctl_salvage.c',
+  'holdfastctl/ctl_schema.c',
+  'holdfastctl/ctl_table.c',
+  'holdfastctl/ctl_users.c',
+  'holdfastctl/ctl_vault.c',
+  'holdfastctl/import.c',
 )
 
 holdfastd = executable(

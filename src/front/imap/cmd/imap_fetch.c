@@ -1,5 +1,6 @@
 #include "front/imap/cmd/imap_fetch.h"
 
+#include "access/messages.h"
 #include "base/clock.h"
 #include "front/imap/imap_limit.h"
 
@@ -37,13 +38,13 @@ static void add_changed(const struct snapshot *now, const struct fetch_request *
 }
 
 /* Of what the set names, the page alone (RFC 9394 3.3); CHANGEDSINCE chooses among that (3.4). */
-static void keep_page(struct op *op, const struct imap_page *page, struct uid_set *uids)
+static void keep_page(struct op *op, const struct query_page *page, struct uid_set *uids)
 {
 	struct uid_set kept;
 	struct uid_cursor cursor = {0};
 	uint64_t from, to;
 	uint32_t uid;
-	imap_page_bounds(page, uid_set_size(uids), &from, &to);
+	query_page_bounds(page, uid_set_size(uids), &from, &to);
 	uid_set_init(&kept, &op->arena);
 	for (uint64_t i = 0; i < to && uid_cursor_next(uids, &cursor, &uid); i++)
 		if (i >= from)
@@ -78,7 +79,7 @@ static struct error *write_vanished(struct op *op, struct imap_session *session,
 {
 	struct mailbox_changes changes;
 	struct uid_set asked, gone, vanished;
-	TRY(mailbox_changes_since(op, session->store, session->mailbox_account, now,
+	TRY(mailbox_changes_since(op, session->store, session->selected.owner, now,
 		request->changed_since, &changes));
 	uid_set_init(&asked, &op->arena);
 	for (size_t i = 0; i < request->messages.count; i++) {
@@ -104,7 +105,7 @@ static struct error *choose_messages(struct op *op, struct imap_session *session
 	const struct fetch_request *request = &fetch->request;
 	TRY(imap_view_uids(op, args, session->view, &request->messages, args->is_uid, &named));
 	if (request->page.is_wanted)
-		TRY(imap_limit_check(op, args, imap_page_size(&request->page), NULL));
+		TRY(imap_limit_check(op, args, query_page_size(&request->page), NULL));
 	if (request->page.is_wanted)
 		keep_page(op, &request->page, &named);
 	uid_set_init(&fetch->uids, &op->arena);
@@ -136,8 +137,8 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 	struct flag_change change = {.mode = FLAGS_ADD, .flags = FLAG_SEEN};
 	struct flag_result result;
 	op->only_shows = false;
-	struct error *err = mailbox_change_flags(op, session->store, session->mailbox_account,
-		session->mailbox, &unseen, &change, &result);
+	struct error *err = access_change_flags(
+		op, imap_principal(session), &session->selected, &unseen, &change, &result);
 	op->only_shows = true;
 	/* Refused, so certainly not set: what can be read is read all the same. */
 	if (err && err->kind == ERR_UNAVAILABLE)
@@ -176,10 +177,11 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 	if (fetch->request.has_changed_since || fetch->request.wants_modseq)
 		imap_enable_condstore(session);
 	op->takes_known = !wants_news(session, &fetch->request);
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	struct error *err = choose_messages(op, session, args, now, fetch);
-	if (!err && fetch->request.sets_seen && !session->is_read_only &&
-		(session->rights & RIGHT_SEEN))
+	if (!err && fetch->request.sets_seen &&
+		(access_settable_flags(&session->selected) & FLAG_SEEN))
 		err = set_seen(op, session, now, fetch);
 	snapshot_unref(now);
 	if (err)
@@ -254,8 +256,8 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 	struct message *expunged;
 	size_t count;
 	uid_set_split(&op->arena, page, now, &there, &gone);
-	TRY(mailbox_known_messages(op, session->store, session->mailbox_account, session->mailbox,
-		&there, ret_rows, ret_count));
+	TRY(mailbox_known_messages(op, session->store, session->selected.owner,
+		session->selected.id, &there, ret_rows, ret_count));
 	if (*ret_count == uid_set_size(page))
 		return NULL;
 	/* Rows are newer than the snapshot: more may have gone since. */
@@ -263,9 +265,9 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 	for (uint32_t uid; uid_cursor_next(&there, &cursor, &uid);)
 		if (!find_row(*ret_rows, *ret_count, uid))
 			uid_set_add(&gone, uid);
-	TRY(mailbox_expunged_messages(op, session->store, session->mailbox_account,
-		session->mailbox, snapshot_highest_modseq(session->view->shown), &gone, &expunged,
-		&count));
+	TRY(mailbox_expunged_messages(op, session->store, session->selected.owner,
+		session->selected.id, snapshot_highest_modseq(session->view->shown), &gone,
+		&expunged, &count));
 	*ret_rows = arena_grow(&op->arena, *ret_rows, *ret_count * sizeof(struct message),
 		(*ret_count + count + 1) * sizeof(struct message));
 	for (size_t i = 0; i < count; i++)
@@ -339,7 +341,8 @@ static struct error *write_pages(
 {
 	struct snapshot *now;
 	struct uid_set told;
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	struct error *err = NULL;
 	bool more = true;
 	uint32_t from = fetch->next;
@@ -367,7 +370,8 @@ static struct error *check_rowless(
 	size_t damaged = 0;
 	if (!fetch->rowless_count)
 		return NULL;
-	TRY(mailbox_snapshot(op, session->store, session->mailbox_account, session->mailbox, &now));
+	TRY(mailbox_snapshot(
+		op, session->store, session->selected.owner, session->selected.id, &now));
 	for (size_t i = 0; i < fetch->rowless_count; i++) {
 		uint32_t position;
 		struct snapshot_message message;

@@ -55,7 +55,7 @@ struct fetch_request {
 	bool has_changed_since;
 	uint64_t changed_since;
 	bool wants_vanished;
-	struct imap_page page;
+	struct query_page page;
 };
 
 MUST_CHECK struct error *imap_fetch_parse(

@@ -21,7 +21,7 @@ static struct error *read_summary(
 {
 	if (content->has_summary)
 		return NULL;
-	TRY(message_summary_get(op, session->store, session->mailbox_account, content->message->row,
+	TRY(message_summary_get(op, session->store, session->selected.owner, content->message->row,
 		&content->summary));
 	content->has_summary = true;
 	return NULL;
