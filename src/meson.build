@@ -40,6 +40,8 @@ folders = [
   'search',
   'directory',
   'auth',
+  'access',
+  'query',
   'consumer',
   'migrate',
   'task',
