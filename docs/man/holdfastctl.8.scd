@@ -6,275 +6,364 @@ holdfastctl - administer a Holdfast mail server
 
 # SYNOPSIS
 
-*holdfastctl* [*--data* _directory_ | *--socket* _path_ | *--config* _file_] [*--json*] _command_
+*holdfastctl* [*--data* _directory_ | *--socket* _path_ | *--config* _file_] [*--json*] _command_ [_argument_]...
 
 # DESCRIPTION
 
-Speaks to a running *holdfastd*(8) over the socket _control_ in its data
-directory, which only the server's own user and root may use. Answers are
-printed as tables, or with *--json* as the server gave them.
+*holdfastctl* sends commands to a running *holdfastd*(8) over the socket _control_
+in the data directory. Only root and the server's user can use that socket.
+The commands *schema*, *restore*, *salvage* and *uidvalidity renew --offline* do
+not use a server; they open the stores that the configuration file names.
 
 # OPTIONS
 
-They may stand anywhere.
-
-*--data* _directory_
-	The server's data directory; if not given, what the settings say.
-
-*--socket* _path_
-	The socket itself.
+Options may appear anywhere on the command line.
 
 *--config* _file_
-	The server's settings: where its data is, and what *schema* and *restore* need; /etc/holdfast/holdfast.conf if it is there.
+	Reads the server's settings from _file_. The default is
+	/etc/holdfast/holdfast.conf, if it exists.
+
+*--data* _directory_
+	Uses the server with this data directory instead of the configured one.
+
+*--socket* _path_
+	Uses the control socket at _path_.
 
 *--json*
-	For programs.
+	Prints the server's JSON response instead of a table.
+
+*--help*
+	Lists the command groups. After a command, describes it with an example.
+
+*--version*
+	Prints the version.
 
 # COMMANDS
 
-*status*, *health*, *alive*, *ready*, *metrics*
-	How the server is; metrics as Prometheus text. *health* exits with 1 while there is anything to mend, *ready* while mail cannot be taken.
+; tools/generate-reference writes the lines from here to the next comment.
+## Users and mail
 
-*overview*, *history* [_minutes_]
-	What the first screen of the page shows, and the samples of its plots (with *--json*).
+*domain list*
+	Lists the domains and their default quotas.
 
-*openapi*, *requests*
-	The description of the REST interface, and which command makes which of its requests.
+*domain show* DOMAIN
+	Shows one domain.
 
-*trace* _id_ [_address_]
-	What became of one mail, step by step: _id_ is its Message-ID, or what the answer to its delivery gave. The address says whose
-	mail to look through when that alone does not lead to it.
+*domain add* DOMAIN
+	Starts accepting mail for a domain.
+
+*domain remove* DOMAIN
+	Stops accepting mail for a domain.
+
+*domain quota* DOMAIN BYTES MESSAGES
+	Sets the default quota of each user in a domain. 0 means unlimited.
+
+*user list* [DOMAIN]
+	Lists users and their own quotas.
+
+*user show* ADDRESS
+	Shows a user's account id, storage use and effective quota.
+
+*user add* ADDRESS
+	Creates a user. The password is prompted for, or read from standard input.
+
+*user remove* ADDRESS
+	Deletes a user, ends the user's sessions, and removes the user from groups and ACLs. The mail stays in the vault under the account id that is printed.
+
+*user password* ADDRESS
+	Changes a password and ends the user's sessions. The password is prompted for, or read from standard input.
+
+*user quota* ADDRESS BYTES MESSAGES
+	Sets a user's quota, which overrides the domain's. 0 uses the domain's.
+
+*user enable* ADDRESS
+	Allows a user to log in again.
+
+*user disable* ADDRESS
+	Blocks logins and ends the user's sessions. Mail is still delivered.
+
+*user solve* ADDRESS
+	Repairs one account's derived data within this request. Prefer *repair*, which runs as a task.
+
+*user import* FILE|- [--domain DOMAIN] [--domains]
+	Creates users from a Dovecot passwd-file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains.
+
+*user export* [DOMAIN]
+	Prints users in passwd-file format, including password hashes.
+
+*alias list* [DOMAIN]
+	Lists aliases and their targets.
+
+*alias show* ADDRESS
+	Shows an alias and the number of accounts that it reaches.
+
+*alias set* ADDRESS TARGET...
+	Creates an alias or replaces its targets.
+
+*alias remove* ADDRESS
+	Deletes an alias.
+
+*folder list* ADDRESS
+	Lists a user's mailboxes with message counts and sizes.
+
+*folder add* ADDRESS PATH
+	Creates a mailbox and subscribes to it.
+
+*folder remove* ADDRESS PATH
+	Deletes a mailbox and its mail.
+
+*session list* [ADDRESS]
+	Lists the client sessions on this node.
+
+*session disconnect* SESSION
+	Closes a session after its current command.
+
+*vault list* ACCOUNT [--since DATE] [--until DATE] [--mailbox PATH] [--limit N]
+	Lists deleted mail, newest deletion first. ACCOUNT is an address or an account id. Dates are local time; --until is exclusive. The default limit is 1000.
+
+*vault search* ACCOUNT TERM... [--since DATE] [--until DATE] [--mailbox PATH] [--limit N]
+	Lists deleted mail that matches every term. A term may start with subject:, from:, to:, date: or text:.
+
+*vault restore* ACCOUNT MESSAGE... [--mailbox PATH] [--to ADDRESS]
+	Restores deleted messages. They go to Restored-Messages unless --mailbox is given; --to names another user.
+
+*vault export* ACCOUNT FILE|- [--since DATE] [--until DATE] [--mailbox PATH]
+	Writes deleted mail to a new mbox file or to standard output.
+
+*vault purge* ACCOUNT MESSAGE...|--all
+	Removes messages from the vault. They cannot be restored afterwards.
+
+*usage* [DOMAIN]
+	Shows accounts, messages and bytes per domain. The figures lag by usage.delay.
 
 *token list*
-	Tokens that let in over HTTP, and when each was last used (to an hour).
+	Lists API tokens and when each was last used.
 
-*token create* _name_ *read*|*operate*|*admin* [_days_ [_domain_]]
-	Makes one, for so many days (0: without end), of everything or of one domain alone, and prints it. It is not shown again.
+*token create* NAME read|operate|admin [DAYS [DOMAIN]]
+	Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain.
 
-*token revoke* _token_
-	By the id that *list* shows.
+*token revoke* TOKEN
+	Revokes the token with the id that *token list* shows.
 
-*session list* [_address_], *session disconnect* _session_
-	Who is connected to this node. A session is ended behind the command that it runs.
+## Monitoring
 
-*blobs audit*, *audit*
-	Walks all stored content and counts what is _live_ (a message refers to it), _waiting_ (its last place has gone and
-	reclaim will come) and _orphaned_ (a crash left it between content and commit). Then it asks the store for the
-	beginning of every message: one in a mailbox whose content is missing, or found damaged by that, is _suspect_, and the log
-	names it (*content-suspect*). It only tells.
+*status*
+	Shows the node's version, engine and readiness.
 
-*index status* _address_, *index rebuild* _address_
-	How far the search index of an account is, in messages and in the account's MODSEQ, and how large: _dead_ are documents of
-	mail that has gone; attachments of messages are _owed_, if they will be read, or _given up_. *rebuild* makes it anew behind the command, beside the one that is asked meanwhile; a restart forgets
-	it, *task submit reindex* does not.
+*health*
+	Lists problems that need attention. Exits with 1 if there are any.
 
-*blobs tidy*
-	As *blobs audit* without looking for suspects, and leaves to reclaim what is orphaned since it was stored a grace period ago or longer (_left_); it
-	is looked at once more, after another grace period, before it is removed.
+*alive*
+	Exits with 0 if the server process responds.
 
-*vault list* _account_ [*--since* _date_] [*--until* _date_] [*--mailbox* _path_] [*--limit* _number_]
-	Mail that was deleted and can still be had, the last deleted first: deleted at the one date or later and before the
-	other (2026-01-31, or "2026-01-31 23:30", of the local calendar), from one mailbox, so many (1000). _account_ is an
-	address, or the id of an account, which *user show* and *user remove* print.
+*ready*
+	Exits with 0 if the node can accept mail.
 
-*vault search* _account_ _term_... [options as above]
-	Those in which every term is found, in upper or lower case: *subject:*_words_, *from:*_words_, *to:*_words_ (and Cc),
-	*date:*_words_ (as it was written, or 2026-01-31), *text:*_words_ (anywhere in the message), or words without a
-	name, which may be in any of these.
+*overview*
+	Shows the figures of the web page's first screen.
 
-*vault restore* _account_ _message_... [*--mailbox* _path_] [*--to* _address_]
-	Puts them back, into Restored-Messages or another mailbox, which is made; *--to* names another user.
+*history* [MINUTES]
+	Shows the latest value of each plotted series. --json prints all samples.
 
-*vault export* _account_ _file_ [options as for *list*]
-	Writes them to a new file, or to standard output for *-*, as an mbox: lines end in LF, and one that begins with "From ",
-	or with that behind any number of ">", gets a ">" more.
+*metrics*
+	Prints the metrics in Prometheus text format.
 
-*vault purge* _account_ _message_... | *--all*
-	They cannot be restored any more, and reclaim removes their content without waiting for the grace period.
-
-*backup* _folder_ [*--full*]
-	Copies what the server holds (embedded engine), as it was at one moment, into a folder on this machine, which is made; what the last backup
-	there has is not copied again. To be run as root or as the server's user. *--full* reads and writes everything anew, which mends
-	what *verify* has found.
-
-*backup list* _folder_, *backup remove* _folder_ _backup_
-	The whole ones; and takes one away, with what no other needs.
-
-*backup verify* _folder_ [_backup_]
-	Reads every file, of one backup or of all, and holds it against its SHA-256. Exits with 1 when something is damaged or missing.
-
-*restore* _folder_ _directory_ [_backup_] [*--keep-uidvalidity*]
-	Puts the last one, or the one named, into a directory that is empty or not there, and then reads every message in it: its
-	content must be there and have the SHA-256 of the bytes that came. Needs no server; *--config* _file_ names the settings that
-	the content needs (keys, S3). Exits with 1 when the backup is damaged or a message is not as it was.
-	Every mailbox gets a new UIDVALIDITY, and existing mail keeps its POP3 UIDL. Use *--keep-uidvalidity* only to move a server that
-	accepted no change after the backup.
-
-*uidvalidity renew* [_address_]
-	Assigns a new UIDVALIDITY to every mailbox of every account whose home is this data centre, or of one user, on a running server.
-	IMAP sessions that have such a mailbox selected are closed.
-
-*uidvalidity renew --offline* _directory_
-	Does the same for a stopped server with this data directory, using the stores that *--config* _file_ names. Run it after restoring a
-	file-system or Cassandra snapshot, before the server starts. It also completes an interrupted restore or salvage.
-
-*salvage* _directory_
-	Makes a data directory with a corrupt write-ahead log usable again. It discards every change after the damage, including
-	acknowledged mail, saves a copy of the log in the directory, and assigns new UIDVALIDITY values. It changes nothing if the log is not corrupt.
-
-*compact*
-	Rewrites the files of the embedded store so that they hold no mail that reclaim has removed.
-
-*import maildir* _folder_ _address_ *--manifest* _file_ [*--into* _path_]
-	Puts the mail of a Maildir, with its folders (Maildir++), flags, keywords and dates, into an account. What the manifest names is not put
-	again, so it can be repeated. *--into* names the mailbox for the Maildir itself, and the parent of its folders.
-
-*import mbox* _file_ _address_ *--manifest* _file_ [*--into* _path_] [*--mboxo*]
-	The same of an mbox (mboxrd, or mboxo), into INBOX or another mailbox.
-
-*import imap* _host_ _user_ _address_ [*--port* _n_] [*--starttls* | *--clear*] [*--ca* _file_] [*--act-as* _user_] [*--into* _path_] [*--mailbox* _pattern_]... [*--compare*] [*--rate* _n_]
-	Has a task take in the mail of another IMAP server, and prints its id; the password is read from standard input. TLS, on port
-	993, unless *--starttls* or *--clear* says otherwise (143). *--ca* is a file of certificates to trust in place of the system's.
-	*--act-as*: whose mail it is, where the user may act for others. *--mailbox*, with \* and %, chooses mailboxes, or leaves
-	them out with ! in front. *--compare* puts nothing, and tells what differs from what was imported.
-
-*import manifest* _address_
-	Prints what came from other IMAP servers and went to them, as the manifests above.
-
-*import forget* _address_
-	Forgets what came and went: a further import takes it again. The mail stays.
-
-*import verify* _manifest_ _address_
-	Reads back what was put and compares bytes, flags and dates. Exits with 1 when there is a difference.
-
-*export maildir* _address_ _folder_ [*--mailbox* _path_]
-	Writes an account's mailboxes, or one, as a Maildir with folders (Maildir++), flags, keywords and dates. What is there from an earlier
-	export is left.
-
-*export mbox* _address_ _file_ *--mailbox* _path_
-	Writes one mailbox to a new file, as an mbox (mboxrd).
-
-*export imap* _address_ _host_ _user_ [options as for *import imap*]
-	Has a task give an account's mail to another IMAP server, each message once, and prints its id; the password is read from
-	standard input. *--into* names the mailbox there that all goes under, *--mailbox* chooses by the names here. *--compare* puts
-	nothing, and tells what is missing or differs there.
-
-*checkpoint list* | *take* | *drop* _checkpoint_
-	What *backup* copies from, and is held for ten minutes after it was last renewed.
-
-*uncertain list*, *uncertain show* _operation_, *uncertain resolve* _operation_
-	Writes whose outcome is not known yet. The server finds it out by itself; *resolve* has it ask at once.
-
-*consistency status*
-	The levels at which reads, writes and deletes go out, and since when (Cassandra).
-
-*consistency pin* *read*|*write*|*delete* *primary*|*fallback*, *consistency release* *read*|*write*|*delete*
-	Holds one kind at a level, and lets it follow the store again.
+*trace* MESSAGE-ID [ADDRESS]
+	Shows each step taken for a message. Give its Message-ID or the id in the SMTP reply; add the recipient if the id alone finds nothing.
 
 *nodes*
-	Nodes that serve from the same store, and for how long each was silent.
-
-*schema create*, *schema check*, *schema upgrade*
-	Makes Holdfast's keyspace and tables in Cassandra, compares them with what this program wants, and adds what is missing. They ask Cassandra itself, and may be repeated.
-
-*domain list* | *show* _domain_ | *add* _domain_ | *remove* _domain_
-	Domains that mail is taken for. The list shows the limits of each account in them, - where there is none.
-
-*domain quota* _domain_ _bytes_ _messages_
-	The limits of each account in it; 0 is none.
-
-*user list* [_domain_] | *show* _address_
-	Who has an account, since when, and the account's own limits: _QUOTA_ for the size, _MAX MESSAGES_ for the
-	number; where it has none of its own - is shown, and its domain's hold. *show* tells of one account also how much
-	is in it (_used_) and the limits in force (_limit_).
-
-*user add* _address_ | *password* _address_
-	The password is asked for, or read from standard input. A new one ends the user's sessions.
-
-*user import* _file_ [*--domain* _domain_] [*--domains*]
-	Adds users with the password hashes that another server has of them, and their quotas, from lines of Dovecot's
-	passwd-file; - is standard input. *--domain* is that of users without one, *--domains* makes those that are missing.
-	Who is there already stays as he is. A line that cannot be taken is told, and the exit code is 1.
-
-*user export* [_domain_]
-	Prints such lines of the users here. They hold the hashes of their passwords.
-
-*user remove* _address_ | *enable* _address_ | *disable* _address_
-	Removing a user removes the mail; the account's id is printed, by which *vault* finds it. Who is disabled may not
-	sign in, and still gets mail. Removing and disabling end the user's sessions.
-
-*user solve* _address_
-	Holds message rows, places, maps, counts and content of the account against each other, puts right what is
-	derived, and reports what is lost. All zeros but _mailboxes_ and _checked_ is how it should be.
-
-*user quota* _address_ _bytes_ _messages_
-	Limits of one account, before its domain's.
-
-*folder list* _address_ | *add* _address_ _path_ | *remove* _address_ _path_
-	Folders of an account.
-
-*task kinds*
-	What can be done as a task: healing of one account or of all, checks of counts and of content, indexing again.
-
-*task submit* _kind_ [_subject_|*all* [_rows_]]
-	Has it done behind the command, by any node, looking at so many rows in a second at the most (*tasks.rate*), and prints
-	the task's _id_. It goes on after a kill. Tasks of one kind and subject run one after the other, and so do imports and exports of one account. A subject is an
-	address; for kinds of the index also a mailbox, _address/mailbox_, or a message in it, _address/mailbox;UID=17_.
-
-*task list*, *task show* _task_
-	What waits, runs and has ended (for *tasks.keep*); of one, also what it has counted and found, how often it was
-	taken up (_runs_), and why it failed or is being tried again (_error_).
-
-*task await* _task_
-	Waits until it has ended, and shows it; exits with 1 unless it is _done_.
-
-*task cancel* _task_
-	At once if it waits, within a second or so if it runs. What it has put right stays so.
-
-*consumer list*
-	Who follows the accounts' logs (webhooks, usage): how many accounts each is behind with and since when, how many wait for
-	their next try, and its dead letters. What is not a dead letter is of this node, since it started.
-
-*dead-letter list* [*--consumer* _name_] [*--domain* _domain_] [*--address* _address_]
-	Events that were given up on, and messages that the search index has not (of the consumer _search_), the oldest day first.
-
-*dead-letter show* _letter_
-	One of them: why and how often it failed, and what it is about.
-
-*dead-letter redeliver* _letter_... | *--all* [options as for *list*]
-	Tries them once more; a message is indexed. Those that have their effect are gone; those that fail stay. Exits with 1 if any failed.
-
-*dead-letter delete* _letter_... | *--all* [options as for *list*]
-	Forgets them.
-
-*usage* [_domain_]
-	How much mail the accounts of each domain hold, as of a minute ago (*usage.delay*). Accounts that never had any are not counted.
+	Lists the nodes seen in the last day and how long each has been silent.
 
 *bus status*
-	What tells other nodes of changes: whether it is connected, since when, and what it has counted.
+	Shows whether RabbitMQ is connected, and notification counts.
 
-*alias list* [_domain_] | *show* _address_ | *set* _address_ _target_... | *remove* _address_
-	Addresses that lead to others. _accounts_ is how many get the mail in the end; with 0 it is refused.
+*consumer list*
+	Shows each consumer's backlog, retries and dead letters.
 
+*dead-letter list* [--consumer NAME] [--domain DOMAIN] [--address ADDRESS]
+	Lists events that failed permanently, and messages that could not be indexed.
+
+*dead-letter show* LETTER
+	Shows one dead letter and why it failed.
+
+*dead-letter redeliver* LETTER...|--all [--consumer NAME] [--domain DOMAIN] [--address ADDRESS]
+	Retries dead letters and deletes those that succeed. Exits with 1 if any fails.
+
+*dead-letter delete* LETTER...|--all [--consumer NAME] [--domain DOMAIN] [--address ADDRESS]
+	Deletes dead letters without retrying them.
+
+## Maintenance
+
+*check* [ADDRESS|all [ROWS-PER-SECOND]]
+	Looks for inconsistencies without changing anything, and waits for the result.
+
+*repair* [ADDRESS|all [ROWS-PER-SECOND]]
+	Repairs derived data, and waits for the result.
+
+*gc* [all [ROWS-PER-SECOND]]
+	Collects content that no message refers to, and waits for the result.
+
+*reindex* [SUBJECT|all [ROWS-PER-SECOND]]
+	Rebuilds the search index, and waits for the result. SUBJECT is ADDRESS, ADDRESS/MAILBOX or ADDRESS/MAILBOX;UID=N.
+
+*task kinds*
+	Lists the kinds of task.
+
+*task submit* KIND [SUBJECT|all [ROWS-PER-SECOND]]
+	Starts a task and prints its id. Any node may run it, and it resumes after a crash.
+
+*task list*
+	Lists queued, running and finished tasks.
+
+*task show* TASK
+	Shows a task's state, counts, findings and last error.
+
+*task await* TASK
+	Waits for a task to finish. Exits with 1 unless it succeeded.
+
+*task cancel* TASK
+	Cancels a task. Work that it has finished is kept.
+
+*index status* ADDRESS
+	Shows the size and progress of a user's search index.
+
+*index rebuild* ADDRESS
+	Rebuilds a user's search index in the background. Unlike *reindex*, it does not resume after a restart.
+
+*blobs audit*
+	Counts live, deleted and orphaned content, and checks that each message's content exists. It changes nothing.
+
+*blobs tidy*
+	Schedules orphaned content for removal after content.grace.
+
+*audit*
+	Same as *blobs audit*.
+
+*compact*
+	Rewrites the RocksDB files so that they no longer contain removed mail.
+
+## Backup and migration
+
+*backup* FOLDER [--full]
+	Backs up a running embedded server. Files already in FOLDER are not copied again unless --full is given.
+
+*backup list* FOLDER
+	Lists the complete backups in a folder.
+
+*backup verify* FOLDER [BACKUP]
+	Verifies the SHA-256 of every file. Exits with 1 if one is damaged or missing.
+
+*backup remove* FOLDER BACKUP
+	Deletes a backup and the files that no other backup needs.
+
+*restore* FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
+	Restores a backup (by default the latest) into an empty directory and verifies every message. Mailboxes get a new UIDVALIDITY; use --keep-uidvalidity only if the server accepted no change after the backup.
+
+*checkpoint list*
+	Lists the checkpoints.
+
+*checkpoint take*
+	Creates a checkpoint, which is kept for ten minutes unless it is renewed.
+
+*checkpoint drop* CHECKPOINT
+	Deletes a checkpoint.
+
+*uidvalidity renew* [ADDRESS|--offline DIRECTORY]
+	Assigns a new UIDVALIDITY to every mailbox, or to one user's. After restoring a file-system or Cassandra snapshot, run it with --offline before starting the server.
+
+*salvage* DIRECTORY
+	Discards every change after the damage in the write-ahead log, including acknowledged mail. It keeps a copy of the log and assigns new UIDVALIDITY values.
+
+*import maildir* FOLDER ADDRESS --manifest FILE [--into PATH]
+	Imports a Maildir++ tree with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated.
+
+*import mbox* FILE ADDRESS --manifest FILE [--into PATH] [--mboxo]
+	Imports an mbox file (mboxrd, or mboxo with --mboxo) into INBOX or PATH.
+
+*import imap* HOST USER ADDRESS [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--into PATH] [--mailbox PATTERN]... [--compare] [--rate N]
+	Starts a task that copies mail from another IMAP server. The password is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences.
+
+*import verify* MANIFEST ADDRESS
+	Compares imported messages with the manifest. Exits with 1 if any differs.
+
+*import manifest* ADDRESS
+	Prints the manifest of mail copied from and to other IMAP servers.
+
+*import forget* ADDRESS
+	Clears the record of copied mail, so that the next import copies it again. The mail is kept.
+
+*export maildir* ADDRESS FOLDER [--mailbox PATH] [--manifest FILE]
+	Writes a user's mail as a Maildir++ tree. Files from an earlier export are kept.
+
+*export mbox* ADDRESS FILE --mailbox PATH [--manifest FILE]
+	Writes one mailbox to a new mbox file (mboxrd).
+
+*export imap* ADDRESS HOST USER [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--into PATH] [--mailbox PATTERN]... [--compare] [--rate N]
+	Starts a task that copies a user's mail to another IMAP server. The options are those of *import imap*.
+
+## Cassandra
+
+*schema create*
+	Creates the keyspace and tables. It is safe to repeat.
+
+*schema check*
+	Compares the keyspace with what this release requires.
+
+*schema upgrade*
+	Adds missing tables and updates table options and replication.
+
+*consistency status*
+	Shows the consistency levels in use for reads, writes and deletes.
+
+*consistency pin* read|write|delete primary|fallback
+	Keeps one kind of request at its primary or fallback level.
+
+*consistency release* read|write|delete
+	Returns one kind of request to automatic fallback.
+
+*uncertain list*
+	Lists writes whose outcome is unknown. The server resolves them automatically.
+
+*uncertain show* OPERATION
+	Shows one uncertain write.
+
+*uncertain resolve* OPERATION
+	Tries to resolve an uncertain write now.
+
+## Other
+
+*openapi*
+	Prints the OpenAPI description of the admin API.
+
+*requests*
+	Lists the API requests that each command makes.
+
+*completion* bash|zsh
+	Prints a completion script for the shell.
+
+*help* [COMMAND|all]
+	Shows the help of one command or group, or of all commands.
+
+; End of the generated lines.
 # EXIT STATUS
 
 *0*
-	It was done.
+	The command succeeded.
 
 *1*
-	It was refused, or has failed, or found what it looks for: a difference, damage.
+	The command was refused or failed, or a check found a problem.
 
 *64*
-	The command was not understood.
+	The command line is invalid.
 
 *66*, *73*
-	A file or a backup is not there, or cannot be written.
+	A file or backup does not exist, or cannot be written.
 
 *69*
-	No server answers.
+	The server does not respond.
 
 *78*
-	The settings are not right.
+	The configuration is invalid.
 
 # SEE ALSO
 

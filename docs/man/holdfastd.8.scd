@@ -12,23 +12,22 @@ holdfastd - mail server
 
 # DESCRIPTION
 
-Takes mail by SMTP, submission and LMTP and gives it out by IMAP and POP3.
-It stays in the foreground and logs to standard error.
+*holdfastd* receives mail over SMTP, submission and LMTP, and serves it over IMAP
+and POP3. It runs in the foreground and logs to standard error.
 
 # OPTIONS
 
 *--config* _file_
-	The settings; see *holdfast.conf*(5). Without it
-	/etc/holdfast/holdfast.conf is read if it is there.
+	Reads the settings from _file_; see *holdfast.conf*(5). The default is
+	/etc/holdfast/holdfast.conf, if it exists.
 
 *--data* _directory_
-	Where everything is kept, instead of what the setting _data_ says.
+	Overrides the setting _data_.
 
 *--check*
-	Says whether the settings are right, and stops: one line on standard
-	output that the file is fine, or one on standard error that names the
-	file, the line and the fault, and exit status 78. What is doubtful is told
-	as a warning.
+	Validates the configuration and exits. An error is reported on standard
+	error with its file and line, and the exit status is 78. Questionable
+	settings produce a warning.
 
 *--sample*
 	Prints a configuration file with the default of every setting.
@@ -36,44 +35,47 @@ It stays in the foreground and logs to standard error.
 *--manual*
 	Prints *holdfast.conf*(5) as scdoc source.
 
-*--version*, *--help*
-	Print what they say.
+*--version*
+	Prints the version.
+
+*--help*
+	Prints a summary of the options.
 
 # SIGNALS
 
 SIGTERM, SIGINT
-	Stop: no new connections, commands under way are finished, sessions
-	are told.
+	The server stops accepting connections, finishes the running commands,
+	notifies its clients and exits.
 
 SIGHUP
-	Reads the settings again: certificates, log level and limits take
-	effect. A file with a fault changes nothing.
+	The server reloads certificates, the log level and limits. An invalid
+	configuration file changes nothing.
 
 # EXIT STATUS
 
 *0*
-	Stopped because it was told to.
+	The server was asked to stop.
 
 *1*
-	It could not start.
+	The server could not start.
 
 *64*
-	The command line was not understood.
+	The command line is invalid.
 
 *74*
-	The store met an error of its own and can not be trusted with
-	further writes. Starting again verifies what is there.
+	The embedded store reported an internal error and accepts no more
+	writes. The next start verifies the stored data.
 
 *78*
-	The settings, or the format of the data, are not right.
+	The configuration is invalid, or the stored data cannot be used.
 
 # FILES
 
 /etc/holdfast/holdfast.conf
-	The settings.
+	The configuration file.
 
 /var/lib/holdfast
-	Everything else. One process may use it at a time.
+	The data directory. Only one server can use it at a time.
 
 # SEE ALSO
 
