@@ -1,4 +1,4 @@
-"""What an operation costs: the requests that reach Cassandra, counted on the way (docs/cassandra.md has the table)."""
+"""What an operation costs: the requests that reach Cassandra, counted on the way (see docs/design/data-model.md)."""
 
 import concurrent.futures
 import contextlib

@@ -71,7 +71,7 @@ class Receiver:
         request.end_headers()
 
     def fault_of(self, signature, text):
-        """As docs/operating.md tells receivers to check it."""
+        """As docs/guides/webhooks.md tells receivers to check it."""
         parts = re.fullmatch(r"key=([0-9a-f]{8}), time=(\d+), sha256=([0-9a-f]{64})", signature)
         if not parts or parts[1] != hashlib.sha256(self.key).hexdigest()[:8]:
             return "it is signed by another key"
