@@ -1,4 +1,4 @@
-"""How long healing takes: see bench/heal."""
+"""How long the scrub takes: see bench/heal."""
 
 import argparse
 import contextlib
@@ -59,10 +59,9 @@ def measure(server, rows, mails):
     del server.settings["content.watch_rate"]
     server.start()
     begun = time.monotonic()
-    server.imap(ADDRESS).logout()
-    until(lambda: server.metric("watched_accounts_total"), 3600)
+    fixed_by(server, "scrub")
     print(f"{mails:,} messages, {damaged:,} rows damaged; load {os.getloadavg()[0]:.1f}")
-    print(f"the first round ended {time.monotonic() - begun:.0f} s after the sign-in; at most {peak_mib(server)} MiB", flush=True)
+    print(f"the scrub took {time.monotonic() - begun:.0f} s; at most {peak_mib(server)} MiB", flush=True)
     server.settings["content.watch_rate"] = "0"
     server.settings["tasks.rate"] = "0"
     server.restart()

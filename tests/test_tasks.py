@@ -1,10 +1,12 @@
 """Tasks through holdfastctl: what they tell, after a kill too, and how they are cancelled."""
 
+import json
 import time
 
 import pytest
 
 from support.damage import change_index, cut_head, index_file
+from support.patience import until
 from support.server import Server
 
 USERS = [f"user{number}@example.org" for number in range(4)]
@@ -114,6 +116,36 @@ def test_what_was_half_made_anew_does_not_stay(tended):
     assert run(tended, "index-audit")["counts"] == before
 
 
+def test_the_four_maintenance_commands_wait_for_their_tasks(tended):
+    tended.ctl("reindex")
+    damage_index(tended, index_file(tended, USERS[1]))
+    for _ in range(2):
+        checked = tended.ctl_json("check")["counts"]
+        assert (checked["accounts"], checked["missing"], checked["stale"]) == (len(USERS), 1, 1)
+    assert tended.ctl_json("repair", USERS[0])["counts"]["fixed"] == 0
+    assert tended.ctl_json("repair", USERS[1], "100000")["counts"]["fixed"] == 2
+    assert tended.ctl_json("check")["findings"] == []
+    assert tended.ctl_json("gc")["counts"]["live"] == 3 * len(USERS)
+    assert tended.ctl_json("reindex", USERS[0])["counts"]["rebuilt"] == 1
+    assert "no user" in tended.ctl("repair", "nobody@example.org", check=False).stderr
+
+
+def test_the_periodic_scrub_does_not_occupy_a_worker(tmp_path):
+    def scrubs():
+        return [task["state"] for task in server.ctl_json("task", "list")["tasks"] if task["kind"] == "scrub"]
+
+    with Server(tmp_path, {"tasks.at_once": "1", "tasks.poll_interval": "100 ms", "content.watch_rate": "1"}) as server:
+        server.start()
+        server.add_domain("example.org")
+        add_users(server)
+        assert scrubs() == []
+        server.settings["tasks.scrub_interval"] = "1 s"
+        server.restart()
+        until(lambda: scrubs() == ["running"])
+        assert server.ctl_json("check")["state"] == "done"
+        assert scrubs() == ["running"]
+
+
 def test_what_cannot_be_done_is_refused(tended):
     assert "no task" in tended.ctl("task", "submit", "dance", check=False).stderr
     assert tended.ctl("task", "submit", "audit", USERS[0], check=False).returncode == 1
@@ -126,10 +158,14 @@ def test_what_cannot_be_done_is_refused(tended):
 def test_an_account_that_cannot_be_read_stops_no_task(tended):
     account, put_back = cut_head(tended, USERS[1])
     for kind in ("solve", "recount", "summaries", "usage", "index-audit", "reindex"):
-        shown = run(tended, kind)
-        assert (shown["state"], shown["counts"]["failed"]) == ("done", 1), shown
+        ended = tended.ctl("task", "await", submit(tended, kind), check=False, as_json=True)
+        shown = json.loads(ended.stdout)
+        assert (ended.returncode, shown["state"], shown["counts"]["failed"]) == (1, "failed", 1), shown
         assert shown["counts"]["accounts"] >= len(USERS) - 1
         assert [line.partition(":")[0] for line in shown["findings"]] == [account]
+    for verb in ("check", "repair"):
+        ended = tended.ctl(verb, check=False)
+        assert ended.returncode == 1 and account in ended.stdout, ended
     put_back()
     assert run(tended, "solve")["counts"]["failed"] == 0
 

@@ -213,6 +213,19 @@ They may stand anywhere.
 *folder list* _address_ | *add* _address_ _path_ | *remove* _address_ _path_
 	Folders of an account.
 
+*check* [_address_|*all* [_rows_]]
+	Verifies counts, content and the search index, and reports the damage. Like the next three commands, it submits the task
+	of the same name, waits for it, and exits with 1 unless the task is _done_. A task that failed on any account is _failed_.
+
+*repair* [_address_|*all* [_rows_]]
+	Verifies and repairs rows, maps, summaries, the search index and the lists of names.
+
+*gc* [*all* [_rows_]]
+	Finds orphaned content, which is then removed after *content.grace*.
+
+*reindex* [_subject_|*all* [_rows_]]
+	Rebuilds the search index.
+
 *task kinds*
 	What can be done as a task: healing of one account or of all, checks of counts and of content, indexing again.
 

@@ -1,8 +1,7 @@
 #pragma once
 
-/* The nodes that serve from one store of rows: each says now and then that it is there. Nothing is
- * decided by it; it is for the administrator to read. And what one asks of all others. Any thread.
- */
+/* The nodes that serve from one store of rows: each says now and then that it is there. The list is
+ * for the administrator and divides the sweep. And what one asks of all others. Any thread. */
 
 #include "engine/engine.h"
 
@@ -37,9 +36,3 @@ MUST_CHECK struct error *node_tell_ended(
 /* What was told since then, though not longer ago than a day. */
 MUST_CHECK struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t since_us,
 	struct ended_account **ret_ended, size_t *ret_count);
-
-/* One node at a time is to look after the account, and the others to leave it alone for so long. No
- * lock: now and then two do it, and whoever fails leaves it to the next when the time is over.
- * *ret_wait_us: another has it, for so long; 0: it is this one's now. */
-MUST_CHECK struct error *node_claim(struct op *op, struct engine *engine, struct uuid account,
-	uint64_t for_us, uint64_t *ret_wait_us);

@@ -37,34 +37,10 @@ static void what_one_node_ends_every_node_finds(void **state)
 	engine_close(engine);
 }
 
-static uint64_t claimed(struct op *op, struct engine *engine, struct uuid account, uint64_t for_us)
-{
-	uint64_t wait_us;
-	assert_null(node_claim(op, engine, account, for_us, &wait_us));
-	return wait_us;
-}
-
-static void what_one_node_looks_after_the_others_leave_for_a_while(void **state)
-{
-	AUTO_OP(op, "test");
-	struct engine *engine = memory_engine_new(true);
-	(void)state;
-	struct uuid account = uuid_v7();
-	assert_int_equal(claimed(&op, engine, account, 60 * US_PER_S), 0);
-	assert_in_range(claimed(&op, engine, account, US_PER_S), 1, 60 * US_PER_S);
-	assert_int_equal(claimed(&op, engine, uuid_v7(), 20000), 0);
-	account = uuid_v7();
-	assert_int_equal(claimed(&op, engine, account, 1000), 0);
-	clock_sleep_ns(2 * NS_PER_MS);
-	assert_int_equal(claimed(&op, engine, account, 1000), 0);
-	engine_close(engine);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(what_one_node_ends_every_node_finds),
-		cmocka_unit_test(what_one_node_looks_after_the_others_leave_for_a_while),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,25 +8,12 @@
 
 enum record_state { RECORD_LIVE = 0, RECORD_DELETED = 1, USER_DISABLED = 2, USER_LEAVING = 3 };
 
-/* used.c: names in use that are to be held against the listing, and when each was last. */
-#define USED_LOOKS 16384
-
-struct used_names {
-	struct used_look {
-		uint64_t hash, until_ns;
-	} looks[USED_LOOKS];
-	struct used_name *first;
-	size_t count;
-};
-
 struct accounts {
 	struct mail_store *store;
 	struct engine *engine;
 	struct recent quotas;     /* account_id -> struct quota_limits */
 	struct recent domains;    /* name -> struct domain: live ones */
 	struct recent recipients; /* address -> account_id: of users who get mail */
-	struct mutex lock;        /* of what follows */
-	struct used_names used;
 };
 
 /* Reads a static row of a CAS table. *ret_encoded is what a change is conditional on. */
@@ -59,14 +46,6 @@ MUST_CHECK struct error *directory_note(struct op *op, struct accounts *accounts
 /* Is a live record's name listed, and as what it is? If not, it is listed. Adds to the report. */
 MUST_CHECK struct error *directory_hold(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, struct repair_report *report);
-
-/* The same where the record was live a moment ago: it is read only if the listing is not whole. */
-MUST_CHECK struct error *directory_hold_used(struct op *op, struct accounts *accounts,
-	enum directory_kind kind, struct slice name, struct repair_report *report);
-
-/* The record of this name is live, and somebody has asked for it. Quick. */
-void directory_used(struct accounts *accounts, enum directory_kind kind, struct slice name);
-void used_names_done(struct accounts *accounts);
 
 /* *ret_taken: it counts towards the part's limit, and what was allocated for it stays. */
 typedef struct error *(*directory_visitor)(struct op *op, struct accounts *accounts,

@@ -37,8 +37,5 @@ MUST_CHECK struct error *accounts_hold_names(struct op *op, struct accounts *acc
 	unsigned kind, struct slice after, struct slice *ret_last, size_t *ret_count,
 	struct repair_report *inout_report);
 
-/* The same of names that were used lately, by who signed in or got mail. For the background. */
-MUST_CHECK struct error *accounts_hold_used(struct op *op, struct accounts *accounts);
-
 /* A copy in the arena, ASCII letters lowered. */
 struct slice lower_ascii(struct op *op, struct slice text);

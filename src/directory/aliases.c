@@ -28,8 +28,6 @@ static struct error *find_alias(struct op *op, struct accounts *accounts, struct
 	struct slice encoded;
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, ret_found));
 	*ret_found = *ret_found && alias.state == RECORD_LIVE;
-	if (*ret_found)
-		directory_used(accounts, DIRECTORY_ALIAS, name);
 	return *ret_found ? decode_targets(op, alias.targets, ret_targets, ret_count) : NULL;
 }
 
@@ -100,7 +98,6 @@ static struct error *resolve_name(struct op *op, struct resolving *resolving, st
 	if (found && (user.state == RECORD_LIVE ||
 			     (user.state == USER_DISABLED && resolving->is_for_mail))) {
 		account.uuid = user.account_id;
-		directory_used(accounts, DIRECTORY_USER, name);
 		add_target(op, resolving, account, name);
 		recent_keep(&accounts->recipients, name, &account);
 		if (slice_equal(domain_of(name), resolving->domain_name))
@@ -132,7 +129,6 @@ static struct error *resolve(struct op *op, struct accounts *accounts, struct sl
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_DENIED, "the domain is not one of ours");
 	TRY(err);
-	directory_used(accounts, DIRECTORY_DOMAIN, parsed.domain);
 	struct resolving resolving = {.accounts = accounts,
 		.domain_name = parsed.domain,
 		.domain = &domain,

@@ -91,18 +91,6 @@ struct error *directory_hold(struct op *op, struct accounts *accounts, enum dire
 	return NULL;
 }
 
-struct error *directory_hold_used(struct op *op, struct accounts *accounts,
-	enum directory_kind kind, struct slice name, struct repair_report *report)
-{
-	struct directory stored;
-	enum listing listing;
-	TRY(read_listing(op, accounts, kind, name, &listing, &stored));
-	if (listing != LISTING_WHOLE)
-		return directory_hold(op, accounts, kind, name, report);
-	report->checked++;
-	return NULL;
-}
-
 struct error *accounts_hold_records(struct op *op, struct accounts *accounts, unsigned kind,
 	struct slice after, struct slice *ret_last, size_t *ret_count,
 	struct repair_report *inout_report)

@@ -7,13 +7,11 @@ sources += files(
   'recent.c',
   'records.c',
   'references.c',
-  'used.c',
   'users.c',
 )
 
 unit_tests += {
   'account_aliases': files('aliases_test.c'),
   'account_quota': files('quota_test.c'),
-  'account_used': files('used_test.c'),
   'account_users': files('users_test.c'),
 }

@@ -287,7 +287,6 @@ struct accounts *accounts_new(struct mail_store *store)
 	struct accounts *accounts = HEAP_NEW(struct accounts);
 	accounts->store = store;
 	accounts->engine = mail_store_engine(store);
-	mutex_init(&accounts->lock);
 	recent_init(&accounts->quotas, sizeof(struct quota_limits));
 	recent_init(&accounts->domains, sizeof(struct domain));
 	recent_init(&accounts->recipients, sizeof(struct account_id));
@@ -299,11 +298,9 @@ void accounts_free(struct accounts *accounts)
 {
 	if (!accounts)
 		return;
-	used_names_done(accounts);
 	recent_done(&accounts->quotas);
 	recent_done(&accounts->domains);
 	recent_done(&accounts->recipients);
-	mutex_done(&accounts->lock);
 	free(accounts);
 }
 

@@ -28,6 +28,7 @@ struct ctl {
 	const char *socket_path;
 	const char *config_path; /* of the server; NULL: the usual one */
 	bool wants_json;
+	const char *noun;
 	char **arguments; /* behind the command's words */
 	int argument_count;
 	struct ctl_parts parts; /* of a long list: what has been printed */
@@ -113,20 +114,32 @@ static json_t *token_body(struct ctl *ctl)
 	return body;
 }
 
-static json_t *task_body(struct ctl *ctl)
+/* `arguments`: [SUBJECT|all [RATE]] */
+static json_t *new_task(const char *kind, char **arguments, int count)
 {
-	json_t *body = json_pack("{s:s}", "kind", ctl->arguments[0]);
+	json_t *body = json_pack("{s:s}", "kind", kind);
 	uint64_t rate;
-	if (ctl->argument_count > 1 && strcmp(ctl->arguments[1], "all") != 0)
-		json_object_set_new(body, "subject", json_string(ctl->arguments[1]));
-	if (ctl->argument_count < 3)
+	if (count > 0 && strcmp(arguments[0], "all") != 0)
+		json_object_set_new(body, "subject", json_string(arguments[0]));
+	if (count < 2)
 		return body;
-	if (!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &rate)) {
+	if (!slice_parse_u64(slice_from_cstr(arguments[1]), &rate)) {
 		fputs("holdfastctl: a rate is a whole number of rows in a second\n", stderr);
 		exit(EX_USAGE);
 	}
 	json_object_set_new(body, "rate", json_integer((json_int_t)rate));
 	return body;
+}
+
+static json_t *task_body(struct ctl *ctl)
+{
+	return new_task(ctl->arguments[0], ctl->arguments + 1, ctl->argument_count - 1);
+}
+
+/* The command is named like the kind of its task. */
+static json_t *maintenance_body(struct ctl *ctl)
+{
+	return new_task(ctl->noun, ctl->arguments, ctl->argument_count);
 }
 
 static json_t *password_body(struct ctl *ctl)
@@ -254,6 +267,10 @@ static const struct ctl_command commands[] = {
 	{"index", "status", "ADDRESS", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
 	{"index", "rebuild", "ADDRESS", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", "ADDRESS", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"check", NULL, "[ADDRESS|all [ROWS-PER-SECOND]]", 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
+	{"repair", NULL, "[ADDRESS|all [ROWS-PER-SECOND]]", 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
+	{"gc", NULL, "[all [ROWS-PER-SECOND]]", 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
+	{"reindex", NULL, "[SUBJECT|all [ROWS-PER-SECOND]]", 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"task", "kinds", "", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},
 	{"task", "submit", "KIND [SUBJECT|all [ROWS-IN-A-SECOND]]", 1, 3, "POST", "v1/tasks", NULL, task_body, NULL, NULL},
 	{"task", "list", "", 0, 0, "GET", "v1/tasks", NULL, NULL, "tasks", task_columns},
@@ -468,6 +485,27 @@ static void show(struct ctl *ctl, const struct ctl_command *command)
 	json_decref(reply.json);
 }
 
+static int run(struct ctl *ctl, const struct ctl_command *command);
+
+/* Waits for the task that was just submitted, as `task await` does. */
+static int await_submitted(struct ctl *ctl, struct ctl_reply *reply)
+{
+	static char task[] = "task", await[] = "await";
+	const char *id = json_string_value(json_object_get(reply->json, "id"));
+	char **words = ARENA_ARRAY(&ctl->op.arena, char *, 3);
+	words[0] = task;
+	words[1] = await;
+	words[2] = (char *)(uintptr_t)arena_cstr(&ctl->op.arena, slice_from_cstr(id));
+	json_decref(reply->json);
+	if (!ctl->wants_json)
+		fprintf(stderr,
+			"Waiting for task %s. It continues if you interrupt this command.\n",
+			words[2]);
+	ctl->arguments = words + 2;
+	ctl->argument_count = 1;
+	return run(ctl, find_command(words, 3));
+}
+
 static int run(struct ctl *ctl, const struct ctl_command *command)
 {
 	struct ctl_reply reply = {0};
@@ -482,6 +520,8 @@ static int run(struct ctl *ctl, const struct ctl_command *command)
 		return ctl_exit_code(err);
 	}
 	const char *fault = ctl_fault(&reply);
+	if (!fault && command->body == maintenance_body)
+		return await_submitted(ctl, &reply);
 	if (fault && !ctl->wants_json)
 		fprintf(stderr, "holdfastctl: %s\n", fault);
 	else
@@ -595,6 +635,7 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_export(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	const struct ctl_command *command = find_command(argv, argc);
 	int words = command->verb ? 2 : 1;
+	ctl->noun = command->noun;
 	ctl->arguments = argv + words;
 	ctl->argument_count = argc - words;
 	return run(ctl, command);

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "consistency/levels.h"
-#include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 
 METRIC_COUNTER(reclaimed, "reclaimed_blobs_total", "Contents removed after their grace period");
@@ -105,11 +104,6 @@ static void *work(void *argument)
 	while (wait_for_next(storage, clock_monotonic_ns() + WORK_INTERVAL_NS)) {
 		AUTO_OP(op, "background");
 		mail_store_work(&op, storage->mails);
-		if (!wait_for_next(storage, 0))
-			break;
-		struct error *err = accounts_hold_used(&op, storage->accounts);
-		if (err)
-			log_info(&op, "names-not-held", FIELD_ERROR(&op, err));
 	}
 	return NULL;
 }
@@ -186,7 +180,6 @@ void storage_start(struct storage *storage)
 	storage->is_working = true;
 	search_start(storage->search);
 	consumers_start(storage->consumers);
-	mail_store_start_watch(storage->mails);
 	if (storage->cluster)
 		start_cluster_work(storage);
 	thread_start(&storage->worker, "background", work, storage);
@@ -202,7 +195,6 @@ void storage_stop_working(struct storage *storage)
 	condition_broadcast(&storage->stopping);
 	mutex_unlock(&storage->lock);
 	mail_store_stop_work(storage->mails);
-	mail_store_end_watch(storage->mails);
 	thread_join(storage->worker);
 	thread_join(storage->reclaimer);
 	if (!storage->cluster)

@@ -56,7 +56,7 @@ const struct setting storage_settings[] = {
 	{"content.reclaim_interval", SETTING_DURATION, &storage_reclaim_interval_ms, "1 h", 100, 604800000, NULL, true,
 		"How often content past its grace is looked for."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
-		"Rows of accounts in use that each of three threads looks at in a second, so that damage is put right before it is met; over Cassandra a tenth of it; twenty times as many for a minute after damage was found. 0: none."},
+		"Rows per second that the periodic scrub verifies; a tenth of it on Cassandra. 0: the scrub skips rows, and a read that finds damage queues no repair."},
 	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
 		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,

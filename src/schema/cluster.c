@@ -21,9 +21,6 @@ ROW(node_steps_row, node_steps,
 
 ROW(node_ended_row, node_ended,
 	COLUMN(node_ended, at_us, COLUMN_U64));
-
-ROW(node_claim_row, node_claim,
-	COLUMN(node_claim, until_us, COLUMN_U64));
 /* clang-format on */
 
 const struct table probe_table = {
@@ -42,12 +39,10 @@ const struct table node_table = {
 	.partition = {{"shard", KEY_U8}, {"number", KEY_U32}},
 	.row_key = {[NODE_SEEN] = {{"node_id", KEY_UUID}},
 		[NODE_STEPS] = {{"node_id", KEY_UUID}, {"told_us", KEY_U64}},
-		[NODE_ENDED] = {{"account_id", KEY_UUID}},
-		[NODE_CLAIM] = {{"account_id", KEY_UUID}}},
+		[NODE_ENDED] = {{"account_id", KEY_UUID}}},
 	.rows = {[NODE_SEEN] = &node_row,
 		[NODE_STEPS] = &node_steps_row,
-		[NODE_ENDED] = &node_ended_row,
-		[NODE_CLAIM] = &node_claim_row},
+		[NODE_ENDED] = &node_ended_row},
 	.ttl_s = 86400,
 	.short_lived = true,
 };

@@ -13,9 +13,9 @@ extern const struct table probe_table;
 extern const struct row_type probe_row;
 
 /* The nodes that serve from these tables (partition 0, 0), what they tell of operations (1, and the
- * minute in which those began), whose sessions each is to end (2, and the period in which that was
- * said), and which accounts one of them looks after (3, and a part of the account's id). */
-enum node_row_kind { NODE_SEEN = 0, NODE_STEPS = 1, NODE_ENDED = 2, NODE_CLAIM = 3 };
+ * minute in which those began), and whose sessions each is to end (2, and the period in which
+ * that was said). Kind 3 is retired: earlier releases wrote scrub claims there, which expire. */
+enum node_row_kind { NODE_SEEN = 0, NODE_STEPS = 1, NODE_ENDED = 2 };
 #define NODE_ENDED_PERIOD_US (600 * UINT64_C(1000000))
 
 struct node {
@@ -37,15 +37,10 @@ struct node_ended {
 	uint64_t at_us; /* later ones may stay */
 };
 
-struct node_claim {
-	uint64_t until_us;
-};
-
 extern const struct table node_table;
 extern const struct row_type node_row;
 extern const struct row_type node_steps_row;
 extern const struct row_type node_ended_row;
-extern const struct row_type node_claim_row;
 
 /* Keys, each in the arena. */
 struct slice key_node_steps(struct arena *arena, struct uuid node, uint64_t us);

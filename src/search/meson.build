@@ -8,7 +8,6 @@ sources += files(
   'search.c',
   'tika.c',
   'verify.c',
-  'watch.c',
 )
 
 unit_tests += {

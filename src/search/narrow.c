@@ -170,7 +170,6 @@ void search_narrow(struct op *op, struct search *search, struct account_id accou
 			.below = snapshot_uidnext(snapshot),
 			.fields = fields,
 			.needle = needle};
-		watch_sought(&search->watch, account, fields, needle);
 		bool asks_again = true;
 		for (int i = 0; i < ASKED_MOST && asks_again; i++) {
 			struct error *err = index_find(search->index, op, account, &query, &found);
@@ -267,7 +266,6 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 	bool has_answer = false;
 	*ret_ranking = (struct search_ranking){0};
 	if (search_has_words(search)) {
-		watch_sought_words(&search->watch, account, fields, words);
 		const struct index_word_query query = {.mailbox = snapshot_mailbox(snapshot),
 			.below = snapshot_uidnext(snapshot),
 			.fields = fields,

@@ -40,7 +40,7 @@ const struct setting search_settings[] = {
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MOST, NULL, false,
 		"Where all nodes have one index (opensearch): accounts that a node indexes at once."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
-		"Messages of accounts in use that are held against their search index in a second, twenty times as many for a minute after damage was found; 0: none."},
+		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
 		"Where all nodes have one index (opensearch): how often accounts that changed lately are looked at for what no hint has told of."},
 	{"search.text_limit", SETTING_BYTES, &search_config.text_bytes, "1 MiB", KIB(1), MIB(64), NULL, true,
@@ -116,7 +116,6 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	queue_init(&search->owed);
 	search->owed.is_quiet = true;
 	queue_remember(&search->owed, search->owed.forgotten);
-	watch_init(&search->watch);
 	missed_init(&search->missed);
 	mail_store_follow(store, is_behind, search);
 	return search;
@@ -127,7 +126,6 @@ void search_account_changed(struct search *search, struct account_id account)
 	if (!search)
 		return;
 	queue_put(&search->queue, account, DELAY_NS);
-	watch_used(&search->watch, account);
 }
 
 /* ---- A work group ---- */
@@ -329,7 +327,6 @@ void search_start(struct search *search)
 	search->thread_count = search_is_shared(search) ? search_config.threads : 1;
 	for (size_t i = 0; i < search->thread_count; i++)
 		thread_start(&search->threads[i], "index", run, search);
-	watch_start(search);
 	if (search_is_shared(search))
 		missed_start(search);
 	if (search->tika)
@@ -343,15 +340,11 @@ void search_stop(struct search *search)
 	atomic_store(&search->is_stopping, true);
 	queue_stop(&search->queue);
 	queue_stop(&search->owed);
-	watch_stop(&search->watch);
 	missed_stop(&search->missed);
 	if (search->is_started && search_is_shared(search))
 		thread_join(search->missed.thread);
-	if (search->is_started) {
-		for (size_t i = 0; i < search->thread_count; i++)
-			thread_join(search->threads[i]);
-		thread_join(search->watch.thread);
-	}
+	for (size_t i = 0; search->is_started && i < search->thread_count; i++)
+		thread_join(search->threads[i]);
 	if (search->is_started && search->tika)
 		thread_join(search->owed_thread);
 	search->is_started = false;
@@ -366,7 +359,6 @@ void search_free(struct search *search)
 	index_close(search->index);
 	queue_done(&search->queue);
 	queue_done(&search->owed);
-	watch_done(&search->watch);
 	missed_done(&search->missed);
 	tika_close(search->tika);
 	mutex_done(&search->taking);
@@ -375,6 +367,11 @@ void search_free(struct search *search)
 }
 
 /* ---- For the administrator ---- */
+
+uint64_t search_scrub_rate(void)
+{
+	return search_config.watch_rate;
+}
 
 bool search_is_failing(const struct search *search)
 {

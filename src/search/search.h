@@ -194,7 +194,11 @@ struct verify_scope {
 	struct slice path; /* of one mailbox; empty: of all */
 	uint32_t uid;      /* of one message in it; 0: of all */
 	struct search_pace pace;
+	bool is_scrub; /* leaves catching up to the indexer, and logs what it repairs */
 };
+
+/* The value of search.watch_rate. */
+uint64_t search_scrub_rate(void);
 
 struct verify_report {
 	uint64_t mailboxes;

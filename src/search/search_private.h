@@ -5,7 +5,6 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "format/attachments.h"
-#include "mail/repair/in_use.h"
 #include "search/search.h"
 #include "search/tika.h"
 
@@ -14,7 +13,7 @@
 struct search_config {
 	uint64_t threads;           /* of the indexer, where the index is every node's */
 	uint64_t rate;              /* messages read in a second; 0: as fast as it goes */
-	uint64_t watch_rate;        /* messages held against indexes in use in a second; 0: none */
+	uint64_t watch_rate;        /* messages per second that the scrub verifies; 0: none */
 	uint64_t sweep_interval_ms; /* between looks for what no hint has told of */
 	uint64_t text_bytes;        /* of a message */
 
@@ -116,38 +115,6 @@ void queue_give_back(struct queue *queue, struct account_id account, enum turn t
 /* Waits, or until told to stop. */
 void queue_pause(struct queue *queue, uint64_t until_ns);
 
-/* ---- watch.c: a thread that holds the indexes in use against the messages ---- */
-
-#define SOUGHT_BYTES 64
-#define SOUGHT_MOST 8
-
-/* What a search has looked for, as far as there is room: a needle's beginning is in all texts that
- * the needle is in. */
-struct search_sought {
-	bool is_word; /* messages with a word that is like it are to be found */
-	unsigned fields;
-	size_t length;
-	char needle[SOUGHT_BYTES];
-};
-
-struct watch {
-	struct in_use in_use; /* of struct watched */
-	pthread_t thread;
-};
-
-void watch_init(struct watch *watch);
-void watch_done(struct watch *watch);
-void watch_start(struct search *search);
-void watch_stop(struct watch *watch);
-
-/* Somebody uses the account: for a while its index is looked at again and again. */
-void watch_used(struct watch *watch, struct account_id account);
-void watch_damaged(struct watch *watch, struct account_id account);
-void watch_sought(
-	struct watch *watch, struct account_id account, unsigned fields, struct slice needle);
-void watch_sought_words(struct watch *watch, struct account_id account, unsigned fields,
-	const struct search_words *words);
-
 /* ---- missed.c: accounts whose changes no hint told of, where an index is every node's ---- */
 
 struct looked_at;
@@ -202,7 +169,6 @@ struct search {
 	atomic_bool is_stopping;
 	unsigned times_away; /* its own: in a row */
 
-	struct watch watch;
 	struct missed missed;
 };
 
@@ -273,24 +239,6 @@ MUST_CHECK struct error *verify_altered(struct op *op, const struct catch_up *wo
 /* Indexes one message that is there as one that is not known. */
 MUST_CHECK struct error *verify_left_out(struct op *op, struct search *search,
 	const struct search_subject *subject, const struct search_keeper *keeper);
-
-/* Where a round over an account has left off; nil and 0: at its beginning. */
-struct verify_place {
-	struct mailbox_id mailbox;
-	uint32_t uid;
-};
-
-struct verify_part {
-	struct search_pace pace;
-	uint64_t until_ns;
-	const struct search_sought *sought;
-	size_t sought_count;
-};
-
-/* As VERIFY_MENDS does, a part of the account at a time. Each message that has what was sought has
- * to be found by it. */
-MUST_CHECK struct error *verify_some(struct op *op, struct search *search,
-	struct account_id account, const struct verify_part *part, struct verify_place *inout_at);
 
 /* What an index is told of a message; its attachments are owed. *ret_lost: why its content cannot
  * be read, whatever is done; NULL: it can. */

@@ -397,25 +397,6 @@ static void what_a_search_finds_lost_is_mended_behind_it(void **state)
 	assert_true(is_proposed(w, "INBOX", 2, "apples"));
 }
 
-static void a_round_over_an_account_goes_on_where_it_left_off(void **state)
-{
-	struct world *w = *state;
-	struct verify_place at = {0};
-	const struct verify_part a_page = {.until_ns = 0};
-	size_t turns = 0;
-	append(w, "INBOX", mail(w, "one", "apples"));
-	transfer(w, "INBOX", "Archive", 1, false);
-	catch_up(w);
-	lose(w, "INBOX", 1);
-	lose(w, "Archive", 1);
-	do {
-		check(w, verify_some(&w->m.op, w->search, w->m.account, &a_page, &at));
-		turns++;
-	} while (at.uid);
-	assert_true(turns > 1);
-	then_verified(w, 2);
-}
-
 static void what_differs_from_the_messages_is_told_and_mended(void **state)
 {
 	struct world *w = *state;
@@ -975,8 +956,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			what_is_mended_while_it_is_searched_is_not_left_out, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(one_message_is_indexed_again, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(
-			a_round_over_an_account_goes_on_where_it_left_off, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			work_that_is_cut_short_goes_on_where_it_was, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

@@ -1,6 +1,5 @@
 #include "search/search_private.h"
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -25,9 +24,6 @@ struct verifying {
 	struct verify_report *report;
 	const struct search_keeper *keeper; /* of what cannot be indexed */
 	bool *owes;                         /* set when attachments are owed; NULL: nobody cares */
-	uint64_t until_ns;                  /* then it leaves off behind a page */
-	const struct search_sought *sought; /* needles that searches came with */
-	size_t sought_count;
 };
 
 /* Some of a mailbox's UIDs, as the index, then the snapshot, then the rows have them. */
@@ -91,51 +87,26 @@ static struct slice random_piece(struct slice text)
 	return slice_range(text, at, end);
 }
 
-static struct error *probe_sought_text(struct probing *p, const struct search_sought *sought)
-{
-	unsigned fields = 0;
-	struct slice needle = slice_of(sought->needle, sought->length);
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++) {
-		struct slice text = p->texts->fields[i];
-		if (sought->fields & (1U << i) && slice_find(text, needle) < text.len)
-			fields |= 1U << i;
-	}
-	return probe(p, fields, needle, false);
-}
-
-/* One word of each part: one like that which was sought, or any. */
-static struct error *probe_words(struct probing *p, int field, const struct search_sought *sought)
+/* Probes a random word of the body. */
+static struct error *probe_word(struct probing *p)
 {
 	struct arena *arena = &p->op->arena;
 	struct arena_mark mark = arena_mark(arena);
-	struct slice word, chosen = SLICE_NONE;
-	struct slice rest =
-		search_words_make(arena, (enum text_field)field, p->texts->fields[field]);
-	if (!sought && rest.len)
-		rest = slice_from(rest, random_below(rest.len));
-	/* It may begin within a word. */
-	if (!sought)
+	struct slice word = SLICE_NONE;
+	struct slice words = search_words_make(arena, TEXT_BODY, p->texts->fields[TEXT_BODY]);
+	size_t at = words.len ? random_below(words.len) : 0;
+	while (at > 0 && words.ptr[at - 1] != ' ')
+		at--;
+	struct slice rest = slice_from(words, at);
+	if (rest.len)
 		slice_split(&rest, ' ', &word);
-	while (!chosen.len && rest.len && slice_split(&rest, ' ', &word))
-		if (!sought || search_word_likeness(slice_of(sought->needle, sought->length), word))
-			chosen = word;
-	TRY(probe(p, 1U << field, chosen, true));
+	TRY(probe(p, 1U << TEXT_BODY, word, true));
 	arena_release(arena, mark);
 	return NULL;
 }
 
-static struct error *probe_sought(struct probing *p, const struct search_sought *sought)
-{
-	if (!sought->is_word)
-		return probe_sought_text(p, sought);
-	for (int i = 0; i < TEXT_FIELD_COUNT && p->is_found; i++)
-		if (sought->fields & (1U << i))
-			TRY(probe_words(p, i, sought));
-	return NULL;
-}
-
 /* What the index has by the text itself, not by what it says of it: a piece of the body, one of
- * another part, a word, and what searches have looked for, if it is there. */
+ * another part, and a word. */
 static struct error *is_found(struct op *op, const struct verifying *v, struct mailbox_id mailbox,
 	uint32_t uid, const struct search_texts *texts, bool *ret_found)
 {
@@ -147,9 +118,7 @@ static struct error *is_found(struct op *op, const struct verifying *v, struct m
 			TRY(probe(&p, 1U << probed[i], random_piece(text), false));
 	}
 	if (v->index->has_words)
-		TRY(probe_words(&p, TEXT_BODY, NULL));
-	for (size_t i = 0; i < v->sought_count && p.is_found; i++)
-		TRY(probe_sought(&p, &v->sought[i]));
+		TRY(probe_word(&p));
 	*ret_found = p.is_found;
 	return NULL;
 }
@@ -441,13 +410,13 @@ static struct error *verify_next(struct op *op, const struct verifying *v,
 	return NULL;
 }
 
-/* *inout_from as of verify_next; not 0 at the end: its time is over. */
+/* *inout_from as of verify_next. */
 static struct error *verify_mailbox(
 	struct op *op, const struct verifying *v, struct mailbox_id mailbox, uint32_t *inout_from)
 {
 	int attempts = 0;
 	v->report->mailboxes++;
-	for (bool is_over = false; *inout_from && !is_over;) {
+	while (*inout_from) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		uint64_t checked = 0;
 		struct error *err = verify_next(op, v, mailbox, inout_from, &checked);
@@ -455,7 +424,6 @@ static struct error *verify_mailbox(
 			continue;
 		TRY(err);
 		attempts = 0;
-		is_over = clock_monotonic_ns() >= v->until_ns;
 		arena_release(&op->arena, mark);
 		const struct search_pace *pace = &v->scope->pace;
 		if (pace->pace && !pace->pace(pace->context, checked))
@@ -500,65 +468,12 @@ struct error *verify_doubts(struct op *op, const struct catch_up *work)
 		.scope = &scope,
 		.report = &report,
 		.keeper = work->keeper,
-		.owes = work->owes,
-		.until_ns = UINT64_MAX};
+		.owes = work->owes};
 	bool found = false;
 	TRY(mailbox_list(op, work->store, work->account, &list));
 	TRY(verify_account(op, &v, &list, &found));
 	tell_mended(op, work->account, &report);
 	return NULL;
-}
-
-/* From where it left off, a page at least; a mailbox that has gone since begins the round anew. */
-static struct error *verify_rest(struct op *op, const struct verifying *v,
-	const struct mailbox_list *list, struct verify_place *inout_at)
-{
-	size_t i = 0;
-	while (i < list->count && !ID_EQUAL(list->items[i].id, inout_at->mailbox))
-		i++;
-	if (i == list->count)
-		*inout_at = (struct verify_place){0};
-	for (i %= MAX_OF(list->count, (size_t)1); i < list->count; i++) {
-		uint32_t from = MAX_OF(inout_at->uid, 1U);
-		struct error *err = verify_mailbox(op, v, list->items[i].id, &from);
-		if (err && err->kind != ERR_NOT_FOUND)
-			return err;
-		bool is_done = err || !from;
-		if (is_done && i + 1 == list->count)
-			break;
-		*inout_at = (struct verify_place){list->items[i + is_done].id, is_done ? 1 : from};
-		if (!is_done || clock_monotonic_ns() >= v->until_ns)
-			return NULL;
-	}
-	*inout_at = (struct verify_place){0};
-	return NULL;
-}
-
-struct error *verify_some(struct op *op, struct search *search, struct account_id account,
-	const struct verify_part *part, struct verify_place *inout_at)
-{
-	struct mailbox_list list;
-	struct verify_report report = {0};
-	const struct verify_scope scope = {.mode = VERIFY_MENDS, .pace = part->pace};
-	bool owes = false;
-	const struct verifying v = {.store = search->store,
-		.index = search->index,
-		.account = account,
-		.scope = &scope,
-		.report = &report,
-		.keeper = &search->keeper,
-		.owes = &owes,
-		.until_ns = part->until_ns,
-		.sought = part->sought,
-		.sought_count = part->sought_count};
-	TRY(mailbox_list(op, search->store, account, &list));
-	struct error *err = verify_rest(op, &v, &list, inout_at);
-	tell_mended(op, account, &report);
-	if (report.fixed)
-		watch_damaged(&search->watch, account);
-	if (owes)
-		attachments_owed(search, account);
-	return err;
 }
 
 struct error *verify_altered(struct op *op, const struct catch_up *work)
@@ -581,8 +496,7 @@ struct error *verify_left_out(struct op *op, struct search *search,
 		.scope = &scope,
 		.report = &report,
 		.keeper = keeper,
-		.owes = &owes,
-		.until_ns = UINT64_MAX};
+		.owes = &owes};
 	struct error *err = verify_mailbox(op, &v, subject->mailbox, &from);
 	if (owes)
 		attachments_owed(search, subject->account);
@@ -600,14 +514,15 @@ struct error *search_verify(struct op *op, struct search *search, struct account
 		.scope = scope,
 		.report = inout_report,
 		.keeper = &search->keeper,
-		.owes = &owes,
-		.until_ns = UINT64_MAX};
+		.owes = &owes};
 	bool found = !scope->path.len;
 	/* What the log tells is not drift. */
-	if (scope->mode != VERIFY_TELLS)
+	if (scope->mode != VERIFY_TELLS && !scope->is_scrub)
 		TRY(search_catch_up(op, search, account));
 	TRY(mailbox_list(op, search->store, account, &list));
 	struct error *err = verify_account(op, &v, &list, &found);
+	if (scope->is_scrub)
+		tell_mended(op, account, inout_report);
 	if (owes)
 		attachments_owed(search, account);
 	TRY(err);

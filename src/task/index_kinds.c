@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/log.h"
 #include "consumer/usage.h"
 #include "mail/repair/repair.h"
 
@@ -53,16 +54,20 @@ static void tell_verified(struct op *op, struct task_run *run, const struct task
 				(unsigned long long)report->unreadable)));
 }
 
-static struct error *verify_account(
-	struct op *op, struct task_run *run, const struct task_account *account)
+struct error *task_verify_account(
+	struct op *op, struct task_run *run, const struct task_account *account, bool is_scrub)
 {
 	struct verify_report report = {0};
 	struct task_subject subject = task_subject_parse(run->task->subject);
 	const struct verify_scope scope = {.mode = (enum verify_mode)run->kind->parts,
 		.path = subject.path,
 		.uid = subject.uid,
-		.pace = {run->pace, run->pace_context}};
+		.pace = {run->pace, run->pace_context},
+		.is_scrub = is_scrub};
 	struct error *err = search_verify(op, run->search, account->account, &scope, &report);
+	if (is_scrub && err && err->kind != ERR_CANCELLED && err->kind != ERR_NOT_FOUND)
+		log_info(op, "index-unwatched", FIELD_ID("account", op, account->account.uuid),
+			FIELD_ERROR(op, err));
 	TRY(task_account_failed(op, run, account, err, &run->counts[INDEXED_FAILED]));
 	run->counts[INDEXED_ACCOUNTS]++;
 	count_verified(run, &report);
@@ -110,7 +115,7 @@ struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_mor
 	if (next.found && next.is_here && rebuilds)
 		TRY(rebuild_account(op, run, &next, !is_begun, &again));
 	else if (next.found && next.is_here)
-		TRY(verify_account(op, run, &next));
+		TRY(task_verify_account(op, run, &next, false));
 	*ret_more = again || (next.found && !run->task->subject.len);
 	if (!next.found && rebuilds && !run->task->subject.len && !run->counts[INDEXED_FAILED])
 		TRY(search_settle(op, run->search));

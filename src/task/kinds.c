@@ -26,6 +26,14 @@ void task_set_cursor(struct task_run *run, struct slice cursor)
 	buf_append(&run->cursor, cursor);
 }
 
+int task_count_index(const struct task_kind *kind, const char *name)
+{
+	for (int i = 0; kind->counts[i]; i++)
+		if (strcmp(kind->counts[i], name) == 0)
+			return i;
+	return -1;
+}
+
 /* ---- Healing of accounts ---- */
 
 enum {
@@ -169,6 +177,17 @@ struct error *task_account_failed(struct op *op, struct task_run *run,
 	return NULL;
 }
 
+struct error *task_report_solved(struct op *op, struct task_run *run,
+	const struct task_account *account, const struct solve_report *report, struct error *err)
+{
+	if (err && error_is_passing(err))
+		return err;
+	run->counts[SOLVED_ACCOUNTS]++;
+	count_solved(run, report);
+	tell_solved(op, run, account, report);
+	return task_account_failed(op, run, account, err, &run->counts[SOLVED_FAILED]);
+}
+
 static struct error *solve_account(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
@@ -177,12 +196,7 @@ static struct error *solve_account(
 		.parts = run->kind->parts, .pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
 		mail_store_solve_parts(op, run->store, account->account, &scope, &report);
-	if (err && error_is_passing(err))
-		return err;
-	run->counts[SOLVED_ACCOUNTS]++;
-	count_solved(run, &report);
-	tell_solved(op, run, account, &report);
-	return task_account_failed(op, run, account, err, &run->counts[SOLVED_FAILED]);
+	return task_report_solved(op, run, account, &report, err);
 }
 
 static struct error *solve_step(struct op *op, struct task_run *run, bool *ret_more)
@@ -336,7 +350,36 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	.takes_account = true, .takes_input = true, .counts = (names), .parts = (what), \
 	.step = task_import_step, .end = task_import_end
 
+#define PHASES(names, list)                                                                   \
+	.takes_account = true, .counts = (names), .phases = (list), .step = task_phases_step, \
+	.end = task_phases_end
+
+static const char *const check_counts[] = {"accounts", "failed", "checked", "missing", "stale",
+	"orphaned", "unreadable", "counts_wrong", "rows_lost", "content_lost", "suspect", "busy",
+	NULL};
+static const char *const repair_counts[] = {"accounts", "failed", "checked", "missing", "stale",
+	"orphaned", "unreadable", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "busy",
+	"log_holes", "log_damaged", NULL};
+
+static const struct task_phase check_phases[] = {
+	{"recount"}, {"content"}, {"index-audit", .needs_index = true}, {"audit"}, {0}};
+static const struct task_phase repair_phases[] = {
+	{"solve"}, {"summaries"}, {"reindex-stale", .needs_index = true}, {"directory"}, {0}};
+
 const struct task_kind task_kinds[] = {
+	{.name = "check",
+		.help = "Verifies counts, content and the search index, and reports the damage.",
+		PHASES(check_counts, check_phases)},
+	{.name = "repair",
+		.help = "Verifies and repairs rows, maps, summaries, the search index and the "
+			"lists of names.",
+		PHASES(repair_counts, repair_phases)},
+	{.name = "gc",
+		.help = "Finds orphaned content, which is then removed after content.grace.",
+		AUDITS(tidied_counts, AUDIT_LEAVES)},
+	{.name = "scrub",
+		.help = "The periodic repair, paced by content.watch_rate and search.watch_rate.",
+		PHASES(repair_counts, task_scrub_phases)},
 	{.name = "solve",
 		.help = "Holds message rows, places, maps and counts against each other and "
 			"puts right what is derived.",

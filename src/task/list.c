@@ -9,6 +9,7 @@
 
 #define ATTEMPTS 16
 #define ABANDONED_MOST 10
+#define REPAIR_AGAIN_US (600 * US_PER_S)
 #define CONFLICT_PAUSE_NS (20 * NS_PER_MS)
 
 struct listing {
@@ -189,11 +190,21 @@ struct submitting {
 	uint64_t unless_since_us; /* none if there is one of its kind since; 0: whatever there is */
 };
 
+static bool is_same_job(const struct task *a, const struct task *b)
+{
+	return slice_equal(a->kind, b->kind) && slice_equal(a->subject, b->subject);
+}
+
+static bool is_full_scrub(const struct task *task)
+{
+	return slice_equal(task->kind, SLICE("scrub")) && !task->subject.len;
+}
+
 static bool is_due(const struct listing *now, const struct submitting *submitting)
 {
 	for (size_t i = 0; i < now->count && submitting->unless_since_us; i++) {
 		const struct task *other = &now->tasks[i].task;
-		if (slice_equal(other->kind, submitting->task.kind) &&
+		if (is_same_job(other, &submitting->task) &&
 			(!task_has_ended(other) || other->created_us > submitting->unless_since_us))
 			return false;
 	}
@@ -203,9 +214,9 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 /* The last one of the kind that nodes submit themselves tells when the next is due: it stays. */
 static bool may_be_forgotten(const struct listing *now, const struct task_entry *entry)
 {
-	bool is_last = slice_equal(entry->task.kind, SLICE("tidy"));
+	bool is_last = slice_equal(entry->task.kind, SLICE("tidy")) || is_full_scrub(&entry->task);
 	for (size_t i = 0; i < now->count && is_last; i++)
-		is_last = !slice_equal(now->tasks[i].task.kind, entry->task.kind) ||
+		is_last = !is_same_job(&now->tasks[i].task, &entry->task) ||
 			  now->tasks[i].task.created_us <= entry->task.created_us;
 	return task_has_ended(&entry->task) && !is_last;
 }
@@ -253,6 +264,27 @@ struct error *task_submit_due(
 		.task = {.kind = kind, .created_us = now_us},
 		.unless_since_us = now_us > interval_us ? now_us - interval_us : 1};
 	return change_list(op, engine, plan_submit, &submitting);
+}
+
+static struct error *plan_repair(struct planning *plan, void *context)
+{
+	const struct submitting *submitting = context;
+	for (size_t i = 0; i < plan->now->count; i++) {
+		const struct task_entry *other = &plan->now->tasks[i];
+		if (slice_equal(other->task.kind, submitting->task.kind) &&
+			!task_has_ended(&other->task) && !uuid_equal(other->id, submitting->id))
+			return op_fail(plan->op, ERR_LIMIT, "another repair has not ended");
+	}
+	return plan_submit(plan, context);
+}
+
+struct error *task_submit_repair(struct op *op, struct engine *engine, struct slice address)
+{
+	uint64_t now_us = clock_realtime_us();
+	struct submitting submitting = {.id = uuid_v7(),
+		.task = {.kind = SLICE("repair"), .subject = address, .created_us = now_us},
+		.unless_since_us = now_us - REPAIR_AGAIN_US};
+	return change_list(op, engine, plan_repair, &submitting);
 }
 
 struct error *task_list(
@@ -411,6 +443,7 @@ static struct error *plan_take(struct planning *plan, void *context)
 			entry->task.state == TASK_QUEUED || is_abandoned(&entry->task, taking);
 		/* A later program's task is left to its nodes. */
 		if (taking->found || !may_run || !task_kind_find(entry->task.kind) ||
+			is_full_scrub(&entry->task) != taking->holder->is_scrubber ||
 			runs_elsewhere(now, entry))
 			continue;
 		take_task(plan, entry, taking);

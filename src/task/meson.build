@@ -3,7 +3,9 @@ sources += files(
   'index_kinds.c',
   'kinds.c',
   'list.c',
+  'phases.c',
   'runner.c',
+  'scrub.c',
   'subject.c',
 )
 

@@ -6,6 +6,8 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mail/repair/repair.h"
+#include "mail/store/follow.h"
 
 METRIC_GAUGE(running, "tasks_running", "Tasks that this node runs");
 METRIC_COUNTER(rows_done, "task_rows_total", "Rows that tasks have looked at");
@@ -16,7 +18,7 @@ METRIC_COUNTER_LABELLED(done, "tasks_ended_total", "Tasks that ended", "state=\"
 METRIC_COUNTER_LABELLED(failed, "tasks_ended_total", "Tasks that ended", "state=\"failed\"");
 METRIC_COUNTER_LABELLED(cancelled, "tasks_ended_total", "Tasks that ended", "state=\"cancelled\"");
 HEALTH_SIGNAL(list_fails, 3, "the task list cannot be read or changed, so no task starts");
-HEALTH_SIGNAL(submit_fails, 3, "the periodic tidy task cannot be submitted");
+HEALTH_SIGNAL(submit_fails, 3, "the periodic tidy or scrub task cannot be submitted");
 HEALTH_SIGNAL(steps_fail, 6, "a task keeps retrying the same step (holdfastctl task list)");
 
 #define WORKERS_MOST 16
@@ -30,6 +32,8 @@ HEALTH_SIGNAL(steps_fail, 6, "a task keeps retrying the same step (holdfastctl t
 #define WRITE_TIMEOUT_NS (10 * NS_PER_S)
 /* A node that has just started has other things to do than to look whether a task is due. */
 #define DUE_EVERY_NS (3600 * NS_PER_S)
+/* The scrubber polls this many times less often than the workers. */
+#define SCRUB_POLL_FACTOR 5
 /* The runners yield to threads that serve clients (nice(1)). */
 #define NICENESS 10
 
@@ -40,12 +44,14 @@ static struct {
 	uint64_t keep_ms;
 	uint64_t poll_ms;
 	uint64_t tidy_ms;
+	uint64_t scrub_ms;
 } config = {.workers = 2,
 	.rate = 5000,
 	.lease_ms = 30000,
 	.keep_ms = 604800000,
 	.poll_ms = 2000,
-	.tidy_ms = 604800000};
+	.tidy_ms = 604800000,
+	.scrub_ms = 604800000};
 
 /* clang-format off */
 const struct setting task_settings[] = {
@@ -56,11 +62,13 @@ const struct setting task_settings[] = {
 	{"tasks.lease", SETTING_DURATION, &config.lease_ms, "30 s", 1000, 3600000, NULL, true,
 		"A task whose node has not been heard of for so long is taken up by another."},
 	{"tasks.keep", SETTING_DURATION, &config.keep_ms, "7 d", 0, 31536000000, NULL, true,
-		"How long a task that has ended is listed; the last `tidy` always is."},
+		"How long a task that has ended is listed; the last `tidy` and the last `scrub` always are."},
 	{"tasks.poll_interval", SETTING_DURATION, &config.poll_ms, "2 s", 50, 60000, NULL, true,
 		"How often this node looks for tasks that others were told of."},
 	{"tasks.tidy_interval", SETTING_DURATION, &config.tidy_ms, "7 d", 0, 31536000000, NULL, true,
 		"Content that a crash left without a message is looked for so often, by a task that some node submits; 0: never."},
+	{"tasks.scrub_interval", SETTING_DURATION, &config.scrub_ms, "7 d", 0, 31536000000, NULL, true,
+		"How often the scrub task verifies and repairs all accounts; 0: never."},
 };
 const size_t task_setting_count = ARRAY_SIZE(task_settings);
 /* clang-format on */
@@ -74,10 +82,12 @@ struct task_runner {
 	pthread_t workers[WORKERS_MOST];
 	unsigned worker_count;
 	pthread_t keeper;
+	pthread_t scrubber; /* a scrub can take days, so it does not occupy a worker */
 	struct mutex lock;  /* of what follows */
 	struct work *works; /* under way */
 	struct condition wake;
-	uint64_t look_ns; /* none looks for tasks before */
+	uint64_t look_ns;       /* none looks for tasks before */
+	uint64_t scrub_look_ns; /* the same for the scrubber */
 	bool is_stopping;
 };
 
@@ -89,6 +99,7 @@ struct work {
 	struct op op; /* its arena holds the texts of the entry */
 	struct task_entry entry;
 	struct task_run run;
+	uint64_t rate;       /* set by the step; 0: tasks.rate */
 	uint64_t pace_ns;    /* no further row before */
 	uint64_t write_ns;   /* when the row is to be written next */
 	const char *trouble; /* why a step is tried again; NULL: it is not */
@@ -198,7 +209,9 @@ static bool wait_in_task(struct work *work, uint64_t until_ns)
 static bool pace(void *context, size_t rows)
 {
 	struct work *work = context;
-	uint64_t rate = work->entry.task.rate ? work->entry.task.rate : config.rate;
+	uint64_t rate = work->rate ? work->rate : config.rate;
+	if (work->entry.task.rate)
+		rate = work->entry.task.rate;
 	metric_add(&rows_done, (int64_t)rows);
 	if (rate)
 		work->pace_ns =
@@ -239,6 +252,16 @@ static enum stepping run_step(struct work *work)
 	return is_passing(err) ? STEP_AGAIN : STEP_FAILED;
 }
 
+/* The `failed` of an import or export counts messages, not accounts. */
+static enum task_state final_state(struct work *work)
+{
+	int at = work->run.kind->takes_input ? -1 : task_count_index(work->run.kind, "failed");
+	if (at < 0 || !work->run.counts[at])
+		return TASK_DONE;
+	work->trouble = "the task failed on some accounts; its findings name them";
+	return TASK_FAILED;
+}
+
 /* A store that does not answer is waited for, as long as it takes. */
 static enum task_state run_steps(struct work *work)
 {
@@ -246,7 +269,7 @@ static enum task_state run_steps(struct work *work)
 	while (wait_in_task(work, 0)) {
 		enum stepping step = run_step(work);
 		if (step == STEP_LAST)
-			return TASK_DONE;
+			return final_state(work);
 		if (step == STEP_FAILED)
 			return TASK_FAILED;
 		if (step == STEP_NEXT) {
@@ -342,7 +365,8 @@ static void begin_work(struct work *work)
 		.findings = buf_heap(),
 		.findings_left_out = task->findings_left_out,
 		.pace = pace,
-		.pace_context = work};
+		.pace_context = work,
+		.rate = &work->rate};
 	buf_append(&run->cursor, task->cursor);
 	buf_append(&run->findings, task->findings);
 	task_counts(task, run->counts);
@@ -390,25 +414,26 @@ static void do_work(struct work *work)
 /* ---- Threads ---- */
 
 /* One worker looks at a time, and none again too soon. */
-static bool may_look(struct task_runner *runner)
+static bool may_look(struct task_runner *runner, uint64_t *look_ns, uint64_t interval_ms)
 {
 	AUTO_LOCK(&runner->lock);
 	while (!runner->is_stopping) {
 		uint64_t now_ns = clock_monotonic_ns();
-		if (now_ns >= runner->look_ns) {
-			runner->look_ns = now_ns + config.poll_ms * NS_PER_MS;
+		if (now_ns >= *look_ns) {
+			*look_ns = now_ns + interval_ms * NS_PER_MS;
 			return true;
 		}
-		condition_wait_until(&runner->wake, &runner->lock, runner->look_ns);
+		condition_wait_until(&runner->wake, &runner->lock, *look_ns);
 	}
 	return false;
 }
 
-static void look_for_work(struct task_runner *runner)
+static void look_for_work(struct task_runner *runner, bool is_scrubber)
 {
 	struct work work = {.runner = runner};
 	struct task_holder holder = holder_now(runner);
 	bool found = false;
+	holder.is_scrubber = is_scrubber;
 	op_init(&work.op, "task");
 	work.op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 	struct error *err = task_take(&work.op, engine_of(runner), &holder, &work.entry, &found);
@@ -428,8 +453,17 @@ static void *run_worker(void *argument)
 {
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
-	while (may_look(runner))
-		look_for_work(runner);
+	while (may_look(runner, &runner->look_ns, config.poll_ms))
+		look_for_work(runner, false);
+	return NULL;
+}
+
+static void *run_scrubber(void *argument)
+{
+	struct task_runner *runner = argument;
+	thread_be_nice(NICENESS);
+	while (may_look(runner, &runner->scrub_look_ns, config.poll_ms * SCRUB_POLL_FACTOR))
+		look_for_work(runner, true);
 	return NULL;
 }
 
@@ -448,34 +482,54 @@ static bool find_unrenewed(
 	return false;
 }
 
-static uint64_t next_due_ns(void)
+static uint64_t next_due_ns(uint64_t interval_ms)
 {
-	uint64_t interval_ns = config.tidy_ms * NS_PER_MS;
+	uint64_t interval_ns = interval_ms * NS_PER_MS;
 	return clock_monotonic_ns() +
 	       (interval_ns ? MIN_OF(interval_ns, DUE_EVERY_NS) : DUE_EVERY_NS);
 }
 
-/* What a healthy store needs now and then: whoever of the nodes looks first submits it. Returns
- * when to look again. */
-static uint64_t submit_due(struct task_runner *runner)
+/* The first node that finds a periodic task due submits it. Returns when to check again. */
+static uint64_t submit_due(struct task_runner *runner, struct slice kind, uint64_t interval_ms)
 {
-	uint64_t tidy_ms = config.tidy_ms;
-	if (tidy_ms && runner->worker_count) {
+	if (interval_ms && runner->worker_count) {
 		AUTO_OP(op, "task");
 		op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 		struct error *err =
-			task_submit_due(&op, engine_of(runner), SLICE("tidy"), tidy_ms * 1000);
+			task_submit_due(&op, engine_of(runner), kind, interval_ms * 1000);
 		health_record(&submit_fails, &op, err);
 		if (err)
 			log_debug(&op, "task-unwritten", FIELD_ERROR(&op, err));
 	}
-	return next_due_ns();
+	return next_due_ns(interval_ms);
+}
+
+/* Submits the repair of one account in which a read has found damage. */
+static void submit_repair(struct task_runner *runner)
+{
+	struct account_id account;
+	struct account_facts facts = {0};
+	if (!mail_repair_take_damaged(runner->store, &account))
+		return;
+	AUTO_OP(op, "task");
+	op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	struct error *err = account_facts_get(&op, runner->store, account, &facts);
+	if (!err && facts.is_here)
+		err = task_submit_repair(&op, engine_of(runner), facts.address);
+	if (!err)
+		task_runner_wake(runner);
+	else if (is_passing(err) || err->kind == ERR_LIMIT)
+		mail_repair_note_damage(runner->store, account);
+	else if (err->kind != ERR_NOT_FOUND)
+		log_warn(&op, "task-unwritten", FIELD_ID("account", &op, account.uuid),
+			FIELD_ERROR(&op, err));
 }
 
 static void *run_keeper(void *argument)
 {
 	struct task_runner *runner = argument;
-	uint64_t due_ns = next_due_ns();
+	uint64_t tidy_ns = next_due_ns(config.tidy_ms);
+	uint64_t scrub_ns = next_due_ns(config.scrub_ms);
 	while (!is_stopping(runner)) {
 		struct task_holder holder = holder_now(runner);
 		uint64_t now_ns = clock_monotonic_ns();
@@ -488,8 +542,12 @@ static void *run_keeper(void *argument)
 				log_debug(&op, "task-unwritten", FIELD_ID("task", &op, id),
 					FIELD_ERROR(&op, err));
 		}
-		if (now_ns >= due_ns)
-			due_ns = submit_due(runner);
+		if (now_ns >= tidy_ns)
+			tidy_ns = submit_due(runner, SLICE("tidy"), config.tidy_ms);
+		if (now_ns >= scrub_ns)
+			scrub_ns = submit_due(runner, SLICE("scrub"),
+				task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0);
+		submit_repair(runner);
 		wait_until(runner, now_ns + write_interval_ns());
 	}
 	return NULL;
@@ -511,6 +569,8 @@ struct task_runner *task_runner_start(struct mail_store *store, struct accounts 
 	runner->worker_count = (unsigned)config.workers;
 	for (unsigned i = 0; i < runner->worker_count; i++)
 		thread_start(&runner->workers[i], "task", run_worker, runner);
+	if (runner->worker_count)
+		thread_start(&runner->scrubber, "task-scrub", run_scrubber, runner);
 	thread_start(&runner->keeper, "task-keeper", run_keeper, runner);
 	return runner;
 }
@@ -520,7 +580,7 @@ void task_runner_wake(struct task_runner *runner)
 	if (!runner)
 		return;
 	AUTO_LOCK(&runner->lock);
-	runner->look_ns = 0;
+	runner->look_ns = runner->scrub_look_ns = 0;
 	condition_broadcast(&runner->wake);
 }
 
@@ -534,6 +594,8 @@ void task_runner_stop(struct task_runner *runner)
 	mutex_unlock(&runner->lock);
 	for (unsigned i = 0; i < runner->worker_count; i++)
 		thread_join(runner->workers[i]);
+	if (runner->worker_count)
+		thread_join(runner->scrubber);
 	thread_join(runner->keeper);
 	condition_done(&runner->wake);
 	mutex_done(&runner->lock);

@@ -14,6 +14,7 @@
 #define TASK_FINDINGS_BYTES 4096
 
 struct task_run;
+struct task_phase;
 
 struct task_kind {
 	const char *name;
@@ -31,6 +32,7 @@ struct task_kind {
 	/* It was cancelled here, maybe within a step: removes what nobody will go on with. NULL:
 	 * nothing to do. */
 	struct error *(*cancelled)(struct op *op, struct task_run *run);
+	const struct task_phase *phases; /* of a kind that runs other kinds in sequence */
 };
 
 extern const struct task_kind task_kinds[];
@@ -74,6 +76,12 @@ MUST_CHECK struct error *task_submit(struct op *op, struct engine *engine,
  * `interval_us` ago. Any number of nodes may ask: one task comes of it. */
 MUST_CHECK struct error *task_submit_due(
 	struct op *op, struct engine *engine, struct slice kind, uint64_t interval_us);
+
+/* Submits the repair of an account in which a read found damage, unless one was submitted in the
+ * last ten minutes. ERR_LIMIT: another repair is waiting or running, so try again later. This keeps
+ * widespread damage from filling the list and occupying every worker. */
+MUST_CHECK struct error *task_submit_repair(
+	struct op *op, struct engine *engine, struct slice address);
 
 /* The oldest first. */
 MUST_CHECK struct error *task_list(

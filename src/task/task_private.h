@@ -19,6 +19,7 @@ struct task_holder {
 	struct uuid born;
 	uint64_t lease_us;
 	uint64_t keep_us; /* ended tasks are kept so long */
+	bool is_scrubber; /* takes only the scrub of all accounts, which no other holder takes */
 };
 
 /* Takes the oldest task that may be run: one that waits or whose lease has run out, and of whose
@@ -54,6 +55,7 @@ struct task_run {
 	/* See struct solve_scope. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
+	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
 };
 
 /* A line for people; what has no room is counted. */
@@ -77,11 +79,41 @@ MUST_CHECK struct error *task_next_account(
 MUST_CHECK struct error *task_account_failed(struct op *op, struct task_run *run,
 	const struct task_account *account, struct error *err, uint64_t *failed);
 
+struct solve_report;
+
+/* Adds the repair of one account to the report of a `solve` run. `err` is its outcome. */
+MUST_CHECK struct error *task_report_solved(struct op *op, struct task_run *run,
+	const struct task_account *account, const struct solve_report *report, struct error *err);
+
+/* The position of a count in the kind's report; -1 if the kind has no such count. */
+int task_count_index(const struct task_kind *kind, const char *name);
+
+/* ---- phases.c ---- */
+
+struct task_phase {
+	const char *kind; /* NULL ends the list */
+	/* Replaces the step of that kind; NULL: it is used as it is. */
+	struct error *(*step)(struct op *op, struct task_run *run, bool *ret_more);
+	bool needs_index;
+};
+
+struct error *task_phases_step(struct op *op, struct task_run *run, bool *ret_more);
+void task_phases_end(struct task_run *run);
+
+/* ---- scrub.c ---- */
+
+extern const struct task_phase task_scrub_phases[];
+
+/* False if the settings turn every part of the scrub off. */
+bool task_scrub_is_enabled(const struct search *search);
+
 /* ---- index_kinds.c ---- */
 
 extern const char *const task_index_counts[];
 extern const char *const task_fill_counts[];
 struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_more);
+struct error *task_verify_account(
+	struct op *op, struct task_run *run, const struct task_account *account, bool is_scrub);
 struct error *task_index_cancelled(struct op *op, struct task_run *run);
 extern const char *const task_usage_counts[];
 struct error *task_usage_step(struct op *op, struct task_run *run, bool *ret_more);

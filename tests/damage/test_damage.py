@@ -57,7 +57,7 @@ class World:
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory):
-    # What is in use would be put right before a test has seen it.
+    # A queued repair would remove damage before a test has seen it.
     with Server(tmp_path_factory.mktemp("damage"), {"content.watch_rate": "0"}) as server:
         server.start()
         server.add_domain("example.org")
@@ -123,20 +123,48 @@ def test_what_nobody_reads_is_healed_by_tasks(world):
         then_same(world.see(user), world.before[user])
 
 
-def test_what_is_in_use_is_whole_soon_though_nobody_reads_it(world):
-    """Signing in is enough; an account that nobody uses is left to the tasks."""
+@contextlib.contextmanager
+def scrubbing(world):
     world.server.settings["content.watch_rate"] = "5000"
-    world.mistreat(TABLES, 3)
-    world.server.imap(READ).logout()
-    until(lambda: "holdfast_watched_accounts_total 0\n" not in world.server.ctl("metrics").stdout, seconds=60)
-    counts = {user: world.run("solve", user) for user in (READ, COLD)}
-    filled = {user: world.run("summaries", user)["fixed"] for user in (READ, COLD)}
+    world.server.reload()
+    yield
     world.server.settings["content.watch_rate"] = "0"
-    names = ("missing", "stale", "orphaned", "maps_fixed", "counts_wrong", "rows_lost")
-    assert [counts[READ][name] for name in names] == [0] * 6 and filled[READ] == 0
-    assert counts[COLD]["missing"] and counts[COLD]["stale"] and filled[COLD]
+    world.server.reload()
+
+
+def then_sound(world, *subject):
+    counts = world.run("repair", *subject)
+    names = ("missing", "stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost")
+    assert [counts[name] for name in names] == [0] * len(names)
+
+
+def test_the_scrub_repairs_accounts_that_nobody_uses(world):
+    world.mistreat(TABLES, 3)
+    world.run("scrub")
+    assert world.server.metric("watched_accounts_total") == 0, "content.watch_rate is 0"
+    with scrubbing(world):
+        counts = world.run("scrub")
+    assert counts["missing"] and counts["stale"] and counts["fixed"]
+    assert world.server.metric("watched_accounts_total") == 2 and world.server.metric("watched_rows_total")
+    assert "account-mended" in world.server.log_text()
+    then_sound(world)
     for user in (READ, COLD):
         then_same(world.see(user), world.before[user])
+
+
+def test_a_read_that_finds_damage_queues_a_repair_of_the_account(world):
+    def repairs():
+        tasks = world.server.ctl_json("task", "list")["tasks"]
+        return [task for task in tasks if (task["kind"], task["subject"], task["state"]) == ("repair", READ, "done")]
+
+    world.mistreat(TABLES, 6)
+    with scrubbing(world):
+        then_same(world.see(READ), world.before[READ])
+        until(repairs)
+    assert repairs()[0]["counts"]["accounts"] == 1
+    then_sound(world, READ)
+    assert world.run("repair", COLD)["fixed"]
+    then_sound(world)
 
 
 def test_lists_are_healed_by_tasks(world):
@@ -186,8 +214,7 @@ def test_names_for_listing_are_healed(world):
     assert world.run("directory")["fixed"] == 0
 
 
-def test_a_name_that_is_used_is_listed_again(world):
-    """Of who signs in, and of who gets mail, with its domain and its alias."""
+def test_the_scrub_lists_lost_names_again(world):
     world.server.ctl("alias", "set", "info@example.org", READ)
     world.server.stop()
     rows = world.rows.dump("directory")
@@ -195,13 +222,12 @@ def test_a_name_that_is_used_is_listed_again(world):
     world.rows.remove("directory", rows)
     world.server.start()
     assert COLD not in world.server.ctl("user", "list").stdout
-    world.server.imap(COLD).logout()
-    until(lambda: COLD in world.server.ctl("user", "list").stdout)
-    world.server.deliver(searching.mail(1), to="info@example.org")
-    until(lambda: READ in world.server.ctl("user", "list").stdout)
-    until(lambda: "info@example.org" in world.server.ctl("alias", "list").stdout)
-    until(lambda: "example.org" in world.server.ctl("domain", "list").stdout)
-    world.run("directory")
+    with scrubbing(world):
+        world.run("scrub")
+    assert all(user in world.server.ctl("user", "list").stdout for user in (READ, COLD))
+    assert "info@example.org" in world.server.ctl("alias", "list").stdout
+    assert "example.org" in world.server.ctl("domain", "list").stdout
+    assert "names-listed-again" in world.server.log_text()
 
 
 def test_a_damaged_row_of_the_log_is_told_and_the_rest_is_healed(world):
@@ -309,7 +335,7 @@ INSERT INTO {0}(rowid, {1}) SELECT document, 'fruit' FROM place WHERE uid = 10""
         ("words", "body", searching.fuzzy_answers, 'FUZZY TEXT "paers"'),
     ],
 )
-def test_text_that_was_altered_unseen_is_healed_where_an_account_is_in_use(world, table, column, ask, query):
+def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, table, column, ask, query):
     """Neither seals nor counts tell of it, so a search misses the message until its index has been looked at."""
     hidden = Mailbox(world.server, f"{column}@example.org")
     searching.fill(hidden, 12)
@@ -321,7 +347,9 @@ def test_text_that_was_altered_unseen_is_healed_where_an_account_is_in_use(world
     change_index(file, HIDDEN.format(table, column))
     world.server.start()
     assert b"10" not in ask(hidden)[query].split()
-    until(lambda: ask(hidden) == found, seconds=60)
+    # The scrub probes each message with a random part of its text.
+    until(lambda: world.run("scrub", hidden.address)["fixed"])
+    assert ask(hidden) == found and world.server.metric("index_watched_messages_total")
     counts = world.run("index-audit", hidden.address)
     assert [counts[name] for name in ("missing", "stale", "orphaned", "behind")] == [0] * 4
 

@@ -88,7 +88,7 @@ def world(cluster, tmp_path_factory):
     folder = tmp_path_factory.mktemp("damage")
     with cluster.keyspace() as keyspace, cluster.session(timeout=60) as session, Nodes(folder, cluster, keyspace) as nodes:
         for name in ("one", "other"):
-            # What is in use would be put right before a test has seen it.
+            # A queued repair would remove damage before a test has seen it.
             settings = {"content.watch_rate": "0", "tasks.lease": "1 s", "search.index": "fts5"}
             nodes.start(server__name=f"{name}.example.org", **settings)
         world = World(nodes, CassandraRows(session, keyspace))
@@ -133,8 +133,7 @@ def test_what_nobody_reads_is_healed_by_tasks(world):
     then_same(everything(world.other, ALICE, world.known), world.before)
 
 
-def test_what_is_in_use_is_whole_soon_though_nobody_reads_it(world):
-    """Signing in is enough; of two nodes one looks."""
+def test_the_scrub_repairs_accounts_that_nobody_uses(world):
     servers = world.one, world.other
     account = world.one.ctl_json("user", "show", ALICE)["account"]
 
@@ -146,8 +145,8 @@ def test_what_is_in_use_is_whole_soon_though_nobody_reads_it(world):
     for server in servers:
         server.settings["content.watch_rate"] = "5000"
         server.reload()
-        server.imap(ALICE).logout()
-    until(is_mended, seconds=60)
+    world.run("scrub", ALICE, "100000")
+    assert is_mended()
     for server in servers:
         server.settings["content.watch_rate"] = "0"
         server.reload()

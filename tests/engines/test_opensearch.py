@@ -183,7 +183,7 @@ def account(mailbox):
     return mailbox.server.ctl_json("user", "show", mailbox.address)["account"]
 
 
-def test_text_that_was_altered_unseen_is_healed_where_an_account_is_in_use(mailbox):
+def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(mailbox):
     """The account's document is written once more behind it, so nothing there tells that one was altered."""
     fill(mailbox)
     wait_for_index(mailbox)
@@ -200,6 +200,8 @@ def test_text_that_was_altered_unseen_is_healed_where_an_account_is_in_use(mailb
         path = f"/searched-write/_update/{of_account['_id']}?routing={account(mailbox)}&refresh=true"
         request("POST", path, {"doc": {}, "detect_noop": False})
     assert b"9" not in answers(mailbox)['UID 3:* BODY "apples"'].split()
+    task = mailbox.server.ctl_json("task", "submit", "scrub", mailbox.address)["id"]
+    assert mailbox.server.ctl_json("task", "await", task)["counts"]["fixed"] == 1
     until(lambda: answers(mailbox) == found and fuzzy_answers(mailbox) == near, seconds=60)
     then_whole(mailbox, 12)
 

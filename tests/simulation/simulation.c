@@ -172,10 +172,12 @@ static void tend_run(void *argument)
 		if (node->is_down)
 			continue;
 		AUTO_OP(op, "tend");
-		bool is_vain;
+		struct solve_report solved = {0};
+		struct fill_report filled = {0};
 		node->busy++;
 		/* What fails is done the next time. */
-		struct error *err = mail_store_tend(&op, node->store, w->account, &scope, &is_vain);
+		struct error *err =
+			mail_store_scrub(&op, node->store, w->account, &scope, &solved, &filled);
 		node->busy--;
 		(void)err;
 	}

@@ -8,6 +8,24 @@
 
 /* What cannot be healed would be tried by every read of it. */
 #define VAIN_FOR_NS (5 * NS_PER_S)
+#define DAMAGED_MAX 10000
+
+void mail_repair_note_damage(struct mail_store *store, struct account_id account)
+{
+	AUTO_LOCK(&store->lock);
+	if (mail_settings.watch_rate && store->damaged.count < DAMAGED_MAX)
+		hash_map_put(&store->damaged, ID_SLICE(account), store);
+}
+
+bool mail_repair_take_damaged(struct mail_store *store, struct account_id *ret_account)
+{
+	AUTO_LOCK(&store->lock);
+	struct hash_cursor cursor = {0};
+	struct slice key;
+	return hash_map_next(&store->damaged, &cursor, &key, NULL) &&
+	       uuid_from_slice(key, &ret_account->uuid) &&
+	       hash_map_remove(&store->damaged, ID_SLICE(*ret_account));
+}
 
 static struct vain_repair *vain_of(struct mail_store *store, struct uuid subject)
 {
@@ -51,7 +69,7 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 	TRY(err);
 	*ret_healed = report.rows.fixed != 0;
 	if (*ret_healed) {
-		mail_watch_damaged(store->watch, account);
+		mail_repair_note_damage(store, account);
 		return NULL;
 	}
 	/* There may have been nothing to put right: somebody else was quicker, or an expunge had
@@ -79,7 +97,7 @@ static struct error *repair_account(struct op *op, struct mail_store *store,
 	TRY(err);
 	*ret_healed = report.rows.fixed || report.maps_fixed;
 	if (*ret_healed)
-		mail_watch_damaged(store->watch, account);
+		mail_repair_note_damage(store, account);
 	else
 		note_vain(store, account.uuid);
 	return NULL;
@@ -96,15 +114,8 @@ static void repair_vault(struct op *op, struct mail_store *store, struct account
 			FIELD_ERROR(op, err));
 }
 
-static void detach(struct mail_store *store)
-{
-	mail_watch_free(store->watch);
-}
-
 void mail_repair_attach(struct mail_store *store)
 {
-	static const struct repair_hook hook = {
-		repair_messages, repair_account, repair_vault, detach};
+	static const struct repair_hook hook = {repair_messages, repair_account, repair_vault};
 	store->repair = &hook;
-	store->watch = mail_watch_new(store);
 }

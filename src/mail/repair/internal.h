@@ -6,16 +6,6 @@
 #include "mail/store/internal.h"
 #include "mail/vault/internal.h"
 
-struct mail_watch *mail_watch_new(struct mail_store *store);
-void mail_watch_free(struct mail_watch *watch);
-/* Damage was met: if the account is in use, all of it is looked at soon and fast. */
-void mail_watch_damaged(struct mail_watch *watch, struct account_id account);
-
-/* Looks at rows, places and summaries of some hundred messages, chosen by chance. Of the scope only
- * the pace. */
-MUST_CHECK struct error *sample_account(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope, bool *ret_is_damaged);
-
 /* Puts message rows right by the log, as far back as that is whole. Tables besides them and the
  * places have lives of their own. The scope may stop it; NULL: nobody does. */
 MUST_CHECK struct error *repair_by_log(struct op *op, struct mail_store *store,
@@ -66,11 +56,6 @@ MUST_CHECK struct error *solve_once(struct op *op, struct engine *engine,
 MUST_CHECK struct error *solve_places(struct op *op, struct mail_store *store,
 	struct account_id account, const struct mailbox_status *mailbox, uint64_t before_us,
 	const struct solve_scope *scope, struct repair_report *inout_report);
-/* Those of the messages whose places are missing or damaged, and not owed. `applied` is from before
- * they were read. */
-MUST_CHECK struct error *find_unplaced(struct op *op, struct engine *engine,
-	struct mailbox_id mailbox, uint64_t applied, const struct message *messages, size_t count,
-	struct uid_set *out);
 /* The MODSEQ up to which the account's rows are written. */
 MUST_CHECK struct error *read_applied(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_applied);

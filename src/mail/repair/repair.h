@@ -4,9 +4,6 @@
 
 #include "mail/store/store.h"
 
-/* Somebody uses the account: what is derived of its mail is looked after for a while. Quick. */
-void mailbox_used(struct mail_store *store, struct account_id account);
-
 /* Compares everything that is derived with its truth, account by account, and puts right what
  * differs. Online. Drift found where none can be is a bug: it is counted and logged. */
 struct solve_report {
@@ -62,15 +59,18 @@ MUST_CHECK struct error *mail_store_fill_summaries(struct op *op, struct mail_st
 	struct account_id account, const struct solve_scope *scope,
 	struct fill_report *inout_report);
 
-/* All of the above that puts something right, and of summaries only those that are missing.
- * *ret_is_vain: there is damage that nothing puts right. */
-MUST_CHECK struct error *mail_store_tend(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *pace, bool *ret_is_vain);
+/* The scrub of one account: repairs rows, maps, message locations and missing summaries. It commits
+ * nothing to a sound account. Only the pace of `pace` is used. Adds to the reports. */
+MUST_CHECK struct error *mail_store_scrub(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *pace,
+	struct solve_report *inout_solved, struct fill_report *inout_filled);
 
-/* Does so with accounts that are in use here (mailbox_used), again and again, from now on until the
- * end: both once, while nobody uses the store. */
-void mail_store_start_watch(struct mail_store *store);
-void mail_store_end_watch(struct mail_store *store);
+/* Remembers that the account needs a full repair. The set is bounded and not durable; the periodic
+ * scrub covers what it forgets. Does nothing while content.watch_rate is 0. */
+void mail_repair_note_damage(struct mail_store *store, struct account_id account);
+
+/* Removes one account from that set. False: the set is empty. */
+bool mail_repair_take_damaged(struct mail_store *store, struct account_id *ret_account);
 
 /* Lets reads and commits repair the damage that they find. Call it once, before the first
  * operation. */

@@ -187,9 +187,6 @@ static struct error *repair_share(struct op *op, struct repairing *r)
 		r->report->rows.checked += found.checked;
 		return NULL;
 	}
-	/* So that a round does the rest at its higher rate. */
-	if (r->only.scope)
-		mail_watch_damaged(r->store->watch, r->account);
 	TRY(step_modseq(op, r->store, r->account, &version));
 	return hold_against_log(op, r, version, &r->report->rows);
 }
@@ -283,4 +280,17 @@ struct error *mail_store_solve(struct op *op, struct mail_store *store, struct a
 		scope.parts |= SOLVE_CONTENT;
 	*ret_report = (struct solve_report){0};
 	return mail_store_solve_parts(op, store, account, &scope, ret_report);
+}
+
+struct error *mail_store_scrub(struct op *op, struct mail_store *store, struct account_id account,
+	const struct solve_scope *pace, struct solve_report *inout_solved,
+	struct fill_report *inout_filled)
+{
+	struct solve_scope scope = *pace;
+	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_PLACES;
+	if (!store->engine->is_shared)
+		scope.parts |= SOLVE_STRAYS;
+	scope.keeps_old = scope.leaves_pending = true;
+	TRY(mail_store_solve_parts(op, store, account, &scope, inout_solved));
+	return mail_store_fill_summaries(op, store, account, &scope, inout_filled);
 }

@@ -16,7 +16,7 @@ struct placing {
 	struct repair_report *report;
 };
 
-struct error *find_unplaced(struct op *op, struct engine *engine, struct mailbox_id mailbox,
+static struct error *find_unplaced(struct op *op, struct engine *engine, struct mailbox_id mailbox,
 	uint64_t applied, const struct message *messages, size_t count, struct uid_set *out)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);

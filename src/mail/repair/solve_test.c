@@ -4,7 +4,6 @@
 #include "base/log.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
-#include "mail/repair/in_use.h"
 #include "testing/mail_world.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/gc.h"
@@ -563,7 +562,29 @@ static bool has_of_message(struct world *w, const struct message *message, struc
 	return found;
 }
 
-static void an_account_in_use_is_put_right_though_nobody_reads_it(void **state)
+static void scrub(struct world *w)
+{
+	const struct solve_scope scope = {0};
+	struct solve_report solved = {0};
+	struct fill_report filled = {0};
+	assert_null(mail_store_scrub(
+		&w->mail.op, w->mail.store, w->mail.account, &scope, &solved, &filled));
+}
+
+static void a_read_that_finds_damage_asks_for_a_repair(void **state)
+{
+	struct world *w = *state;
+	struct message *messages;
+	struct account_id account;
+	assert_false(mail_repair_take_damaged(w->mail.store, &account));
+	write_row(w, 9, NULL);
+	assert_int_equal(read_all(w, &messages), MESSAGES);
+	assert_true(mail_repair_take_damaged(w->mail.store, &account));
+	assert_true(ID_EQUAL(account, w->mail.account));
+	assert_false(mail_repair_take_damaged(w->mail.store, &account));
+}
+
+static void the_scrub_repairs_rows_locations_and_summaries(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -573,12 +594,7 @@ static void an_account_in_use_is_put_right_though_nobody_reads_it(void **state)
 	write_row(w, 9, NULL);
 	delete_of_message(w, &messages[5], place);
 	delete_of_message(w, &messages[6], summary);
-	mail_store_start_watch(w->mail.store);
-	mailbox_used(w->mail.store, w->mail.account);
-	uint64_t until_ns = clock_monotonic_ns() + 60 * NS_PER_S;
-	while (clock_monotonic_ns() < until_ns && !has_of_message(w, &messages[6], summary))
-		clock_sleep_ns(20 * NS_PER_MS);
-	mail_store_end_watch(w->mail.store);
+	scrub(w);
 	assert_true(has_of_message(w, &messages[6], summary));
 	assert_true(has_of_message(w, &messages[5], place));
 	struct solve_report report = solve(w);
@@ -589,14 +605,11 @@ static void an_account_in_use_is_put_right_though_nobody_reads_it(void **state)
 static void looking_at_a_sound_account_commits_nothing(void **state)
 {
 	struct world *w = *state;
-	bool is_vain;
 	uint64_t before, after;
-	const struct solve_scope scope = {0};
 	struct commit *commit = mail_store_commit(w->mail.store);
 	assert_null(commit_stored_modseq(&w->mail.op, commit, w->mail.account, &before));
-	assert_null(mail_store_tend(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_vain));
+	scrub(w);
 	assert_null(commit_stored_modseq(&w->mail.op, commit, w->mail.account, &after));
-	assert_false(is_vain);
 	assert_int_equal(before, after);
 }
 
@@ -930,59 +943,6 @@ static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
-static bool sample_shows_damage(struct world *w)
-{
-	bool is_damaged;
-	const struct solve_scope scope = {0};
-	assert_null(
-		sample_account(&w->mail.op, w->mail.store, w->mail.account, &scope, &is_damaged));
-	return is_damaged;
-}
-
-static void a_sample_shows_a_lost_row_place_or_summary(void **state)
-{
-	struct world *w = *state;
-	struct message *messages;
-	read_all(w, &messages);
-	assert_false(sample_shows_damage(w));
-	write_row(w, 9, NULL);
-	assert_true(sample_shows_damage(w));
-	solve(w);
-	mail_world_lose_place(&w->mail, messages[5].id);
-	assert_true(sample_shows_damage(w));
-	solve(w);
-	assert_false(sample_shows_damage(w));
-	delete_of_message(w, &messages[6], key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY));
-	assert_true(sample_shows_damage(w));
-}
-
-static void a_damaged_account_comes_first_but_not_for_ever(void **state)
-{
-	const struct world *w = *state;
-	struct metric round = {.value = -1};
-	const struct in_use_terms terms = {.size = sizeof(struct used_account),
-		.most = 2,
-		.rate = &mail_settings.watch_rate,
-		.round = &round};
-	struct in_use in_use = {0};
-	struct used_account turn;
-	in_use_init(&in_use, &terms);
-	struct used_account *overdue = in_use_note(&in_use, (struct account_id){uuid_v7()});
-	struct used_account *damaged = in_use_note(&in_use, w->mail.account);
-	overdue->due_ns = 1;
-	in_use_hurry(&in_use, damaged->account);
-	assert_true(in_use.hurry_until_ns > damaged->used_ns);
-	assert_true(in_use_take(&in_use, &turn));
-	assert_true(ID_EQUAL(turn.account, damaged->account));
-	in_use_give_back(&in_use, turn.account, true);
-	assert_true(metric_value(&round) >= 0);
-	damaged->urgent_until_ns = clock_monotonic_ns();
-	in_use_hurry(&in_use, damaged->account);
-	assert_true(in_use_take(&in_use, &turn));
-	assert_true(ID_EQUAL(turn.account, overdue->account));
-	in_use_done(&in_use);
-}
-
 static bool note_most(void *context, size_t rows)
 {
 	size_t *most = context;
@@ -1075,15 +1035,14 @@ int main(void)
 		SCENARIO(an_account_that_lacks_a_row_owns_what_is_in_question),
 		SCENARIO(a_place_counts_though_the_row_of_its_mailbox_is_lost),
 		SCENARIO(an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other),
-		SCENARIO(an_account_in_use_is_put_right_though_nobody_reads_it),
+		SCENARIO(a_read_that_finds_damage_asks_for_a_repair),
+		SCENARIO(the_scrub_repairs_rows_locations_and_summaries),
 		cmocka_unit_test(the_first_solve_repairs_rows_of_another_nodes_latest_commit),
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
 		SCENARIO(an_account_of_a_lost_data_centre_is_at_home_in_the_one_that_is_left),
 		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
 		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
-		SCENARIO(a_sample_shows_a_lost_row_place_or_summary),
-		SCENARIO(a_damaged_account_comes_first_but_not_for_ever),
 		SCENARIO(a_long_log_is_held_against_its_rows_share_by_share),
 		SCENARIO(a_row_of_the_log_may_stand_in_the_next_segment),
 	};

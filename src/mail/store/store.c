@@ -40,6 +40,7 @@ struct mail_store *mail_store_new(
 	store->own_helper = (struct mail_helper){.store = store, .parts = 1};
 	mutex_init(&store->lock);
 	hash_map_init(&store->copying);
+	hash_map_init(&store->damaged);
 	hash_map_init(&store->owed_intents);
 	snapshot_cache_init(store);
 	return store;
@@ -49,13 +50,12 @@ void mail_store_free(struct mail_store *store)
 {
 	if (!store)
 		return;
-	if (store->repair)
-		store->repair->detach(store);
 	snapshot_cache_done(store);
 	byte_cache_free(store->summaries);
 	byte_cache_free(store->places);
 	commit_free(store->commit);
 	hash_map_done(&store->copying);
+	hash_map_done(&store->damaged);
 	hash_map_done(&store->owed_intents);
 	while (store->owed_undo_count)
 		free((void *)(uintptr_t)store->owed_undos[--store->owed_undo_count].ptr);

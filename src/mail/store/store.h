@@ -13,7 +13,7 @@ struct mail_settings {
 	uint64_t share_min_bytes; /* what comes for several at once is stored once from here on; 0:
 				     never */
 	bool keeps_vault;         /* what is expunged can be listed and restored as long */
-	uint64_t watch_rate;      /* rows of accounts in use held against their truth in a second */
+	uint64_t watch_rate;      /* rows per second that the scrub verifies; 0: none */
 	uint64_t summary_cache_bytes; /* of a store that is opened from now on */
 	size_t compared_changes;      /* of the log, in memory while rows are held against them */
 };
