@@ -1,7 +1,5 @@
 #include "commit/commit_private.h"
-#include "commit/unread.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -10,20 +8,15 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/world.h"
-#include "schema/dirty.h"
 
 METRIC_COUNTER(rows_applied, "projection_rows_total", "Projection rows written after a commit");
 METRIC_COUNTER(apply_failures, "projection_write_failures_total",
 	"Projection writes that failed and are owed");
 METRIC_GAUGE(accounts_owed, "projection_accounts_owed", "Accounts whose log is not applied yet");
-METRIC_COUNTER(swept, "swept_accounts_total", "Accounts that the sweeper looked at");
 
 HEALTH_SIGNAL(apply_health, 1,
 	"the projections of an account keep failing to be written, so reads get slower; check the "
 	"row store");
-HEALTH_SIGNAL(sweep_health, 3,
-	"the sweeper keeps failing, so work left by a crashed node is not finished; check the row "
-	"store");
 
 /* Consecutive failures of one account that make a health finding: a few seconds of them. */
 #define FAILURES_REPORTED 6
@@ -39,16 +32,9 @@ HEALTH_SIGNAL(sweep_health, 3,
  * than the one before (decision 58). */
 #define REST_EACH_NS (4 * NS_PER_MS)
 #define REST_MOST_NS NS_PER_S
-#define SWEEP_PAGE 256
 /* Of several accounts that owe something at the same time so much goes together. */
 #define TOGETHER_ACCOUNTS 32
 #define TOGETHER_ROWS 512
-/* An operation lasts an hour at the most (the age of its content), and a slice five minutes. */
-#define SLICE_KEEP_US (2 * 3600 * US_PER_S)
-/* What a killed node left is found soon after; what is still noted later is looked at seldom, since
- * each look is a read of the account. */
-#define SLICE_FRESH_US (600 * US_PER_S)
-#define SWEEP_OLD_EVERY_US (600 * US_PER_S)
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
 {
@@ -217,6 +203,7 @@ void owed_free(struct commit *commit)
 		free(value);
 	hash_map_done(&commit->owed);
 	due_queue_done(&commit->due);
+	hash_map_done(&commit->sweep.unfinished);
 }
 
 static size_t list_due(struct op *op, struct commit *commit, struct account_id **ret_accounts)
@@ -412,221 +399,4 @@ struct error *commit_apply_now(struct op *op, struct commit *commit, struct acco
 	struct error *err = turn.err ? turn.err : note_applied(op, commit, &turn);
 	account_put(commit, turn.account);
 	return op_release(op, mark, err);
-}
-
-struct sweep_note {
-	struct commit *commit;
-	uint64_t since_ns; /* the sweep before this one */
-	bool is_clean;
-	bool is_elsewhere; /* its home applies its log */
-};
-
-static struct error *note_state(struct op *op, const struct head *head, void *context)
-{
-	(void)op;
-	struct sweep_note *note = context;
-	bool *is_clean = &note->is_clean;
-	note->is_elsewhere = !commit_is_at_home(note->commit->engine, &head->state);
-	*is_clean = head->state.applied == head->state.modseq;
-	if (!*is_clean) {
-		/* Only rows without content above it: as good as applied. */
-		size_t from = head_tail_after(head, head->state.applied);
-		*is_clean = head->state.trimmed <= head->state.applied;
-		for (size_t i = from; i < head->tail_count; i++)
-			*is_clean &= !head->tail[i].row.entry.len;
-	}
-	*is_clean &= !head->intents.count;
-	return NULL;
-}
-
-static bool is_followed(const struct commit *commit, struct account_id account)
-{
-	for (size_t i = 0; i < COMMIT_FOLLOWERS_MOST; i++) {
-		const struct commit_follower *follower = &commit->followers[i];
-		if (follower->is_behind && follower->is_behind(follower->context, account))
-			return false;
-	}
-	return true;
-}
-
-/* What the account owes, by a look that may miss a commit which is decided and has reached few
- * replicas: its node was killed before it knew. */
-static struct error *look_at(
-	struct op *op, struct commit *commit, struct account_id id, struct sweep_note *note)
-{
-	/* Whatever this node has read or committed since the last sweep is a look as good as one
-	 * of now: what others leave behind it is the next sweep's. */
-	struct commit_account *account = account_get(commit, id);
-	mutex_lock(&account->lock);
-	bool is_known = account->looked_ns > note->since_ns;
-	mutex_unlock(&account->lock);
-	account_put(commit, account);
-	return (is_known ? commit_read_known : commit_read)(op, commit, id, note_state, note);
-}
-
-/* Before the note goes the account is looked at for good: nobody would look again. */
-static bool wants_last_look(
-	const struct commit *commit, const struct error *err, const struct sweep_note *note)
-{
-	if (!commit->engine->is_shared || note->is_elsewhere)
-		return false;
-	return err ? err->kind == ERR_NOT_FOUND : note->is_clean;
-}
-
-/* Has the slice ended so long ago? */
-static bool is_older(uint32_t slice, uint64_t age_us, uint64_t now_us)
-{
-	return (uint64_t)slice * DIRTY_SLICE_US + DIRTY_SLICE_US + age_us < now_us;
-}
-
-/* One account that cannot be read keeps its note, and the others are looked at. */
-#define UNREAD_MOST 8
-
-struct sweep_pass {
-	uint64_t now_us, since_ns;
-	struct unread_accounts unread; /* for the time being, one after the other */
-	bool is_partial;
-	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
-};
-
-static struct error *pass_over(
-	struct op *op, struct sweep_pass *pass, struct account_id account, struct error *err)
-{
-	log_warn(op, "sweep-account-unread", FIELD_ID("account", op, account.uuid),
-		FIELD_ERROR(op, err));
-	snprintf(pass->trouble, sizeof(pass->trouble), "account %s: %s",
-		uuid_text(&op->arena, account.uuid), error_chain(&op->arena, err));
-	/* What is damaged stays so, and the whole is done without it. */
-	if (err->kind == ERR_CORRUPT)
-		return NULL;
-	pass->is_partial = true;
-	/* It may have many notes. */
-	unread_note(&pass->unread, account);
-	return pass->unread.count < UNREAD_MOST ? NULL : err;
-}
-
-static struct error *sweep_slice(struct op *op, struct commit *commit, struct slice partition,
-	uint32_t slice, struct sweep_pass *pass)
-{
-	uint64_t now_us = pass->now_us;
-	struct engine_rows rows;
-	TRY(engine_scan(commit->engine, op, &dirty_table, partition, SLICE_NONE, SLICE_NONE,
-		SIZE_MAX, false, READ_NORMAL, &rows));
-	bool may_clear = is_older(slice, SLICE_KEEP_US, now_us);
-	struct mutations cleared;
-	mutations_init(&cleared, &op->arena);
-	for (size_t i = 0; i < rows.count; i++) {
-		struct account_id account;
-		TRY(check_running(op, commit));
-		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &account.uuid))
-			return op_fail(op, ERR_CORRUPT, "a row of dirty has a key of %zu bytes",
-				rows.rows[i].key.len);
-		struct sweep_note note = {.commit = commit, .since_ns = pass->since_ns};
-		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = look_at(op, commit, account, &note);
-		if (may_clear && wants_last_look(commit, err, &note)) {
-			err = commit_finish(op, commit, account);
-			err = err ? err : look_at(op, commit, account, &note);
-		}
-		bool is_unread = err && err->kind != ERR_NOT_FOUND;
-		if (is_unread)
-			TRY(pass_over(op, pass, account, err));
-		arena_release(&op->arena, mark); /* of the error only that there was one is asked */
-		metric_add(&swept, 1);
-		if (note.is_elsewhere || is_unread)
-			continue;
-		pass->unread.count = 0;
-		if (!err && !note.is_clean)
-			owe_projections(commit, account);
-		if (may_clear && (err || note.is_clean) && is_followed(commit, account))
-			mutations_delete(
-				&cleared, &dirty_table, partition, rows.rows[i].key, now_us);
-	}
-	return engine_write(commit->engine, op, cleared.items, cleared.count, DURABLE);
-}
-
-/* Old notes of accounts that owe nothing: who follows them has them as long as he is behind. */
-static struct error *clear_followed(struct op *op, struct commit *commit, struct slice partition)
-{
-	struct engine_rows rows;
-	struct mutations cleared;
-	mutations_init(&cleared, &op->arena);
-	TRY(engine_scan(commit->engine, op, &dirty_table, partition, SLICE_NONE, SLICE_NONE,
-		SIZE_MAX, false, READ_NORMAL, &rows));
-	for (size_t i = 0; i < rows.count; i++) {
-		struct account_id account;
-		TRY(check_running(op, commit));
-		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &account.uuid) ||
-			is_followed(commit, account))
-			mutations_delete(&cleared, &dirty_table, partition, rows.rows[i].key,
-				clock_realtime_us());
-	}
-	return engine_write(commit->engine, op, cleared.items, cleared.count, DURABLE);
-}
-
-void commit_stop_sweeping(struct commit *commit)
-{
-	commit->is_stopping = true;
-}
-
-static uint64_t begin_sweep(struct commit *commit)
-{
-	AUTO_LOCK(&commit->owed_lock);
-	uint64_t since_ns = commit->swept_ns;
-	commit->swept_ns = clock_monotonic_ns();
-	return since_ns ? since_ns : commit->swept_ns;
-}
-
-static bool wants_old_slices(struct commit *commit, uint64_t now_us)
-{
-	AUTO_LOCK(&commit->owed_lock);
-	uint64_t last_us = commit->swept_old_us;
-	return now_us < last_us || now_us - last_us > SWEEP_OLD_EVERY_US;
-}
-
-static void note_old_slices_swept(struct commit *commit, uint64_t now_us)
-{
-	AUTO_LOCK(&commit->owed_lock);
-	commit->swept_old_us = now_us;
-}
-
-static struct error *sweep_all(struct op *op, struct commit *commit, struct sweep_pass *pass)
-{
-	uint64_t now_us = pass->now_us;
-	bool with_old = wants_old_slices(commit, now_us);
-	struct slice after = SLICE_NONE;
-	for (;;) {
-		struct slice *partitions;
-		size_t count;
-		TRY(engine_partitions(
-			commit->engine, op, &dirty_table, after, SWEEP_PAGE, &partitions, &count));
-		if (!count)
-			break;
-		for (size_t i = 0; i < count; i++) {
-			struct reader reader = reader_of(partitions[i]);
-			bool owes = reader_u8(&reader) < DIRTY_FOLLOWED;
-			uint32_t slice = reader_u32(&reader);
-			TRY(check_running(op, commit));
-			if (!owes && with_old && is_older(slice, SLICE_KEEP_US, now_us))
-				TRY(clear_followed(op, commit, partitions[i]));
-			if (!owes)
-				continue;
-			if (with_old || !is_older(slice, SLICE_FRESH_US, now_us))
-				TRY(sweep_slice(op, commit, partitions[i], slice, pass));
-		}
-		after = partitions[count - 1];
-	}
-	if (with_old && !pass->is_partial)
-		note_old_slices_swept(commit, now_us);
-	return NULL;
-}
-
-struct error *commit_sweep(struct op *op, struct commit *commit)
-{
-	struct sweep_pass pass = {.now_us = clock_realtime_us(), .since_ns = begin_sweep(commit)};
-	struct error *err = sweep_all(op, commit, &pass);
-	bool has_skipped = !err && pass.trouble[0];
-	health_record(&sweep_health, op,
-		has_skipped ? op_fail(op, ERR_UNAVAILABLE, "%s", pass.trouble) : err);
-	return err;
 }

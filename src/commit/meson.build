@@ -9,6 +9,7 @@ sources += files(
   'read.c',
   'resolve.c',
   'spread.c',
+  'sweep.c',
   'trim.c',
   'unread.c',
 )

@@ -682,7 +682,9 @@ static const struct engine_ops levels_ops = {
 struct engine *levels_engine_new(struct replicated *store, const struct levels_config *config)
 {
 	struct levels_engine *levels = HEAP_NEW(struct levels_engine);
-	levels->engine = (struct engine){.ops = &levels_ops, .is_shared = true};
+	levels->engine = (struct engine){.ops = &levels_ops,
+		.is_shared = true,
+		.drops_partitions = store->ops->drops_partitions};
 	levels->store = store;
 	levels->config = *config;
 	mutex_init(&levels->lock);

@@ -63,6 +63,8 @@ static struct error *find_behind(struct op *op, struct consumers *consumers,
 	uint64_t modseq;
 	uint64_t cursors[CONSUMERS_MOST];
 	memset(ret_behind, 0, CONSUMERS_MOST * sizeof(bool));
+	if (!consumers->lane_count)
+		return NULL;
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
 	TRY(positions_read(op, consumers, account, cursors));
 	/* A cursor ahead of the account is none of its log, unless it is the consumer's birth. */

@@ -140,6 +140,9 @@ struct engine {
 	/* A CAS is decided, and durable, in one of several data centres: what it did is to be
 	 * written to the others before it is acknowledged. */
 	bool has_remote_datacenters;
+	/* A delete with an empty key in a plain table removes every row of the partition up to its
+	 * version, and leaves one tombstone for all of them. */
+	bool drops_partitions;
 };
 
 /* Closes and frees. */

@@ -1,4 +1,5 @@
 sources += files(
+  'buckets.c',
   'engine.c',
   'failure.c',
   'level.c',
@@ -15,6 +16,7 @@ sources += files(
 )
 
 unit_tests += {
+  'engine_buckets': files('buckets_test.c'),
   'engine_failure': files('failure_test.c'),
   'engine_rocksdb': files('rocksdb_test.c'),
   'engine_seal': files('seal_test.c'),

@@ -12,6 +12,7 @@ struct replicated;
 
 struct replicated_ops {
 	const char *name;
+	bool drops_partitions; /* as in struct engine */
 	struct error *(*get)(struct replicated *store, struct op *op, const struct table *table,
 		struct slice partition, struct slice key, enum level level,
 		struct failure *ret_failure, bool *ret_found, struct engine_row *ret_row);

@@ -19,7 +19,7 @@ const struct setting app_settings[] = {
 		"What is logged: events of this level and above."},
 	{"log.format", SETTING_CHOICE, &app_config.log_format, "text", 0, 0, log_formats, true,
 		"One line an event, for people or for machines."},
-	{"tests.clock_ahead", SETTING_DURATION, &app_config.clock_ahead_ms, "0 ms", 0, 3600000, NULL, true,
+	{"tests.clock_ahead", SETTING_DURATION, &app_config.clock_ahead_ms, "0 ms", 0, 31536000000, NULL, true,
 		"For tests: the clock is ahead of the host's by this."},
 	{"tests.clock_behind", SETTING_DURATION, &app_config.clock_behind_ms, "0 ms", 0, 3600000, NULL, true,
 		"For tests: the clock is behind the host's by this."},

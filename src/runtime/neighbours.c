@@ -7,6 +7,8 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "cluster/roster.h"
+#include "commit/sweep.h"
 #include "cluster/trail.h"
 #include "session/session.h"
 #include "session/watch.h"
@@ -53,6 +55,7 @@ struct neighbours {
 	struct op node_op; /* its arena holds the node's texts */
 	struct node_info node;
 	struct hash_map seen; /* account -> struct seen */
+	struct roster roster;
 	uint64_t announce_ns, polled_ns;
 	uint64_t told;         /* steps of operations */
 	uint64_t ended_us;     /* whose sessions are to end was looked for up to here */
@@ -153,6 +156,23 @@ static void poll_all(struct neighbours *neighbours)
 	forget_unwatched(neighbours, &op.arena);
 }
 
+/* Tells the sweep which part of the dirty markers is this node's. */
+static struct error *share_sweep(struct op *op, struct neighbours *neighbours)
+{
+	struct engine *engine = mail_store_engine(neighbours->store);
+	struct roster *roster = &neighbours->roster;
+	struct node_info *nodes;
+	size_t count;
+	if (!engine->is_shared)
+		return NULL;
+	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
+	TRY(node_list(op, engine, &nodes, &count));
+	roster_update(roster, &neighbours->node, nodes, count, clock_monotonic_ns());
+	commit_share_sweep(mail_store_commit(neighbours->store),
+		(struct sweep_share){roster->index, roster->live, roster->fingerprint});
+	return NULL;
+}
+
 static void announce(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "announce");
@@ -163,6 +183,8 @@ static void announce(struct neighbours *neighbours)
 	op.deadline_ns = now_ns + POLL_TIMEOUT_NS;
 	struct error *err =
 		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
+	if (!err)
+		err = share_sweep(&op, neighbours);
 	health_record(&announce_health, &op, err);
 	if (err)
 		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
@@ -326,6 +348,7 @@ void neighbours_stop(struct neighbours *neighbours)
 		free(value);
 	hash_map_done(&neighbours->seen);
 	hash_map_done(&neighbours->ended);
+	roster_done(&neighbours->roster);
 	mutex_done(&neighbours->lock);
 	condition_done(&neighbours->wake);
 	op_done(&neighbours->node_op);

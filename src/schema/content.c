@@ -1,6 +1,7 @@
 /* Columns, tables and keys of schema/content.h. */
 
 #include "schema/content.h"
+#include "schema/bucket.h"
 #include "schema/dirty.h"
 
 /* clang-format off */
@@ -44,8 +45,8 @@ const struct table blob_candidate_table = {
 	.id = 9,
 	.kind = TABLE_PLAIN,
 	.partition = {{"shard", KEY_U8}, {"day", KEY_U32}},
-	.row_key = {{{"message_id", KEY_UUID}}},
-	.rows = {&blob_candidate_row},
+	.row_key = {{{"message_id", KEY_UUID}}, {{"message_id", KEY_UUID}}},
+	.rows = {[BUCKET_ENTRY] = &blob_candidate_row, [BUCKET_RECEIPT] = &bucket_receipt_row},
 	.short_lived = true,
 };
 

@@ -2,6 +2,8 @@
 
 #include "schema/dirty.h"
 
+#include "schema/bucket.h"
+
 /* clang-format off */
 ROW(dirty_row, dirty,
 	COLUMN(dirty, epoch, COLUMN_U8));
@@ -12,8 +14,8 @@ const struct table dirty_table = {
 	.id = 11,
 	.kind = TABLE_PLAIN,
 	.partition = {{"shard", KEY_U8}, {"slice", KEY_U32}},
-	.row_key = {{{"account_id", KEY_UUID}}},
-	.rows = {&dirty_row},
+	.row_key = {{{"account_id", KEY_UUID}}, {{"account_id", KEY_UUID}}},
+	.rows = {[BUCKET_ENTRY] = &dirty_row, [BUCKET_RECEIPT] = &bucket_receipt_row},
 	.short_lived = true,
 };
 

@@ -1,6 +1,7 @@
 sources += files(
   'account.c',
   'admin.c',
+  'bucket.c',
   'cluster.c',
   'consumer.c',
   'content.c',

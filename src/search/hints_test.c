@@ -188,11 +188,13 @@ static const struct engine_ops *whole;
 static atomic_bool notes_are_away;
 
 static struct error *no_notes(struct engine *engine, struct op *op, const struct table *table,
-	struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count)
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
 {
 	if (table == &dirty_table && atomic_load(&notes_are_away))
 		return op_fail(op, ERR_UNAVAILABLE, "two replicas are away");
-	return whole->partitions(engine, op, table, after, limit, ret_partitions, ret_count);
+	return whole->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
 }
 
 static void hints_are_followed_while_the_notes_cannot_be_read(void **state)
@@ -202,7 +204,7 @@ static void hints_are_followed_while_the_notes_cannot_be_read(void **state)
 	whole = w->m.engine->ops;
 	static struct engine_ops without_notes;
 	without_notes = *whole;
-	without_notes.partitions = no_notes;
+	without_notes.scan = no_notes;
 	w->m.engine->ops = &without_notes;
 	atomic_store(&notes_are_away, true);
 	begin(w, &none);

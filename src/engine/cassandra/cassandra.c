@@ -23,6 +23,8 @@ static struct cql_bound bind(const struct table_statements *statements, struct a
 	if (mutation->is_delete) {
 		values[0] = version;
 		values[1] = cql_from_bytes(mutation->partition);
+		if (!mutation->key.len)
+			return (struct cql_bound){statements->drop, NULL, values, 2};
 		values[2] = cql_from_bytes(mutation->key);
 		return (struct cql_bound){statements->remove, NULL, values, 3};
 	}
@@ -180,6 +182,7 @@ static void close_store(struct replicated *store)
 
 static const struct replicated_ops cassandra_ops = {
 	.name = "cassandra",
+	.drops_partitions = true,
 	.get = cassandra_get,
 	.get_many = cassandra_get_many,
 	.scan = cassandra_scan,

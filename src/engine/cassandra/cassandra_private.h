@@ -16,6 +16,7 @@ struct table_statements {
 	struct cql_statement *scan[SCAN_VARIANTS];
 	struct cql_statement *put;
 	struct cql_statement *remove;
+	struct cql_statement *drop;   /* a whole partition */
 	struct cql_statement *create; /* the CAS that there must be no static row for */
 	struct cql_statement *update; /* the CAS on the condition columns */
 	struct cql_statement *remove_range;

@@ -103,6 +103,10 @@ static void make_plain_statements(struct arena *arena, struct table_statements *
 			"DELETE FROM %s.%s USING TIMESTAMP ? WHERE partition = ? AND key = ?",
 			keyspace, name),
 		true);
+	out->drop = cql_statement(cluster,
+		arena_printf(arena, "DELETE FROM %s.%s USING TIMESTAMP ? WHERE partition = ?",
+			keyspace, name),
+		true);
 }
 
 void cassandra_make_statements(struct table_statements *out, struct cql_cluster *cluster,

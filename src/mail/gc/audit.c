@@ -9,6 +9,7 @@
 #include "mail/store/follow.h"
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
+#include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "schema/content.h"
 
@@ -47,16 +48,15 @@ struct audit {
 	size_t orphan_count, orphan_capacity;
 };
 
-static struct error *note_candidates(struct op *op, struct audit *a, struct slice partition)
+static struct error *note_candidates(struct op *op, struct audit *a, struct bucket_id id)
 {
-	struct engine_rows rows;
-	TRY(engine_scan(a->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
-		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
-	for (size_t i = 0; i < rows.count; i++) {
+	struct bucket bucket;
+	TRY(bucket_read(op, a->store->engine, &blob_candidate_table, id, &bucket));
+	for (size_t i = 0; i < bucket.count; i++) {
 		struct blob_candidate candidate;
 		struct error *err =
-			row_decode(op, &blob_candidate_row, rows.rows[i].value, &candidate);
-		hash_map_put(&a->candidates, slice_from(rows.rows[i].key, 1), a->store);
+			row_decode(op, &blob_candidate_row, bucket.pending[i].value, &candidate);
+		hash_map_put(&a->candidates, slice_from(bucket.pending[i].key, 1), a->store);
 		/* Of a damaged one the message is known, and not the content. */
 		if (err && err->kind == ERR_CORRUPT)
 			continue;
@@ -68,18 +68,13 @@ static struct error *note_candidates(struct op *op, struct audit *a, struct slic
 
 static struct error *find_candidates(struct op *op, struct audit *a)
 {
-	struct slice after = SLICE_NONE;
-	for (;;) {
-		struct slice *partitions;
-		size_t count;
-		TRY(engine_partitions(a->store->engine, op, &blob_candidate_table, after, PAGE,
-			&partitions, &count));
-		if (!count)
-			return NULL;
-		for (size_t i = 0; i < count; i++)
-			TRY(note_candidates(op, a, partitions[i]));
-		after = partitions[count - 1];
-	}
+	struct bucket_id *ids;
+	size_t count;
+	/* Another node's clock may be ahead. */
+	TRY(candidates_list(op, a->store, clock_realtime_us() + 86400 * US_PER_S, &ids, &count));
+	for (size_t i = 0; i < count; i++)
+		TRY(note_candidates(op, a, ids[i]));
+	return NULL;
 }
 
 /* ---- Places ---- */

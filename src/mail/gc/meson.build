@@ -1,5 +1,6 @@
 sources += files(
   'audit.c',
+  'candidates.c',
   'orphan_guard.c',
   'reclaim.c',
 )

@@ -7,6 +7,7 @@
 #include "commit/unread.h"
 #include "mail/store/follow.h"
 #include "mail/repair/internal.h"
+#include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "schema/content.h"
 
@@ -132,6 +133,27 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 	return NULL;
 }
 
+/* An account's vault list is read whole, so it must not collect a tombstone per message. Every
+ * entry up to this candidate is past its grace period, and one partition delete removes them all.
+ * An entry that a repair rewrote later, or that is purged before its time, is deleted by itself. */
+static struct error *forget_in_vault(struct op *op, struct engine *engine,
+	const struct candidate *c, struct slice partition, uint64_t version, struct mutations *out)
+{
+	struct slice key = key_id_row(&op->arena, 0, c->message.uuid);
+	if (engine->drops_partitions && !c->is_purged) {
+		struct engine_row row;
+		bool found;
+		TRY(engine_get(
+			engine, op, &vault_table, partition, key, READ_NORMAL, &found, &row));
+		if (!found || row.version <= c->version) {
+			mutations_delete(out, &vault_table, partition, SLICE_NONE, c->version);
+			return NULL;
+		}
+	}
+	mutations_delete(out, &vault_table, partition, key, version);
+	return NULL;
+}
+
 /* What made this candidate is no longer to be seen; what is newer stays. */
 static struct error *forget_gone(
 	struct op *op, struct mail_store *store, const struct candidate *c, uint64_t version)
@@ -145,13 +167,12 @@ static struct error *forget_gone(
 		key_kind_row(arena, MESSAGE_GONE), version);
 	struct slice earlier = key_vault(arena, c->account, c->version);
 	struct slice latest = key_vault(arena, c->account, c->gone.modseq);
-	mutations_delete(
-		&rows, &vault_table, earlier, key_id_row(arena, 0, c->message.uuid), version);
+	TRY(forget_in_vault(op, store->engine, c, earlier, version, &rows));
 	if (!slice_equal(earlier, latest))
 		mutations_delete(&rows, &vault_table, latest, key_id_row(arena, 0, c->message.uuid),
 			version);
 	if (c->is_purged)
-		mutations_delete(&rows, &blob_candidate_table,
+		bucket_put_receipt(&rows, &blob_candidate_table,
 			key_candidates(arena, c->message, c->gone.modseq),
 			key_id_row(arena, 0, c->message.uuid), version);
 	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
@@ -396,7 +417,7 @@ static struct error *forget_candidate(
 {
 	struct mutations done;
 	mutations_init(&done, &op->arena);
-	mutations_delete(&done, &blob_candidate_table, partition,
+	bucket_put_receipt(&done, &blob_candidate_table, partition,
 		key_id_row(&op->arena, 0, c->message.uuid), c->version);
 	return engine_write(store->engine, op, done.items, done.count, DURABLE);
 }
@@ -513,21 +534,22 @@ static struct error *remove_contents(struct op *op, struct round *round, struct 
 }
 
 /* Candidates of one day and shard whose time has come. */
-static struct error *reclaim_partition(
-	struct op *op, struct round *round, struct slice partition, bool is_purged)
+static struct error *reclaim_bucket(struct op *op, struct round *round, struct bucket_id id)
 {
-	struct engine_rows rows;
+	struct bucket bucket;
+	bool is_purged = id.number == CANDIDATE_DAY_PURGED;
 	struct error *stopped = NULL;
-	TRY(engine_scan(round->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
-		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
-	for (size_t i = 0; i < rows.count; i++) {
-		if (!is_purged && rows.rows[i].version > round->before_us)
+	TRY(bucket_read(op, round->store->engine, &blob_candidate_table, id, &bucket));
+	struct slice partition = bucket.partition;
+	for (size_t i = 0; i < bucket.count; i++) {
+		if (!is_purged && bucket.pending[i].version > round->before_us)
 			continue;
 		stopped = go_on(op, round);
 		if (stopped)
 			break;
 		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = reclaim_row(op, round, partition, is_purged, &rows.rows[i]);
+		struct error *err =
+			reclaim_row(op, round, partition, is_purged, &bucket.pending[i]);
 		TRY(end_step(op, round, mark, err));
 		if (round->last_count == REMOVED_AT_ONCE)
 			TRY(remove_contents(op, round, partition));
@@ -538,30 +560,19 @@ static struct error *reclaim_partition(
 
 static struct error *reclaim_all(struct op *op, struct round *round)
 {
-	struct slice after = SLICE_NONE;
-	for (;;) {
-		struct slice *partitions;
-		size_t count;
-		TRY(engine_partitions(round->store->engine, op, &blob_candidate_table, after, 64,
-			&partitions, &count));
-		if (!count)
-			return NULL;
-		for (size_t i = 0; i < count; i++) {
-			struct reader reader = reader_of(partitions[i]);
-			reader_u8(&reader);
-			uint32_t day = reader_u32(&reader);
-			if (day * DAY_US > round->before_us)
-				continue;
-			TRY(go_on(op, round));
-			const struct error *first = round->first;
-			struct arena_mark mark = arena_mark(&op->arena);
-			TRY(reclaim_partition(
-				op, round, partitions[i], day == CANDIDATE_DAY_PURGED));
-			if (round->first == first)
-				arena_release(&op->arena, mark);
-		}
-		after = partitions[count - 1];
+	struct bucket_id *ids;
+	size_t count;
+	TRY(candidates_list(op, round->store, round->before_us, &ids, &count));
+	for (size_t i = 0; i < count; i++) {
+		TRY(go_on(op, round));
+		const struct error *first = round->first;
+		struct arena_mark mark = arena_mark(&op->arena);
+		TRY(reclaim_bucket(op, round, ids[i]));
+		if (round->first == first)
+			arena_release(&op->arena, mark);
 	}
+	TRY(go_on(op, round));
+	return candidates_retire(op, round->store, round->before_us);
 }
 
 struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64_t grace_us,

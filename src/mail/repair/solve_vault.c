@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "engine/buckets.h"
 #include "mail/repair/internal.h"
 #include "schema/content.h"
 
@@ -192,24 +193,23 @@ static struct error *find_fate(
 	struct engine_rows rows;
 	struct slice key = key_id_row(arena, 0, deletion->id.uuid);
 	struct slice purged = key_shard(arena, candidate_shard(deletion->id), CANDIDATE_DAY_PURGED);
-	struct engine_read reads[] = {
-		{.table = &blob_candidate_table,
-			.partition = key_candidates(arena, deletion->id, deletion->gone->modseq),
-			.key = key},
-		{.table = &blob_candidate_table, .partition = purged, .key = key}};
+	struct slice day = key_candidates(arena, deletion->id, deletion->gone->modseq);
+	struct engine *engine = r->store->engine;
+	bool is_candidate, is_purged;
 	*ret_fate = FATE_OTHER;
-	TRY(engine_get_many(r->store->engine, r->op, reads, ARRAY_SIZE(reads), READ_NORMAL));
-	if (reads[1].found && !deletion->lacks_mark)
+	TRY(bucket_is_pending(r->op, engine, &blob_candidate_table, day, key, &is_candidate));
+	TRY(bucket_is_pending(r->op, engine, &blob_candidate_table, purged, key, &is_purged));
+	if (is_purged && !deletion->lacks_mark)
 		return NULL;
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
 		READ_NORMAL, &rows));
 	bool is_kept = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
-	if (reads[0].found && !rows.count)
+	if (is_candidate && !rows.count)
 		TRY(has_content(r, deletion, &is_kept));
-	if (reads[0].found && is_kept)
+	if (is_candidate && is_kept)
 		*ret_fate = FATE_WAITING;
-	else if (!reads[0].found && !rows.count)
+	else if (!is_candidate && !rows.count)
 		*ret_fate = FATE_RECLAIMED;
 	return NULL;
 }

@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "base/metric.h"
+#include "commit/sweep.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -340,6 +342,81 @@ static void an_account_that_has_not_arrived_keeps_its_content(void **state)
 	assert_int_equal(reclaim_in(w, SLICE("dc1")), 1);
 }
 
+/* ---- The sweep ---- */
+
+#define MINUTE_US ((int64_t)(60 * US_PER_S))
+
+/* The commit that records `applied` comes sooner on an engine that is not shared. */
+static void apply_all(struct mail_world *w)
+{
+	w->engine->is_shared = false;
+	while (commit_apply_owed(&w->op, w->store->commit, NULL))
+		clock_sleep_ns(10 * NS_PER_MS);
+	w->engine->is_shared = true;
+}
+
+/* Returns how many accounts it checked. */
+static int64_t sweep(struct mail_world *w)
+{
+	const struct metric *swept = metric_find("holdfast_swept_accounts_total");
+	int64_t before = metric_value(swept);
+	assert_null(commit_sweep(&w->op, w->store->commit));
+	return metric_value(swept) - before;
+}
+
+static void each_account_is_swept_by_one_node(void **state)
+{
+	struct mail_world *w = *state;
+	int64_t total = 0;
+	for (int i = 0; i < 59; i++)
+		assert_null(mail_store_make_account(&w->op, w->store,
+			(struct account_id){uuid_random()}, SLICE("b@example.org")));
+	for (unsigned node = 0; node < 3; node++) {
+		mail_world_restart(w);
+		commit_share_sweep(w->store->commit, (struct sweep_share){node, 3, 1});
+		assert_true(commit_sweep_is_urgent(w->store->commit));
+		int64_t checked = sweep(w);
+		assert_in_range(checked, 1, 59);
+		total += checked;
+	}
+	assert_int_equal(total, 60);
+}
+
+static void only_unfinished_accounts_are_swept_again(void **state)
+{
+	struct mail_world *w = *state;
+	append(w, "INBOX");
+	mail_world_restart(w);
+	clock_set_skew_us(20 * MINUTE_US);
+	assert_int_equal(sweep(w), 1);
+	assert_int_equal(sweep(w), 1);
+	apply_all(w);
+	clock_set_skew_us(40 * MINUTE_US);
+	assert_int_equal(sweep(w), 1);
+	assert_int_equal(sweep(w), 0);
+	/* A node has died, and may have left work in any slice. */
+	commit_share_sweep(w->store->commit, (struct sweep_share){0, 1, 2});
+	assert_int_equal(sweep(w), 1);
+	clock_set_skew_us(0);
+}
+
+static void a_candidate_that_is_written_days_late_is_reclaimed(void **state)
+{
+	struct mail_world *w = *state;
+	struct expunge_result result;
+	struct append_result mail = append(w, "INBOX");
+	sweep(w);
+	assert_null(
+		mailbox_expunge(&w->op, w->store, w->account, mail.mailbox, NULL, false, &result));
+	mail_world_restart(w);
+	clock_set_skew_us(3 * 24 * 60 * MINUTE_US);
+	sweep(w);
+	assert_int_equal(reclaim_in(w, SLICE("dc1")), 0);
+	apply_all(w);
+	assert_int_equal(reclaim_in(w, SLICE("dc1")), 1);
+	clock_set_skew_us(0);
+}
+
 /* ---- Health ---- */
 
 static bool health_says(struct op *op, const char *words)
@@ -380,7 +457,6 @@ static void steps_that_keep_failing_show_in_health(void **state)
 {
 	struct mail_world *w = *state;
 	shows_while_broken(w, &dirty_table, "the sweeper keeps failing");
-	shows_while_broken(w, &dirty_table, "the search for unfinished clean-ups");
 	append(w, "INBOX");
 	shows_while_broken(w, &mailbox_message_table, "the projections of an account");
 	delete_folders(w, 2);
@@ -408,6 +484,9 @@ int main(void)
 		TEST(content_that_another_data_centre_shares_is_kept),
 		TEST(only_the_home_collects_content),
 		TEST(an_account_that_has_not_arrived_keeps_its_content),
+		TEST(each_account_is_swept_by_one_node),
+		TEST(only_unfinished_accounts_are_swept_again),
+		TEST(a_candidate_that_is_written_days_late_is_reclaimed),
 		TEST(steps_that_keep_failing_show_in_health),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,9 +2,7 @@
 
 #include "mail/store/internal.h"
 #include "mail/model/projections.h"
-#include "schema/dirty.h"
-
-#include <stdlib.h>
+#include "commit/sweep.h"
 
 /* Commits between two reads are met so often at the most. */
 #define ATTEMPTS 8
@@ -186,73 +184,10 @@ struct error *account_log_since(struct op *op, struct mail_store *store, struct 
 
 /* ---- Notes ---- */
 
-#define DIRTY_PAGE 256
-
-static struct error *next_partition(
-	struct op *op, struct mail_store *store, struct dirty_walk *walk, bool *ret_more)
-{
-	walk->rows.count = 0;
-	if (walk->partition_at == walk->partition_count) {
-		TRY(engine_partitions(store->engine, op, &dirty_table, walk->after, DIRTY_PAGE,
-			&walk->partitions, &walk->partition_count));
-		walk->partition_at = 0;
-		if (walk->partition_count)
-			walk->after = walk->partitions[walk->partition_count - 1];
-	}
-	*ret_more = walk->partition_count > 0;
-	walk->row_at = 0;
-	if (!*ret_more)
-		return NULL;
-	struct slice partition = walk->partitions[walk->partition_at++];
-	if (walk->only_owing && (uint8_t)partition.ptr[0] >= DIRTY_FOLLOWED)
-		return NULL;
-	return engine_scan(store->engine, op, &dirty_table, partition, SLICE_NONE, SLICE_NONE,
-		SIZE_MAX, false, READ_NORMAL, &walk->rows);
-}
-
-struct error *dirty_next(struct op *op, struct mail_store *store, struct dirty_walk *walk,
-	struct account_id *ret_account, bool *ret_more)
-{
-	for (;;) {
-		while (walk->row_at < walk->rows.count) {
-			struct slice key = walk->rows.rows[walk->row_at++].key;
-			*ret_more = true;
-			if (uuid_from_slice(slice_from(key, 1), &ret_account->uuid))
-				return NULL;
-		}
-		TRY(next_partition(op, store, walk, ret_more));
-		if (!*ret_more)
-			return NULL;
-	}
-}
-
-static int compare_accounts(const void *a, const void *b)
-{
-	return memcmp(a, b, sizeof(struct account_id));
-}
-
 struct error *mail_store_noted(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count)
 {
-	struct buf ids = buf_in(&op->arena);
-	struct dirty_walk walk = {0};
-	struct account_id account;
-	for (bool more = true; more;) {
-		TRY(dirty_next(op, store, &walk, &account, &more));
-		if (more)
-			buf_append(&ids, ID_SLICE(account));
-	}
-	size_t count = ids.len / sizeof(account);
-	struct account_id *accounts = ARENA_ARRAY(&op->arena, struct account_id, count + 1);
-	if (count)
-		memcpy(accounts, ids.ptr, ids.len);
-	qsort(accounts, count, sizeof(account), compare_accounts);
-	*ret_count = 0;
-	for (size_t i = 0; i < count; i++)
-		if (!i || !ID_EQUAL(accounts[i], accounts[i - 1]))
-			accounts[(*ret_count)++] = accounts[i];
-	*ret_accounts = accounts;
-	return NULL;
+	return commit_list_dirty(op, store->commit, ret_accounts, ret_count);
 }
 
 struct error *mail_store_unsettled(struct op *op, struct mail_store *store,

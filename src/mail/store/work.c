@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
+#include "commit/sweep.h"
 
 METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background work that failed");
 
@@ -21,8 +22,6 @@ HEALTH_SIGNAL(resolve_health, 1,
 	"the row store");
 HEALTH_SIGNAL(intents_health, FAILURES_REPORTED,
 	"the clean-up of deleted folders or interrupted copies keeps failing; check the row store");
-HEALTH_SIGNAL(find_intents_health, 3,
-	"the search for unfinished clean-ups keeps failing; check the row store");
 HEALTH_SIGNAL(undo_health, FAILURES_REPORTED,
 	"the content of failed deliveries keeps failing to be marked for removal; check the row "
 	"store");
@@ -160,30 +159,17 @@ static void work_on_intents(struct op *op, struct mail_store *store)
 		owe_intents(store, failed[i]);
 }
 
-/* A restart forgets which accounts have open intents: the notes for the sweeper say. */
-static struct error *find_intents(struct op *op, struct mail_store *store)
-{
-	struct dirty_walk walk = {.only_owing = true};
-	struct account_id account;
-	while (!store->is_stopping) {
-		bool more;
-		TRY(dirty_next(op, store, &walk, &account, &more));
-		if (!more)
-			return NULL;
-		owe_intents(store, account);
-	}
-	return NULL;
-}
-
 /* False when it could not be done to the end. */
 static bool sweep(struct op *op, struct mail_store *store)
 {
 	struct error *err = commit_sweep(op, store->commit);
 	report_step(op, "sweep", err);
-	struct error *left = find_intents(op, store);
-	report_step(op, "find-intents", left);
-	health_record(&find_intents_health, op, left);
-	return !err && !left;
+	/* After a restart, and for a dead node's accounts, only the sweep knows of open intents. */
+	struct account_id *accounts;
+	size_t count = commit_list_unfinished(op, store->commit, &accounts);
+	for (size_t i = 0; i < count; i++)
+		owe_intents(store, accounts[i]);
+	return !err;
 }
 
 void mail_store_stop_work(struct mail_store *store)
@@ -235,7 +221,7 @@ void mail_store_work(struct op *op, struct mail_store *store)
 	uint64_t now = clock_monotonic_ns();
 	if (!store->has_helpers)
 		mail_helper_work(op, &store->own_helper);
-	if (now >= store->next_sweep_ns) {
+	if (now >= store->next_sweep_ns || commit_sweep_is_urgent(store->commit)) {
 		store->next_sweep_ns = now + (sweep(op, store) ? SWEEP_EVERY_NS : SWEEP_AGAIN_NS);
 	}
 	work_on_intents(op, store);

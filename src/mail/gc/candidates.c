@@ -1,0 +1,72 @@
+/* Lists and retires the time buckets of blob_candidate. */
+
+#include "mail/gc/candidates.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "commit/sweep.h"
+#include "schema/content.h"
+#include "schema/dirty.h"
+
+#define DAY_US (86400 * US_PER_S)
+/* Covers a slow write and the difference between clocks. */
+#define SETTLE_US (3600 * US_PER_S)
+#define ALL_SHARDS ((UINT64_C(1) << DIRTY_SHARDS) - 1)
+
+static const struct bucket_list candidate_list = {
+	&blob_candidate_table, DIRTY_SHARDS, CANDIDATE_DAY_PURGED + 1};
+
+/* The first day that had not ended well before `us`. */
+static uint32_t first_open_day(uint64_t us)
+{
+	return (uint32_t)((us - MIN_OF(us, SETTLE_US)) / DAY_US);
+}
+
+struct error *candidates_list(struct op *op, struct mail_store *store, uint64_t until_us,
+	struct bucket_id **ret_ids, size_t *ret_count)
+{
+	const struct bucket_range range = {
+		ALL_SHARDS, first_open_day(clock_realtime_us()), (uint32_t)(until_us / DAY_US) + 1};
+	struct bucket_id *days;
+	size_t count;
+	TRY(buckets_list(op, mail_store_engine(store), &candidate_list, &range, &days, &count));
+	*ret_count = DIRTY_SHARDS + count;
+	*ret_ids = ARENA_ARRAY(&op->arena, struct bucket_id, *ret_count);
+	for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++)
+		(*ret_ids)[shard] = (struct bucket_id){shard, CANDIDATE_DAY_PURGED};
+	for (size_t i = 0; i < count; i++)
+		(*ret_ids)[DIRTY_SHARDS + i] = days[i];
+	return NULL;
+}
+
+/* A candidate is a projection and is filed under the day of its commit, however late it is
+ * written. So a day stays until all of its commits are applied. */
+static struct error *retire(struct op *op, struct mail_store *store, uint64_t before_us)
+{
+	struct engine *engine = mail_store_engine(store);
+	uint64_t now_us = clock_realtime_us();
+	uint64_t applied_us;
+	TRY(commit_applied_before(op, mail_store_commit(store), &applied_us));
+	const struct bucket_range range = {
+		ALL_SHARDS, first_open_day(now_us), first_open_day(MIN_OF(before_us, applied_us))};
+	if (range.end)
+		TRY(buckets_retire(op, engine, &candidate_list, &range));
+	for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++) {
+		bool is_gone;
+		TRY(bucket_drop_finished(op, engine, &blob_candidate_table,
+			(struct bucket_id){shard, CANDIDATE_DAY_PURGED},
+			now_us - MIN_OF(now_us, SETTLE_US), &is_gone));
+	}
+	return NULL;
+}
+
+struct error *candidates_retire(struct op *op, struct mail_store *store, uint64_t before_us)
+{
+	struct error *err = retire(op, store, before_us);
+	/* While a data centre is cut off the buckets stay, and the next round is soon enough. */
+	if (!err || !mail_store_engine(store)->has_remote_datacenters || !error_is_passing(err))
+		return err;
+	log_info(op, "buckets-kept", FIELD_TEXT("table", blob_candidate_table.name),
+		FIELD_ERROR(op, err));
+	return NULL;
+}
