@@ -139,11 +139,11 @@ def then_sound(world, *subject):
 
 
 def test_the_scrub_repairs_accounts_that_nobody_uses(world):
-    world.mistreat(TABLES, 3)
-    world.run("scrub")
+    world.run("scrub", READ, "100000")
     assert world.server.metric("watched_accounts_total") == 0, "content.watch_rate is 0"
+    world.mistreat(TABLES, 3)
     with scrubbing(world):
-        counts = world.run("scrub")
+        counts = world.run("scrub", "all", "100000")
     assert counts["missing"] and counts["stale"] and counts["fixed"]
     assert world.server.metric("watched_accounts_total") == 2 and world.server.metric("watched_rows_total")
     assert "account-mended" in world.server.log_text()
