@@ -8,6 +8,7 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "consumer/consumer.h"
+#include "follow/backlog.h"
 #include "mail/store/follow.h"
 
 struct consumer_config {
@@ -19,73 +20,7 @@ struct consumer_config {
 
 extern struct consumer_config consumer_config;
 
-/* ---- Hints of the bus, held until all that they are about is done ---- */
-
-struct held_hint {
-	struct bus_work name;
-	_Atomic size_t references;
-	struct bus *bus;
-};
-
-/* Drops a reference; the last one says that the work is done. NULL is fine. */
-void held_hint_end(struct held_hint *hint);
-
 #define REASON_MOST 500 /* bytes of why an event failed, as it is kept */
-
-/* ---- backlog.c: the accounts that one consumer is behind with ---- */
-
-enum turn_end {
-	TURN_DONE,
-	TURN_MORE,     /* there is more to do */
-	TURN_RETRIES,  /* an event has failed: not before until_us */
-	TURN_TROUBLED, /* the store does not answer */
-};
-
-struct turn {
-	enum turn_end end;
-	uint64_t until_us; /* realtime clock */
-};
-
-struct waiting {
-	struct account_id account;
-	uint64_t since_ns; /* it is behind */
-	uint64_t due_ns;
-	unsigned troubles; /* in a row */
-	bool is_retrying;
-	bool is_renewed; /* it has changed again since its turn began */
-	struct held_hint *hint, *hint_of_turn;
-};
-
-/* Accounts by when they are due. */
-struct backlog {
-	struct mutex lock; /* of what follows */
-	struct condition wake;
-	struct hash_map waiting; /* account -> struct waiting */
-	struct waiting **heap;
-	size_t heap_count, heap_capacity;
-	size_t held, retrying;
-	bool is_stopping;
-};
-
-void backlog_init(struct backlog *backlog);
-/* What it holds of the bus is given to others. */
-void backlog_done(struct backlog *backlog);
-void backlog_stop(struct backlog *backlog);
-
-/* Takes a reference to the hint (NULL: none) if it is to be held. An account that waits for its
- * next try goes on waiting. False: there is no room. */
-bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
-	struct held_hint *hint);
-
-/* Waits until an account is due and takes it; false when told to stop. */
-bool backlog_take(struct backlog *backlog, struct account_id *ret_account);
-void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn);
-
-bool backlog_is_stopping(struct backlog *backlog);
-
-/* *ret_oldest_ns: since when the first waits, monotonic clock; 0: none does. */
-void backlog_look(struct backlog *backlog, size_t *ret_waiting, size_t *ret_retrying,
-	uint64_t *ret_oldest_ns);
 
 /* ---- One consumer at work ---- */
 

@@ -697,7 +697,8 @@ static void notes_are_kept_until_every_consumer_is_there(void **state)
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	assert_true(is_noted(w));
 	assert_int_equal(turn(w).end, TURN_DONE);
-	let_pass_ms(w, 3600 * 1000);
+	/* The marker has moved to a new slice, which is kept for two hours. */
+	let_pass_ms(w, 3 * 3600 * 1000);
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	assert_false(is_noted(w));
 }
@@ -716,7 +717,7 @@ static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 	backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 1);
 	struct account_id found;
-	assert_true(backlog_take(&lane(w)->backlog, &found));
+	assert_true(backlog_take(&lane(w)->backlog, &found, NULL));
 	assert_true(ID_EQUAL(found, w->m.account));
 	struct turn turn = turn_of(w, found);
 	backlog_give_back(&lane(w)->backlog, found, &turn);

@@ -1,5 +1,4 @@
 sources += files(
-  'backlog.c',
   'cursor.c',
   'left_out.c',
   'letters.c',
@@ -13,7 +12,6 @@ sources += files(
 
 unit_tests += {
   'consumer': files('consumer_test.c'),
-  'consumer_backlog': files('backlog_test.c'),
   'consumer_left_out': files('left_out_test.c'),
   'webhook': files('webhook_test.c'),
 }

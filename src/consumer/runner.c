@@ -12,6 +12,13 @@ METRIC_COUNTER(troubles, "consumer_troubles_total",
 	"Turns of consumers that ended because the store did not answer");
 METRIC_COUNTER(found_behind, "consumer_found_behind_total",
 	"Times that a look at the notes found a consumer behind with an account");
+METRIC_GAUGE(accounts_waiting, "consumer_accounts_waiting",
+	"Accounts that consumers are behind with, each consumer by itself");
+METRIC_GAUGE(accounts_retrying, "consumer_accounts_retrying",
+	"Of them those whose next event has failed and is tried again");
+METRIC_HISTOGRAM(lag, "consumer_lag_seconds",
+	"From the change of an account to the end of the turn that had brought a consumer up to "
+	"it");
 HEALTH_SIGNAL(turns_fail, 5,
 	"webhooks or usage counts are delayed, because their events keep failing to be read or "
 	"recorded");
@@ -45,6 +52,13 @@ const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 #define FOUND_DELAY_NS (2 * NS_PER_S)
 /* Consumers yield to those that serve clients (nice(1)). */
 #define NICENESS 5
+
+/* Few notifications are held, so that a consumer that hangs does not use up the node's share. */
+static const struct backlog_options lane_options = {.held_max = 32,
+	.doublings = 7,
+	.waiting = &accounts_waiting,
+	.retrying = &accounts_retrying,
+	.lag = &lag};
 
 struct lane *find_lane(struct consumers *consumers, struct slice name)
 {
@@ -149,10 +163,7 @@ void consumers_account_changed(struct consumers *consumers, struct account_id ac
 static void take_work(void *context, const struct bus_hint *hint, struct bus_work work)
 {
 	struct consumers *consumers = context;
-	struct held_hint *held = HEAP_NEW(struct held_hint);
-	held->name = work;
-	held->references = 1;
-	held->bus = consumers->bus;
+	struct held_hint *held = held_hint_new(consumers->bus, work);
 	put(consumers, hint->account, held);
 	held_hint_end(held);
 }
@@ -177,7 +188,7 @@ static void work_on(struct lane *lane, struct account_id account)
 	struct error *err = turn_run(&op, lane, account, &turn);
 	health_record(&turns_fail, &op, err);
 	if (err) {
-		turn.end = TURN_TROUBLED;
+		turn.end = TURN_FAILED;
 		metric_add(&troubles, 1);
 		log_debug(&op, "consumer-troubled", FIELD_ID("account", &op, account.uuid),
 			FIELD_ERROR(&op, err));
@@ -190,7 +201,7 @@ static void *work(void *argument)
 	struct lane *lane = argument;
 	struct account_id account;
 	thread_be_nice(NICENESS);
-	while (backlog_take(&lane->backlog, &account))
+	while (backlog_take(&lane->backlog, &account, NULL))
 		work_on(lane, account);
 	return NULL;
 }
@@ -335,7 +346,7 @@ void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 	lane->consumer = *consumer;
 	lane->consumer.name = heap_cstr(slice_from_cstr(consumer->name));
 	lane->name = slice_from_cstr(lane->consumer.name);
-	backlog_init(&lane->backlog);
+	backlog_init(&lane->backlog, &lane_options);
 }
 
 void consumers_start(struct consumers *consumers)

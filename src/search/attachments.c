@@ -265,7 +265,7 @@ static struct error *read_account(struct owing *o)
 	return NULL;
 }
 
-static enum turn take_turn(struct search *search, struct account_id account, bool *ret_away)
+static enum turn_end take_turn(struct search *search, struct account_id account, bool *ret_away)
 {
 	AUTO_OP(op, "attachments");
 	struct owing o = {.op = &op,
@@ -296,11 +296,11 @@ static void wait_for_reader(struct search *search)
 	bool is_back = false;
 	log_warn(&op, "attachments-reader-away", FIELD_TEXT("url", search_config.tika));
 	metric_set(&reader_away, 1);
-	while (!is_back && !queue_is_stopping(&search->owed)) {
+	while (!is_back && !backlog_is_stopping(&search->owed)) {
 		uint64_t doublings = MIN_OF(search->times_away, AWAY_DOUBLINGS);
 		search->times_away++;
-		queue_pause(&search->owed, clock_monotonic_ns() + (AWAY_FIRST_NS << doublings));
-		is_back = !queue_is_stopping(&search->owed) && tika_answers(&op, search->tika);
+		backlog_pause(&search->owed, clock_monotonic_ns() + (AWAY_FIRST_NS << doublings));
+		is_back = !backlog_is_stopping(&search->owed) && tika_answers(&op, search->tika);
 	}
 	metric_set(&reader_away, 0);
 	if (is_back)
@@ -313,15 +313,15 @@ static void *run(void *argument)
 	struct account_id account;
 	uint64_t forgotten;
 	thread_be_nice(SEARCH_NICENESS);
-	while (!queue_is_stopping(&search->owed)) {
+	while (!backlog_is_stopping(&search->owed)) {
 		bool is_away = false;
-		if (queue_take(&search->owed, &account, &forgotten)) {
-			enum turn turn = take_turn(search, account, &is_away);
-			queue_give_back(&search->owed, account, turn);
+		if (backlog_take(&search->owed, &account, &forgotten)) {
+			const struct turn turn = {take_turn(search, account, &is_away)};
+			backlog_give_back(&search->owed, account, &turn);
 		} else if (forgotten) {
 			/* The indexer reads the notes again, and says who they are. */
-			queue_forget(&search->queue);
-			queue_remember(&search->owed, forgotten);
+			backlog_forget(&search->queue);
+			backlog_remember(&search->owed, forgotten);
 		}
 		if (is_away)
 			wait_for_reader(search);
@@ -340,7 +340,7 @@ void attachments_start(struct search *search)
 void attachments_owed(struct search *search, struct account_id account)
 {
 	if (search->tika)
-		queue_put(&search->owed, account, DELAY_NS);
+		backlog_put(&search->owed, account, DELAY_NS, NULL);
 }
 
 struct error *attachments_catch_up(struct op *op, struct search *search, struct account_id account)

@@ -318,21 +318,22 @@ static void an_account_that_fails_holds_up_no_other(void **state)
 static void an_account_has_one_turn_at_a_time(void **state)
 {
 	struct world *w = *state;
-	struct queue *queue = &w->search->queue;
+	struct backlog *queue = &w->search->queue;
 	struct account_id taken, other = {uuid_v7()};
 	uint64_t forgotten;
-	queue_remember(queue, queue->forgotten);
-	queue_put(queue, w->m.account, 0);
-	assert_true(queue_take(queue, &taken, &forgotten));
-	queue_put(queue, w->m.account, 0);
+	backlog_remember(queue, queue->forgotten);
+	backlog_hurry(queue, w->m.account, 0);
+	assert_true(backlog_take(queue, &taken, &forgotten));
+	backlog_hurry(queue, w->m.account, 0);
 	uint64_t changed_ns = clock_monotonic_ns();
-	queue_put(queue, other, 0);
-	assert_true(queue_take(queue, &taken, &forgotten));
+	backlog_hurry(queue, other, 0);
+	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, other));
-	queue_give_back(queue, w->m.account, TURN_DONE);
+	backlog_give_back(queue, w->m.account, &(struct turn){TURN_DONE});
 	/* It lags since it changed, not since that turn ended. */
-	assert_true(queue->last->since_ns <= changed_ns);
-	assert_true(queue_take(queue, &taken, &forgotten));
+	const struct waiting *waiting = hash_map_find(&queue->waiting, ID_SLICE(w->m.account));
+	assert_true(waiting->since_ns <= changed_ns);
+	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, w->m.account));
 }
 

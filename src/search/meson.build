@@ -4,7 +4,6 @@ sources += files(
   'left_out.c',
   'missed.c',
   'narrow.c',
-  'queue.c',
   'search.c',
   'tika.c',
   'verify.c',

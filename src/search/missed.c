@@ -172,7 +172,7 @@ static void put_behind(struct look *look)
 		const struct looked_at now = look->items[i];
 		if (now.is_behind && has_moved(look, &now))
 			continue;
-		if (now.is_behind && !queue_put(&search->queue, now.account, 0))
+		if (now.is_behind && !backlog_hurry(&search->queue, now.account, 0))
 			continue;
 		metric_add(&found, now.is_behind);
 		look->items[kept++] = now;

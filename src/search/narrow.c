@@ -134,7 +134,7 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 		FIELD_ID("mailbox", op, snapshot_mailbox(snapshot).uuid),
 		FIELD_U64("messages", uid_set_size(doubts)));
 	metric_add(&doubted, (int64_t)uid_set_size(doubts));
-	queue_put_doubted(&search->queue, account);
+	backlog_hurry(&search->queue, account, MARK_DOUBTED);
 	return NULL;
 }
 

@@ -9,6 +9,11 @@
 #include "mail/store/follow.h"
 
 METRIC_COUNTER(failures, "index_failures_total", "Turns of the indexer that failed");
+METRIC_GAUGE(accounts_waiting, "index_accounts_waiting", "Accounts whose index is behind");
+METRIC_HISTOGRAM(lag, "index_lag_seconds",
+	"From the change of an account to the end of the turn that brought its index up to date");
+METRIC_COUNTER(forgotten_hints, "index_hints_forgotten_total",
+	"Changes of accounts that the indexer's queue had no room for");
 HEALTH_SIGNAL(notes_fail, 3,
 	"the indexer cannot read which accounts have changed (index-notes-unread in the log)");
 HEALTH_SIGNAL(tika_fails, 2,
@@ -23,6 +28,14 @@ HEALTH_SIGNAL(tika_fails, 2,
 /* One failure may be chance. */
 #define FAILURES_TO_TELL 3
 #define TIKA_CONNECT_MS 2000
+
+static const struct backlog_options index_options = {.held_max = SIZE_MAX,
+	.doublings = 9,
+	.waiting = &accounts_waiting,
+	.forgotten = &forgotten_hints,
+	.lag = &lag};
+static const struct backlog_options attachment_options = {
+	.doublings = 9, .forgotten = &forgotten_hints};
 
 struct search_config search_config = {.threads = 32,
 	.rate = 1000,
@@ -69,8 +82,8 @@ static bool is_behind(void *context, struct account_id account)
 	struct search *search = context;
 	if (search_is_shared(search) && !missed_has_looked_at(&search->missed, account))
 		return true;
-	return queue_has(&search->queue, account) ||
-	       (search->tika && queue_has(&search->owed, account));
+	return backlog_has(&search->queue, account) ||
+	       (search->tika && backlog_has(&search->owed, account));
 }
 
 /* ---- Attachments ---- */
@@ -112,10 +125,10 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	search->index = index;
 	mutex_init(&search->taking);
 	mutex_init(&search->pacing);
-	queue_init(&search->queue);
-	queue_init(&search->owed);
-	search->owed.is_quiet = true;
-	queue_remember(&search->owed, search->owed.forgotten);
+	backlog_init(&search->queue, &index_options);
+	backlog_init(&search->owed, &attachment_options);
+	/* A restart has forgotten every account. */
+	backlog_forget(&search->queue);
 	missed_init(&search->missed);
 	mail_store_follow(store, is_behind, search);
 	return search;
@@ -125,7 +138,7 @@ void search_account_changed(struct search *search, struct account_id account)
 {
 	if (!search)
 		return;
-	queue_put(&search->queue, account, DELAY_NS);
+	backlog_put(&search->queue, account, DELAY_NS, NULL);
 }
 
 /* ---- A work group ---- */
@@ -138,18 +151,20 @@ bool search_is_shared(const struct search *search)
 static void take_work(void *context, const struct bus_hint *hint, struct bus_work work)
 {
 	struct search *search = context;
-	queue_put_work(&search->queue, hint->account, DELAY_NS, work);
+	struct held_hint *held = held_hint_new(search->bus, work);
+	backlog_put(&search->queue, hint->account, DELAY_NS, held);
+	held_hint_end(held);
 }
 
 static void look_for_missed(void *context)
 {
 	struct search *search = context;
-	queue_forget(&search->queue);
+	backlog_forget(&search->queue);
 }
 
 void search_join(struct search *search, struct bus *bus)
 {
-	search->queue.bus = bus;
+	search->bus = bus;
 	bus_join(bus, (struct bus_worker){"index", take_work, look_for_missed, search});
 }
 
@@ -170,7 +185,7 @@ static struct error *take_unsettled(struct op *op, struct search *search, uint64
 	for (size_t i = 0; i < count; i++) {
 		if (memcmp(&accounts[i], &search->noted, sizeof(search->noted)) <= 0)
 			continue;
-		if (!queue_put(&search->queue, accounts[i], 0)) {
+		if (!backlog_hurry(&search->queue, accounts[i], 0)) {
 			search->noted_forgotten = forgotten + 1;
 			return NULL;
 		}
@@ -186,11 +201,11 @@ static void find_unsettled(struct search *search, uint64_t forgotten)
 	struct error *err = take_unsettled(&op, search, forgotten);
 	health_record(&notes_fail, &op, err);
 	if (!err) {
-		queue_remember(&search->queue, forgotten);
+		backlog_remember(&search->queue, forgotten);
 		return;
 	}
 	log_warn(&op, "index-notes-unread", FIELD_ERROR(&op, err));
-	queue_remember_later(&search->queue, clock_monotonic_ns() + NS_PER_S);
+	backlog_remember_later(&search->queue, clock_monotonic_ns() + NS_PER_S);
 }
 
 /* The rate is of all threads together. */
@@ -207,19 +222,24 @@ static bool pace(void *context, size_t messages)
 	struct search *search = context;
 	uint64_t rate = search_config.rate;
 	if (rate)
-		queue_pause(&search->queue, book_time(search, messages * NS_PER_S / rate));
-	return !queue_is_stopping(&search->queue);
+		backlog_pause(&search->queue, book_time(search, messages * NS_PER_S / rate));
+	return !backlog_is_stopping(&search->queue);
 }
 
 /* Tried again with the account's next turn, and by the next search that misses something. */
 static struct error *mend_doubted(struct op *op, struct search *search, const struct catch_up *work)
 {
-	if (!queue_end_doubted(&search->queue, work->account))
+	if (!(backlog_mark(&search->queue, work->account, 0, MARK_DOUBTED) & MARK_DOUBTED))
 		return NULL;
 	struct error *err = verify_doubts(op, work);
 	if (err)
-		queue_keep_doubted(&search->queue, work->account);
+		backlog_mark(&search->queue, work->account, MARK_DOUBTED, 0);
 	return err;
+}
+
+static bool is_rebuilt(struct search *search, struct account_id account)
+{
+	return backlog_mark(&search->queue, account, 0, 0) & MARK_REBUILT;
 }
 
 /* What is asked comes first; what is made anew beside it then. */
@@ -230,16 +250,16 @@ static struct error *run_turn(
 	TRY(catch_up_run(op, work, ret_more));
 	if (*ret_more)
 		return NULL;
-	if (work->is_worn && !queue_is_rebuilt(&search->queue, work->account)) {
+	if (work->is_worn && !is_rebuilt(search, work->account)) {
 		TRY(rebuild_begin(op, work));
-		queue_put_rebuilt(&search->queue, work->account);
+		backlog_hurry(&search->queue, work->account, MARK_REBUILT);
 	}
-	if (!queue_is_rebuilt(&search->queue, work->account))
+	if (!is_rebuilt(search, work->account))
 		return NULL;
 	TRY(rebuild_run(op, work, ret_more));
 	if (*ret_more)
 		return NULL;
-	queue_end_rebuilt(&search->queue, work->account);
+	backlog_mark(&search->queue, work->account, 0, MARK_REBUILT);
 	/* What was in the old one is owed again. */
 	*work->owes = true;
 	return NULL;
@@ -251,7 +271,7 @@ static bool gives_up(
 	struct op *op, struct search *search, struct account_id account, const struct error *err)
 {
 	const struct search_subject all = {.account = account};
-	unsigned attempts = queue_count_fault(&search->queue, account);
+	unsigned attempts = backlog_count_fault(&search->queue, account);
 	if (attempts < TRIES || !search->keeper.put)
 		return false;
 	struct error *failed =
@@ -262,7 +282,7 @@ static bool gives_up(
 	return !failed;
 }
 
-static enum turn work_on(struct search *search, struct account_id account)
+static enum turn_end work_on(struct search *search, struct account_id account)
 {
 	AUTO_OP(op, "index");
 	bool more, owes = false;
@@ -300,7 +320,7 @@ static bool take_account(struct search *search, struct account_id *ret_account)
 {
 	AUTO_LOCK(&search->taking);
 	uint64_t forgotten;
-	while (!queue_take(&search->queue, ret_account, &forgotten)) {
+	while (!backlog_take(&search->queue, ret_account, &forgotten)) {
 		if (!forgotten)
 			return false;
 		find_unsettled(search, forgotten);
@@ -314,7 +334,8 @@ static void *run(void *argument)
 	struct account_id account;
 	thread_be_nice(SEARCH_NICENESS);
 	while (take_account(search, &account))
-		queue_give_back(&search->queue, account, work_on(search, account));
+		backlog_give_back(
+			&search->queue, account, &(struct turn){work_on(search, account)});
 	return NULL;
 }
 
@@ -338,8 +359,8 @@ void search_stop(struct search *search)
 	if (!search)
 		return;
 	atomic_store(&search->is_stopping, true);
-	queue_stop(&search->queue);
-	queue_stop(&search->owed);
+	backlog_stop(&search->queue);
+	backlog_stop(&search->owed);
 	missed_stop(&search->missed);
 	if (search->is_started && search_is_shared(search))
 		thread_join(search->missed.thread);
@@ -357,8 +378,8 @@ void search_free(struct search *search)
 	search_stop(search);
 	mail_store_follow(search->store, NULL, search);
 	index_close(search->index);
-	queue_done(&search->queue);
-	queue_done(&search->owed);
+	backlog_done(&search->queue);
+	backlog_done(&search->owed);
 	missed_done(&search->missed);
 	tika_close(search->tika);
 	mutex_done(&search->taking);
@@ -419,7 +440,7 @@ struct error *search_rebuild(struct op *op, struct search *search, struct accoun
 {
 	const struct catch_up work = {.index = search->index, .account = account};
 	TRY(rebuild_begin(op, &work));
-	return queue_put_rebuilt(&search->queue, account)
+	return backlog_hurry(&search->queue, account, MARK_REBUILT)
 		       ? NULL
 		       : op_fail(op, ERR_LIMIT, "too many accounts wait for the indexer");
 }
@@ -441,7 +462,7 @@ struct error *search_rebuild_step(struct op *op, struct search *search, struct a
 	if (*ret_more)
 		return NULL;
 	/* What was in the old one alone is owed again: the latest mail, and attachments. */
-	queue_put(&search->queue, account, 0);
+	backlog_hurry(&search->queue, account, 0);
 	attachments_owed(search, account);
 	return NULL;
 }
@@ -480,7 +501,7 @@ struct error *search_status(struct op *op, struct search *search, struct account
 	}
 	ret_status->modseq = now.modseq;
 	ret_status->cursor = state.cursor;
-	ret_status->is_waiting = queue_has(&search->queue, account);
+	ret_status->is_waiting = backlog_has(&search->queue, account);
 	return NULL;
 }
 

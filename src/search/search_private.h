@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "base/sync.h"
+#include "follow/backlog.h"
 #include "format/attachments.h"
 #include "search/search.h"
 #include "search/tika.h"
@@ -30,90 +31,11 @@ enum attached_in { ATTACHED_IN_FUZZY, ATTACHED_IN_TEXT };
 
 extern struct search_config search_config;
 
-/* The latest work of a group on the bus, to be told when it is done. */
-struct held_work {
-	struct bus_work name;
-	bool is_held;
+/* Marks of an account in the indexer's backlog. */
+enum {
+	MARK_REBUILT = 1 << 0, /* its index is being rebuilt */
+	MARK_DOUBTED = 1 << 1, /* a search missed something in its index */
 };
-
-/* An account whose index is behind, or may be. */
-struct waiting {
-	struct account_id account;
-	uint64_t since_ns;   /* it is behind */
-	uint64_t renewed_ns; /* when is_renewed became true */
-	uint64_t due_ns;
-	unsigned failures;             /* since the last success */
-	unsigned faults;               /* of them the account's own */
-	bool is_taken;                 /* its turn is under way */
-	bool is_renewed;               /* it has changed again since its turn began */
-	bool is_rebuilt;               /* its index is made anew */
-	bool is_doubted;               /* a search missed something in its index */
-	struct held_work work;         /* came with its hints, and since its turn began */
-	struct held_work work_of_turn; /* had come before */
-	struct waiting *next, *previous;
-};
-
-/* Accounts in the order in which they are due, save for those that have failed. */
-struct queue {
-	struct mutex lock;        /* of what follows */
-	struct condition wake;    /* of the one that takes */
-	struct condition stopped; /* of those that pause */
-	struct hash_map waiting;  /* account -> struct waiting */
-	struct waiting *first, *last;
-	/* How often an account found no room, or may have: at the start all are forgotten. The
-	 * sweeper's notes say which they were; so many times they have been read. */
-	uint64_t forgotten, remembered;
-	uint64_t notes_ns; /* they are not read before: that has failed */
-	bool is_stopping;
-	bool is_quiet;   /* no metric tells of it */
-	struct bus *bus; /* whose work it is; NULL: none */
-};
-
-void queue_init(struct queue *queue);
-void queue_done(struct queue *queue);
-
-/* Without a delay its turn is at once, even if it has failed. False: there is no room. */
-bool queue_put(struct queue *queue, struct account_id account, uint64_t delay_ns);
-/* As queue_put without a delay; it is said to be rebuilt until that has ended, or its turn is done.
- * False: there is no room. */
-bool queue_put_rebuilt(struct queue *queue, struct account_id account);
-void queue_end_rebuilt(struct queue *queue, struct account_id account);
-bool queue_is_rebuilt(struct queue *queue, struct account_id account);
-
-/* As queue_put without a delay. Who ends the doubt does so before he looks. */
-void queue_put_doubted(struct queue *queue, struct account_id account);
-bool queue_end_doubted(struct queue *queue, struct account_id account);
-/* Of one whose turn it is: that had no success, and is no reason for another. */
-void queue_keep_doubted(struct queue *queue, struct account_id account);
-
-/* As queue_put; the queue says when the work is done. */
-void queue_put_work(
-	struct queue *queue, struct account_id account, uint64_t delay_ns, struct bus_work name);
-
-/* Accounts may have been forgotten: the notes are read again. */
-void queue_forget(struct queue *queue);
-
-bool queue_has(struct queue *queue, struct account_id account);
-bool queue_is_stopping(struct queue *queue);
-void queue_stop(struct queue *queue);
-
-/* Waits until an account is due and takes it. False when told to stop, or, with *ret_forgotten not
- * 0, when accounts have been forgotten and there is room for them: queue_remember is told of it
- * when they have been put again. One thread at a time; an account is not taken again until it is
- * given back. */
-bool queue_take(struct queue *queue, struct account_id *ret_account, uint64_t *ret_forgotten);
-void queue_remember(struct queue *queue, uint64_t forgotten);
-/* Not now, since the notes cannot be read; others have their turns meanwhile. */
-void queue_remember_later(struct queue *queue, uint64_t at_ns);
-
-/* The turn under way has failed by the account's own fault. How often, since the last success? */
-unsigned queue_count_fault(struct queue *queue, struct account_id account);
-
-enum turn { TURN_DONE, TURN_MORE, TURN_FAILED };
-void queue_give_back(struct queue *queue, struct account_id account, enum turn turn);
-
-/* Waits, or until told to stop. */
-void queue_pause(struct queue *queue, uint64_t until_ns);
 
 /* ---- missed.c: accounts whose changes no hint told of, where an index is every node's ---- */
 
@@ -148,7 +70,8 @@ bool missed_has_looked_at(struct missed *missed, struct account_id account);
 struct search {
 	struct mail_store *store;
 	struct index *index;
-	struct queue queue;
+	struct backlog queue;
+	struct bus *bus; /* NULL: none */
 	bool is_started;
 	pthread_t threads[SEARCH_THREADS_MOST];
 	size_t thread_count;
@@ -159,12 +82,12 @@ struct search {
 
 	struct mutex taking; /* held by the thread that waits for the queue; of the next two */
 	/* Of the accounts that were noted, the last that the queue had room for,
-	 * and what queue_take() says next if it forgets no other. */
+	 * and what backlog_take() says next if it forgets no other. */
 	struct account_id noted;
 	uint64_t noted_forgotten;
 
-	struct tika *tika; /* NULL: nobody reads attachments */
-	struct queue owed; /* accounts whose index owes attachments, or may */
+	struct tika *tika;   /* NULL: nobody reads attachments */
+	struct backlog owed; /* accounts whose index owes attachments, or may */
 	pthread_t owed_thread;
 	atomic_bool is_stopping;
 	unsigned times_away; /* its own: in a row */

@@ -672,11 +672,11 @@ static void notes_outlive_a_long_delay(void **state)
 	assert_int_equal(count, 1);
 	assert_true(ID_EQUAL(accounts[0], w->m.account));
 	is_behind = false;
-	/* Old notes are looked at seldom. */
+	/* The marker has moved to a new slice, which is kept for two hours. */
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	check(w, mail_store_unsettled(&w->m.op, w->m.store, &accounts, &count));
 	assert_int_equal(count, 1);
-	clock_set_skew_us((int64_t)(11 * 3600 * US_PER_S));
+	clock_set_skew_us((int64_t)(13 * 3600 * US_PER_S));
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	check(w, mail_store_unsettled(&w->m.op, w->m.store, &accounts, &count));
 	clock_set_skew_us(0);
@@ -873,7 +873,7 @@ static void what_is_attached_is_owed_and_a_search_says_so(void **state)
 	/* What is not covered is looked at by whoever searches. */
 	assert_int_equal(rank_with_attached(w, "pelican").below, 0);
 	catch_up(w);
-	assert_true(queue_has(&w->search->owed, w->m.account));
+	assert_true(backlog_has(&w->search->owed, w->m.account));
 	struct search_ranking ranking = rank_with_attached(w, "pelican");
 	assert_int_equal(ranking.below, uid + 1);
 	assert_int_equal(ranking.owed, 1);
@@ -897,13 +897,13 @@ static void who_waits_because_it_failed_waits_on(void **state)
 	uint64_t forgotten;
 	open_search_with_attachments(w);
 	attachments_owed(w->search, w->m.account);
-	assert_true(queue_take(&w->search->owed, &account, &forgotten));
-	queue_give_back(&w->search->owed, account, TURN_FAILED);
+	assert_true(backlog_take(&w->search->owed, &account, &forgotten));
+	backlog_give_back(&w->search->owed, account, &(struct turn){TURN_FAILED});
 	const struct waiting *waiting =
 		hash_map_find(&w->search->owed.waiting, ID_SLICE(w->m.account));
-	uint64_t due_ns = waiting->due_ns;
+	uint64_t due_ns = waiting->entry.at;
 	attachments_owed(w->search, w->m.account);
-	assert_int_equal(waiting->due_ns, due_ns);
+	assert_int_equal(waiting->entry.at, due_ns);
 }
 
 static void a_rebuild_ends_though_mail_comes_between_all_its_steps(void **state)

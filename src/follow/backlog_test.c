@@ -1,9 +1,12 @@
-/* The accounts that a consumer is behind with, without threads. */
+/* The accounts that a follower is behind with, without threads. */
 
 #include "testing/test.h"
 
+#include "base/clock.h"
 #include "bus/local.h"
-#include "consumer/consumer_private.h"
+#include "follow/backlog.h"
+
+static const struct backlog_options options = {.held_max = 32, .doublings = 7};
 
 struct world {
 	struct backlog backlog;
@@ -15,7 +18,7 @@ struct world {
 static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
-	backlog_init(&w->backlog);
+	backlog_init(&w->backlog, &options);
 	w->bus = bus_local_new(local_hub_new(10));
 	w->hint = HEAP_NEW(struct held_hint);
 	w->hint->bus = w->bus;
@@ -39,7 +42,7 @@ static int tear_down(void **state)
 static void take(struct world *w, struct account_id wanted)
 {
 	struct account_id account;
-	assert_true(backlog_take(&w->backlog, &account));
+	assert_true(backlog_take(&w->backlog, &account, NULL));
 	assert_true(ID_EQUAL(account, wanted));
 }
 
@@ -76,7 +79,7 @@ static void work_is_held_until_it_is_done_or_its_failure_is_durable(void **state
 	static const struct {
 		enum turn_end end;
 		size_t references;
-	} cases[] = {{TURN_MORE, 2}, {TURN_TROUBLED, 2}, {TURN_RETRIES, 1}};
+	} cases[] = {{TURN_MORE, 2}, {TURN_FAILED, 2}, {TURN_RETRIES, 1}};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		w->account.uuid = uuid_v7();
 		backlog_put(&w->backlog, w->account, 0, w->hint);
@@ -128,8 +131,8 @@ static void who_retries_waits_and_others_have_their_turn(void **state)
 	backlog_put(&w->backlog, w->account, 0, NULL);
 	backlog_put(&w->backlog, other, 0, NULL);
 	take(w, other);
-	assert_int_equal(w->backlog.heap_count, 1);
-	assert_true(w->backlog.heap[0]->due_ns >= now_ns + 900 * NS_PER_MS);
+	assert_int_equal(w->backlog.due.count, 1);
+	assert_true(w->backlog.due.heap[1]->at >= now_ns + 900 * NS_PER_MS);
 	give_back(w, other, TURN_DONE);
 	assert_int_equal(w->backlog.retrying, 1);
 }
@@ -145,14 +148,25 @@ static void those_that_are_due_come_in_order(void **state)
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(accounts); i++) {
 		/* The order is by when they are due, which the time of putting is part of. */
-		uint64_t due_ns = w->backlog.heap[0]->due_ns;
-		for (size_t n = 1; n < w->backlog.heap_count; n++)
-			assert_true(w->backlog.heap[n]->due_ns >= due_ns);
+		uint64_t due_ns = w->backlog.due.heap[1]->at;
+		for (size_t n = 1; n <= w->backlog.due.count; n++)
+			assert_true(w->backlog.due.heap[n]->at >= due_ns);
 		struct account_id taken;
-		assert_true(backlog_take(&w->backlog, &taken));
+		assert_true(backlog_take(&w->backlog, &taken, NULL));
 		give_back(w, taken, TURN_DONE);
 	}
 	assert_int_equal(waiting(w), 0);
+}
+
+static void a_hurried_account_does_not_wait_and_keeps_its_marks(void **state)
+{
+	struct world *w = *state;
+	backlog_put(&w->backlog, w->account, 3600 * NS_PER_S, NULL);
+	assert_true(backlog_hurry(&w->backlog, w->account, 3));
+	assert_true(w->backlog.due.heap[1]->at <= clock_monotonic_ns());
+	take(w, w->account);
+	assert_int_equal(backlog_mark(&w->backlog, w->account, 0, 1), 3);
+	assert_int_equal(backlog_mark(&w->backlog, w->account, 0, 0), 2);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -165,7 +179,8 @@ int main(void)
 		TEST(a_hint_that_comes_during_a_turn_is_of_the_next_one),
 		TEST(only_so_many_hints_are_held),
 		TEST(who_retries_waits_and_others_have_their_turn),
+		TEST(a_hurried_account_does_not_wait_and_keeps_its_marks),
 		TEST(those_that_are_due_come_in_order),
 	};
-	return cmocka_run_group_tests_name("a consumer's backlog", tests, NULL, NULL);
+	return cmocka_run_group_tests_name("a follower's backlog", tests, NULL, NULL);
 }

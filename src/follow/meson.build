@@ -1,0 +1,7 @@
+sources += files(
+  'backlog.c',
+)
+
+unit_tests += {
+  'follow_backlog': files('backlog_test.c'),
+}
