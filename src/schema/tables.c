@@ -2,6 +2,7 @@
 
 #include "schema/account.h"
 #include "schema/admin.h"
+#include "schema/bucket.h"
 #include "schema/cluster.h"
 #include "schema/consumer.h"
 #include "schema/content.h"
@@ -15,7 +16,7 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&blob_candidate_table, &dirty_table, &user_table, &domain_table, &alias_table,
 	&directory_table, &probe_table, &node_table, &vault_table, &task_table, &admin_token_table,
 	&cursor_table, &dead_letter_table, &usage_table, &shared_to_table, &imported_table,
-	&message_name_table};
+	&message_name_table, &bucket_mark_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

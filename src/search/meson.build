@@ -4,11 +4,9 @@ sources += files(
   'left_out.c',
   'missed.c',
   'narrow.c',
-  'queue.c',
   'search.c',
   'tika.c',
   'verify.c',
-  'watch.c',
 )
 
 unit_tests += {

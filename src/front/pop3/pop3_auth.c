@@ -1,7 +1,6 @@
 /* USER and PASS, AUTH (RFC 5034). */
 
 #include "front/pop3/pop3_private.h"
-#include "mail/repair/repair.h"
 
 /* The lane for passwords has few threads, and a maildrop may be large: it is read in another. */
 static enum step signed_in(struct pop3 *pop3, struct command *command, struct account_id account,
@@ -15,7 +14,6 @@ static enum step signed_in(struct pop3 *pop3, struct command *command, struct ac
 	}
 	session_auth_succeeded(pop3->session);
 	pop3->account = account;
-	mailbox_used(pop3->service->store, account);
 	command->cursor = &pop3->maildrop;
 	command->lane = LANE_BULK;
 	return STEP_MORE;

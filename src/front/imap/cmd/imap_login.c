@@ -2,7 +2,6 @@
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "session/watch.h"
-#include "mail/repair/repair.h"
 
 #include <stdlib.h>
 
@@ -94,7 +93,6 @@ static enum step sign_in(
 	session_auth_succeeded(session->session);
 	session->account = attempt->account;
 	session->state = IMAP_AUTHED;
-	mailbox_used(session->store, session->account);
 	write_signed_in(session, tag);
 	return STEP_DONE;
 }

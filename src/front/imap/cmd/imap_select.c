@@ -5,7 +5,6 @@
 #include "mail/store/mailbox.h"
 #include "session/watch.h"
 #include "mail/store/keywords.h"
-#include "mail/repair/repair.h"
 
 struct qresync {
 	bool wanted;
@@ -255,7 +254,6 @@ static struct error *open_mailbox(
 	TRY(imap_open(op, session, request.path, read_only, &found));
 	TRY(mailbox_snapshot(op, session->store, found.place.account, found.status.id, &snapshot));
 	session->view = imap_view_new(snapshot);
-	mailbox_used(session->store, found.place.account);
 	session->selected = found.access;
 	session->state = IMAP_SELECTED;
 	if (!imap_is_own(session, found.place.account))
