@@ -7,6 +7,7 @@
 #include "blob/blob_owner.h"
 #include "commit/unread.h"
 #include "mail/store/follow.h"
+#include "mail/store/held_content.h"
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/candidates.h"
@@ -416,6 +417,8 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 	bool is_live;
 	bool is_waiting = false;
 	TRY(has_place(op, a, ID_SLICE(blob), &is_live));
+	if (!is_live)
+		TRY(content_is_held(op, a->store->engine, blob, &is_live));
 	if (!is_live)
 		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
 	for (size_t i = 0; i < refs.count && !is_live; i++)

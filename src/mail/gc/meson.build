@@ -4,3 +4,7 @@ sources += files(
   'orphan_guard.c',
   'reclaim.c',
 )
+
+unit_tests += {
+  'held_content': files('held_content_test.c'),
+}

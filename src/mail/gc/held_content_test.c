@@ -1,0 +1,82 @@
+/* Garbage collection spares content for as long as its hold lasts. */
+
+#include "mail/store/held_content.h"
+
+#include "base/clock.h"
+#include "mail/gc/gc.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
+
+static struct blob_id put(struct mail_world *w, uint64_t until_us, bool writes_hold)
+{
+	struct mutations rows;
+	struct blob_id id;
+	mutations_init(&rows, &w->op.arena);
+	assert_null(held_content_put(&w->op, w->store, SLICE("queued"), until_us, &rows, &id));
+	if (writes_hold)
+		assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
+	return id;
+}
+
+static struct audit_report collect(struct mail_world *w)
+{
+	struct audit_report report;
+	assert_null(mail_store_tidy(&w->op, w->store, 1, &report));
+	return report;
+}
+
+static void content_is_live_until_its_hold_ends(void **state)
+{
+	struct mail_world w = {0};
+	(void)state;
+	mail_world_open(&w, memory_engine_new(true), NULL, 0);
+	put(&w, 0, true);
+	put(&w, clock_realtime_us() + 3600 * US_PER_S, true);
+	clock_set_skew_us(60 * US_PER_S);
+	struct audit_report report = collect(&w);
+	assert_int_equal(report.live, 2);
+	assert_int_equal(report.left, 0);
+	clock_set_skew_us(7200 * US_PER_S);
+	report = collect(&w);
+	assert_int_equal(report.live, 1);
+	assert_int_equal(report.left, 1);
+	clock_set_skew_us(0);
+	mail_world_close(&w);
+}
+
+static void content_without_its_hold_is_an_orphan(void **state)
+{
+	struct mail_world w = {0};
+	(void)state;
+	mail_world_open(&w, memory_engine_new(true), NULL, 0);
+	put(&w, 0, false);
+	clock_set_skew_us(60 * US_PER_S);
+	assert_int_equal(collect(&w).left, 1);
+	clock_set_skew_us(0);
+	mail_world_close(&w);
+}
+
+static void a_release_removes_the_content_and_can_be_repeated(void **state)
+{
+	struct mail_world w = {0};
+	bool is_held;
+	(void)state;
+	mail_world_open(&w, memory_engine_new(true), NULL, 0);
+	struct blob_id id = put(&w, 0, true);
+	assert_null(held_content_release(&w.op, w.store, id));
+	assert_null(held_content_release(&w.op, w.store, id));
+	assert_null(content_is_held(&w.op, w.engine, id, &is_held));
+	assert_false(is_held);
+	assert_int_equal(collect(&w).blobs, 0);
+	mail_world_close(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(content_is_live_until_its_hold_ends),
+		cmocka_unit_test(content_without_its_hold_is_an_orphan),
+		cmocka_unit_test(a_release_removes_the_content_and_can_be_repeated),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
