@@ -90,7 +90,7 @@ def measure(folder, cluster, events, mails, every):
         one.add_domain("example.org")
         one.add_user(USER)
         for server in (one, other):
-            until(lambda server=server: "connected since" in server.ctl_json("status")["bus"])
+            until(lambda server=server: "connected for" in server.ctl_json("status")["bus"])
         deliver_and_listen(one, other, 10, every)
         begun = time.monotonic()
         publisher = threading.Thread(target=lambda: counted.append(publish_evenly(prefix, events, is_over)))

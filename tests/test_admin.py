@@ -354,7 +354,7 @@ def test_sessions_are_listed_and_ended(server):
     (of_alice,) = server.ctl_json("session", "list", "alice@example.org")["sessions"]
     assert (of_alice["protocol"], of_alice["peer"], of_alice["tls"]) == ("imap", "127.0.0.1", False)
     server.ctl("session", "disconnect", str(of_alice["session"]))
-    assert b"* BYE The administrator" in first.sock.recv(100)
+    assert b"* BYE Disconnected by the administrator" in first.sock.recv(100)
     assert second.noop()[0] == "OK"
     assert server.ctl("session", "disconnect", "999", check=False).returncode == 1
 
@@ -369,7 +369,7 @@ def test_who_may_not_stay_is_disconnected(server, change, text):
     server.ctl("user", change, "bob@example.org", text=text)
     for client in clients:
         client.sock.settimeout(20)
-        assert b"* BYE The administrator" in client.readline() and client.readline() == b""
+        assert b"* BYE Disconnected by the administrator" in client.readline() and client.readline() == b""
     with pytest.raises(smtplib.SMTPServerDisconnected):
         assert sender.noop()[0] == 421
         sender.noop()

@@ -184,7 +184,7 @@ def test_a_backup_that_was_killed_leaves_the_last_whole_one(filed):
     folder = filed.folder / "backups"
     for _ in range(2):
         process = caught(filed, folder)
-        assert "is at work" in filed.ctl("backup", folder, check=False).stderr
+        assert "another process is using" in filed.ctl("backup", folder, check=False).stderr
         process.kill()
         process.communicate()
     whole = filed.ctl_json("backup", "list", folder)["backups"]
@@ -202,7 +202,7 @@ def test_a_backup_whose_server_was_killed_is_none(filed):
     filed.kill()
     process.send_signal(signal.SIGCONT)
     _, said = process.communicate(timeout=30)
-    assert process.returncode == 69 and "no server answers" in said
+    assert process.returncode == 69 and "no response from the server" in said
     filed.start()
     assert filed.ctl_json("checkpoint", "list")["checkpoints"] == []
     assert not list((filed.data / "checkpoints").glob("*"))
@@ -229,7 +229,7 @@ def test_damage_is_found_and_never_restored(filed):
     done = filed.ctl("restore", folder, target, check=False)
     assert done.returncode == 1 and "is damaged in the backup" in done.stderr
     command = [HOLDFASTD, "--config", filed.config, "--data", target]
-    assert "holds no format number" in subprocess.run(command, capture_output=True, text=True, timeout=30).stderr
+    assert "does not contain a format number" in subprocess.run(command, capture_output=True, text=True, timeout=30).stderr
     # Read and written again, it is mended.
     assert backup(filed, folder, "--full")["copied_files"] > 50
     assert filed.ctl("backup", "verify", folder).returncode == 0
@@ -243,7 +243,7 @@ def test_a_message_that_was_damaged_before_is_told(filed):
     done = filed.ctl("--config", filed.config, "restore", folder, filed.folder / "of-told", check=False, as_json=True)
     flip(content, -1)
     assert done.returncode == 1 and json.loads(done.stdout)["content_lost"] == 1
-    assert "not every message is as it was" in done.stderr
+    assert "some messages failed verification" in done.stderr
 
 
 def test_an_account_that_cannot_be_read_is_told_and_the_others_are_checked(tmp_path):
@@ -261,7 +261,7 @@ def test_an_account_that_cannot_be_read_is_told_and_the_others_are_checked(tmp_p
         done = server.ctl("--config", server.config, "restore", tmp_path / "backups", tmp_path / "restored", check=False, as_json=True)
     told = json.loads(done.stdout)
     assert (told["accounts"], told["accounts_failed"], told["messages"]) == (3, 1, 2), told
-    assert done.returncode == 1 and account in done.stderr and "not every message is as it was" in done.stderr
+    assert done.returncode == 1 and account in done.stderr and "some messages failed verification" in done.stderr
 
 
 def test_removed_backups_make_room(filed):

@@ -35,9 +35,9 @@ def test_options_stand_anywhere_and_the_settings_say_where_the_data_is(shared_se
         (["nonsense"], 64, 'holdfastctl: unknown command "nonsense"'),
         (["--nonsense", "status"], 64, 'holdfastctl: unknown option "--nonsense"'),
         (["status", "--data"], 64, "holdfastctl: --data requires a value"),
-        (["status", "--data", "/nonexistent"], 69, "holdfastctl: no server runs here: /nonexistent/control"),
-        (["backup", "DIR/backup", "--data", "/nonexistent"], 69, "holdfastctl: no server runs here"),
-        (["backup", "DIR/none/backup", "--data", "/nonexistent"], 1, "holdfastctl: cannot make "),
+        (["status", "--data", "/nonexistent"], 69, "holdfastctl: no server is running: /nonexistent/control"),
+        (["backup", "DIR/backup", "--data", "/nonexistent"], 69, "holdfastctl: no server is running"),
+        (["backup", "DIR/none/backup", "--data", "/nonexistent"], 1, "holdfastctl: cannot create "),
         (["import", "mbox", "DIR/none", "a@example.org", "--manifest", "DIR/m"], 66, "holdfastctl: cannot read "),
         (["status", "--config", "/nonexistent"], 78, "/nonexistent"),
     ],
@@ -58,7 +58,7 @@ def test_who_may_not_use_the_socket_is_told_so(shared_server):
         text=True,
         timeout=30,
     )
-    assert done.returncode == 69 and "is for root and the server's own user alone" in done.stderr
+    assert done.returncode == 69 and "only root and the server's user may use" in done.stderr
 
 
 @pytest.mark.parametrize(("second", "code"), [("secret", 0), ("sceret", 64)])
@@ -71,7 +71,7 @@ def test_a_password_that_is_typed_is_typed_twice(shared_server, second, code):
             os.write(here, f"{typed}\n".encode())
         said = typing.stderr.read()
         assert typing.wait(30) == code
-    assert (b"two different passwords" in said) == (code != 0)
+    assert (b"passwords do not match" in said) == (code != 0)
     os.close(here)
     os.close(there)
 

@@ -268,17 +268,17 @@ def test_a_server_that_does_not_say_where_a_message_went_has_it_once(server, oth
     theirs.store("3", "FLAGS", r"(\Deleted Strange)")
     shown = run(server, user, old.port, "--clear", "--compare", name=name)
     assert counts(shown, "differences") == (1,)
-    assert shown["findings"] == ["INBOX UID 3: the flags are not the same", "Work/New: messages there that are not here: 1"]
+    assert shown["findings"] == ["INBOX UID 3: the flags differ", "Work/New: remote messages that do not exist locally: 1"]
     for client in (mine, theirs):
         client.logout()
     old.listener.close()
 
 
 @pytest.mark.parametrize("answer, why", [
-    (b"TAG OK done\r\n", "what was not asked"),
-    (b"+ go\r\n* BYE enough\r\n", "ends the session"),
+    (b"TAG OK done\r\n", "unexpected response"),
+    (b"+ go\r\n* BYE enough\r\n", "closed the session"),
     (b"", "is silent"),
-    (b"TAG NO [OVERQUOTA] full\r\n", "says not now: full"),
+    (b"TAG NO [OVERQUOTA] full\r\n", "reported a temporary failure: full"),
     (b"TAG NO [LIMIT] not this one\r\n", None),
 ])
 def test_a_server_that_does_not_take_it(server, user, answer, why):
@@ -290,7 +290,7 @@ def test_a_server_that_does_not_take_it(server, user, answer, why):
     if why:
         assert shown["state"] == "failed" and why in shown["error"], shown
     else:
-        assert counts(shown, "added", "failed") == (0, 1) and shown["findings"] == ["INBOX UID 1: 127.0.0.1 says no: not this one"]
+        assert counts(shown, "added", "failed") == (0, 1) and shown["findings"] == ["INBOX UID 1: 127.0.0.1 rejected the command: not this one"]
     hostile.listener.close()
 
 
@@ -312,7 +312,7 @@ def test_another_holdfast_gets_it_though_this_one_is_killed(server, user, tmp_pa
         there.restart()
         shown = end_of(server, task)
         assert counts(shown, "messages", "failed") == (152, 1) and shown["runs"] == 2, json.dumps(shown)
-        assert re.search(r"INBOX UID \d+: 127.0.0.1 says no", "\n".join(shown["findings"]))
+        assert re.search(r"INBOX UID \d+: 127.0.0.1 rejected the command", "\n".join(shown["findings"]))
         theirs = there.imap(HERS)
         for box in ("INBOX", "Entw&APw-rfe/x.y"):
             assert mails(theirs, box) == of(made, box)

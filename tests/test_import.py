@@ -102,7 +102,7 @@ def test_a_maildir_comes_whole_and_once(importing, user, tmp_path):
     manifest = tmp_path / "manifest"
     told, said, code = run(importing, "maildir", root, user, "--manifest", manifest)
     assert told == {"added": 5, "there_already": 0, "failed": 5} and code == 1
-    for why in ("larger than admin.max_message", "is empty", "is no UTF-8", "...x", "can be no path"):
+    for why in ("larger than admin.max_message", "is empty", "is not valid UTF-8", "...x", "not a valid mailbox path"):
         assert why in said
     crlf = [content.replace(b"\n", b"\r\n") for content in (mail("first"), mail("second"), mail("third", BINARY), mail("long name"))]
     assert mails(importing, user) == [
@@ -130,7 +130,7 @@ def test_a_maildir_comes_whole_and_once(importing, user, tmp_path):
     client.logout()
     told, said, code = verify(importing, manifest, user)
     assert told == {"messages": 5, "differences": 2} and code == 1
-    assert "UID 1 in INBOX: the flags are not the same" in said and "UID 2 in INBOX: there is no such message" in said
+    assert "UID 1 in INBOX: the flags differ" in said and "UID 2 in INBOX: message not found" in said
 
 
 def test_an_import_that_was_killed_is_gone_on_with(importing, user, tmp_path):
@@ -231,8 +231,8 @@ def test_what_is_no_source_is_refused(importing, user, tmp_path):
     manifest = tmp_path / "manifest"
     (tmp_path / "text").write_text("Subject: no mbox\n")
     for arguments, why in (
-        (("mbox", tmp_path / "text", user), "is no mbox"),
-        (("maildir", tmp_path, user), "is no Maildir"),
+        (("mbox", tmp_path / "text", user), "is not an mbox"),
+        (("maildir", tmp_path, user), "is not a Maildir"),
         (("mbox", tmp_path / "nothing", user), "cannot read"),
     ):
         done = importing.ctl("import", *arguments, "--manifest", manifest, check=False)
@@ -241,7 +241,7 @@ def test_what_is_no_source_is_refused(importing, user, tmp_path):
     put(root, "cur/1.a:2,S", mail("x"), 1_000_000_000)
     assert importing.ctl("import", "maildir", root, user, check=False).returncode == 64
     done = importing.ctl("import", "maildir", root, user, "--manifest", tmp_path / "text", check=False)
-    assert done.returncode == 64 and "this is no manifest" in done.stderr
+    assert done.returncode == 64 and "invalid manifest line" in done.stderr
     assert (tmp_path / "text").read_text() == "Subject: no mbox\n"
     _, said, code = run(importing, "maildir", root, "nobody@example.org", "--manifest", manifest)
     assert code == 1 and "nobody" in said
@@ -263,7 +263,7 @@ def test_what_is_exported_is_what_was_imported(importing, user, tmp_path):
     arguments = ("export", "maildir", user, target, "--manifest", tmp_path / "exports")
     done = importing.ctl(*arguments, as_json=True, check=False)
     assert json.loads(done.stdout) == {"written": 4, "there_already": 0, "failed": 1} and done.returncode == 1
-    assert "v1.2: a dot in its name" in done.stderr
+    assert "v1.2: a Maildir folder name cannot contain a dot" in done.stderr
 
     def files(maildir):
         found = [path for path in maildir.rglob("*") if path.is_file()]
@@ -324,7 +324,7 @@ def test_odd_keywords_cost_no_mail(importing, user, tmp_path):
     (root / ".Linked/dovecot-keywords").symlink_to(root / "dovecot-keywords")
     told, said, _ = run(importing, "maildir", root, user, "--manifest", manifest)
     assert told == {"added": 1, "there_already": 0, "failed": 3}
-    assert "gr?n: it can be no keyword" in said and ".Linked: cannot read dovecot-keywords" in said
+    assert "gr?n: not a valid keyword" in said and ".Linked: cannot read dovecot-keywords" in said
     assert mails(importing, user)[0][1] == {"$Forwarded", "Last"}
     assert verify(importing, manifest, user)[0] == {"messages": 1, "differences": 0}
 
@@ -336,6 +336,6 @@ def test_an_export_keeps_the_letters_that_are_given_and_tells_when_none_is_left(
         for count in (1, 26):
             client.append("INBOX", f"({' '.join(f'k{number}' for number in range(count))})", None, mail(count))
     done = importing.ctl("export", "maildir", user, target, as_json=True, check=False)
-    assert json.loads(done.stdout) == {"written": 2, "there_already": 0, "failed": 1} and "UID 2 goes without k25" in done.stderr
+    assert json.loads(done.stdout) == {"written": 2, "there_already": 0, "failed": 1} and "UID 2 is exported without k25" in done.stderr
     assert {path.name.partition(":2,")[2] for path in (target / "cur").iterdir()} == {"c", "bcdefghijklmnopqrstuvwxyz"}
     assert (target / "dovecot-keywords").read_text().startswith("0 Theirs\n1 k1\n2 K0\n3 k2\n")

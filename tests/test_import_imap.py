@@ -93,7 +93,7 @@ def test_a_dovecot_comes_whole_and_once(target, other, user, tmp_path):
     assert counts(run(target, user, port, "--clear"), "added", "there_already", "failed") == (1, 500, 0)
     shown = run(target, user, port, "--clear", "--compare")
     assert counts(shown, "messages", "differences") == (501, gone) and gone >= 3
-    assert any("it was imported and is no longer here" in line for line in shown["findings"])
+    assert any("it was imported but no longer exists locally" in line for line in shown["findings"])
 
     manifest = tmp_path / "manifest"
     manifest.write_text(target.ctl("import", "manifest", user).stdout)
@@ -138,7 +138,7 @@ def test_an_administrator_there_acts_for_the_user(target, other, user):
     assert counts(run(target, user, other.port("imap"), "--clear", "--act-as", "nobody-else@example.net", **admin), "added") == (0,)
     admin["password"] = PASSWORD
     shown = run(target, user, other.port("imap"), "--clear", "--act-as", "hers@example.net", **admin)
-    assert shown["state"] == "failed" and "does not let the user in" in shown["error"]
+    assert shown["state"] == "failed" and "rejected the login" in shown["error"]
 
 
 def test_killed_cut_and_gone_on_with(target, other_holdfast, user):
@@ -179,15 +179,15 @@ def test_what_is_refused(target, other, other_holdfast, user):
     tls, clear = other_holdfast.port("imap_tls"), other_holdfast.port("imap")
     ca = ("--ca", other_holdfast.ca)
     for port, options, password, why in (
-        (tls, ca, "wrong", "does not let the user in"),
+        (tls, ca, "wrong", "rejected the login"),
         (tls, (), SECRET, "is not trusted"),
         (clear, ("--starttls",), SECRET, "is not trusted"),
-        (other.port("imap"), ("--starttls",), PASSWORD, "has no STARTTLS"),
+        (other.port("imap"), ("--starttls",), PASSWORD, "does not offer STARTTLS"),
     ):
         shown = run(target, user, port, *options, password=password)
         assert shown["state"] == "failed" and why in shown["error"] and "added" in shown["counts"], shown
     refused = target.ctl("import", "imap", "a/b", "x", user, text="x\n", check=False)
-    assert refused.returncode and "the host is no name" in refused.stderr
+    assert refused.returncode and "the host is not a valid name" in refused.stderr
     assert target.ctl("task", "submit", "import", user, check=False).returncode
     # Only who administers all domains may have this server connect to others.
     token = target.ctl_json("token", "create", "hers", "admin", "7", "example.org")["token"]
@@ -203,18 +203,18 @@ FACTS = b'* 1 FETCH (UID 1 FLAGS () INTERNALDATE " 1-Jan-2020 00:00:00 +0000" RF
 SOUND = {b"LIST": LISTED, b"EXAMINE": b"* OK [UIDVALIDITY 7] x\r\n", b"SELECT": b"* OK [UIDVALIDITY 7] x\r\n", b"UID SEARCH": b"* SEARCH 1\r\n", b"UID FETCH": FACTS, b"BODY.PEEK": b"* 1 FETCH (UID 1 BODY[] {5}\r\nX: y\n)\r\n"}
 # What it answers instead: bytes without the end of the command, or all of them again and again.
 HOSTILE = {
-    "rubbish": (b"UID FETCH", b"\x00\xff rubbish\r\n", "is no IMAP"),
-    "another command": (b"LIST", b"h99 OK done\r\n", "what was not asked"),
+    "rubbish": (b"UID FETCH", b"\x00\xff rubbish\r\n", "invalid IMAP response"),
+    "another command": (b"LIST", b"h99 OK done\r\n", "unexpected response"),
     "an endless line": (b"LIST", b"* LIST () " + b"x" * 20_000_000, "a line that is too long"),
-    "a huge literal": (b"LIST", b'* LIST () "/" {4000000000}\r\n', "larger than what is taken"),
-    "an end": (b"EXAMINE", b"* BYE go away p'wd\r\n", "ends the session"),
-    "silence": (b"UID SEARCH", b"", "is silent"),
-    "flags without end": (b"UID FETCH", b"* 1 FETCH (" + b"FLAGS()" * 2_000_000 + b")\r\n", "a broken FETCH"),
-    "a broken FETCH": (b"UID FETCH", b"* 1 FETCH (UID 1 FLAGS ((((((\r\n", "a broken FETCH"),
+    "a huge literal": (b"LIST", b'* LIST () "/" {4000000000}\r\n', "exceeds the size limit"),
+    "an end": (b"EXAMINE", b"* BYE go away p'wd\r\n", "closed the session"),
+    "silence": (b"UID SEARCH", b"", "timed out"),
+    "flags without end": (b"UID FETCH", b"* 1 FETCH (" + b"FLAGS()" * 2_000_000 + b")\r\n", "a malformed FETCH"),
+    "a malformed FETCH": (b"UID FETCH", b"* 1 FETCH (UID 1 FLAGS ((((((\r\n", "a malformed FETCH"),
     "no greeting": (None, b"", "cannot reach"),
     "another service": (None, b"SSH-2.0-x\r\n", "cannot reach"),
-    "a server that ends": (None, b"* BYE going down\r\n", "takes nobody in now"),
-    "a server without its users": (b"LOGIN", b"TAG NO [UNAVAILABLE] later\r\n", "takes nobody in now"),
+    "a server that ends": (None, b"* BYE going down\r\n", "temporarily rejecting logins"),
+    "a server without its users": (b"LOGIN", b"TAG NO [UNAVAILABLE] later\r\n", "temporarily rejecting logins"),
 }
 
 
@@ -374,8 +374,8 @@ def test_a_message_that_the_source_refuses_is_told_and_the_others_come(target, u
     shown = run(target, user, source.port, "--clear")
     assert counts(shown, "messages", "added", "failed") == (60, 55, 5) and not source.later
     told = "\n".join(shown["findings"])
-    assert re.findall(r"UID (\d+): 127.0.0.1 says no: its file is lost", told) == ["1", "7", "60"]
-    assert re.findall(r"UID (\d+): 127.0.0.1 says no: no such thing", told) == ["30", "31"]
+    assert re.findall(r"UID (\d+): 127.0.0.1 rejected the command: its file is lost", told) == ["1", "7", "60"]
+    assert re.findall(r"UID (\d+): 127.0.0.1 rejected the command: no such thing", told) == ["30", "31"]
     assert counts(run(target, user, source.port, "--clear", "--compare"), "differences", "failed") == (0, 5)
     source.is_broken = False
     assert counts(run(target, user, source.port, "--clear"), "added", "there_already", "failed") == (5, 55, 0)
@@ -401,7 +401,7 @@ def test_a_mailbox_that_is_always_in_use_is_told_and_the_others_come(target, use
     source = Busy()
     shown = run(target, user, source.port, "--clear")
     assert counts(shown, "mailboxes", "added", "failed") == (1, 60, 1), shown
-    assert "says not now: later" in "\n".join(shown["findings"])
+    assert "reported a temporary failure: later" in "\n".join(shown["findings"])
     source.listener.close()
 
 

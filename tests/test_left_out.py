@@ -42,7 +42,7 @@ def test_content_that_cannot_be_read_is_a_letter_until_it_is_indexed(hidden):
     server, file, away = hidden
     (letter,) = letters(server)
     assert (letter["consumer"], letter["mailbox"], letter["uid"], letter["attempts"]) == ("search", "INBOX", 2, 1)
-    assert "no content" in letter["error"] and letter["operation"] is None
+    assert "not found" in letter["error"] and letter["operation"] is None
     until(lambda: "1 dead letter:" in " ".join(server.ctl_json("health")["findings"]))
     shown = server.ctl_json("dead-letter", "show", letter["id"])
     assert shown["message"] == letter["message"] and shown["changes"] == []

@@ -21,7 +21,7 @@ def test_a_second_server_on_the_same_data_is_refused(server, tmp_path):
     second.log = tmp_path / "second.log"
     second.start(wait=False)
     assert second.process.wait(30) != 0
-    assert "another holdfastd runs on" in second.log_text()
+    assert "another holdfastd is running on" in second.log_text()
     assert server.ctl("ready").returncode == 0
 
 
@@ -132,7 +132,7 @@ def test_a_reload_without_a_certificate_leaves_the_old_one_and_is_a_finding(serv
     server.settings = {"tls.certificate": "", "tls.key": "", "log.level": "debug"}
     assert "reload-failed" in server.reload()
     assert certificate(server) == before
-    assert any("could not be read again" in finding for finding in findings(server))
+    assert any("the last reload failed" in finding for finding in findings(server))
     told = server.ctl("health", check=False).stdout
     assert len(findings(server)) == 2 and all(f"{finding}\n" in told for finding in findings(server))
     server.deliver("Subject: x\r\n\r\n")
@@ -196,7 +196,7 @@ def test_as_root_it_becomes_the_user_it_is_told_or_refuses(tmp_path, user):
             made.start(wait=False)
             if not user:
                 assert made.process.wait(30) == 78
-                assert 'the setting "user" does not say whom to become' in made.log_text()
+                assert 'the setting "user" is not set' in made.log_text()
                 return
             made.wait_until_ready()
             made.stop()

@@ -87,7 +87,7 @@ def then_each_card_has_its_action(browser):
 
 def test_it_signs_in_and_says_that_nothing_is_wrong(browser, watched):
     sign_in(browser, watched)
-    assert text_of(browser, "#verdict") == "Nothing is wrong"
+    assert text_of(browser, "#verdict") == "No problems found"
     assert "mail.example.org" in text_of(browser, "#node")
     picture(browser, "overview")
     then_each_card_has_its_action(browser)
@@ -152,7 +152,7 @@ def test_a_command_is_copied(browser, watched):
     browser.execute_script("Object.defineProperty(navigator, 'clipboard', { value: undefined })")
     tab_to(browser, "copy-nodes")
     press(browser, Keys.ENTER)
-    until(browser, lambda: "It is selected" in text_of(browser, "#said"))
+    until(browser, lambda: "The command is selected" in text_of(browser, "#said"))
     assert browser.execute_script("return String(getSelection())") == "holdfastctl health"
 
 
@@ -170,8 +170,8 @@ def test_a_fault_that_was_planted_is_shown(browser, watched):
         number += 1
         time.sleep(0.1)
     sign_in(browser, watched)
-    assert "want" in text_of(browser, "#verdict") and "search indexes cannot be written" in text_of(browser, "#verdict")
-    assert "look at this" in text_of(browser, ".card.look")
+    assert "need" in text_of(browser, "#verdict") and "search indexes cannot be written" in text_of(browser, "#verdict")
+    assert "needs attention" in text_of(browser, ".card.look")
     picture(browser, "fault")
     index.unlink()
     os.rename(kept, index)
@@ -186,17 +186,17 @@ def test_dead_letters_are_shown_and_redelivered(browser, watched, receiver):
     letters = [letter["id"] for letter in watched.ctl_json("dead-letter", "list")["dead_letters"]]
     sign_in(browser, watched)
     assert "2 dead letters:" in text_of(browser, "#verdict")
-    assert "bob@example.org: the receiver answered 410 (1 attempt)" in text_of(browser, "main")
+    assert "bob@example.org: the receiver responded with 410 (1 attempt)" in text_of(browser, "main")
     picture(browser, "dead-letters")
     browser.find_element(By.ID, f"redeliver-{letters[0]}").send_keys(Keys.ENTER)
-    until(browser, lambda: text_of(browser, "#said") == "It failed once more.")
+    until(browser, lambda: text_of(browser, "#said") == "Redelivery failed.")
     until(browser, lambda: "(2 attempts)" in text_of(browser, "main"))
     browser.find_element(By.ID, f"delete-{letters[0]}").send_keys(Keys.ENTER)
-    until(browser, lambda: text_of(browser, "#said") == "It has been deleted.")
+    until(browser, lambda: text_of(browser, "#said") == "Dead letter deleted.")
     until(browser, lambda: not browser.find_elements(By.ID, f"delete-{letters[0]}"))
     browser.find_element(By.ID, "redeliver-all").send_keys(Keys.ENTER)
     until(browser, lambda: text_of(browser, "#said") == "1 redelivered.")
-    until(browser, lambda: "Nothing was given up on." in text_of(browser, "main"))
+    until(browser, lambda: "There are no failed events." in text_of(browser, "main"))
     assert watched.ctl_json("dead-letter", "list")["dead_letters"] == []
 
 

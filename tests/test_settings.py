@@ -37,14 +37,15 @@ def test_the_sample_that_is_shipped_is_the_one_printed():
 @pytest.mark.parametrize(
     ("text", "complaint"),
     [
-        ("log:\n  levle: info\n", 'FILE:2: there is no setting "log.levle"'),
-        ("logs:\n  level: info\n", 'FILE:1: there is no section "logs"'),
-        ("log:\n  level: loud\n", 'FILE:2: log.level: "loud" is none of debug, info, warning, error'),
-        ("log:\n  level: info\n  level: info\n", 'FILE:3: "log.level" stands here a second time'),
+        ("log:\n  levle: info\n", 'FILE:2: unknown setting "log.levle"'),
+        ("logs:\n  level: info\n", 'FILE:1: unknown section "logs"'),
+        ("content:\n  grace: 1 s\n", "FILE:2: content.grace must be between 2 h and 365 d (got 1 s)"),
+        ("log:\n  level: loud\n", 'FILE:2: log.level: "loud" must be one of debug, info, warning, error'),
+        ("log:\n  level: info\n  level: info\n", 'FILE:3: "log.level" is set twice'),
         ("net:\n  handshake_timeout: soon\n", "FILE:2: net.handshake_timeout: "),
-        ("log: &a\n  level: info\n", "FILE:1: anchors and tags are not understood here"),
+        ("log: &a\n  level: info\n", "FILE:1: YAML anchors and tags are not supported"),
         ("user: root\ntls:\n  certificate: /nonexistent/file.pem\n  key: /nonexistent/key.pem\n", "FILE:3: tls.certificate: "),
-        ("user: root\nadmin:\n  listen_tls: 127.0.0.1:1\n", "FILE:3: admin.listen_tls: needs tls.certificate"),
+        ("user: root\nadmin:\n  listen_tls: 127.0.0.1:1\n", "FILE:3: admin.listen_tls: requires tls.certificate"),
         (
             "user: root\nsmtp:\n  listen: 127.0.0.1:99999\n",
             'FILE:3: smtp.listen: "127.0.0.1:99999" is not address:port with a port up to 65535',
@@ -55,20 +56,20 @@ def test_the_sample_that_is_shipped_is_the_one_printed():
         ("user: root\nimap:\n  listen: 127.0.0.1:imap\n", 'FILE:3: imap.listen: "127.0.0.1:imap" is not address:port'),
         ("user: root\nlmtp:\n  listen: '127.0.0.1:24 127.0.0.1:25'\n", "FILE:3: lmtp.listen: listen on "),
         ("user: root\nadmin:\n  listen: banana\n", 'FILE:3: admin.listen: "banana" is not address:port'),
-        ("user: root\nimap:\n  listen_tls: 127.0.0.1:993\n", "FILE:3: imap.listen_tls: needs tls.certificate and tls.key"),
+        ("user: root\nimap:\n  listen_tls: 127.0.0.1:993\n", "FILE:3: imap.listen_tls: requires tls.certificate and tls.key"),
         (
             "user: root\ntls:\n  self_sign: yes\npop3:\n  listen_tls: 127.0.0.1:995\n",
-            "FILE:5: pop3.listen_tls: needs tls.certificate and tls.key",
+            "FILE:5: pop3.listen_tls: requires tls.certificate and tls.key",
         ),
-        ("user: root\ntls:\n  certificate: /etc/hostname\n", "FILE:3: tls.certificate: needs tls.key"),
-        ("user: root\ntls:\n  key: /etc/hostname\n", "FILE:3: tls.key: needs tls.certificate"),
+        ("user: root\ntls:\n  certificate: /etc/hostname\n", "FILE:3: tls.certificate: requires tls.key"),
+        ("user: root\ntls:\n  key: /etc/hostname\n", "FILE:3: tls.key: requires tls.certificate"),
         (
             "user: root\ntls:\n  certificate: /etc/hostname\n  key: /etc/hostname\n  self_sign: yes\n",
             "FILE:3: tls.certificate: ",
         ),
-        ("user: root\nserver:\n  name: mail example.org\n", "FILE:3: server.name: spaces and control characters"),
-        ('user: root\nserver:\n  name: "mail\\texample.org"\n', "FILE:3: server.name: spaces and control characters"),
-        ('user: root\nserver:\n  name: "mail\\r\\nexample.org"\n', "FILE:3: server.name: spaces and control characters"),
+        ("user: root\nserver:\n  name: mail example.org\n", "FILE:3: server.name: must not contain spaces or control characters"),
+        ('user: root\nserver:\n  name: "mail\\texample.org"\n', "FILE:3: server.name: must not contain spaces or control characters"),
+        ('user: root\nserver:\n  name: "mail\\r\\nexample.org"\n', "FILE:3: server.name: must not contain spaces or control characters"),
         ("user: no-such-user\n", "FILE:1: user: "),
         (
             "user: root\ncassandra:\n  user: mail\n  password_file: /nonexistent/file\n",
@@ -76,7 +77,7 @@ def test_the_sample_that_is_shipped_is_the_one_printed():
         ),
         (
             "user: root\nengine:\n  kind: cassandra\nconsistency:\n  data_centre: dc1\ncontent:\n  store: file\n",
-            "FILE:7: content.store: files of one machine cannot be read by other nodes",
+            "FILE:7: content.store: file cannot be shared between nodes",
         ),
     ],
 )
@@ -105,7 +106,7 @@ def test_a_check_that_finds_nothing_says_so(tmp_path):
     file = tmp_path / "holdfast.conf"
     file.write_text("user: root\n")
     done = subprocess.run([HOLDFASTD, "--config", file, "--check"], capture_output=True, text=True, timeout=30)
-    assert (done.returncode, done.stdout, done.stderr) == (0, f"{file} is fine\n", "")
+    assert (done.returncode, done.stdout, done.stderr) == (0, f"{file} is valid\n", "")
 
 
 def test_a_fault_is_all_that_a_check_says(tmp_path):
@@ -118,8 +119,8 @@ def test_a_fault_is_all_that_a_check_says(tmp_path):
 @pytest.mark.parametrize(
     ("text", "warning"),
     [
-        ("imap:\n  listen: 0.0.0.0:143\n", "imap.listen is open to other machines, and without tls.certificate nobody"),
-        ("admin:\n  listen: '[::]:80'\n", "admin.listen is open to other machines: tokens"),
+        ("imap:\n  listen: 0.0.0.0:143\n", "imap.listen is reachable from other machines, but without tls.certificate no user"),
+        ("admin:\n  listen: '[::]:80'\n", "admin.listen is reachable from other machines, so tokens"),
         ("imap:\n  listen: 127.0.0.1:143, [::1]:143\n", ""),
     ],
 )

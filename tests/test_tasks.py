@@ -115,7 +115,7 @@ def test_what_was_half_made_anew_does_not_stay(tended):
 
 
 def test_what_cannot_be_done_is_refused(tended):
-    assert "no task" in tended.ctl("task", "submit", "dance", check=False).stderr
+    assert "unknown task kind" in tended.ctl("task", "submit", "dance", check=False).stderr
     assert tended.ctl("task", "submit", "audit", USERS[0], check=False).returncode == 1
     assert "no user" in tended.ctl("task", "submit", "solve", "nobody@example.org", check=False).stderr
     assert "whole accounts" in tended.ctl("task", "submit", "solve", f"{USERS[0]}/INBOX", check=False).stderr

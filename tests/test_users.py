@@ -130,7 +130,7 @@ def test_a_line_that_cannot_be_is_told_with_its_number_and_the_others_go_on(move
     assert counts == {"added": 2, "there_already": 0, "failed": 11} and code == 1
     told = {int(line.split()[2].rstrip(":")): line for line in said}
     assert sorted(told) == [2, 3, 4, 5, 6, 8, 9, 10, 11, 12]
-    assert "CRAM-MD5" in told[3] and "too much time" in told[4] and "--domain names none" in told[5]
+    assert "CRAM-MD5" in told[3] and "too much time" in told[4] and "has no domain; use --domain" in told[5]
     assert "missing.example" in told[6] and "--domains" in told[6] and "alias" in told[10]
     assert may_sign_in(moved, "last@faults.example", "good")
 

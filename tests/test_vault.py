@@ -47,7 +47,7 @@ def test_what_was_expunged_is_listed_and_found(server):
     assert listed(server, "--mailbox", "Trash") == listed(server, "--since", "2100-01-01") == listed(server, "--until", "2026-01-01") == []
     assert ids(listed(server, "--limit", "1")) == [two["id"]]
     shown = server.ctl("vault", "list", ALICE, "--limit", "1")
-    assert two["id"] in shown.stdout and one["id"] not in shown.stdout and "there are more" in shown.stderr
+    assert two["id"] in shown.stdout and one["id"] not in shown.stdout and "more messages match" in shown.stderr
     server.restart()
     assert ids(listed(server)) == [two["id"], one["id"]]
 

@@ -20,10 +20,10 @@ static const struct {
 	[ACCESS_SET_KEYWORDS] = {.all_of = RIGHT_WRITE, .needs_read_write = true},
 	[ACCESS_EXPUNGE] = {.all_of = RIGHT_EXPUNGE,
 		.needs_read_write = true,
-		.refusal = "You may not expunge here"},
+		.refusal = "Permission to expunge is required"},
 	[ACCESS_REMOVE] = {.all_of = RIGHTS_TO_REMOVE,
 		.needs_read_write = true,
-		.refusal = "You may not remove messages here"},
+		.refusal = "Permission to delete messages is required"},
 	[ACCESS_DELETE] = {.all_of = RIGHT_DELETE},
 	[ACCESS_RENAME] = {.all_of = RIGHT_DELETE},
 	[ACCESS_ADMINISTER] = {.all_of = RIGHT_ADMIN},
@@ -41,14 +41,14 @@ static bool has_rights(const struct access_mailbox *mailbox, enum access_action 
 static const char *refusal(const struct access_mailbox *mailbox, enum access_action action)
 {
 	if (rules[action].needs_read_write && mailbox->is_read_only)
-		return "The mailbox is open for reading only";
+		return "The mailbox is read-only";
 	if (!has_rights(mailbox, action))
 		return rules[action].refusal ? rules[action].refusal
-					     : "You may not do that with this mailbox";
+					     : "Permission denied for this mailbox";
 	/* Renaming INBOX moves its messages out of it. */
 	if (action == ACCESS_RENAME && mailbox->is_inbox &&
 		!(has_rights(mailbox, ACCESS_READ) && has_rights(mailbox, ACCESS_REMOVE)))
-		return "You may not take messages from here";
+		return "Permission to remove messages is required";
 	return NULL;
 }
 

@@ -9,8 +9,9 @@ static struct error *check_parent(struct op *op, struct principal who, struct ac
 	TRY(acl_rights(op, parent->acl, who.account, &rights));
 	if (rights & RIGHT_CREATE)
 		return NULL;
-	return rights & RIGHT_LOOKUP ? op_fail(op, ERR_DENIED, "You may not make mailboxes there")
-				     : access_no_mailbox(op, name.shown);
+	return rights & RIGHT_LOOKUP
+		       ? op_fail(op, ERR_DENIED, "Permission to create mailboxes there is required")
+		       : access_no_mailbox(op, name.shown);
 }
 
 /* Only the nearest existing parent counts, visible or not (RFC 4314 4). */
@@ -39,7 +40,8 @@ struct error *access_create(struct op *op, struct principal who, struct access_n
 	TRY(check_create(op, who, name));
 	*ret_use_is_denied = special_use && !principal_owns(who, name.owner);
 	if (*ret_use_is_denied)
-		return op_fail(op, ERR_DENIED, "Special uses are for one's own mailboxes");
+		return op_fail(
+			op, ERR_DENIED, "Special-use attributes apply only to your own mailboxes");
 	return mailbox_create(op, who.store, name.owner, name.path, special_use, ret_id);
 }
 
@@ -56,7 +58,7 @@ struct error *access_rename(struct op *op, struct principal who,
 	TRY(access_check(op, mailbox, ACCESS_RENAME));
 	TRY(check_create(op, who, to));
 	if (!ID_EQUAL(mailbox->owner, to.owner))
-		return op_fail(op, ERR_INVALID, "A mailbox stays with its account");
+		return op_fail(op, ERR_INVALID, "A mailbox cannot be moved to another account");
 	return mailbox_rename(op, who.store, to.owner, path, &mailbox->id, to.path);
 }
 

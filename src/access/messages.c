@@ -25,7 +25,7 @@ struct error *access_check_append(struct op *op, const struct access_append *app
 		return NULL;
 	TRY(access_check(op, append->replaced_in, ACCESS_REMOVE));
 	if (!ID_EQUAL(append->target->mailbox.owner, append->replaced_in->owner))
-		return op_fail(op, ERR_INVALID, "A message is replaced within one account only");
+		return op_fail(op, ERR_INVALID, "REPLACE cannot cross accounts");
 	return NULL;
 }
 
@@ -70,7 +70,8 @@ static struct error *keep_permitted(
 	bool may_some = change->mode == FLAGS_REPLACE && !wants_some
 				? permitted != 0
 				: change->flags || change->keyword_count || !wants_some;
-	return may_some ? NULL : op_fail(op, ERR_DENIED, "You may not set these flags here");
+	return may_some ? NULL
+			: op_fail(op, ERR_DENIED, "Permission to set these flags is required");
 }
 
 struct error *access_change_flags(struct op *op, struct principal who,

@@ -54,17 +54,18 @@ struct error *access_change_metadata(struct op *op, struct principal who,
 	for (size_t i = 0; i < change->count; i++)
 		shared += is_shared(change->entries[i].name);
 	if (!mailbox && shared)
-		return op_fail(op, ERR_DENIED, "Only an administrator sets what the server shares");
+		return op_fail(op, ERR_DENIED,
+			"Shared server entries are set in the server's configuration");
 	if (mailbox)
 		TRY(access_check(op, mailbox, ACCESS_METADATA));
 	bool is_own = !mailbox || principal_owns(who, mailbox->owner);
 	if (!is_own && (change->sets_special_use || (shared && !(mailbox->rights & RIGHT_WRITE))))
-		return op_fail(op, ERR_DENIED, "You may not do that with this mailbox");
+		return op_fail(op, ERR_DENIED, "Permission denied for this mailbox");
 	/* One change is one commit, so it stays in one account. */
 	if (!is_own && shared && shared != change->count)
 		return op_fail(op, ERR_INVALID,
-			"Of another's mailbox, private and shared entries are set one after the "
-			"other");
+			"In another user's mailbox, set private and shared entries in separate "
+			"commands");
 	change->mailbox = mailbox ? mailbox->id : (struct mailbox_id){0};
 	change->is_elsewhere = !is_own && !shared;
 	return mailbox_change_metadata(

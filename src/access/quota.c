@@ -16,7 +16,7 @@ static struct error *find_root(struct op *op, struct principal who, struct slice
 	bool is_known = !err && (*ret_may || principal_owns(who, ret_user->account));
 	if (is_known || (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID))
 		return err;
-	return op_fail(op, ERR_NOT_FOUND, "There is no such quota root");
+	return op_fail(op, ERR_NOT_FOUND, "Unknown quota root");
 }
 
 struct error *access_find_quota_root(struct op *op, struct principal who, struct slice address,
@@ -53,7 +53,7 @@ struct error *access_set_quota(struct op *op, struct principal who, struct slice
 	bool may_set = false;
 	struct error *err = find_root(op, who, address, &user, &may_set);
 	if (!may_set && (!err || err->kind == ERR_NOT_FOUND))
-		return op_fail(op, ERR_DENIED, "You may not set this quota");
+		return op_fail(op, ERR_DENIED, "Permission to set this quota is required");
 	TRY(err);
 	*ret_root = (struct access_quota_root){.account = user.account, .address = user.address};
 	return user_set_quota(op, who.accounts, user.address, limits);

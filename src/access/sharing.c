@@ -56,7 +56,7 @@ static struct error *find_former(struct op *op, const struct mailbox_status *sta
 			entry->name = list.entries[i].name;
 			return NULL;
 		}
-	return op_fail(op, ERR_INVALID, "There is no such user");
+	return op_fail(op, ERR_INVALID, "Unknown user");
 }
 
 static struct error *resolve(struct op *op, struct principal who, struct account_id owner,
@@ -70,16 +70,15 @@ static struct error *resolve(struct op *op, struct principal who, struct account
 		ret_entry->name = anyone;
 		if (!is_removal && !grantee.is_negative)
 			TRY(may_name_anyone(op, who, owner, &may));
-		return may ? NULL
-			   : op_fail(op, ERR_DENIED, "Nothing is shared with everybody here");
+		return may ? NULL : op_fail(op, ERR_DENIED, "Sharing with \"anyone\" is disabled");
 	}
 	struct error *err = access_find_user(op, who, grantee.name, &user);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return is_removal ? find_former(op, status, grantee.name, ret_entry)
-				  : op_fail(op, ERR_INVALID, "There is no such user");
+				  : op_fail(op, ERR_INVALID, "Unknown user");
 	TRY(err);
 	if (ID_EQUAL(user.account, owner))
-		return op_fail(op, ERR_DENIED, "The owner has all rights, always");
+		return op_fail(op, ERR_DENIED, "The owner's rights cannot be changed");
 	ret_entry->account = user.account;
 	ret_entry->name = user.address;
 	return NULL;
@@ -128,7 +127,7 @@ struct error *access_grantable(struct op *op, struct principal who,
 			       : may_name_anyone(op, who, mailbox->owner, ret_is_possible);
 	struct error *err = access_find_user(op, who, grantee.name, &user);
 	if (err && err->kind == ERR_NOT_FOUND)
-		return op_fail(op, ERR_INVALID, "There is no such user");
+		return op_fail(op, ERR_INVALID, "Unknown user");
 	TRY(err);
 	*ret_is_possible = !ID_EQUAL(user.account, mailbox->owner);
 	if (!*ret_is_possible && !grantee.is_negative)

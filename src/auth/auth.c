@@ -196,7 +196,7 @@ struct error *sasl_begin(struct op *op, const struct sasl_terms *terms, struct s
 	pthread_once(&once, start_library);
 	const struct mechanism *mechanism = mechanism_find(terms, name);
 	if (!mechanism)
-		return op_fail(op, ERR_INVALID, "this mechanism is not offered here");
+		return op_fail(op, ERR_INVALID, "unsupported authentication mechanism");
 	struct sasl_exchange *exchange = HEAP_NEW(struct sasl_exchange);
 	*exchange = (struct sasl_exchange){.terms = *terms, .mechanism = mechanism};
 	assert(terms->channel_binding.len <= sizeof(exchange->binding));

@@ -17,7 +17,7 @@
 #define PASSES_OVER_MEMORY_MOST 4
 #define LANES_MOST 16
 
-static const char too_costly[] = "a check of it would take too much time or memory";
+static const char too_costly[] = "verifying it would take too much time or memory";
 
 /* What stands behind "{SCHEME}". `fault`: what is wrong with it, NULL when it can be checked. */
 struct scheme {
@@ -58,7 +58,7 @@ static bool is_salt(struct slice text, size_t most)
 	return text.len <= most;
 }
 
-static const char malformed[] = "it is not whole, or no hash of that scheme";
+static const char malformed[] = "it is truncated or does not match its scheme";
 
 static const char *md5_fault(struct slice settings)
 {
@@ -159,8 +159,7 @@ static const char *crypt_fault(struct op *op, const struct scheme *scheme, struc
 			return malformed;
 		return method->fault(slice_range(settings, 0, end));
 	}
-	return "it is none of the hashes of crypt(3) that are taken: $1$, $2a$, $2b$, $2y$, $5$, "
-	       "$6$, $7$, $y$";
+	return "unsupported crypt(3) scheme; supported: $1$, $2a$, $2b$, $2y$, $5$, $6$, $7$, $y$";
 }
 
 /* SHA-crypt hashes the password anew in each round, and whoever signs in chooses its length. */
@@ -440,8 +439,7 @@ struct error *foreign_hash_take(
 	if (*ret_is_password)
 		return NULL;
 	if (!find_scheme(name, &scheme))
-		return op_fail(op, ERR_INVALID,
-			"password hashes of the scheme " SLICE_FMT " cannot be used",
+		return op_fail(op, ERR_INVALID, "unsupported password hash scheme " SLICE_FMT,
 			SLICE_ARG(name));
 	const char *fault =
 		slice_starts_with(text, scheme.start) ? scheme.fault(op, &scheme, text) : malformed;

@@ -83,12 +83,12 @@ struct error *passwd_line_parse(
 	line.user = fields[0];
 	line.hash = fields[1];
 	if (!line.user.len || !line.hash.len)
-		return op_fail(op, ERR_INVALID, "there is no %s",
-			line.user.len ? "password hash" : "user");
+		return op_fail(
+			op, ERR_INVALID, "missing %s", line.user.len ? "password hash" : "user");
 	while (slice_split(&text, ' ', &extra))
 		if (!take_extra(extra, &line))
-			return op_fail(op, ERR_INVALID,
-				"the quota \"" SLICE_FMT "\" cannot be read", SLICE_ARG(extra));
+			return op_fail(op, ERR_INVALID, "invalid quota \"" SLICE_FMT "\"",
+				SLICE_ARG(extra));
 	*ret_line = line;
 	return NULL;
 }

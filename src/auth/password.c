@@ -28,15 +28,15 @@ static struct password_config {
 /* clang-format off */
 const struct setting password_settings[] = {
 	{"password.memory", SETTING_BYTES, &config.memory_bytes, "19 MiB", 8192, 4294967296, NULL, true,
-		"Memory that hashing a new password takes (argon2id)."},
+		"Memory used to hash a new password (argon2id)."},
 	{"password.rounds", SETTING_NUMBER, &config.rounds, "2", 1, 1000, NULL, true,
-		"Passes over that memory."},
+		"Number of argon2id passes."},
 	{"password.scram", SETTING_BOOL, &config.scram, "yes", 0, 0, NULL, true,
-		"Keep the keys for SCRAM-SHA-256 beside the hash of a new password."},
+		"Store SCRAM-SHA-256 keys with the hash of each new password."},
 	{"password.scram_iterations", SETTING_NUMBER, &config.scram_iterations, "10000", 4096, 10000000, NULL, true,
-		"Iterations of a new password's SCRAM keys; clients compute them at each sign-in."},
+		"Iteration count for new SCRAM keys. Clients repeat this work at every login."},
 	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, "yes", 0, 0, NULL, true,
-		"Offer SCRAM-SHA-256. Whose password hash came from another server must sign in once without it: say no until most have."},
+		"Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have."},
 };
 const size_t password_setting_count = ARRAY_SIZE(password_settings);
 /* clang-format on */
@@ -134,8 +134,8 @@ struct error *password_make(
 {
 	char *prepared;
 	if (!prepare(op, password, &prepared))
-		return op_fail(op, ERR_INVALID, "a password has 1 to %d bytes of printable UTF-8",
-			PASSWORD_LENGTH_MAX);
+		return op_fail(op, ERR_INVALID,
+			"a password must be 1 to %d bytes of printable UTF-8", PASSWORD_LENGTH_MAX);
 	struct password_record record = {0};
 	struct error *err = hash(op, prepared, &record.password);
 	if (!err && with_scram)

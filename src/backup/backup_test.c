@@ -179,7 +179,7 @@ static void damage_is_found_and_never_restored(void **state)
 	const char *target = scratch_path(&w->op.arena);
 	assert_int_equal(restore(w, NULL, target)->kind, ERR_CORRUPT);
 	/* Nobody takes what is there for a data directory. */
-	then_file_holds(in(w, target, "FORMAT"), "a restore has not come to its end here\n");
+	then_file_holds(in(w, target, "FORMAT"), "a restore into this directory did not finish\n");
 	assert_int_equal(unlink(object_of(w, "one")), 0);
 	then_faults_are(w, 1, 1);
 	assert_int_equal(restore(w, NULL, scratch_path(&w->op.arena))->kind, ERR_CORRUPT);

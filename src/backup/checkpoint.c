@@ -121,7 +121,7 @@ static void drop_expired(struct checkpoints *points)
 
 static struct error *fail_unknown(struct op *op)
 {
-	return op_fail(op, ERR_NOT_FOUND, "there is no such checkpoint any more");
+	return op_fail(op, ERR_NOT_FOUND, "the checkpoint does not exist or has expired");
 }
 
 static void renew(struct held *held)
@@ -147,7 +147,8 @@ static struct error *reserve(struct op *op, struct checkpoints *points, struct u
 {
 	AUTO_LOCK(&points->lock);
 	if (points->count == CHECKPOINTS_MOST)
-		return op_fail(op, ERR_EXISTS, "%d checkpoints are held already", CHECKPOINTS_MOST);
+		return op_fail(op, ERR_EXISTS,
+			"the limit of %d checkpoints is reached; drop one first", CHECKPOINTS_MOST);
 	*ret_id = uuid_v7();
 	points->held[points->count++] = (struct held){.point = {.id = *ret_id}};
 	uint64_t until_ns = clock_monotonic_ns() + REMOVAL_NS;
@@ -157,7 +158,7 @@ static struct error *reserve(struct op *op, struct checkpoints *points, struct u
 		return NULL;
 	forget(points, *ret_id);
 	return op_fail(op, ERR_UNAVAILABLE,
-		"content is being removed, and its store does not answer: try again later");
+		"content is being removed and its store does not respond; try again later");
 }
 
 /* The ledger first: what it knows of must not be younger than the rows. */

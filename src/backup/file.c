@@ -25,7 +25,7 @@ struct error *file_make_folder(struct op *op, const char *path)
 		return NULL;
 	if (errno == ENOENT)
 		return op_fail(op, ERR_UNAVAILABLE,
-			"cannot make %s: the folder that it is to be in is not there", path);
+			"cannot create %s: its parent directory does not exist", path);
 	return file_fail(op, "make", path);
 }
 
@@ -135,7 +135,7 @@ static struct error *open_both(struct op *op, struct copying *c)
 {
 	c->in = open(c->from, O_RDONLY | O_CLOEXEC);
 	if (c->in < 0 && errno == ENOENT)
-		return op_fail(op, ERR_NOT_FOUND, "there is no %s", c->from);
+		return op_fail(op, ERR_NOT_FOUND, "missing %s", c->from);
 	if (c->in < 0)
 		return file_fail(op, "read", c->from);
 	if (!c->to)
@@ -221,7 +221,7 @@ static struct error *visit_folder(
 {
 	const char *path = arena_printf(&op->arena, "%s/%s", walk->root, below);
 	if (depth > DEPTH_MOST)
-		return op_fail(op, ERR_INVALID, "%s is too deep", path);
+		return op_fail(op, ERR_INVALID, "%s is nested too deeply", path);
 	DIR *folder = opendir(path);
 	if (!folder)
 		return file_fail(op, "list", path);

@@ -41,8 +41,7 @@ static struct error *make_mark(struct op *op, const struct backup_folder *folder
 	TRY(file_is_empty_folder(op, folder->path, &is_empty));
 	if (!is_empty)
 		return op_fail(op, ERR_INVALID,
-			"%s holds something else: name a folder that is empty or is not there",
-			folder->path);
+			"%s contains other files; use an empty or new directory", folder->path);
 	TRY(file_make_folder(op, folder->path));
 	const char *path = below(&op->arena, folder, MARK);
 	int mark = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -63,13 +62,13 @@ static struct error *open_mark(struct op *op, struct backup_folder *folder, enum
 		folder->lock = open(path, O_RDONLY | O_CLOEXEC);
 	}
 	if (folder->lock < 0 && errno == ENOENT)
-		return op_fail(op, ERR_INVALID, "%s is no folder of backups", folder->path);
+		return op_fail(op, ERR_INVALID, "%s is not a backup directory", folder->path);
 	if (folder->lock < 0)
 		return file_fail(op, "read", path);
 	if (flock(folder->lock, (use == BACKUP_WRITES ? LOCK_EX : LOCK_SH) | LOCK_NB) == 0)
 		return NULL;
 	if (errno == EWOULDBLOCK)
-		return op_fail(op, ERR_EXISTS, "another process is at work in %s", folder->path);
+		return op_fail(op, ERR_EXISTS, "another process is using %s", folder->path);
 	return file_fail(op, "lock", path);
 }
 
@@ -145,11 +144,11 @@ struct error *backup_folder_manifest(struct op *op, const struct backup_folder *
 	size_t at = 0;
 	TRY(backup_folder_list(op, folder, &ids, &count));
 	if (!count)
-		return op_fail(op, ERR_NOT_FOUND, "%s holds no backup", folder->path);
+		return op_fail(op, ERR_NOT_FOUND, "%s contains no backup", folder->path);
 	while (id && at < count && strcmp(ids[at], id) != 0)
 		at++;
 	if (at == count)
-		return op_fail(op, ERR_NOT_FOUND, "%s holds no backup %s", folder->path, id);
+		return op_fail(op, ERR_NOT_FOUND, "%s contains no backup %s", folder->path, id);
 	id = id ? id : ids[count - 1];
 	struct error *err = manifest_read(
 		op, backup_folder_manifest_path(&op->arena, folder, id), ret_manifest);

@@ -111,7 +111,7 @@ struct error *manifest_write(struct op *op, const struct backup_manifest *manife
 
 static struct error *fail_damaged(struct op *op, const char *how)
 {
-	return op_fail(op, ERR_CORRUPT, "the list of its files is damaged: %s", how);
+	return op_fail(op, ERR_CORRUPT, "its file list is damaged: %s", how);
 }
 
 static bool read_number(const json_t *object, const char *name, uint64_t *ret_number)
@@ -230,7 +230,7 @@ struct error *manifest_parse(struct op *op, struct slice text, struct backup_man
 			return fail_damaged(op, arena_printf(&op->arena, "line %zu", number));
 	}
 	if (!r.has_end)
-		return fail_damaged(op, "it has no end");
+		return fail_damaged(op, "it is truncated");
 	*ret_manifest = r.manifest;
 	return NULL;
 }
@@ -240,7 +240,7 @@ struct error *manifest_read(struct op *op, const char *path, struct backup_manif
 	struct buf text = buf_in(&op->arena);
 	FILE *file = fopen(path, "re");
 	if (!file && errno == ENOENT)
-		return op_fail(op, ERR_NOT_FOUND, "there is no %s", path);
+		return op_fail(op, ERR_NOT_FOUND, "missing %s", path);
 	if (!file)
 		return file_fail(op, "read", path);
 	for (size_t got = 1; got;) {

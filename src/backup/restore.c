@@ -17,14 +17,14 @@ static struct error *must_be_empty(struct op *op, const char *path)
 	TRY(file_is_empty_folder(op, path, &is_empty));
 	if (is_empty)
 		return file_make_folder(op, path);
-	return op_fail(
-		op, ERR_EXISTS, "%s is not empty: a restore wants a directory of its own", path);
+	return op_fail(op, ERR_EXISTS,
+		"%s is not empty; restore requires an empty or new directory", path);
 }
 
 /* Holds no number, so that nobody takes the directory for whole. */
 static struct error *bar(struct op *op, const struct restoring *r)
 {
-	static const char text[] = "a restore has not come to its end here\n";
+	static const char text[] = "a restore into this directory did not finish\n";
 	const char *path = arena_printf(&op->arena, "%s/%s", r->target, r->last);
 	int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (file < 0)

@@ -71,7 +71,7 @@ static struct error *copy_file(
 	const char *temporary = backup_folder_temporary(&op->arena, t->folder);
 	TRY(file_digest(op, from, temporary, t->watch, &size, hex));
 	if (size != found->size)
-		return op_fail(op, ERR_UNAVAILABLE, "%s has changed while it was read", from);
+		return op_fail(op, ERR_UNAVAILABLE, "%s changed while it was being read", from);
 	file->sha256 = arena_dup(&t->own.arena, slice_of(hex, SHA256_HEX_SIZE));
 	return keep_object(op, t, temporary, file);
 }

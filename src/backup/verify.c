@@ -128,7 +128,7 @@ static struct error *remove_and_sweep(struct op *op, struct sweeping *s, const c
 	const char *list = backup_folder_manifest_path(&op->arena, s->folder, id);
 	TRY(need_files(op, s, id));
 	if (unlink(list) != 0)
-		return errno == ENOENT ? op_fail(op, ERR_NOT_FOUND, "%s holds no backup %s",
+		return errno == ENOENT ? op_fail(op, ERR_NOT_FOUND, "%s contains no backup %s",
 						 s->folder->path, id)
 				       : file_fail(op, "remove", list);
 	TRY(file_sync(op, arena_printf(&op->arena, "%s/backups", s->folder->path)));
@@ -141,7 +141,7 @@ struct error *backup_remove(
 {
 	struct sweeping s = {.folder = folder};
 	if (strchr(id, '/'))
-		return op_fail(op, ERR_NOT_FOUND, "%s holds no backup %s", folder->path, id);
+		return op_fail(op, ERR_NOT_FOUND, "%s contains no backup %s", folder->path, id);
 	hash_map_init(&s.needed);
 	struct error *err = remove_and_sweep(op, &s, id);
 	hash_map_done(&s.needed);

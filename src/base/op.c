@@ -70,7 +70,7 @@ struct error *op_wait(struct op *op)
 	if (!op->may_not_wait)
 		return NULL;
 	op->has_to_wait = true;
-	return op_fail(op, ERR_UNAVAILABLE, "this is no place to wait");
+	return op_fail(op, ERR_UNAVAILABLE, "this thread must not block");
 }
 
 void op_give_errand(struct op *op, struct op_errand *errand)

@@ -19,5 +19,6 @@ struct error *secret_file_read(struct op *op, const char *path, const char **ret
 		*ret_secret = arena_cstr(&op->arena, slice_of(line, length));
 	explicit_bzero(line, sizeof(line));
 	return *ret_secret ? NULL
-			   : op_fail(op, ERR_INVALID, "the first line of %s is no secret", path);
+			   : op_fail(op, ERR_INVALID,
+				     "the first line of %s is empty or not a valid secret", path);
 }

@@ -1,5 +1,7 @@
 #include "base/setting.h"
 
+#include <stdio.h>
+
 struct unit {
 	struct slice name;
 	uint64_t factor;
@@ -37,6 +39,31 @@ static bool parse_with_unit(
 	return false;
 }
 
+static struct unit largest_exact_unit(uint64_t value, const struct unit *units, size_t count)
+{
+	struct unit best = {SLICE(""), 1};
+	for (size_t i = 0; i < count; i++) {
+		bool fits = units[i].factor == 1 || (value && value % units[i].factor == 0);
+		if (fits && units[i].factor >= best.factor)
+			best = units[i];
+	}
+	return best;
+}
+
+struct setting_text setting_format(const struct setting *setting, uint64_t value)
+{
+	struct setting_text text;
+	struct unit unit = {SLICE(""), 1};
+	if (setting->type == SETTING_BYTES)
+		unit = largest_exact_unit(value, byte_units, ARRAY_SIZE(byte_units));
+	else if (setting->type == SETTING_DURATION)
+		unit = largest_exact_unit(value, duration_units, ARRAY_SIZE(duration_units));
+	snprintf(text.chars, sizeof(text.chars), "%llu%s" SLICE_FMT,
+		(unsigned long long)(value / unit.factor), unit.name.len ? " " : "",
+		SLICE_ARG(unit.name));
+	return text;
+}
+
 static bool parse_number(const struct setting *setting, struct slice text, uint64_t *ret_value)
 {
 	if (setting->type == SETTING_BYTES)
@@ -56,7 +83,7 @@ static const char *expected(const struct setting *setting)
 	case SETTING_DURATION:
 		return "a duration such as 250 ms, 30 s, 5 min, 7 d";
 	case SETTING_NUMBER:
-		return "a whole number";
+		return "an integer";
 	case SETTING_TEXT:
 	case SETTING_CHOICE:
 		break;
@@ -71,10 +98,9 @@ static struct error *store_number(struct op *op, const struct setting *setting, 
 		return op_fail(op, ERR_INVALID, "%s: \"" SLICE_FMT "\" is not %s", setting->name,
 			SLICE_ARG(value), expected(setting));
 	if (number < setting->min || number > setting->max)
-		return op_fail(op, ERR_INVALID, "%s: " SLICE_FMT " is outside %llu to %llu%s",
-			setting->name, SLICE_ARG(value), (unsigned long long)setting->min,
-			(unsigned long long)setting->max,
-			setting->type == SETTING_DURATION ? " ms" : "");
+		return op_fail(op, ERR_INVALID, "%s must be between %s and %s (got " SLICE_FMT ")",
+			setting->name, setting_format(setting, setting->min).chars,
+			setting_format(setting, setting->max).chars, SLICE_ARG(value));
 	*(uint64_t *)setting->target = number;
 	return NULL;
 }
@@ -89,7 +115,7 @@ static struct error *store_choice(struct op *op, const struct setting *setting, 
 		}
 		all = arena_printf(&op->arena, "%s%s%s", all, i ? ", " : "", setting->choices[i]);
 	}
-	return op_fail(op, ERR_INVALID, "%s: \"" SLICE_FMT "\" is none of %s", setting->name,
+	return op_fail(op, ERR_INVALID, "%s: \"" SLICE_FMT "\" must be one of %s", setting->name,
 		SLICE_ARG(value), all);
 }
 
@@ -114,7 +140,7 @@ struct error *setting_store(struct op *op, const struct setting *setting, struct
 	switch (setting->type) {
 	case SETTING_BOOL:
 		if (!slice_equal(value, SLICE("yes")) && !slice_equal(value, SLICE("no")))
-			return op_fail(op, ERR_INVALID, "%s: \"" SLICE_FMT "\" is not yes or no",
+			return op_fail(op, ERR_INVALID, "%s: \"" SLICE_FMT "\" must be yes or no",
 				setting->name, SLICE_ARG(value));
 		*(bool *)setting->target = slice_equal(value, SLICE("yes"));
 		return NULL;

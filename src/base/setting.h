@@ -26,6 +26,13 @@ struct setting {
 	const char *help;           /* one sentence */
 };
 
+struct setting_text {
+	char chars[32];
+};
+
+/* A number, size or duration as it would be written in the file, in the largest exact unit. */
+struct setting_text setting_format(const struct setting *setting, uint64_t value);
+
 /* Parses one value by the row's rules and stores it. Strings are kept on the heap for the life of
  * the process. ERR_INVALID names the setting and what was expected. */
 MUST_CHECK struct error *setting_store(

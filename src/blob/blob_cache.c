@@ -5,9 +5,9 @@
 #include "base/byte_cache.h"
 #include "base/metric.h"
 
-METRIC_COUNTER(cache_hits, "content_cache_hits_total", "Reads of content that the cache answered");
-METRIC_COUNTER(cache_misses, "content_cache_misses_total", "Reads of content that it did not");
-METRIC_GAUGE(cache_bytes, "content_cache_bytes", "Content that is in the cache");
+METRIC_COUNTER(cache_hits, "content_cache_hits_total", "Content cache hits");
+METRIC_COUNTER(cache_misses, "content_cache_misses_total", "Content cache misses");
+METRIC_GAUGE(cache_bytes, "content_cache_bytes", "Bytes in the content cache");
 
 struct blob_cache {
 	struct blob_store store;

@@ -43,7 +43,7 @@ static struct error *write_rows(struct op *op, struct engine *engine, const stru
 		struct error *err = engine_write(
 			engine, op, rows->items + from, MIN_OF(rows->count - from, step), DURABLE);
 		if (err && from && error_nothing_written(err))
-			return op_fail(op, ERR_UNCERTAIN, "a part of it is written: %s",
+			return op_fail(op, ERR_UNCERTAIN, "partly written: %s",
 				error_chain(&op->arena, err));
 		TRY(err);
 	}
@@ -82,7 +82,8 @@ static struct error *read_info(
 	struct engine_row row;
 	TRY(find_row(op, engine, id, key_kind_row(&op->arena, BLOB_INFO), &found, &row));
 	if (!found)
-		return op_fail(op, ERR_NOT_FOUND, "no content %s", uuid_text(&op->arena, id.uuid));
+		return op_fail(
+			op, ERR_NOT_FOUND, "content %s not found", uuid_text(&op->arena, id.uuid));
 	return row_decode(op, &blob_info_row, row.value, ret_info);
 }
 
@@ -94,7 +95,7 @@ static struct error *read_chunk(struct op *op, struct engine *engine, struct blo
 	struct blob_chunk chunk;
 	TRY(find_row(op, engine, id, key_blob_chunk(&op->arena, number), &found, &row));
 	if (!found)
-		return op_fail(op, ERR_CORRUPT, "content %s lacks chunk %u",
+		return op_fail(op, ERR_CORRUPT, "content %s is missing chunk %u",
 			uuid_text(&op->arena, id.uuid), number);
 	TRY(row_decode(op, &blob_chunk_row, row.value, &chunk));
 	*ret_bytes = chunk.bytes;
@@ -107,7 +108,7 @@ static struct error *check_whole(
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(bytes, digest);
 	if (bytes.len != info->size || !slice_equal(slice_of(digest, sizeof(digest)), info->sha256))
-		return op_fail(op, ERR_CORRUPT, "content %s does not have its checksum",
+		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
 			uuid_text(&op->arena, id.uuid));
 	return NULL;
 }
@@ -133,8 +134,7 @@ static struct error *engine_blob_read(struct blob_store *store, struct op *op, s
 			struct slice part = slice_range(
 				chunk, start, start + (size_t)MIN_OF(to - at, CHUNK_SIZE));
 			if (!part.len)
-				return op_fail(op, ERR_CORRUPT,
-					"content %s is shorter than it says",
+				return op_fail(op, ERR_CORRUPT, "content %s is truncated",
 					uuid_text(&op->arena, id.uuid));
 			buf_append(&joined, part);
 			at += part.len;

@@ -174,7 +174,7 @@ static struct error *read_part(struct op *op, int file, const char *path, uint64
 		if (got < 0)
 			return fail_io(op, ERR_UNAVAILABLE, "read", path);
 		if (got == 0)
-			return op_fail(op, ERR_CORRUPT, "%s is shorter than it was", path);
+			return op_fail(op, ERR_CORRUPT, "%s is truncated", path);
 		done += (uint64_t)got;
 	}
 	*ret_bytes = slice_of(bytes, length);
@@ -190,7 +190,7 @@ static struct error *read_open(struct op *op, int file, const char *path, uint64
 		return fail_io(op, ERR_UNAVAILABLE, "look at", path);
 	TRY(read_part(op, file, path, 0, MIN_OF(status.st_size, HEADER_SIZE), &header));
 	if (header.len != HEADER_SIZE || !slice_starts_with(header, magic))
-		return op_fail(op, ERR_CORRUPT, "%s is no blob", path);
+		return op_fail(op, ERR_CORRUPT, "%s is not a content file", path);
 	uint64_t size = (uint64_t)status.st_size - HEADER_SIZE;
 	uint64_t from = MIN_OF(offset, size);
 	uint64_t count = MIN_OF(length, size - from);
@@ -200,7 +200,7 @@ static struct error *read_open(struct op *op, int file, const char *path, uint64
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(*ret_bytes, digest);
 	if (!slice_equal(slice_of(digest, sizeof(digest)), slice_from(header, magic.len)))
-		return op_fail(op, ERR_CORRUPT, "%s does not have its checksum", path);
+		return op_fail(op, ERR_CORRUPT, "%s fails its checksum", path);
 	return NULL;
 }
 
@@ -210,7 +210,7 @@ static struct error *read_file(struct blob_store *store, struct op *op, struct b
 	const char *path = path_of(op, store, id);
 	int file = open(path, O_RDONLY | O_CLOEXEC);
 	if (file < 0)
-		return errno == ENOENT ? op_fail(op, ERR_NOT_FOUND, "no content %s",
+		return errno == ENOENT ? op_fail(op, ERR_NOT_FOUND, "content %s not found",
 						 uuid_text(&op->arena, id.uuid))
 				       : fail_io(op, ERR_UNAVAILABLE, "open", path);
 	struct error *err = read_open(op, file, path, offset, length, ret_bytes);

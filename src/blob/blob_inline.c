@@ -6,10 +6,9 @@
 #include "base/metric.h"
 #include "schema/message.h"
 
-METRIC_COUNTER(inline_puts, "content_inline_puts_total",
-	"Contents that were put among the rows of their message");
+METRIC_COUNTER(inline_puts, "content_inline_puts_total", "Messages stored inline in the row store");
 METRIC_COUNTER(inline_reads, "content_inline_reads_total",
-	"Reads of content that stands among the rows of its message");
+	"Reads of content stored inline in the row store");
 
 struct blob_inline {
 	struct blob_store store;
@@ -72,11 +71,12 @@ static struct error *read_row(struct blob_store *store, struct op *op, struct bl
 	uint8_t digest[SHA256_SIZE];
 	TRY(find_row(store, op, id, &found, &row));
 	if (!found)
-		return op_fail(op, ERR_NOT_FOUND, "no content %s", uuid_text(&op->arena, id.uuid));
+		return op_fail(
+			op, ERR_NOT_FOUND, "content %s not found", uuid_text(&op->arena, id.uuid));
 	TRY(row_decode(op, &message_content_row, row.value, &content));
 	sha256_of(content.bytes, digest);
 	if (!slice_equal(slice_of(digest, sizeof(digest)), content.sha256))
-		return op_fail(op, ERR_CORRUPT, "content %s does not have its checksum",
+		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
 			uuid_text(&op->arena, id.uuid));
 	metric_add(&inline_reads, 1);
 	uint64_t from = MIN_OF(offset, content.bytes.len);

@@ -96,7 +96,7 @@ static struct error *check_whole(
 		return row_checksum_verify(op, self(store)->rows, id, get->bytes);
 	sha256_of(get->bytes, digest);
 	if (!slice_equal(slice_of(digest, sizeof(digest)), get->sha256))
-		return op_fail(op, ERR_CORRUPT, "content %s does not have its checksum",
+		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
 			uuid_text(&op->arena, id.uuid));
 	return NULL;
 }
@@ -215,8 +215,8 @@ static struct error *check_prefix(struct op *op, struct slice prefix)
 	for (size_t i = 0; i < prefix.len; i++) {
 		char c = prefix.ptr[i];
 		if (!ascii_is_alpha(c) && !ascii_is_digit(c) && !strchr("/-_.", c))
-			return op_fail(
-				op, ERR_INVALID, "s3.prefix may have letters, digits and /-_.");
+			return op_fail(op, ERR_INVALID,
+				"s3.prefix may contain only letters, digits and /-_.");
 	}
 	if (prefix.len > 512 || slice_starts_with(prefix, SLICE("/")))
 		return op_fail(op, ERR_INVALID, "s3.prefix is too long or begins with a slash");

@@ -58,7 +58,7 @@ static struct error *check_whole(
 	uint8_t digest[SHA256_SIZE];
 	sha256_of(content, digest);
 	if (!slice_equal(slice_of(digest, sizeof(digest)), header->sha256))
-		return op_fail(op, ERR_CORRUPT, "content %s does not have its checksum",
+		return op_fail(op, ERR_CORRUPT, "content %s fails its checksum",
 			uuid_text(&op->arena, id.uuid));
 	return NULL;
 }
@@ -76,7 +76,7 @@ static struct error *open_whole(struct op *op, const struct blob_sealed *sealed,
 	TRY(seal_read_header(op, bytes, &header, &missing));
 	if (missing)
 		return op_fail(
-			op, ERR_CORRUPT, "content %s is cut off", uuid_text(&op->arena, id.uuid));
+			op, ERR_CORRUPT, "content %s is truncated", uuid_text(&op->arena, id.uuid));
 	TRY(check_encrypted(op, sealed, id, &header));
 	struct seal_span span = seal_span_of(&header, 0, header.size);
 	TRY(seal_open(
@@ -93,7 +93,7 @@ static struct error *read_header(struct op *op, const struct blob_sealed *sealed
 		if (!missing)
 			return NULL;
 		if (had == inout_start->len)
-			return op_fail(op, ERR_CORRUPT, "content %s is cut off",
+			return op_fail(op, ERR_CORRUPT, "content %s is truncated",
 				uuid_text(&op->arena, id.uuid));
 		TRY(blob_read(sealed->below, op, id, 0, inout_start->len + missing, inout_start));
 	}
@@ -248,7 +248,7 @@ static struct error *read_keys(struct op *op, const char *path, struct seal_keys
 	size_t length = fread(text, 1, KEY_FILE_MAX, file);
 	fclose(file);
 	if (length == KEY_FILE_MAX)
-		return op_fail(op, ERR_INVALID, "%s is too long for a file of keys", path);
+		return op_fail(op, ERR_INVALID, "the key file %s is too large", path);
 	struct error *err = seal_keys_parse(op, slice_of(text, length), ret_keys);
 	OPENSSL_cleanse(text, length);
 	return err ? op_fail(op, err->kind, "%s: %s", path, err->message) : NULL;

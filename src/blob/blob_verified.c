@@ -9,7 +9,7 @@
 #include "schema/message.h"
 
 METRIC_COUNTER(read_whole, "content_read_whole_total",
-	"Reads of a part of large content that took all of it to be verified");
+	"Partial reads that had to read the whole content to verify it");
 
 /* No content is as large: a part that reaches beyond goes to the end. */
 #define BEYOND (UINT64_C(1) << 48)

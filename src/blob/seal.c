@@ -55,10 +55,12 @@ static struct error *parse_line(
 	hex = slice_trim(hex);
 	if (!name.len || name.len > sizeof(key.id) || !parse_key(hex, key.bytes))
 		return op_fail(op, ERR_INVALID,
-			"line %zu of the keys is no name and 64 hexadecimal digits", number);
+			"line %zu of the key file must be a name and 64 hexadecimal digits",
+			number);
 	memcpy(key.id, name.ptr, name.len);
 	if (find_key(keys, slice_of(key.id, sizeof(key.id))))
-		return op_fail(op, ERR_INVALID, "line %zu of the keys names one again", number);
+		return op_fail(
+			op, ERR_INVALID, "line %zu of the key file repeats a key name", number);
 	keys->items = arena_grow(&op->arena, keys->items, keys->count * sizeof(key),
 		(keys->count + 1) * sizeof(key));
 	keys->items[keys->count++] = key;
@@ -75,7 +77,7 @@ struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys
 			TRY(parse_line(op, line, number, &keys));
 	}
 	if (!keys.count)
-		return op_fail(op, ERR_INVALID, "there is no key");
+		return op_fail(op, ERR_INVALID, "the key file contains no key");
 	*ret_keys = keys;
 	return NULL;
 }
@@ -104,9 +106,9 @@ static struct error *cipher_init(
 	cipher->context = NULL;
 	if (!HMAC(EVP_sha256(), key->bytes, sizeof(key->bytes), (const uint8_t *)name.ptr, name.len,
 		    cipher->key, &length))
-		return op_fail(op, ERR_INTERNAL, "cannot make a content's key");
+		return op_fail(op, ERR_INTERNAL, "cannot derive the content key");
 	cipher->context = EVP_CIPHER_CTX_new();
-	return cipher->context ? NULL : op_fail(op, ERR_INTERNAL, "cannot make a cipher");
+	return cipher->context ? NULL : op_fail(op, ERR_INTERNAL, "cannot initialise the cipher");
 }
 
 static void nonce_of(uint32_t frame, uint8_t *ret_nonce)
@@ -151,7 +153,7 @@ static struct error *decrypt(struct op *op, struct cipher *cipher, uint32_t fram
 	int header = 0;
 	EVP_CIPHER_CTX *context = cipher->context;
 	if (sealed.len < TAG_BYTES)
-		return op_fail(op, ERR_CORRUPT, "sealed content has a frame without a tag");
+		return op_fail(op, ERR_CORRUPT, "encrypted content has a frame without a tag");
 	size_t length = sealed.len - TAG_BYTES;
 	uint8_t *plain = arena_alloc_raw(&op->arena, length + 1);
 	memcpy(tag, sealed.ptr + length, TAG_BYTES);
@@ -165,7 +167,8 @@ static struct error *decrypt(struct op *op, struct cipher *cipher, uint32_t fram
 		EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag) == 1 &&
 		EVP_DecryptFinal_ex(context, plain + done, &last) == 1;
 	if (!is_good)
-		return op_fail(op, ERR_CORRUPT, "sealed content is damaged, or sealed elsewhere");
+		return op_fail(op, ERR_CORRUPT,
+			"encrypted content is damaged or belongs to another message");
 	*ret_plain = slice_of(plain, length);
 	return NULL;
 }
@@ -190,7 +193,7 @@ static struct error *unpack_frame(
 	char *to = buf_reserve(out, plain_length);
 	size_t length = ZSTD_decompress(to, plain_length, packed.ptr, packed.len);
 	if (ZSTD_isError(length) || length != plain_length)
-		return op_fail(op, ERR_CORRUPT, "sealed content cannot be unpacked");
+		return op_fail(op, ERR_CORRUPT, "content cannot be decompressed");
 	out->len += plain_length;
 	return NULL;
 }
@@ -284,7 +287,9 @@ static struct error *check_header(struct op *op, const struct seal_header *heade
 	bool is_sound = flags <= FLAG_ENCRYPTED && header->frame_bytes >= KIB(4) &&
 			header->frame_bytes <= FRAME_BYTES_MAX && header->size <= CONTENT_MAX &&
 			header->frame_count == frame_count_of(header->size, header->frame_bytes);
-	return is_sound ? NULL : op_fail(op, ERR_CORRUPT, "sealed content has a broken header");
+	return is_sound ? NULL
+			: op_fail(op, ERR_CORRUPT,
+				  "compressed or encrypted content has an invalid header");
 }
 
 struct error *seal_read_header(
@@ -296,7 +301,7 @@ struct error *seal_read_header(
 	struct reader reader = reader_of(bytes);
 	struct seal_header header = {0};
 	if (!slice_equal(reader_bytes(&reader, magic.len), magic))
-		return op_fail(op, ERR_CORRUPT, "this is no sealed content");
+		return op_fail(op, ERR_CORRUPT, "the content is neither compressed nor encrypted");
 	uint8_t flags = reader_u8(&reader);
 	header.is_encrypted = flags & FLAG_ENCRYPTED;
 	header.key_id = reader_bytes(&reader, SEAL_KEY_ID_BYTES);
@@ -313,7 +318,8 @@ struct error *seal_read_header(
 	header.lengths = slice_from(header.bytes, FIXED_BYTES);
 	for (uint32_t i = 0; i < header.frame_count; i++)
 		if (length_of(&header, i) > plain_length_of(&header, i) + TAG_BYTES)
-			return op_fail(op, ERR_CORRUPT, "sealed content has a frame too long");
+			return op_fail(op, ERR_CORRUPT,
+				"compressed or encrypted content has an oversized frame");
 	*ret_header = header;
 	return NULL;
 }
@@ -343,7 +349,8 @@ static struct error *open_frames(struct op *op, struct cipher *cipher,
 		struct slice frame = slice_range(frames, 0, length);
 		frames = slice_from(frames, length);
 		if (frame.len != length)
-			return op_fail(op, ERR_CORRUPT, "sealed content is cut off");
+			return op_fail(
+				op, ERR_CORRUPT, "compressed or encrypted content is truncated");
 		if (header->is_encrypted)
 			TRY(decrypt(op, cipher, i, frame, &frame));
 		TRY(unpack_frame(op, frame, plain_length_of(header, i), out));
@@ -359,7 +366,7 @@ struct error *seal_open(struct op *op, const struct seal_keys *keys, struct blob
 	const struct seal_key *key = header->is_encrypted ? find_key(keys, header->key_id) : NULL;
 	if (header->is_encrypted && !key)
 		return op_fail(op, ERR_UNAVAILABLE,
-			"content %s needs a key that is not there: %.*s",
+			"content %s requires a key that is not in content.key_file: %.*s",
 			uuid_text(&op->arena, id.uuid), SEAL_KEY_ID_BYTES, header->key_id.ptr);
 	struct error *err = key ? cipher_init(op, key, id, &cipher) : NULL;
 	struct buf content = buf_in(&op->arena);

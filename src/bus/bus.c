@@ -4,15 +4,17 @@
 
 #include "base/metric.h"
 
-METRIC_COUNTER(published, "bus_published_total", "Hints given to the broker");
-METRIC_COUNTER(confirmed, "bus_confirmed_total", "Hints that the broker has confirmed");
-METRIC_COUNTER(refused, "bus_refused_total", "Hints that the broker did not take");
-METRIC_COUNTER(returned, "bus_returned_total", "Hints that nobody listened to");
-METRIC_COUNTER(dropped, "bus_dropped_total", "Hints that there was no room for");
-METRIC_COUNTER(received, "bus_received_total", "Hints received");
-METRIC_COUNTER(malformed, "bus_malformed_total", "Messages received that are no hints");
-METRIC_COUNTER(connects, "bus_connects_total", "Connections made to a broker");
-METRIC_GAUGE_OPTIONAL(connected, "bus_connected", "1: the bus carries hints to other nodes");
+METRIC_COUNTER(published, "bus_published_total", "Change notifications published to the broker");
+METRIC_COUNTER(confirmed, "bus_confirmed_total", "Change notifications confirmed by the broker");
+METRIC_COUNTER(refused, "bus_refused_total", "Change notifications rejected by the broker");
+METRIC_COUNTER(returned, "bus_returned_total", "Change notifications that had no subscriber");
+METRIC_COUNTER(
+	dropped, "bus_dropped_total", "Change notifications dropped because the queue was full");
+METRIC_COUNTER(received, "bus_received_total", "Change notifications received");
+METRIC_COUNTER(malformed, "bus_malformed_total", "Malformed messages received from the broker");
+METRIC_COUNTER(connects, "bus_connects_total", "Connections opened to a broker");
+METRIC_GAUGE_OPTIONAL(
+	connected, "bus_connected", "1 if the bus is delivering notifications to other nodes");
 
 static struct metric *const counters[] = {
 	[BUS_PUBLISHED] = &published,

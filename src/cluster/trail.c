@@ -172,7 +172,8 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 		else
 			arena_release(&op->arena, mark);
 	}
-	return reader.failed ? op_fail(op, ERR_CORRUPT, "notes of a node end too soon") : NULL;
+	return reader.failed ? op_fail(op, ERR_CORRUPT, "a node's trace events are truncated")
+			     : NULL;
 }
 
 /* Two tries may be of one microsecond. */

@@ -9,7 +9,7 @@
 
 #define LOAD_AGAIN_MOST 4
 
-METRIC_GAUGE(cached_accounts, "cached_accounts", "Accounts whose head is kept in memory");
+METRIC_GAUGE(cached_accounts, "cached_accounts", "Accounts whose head is cached in memory");
 
 static struct account_shard *shard_of(struct commit *commit, struct account_id id)
 {

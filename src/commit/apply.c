@@ -14,9 +14,10 @@
 
 METRIC_COUNTER(rows_applied, "projection_rows_total", "Projection rows written after a commit");
 METRIC_COUNTER(apply_failures, "projection_write_failures_total",
-	"Projection writes that failed and are owed");
-METRIC_GAUGE(accounts_owed, "projection_accounts_owed", "Accounts whose log is not applied yet");
-METRIC_COUNTER(swept, "swept_accounts_total", "Accounts that the sweeper looked at");
+	"Projection writes that failed and are pending");
+METRIC_GAUGE(accounts_owed, "projection_accounts_owed",
+	"Accounts with log entries not yet applied to projections");
+METRIC_COUNTER(swept, "swept_accounts_total", "Accounts checked by the sweeper");
 
 HEALTH_SIGNAL(apply_health, 1,
 	"the projections of an account keep failing to be written, so reads get slower; check the "
@@ -67,7 +68,7 @@ static struct error *unapplied(struct op *op, struct commit *commit, struct comm
 	TRY(commit_log_known_since(
 		op, commit, account->id, applied, ret_rows, ret_count, &complete));
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	*ret_applied = applied;
 	return NULL;
 }

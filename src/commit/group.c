@@ -8,15 +8,16 @@
 #include "base/world.h"
 #include "schema/dirty.h"
 
-METRIC_COUNTER(groups_sent, "commits_total", "CASes sent to commit a group of changes");
-METRIC_COUNTER(changes_done, "commit_changes_total", "Changes that became true");
 METRIC_COUNTER(
-	conflicts, "commit_conflicts_total", "CASes refused because the account had changed");
+	groups_sent, "commits_total", "Compare-and-set requests sent to commit a group of changes");
+METRIC_COUNTER(changes_done, "commit_changes_total", "Changes committed");
+METRIC_COUNTER(conflicts, "commit_conflicts_total",
+	"Compare-and-set requests rejected because the account had changed");
+METRIC_COUNTER(uncertain_groups, "commit_uncertain_total",
+	"Compare-and-set requests whose outcome had to be resolved");
 METRIC_COUNTER(
-	uncertain_groups, "commit_uncertain_total", "CASes whose outcome had to be found out");
-METRIC_COUNTER(
-	changes_refused, "commit_busy_total", "Changes refused because too many were waiting");
-METRIC_HISTOGRAM(commit_time, "commit_seconds", "From a change's arrival to its outcome");
+	changes_refused, "commit_busy_total", "Changes rejected because too many were queued");
+METRIC_HISTOGRAM(commit_time, "commit_seconds", "Latency of a change, from arrival to outcome");
 
 /* Beside nodes that commit without a break a group may lose many times, which takes some seconds.
  */
@@ -137,8 +138,8 @@ static bool plan_group(struct sending *s)
 			continue;
 		change->is_idle = false;
 		if (content_is_too_old(change)) {
-			change->err = op_fail(
-				change->op, ERR_TIMEOUT, "the content was put too long ago");
+			change->err = op_fail(change->op, ERR_TIMEOUT,
+				"the content was stored too long before the commit");
 			change->is_settled = true;
 		} else if (plan_one(&s->plan, change)) {
 			any = true;
@@ -235,7 +236,7 @@ static struct error *note_dirty(struct sending *s)
 	if (err) {
 		/* A note too many does no harm: whatever became of it, no commit was sent. */
 		err->kind = ERR_UNAVAILABLE;
-		return op_wrap(s->op, err, "note the account for the sweeper");
+		return op_wrap(s->op, err, "write the dirty marker");
 	}
 	s->account->dirty_slice = slice;
 	return NULL;
@@ -620,9 +621,8 @@ static void lead_group(
 		if (is_all_done(group))
 			return;
 	}
-	fail_group(
-		group, op_fail(&op, ERR_UNAVAILABLE,
-			       "the account changed %d times while a change was tried", ATTEMPTS));
+	fail_group(group, op_fail(&op, ERR_UNAVAILABLE,
+				  "the commit conflicted with other changes %d times", ATTEMPTS));
 }
 
 static size_t change_bytes(const struct commit_change *change)
@@ -662,10 +662,10 @@ static struct error *enqueue(struct op *op, struct commit *commit, struct commit
 {
 	/* What cannot be remembered must not be begun. */
 	if (!change->is_resolving && ledger_length(commit->ledger) >= LEDGER_MOST)
-		return op_fail(op, ERR_UNAVAILABLE, "too many outcomes are unknown already");
+		return op_fail(op, ERR_UNAVAILABLE, "too many commits have an unknown outcome");
 	if (account->waiting >= commit_settings.waiting_changes) {
 		metric_add(&changes_refused, 1);
-		return op_fail(op, ERR_UNAVAILABLE, "too many changes of the account are waiting");
+		return op_fail(op, ERR_UNAVAILABLE, "too many changes are queued for this account");
 	}
 	change->next = NULL;
 	*account->queue_end = change;

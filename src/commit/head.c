@@ -269,15 +269,16 @@ static struct error *check_whole(struct op *op, const struct head *head)
 	const struct account_static *state = &head->state;
 	uint64_t newest = head->tail_count ? head->tail[head->tail_count - 1].modseq : 0;
 	if (newest != state->modseq)
-		return op_fail(op, ERR_CORRUPT, "the log ends at %llu, the account stands at %llu",
+		return op_fail(op, ERR_CORRUPT,
+			"the log ends at MODSEQ %llu, but the account is at %llu",
 			(unsigned long long)newest, (unsigned long long)state->modseq);
 	size_t first = head_tail_after(head, state->trimmed);
 	if (first < head->tail_count && head->tail[first].row.previous > state->trimmed)
-		return op_fail(op, ERR_CORRUPT, "the log has a hole before %llu",
+		return op_fail(op, ERR_CORRUPT, "the log has a gap before %llu",
 			(unsigned long long)head->tail[first].modseq);
 	for (size_t i = first + 1; i < head->tail_count; i++)
 		if (head->tail[i].row.previous != head->tail[i - 1].modseq)
-			return op_fail(op, ERR_CORRUPT, "the log has a hole before %llu",
+			return op_fail(op, ERR_CORRUPT, "the log has a gap before %llu",
 				(unsigned long long)head->tail[i].modseq);
 	return NULL;
 }

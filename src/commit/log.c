@@ -257,7 +257,7 @@ static struct error *give_page(struct op *op, struct paging *p)
 	struct reader key = reader_of(slice_from(found.rows[found.count - 1].key, 1));
 	uint64_t last = reader_u64(&key);
 	if (last <= p->after)
-		return op_fail(op, ERR_CORRUPT, "the key of a row of the log cannot be read");
+		return op_fail(op, ERR_CORRUPT, "a log row has an invalid key");
 	TRY(decode_segment(op, &found, &page));
 	TRY(fill_page(op, p, last, &page));
 	p->after = last;

@@ -40,12 +40,12 @@ static bool account_is_as_wanted(struct commit_plan *plan, struct commit_change 
 {
 	bool exists = plan->head->exists || plan->log_count;
 	if (exists && change->makes_account)
-		change->err = op_fail(change->op, ERR_EXISTS, "the account exists");
+		change->err = op_fail(change->op, ERR_EXISTS, "the account already exists");
 	else if (!exists && !change->makes_account)
 		change->err = op_fail(change->op, ERR_NOT_FOUND, "no such account");
 	else if (exists && !commit_is_at_home(plan->commit->engine, &plan->state))
 		change->err = op_fail(change->op, ERR_UNAVAILABLE,
-			"the account is at home in data centre " SLICE_FMT,
+			"the account's home data centre is " SLICE_FMT,
 			SLICE_ARG(plan->state.home));
 	else if (!exists || plan->state.home.len)
 		plan->state.home = plan->commit->engine->datacenter;
@@ -398,7 +398,7 @@ struct error *plan_find_once(struct op *op, struct commit_plan *plan, struct sli
 	if (head_log_floor(head) > modseq)
 		TRY(plan_log_since(op, plan, modseq, &older, &count, &complete));
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	*ret_row = find_once(older, count, once_key, modseq);
 	return NULL;
 }

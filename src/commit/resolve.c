@@ -44,7 +44,7 @@ static struct error *find_verdict(struct op *op, struct commit *commit,
 		/* Only an unbroken chain from `expected` on proves that it is not there. */
 		if (!count || rows[0].row.previous > expected || !log_is_unbroken(rows, count) ||
 			rows[count - 1].modseq != head->state.trimmed)
-			return op_fail(op, ERR_UNCERTAIN, "the log above %llu is not whole",
+			return op_fail(op, ERR_UNCERTAIN, "the log after %llu is incomplete",
 				(unsigned long long)expected);
 	}
 	*ret_verdict = VERDICT_NOT_APPLIED;
@@ -111,7 +111,7 @@ static struct error *decide(struct op *op, struct commit *commit, struct commit_
 		if (err && err->kind != ERR_EXISTS && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	return op_fail(op, ERR_UNCERTAIN, "the outcome cannot be found out now");
+	return op_fail(op, ERR_UNCERTAIN, "the outcome cannot be resolved now");
 }
 
 static struct error *spread_resolved(struct op *op, struct commit *commit,
@@ -124,7 +124,7 @@ static struct error *spread_resolved(struct op *op, struct commit *commit,
 	struct error *err = account->head.is_loaded
 				    ? spread_log(op, commit, account->id, &account->head,
 					      &entry->operation.uuid, 1)
-				    : op_fail(op, ERR_UNCERTAIN, "the account is being read again");
+				    : op_fail(op, ERR_UNCERTAIN, "the account is being reloaded");
 	mutex_lock(&account->lock);
 	account_follow(account);
 	mutex_unlock(&account->lock);

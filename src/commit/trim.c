@@ -134,7 +134,7 @@ struct error *map_behind_commit(struct op *op, struct commit *commit,
 		err = engine_write(commit->engine, op, out.items, out.count, DURABLE);
 	if (err) {
 		metric_add(&map_failures, 1);
-		err = op_wrap(op, err, "bring the map up to the log");
+		err = op_wrap(op, err, "update the map from the log");
 		if (err->kind != ERR_CORRUPT)
 			return err;
 		/* Damage is nothing that waiting mends; the rest of the account's work goes on. */

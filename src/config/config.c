@@ -88,10 +88,9 @@ static struct error *take_value(
 	struct entry *entry = hash_map_find(&config->by_name, name);
 	if (!entry)
 		return op_fail(
-			op, ERR_INVALID, "there is no setting \"" SLICE_FMT "\"", SLICE_ARG(name));
+			op, ERR_INVALID, "unknown setting \"" SLICE_FMT "\"", SLICE_ARG(name));
 	if (entry->read_value)
-		return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" stands here a second time",
-			SLICE_ARG(name));
+		return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is set twice", SLICE_ARG(name));
 	TRY(check_value(op, entry->row, value));
 	entry->read_value = heap_cstr(value);
 	entry->read_line = line;

@@ -31,9 +31,9 @@ static struct error *take_scalar(struct parse *parse, const yaml_event_t *event,
 	struct slice text = arena_dup(
 		&parse->op->arena, slice_of(event->data.scalar.value, event->data.scalar.length));
 	if (event->data.scalar.anchor || event->data.scalar.tag)
-		return fault(parse, line, "anchors and tags are not understood here");
+		return fault(parse, line, "YAML anchors and tags are not supported");
 	if (!parse->in_document)
-		return fault(parse, line, "settings are expected: \"name: value\"");
+		return fault(parse, line, "expected \"name: value\"");
 	if (!parse->key.ptr) {
 		parse->key = text;
 		return NULL;
@@ -52,16 +52,16 @@ static struct error *take_scalar(struct parse *parse, const yaml_event_t *event,
 static struct error *open_mapping(struct parse *parse, const yaml_event_t *event, size_t line)
 {
 	if (event->data.mapping_start.anchor || event->data.mapping_start.tag)
-		return fault(parse, line, "anchors and tags are not understood here");
+		return fault(parse, line, "YAML anchors and tags are not supported");
 	if (!parse->in_document) {
 		parse->in_document = true;
 		return NULL;
 	}
 	if (parse->section.ptr || !parse->key.ptr)
-		return fault(parse, line, "a value is expected here, not a section");
+		return fault(parse, line, "expected a value, not a section");
 	if (!parse->reader->is_section(parse->reader->context, parse->key))
 		return fault(parse, line > 1 ? line - 1 : line,
-			arena_printf(&parse->op->arena, "there is no section \"" SLICE_FMT "\"",
+			arena_printf(&parse->op->arena, "unknown section \"" SLICE_FMT "\"",
 				SLICE_ARG(parse->key)));
 	parse->section = parse->key;
 	parse->key = SLICE_NONE;
@@ -80,12 +80,12 @@ static struct error *take_event(struct parse *parse, const yaml_event_t *event)
 		parse->section = SLICE_NONE;
 		return NULL;
 	case YAML_ALIAS_EVENT:
-		return fault(parse, line, "anchors and tags are not understood here");
+		return fault(parse, line, "YAML anchors and tags are not supported");
 	case YAML_SEQUENCE_START_EVENT:
-		return fault(parse, line, "a list is not expected here; write \"a, b, c\"");
+		return fault(parse, line, "YAML lists are not supported; write \"a, b, c\"");
 	case YAML_DOCUMENT_START_EVENT:
 		if (parse->in_document)
-			return fault(parse, line, "a second document is not expected here");
+			return fault(parse, line, "the file must contain only one YAML document");
 		return NULL;
 	case YAML_STREAM_END_EVENT:
 		parse->is_over = true;
@@ -105,7 +105,8 @@ static struct error *parse_all(struct parse *parse)
 		yaml_event_t event;
 		if (!yaml_parser_parse(&parse->parser, &event))
 			return fault(parse, parse->parser.problem_mark.line + 1,
-				parse->parser.problem ? parse->parser.problem : "is not YAML");
+				parse->parser.problem ? parse->parser.problem
+						      : "is not valid YAML");
 		struct error *err = take_event(parse, &event);
 		yaml_event_delete(&event);
 		if (err)
@@ -119,7 +120,7 @@ struct error *config_file_read(
 {
 	struct parse parse = {.op = op, .path = path, .reader = reader};
 	if (!yaml_parser_initialize(&parse.parser))
-		return op_fail(op, ERR_INTERNAL, "libyaml does not start");
+		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
 	yaml_parser_set_input_file(&parse.parser, file);
 	struct error *err = parse_all(&parse);
 	yaml_parser_delete(&parse.parser);

@@ -49,8 +49,8 @@ static void print_sample_row(void *context, const struct setting *row)
 void reference_print_sample(const struct config *config, FILE *out)
 {
 	struct printer printer = {.out = out};
-	fputs("# Holdfast's settings, each with its default. holdfast.conf(5) tells more.\n"
-	      "# `holdfastd --check` says whether a changed file is right.\n\n",
+	fputs("# Holdfast's settings with their defaults. See holdfast.conf(5).\n"
+	      "# Run `holdfastd --check` after changing this file.\n\n",
 		out);
 	config_each(config, print_sample_row, &printer);
 }
@@ -86,8 +86,6 @@ static void print_plain(FILE *out, const char *text)
 
 static void print_limits(FILE *out, const struct setting *row)
 {
-	static const char *const unit[] = {
-		[SETTING_BYTES] = " bytes", [SETTING_DURATION] = " ms", [SETTING_NUMBER] = ""};
 	if (row->type == SETTING_CHOICE) {
 		for (size_t i = 0; row->choices[i]; i++) {
 			fputs(i ? ", " : " ", out);
@@ -95,8 +93,8 @@ static void print_limits(FILE *out, const struct setting *row)
 		}
 	} else if (row->type == SETTING_NUMBER || row->type == SETTING_BYTES ||
 		   row->type == SETTING_DURATION) {
-		fprintf(out, ", %llu to %llu%s", (unsigned long long)row->min,
-			(unsigned long long)row->max, unit[row->type]);
+		fprintf(out, ", %s to %s", setting_format(row, row->min).chars,
+			setting_format(row, row->max).chars);
 	}
 }
 
@@ -124,15 +122,14 @@ void reference_print_manual(const struct config *config, FILE *out)
 	      "# NAME\n\n"
 	      "holdfast.conf - settings of the Holdfast mail server\n\n"
 	      "# DESCRIPTION\n\n"
-	      "The file is YAML: names with values, grouped in sections. An unknown name, a name\n"
-	      "that stands twice, a bad value, an anchor, a tag or a list stops the start with "
-	      "one\n"
-	      "line that names the file and the line. *holdfastd --check* looks without "
-	      "starting.\n\n"
-	      "A size is a number with KiB, MiB, GiB, TiB or nothing (bytes) behind it; a "
+	      "The file is YAML, with settings grouped in sections. An unknown or repeated name,\n"
+	      "an invalid value, an anchor, a tag or a list stops the server from starting, with\n"
+	      "an error that gives the file and line. *holdfastd --check* only validates the "
+	      "file.\n\n"
+	      "A size is a number of bytes, optionally followed by KiB, MiB, GiB or TiB. A "
 	      "duration\n"
-	      "one with ms, s, min, h or d. What is marked _reloaded_ takes effect at SIGHUP, the\n"
-	      "rest at the next start.\n\n",
+	      "is a number followed by ms, s, min, h or d. Settings marked _reloaded_ take effect\n"
+	      "on SIGHUP; the others require a restart.\n\n",
 		out);
 	config_each(config, print_manual_row, &printer);
 	fputs("# EXAMPLE\n\n"

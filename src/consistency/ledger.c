@@ -133,7 +133,7 @@ static struct error *write_records(
 	/* A torn record in the middle would hide those behind it. */
 	if (before < 0 || ftruncate(ledger->descriptor, before) != 0) {
 		ledger->is_broken = true;
-		err = op_wrap(op, err, "and cannot be cut back");
+		err = op_wrap(op, err, "and cannot be truncated");
 	}
 	return err;
 }
@@ -167,8 +167,8 @@ static struct error *check_torn(struct op *op, const struct ledger *ledger, stru
 		if (payload.len &&
 			crc32(0, (const unsigned char *)payload.ptr, (unsigned)payload.len) == crc)
 			return op_fail(op, ERR_CORRUPT,
-				"%s is damaged in its middle: move it away, keep it, and have the "
-				"content audited",
+				"%s is damaged before its end; move it aside, keep it, and run "
+				"`holdfastctl blobs audit`",
 				ledger->path);
 	}
 	return NULL;
@@ -192,8 +192,8 @@ static struct error *replay(struct op *op, struct ledger *ledger, struct slice b
 		switch ((enum record_kind)reader_u8(&body)) {
 		case RECORD_OPEN:
 			if (!decode_entry(&body, &entry))
-				return op_fail(op, ERR_CORRUPT,
-					"%s holds a record that cannot be read", ledger->path);
+				return op_fail(op, ERR_CORRUPT, "%s contains an unreadable record",
+					ledger->path);
 			remember(ledger, payload);
 			break;
 		case RECORD_SETTLED:
@@ -201,7 +201,7 @@ static struct error *replay(struct op *op, struct ledger *ledger, struct slice b
 				forget(ledger, entry.operation);
 			break;
 		default:
-			return op_fail(op, ERR_CORRUPT, "%s holds a record of an unknown kind",
+			return op_fail(op, ERR_CORRUPT, "%s contains a record of an unknown kind",
 				ledger->path);
 		}
 	}
@@ -228,7 +228,7 @@ static struct error *compact(struct op *op, struct ledger *ledger)
 	const char *temporary = arena_printf(&op->arena, "%s.new", ledger->path);
 	int descriptor = open(temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (descriptor < 0)
-		return fail_io(op, ledger, "make the successor of");
+		return fail_io(op, ledger, "create the replacement for");
 	int old = ledger->descriptor;
 	ledger->descriptor = descriptor;
 	struct error *err = NULL;

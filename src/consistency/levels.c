@@ -19,15 +19,16 @@
 		&variable##_read, &variable##_write, &variable##_delete}
 
 PER_KIND(at_fallback, METRIC_GAUGE_LABELLED, "consistency_at_fallback",
-	"1 while queries of a kind go out at their fallback level");
+	"1 while this kind of query uses its fallback level");
 PER_KIND(level_since, METRIC_GAUGE_LABELLED, "consistency_level_since_microseconds",
-	"Since when the level in force is in force, in microseconds since 1970");
+	"When the current level took effect, in microseconds since 1970");
 PER_KIND(next_probe, METRIC_GAUGE_LABELLED, "consistency_next_probe_microseconds",
-	"When the primary level is probed next, in microseconds since 1970; 0: not planned");
+	"Time of the next probe of the primary level, in microseconds since 1970; 0 if none is "
+	"scheduled");
 PER_KIND(tried_again, METRIC_COUNTER_LABELLED, "consistency_fallbacks_total",
-	"Queries that failed at the primary level and were tried at the fallback level");
+	"Queries that failed at the primary level and were retried at the fallback level");
 PER_KIND(primary_failures, METRIC_COUNTER_LABELLED, "consistency_primary_failures_total",
-	"Failures of the primary level: one a switch to the fallback, one a probe");
+	"Failures of the primary level, counting switches to the fallback and failed probes");
 
 static const char *const kind_names[FALLBACK_KIND_COUNT] = {
 	[FALLBACK_READ] = "read", [FALLBACK_WRITE] = "write", [FALLBACK_DELETE] = "delete"};
@@ -460,7 +461,7 @@ static struct error *write_apart(struct op *op, struct levels_engine *levels,
 	struct error *err = write_as(op, levels, FALLBACK_DELETE, sorted + put_count, delete_count);
 	if (!err)
 		return NULL;
-	err = op_wrap(op, err, "the other part is written");
+	err = op_wrap(op, err, "the rest of the write was applied");
 	err->kind = ERR_UNCERTAIN;
 	return err;
 }

@@ -17,25 +17,25 @@ static struct {
 /* clang-format off */
 const struct setting levels_settings[] = {
 	{"consistency.preset", SETTING_CHOICE, &config.preset, "single-dc", 0, 0, presets, false,
-		"Levels for one data centre (all local_quorum) or several (writes and deletes each_quorum, falling back to local_quorum); the settings below win over it."},
+		"Consistency preset for one data centre (everything local_quorum) or several (writes and deletes each_quorum, falling back to local_quorum). The settings below override it."},
 	{"consistency.data_centre", SETTING_TEXT, &config.data_centre, "", 0, 0, NULL, false,
-		"The name of the local data centre, as the cluster knows it; it is never guessed."},
+		"Name of the local Cassandra data centre. Required with Cassandra."},
 	{"consistency.read_consistency", SETTING_TEXT, &config.primary[FALLBACK_READ], "", 0, 0, NULL, false,
-		"The level of reads, by Cassandra's names; empty: the preset's. Where it does not see all that was written, only content is read at it."},
+		"Consistency level for reads. Empty uses the preset. A level that may miss acknowledged writes is used only for content."},
 	{"consistency.read_fallback_consistency", SETTING_TEXT, &config.fallback[FALLBACK_READ], "", 0, 0, NULL, false,
-		"The level of reads after a failure at the one above; none: no fallback; empty: the preset's."},
+		"Fallback level for reads, or none. Empty uses the preset."},
 	{"consistency.write_consistency", SETTING_TEXT, &config.primary[FALLBACK_WRITE], "", 0, 0, NULL, false,
-		"The level of writes; commits are made durable at it, or where it is each_quorum, at local_quorum with their log written at it; empty: the preset's."},
+		"Consistency level for writes and commits. With each_quorum, the commit uses local_quorum and its log entry is then written at each_quorum. Empty uses the preset."},
 	{"consistency.write_fallback_consistency", SETTING_TEXT, &config.fallback[FALLBACK_WRITE], "", 0, 0, NULL, false,
-		"The level of writes after a failure at the one above; none: no fallback; empty: the preset's."},
+		"Fallback level for writes, or none. Empty uses the preset."},
 	{"consistency.delete_consistency", SETTING_TEXT, &config.primary[FALLBACK_DELETE], "", 0, 0, NULL, false,
-		"The level of writes that delete anything; empty: the preset's."},
+		"Consistency level for writes that delete rows. Empty uses the preset."},
 	{"consistency.delete_fallback_consistency", SETTING_TEXT, &config.fallback[FALLBACK_DELETE], "", 0, 0, NULL, false,
-		"The level of deletes after a failure at the one above; none: no fallback; empty: the preset's."},
+		"Fallback level for deletes, or none. Empty uses the preset."},
 	{"consistency.serial_consistency", SETTING_TEXT, &config.serial, "local_serial", 0, 0, NULL, false,
-		"The level at which commits are decided: local_serial, or serial across data centres."},
+		"Serial consistency of commits (lightweight transactions): local_serial, or serial across data centres."},
 	{"consistency.attempt_timeout", SETTING_DURATION, &config.attempt_timeout_ms, "700 ms", 10, 60000, NULL, false,
-		"How long a first attempt lasts before the fallback level is tried, and how long a probe lasts."},
+		"Timeout of the first attempt before the fallback level is tried, and of each probe."},
 };
 const size_t levels_setting_count = ARRAY_SIZE(levels_settings);
 /* clang-format on */
@@ -77,9 +77,10 @@ static struct error *read_level(
 		[LEVEL_FOR_SERIAL] = "commits"};
 	enum level level;
 	if (!level_parse(slice_from_cstr(value), &level))
-		return op_fail(op, ERR_INVALID, "\"%s\" is no consistency level", value);
+		return op_fail(op, ERR_INVALID, "\"%s\" is not a consistency level", value);
 	if (!level_usable(level, use))
-		return op_fail(op, ERR_INVALID, "%s cannot serve %s", level_name(level), uses[use]);
+		return op_fail(
+			op, ERR_INVALID, "%s cannot be used for %s", level_name(level), uses[use]);
 	*ret_level = level;
 	return NULL;
 }

@@ -807,15 +807,16 @@ static void an_unknown_or_unusable_level_is_named(void **state)
 	static const struct {
 		const char *setting, *value, *message;
 	} cases[] = {
-		{"consistency.read_consistency", "quroum", "\"quroum\" is no consistency level"},
-		{"consistency.read_consistency", "none", "\"none\" is no consistency level"},
-		{"consistency.read_consistency", "each_quorum", "each_quorum cannot serve reads"},
-		{"consistency.read_fallback_consistency", "any", "any cannot serve reads"},
-		{"consistency.write_consistency", "serial", "serial cannot serve writes"},
+		{"consistency.read_consistency", "quroum", "\"quroum\" is not a consistency level"},
+		{"consistency.read_consistency", "none", "\"none\" is not a consistency level"},
+		{"consistency.read_consistency", "each_quorum",
+			"each_quorum cannot be used for reads"},
+		{"consistency.read_fallback_consistency", "any", "any cannot be used for reads"},
+		{"consistency.write_consistency", "serial", "serial cannot be used for writes"},
 		{"consistency.delete_fallback_consistency", "local_serial",
-			"local_serial cannot serve writes"},
-		{"consistency.serial_consistency", "quorum", "quorum cannot serve commits"},
-		{"consistency.serial_consistency", "", "\"\" is no consistency level"},
+			"local_serial cannot be used for writes"},
+		{"consistency.serial_consistency", "quorum", "quorum cannot be used for commits"},
+		{"consistency.serial_consistency", "", "\"\" is not a consistency level"},
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct levels_config config;

@@ -3,7 +3,7 @@
 #include "base/hash_map.h"
 #include "base/metric.h"
 
-METRIC_COUNTER(repaired, "projection_repairs_total", "Rows found unlike their truth and put right");
+METRIC_COUNTER(repaired, "projection_repairs_total", "Derived rows repaired");
 
 /* A partition from which more rows than this are needed is read by one scan. The embedded engine
  * steps over all that lately written rows have been before in a scan, and in reads of each does

@@ -5,12 +5,11 @@
 #include "base/metric.h"
 
 METRIC_GAUGE(accounts_waiting, "consumer_accounts_waiting",
-	"Accounts that consumers are behind with, each consumer by itself");
+	"Accounts with pending events, summed over all consumers");
 METRIC_GAUGE(accounts_retrying, "consumer_accounts_retrying",
-	"Of them those whose next event has failed and is tried again");
+	"Accounts whose next event failed and is being retried");
 METRIC_HISTOGRAM(lag, "consumer_lag_seconds",
-	"From the change of an account to the end of the turn that had brought a consumer up to "
-	"it");
+	"Delay from an account change until a consumer has processed it");
 
 #define WAITING_MOST 100000
 /* Hints of the bus; further ones are the notes' affair, so that a consumer that hangs does not use

@@ -36,7 +36,7 @@ static struct error *name_message(struct op *op, struct consumers *consumers, st
 	TRY(mailbox_messages(
 		op, consumers->store, letter->account, letter->mailbox, &uids, &messages, &count));
 	if (!count)
-		return op_fail(op, ERR_NOT_FOUND, "the message has gone");
+		return op_fail(op, ERR_NOT_FOUND, "the message no longer exists");
 	letter->modseq = letter->row.came_us = messages[0].save_date_us;
 	letter->row.message_id = messages[0].id.uuid;
 	return name_mailbox(op, consumers, letter);

@@ -6,7 +6,7 @@
 #include "base/metric.h"
 
 METRIC_GAUGE(letters_there, "dead_letters",
-	"Dead letters that nobody has redelivered or deleted, counted each minute");
+	"Dead letters not yet redelivered or deleted, counted every minute");
 
 #define PAGE 500
 
@@ -117,7 +117,7 @@ static struct error *decode(struct op *op, const struct engine_row *row, struct 
 		letter->modseq = reader_u64(&key);
 	}
 	if (!is_whole || !reader_is_complete(&key))
-		return op_fail(op, ERR_CORRUPT, "the key of a dead letter is no key");
+		return op_fail(op, ERR_CORRUPT, "a dead letter has an invalid key");
 	TRY(row_decode(op, &dead_letter_row, row->value, &letter->row));
 	if (kind == DEAD_LETTER_MESSAGE)
 		letter->modseq = letter->row.came_us;
@@ -133,7 +133,7 @@ struct error *letter_read(struct op *op, struct consumers *consumers, const stru
 	TRY(engine_get(consumers->engine, op, &dead_letter_table, partition_of(op, key),
 		key_of(op, key), READ_NORMAL, &found, &row));
 	if (!found)
-		return op_fail(op, ERR_NOT_FOUND, "there is no such dead letter");
+		return op_fail(op, ERR_NOT_FOUND, "dead letter not found");
 	TRY(decode(op, &row, &letter));
 	*ret_letter = letter;
 	return NULL;
@@ -143,9 +143,8 @@ struct error *letter_get(
 	struct op *op, struct consumers *consumers, struct slice name, struct letter *ret_letter)
 {
 	struct letter letter;
-	return parse_name(name, &letter)
-		       ? letter_read(op, consumers, &letter, ret_letter)
-		       : op_fail(op, ERR_NOT_FOUND, "there is no such dead letter");
+	return parse_name(name, &letter) ? letter_read(op, consumers, &letter, ret_letter)
+					 : op_fail(op, ERR_NOT_FOUND, "dead letter not found");
 }
 
 /* ---- Many ---- */
@@ -266,7 +265,7 @@ struct error *letters_list(struct op *op, struct consumers *consumers,
 		.limit = limit,
 		.letters = ARENA_ARRAY(&op->arena, struct letter, limit + 1)};
 	if (after.len && !parse_name(after, &last))
-		return op_fail(op, ERR_INVALID, "this is the name of no dead letter");
+		return op_fail(op, ERR_INVALID, "invalid dead letter name");
 	if (after.len) {
 		begin = partition_of(op, &last);
 		key = key_of(op, &last);

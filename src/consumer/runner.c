@@ -9,9 +9,9 @@
 #include "mail/store/store.h"
 
 METRIC_COUNTER(troubles, "consumer_troubles_total",
-	"Turns of consumers that ended because the store did not answer");
+	"Consumer runs that failed because the store did not respond");
 METRIC_COUNTER(found_behind, "consumer_found_behind_total",
-	"Times that a look at the notes found a consumer behind with an account");
+	"Times the sweep found an account with pending events");
 HEALTH_SIGNAL(turns_fail, 5,
 	"webhooks or usage counts are delayed, because their events keep failing to be read or "
 	"recorded");
@@ -27,13 +27,13 @@ struct consumer_config consumer_config = {
 /* clang-format off */
 const struct setting consumer_settings[] = {
 	{"consumer.tries", SETTING_NUMBER, &consumer_config.tries, "8", 1, 100, NULL, true,
-		"How often an event is tried before it becomes a dead letter."},
+		"Attempts per event before it becomes a dead letter."},
 	{"consumer.retry_first", SETTING_DURATION, &consumer_config.retry_first_ms, "100 ms", 1, 3600000, NULL, true,
-		"How long an event waits after its first failure, less up to half of it; twice as long after each further one."},
+		"Delay before the first retry of an event, reduced by up to half at random. It doubles after each further failure."},
 	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, "60 s", 1, 86400000, NULL, true,
-		"The longest that it waits, also where a receiver asks for longer."},
+		"Maximum retry delay. This also limits a receiver's Retry-After."},
 	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 100, 86400000, NULL, true,
-		"How often accounts that changed lately are looked at for what no hint has told of."},
+		"Interval of the sweep for events whose change notification was lost."},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */

@@ -4,11 +4,11 @@
 #include "base/metric.h"
 #include "base/random.h"
 
-METRIC_COUNTER(events_done, "consumer_events_total", "Events that have had their effect");
-METRIC_COUNTER(events_failed, "consumer_failures_total", "Tries of events that failed");
-METRIC_COUNTER(events_dead, "consumer_dead_letters_total", "Events given up on");
+METRIC_COUNTER(events_done, "consumer_events_total", "Events processed successfully");
+METRIC_COUNTER(events_failed, "consumer_failures_total", "Failed attempts to process an event");
+METRIC_COUNTER(events_dead, "consumer_dead_letters_total", "Events that became dead letters");
 METRIC_COUNTER(gaps, "consumer_gaps_total",
-	"Accounts whose log did not reach back to a consumer's cursor: events were missed");
+	"Accounts where events were missed because the log no longer reached a consumer's cursor");
 
 /* Then other accounts have their turn. */
 #define TURN_EVENTS 100
@@ -164,8 +164,8 @@ static struct error *tell_gap(
 		FIELD_ID("account", op, work->account.uuid),
 		FIELD_U64("cursor", work->position.modseq),
 		FIELD_U64("oldest", part->count ? part->rows[0].modseq : 0),
-		FIELD_TEXT("because", sets_back ? "the account's log does not know the cursor"
-						: "the log is not kept so long"));
+		FIELD_TEXT("because", sets_back ? "the cursor is not in the account's log"
+						: "the log entries have expired"));
 	metric_add(&gaps, 1);
 	lane->gaps++;
 	if (!part->count)

@@ -12,9 +12,9 @@ static struct {
 /* clang-format off */
 const struct setting usage_settings[] = {
 	{"usage.count", SETTING_BOOL, &config.is_on, "yes", 0, 0, NULL, false,
-		"How much mail each account holds is written down for holdfastctl usage."},
+		"Record each account's storage use for holdfastctl usage."},
 	{"usage.delay", SETTING_DURATION, &config.delay_ms, "1 min", 0, 3600000, NULL, false,
-		"How long after a change, so that many changes are written down together."},
+		"Delay before recording usage after a change, so that changes are batched."},
 };
 const size_t usage_setting_count = ARRAY_SIZE(usage_settings);
 /* clang-format on */

@@ -62,7 +62,8 @@ static void judge(
 	else if (!status)
 		outcome->reason = request->problem;
 	else
-		outcome->reason = arena_printf(&op->arena, "the receiver answered %d", status);
+		outcome->reason =
+			arena_printf(&op->arena, "the receiver responded with %d", status);
 	if (status == 410)
 		outcome->delivery = DELIVERY_REFUSED;
 	if (status == 429 || status == 503)

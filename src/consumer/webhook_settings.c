@@ -9,15 +9,15 @@ struct webhook_config webhook_config = {.connect_ms = 3000, .timeout_ms = 10000,
 /* clang-format off */
 const struct setting webhook_settings[] = {
 	{"webhook.hooks", SETTING_TEXT, &webhook_config.hooks, "", 0, 0, NULL, false,
-		"Who is told of changes by HTTP: a file with a line for each, its name, URL, file with the key that signs, and events (delivered,moved,flagged,expunged)."},
+		"File that lists webhooks, one per line: name, URL, signing key file and events (delivered,moved,flagged,expunged)."},
 	{"webhook.ca_file", SETTING_TEXT, &webhook_config.ca_file, "", 0, 0, NULL, false,
-		"Certificates that receivers' ones may be signed by; empty: the system's."},
+		"CA certificates for verifying receivers. Empty uses the system's."},
 	{"webhook.connect_timeout", SETTING_DURATION, &webhook_config.connect_ms, "3 s", 10, 600000, NULL, false,
-		"How long a connection to a receiver may take."},
+		"Connection timeout."},
 	{"webhook.timeout", SETTING_DURATION, &webhook_config.timeout_ms, "10 s", 10, 600000, NULL, false,
-		"How long a receiver may take for one event in all."},
+		"Total timeout of one request."},
 	{"webhook.workers", SETTING_NUMBER, &webhook_config.workers, "4", 1, 64, NULL, false,
-		"Requests that are under way to one receiver at the same time, each of another account."},
+		"Maximum concurrent requests per receiver. Each is for a different account."},
 };
 const size_t webhook_setting_count = ARRAY_SIZE(webhook_settings);
 /* clang-format on */
@@ -92,13 +92,14 @@ static struct error *parse_line(
 	(void)next_word(&line, &options.url);
 	(void)next_word(&line, &options.secret_file);
 	if (!next_word(&line, &list) || slice_trim(line).len)
-		fault = "four words are wanted: name, URL, file with the key, events";
+		fault = "expected four fields: name, URL, key file, events";
 	else if (!is_name(options.name))
-		fault = "a name is up to 40 small letters, digits and '-'";
+		fault = "the name must be at most 40 lower-case letters, digits or '-'";
 	else if (!is_url(options.url))
-		fault = "the URL must be http:// or https://, without a user";
+		fault = "the URL must start with http:// or https:// and contain no user name";
 	else if (!parse_events(list, &options.events))
-		fault = "events are delivered, moved, flagged, expunged, with commas between them";
+		fault = "events must be a comma-separated list of delivered, moved, flagged and "
+			"expunged";
 	*ret_options = options;
 	return fault ? op_fail(op, ERR_INVALID, "line %zu: %s", number, fault) : NULL;
 }
@@ -113,13 +114,12 @@ struct error *webhooks_parse(struct op *op, struct slice text,
 		if (!line.len || line.ptr[0] == '#')
 			continue;
 		if (count == WEBHOOKS_MOST)
-			return op_fail(
-				op, ERR_INVALID, "line %zu: more than %d", number, WEBHOOKS_MOST);
+			return op_fail(op, ERR_INVALID, "line %zu: more than %d webhooks", number,
+				WEBHOOKS_MOST);
 		TRY(parse_line(op, line, number, &ret_options[count]));
 		for (size_t i = 0; i < count; i++)
 			if (slice_equal(ret_options[i].name, ret_options[count].name))
-				return op_fail(op, ERR_INVALID,
-					"line %zu: the name is there before", number);
+				return op_fail(op, ERR_INVALID, "line %zu: duplicate name", number);
 		count++;
 	}
 	*ret_count = count;

@@ -9,9 +9,8 @@
 #include "delivery/smtp_envelope.h"
 #include "mail/store/store.h"
 
-METRIC_COUNTER(delivered, "deliveries_total", "Messages put into a mailbox by delivery");
-METRIC_COUNTER(delivered_before, "deliveries_repeated_total",
-	"Deliveries that an earlier try had already made");
+METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
+METRIC_COUNTER(delivered_before, "deliveries_repeated_total", "Duplicate deliveries suppressed");
 METRIC_COUNTER(failed, "deliveries_failed_total", "Deliveries that failed or stayed uncertain");
 
 void delivery_prepare(struct delivery_mail *mail, size_t copies)
@@ -138,8 +137,8 @@ static struct error *in_words_for_sender(struct op *op, struct error *err, size_
 	if (err->kind != ERR_LIMIT)
 		return err;
 	return op_wrap(op, err,
-		done ? "somebody's mailbox is full, the others have the mail"
-		     : "the mailbox is full");
+		done ? "Delivered to some recipients; another recipient's mailbox is full"
+		     : "Mailbox full");
 }
 
 struct error *deliver_message(struct op *op, const struct delivery_service *service,

@@ -61,13 +61,12 @@ static struct error *normalise_local(struct op *op, struct slice text, struct sl
 	if (text.len >= 2 && text.ptr[0] == '"' && text.ptr[text.len - 1] == '"')
 		text = slice_range(text, 1, text.len - 1);
 	if (!text.len || text.len > LOCAL_PART_MAX)
-		return op_fail(
-			op, ERR_INVALID, "the local part has 1 to %d octets", LOCAL_PART_MAX);
+		return op_fail(op, ERR_INVALID, "the local part must be 1 to %d octets long",
+			LOCAL_PART_MAX);
 	for (size_t i = 0; i < text.len; i++)
 		if (!is_local_char((unsigned char)text.ptr[i]))
-			return op_fail(op, ERR_INVALID,
-				"the local part has a character that is not "
-				"accepted");
+			return op_fail(
+				op, ERR_INVALID, "the local part contains an invalid character");
 	if (!is_ascii(text))
 		return fold_unicode(op, text, ret_local);
 	*ret_local = lower_ascii(op, text);
@@ -96,7 +95,7 @@ static bool is_plain_domain(struct slice text)
 struct error *domain_normalise(struct op *op, struct slice text, struct slice *ret_domain)
 {
 	if (!text.len || text.len > DOMAIN_MAX || memchr(text.ptr, 0, text.len))
-		return op_fail(op, ERR_INVALID, "a domain has 1 to %d octets", DOMAIN_MAX);
+		return op_fail(op, ERR_INVALID, "a domain must be 1 to %d octets long", DOMAIN_MAX);
 	if (text.ptr[text.len - 1] == '.')
 		text.len--;
 	if (is_plain_domain(text)) {
@@ -107,7 +106,7 @@ struct error *domain_normalise(struct op *op, struct slice text, struct slice *r
 	int status = idn2_to_ascii_8z(
 		arena_cstr(&op->arena, text), &ascii, IDN2_NONTRANSITIONAL | IDN2_NFC_INPUT);
 	if (status != IDN2_OK)
-		return op_fail(op, ERR_INVALID, "not a domain: %s", idn2_strerror(status));
+		return op_fail(op, ERR_INVALID, "invalid domain: %s", idn2_strerror(status));
 	struct slice domain = lower_ascii(op, slice_from_cstr(ascii));
 	idn2_free(ascii);
 	for (size_t i = 0; i < domain.len; i++) {
@@ -115,10 +114,10 @@ struct error *domain_normalise(struct op *op, struct slice text, struct slice *r
 		bool is_good = ascii_is_alpha(c) || ascii_is_digit(c) || c == '-' || c == '_' ||
 			       (c == '.' && i && domain.ptr[i - 1] != '.');
 		if (!is_good)
-			return op_fail(op, ERR_INVALID, "not a domain");
+			return op_fail(op, ERR_INVALID, "invalid domain");
 	}
 	if (!domain.len)
-		return op_fail(op, ERR_INVALID, "not a domain");
+		return op_fail(op, ERR_INVALID, "invalid domain");
 	*ret_domain = domain;
 	return NULL;
 }
@@ -131,8 +130,8 @@ struct error *address_normalise(
 	while (at && text.ptr[at - 1] != '@')
 		at--;
 	if (at < 2)
-		return op_fail(
-			op, ERR_INVALID, "not an address: it has no local part or no domain");
+		return op_fail(op, ERR_INVALID,
+			"invalid address: the local part or the domain is missing");
 	struct address address = {0};
 	TRY(normalise_local(op, slice_range(text, 0, at - 1), &address.local));
 	TRY(domain_normalise(op, slice_from(text, at), &address.domain));

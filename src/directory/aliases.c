@@ -57,7 +57,7 @@ static void *room_for(struct op *op, void *items, size_t count, size_t size)
 static struct error *fail_many(struct op *op)
 {
 	return op_fail(
-		op, ERR_UNAVAILABLE, "the address leads to more than %d others", RESOLVED_MAX);
+		op, ERR_UNAVAILABLE, "the alias expands to more than %d addresses", RESOLVED_MAX);
 }
 
 static struct error *add_name(struct op *op, struct resolving *resolving, struct slice name)
@@ -130,7 +130,7 @@ static struct error *resolve(struct op *op, struct accounts *accounts, struct sl
 	TRY(address_normalise(op, accounts, recipient, &parsed));
 	struct error *err = domain_of_recipient(op, accounts, parsed.domain, &domain);
 	if (err && err->kind == ERR_NOT_FOUND)
-		return op_fail(op, ERR_DENIED, "the domain is not one of ours");
+		return op_fail(op, ERR_DENIED, "the domain is not local; add it first");
 	TRY(err);
 	directory_used(accounts, DIRECTORY_DOMAIN, parsed.domain);
 	struct resolving resolving = {.accounts = accounts,
@@ -185,7 +185,8 @@ static struct error *encode_targets(struct op *op, struct accounts *accounts,
 {
 	struct buf out = buf_in(&op->arena);
 	if (!count || count > ALIAS_TARGETS_MAX)
-		return op_fail(op, ERR_INVALID, "an alias has 1 to %d targets", ALIAS_TARGETS_MAX);
+		return op_fail(
+			op, ERR_INVALID, "an alias must have 1 to %d targets", ALIAS_TARGETS_MAX);
 	buf_varint(&out, count);
 	for (size_t i = 0; i < count; i++) {
 		struct address parsed;
@@ -194,8 +195,8 @@ static struct error *encode_targets(struct op *op, struct accounts *accounts,
 		struct error *err = domain_of_recipient(op, accounts, parsed.domain, &domain);
 		if (err && err->kind == ERR_NOT_FOUND)
 			return op_fail(op, ERR_INVALID,
-				SLICE_FMT " is not in a domain of this server, and no mail is "
-					  "sent on",
+				SLICE_FMT
+				" is not in a local domain, and this server does not forward mail",
 				SLICE_ARG(parsed.text));
 		TRY(err);
 		buf_slice(&out, parsed.text);
@@ -218,7 +219,7 @@ struct error *alias_set(struct op *op, struct accounts *accounts, struct slice a
 	TRY(domain_must_exist(op, accounts, parsed.domain, &domain));
 	TRY(record_read(op, accounts, &user_table, parsed.text, &user, &encoded, &found));
 	if (found && user.state != RECORD_DELETED)
-		return op_fail(op, ERR_EXISTS, "there is a user of that name");
+		return op_fail(op, ERR_EXISTS, "a user with this address already exists");
 	TRY(encode_targets(op, accounts, targets, target_count, &bytes));
 	struct record_change change = {.table = &alias_table,
 		.name = parsed.text,

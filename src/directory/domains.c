@@ -40,7 +40,7 @@ static struct error *make_domain(struct op *op, void *row, bool found, void *con
 	(void)context;
 	struct domain *domain = row;
 	if (found && domain->state == RECORD_LIVE)
-		return op_fail(op, ERR_EXISTS, "the domain exists");
+		return op_fail(op, ERR_EXISTS, "the domain already exists");
 	uint32_t revision = domain->revision;
 	*domain = (struct domain){.revision = revision,
 		.created_us = clock_realtime_us(),
@@ -78,7 +78,7 @@ static struct error *must_be_empty(struct op *op, struct accounts *accounts,
 {
 	struct list_part first = {.domain = domain};
 	TRY(directory_each(op, accounts, kind, &first, NULL, NULL));
-	return first.has_more ? op_fail(op, ERR_INVALID, "the domain has %s", what) : NULL;
+	return first.has_more ? op_fail(op, ERR_INVALID, "the domain still has %s", what) : NULL;
 }
 
 static struct error *nobody_may_be_in_it(

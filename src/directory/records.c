@@ -63,7 +63,7 @@ static struct error *find_out(struct op *op, struct accounts *accounts, const st
 		return NULL;
 	bool has_moved = expected.ptr ? !found || !slice_equal(row.value, expected) : found;
 	if (has_moved)
-		return op_fail(op, ERR_CONFLICT, "%s was changed meanwhile", table->name);
+		return op_fail(op, ERR_CONFLICT, "%s was changed concurrently", table->name);
 	return cause;
 }
 
@@ -113,7 +113,7 @@ struct error *record_change(
 			return err;
 		clock_sleep_ns(random_below(20 * NS_PER_MS) + 1);
 	}
-	return op_wrap(op, err, "changed by others again and again");
+	return op_wrap(op, err, "too many concurrent changes; try again");
 }
 
 struct error *directory_note(struct op *op, struct accounts *accounts, enum directory_kind kind,
@@ -254,31 +254,29 @@ const struct setting account_settings[] = {
 		.type = SETTING_BOOL,
 		.target = &account_config.deliver_detail,
 		.default_value = "yes",
-		.help = "Mail to user+detail@domain goes to user@domain."},
+		.help = "Deliver mail for user+detail@domain to user@domain."},
 	{.name = "accounts.quota_size",
 		.type = SETTING_BYTES,
 		.target = &account_config.quota_bytes,
 		.default_value = "0",
 		.max = UINT64_MAX,
 		.reloadable = true,
-		.help = "Bytes an account may hold if neither it nor its domain has a limit of its "
-			"own; 0: no limit."},
+		.help = "Default storage quota in bytes, used when neither the user nor the domain "
+			"has one. 0 means unlimited."},
 	{.name = "accounts.quota_messages",
 		.type = SETTING_NUMBER,
 		.target = &account_config.quota_messages,
 		.default_value = "0",
 		.max = UINT32_MAX,
 		.reloadable = true,
-		.help = "Messages an account may hold if neither it nor its domain has a limit of "
-			"its "
-			"own; 0: no limit."},
+		.help = "Default message count quota, used when neither the user nor the domain "
+			"has one. 0 means unlimited."},
 	{.name = "accounts.quota_admin",
 		.type = SETTING_TEXT,
 		.target = &account_config.quota_admin,
 		.default_value = "",
-		.help = "The users who get the mail to this name in a domain, as postmaster, may "
-			"set the quotas of the domain's users over IMAP (QUOTASET); empty: "
-			"nobody."},
+		.help = "Local part, such as postmaster, whose recipients may set their domain's "
+			"quotas over IMAP (QUOTASET). Empty disables this."},
 };
 const size_t account_setting_count = ARRAY_SIZE(account_settings);
 

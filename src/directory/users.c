@@ -58,7 +58,7 @@ static struct error *make_user(struct op *op, void *row, bool found, void *conte
 	struct making *making = context;
 	struct user *user = row;
 	if (found && user->state != RECORD_DELETED)
-		return op_fail(op, ERR_EXISTS, "the user exists");
+		return op_fail(op, ERR_EXISTS, "the user already exists");
 	uint32_t revision = user->revision;
 	*user = (struct user){.revision = revision,
 		.account_id = making->account.uuid,
@@ -77,7 +77,7 @@ static struct error *must_be_free(struct op *op, struct accounts *accounts, stru
 	bool found;
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, &found));
 	if (found && alias.state == RECORD_LIVE)
-		return op_fail(op, ERR_EXISTS, "there is an alias of that name");
+		return op_fail(op, ERR_EXISTS, "an alias with this address already exists");
 	return NULL;
 }
 
@@ -90,14 +90,14 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	struct making making = {.account.uuid = uuid_v7(), .user = user};
 	TRY(address_normalise(op, accounts, user->address, &parsed));
 	if (parsed.detail.len)
-		return op_fail(op, ERR_INVALID, "a user's address has no +detail");
+		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
 	TRY(domain_must_exist(op, accounts, parsed.domain, &domain));
 	TRY(must_be_free(op, accounts, parsed.text));
 	struct slice encoded;
 	bool found;
 	TRY(record_read(op, accounts, &user_table, parsed.text, &row, &encoded, &found));
 	if (found && row.state != RECORD_DELETED)
-		return op_fail(op, ERR_EXISTS, "the user exists");
+		return op_fail(op, ERR_EXISTS, "the user already exists");
 	/* The account first: a user without one would be worse than an account without a user. */
 	TRY(mail_store_make_account(op, accounts->store, making.account, parsed.text));
 	struct record_change change = {.table = &user_table,
@@ -217,7 +217,7 @@ static struct error *renew_password(struct op *op, void *row, bool found, void *
 	const struct renewal *renewal = context;
 	struct user *user = row;
 	if (!found || !slice_equal(user->password, renewal->before))
-		return op_fail(op, ERR_CONFLICT, "the password was changed meanwhile");
+		return op_fail(op, ERR_CONFLICT, "the password was changed concurrently");
 	set_password(user, renewal->password);
 	return NULL;
 }

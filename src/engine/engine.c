@@ -7,8 +7,7 @@
 #include "base/metric.h"
 #include "engine/seal.h"
 
-METRIC_COUNTER(
-	damaged, "rows_damaged_total", "Rows read whose bytes are not those that were written");
+METRIC_COUNTER(damaged, "rows_damaged_total", "Rows that failed their checksum when read");
 
 #define TELL_EVERY_NS (60 * NS_PER_S)
 
@@ -79,8 +78,8 @@ struct error *engine_checkpoint(struct engine *engine, struct op *op, const char
 	if (engine->ops->checkpoint)
 		return engine->ops->checkpoint(engine, op, folder);
 	return op_fail(op, ERR_INVALID,
-		"the store of rows is not this server's own (engine.kind): "
-		"its own tools back it up");
+		"Holdfast backs up only the embedded engine (engine.kind); use Cassandra's own "
+		"tools");
 }
 
 struct error *engine_compact(

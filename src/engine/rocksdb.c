@@ -13,9 +13,10 @@
 #include "engine/rocksdb_compact.h"
 #include "engine/rocksdb_wal.h"
 
-METRIC_COUNTER(conflicts, "engine_cas_conflicts_total", "CAS whose condition was false");
+METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",
+	"Compare-and-set requests whose condition was false");
 METRIC_COUNTER(full_refusals, "engine_disk_full_refusals_total",
-	"Writes refused because the disk has too little room");
+	"Writes rejected because the disk is nearly full");
 METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 
 /* Partitions share this many locks. */
@@ -357,7 +358,7 @@ static struct error *refuse_when_unfit(
 	struct rocksdb_engine *rocks, struct op *op, bool may_use_reserve)
 {
 	if (rocks->failed)
-		return op_fail(op, ERR_UNAVAILABLE, "the store takes no more writes");
+		return op_fail(op, ERR_UNAVAILABLE, "the store no longer accepts writes");
 	if (has_room(rocks, may_use_reserve))
 		return NULL;
 	metric_add(&full_refusals, 1);
@@ -392,7 +393,7 @@ static struct error *add_large(struct rocksdb_engine *rocks, struct op *op,
 	TRY(get_bytes(rocks, op, mutation->table, key, &old_bytes));
 	struct slice head = rocksdb_value_head(&op->arena, mutation);
 	if (!rocksdb_value_read(head, &new))
-		return op_fail(op, ERR_INTERNAL, "a value was written that cannot be read");
+		return op_fail(op, ERR_INTERNAL, "an undecodable value was written");
 	if (!mutation->is_delete)
 		new.value = mutation->value;
 	if (old_bytes.ptr && rocksdb_value_read(old_bytes, &old) && rocksdb_value_wins(&old, &new))
@@ -522,7 +523,7 @@ static struct error *rocks_checkpoint(struct engine *engine, struct op *op, cons
 	if (checkpoint)
 		rocksdb_checkpoint_object_destroy(checkpoint);
 	return rocksdb_status(
-		op, status, false, arena_printf(&op->arena, "make a checkpoint in %s", folder));
+		op, status, false, arena_printf(&op->arena, "create a checkpoint in %s", folder));
 }
 
 static struct error *rocks_compact(
@@ -713,7 +714,7 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	const struct rocksdb_limits *limits, struct rocksdb_owner owner, struct engine **ret_engine)
 {
 	if (mkdir(directory, 0700) < 0 && errno != EEXIST)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot make %s: %m", directory);
+		return op_fail(op, ERR_UNAVAILABLE, "cannot create %s: %m", directory);
 	TRY(check_wal(op, directory));
 	struct rocksdb_engine *rocks = HEAP_NEW(struct rocksdb_engine);
 	rocks->engine = (struct engine){.ops = &rocksdb_ops, .is_atomic = true};

@@ -10,7 +10,7 @@ const struct setting rocksdb_settings[] = {
 		.default_value = "32 MiB",
 		.min = KIB(64),
 		.max = MIB(4096),
-		.help = "Memory in which writes are gathered before they become a file.",
+		.help = "Size of the memtable that buffers writes.",
 	},
 	{
 		.name = "rocksdb.cache",
@@ -19,7 +19,7 @@ const struct setting rocksdb_settings[] = {
 		.default_value = "128 MiB",
 		.min = MIB(1),
 		.max = MIB(1024) * 1024,
-		.help = "Memory for rows read from disk.",
+		.help = "Size of the block cache.",
 	},
 	{
 		.name = "rocksdb.open_files",
@@ -28,7 +28,7 @@ const struct setting rocksdb_settings[] = {
 		.default_value = "2000",
 		.min = 64,
 		.max = 1000000,
-		.help = "So many files of the store are kept open at most.",
+		.help = "Maximum number of open database files.",
 	},
 	{
 		.name = "rocksdb.min_free",
@@ -37,8 +37,8 @@ const struct setting rocksdb_settings[] = {
 		.default_value = "256 MiB",
 		.min = 0,
 		.max = MIB(1024) * 1024,
-		.help = "With less room than this on the disk, writes are refused for the time "
-			"being: what was written before keeps room to be put in order.",
+		.help = "Minimum free disk space. Below it, new mail gets a temporary failure, "
+			"which leaves room for compaction.",
 	},
 };
 const size_t rocksdb_setting_count = ARRAY_SIZE(rocksdb_settings);

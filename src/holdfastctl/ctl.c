@@ -126,7 +126,8 @@ static json_t *task_body(struct ctl *ctl)
 	if (ctl->argument_count < 3)
 		return body;
 	if (!slice_parse_u64(slice_from_cstr(ctl->arguments[2]), &rate)) {
-		fputs("holdfastctl: a rate is a whole number of rows in a second\n", stderr);
+		fputs("holdfastctl: the rate must be an integer number of rows per second\n",
+			stderr);
 		exit(EX_USAGE);
 	}
 	json_object_set_new(body, "rate", json_integer((json_int_t)rate));

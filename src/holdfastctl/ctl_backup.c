@@ -87,7 +87,7 @@ static struct error *renew(struct op *op, void *context)
 		arena_printf(&op->arena, "v1/checkpoints/%s/renew", progress->checkpoint), &json);
 	json_decref(json);
 	if (err)
-		return op_wrap(op, err, "the server holds the checkpoint no longer");
+		return op_wrap(op, err, "the checkpoint has expired on the server");
 	progress->renew_ns = clock_monotonic_ns() + RENEW_EVERY_NS;
 	return NULL;
 }
@@ -98,7 +98,7 @@ static struct error *tick(struct op *op, void *context, uint64_t bytes)
 	uint64_t now_ns = clock_monotonic_ns();
 	progress->bytes += bytes;
 	if (is_told_to_stop)
-		return op_fail(op, ERR_CANCELLED, "it was stopped on the way");
+		return op_fail(op, ERR_CANCELLED, "interrupted");
 	ctl_progress_tell(&progress->line, progress->bytes / MIB(1), "MiB");
 	return progress->checkpoint && now_ns >= progress->renew_ns ? renew(op, progress) : NULL;
 }
@@ -169,7 +169,7 @@ static struct error *copy_checkpoint(struct op *op, const struct backup_call *ca
 		.content_store = text_of(op, point, "content_store")};
 	if (!progress.checkpoint || !sources[0].folder || !ret_manifest->version ||
 		!ret_manifest->content_store)
-		return op_fail(op, ERR_UNAVAILABLE, "the server's answer is not understood");
+		return op_fail(op, ERR_UNAVAILABLE, "cannot parse the server's response");
 	struct error *err = backup_take(op, folder, sources, sources[1].folder ? 2 : 1,
 		call->is_full, &watch, ret_manifest);
 	ctl_progress_end(&progress.line);
@@ -191,7 +191,7 @@ static struct error *take(
 		struct error *left = ask(op, call, "DELETE",
 			arena_printf(&op->arena, "v1/checkpoints/%s", id ? id : ""), &gone);
 		if (left)
-			fprintf(stderr, "holdfastctl: the checkpoint is left behind: %s\n",
+			fprintf(stderr, "holdfastctl: the checkpoint was not deleted: %s\n",
 				error_chain(&op->arena, left));
 	}
 	json_decref(gone);

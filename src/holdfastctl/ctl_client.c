@@ -56,13 +56,13 @@ static struct error *fail_to_connect(struct op *op, const char *socket_path, CUR
 {
 	has_no_server = true;
 	if (access(socket_path, W_OK) == 0)
-		return op_fail(op, ERR_UNAVAILABLE, "no server answers at %s: %s", socket_path,
-			curl_easy_strerror(code));
+		return op_fail(op, ERR_UNAVAILABLE, "no response from the server at %s: %s",
+			socket_path, curl_easy_strerror(code));
 	if (errno == EACCES)
-		return op_fail(op, ERR_UNAVAILABLE,
-			"%s is for root and the server's own user alone", socket_path);
+		return op_fail(op, ERR_UNAVAILABLE, "only root and the server's user may use %s",
+			socket_path);
 	return op_fail(op, ERR_UNAVAILABLE,
-		"no server runs here: %s: %s (--data names its data directory)", socket_path,
+		"no server is running: %s: %s (give its data directory with --data)", socket_path,
 		strerror(errno));
 }
 
@@ -75,7 +75,7 @@ struct error *ctl_request(struct op *op, const char *socket_path, const char *me
 	if (!curl || !headers) {
 		curl_slist_free_all(headers);
 		curl_easy_cleanup(curl);
-		return op_fail(op, ERR_INTERNAL, "libcurl does not start");
+		return op_fail(op, ERR_INTERNAL, "cannot initialise libcurl");
 	}
 	char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
 	CURLcode code = set_up(curl, socket_path, method,
@@ -99,7 +99,7 @@ const char *ctl_fault(const struct ctl_reply *reply)
 	const char *detail = json_string_value(json_object_get(reply->json, "detail"));
 	if (reply->status < 400)
 		return NULL;
-	return detail ? detail : "the server does not do it, and does not say why";
+	return detail ? detail : "the server rejected the request without a reason";
 }
 
 struct error *ctl_each_page(struct op *op, const char *socket_path, const char *method,
@@ -118,8 +118,9 @@ struct error *ctl_each_page(struct op *op, const char *socket_path, const char *
 		json_decref(next);
 		next = json_incref(json_object_get(reply.json, "next"));
 		if (!err && (ctl_fault(&reply) || !next))
-			err = op_fail(op, ERR_UNAVAILABLE, "the list broke off: %s",
-				ctl_fault(&reply) ? ctl_fault(&reply) : "no page came");
+			err = op_fail(op, ERR_UNAVAILABLE, "the listing was interrupted: %s",
+				ctl_fault(&reply) ? ctl_fault(&reply)
+						  : "the response is not a page of results");
 		if (!err)
 			err = visit(op, reply.json, context);
 		json_decref(reply.json);

@@ -192,7 +192,8 @@ static struct error *give_letters(
 		else
 			tell(call, place,
 				arena_printf(&op->arena,
-					"no letter is left: UID %u goes without " SLICE_FMT,
+					"no Maildir keyword letter is free, so UID %u is exported "
+					"without " SLICE_FMT,
 					message->uid, SLICE_ARG(name)));
 	}
 	return has_changed ? write_keywords(op, call, place) : NULL;
@@ -374,8 +375,8 @@ static struct error *export_to_maildir(struct op *op, struct export_call *call, 
 	const char *place = place_of(op, call, slice_from_cstr(path));
 	if (!place) {
 		tell(call, path,
-			"a dot in its name cannot be in a Maildir: give it one of its own by "
-			"--mailbox");
+			"a Maildir folder name cannot contain a dot; export this mailbox "
+			"separately with --mailbox");
 		return NULL;
 	}
 	TRY(open_maildir(op, call, place));

@@ -85,7 +85,7 @@ static struct error *map_file(
 	if (fstat(file, &status) != 0)
 		err = fail_io(op, "read", path);
 	else if (!S_ISREG(status.st_mode))
-		err = op_fail(op, ERR_INVALID, "%s is no file", path);
+		err = op_fail(op, ERR_INVALID, "%s is not a regular file", path);
 	if (!err && status.st_size) {
 		void *bytes = mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, file, 0);
 		if (bytes == MAP_FAILED)
@@ -173,8 +173,8 @@ static bool read_keywords(struct op *op, struct import_call *call, const char *m
 	for (size_t i = 0; i < MAILDIR_KEYWORDS_MAX; i++) {
 		struct slice name = call->keywords.names[i];
 		if (name.len && !keyword_is_valid(name))
-			import_failed(
-				&call->import, name, "it can be no keyword: mail comes without it");
+			import_failed(&call->import, name,
+				"not a valid keyword; messages are imported without it");
 	}
 	return true;
 }
@@ -262,7 +262,8 @@ static struct error *import_folders(struct op *op, struct import_call *call, DIR
 		if (maildir_folder_parse(&op->arena, name, &path))
 			TRY(import_maildir(op, call, maildir, folder_in(op, call, path)));
 		else
-			import_failed(&call->import, name, "the folder's name can be no path");
+			import_failed(
+				&call->import, name, "the folder name is not a valid mailbox path");
 	}
 	return errno ? fail_io(op, "list", call->source) : NULL;
 }
@@ -271,7 +272,8 @@ static struct error *run_maildir(struct op *op, struct import_call *call)
 {
 	struct stat status;
 	if (stat(arena_printf(&op->arena, "%s/cur", call->source), &status) != 0)
-		return op_fail(op, ERR_INVALID, "%s is no Maildir: it has no cur", call->source);
+		return op_fail(op, ERR_INVALID, "%s is not a Maildir: it has no cur directory",
+			call->source);
 	TRY(import_maildir(op, call, call->source, call->into ? call->into : "INBOX"));
 	DIR *root = opendir(call->source);
 	if (!root)
@@ -322,8 +324,8 @@ static struct error *run_mbox(struct op *op, struct import_call *call)
 	TRY(map_file(op, call->source, &bytes, &mtime_us));
 	if (bytes.len && !slice_starts_with(bytes, SLICE("From "))) {
 		unmap_file(bytes);
-		return op_fail(op, ERR_INVALID, "%s is no mbox: it does not begin with \"From \"",
-			call->source);
+		return op_fail(op, ERR_INVALID,
+			"%s is not an mbox: it does not begin with \"From \"", call->source);
 	}
 	hash_map_init(&seen);
 	struct error *err = import_messages(op, call, bytes, &seen);

@@ -50,8 +50,8 @@ bool ctl_read_password(char ret_password[CTL_PASSWORD_SIZE], bool is_new)
 		is_there = read_line(ret_password);
 	}
 	if (!is_there)
-		fputs("holdfastctl: the password is read from standard input\n", stderr);
+		fputs("holdfastctl: expected a password on standard input\n", stderr);
 	if (differs)
-		fputs("holdfastctl: these were two different passwords\n", stderr);
+		fputs("holdfastctl: the passwords do not match\n", stderr);
 	return is_there && !differs;
 }

@@ -157,6 +157,6 @@ struct error *ctl_restore(struct op *op, const struct restore_request *request,
 		*ret_told, "accounts_renewed", json_integer((json_int_t)offline.renewed));
 	if (is_whole(&check))
 		return NULL;
-	return op_fail(
-		op, ERR_CORRUPT, "%s was restored, and not every message is as it was", directory);
+	return op_fail(op, ERR_CORRUPT, "%s was restored, but some messages failed verification",
+		directory);
 }

@@ -24,9 +24,9 @@ static struct error *check(
 	for (size_t i = 0; i < count; i++)
 		printf(SLICE_FMT "\n", SLICE_ARG(differences[i]));
 	if (count)
-		return op_fail(op, ERR_NOT_FOUND, "the keyspace %s is not as it should be",
-			options->keyspace);
-	printf("the keyspace %s is as it should be\n", options->keyspace);
+		return op_fail(op, ERR_NOT_FOUND,
+			"the keyspace %s differs from the required schema", options->keyspace);
+	printf("the keyspace %s is up to date\n", options->keyspace);
 	return NULL;
 }
 
@@ -44,7 +44,8 @@ static struct error *upgrade(
 	bool exists;
 	TRY(cassandra_keyspace_exists(op, cluster, options, &exists));
 	if (!exists)
-		return op_fail(op, ERR_NOT_FOUND, "there is no keyspace %s to upgrade: create it",
+		return op_fail(op, ERR_NOT_FOUND,
+			"keyspace %s does not exist; run `holdfastctl schema create`",
 			options->keyspace);
 	return create(op, cluster, options);
 }

@@ -77,7 +77,7 @@ static struct error *look_for_domain(
 	struct op *op, struct user_import *import, struct slice domain, bool *ret_is_there)
 {
 	struct ctl_reply reply = {0};
-	const char *fault = "it is not there, and --domains would make it";
+	const char *fault = "it does not exist; use --domains to create it";
 	TRY(ctl_request(op, import->socket_path, "GET",
 		arena_printf(&op->arena, "v1/domains/%s",
 			ctl_encode(&op->arena, arena_cstr(&op->arena, domain))),
@@ -92,7 +92,7 @@ static struct error *look_for_domain(
 	if (fault)
 		tell(import, import->line,
 			arena_printf(&op->arena,
-				"the domain " SLICE_FMT ": %s; its users are passed over",
+				"the domain " SLICE_FMT ": %s; its users are skipped",
 				SLICE_ARG(domain), fault));
 	return NULL;
 }
@@ -138,7 +138,7 @@ static struct error *send_batch(struct op *op, struct user_import *import)
 		err = op_fail(op, ERR_UNAVAILABLE, "%s", ctl_fault(&reply));
 	if (err) {
 		json_decref(reply.json);
-		return op_wrap(op, err, "it broke off before line %llu, and is to be repeated",
+		return op_wrap(op, err, "the import stopped before line %llu; run it again",
 			(unsigned long long)import->line);
 	}
 	import->added += (uint64_t)json_integer_value(json_object_get(reply.json, "added"));
@@ -208,7 +208,7 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 	struct slice address = lower(op, line.user);
 	bool is_whole = slice_find_char(address, '@') < address.len;
 	if (!is_whole && !import->domain) {
-		tell(import, import->line, "the user has no domain, and --domain names none");
+		tell(import, import->line, "the user has no domain; use --domain");
 		return NULL;
 	}
 	if (!is_whole)
@@ -237,7 +237,7 @@ static struct error *import_lines(struct op *op, struct user_import *import, FIL
 			arena_release(&op->arena, mark);
 	}
 	if (!err && ferror(file))
-		err = op_fail(op, ERR_UNAVAILABLE, "cannot read on behind line %llu: %s",
+		err = op_fail(op, ERR_UNAVAILABLE, "cannot read after line %llu: %s",
 			(unsigned long long)import->line, strerror(errno));
 	explicit_bzero(text, capacity);
 	free(text);

@@ -103,7 +103,8 @@ static int print_list(struct vault_call *call, const char *terms)
 	if (!code && !call->wants_json)
 		report_unreadable(json_object_get(reply.json, "messages"));
 	if (!code && json_is_true(json_object_get(reply.json, "has_more")))
-		fprintf(stderr, "holdfastctl: there are more: --limit, --since and --until\n");
+		fprintf(stderr,
+			"holdfastctl: more messages match; use --limit, --since or --until\n");
 	json_decref(reply.json);
 	return code;
 }
@@ -259,8 +260,7 @@ static const char *parse_date(struct op *op, const char *text)
 			return arena_printf(
 				&op->arena, "%lld", (long long)seconds * (long long)US_PER_S);
 	}
-	fprintf(stderr, "holdfastctl: %s is no date such as 2026-01-31 or 2026-01-31 23:30\n",
-		text);
+	fprintf(stderr, "holdfastctl: invalid date %s; use 2026-01-31 or 2026-01-31 23:30\n", text);
 	return NULL;
 }
 

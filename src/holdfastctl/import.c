@@ -48,7 +48,7 @@ static struct error *each_line(
 		json_t *object = json_loadb(line, (size_t)len, JSON_REJECT_DUPLICATES, NULL);
 		bool is_whole = line[len - 1] == '\n';
 		if (line[0] != '{' || (is_whole && !text_field(object, "sha256").len))
-			err = op_fail(op, ERR_INVALID, "this is no manifest: \"%.60s\"", line);
+			err = op_fail(op, ERR_INVALID, "invalid manifest line: \"%.60s\"", line);
 		else if (is_whole)
 			err = visit(op, context, object);
 		json_decref(object);
@@ -245,7 +245,7 @@ struct error *import_add(struct op *op, struct import *import, const struct impo
 		return NULL;
 	}
 	if (!utf8_is_valid(message->source))
-		fault = "its name is no UTF-8";
+		fault = "its name is not valid UTF-8";
 	else
 		TRY(put(op, import, message, hex, &fault));
 	if (fault)
@@ -297,13 +297,13 @@ static const char *difference(const json_t *line, const struct ctl_reply *reply)
 	if (!slice_equal(text_field(line, "sha256"), text_field(answer, "sha256")))
 		return json_equal(json_object_get(line, "uidvalidity"),
 			       json_object_get(answer, "uidvalidity"))
-			       ? "the bytes are not the same"
-			       : "UIDVALIDITY is another";
+			       ? "the content differs"
+			       : "the UIDVALIDITY differs";
 	if (!has_flags(json_object_get(answer, "flags"), json_object_get(line, "flags")))
-		return "the flags are not the same";
+		return "the flags differ";
 	if (received_us && !json_equal(json_object_get(line, "received_us"),
 				   json_object_get(answer, "received_us")))
-		return "the date is not the same";
+		return "the date differs";
 	return NULL;
 }
 

@@ -19,7 +19,7 @@ const char *advice_on_end(struct arena *arena, uint64_t end_us)
 	char date[16] = "";
 	if (gmtime_r(&seconds, &end))
 		strftime(date, sizeof(date), "%Y-%m-%d", &end);
-	return arena_printf(arena, "%s on %s", end_us <= now_us ? "has ended" : "ends", date);
+	return arena_printf(arena, "%s on %s", end_us <= now_us ? "has expired" : "ends", date);
 }
 
 static const char *on_certificates(struct op *op, const struct config *config)
@@ -38,8 +38,8 @@ static const char *on_listener(struct op *op, const struct config *config, const
 	if (!net_reaches_out(op, config_value(config, setting)))
 		return NULL;
 	return arena_printf(&op->arena,
-		"%s is open to other machines, and without tls.certificate nobody can sign in from "
-		"there",
+		"%s is reachable from other machines, but without tls.certificate no user can log "
+		"in from them",
 		setting);
 }
 
@@ -56,11 +56,11 @@ size_t advice_on(struct op *op, const struct config *config, const char *ret_lin
 			(line = on_listener(op, config, for_signing_in[i])))
 			ret_lines[count++] = line;
 	if (net_reaches_out(op, config_value(config, "admin.listen")))
-		ret_lines[count++] = "admin.listen is open to other machines: tokens and passwords "
-				     "cross the network in the clear (admin.listen_tls)";
+		ret_lines[count++] = "admin.listen is reachable from other machines, so tokens and "
+				     "passwords are sent unencrypted; use admin.listen_tls";
 	if (geteuid() == 0 && !*config_value(config, "user"))
 		ret_lines[count++] =
-			"started as root it wants the setting \"user\"; what the server's own user "
-			"may read is seen by: runuser -u USER -- holdfastd --check";
+			"starting as root requires the setting \"user\"; to check what that user "
+			"can read, run: runuser -u USER -- holdfastd --check";
 	return count;
 }

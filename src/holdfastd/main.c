@@ -35,12 +35,13 @@ struct command_line {
 };
 
 static const char usage[] =
-	"holdfastd: a mail server\n"
-	"  --config FILE   settings (default: /etc/holdfast/holdfast.conf if it is there)\n"
-	"  --data DIR      where everything is kept (setting: data)\n"
-	"  --check         say whether the configuration is right, and stop\n"
-	"  --sample        print a configuration file with every setting's default\n"
-	"  --manual        print holdfast.conf(5), as scdoc's source\n"
+	"holdfastd: the Holdfast mail server\n"
+	"  --config FILE   read settings from FILE (default: /etc/holdfast/holdfast.conf, if "
+	"present)\n"
+	"  --data DIR      use DIR as the data directory (overrides the setting data)\n"
+	"  --check         validate the configuration and exit\n"
+	"  --sample        print a configuration file with the default of every setting\n"
+	"  --manual        print holdfast.conf(5) as scdoc source\n"
 	"  --version       print the version\n";
 
 static NORETURN void print_and_exit(const char *text)
@@ -88,7 +89,7 @@ static void read_command_line(int argc, char **argv, struct command_line *ret_li
 	}
 	if (optind == argc)
 		return;
-	fprintf(stderr, "holdfastd: \"%s\" is not understood\n", argv[optind]);
+	fprintf(stderr, "holdfastd: unexpected argument \"%s\"\n", argv[optind]);
 	exit(EX_USAGE);
 }
 
@@ -208,9 +209,9 @@ static int run(struct op *op, struct config *config, const struct command_line *
 		return complain(op, err);
 	if (line->task == TASK_CHECK) {
 		if (path)
-			printf("%s is fine\n", path);
+			printf("%s is valid\n", path);
 		else
-			printf("there is no %s; the defaults are fine\n", config_usual_path);
+			printf("%s does not exist; the defaults are valid\n", config_usual_path);
 		advise(op, config, false);
 		return EXIT_SUCCESS;
 	}

@@ -73,7 +73,7 @@ static struct error *check_name(struct op *op, const struct config *config)
 	for (const char *at = config_value(config, "server.name"); *at; at++)
 		if ((unsigned char)*at <= ' ' || *at == 0x7f)
 			return config_fault(op, config, "server.name",
-				"spaces and control characters have no place in a name");
+				"must not contain spaces or control characters");
 	return NULL;
 }
 
@@ -84,9 +84,9 @@ static struct error *check_tls(struct op *op, const struct config *config)
 	bool has_certificate = *certificate != '\0';
 	bool has_key = *config_value(config, "tls.key") != '\0';
 	if (has_certificate && !has_key)
-		return config_fault(op, config, "tls.certificate", "needs tls.key");
+		return config_fault(op, config, "tls.certificate", "requires tls.key");
 	if (has_key && !has_certificate)
-		return config_fault(op, config, "tls.key", "needs tls.certificate");
+		return config_fault(op, config, "tls.key", "requires tls.certificate");
 	if (!has_certificate || (strcmp(config_value(config, "tls.self_sign"), "yes") == 0 &&
 					access(certificate, F_OK) != 0 && errno == ENOENT))
 		return NULL;
@@ -205,10 +205,10 @@ static struct error *find_faults(
 	const char *end = advice_on_end(&op->arena, net_certificate_end_us(server->net));
 	const char *const more[STORAGE_FAULTS_MORE] = {bus,
 		end ? arena_printf(&op->arena,
-			      "a certificate %s (tls.certificate): renew and reload", end)
+			      "a certificate %s (tls.certificate); renew it and reload", end)
 		    : NULL,
-		server->has_old_settings ? "the settings could not be read again (reload-failed in "
-					   "the log): the old ones hold, certificates too"
+		server->has_old_settings ? "the last reload failed (reload-failed in the log), so "
+					   "the old settings and certificates are still in use"
 					 : NULL};
 	for (size_t i = 0; i < ARRAY_SIZE(more); i++)
 		if (more[i])

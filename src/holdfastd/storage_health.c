@@ -20,7 +20,7 @@ static void find_levels(struct op *op, struct storage *storage, struct slice *li
 	for (size_t i = 0; i < FALLBACK_KIND_COUNT; i++)
 		if (status[i].in_force != status[i].primary)
 			list[(*count)++] = slice_from_cstr(arena_printf(&op->arena,
-				"%ss go out at %s instead of %s, for %llu s", status[i].kind,
+				"%ss have used %s instead of %s for %llu s", status[i].kind,
 				level_name(status[i].in_force), level_name(status[i].primary),
 				(unsigned long long)(status[i].in_force_ms / 1000)));
 }
@@ -39,8 +39,8 @@ static void find_consumers(
 	for (size_t i = 0; i < consumers; i++)
 		if (status[i].gaps)
 			list[(*count)++] = slice_from_cstr(arena_printf(&op->arena,
-				"%s has missed events of %llu accounts, whose log does not reach "
-				"back to its cursor (consumer-gap in the log)",
+				"%s missed events of %llu accounts because their logs no longer "
+				"reach its cursor (consumer-gap in the log)",
 				status[i].name, (unsigned long long)status[i].gaps));
 }
 
@@ -54,11 +54,12 @@ static const char *find_disk(struct op *op, const struct storage *storage)
 	uint64_t least = rocksdb_limits.min_free_bytes;
 	if (left >= least * 4)
 		return NULL;
-	const char *rule = storage->cluster
-				   ? ""
-				   : arena_printf(&op->arena,
-					     "; below %llu MiB (rocksdb.min_free) no mail is taken",
-					     (unsigned long long)(least >> 20));
+	const char *rule =
+		storage->cluster
+			? ""
+			: arena_printf(&op->arena,
+				  "; below %llu MiB (rocksdb.min_free) no mail is accepted",
+				  (unsigned long long)(least >> 20));
 	return arena_printf(&op->arena, "the disk is %sfull: %s has %llu MiB left%s",
 		left < least ? "" : "nearly ", storage->folder, (unsigned long long)(left >> 20),
 		rule);
@@ -79,8 +80,8 @@ struct error *storage_find_faults(
 		list[count++] = slice_from_cstr(arena_printf(
 			&op->arena, "the outcome of %zu changes is not known yet", uncertain));
 	if (search_is_failing(storage->search))
-		list[count++] = SLICE("search indexes cannot be written (index-behind in the log): "
-				      "searches read the messages");
+		list[count++] = SLICE("search indexes cannot be written (index-behind in the log), "
+				      "so searches scan the messages");
 	find_consumers(op, storage, list, &count);
 	if (storage->cluster) {
 		struct slice *findings;

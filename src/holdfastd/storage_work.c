@@ -10,10 +10,11 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 
-METRIC_COUNTER(reclaimed, "reclaimed_blobs_total", "Contents removed after their grace period");
+METRIC_COUNTER(
+	reclaimed, "reclaimed_blobs_total", "Content objects removed after the grace period");
 METRIC_COUNTER(unfinished_removed, "unfinished_content_removed_total",
-	"Contents of which only a part was ever stored, removed");
-METRIC_COUNTER(reclaim_failures, "reclaim_failures_total", "Rounds of reclaiming that failed");
+	"Partly stored content objects removed");
+METRIC_COUNTER(reclaim_failures, "reclaim_failures_total", "Garbage collection rounds that failed");
 
 HEALTH_SIGNAL(reclaim_health, 2,
 	"the removal of deleted content keeps failing, so its space is not freed; check the "

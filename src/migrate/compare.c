@@ -58,13 +58,13 @@ static struct error *difference(struct op *op, const struct import_config *confi
 	*ret_difference = NULL;
 	TRY(message_content(op, config->store, here, 0, SIZE_MAX, &content));
 	if (!slice_equal(content, there->content))
-		*ret_difference = "the bytes are not the same";
+		*ret_difference = "the content differs";
 	else if (!has_flags_of(op, here, snapshot, there))
-		*ret_difference = "the flags are not the same";
+		*ret_difference = "the flags differ";
 	/* IMAP tells seconds. */
 	else if (!source_date(there, &date_us) ||
 		 date_us / US_PER_S != here->internal_date_us / US_PER_S)
-		*ret_difference = "the date is not the same";
+		*ret_difference = "the date differs";
 	return NULL;
 }
 
@@ -85,7 +85,7 @@ static struct error *compare(struct op *op, struct importing *importing,
 	}
 	TRY(find_here(op, config, &record, &here, &snapshot));
 	if (!here) {
-		*ret_difference = "it was imported and is no longer here";
+		*ret_difference = "it was imported but no longer exists locally";
 		return NULL;
 	}
 	struct error *err = difference(op, config, there, here, snapshot, ret_difference);
@@ -103,7 +103,7 @@ struct error *compare_batch(struct op *op, struct importing *importing,
 			TRY(compare(op, importing, &messages[i], &found));
 		else
 			import_tell(op, importing, report, IMPORT_FAILED, messages[i].uid,
-				"the source does not give it");
+				"the source does not return it");
 		if (found)
 			import_tell(
 				op, importing, report, IMPORT_DIFFERENCES, messages[i].uid, found);

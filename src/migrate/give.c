@@ -69,7 +69,7 @@ static void tell_apart(struct source_mailbox *mailboxes, size_t count)
 		for (size_t n = 0; n < i; n++)
 			if (slice_equal(mailboxes[i].raw, mailboxes[n].raw))
 				mailboxes[mailboxes[i].is_paired ? n : i].fault =
-					"the mail of another mailbox goes to its name there";
+					"another mailbox is exported under the same remote name";
 }
 
 struct error *give_list(struct op *op, struct importing *importing)
@@ -295,7 +295,7 @@ static void tell_of_more(struct op *op, const struct mailbox_work *work, const u
 	if (more)
 		report->tell(report->context,
 			slice_from_cstr(arena_printf(&op->arena,
-				SLICE_FMT ": messages there that are not here: %zu",
+				SLICE_FMT ": remote messages that do not exist locally: %zu",
 				SLICE_ARG(work->from->name), more)));
 }
 

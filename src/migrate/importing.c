@@ -9,13 +9,13 @@ struct import_limits import_limits = {
 /* clang-format off */
 const struct setting import_settings[] = {
 	{"import.max_message", SETTING_BYTES, &import_limits.message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
-		"Largest message that comes from another IMAP server by an import, or goes to one by an export; larger ones are told of."},
+		"Maximum message size for IMAP import and export. Larger messages are skipped and reported."},
 	{"import.connect_timeout", SETTING_DURATION, &import_limits.connect_ms, "30 s", 100, 600000, NULL, true,
-		"How long an import or export waits until the other server has let it in."},
+		"Timeout for connecting and logging in to the remote server."},
 	{"import.timeout", SETTING_DURATION, &import_limits.idle_ms, "60 s", 100, 3600000, NULL, true,
-		"How long an import or export waits for the next byte of the other server."},
+		"Read timeout for the remote server."},
 	{"import.give_up", SETTING_DURATION, &import_limits.give_up_ms, "10 min", 0, 604800000, NULL, true,
-		"An import or export fails when the other server cannot be reached or breaks off for so long, and forgets the password."},
+		"An import or export fails, and discards the password, after the remote server has been unreachable for this long."},
 };
 const size_t import_setting_count = ARRAY_SIZE(import_settings);
 /* clang-format on */
@@ -116,7 +116,7 @@ static struct error *source_failed(struct op *op, struct importing *importing, s
 		importing->failing_since_ns = clock_monotonic_ns();
 	if (may_wait_longer(importing))
 		return err;
-	return op_fail(op, ERR_INVALID, "given up after %llu s: %s",
+	return op_fail(op, ERR_INVALID, "abandoned after %llu s: %s",
 		(unsigned long long)(import_limits.give_up_ms / 1000), err->message);
 }
 
@@ -143,9 +143,8 @@ static struct error *read_cursor(
 	ret_position->uid = reader_u32(&reader);
 	if (reader.rest.len)
 		ret_position->uidvalidity = reader_u32(&reader);
-	return reader_is_complete(&reader)
-		       ? NULL
-		       : op_fail(op, ERR_CORRUPT, "the cursor is none of an import");
+	return reader_is_complete(&reader) ? NULL
+					   : op_fail(op, ERR_CORRUPT, "invalid import cursor");
 }
 
 static void write_cursor(struct buf *cursor, const struct position *position)
@@ -294,7 +293,7 @@ static struct error *read_group(struct op *op, struct importing *importing,
 	import_tell(op, importing, report, IMPORT_FAILED, messages->uid,
 		messages->has_facts ? "it is larger than import.max_message"
 		: messages->refusal ? messages->refusal
-				    : "the source does not give it");
+				    : "the source does not return it");
 	return NULL;
 }
 

@@ -89,13 +89,13 @@ static bool is_line(struct slice text)
 struct error *import_request_check(struct op *op, const struct import_request *request)
 {
 	if (!is_host(request->host))
-		return op_fail(op, ERR_INVALID, "the host is no name and no address");
+		return op_fail(op, ERR_INVALID, "the host is not a valid name or address");
 	if (!request->port)
-		return op_fail(op, ERR_INVALID, "there is no port 0");
+		return op_fail(op, ERR_INVALID, "the port must not be 0");
 	if (!request->user.len || !is_line(request->user) || !is_line(request->act_as) ||
 		!is_line(request->password))
-		return op_fail(
-			op, ERR_INVALID, "user and password are UTF-8 without control characters");
+		return op_fail(op, ERR_INVALID,
+			"the user and password must be UTF-8 without control characters");
 	if (request->ca_pem.len > IMPORT_CA_MOST)
 		return op_fail(op, ERR_INVALID, "the certificates have more than %zu bytes",
 			IMPORT_CA_MOST);
@@ -105,7 +105,7 @@ struct error *import_request_check(struct op *op, const struct import_request *r
 				request->ca_pem.len))
 		return op_fail(op, ERR_INVALID, "the certificates are not in the PEM format");
 	if (request->ca_pem.len && request->security == IMAP_CLEAR)
-		return op_fail(op, ERR_INVALID, "in the clear there is no certificate");
+		return op_fail(op, ERR_INVALID, "certificates cannot be used without TLS");
 	if (request->pattern_count > IMPORT_PATTERNS_MOST)
 		return op_fail(op, ERR_INVALID, "more than %d patterns", IMPORT_PATTERNS_MOST);
 	return NULL;

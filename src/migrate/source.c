@@ -10,7 +10,7 @@
 
 static struct error *broken(struct op *op, const struct source *source, const char *what)
 {
-	return op_fail(op, ERR_INVALID, SLICE_FMT " sent a broken %s",
+	return op_fail(op, ERR_INVALID, SLICE_FMT " sent a malformed %s",
 		SLICE_ARG(source->request->host), what);
 }
 
@@ -431,7 +431,7 @@ static struct error *note_content(
 	if (!message || !fetched.has_body || message->has_content)
 		return NULL;
 	if (fetched.body.len > reading->left)
-		return op_fail(op, ERR_LIMIT, "messages are larger than the source says");
+		return op_fail(op, ERR_LIMIT, "messages are larger than the source reported");
 	reading->left -= fetched.body.len;
 	message->has_content = true;
 	message->content = fetched.body.ptr ? arena_dup(&op->arena, fetched.body) : SLICE_NONE;

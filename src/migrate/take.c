@@ -213,7 +213,7 @@ static bool take_former(
 static const char *fault_of(const struct source_message *message, uint64_t *ret_date_us)
 {
 	if (!message->has_content)
-		return "the source does not give it";
+		return "the source does not return it";
 	if (!message->content.len)
 		return "it is empty";
 	if (!source_date(message, ret_date_us))

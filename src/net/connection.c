@@ -18,9 +18,9 @@
 #include "net/compression.h"
 #include "net/net_private.h"
 
-METRIC_GAUGE(connections_open, "connections_open", "Client connections that are open");
+METRIC_GAUGE(connections_open, "connections_open", "Open client connections");
 METRIC_COUNTER(handshakes_failed, "tls_handshakes_failed_total", "TLS handshakes that failed");
-METRIC_GAUGE(compressed, "connections_compressed", "Client connections that are compressed");
+METRIC_GAUGE(compressed, "connections_compressed", "Compressed client connections");
 METRIC_COUNTER(slow_readers, "slow_readers_closed_total",
 	"Connections closed because the client did not read");
 

@@ -20,8 +20,9 @@
 METRIC_COUNTER(accepted, "connections_accepted_total", "Client connections accepted");
 METRIC_COUNTER(kept_out, "connections_kept_out_total", "Client connections refused at a limit");
 METRIC_GAUGE_OPTIONAL(certificate_end, "certificate_end_seconds",
-	"When the first of the certificates ends, since 1970");
-METRIC_COUNTER(accept_failures, "accept_failures_total", "Accepting failed: no descriptors left");
+	"Expiry time of the certificate that expires first, in seconds since 1970");
+METRIC_COUNTER(accept_failures, "accept_failures_total",
+	"Failed accepts because no file descriptor was available");
 
 #define REACTORS_MAX 64
 #define BACKLOG 1024
@@ -38,29 +39,29 @@ static const char *const tls_versions[] = {"1.2", "1.3", NULL};
 
 const struct setting net_settings[] = {
 	{"server.name", SETTING_TEXT, &net_config.server_name, "", 0, 0, NULL, false,
-		"The name this server goes by in greetings and trace headers; the host's name if empty."},
+		"Host name used in greetings and Received fields. Empty uses the system's host name."},
 	{"net.reactors", SETTING_NUMBER, &net_config.reactors, "2", 1, REACTORS_MAX, NULL, false,
-		"Threads that move client bytes."},
+		"Number of network I/O threads."},
 	{"net.max_connections", SETTING_NUMBER, &net_config.max_connections, "20000", 1, 10000000, NULL, true,
-		"Client connections open at the same time, all protocols together."},
+		"Maximum concurrent client connections over all protocols."},
 	{"net.max_connections_per_address", SETTING_NUMBER, &net_config.max_connections_per_address, "200", 1, 10000000, NULL, true,
-		"Client connections from one address (IPv6: one /64) at the same time."},
+		"Maximum concurrent connections from one address (for IPv6, one /64)."},
 	{"net.proxies", SETTING_TEXT, &net_config.proxies, "", 0, 0, NULL, false,
-		"Addresses of load balancers, commas between: what comes from them, but to admin.*, begins with a PROXY header (version 1 or 2) that says who the client is."},
+		"Addresses of load balancers, separated by commas. Their connections must begin with a PROXY header (version 1 or 2), except on admin listeners."},
 	{"net.handshake_timeout", SETTING_DURATION, &net_config.handshake_timeout_ms, "30 s", 100, 600000, NULL, true,
-		"How long a TLS handshake may take."},
+		"TLS handshake timeout."},
 	{"net.slow_reader_timeout", SETTING_DURATION, &net_config.slow_reader_timeout_ms, "2 min", 100, 3600000, NULL, true,
-		"A client that takes none of the bytes waiting for it for so long is disconnected."},
+		"Disconnect a client that reads none of its pending output for this long."},
 	{"tls.certificate", SETTING_TEXT, &net_config.tls_certificate, "", 0, 0, NULL, true,
-		"File with the certificate and its chain (PEM); no TLS if empty."},
+		"File with the certificate and its chain (PEM). Empty disables TLS."},
 	{"tls.key", SETTING_TEXT, &net_config.tls_key, "", 0, 0, NULL, true,
-		"File with the certificate's key (PEM)."},
+		"File with the certificate's private key (PEM)."},
 	{"tls.more_certificates", SETTING_TEXT, &net_config.tls_more_certificates, "", 0, 0, NULL, true,
-		"Further certificate:key files, commas between; chosen by the name that the client asks for."},
+		"Additional certificate:key file pairs, separated by commas, selected by SNI."},
 	{"tls.self_sign", SETTING_BOOL, &net_config.tls_self_sign, "no", 0, 0, NULL, false,
-		"Make a certificate that nobody vouches for if the file is missing."},
+		"Create a self-signed certificate if the file is missing."},
 	{"tls.min_version", SETTING_CHOICE, &net_config.tls_min_version, "1.2", 0, 0, tls_versions, true,
-		"The oldest version of TLS that is spoken."},
+		"Minimum TLS version."},
 };
 const size_t net_setting_count = ARRAY_SIZE(net_settings);
 /* clang-format on */
@@ -157,7 +158,8 @@ struct error *net_reload_certificates(struct op *op, struct net *net)
 	TRY(tls_open(op, &fresh));
 	if (!fresh && net_has_certificate(net))
 		return op_fail(op, ERR_INVALID,
-			"tls.certificate and tls.key are not set any more, and clients want them");
+			"tls.certificate and tls.key are no longer set, but listeners require "
+			"them");
 	mutex_lock(&net->lock);
 	struct tls *old = net->tls;
 	net->tls = fresh;
@@ -401,7 +403,7 @@ struct error *net_check_proxies(struct op *op, const char *proxies)
 	while (slice_split(&rest, ',', &text)) {
 		text = slice_trim(text);
 		if (text.len && !peer_address_parse(text, &proxy))
-			return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is no address",
+			return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is not an IP address",
 				SLICE_ARG(text));
 	}
 	return NULL;

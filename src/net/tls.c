@@ -84,7 +84,7 @@ static struct error *tls_add(
 	if (SSL_CTX_use_PrivateKey_file(context, key_path, SSL_FILETYPE_PEM) != 1)
 		return tls_fail(op, "the key in", key_path);
 	if (SSL_CTX_check_private_key(context) != 1)
-		return tls_fail(op, "key and certificate do not belong together:", key_path);
+		return tls_fail(op, "the key does not match the certificate:", key_path);
 	return NULL;
 }
 
@@ -270,7 +270,7 @@ static struct error *key_get(struct op *op, const char *path, EVP_PKEY **ret_key
 	}
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	if (!key)
-		return tls_fail(op, "make a key for", path);
+		return tls_fail(op, "create a key for", path);
 	struct error *err = write_key(op, path, key);
 	if (err) {
 		EVP_PKEY_free(key);
@@ -289,7 +289,7 @@ struct error *tls_self_sign(
 	assert(certificate);
 	struct error *err = certificate_fill(op, certificate, key, name)
 				    ? write_certificate(op, certificate_path, certificate)
-				    : tls_fail(op, "make a certificate for", name);
+				    : tls_fail(op, "create a certificate for", name);
 	X509_free(certificate);
 	EVP_PKEY_free(key);
 	if (!err)

@@ -30,7 +30,7 @@ static struct error *add_item(
 		.uid = uid, .number = uid, .score = query_score(sorting->run, uid), .keys = *keys};
 	sorting->kept_bytes += bytes_of(keys);
 	if (sorting->kept_bytes > KEPT_BYTES_MOST)
-		return op_fail(op, ERR_LIMIT, "Too much text to be sorted");
+		return op_fail(op, ERR_LIMIT, "Too much text to sort");
 	return NULL;
 }
 
@@ -86,7 +86,7 @@ static struct error *take_items(
 	if (!sorting->items) {
 		uint64_t found = uid_set_size(sorting->run->result);
 		if (found > SORTED_MOST)
-			return op_fail(op, ERR_LIMIT, "Too many messages to be sorted");
+			return op_fail(op, ERR_LIMIT, "Too many messages to sort");
 		sorting->items = ARENA_ARRAY(&op->arena, struct sort_item, found + 1);
 	}
 	do {

@@ -17,7 +17,7 @@
 /* One with longer keys is read each time. */
 #define KEPT_MOST KIB(8)
 
-METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "What messages are sorted by, in memory");
+METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "Bytes of sort keys cached in memory");
 
 uint64_t sort_keys_cache_bytes;
 static struct byte_cache *cache; /* to the end of the process */

@@ -12,13 +12,13 @@ static const char *const log_formats[] = {"text", "json", NULL};
 /* clang-format off */
 const struct setting app_settings[] = {
 	{"user", SETTING_TEXT, &app_config.user, "", 0, 0, NULL, false,
-		"Whom to become once the ports are bound; needed when started as root."},
+		"User to switch to after binding ports. Required when started as root."},
 	{"data", SETTING_TEXT, &app_config.data, "/var/lib/holdfast", 0, 0, NULL, false,
-		"The directory that holds everything: mail, accounts, the control socket."},
+		"Data directory for mail, accounts and the control socket."},
 	{"log.level", SETTING_CHOICE, &app_config.log_level, "info", 0, 0, log_levels, true,
-		"What is logged: events of this level and above."},
+		"Minimum level of logged events."},
 	{"log.format", SETTING_CHOICE, &app_config.log_format, "text", 0, 0, log_formats, true,
-		"One line an event, for people or for machines."},
+		"Log format. Both formats write one line per event."},
 	{"tests.clock_ahead", SETTING_DURATION, &app_config.clock_ahead_ms, "0 ms", 0, 3600000, NULL, true,
 		"For tests: the clock is ahead of the host's by this."},
 	{"tests.clock_behind", SETTING_DURATION, &app_config.clock_behind_ms, "0 ms", 0, 3600000, NULL, true,

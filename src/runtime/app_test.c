@@ -72,18 +72,18 @@ static void each_fault_is_told_with_its_line(void **state)
 	static const struct {
 		const char *text, *message;
 	} cases[] = {
-		{"mail:\n  mots: 3\n", ":2: there is no setting \"mail.mots\""},
-		{"post:\n  most: 3\n", ":1: there is no section \"post\""},
-		{"mail:\n  most: 3\n  most: 4\n", ":3: \"mail.most\" stands here a second time"},
-		{"mail:\n  most: 0\n", ":2: mail.most: 0 is outside 1 to 100"},
-		{"mail:\n  most: few\n", ":2: mail.most: \"few\" is not a whole number"},
-		{"mail:\n  most: &a 3\n", ":2: anchors and tags are not understood here"},
-		{"mail:\n  most: *a\n", ":2: anchors and tags are not understood here"},
-		{"mail:\n  most: [1, 2]\n", ":2: a list is not expected here; write \"a, b, c\""},
-		{"just text\n", ":1: settings are expected: \"name: value\""},
-		{"name: a\n---\nname: b\n", ":2: a second document is not expected here"},
+		{"mail:\n  mots: 3\n", ":2: unknown setting \"mail.mots\""},
+		{"post:\n  most: 3\n", ":1: unknown section \"post\""},
+		{"mail:\n  most: 3\n  most: 4\n", ":3: \"mail.most\" is set twice"},
+		{"mail:\n  most: 0\n", ":2: mail.most must be between 1 and 100 (got 0)"},
+		{"mail:\n  most: few\n", ":2: mail.most: \"few\" is not an integer"},
+		{"mail:\n  most: &a 3\n", ":2: YAML anchors and tags are not supported"},
+		{"mail:\n  most: *a\n", ":2: YAML anchors and tags are not supported"},
+		{"mail:\n  most: [1, 2]\n", ":2: YAML lists are not supported; write \"a, b, c\""},
+		{"just text\n", ":1: expected \"name: value\""},
+		{"name: a\n---\nname: b\n", ":2: the file must contain only one YAML document"},
 		{"name: \"a\n", NULL},
-		{"mail:\n  most:\n    more: 1\n", ":3: a value is expected here, not a section"},
+		{"mail:\n  most:\n    more: 1\n", ":3: expected a value, not a section"},
 	};
 	struct world *w = *state;
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

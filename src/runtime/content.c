@@ -47,7 +47,7 @@ static struct error *check_s3(struct op *op, const char **ret_setting)
 	for (size_t i = 0; i < ARRAY_SIZE(needed); i++) {
 		*ret_setting = needed[i].setting;
 		if (!needed[i].value)
-			return op_fail(op, ERR_INVALID, "is needed, as content.store is s3");
+			return op_fail(op, ERR_INVALID, "is required when content.store is s3");
 	}
 	struct blob_store *blobs;
 	*ret_setting = "content.store";

@@ -23,7 +23,7 @@ static struct error *lock_directory(struct op *op, struct data_directory *direct
 		return op_fail(op, ERR_UNAVAILABLE, "cannot open %s: %s", path, strerror(errno));
 	if (flock(directory->lock, LOCK_EX | LOCK_NB) == 0)
 		return NULL;
-	return op_fail(op, ERR_EXISTS, "another holdfastd runs on %s", directory->path);
+	return op_fail(op, ERR_EXISTS, "another holdfastd is running on %s", directory->path);
 }
 
 /* Written whole under another name first: what is half there would bar the data. */
@@ -78,8 +78,8 @@ static struct error *read_format(
 	*ret_format = 0;
 	TRY(read_line(op, directory, DATA_FORMAT_FILE, &found, &line));
 	if (found && (!slice_parse_u32(line, ret_format) || *ret_format == 0))
-		return op_fail(
-			op, ERR_INVALID, "%s/FORMAT holds no format number", directory->path);
+		return op_fail(op, ERR_INVALID, "%s/FORMAT does not contain a format number",
+			directory->path);
 	return NULL;
 }
 
@@ -91,9 +91,8 @@ static struct error *check_format(struct op *op, const struct data_directory *di
 		return write_format(op, directory, DATA_FORMAT_FIRST);
 	if (format > DATA_FORMAT)
 		return op_fail(op, ERR_INVALID,
-			"%s was written by a newer Holdfast: its format is %u, this one reads up "
-			"to "
-			"%d",
+			"%s was written by a newer Holdfast: its format is %u, and this release "
+			"supports up to %d",
 			directory->path, format, DATA_FORMAT);
 	return NULL;
 }
@@ -102,7 +101,7 @@ struct error *data_directory_open_for_repair(
 	struct op *op, const char *path, struct data_directory *ret_directory)
 {
 	if (mkdir(path, 0700) < 0 && errno != EEXIST)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot make %s: %s", path, strerror(errno));
+		return op_fail(op, ERR_UNAVAILABLE, "cannot create %s: %s", path, strerror(errno));
 	struct data_directory directory = {.path = path, .lock = -1};
 	struct error *err = lock_directory(op, &directory);
 	if (!err)
@@ -172,7 +171,8 @@ struct error *data_directory_node_id(
 	if (found && uuid_parse(line, ret_id))
 		return NULL;
 	if (found)
-		return op_fail(op, ERR_INVALID, "%s/NODE holds no node's id", directory->path);
+		return op_fail(
+			op, ERR_INVALID, "%s/NODE does not contain a node id", directory->path);
 	*ret_id = uuid_v7();
 	return write_line(op, directory, DATA_NODE, uuid_text(&op->arena, *ret_id));
 }

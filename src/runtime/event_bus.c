@@ -20,7 +20,7 @@ static struct {
 /* clang-format off */
 const struct setting event_bus_settings[] = {
 	{"bus.kind", SETTING_CHOICE, &config.kind, "auto", 0, 0, bus_kinds, false,
-		"How nodes tell each other that an account has changed: not at all, so that each polls (local), or over RabbitMQ; auto: over RabbitMQ if bus.hosts names any."},
+		"How nodes notify each other of changes: local (no notifications; each node polls) or rabbitmq. auto uses RabbitMQ if bus.hosts is set."},
 };
 const size_t event_bus_setting_count = ARRAY_SIZE(event_bus_settings);
 /* clang-format on */
@@ -59,11 +59,11 @@ const char *event_bus_fault(struct bus *bus, struct arena *arena)
 		return NULL;
 	const char *what =
 		status.is_connected
-			? "does not answer"
-			: arena_printf(arena, "is not connected since %llu s: %s",
+			? "is not responding"
+			: arena_printf(arena, "has been disconnected for %llu s: %s",
 				  (unsigned long long)(status.for_ms / 1000),
 				  status.trouble ? status.trouble : "no host was tried yet");
 	return arena_printf(arena,
-		"the event bus (%s) %s; sessions hear of other nodes' changes by polling",
+		"the event bus (%s) %s; sessions find other nodes' changes by polling",
 		status.where ? status.where : status.kind, what);
 }

@@ -7,9 +7,9 @@ static struct {
 /* clang-format off */
 const struct setting listener_settings[] = {
 	{"imap.listen", SETTING_TEXT, &addresses.imap, "", 0, 0, NULL, false,
-		"Addresses for IMAP with STARTTLS, such as 0.0.0.0:143, commas between; none if empty."},
+		"Addresses for IMAP with STARTTLS, separated by commas, such as 0.0.0.0:143."},
 	{"imap.listen_tls", SETTING_TEXT, &addresses.imap_tls, "", 0, 0, NULL, false,
-		"Addresses for IMAP on TLS from the first byte, such as 0.0.0.0:993; none if empty."},
+		"Addresses for IMAP with implicit TLS, such as 0.0.0.0:993."},
 };
 const size_t listener_setting_count = ARRAY_SIZE(listener_settings);
 /* clang-format on */
@@ -37,8 +37,8 @@ struct error *listeners_check(struct op *op, const struct config *config)
 		if (slice_ends_with(slice_from_cstr(settings[i]), SLICE("_tls")) &&
 			*config_value(config, settings[i]) &&
 			!*config_value(config, "tls.certificate"))
-			return config_fault(op, config, settings[i],
-				"needs tls.certificate and tls.key: there is no TLS without them");
+			return config_fault(
+				op, config, settings[i], "requires tls.certificate and tls.key");
 	}
 	struct error *err = net_check_proxies(op, config_value(config, "net.proxies"));
 	return err ? config_fault(op, config, "net.proxies", err->message) : NULL;

@@ -12,10 +12,11 @@
 #include "session/watch.h"
 #include "schema/cluster.h"
 
-METRIC_COUNTER(polls, "watched_account_polls_total", "Reads of watched accounts' MODSEQ");
+METRIC_COUNTER(
+	polls, "watched_account_polls_total", "Polls of the MODSEQ of accounts with idle sessions");
 METRIC_COUNTER(news, "watched_account_news_total", "Polls that found another node's commit");
 METRIC_COUNTER(hints, "watched_account_hints_total",
-	"Hints of another node's commit to an account, from the bus");
+	"Notifications of other nodes' commits received from the bus");
 METRIC_COUNTER(failures, "watched_account_failures_total", "Polls that failed");
 
 HEALTH_SIGNAL(announce_health, 3,
@@ -40,9 +41,9 @@ static struct {
 /* clang-format off */
 const struct setting neighbours_settings[] = {
 	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
-		"How often accounts with waiting sessions (IDLE) are looked at for what other nodes did to them, while no bus tells of it."},
+		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
 	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 50, 3600000, NULL, true,
-		"How often they are while the bus tells of it: what it tells may be lost."},
+		"Polling interval while the event bus works. It catches lost notifications."},
 };
 const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 /* clang-format on */

@@ -13,7 +13,7 @@ static struct error *find_user(struct op *op, const char *user, struct passwd *r
 	size_t size = KIB(16);
 	char *strings = arena_alloc(&op->arena, size);
 	if (getpwnam_r(user, ret_user, strings, size, &found) != 0 || !found)
-		return op_fail(op, ERR_INVALID, "there is no user \"%s\"", user);
+		return op_fail(op, ERR_INVALID, "the system user \"%s\" does not exist", user);
 	return NULL;
 }
 
@@ -23,8 +23,8 @@ struct error *privileges_check(struct op *op, const char *user)
 	if (geteuid() != 0)
 		return NULL;
 	if (!user)
-		return op_fail(op, ERR_INVALID,
-			"started as root, but the setting \"user\" does not say whom to become");
+		return op_fail(
+			op, ERR_INVALID, "started as root, but the setting \"user\" is not set");
 	return find_user(op, user, &found);
 }
 
@@ -34,7 +34,7 @@ static int own_group_count = -1;
 
 static struct error *fail_to_act(struct op *op, const char *user)
 {
-	return op_fail(op, ERR_UNAVAILABLE, "cannot act for %s: %s", user, strerror(errno));
+	return op_fail(op, ERR_UNAVAILABLE, "cannot act as %s: %s", user, strerror(errno));
 }
 
 struct error *privileges_lend(struct op *op, const char *user)
@@ -86,8 +86,8 @@ static struct error *give(struct op *op, uid_t owner, gid_t group, const char *d
 	new_owner = owner;
 	new_group = group;
 	if (owner != 0 && nftw(directory, give_one, 16, FTW_PHYS) != 0)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot give %s to user %u: %s", directory,
-			owner, strerror(errno));
+		return op_fail(op, ERR_UNAVAILABLE, "cannot change the owner of %s to user %u: %s",
+			directory, owner, strerror(errno));
 	return NULL;
 }
 
@@ -128,9 +128,10 @@ struct error *privileges_drop(struct op *op, const char *user)
 		return NULL;
 	if (initgroups(user, found.pw_gid) < 0 || setgid(found.pw_gid) < 0 ||
 		setuid(found.pw_uid) < 0)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot become %s: %s", user, strerror(errno));
+		return op_fail(
+			op, ERR_UNAVAILABLE, "cannot switch to user %s: %s", user, strerror(errno));
 	/* If the way back were open, nothing would be dropped. */
 	if (setuid(0) == 0)
-		return op_fail(op, ERR_INTERNAL, "still root after becoming %s", user);
+		return op_fail(op, ERR_INTERNAL, "still root after switching to %s", user);
 	return NULL;
 }

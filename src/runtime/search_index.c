@@ -21,11 +21,11 @@ static struct {
 /* clang-format off */
 const struct setting search_index_settings[] = {
 	{"search.index", SETTING_CHOICE, &config.kind, "auto", 0, 0, index_kinds, false,
-		"What searches of text are made quick by: files of SQLite under data, OpenSearch (opensearch.*), or nothing; auto: fts5 with the embedded engine, unless content is encrypted, since what is indexed is not."},
+		"Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5 with the embedded engine, unless content is encrypted, because the index is not."},
 	{"search.open_files", SETTING_NUMBER, &config.open_files, "64", 1, 10000, NULL, false,
-		"Accounts whose index stays open, with up to 1 MiB of memory each."},
+		"Number of account indexes kept open. Each uses up to 1 MiB of memory."},
 	{"search.fuzzy", SETTING_BOOL, &config.has_words, "yes", 0, 0, NULL, false,
-		"The index keeps words too, which SEARCH FUZZY and the order by relevancy need; without them it is smaller. After a change indexes are made anew."},
+		"Also index words, as required for SEARCH FUZZY and relevancy order. This makes the index larger. Changing it rebuilds the indexes."},
 };
 const size_t search_index_setting_count = ARRAY_SIZE(search_index_settings);
 /* clang-format on */
@@ -53,7 +53,7 @@ struct error *search_index_check(struct op *op, const char **ret_setting)
 	*ret_setting = "search.tika";
 	TRY(search_check_attachments(op));
 	if (search_wants_attachments() && !config.has_words)
-		return op_fail(op, ERR_INVALID, "words of attachments need search.fuzzy");
+		return op_fail(op, ERR_INVALID, "indexing attachments requires search.fuzzy");
 	*ret_setting = "opensearch.hosts";
 	if (config.kind != INDEX_OPENSEARCH)
 		return NULL;

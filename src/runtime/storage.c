@@ -31,45 +31,45 @@ static struct {
 /* clang-format off */
 const struct setting storage_settings[] = {
 	{"engine.kind", SETTING_CHOICE, &config.engine_kind, "rocksdb", 0, 0, engine_kinds, false,
-		"What stores rows: RocksDB within this process, or a Cassandra cluster that several nodes share."},
+		"Row store: embedded RocksDB, or a Cassandra cluster shared by several nodes."},
 	{"content.store", SETTING_CHOICE, &config.content_store, "rocksdb", 0, 0, content_stores, false,
-		"Where the bytes of new messages go: to the store of rows (those of 256 KiB and more to files beside RocksDB), each to a file of its own, or to an S3 store."},
+		"Where new message content is stored: in the row store (with RocksDB, in files from 256 KiB), in one file per message, or in S3."},
 	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, "none", 0, 0, content_compressions, false,
-		"How new content is compressed."},
+		"Compression of new content."},
 	{"content.key_file", SETTING_TEXT, &blob_sealed_config.key_file, "", 0, 0, NULL, false,
-		"Keys that content is encrypted with: lines of a name and 64 hexadecimal digits; the first one seals, all of them open."},
+		"File of content encryption keys, one per line: a name and 64 hexadecimal digits. The first key encrypts; all keys decrypt."},
 	{"content.accept_plain", SETTING_BOOL, &blob_sealed_config.accept_plain, "no", 0, 0, NULL, false,
-		"With content.key_file: content that was stored without encryption is served too."},
+		"With content.key_file, also serve content that was stored unencrypted."},
 	{"content.cache", SETTING_BYTES, &content_cache_bytes, "64 MiB", 0, 1099511627776, NULL, false,
-		"Memory for content lately stored in or read from an S3 store, up to 256 KiB each; 0: none."},
+		"Size of the cache for S3 objects of up to 256 KiB. 0 disables it."},
 	{"content.summary_cache", SETTING_BYTES, &mail_settings.summary_cache_bytes, "32 MiB", 0, 1099511627776, NULL, false,
-		"Memory for envelopes and structures of messages lately shown, some 2 KiB each; 0: none."},
+		"Size of the cache for message summaries (about 2 KiB each). 0 disables it."},
 	{"content.inline_max", SETTING_BYTES, &content_inline_max, "0", 0, BLOB_INLINE_MOST, NULL, false,
-		"New messages up to this size are kept among the rows of engine.kind instead of in content.store; 0: none."},
+		"Store new messages up to this size in the row store instead of content.store. 0 disables this."},
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
-		"A mail of this size or more that comes for several recipients at once is stored once for all of them; 0: never."},
+		"Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
-		"Content that nothing refers to any more is kept for so long, and so is deleted mail in the vault."},
+		"Retention of unreferenced content, and of deleted mail in the vault."},
 	{"content.purge_after", SETTING_DURATION, &mail_settings.purge_after_ms, "2 h", 0, 86400000, NULL, true,
-		"Purged content goes when it came so long ago. What is stored once for several recipients stays for two hours at least: its delivery may still go on."},
+		"Minimum age of purged content before it is removed. Content shared by several recipients is kept for at least two hours, because its delivery may still be running."},
 	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, "yes", 0, 0, NULL, true,
-		"Deleted mail can be listed and restored by holdfastctl vault until its content is removed."},
+		"Keep deleted mail in the vault, where holdfastctl vault can restore it until its content is removed."},
 	{"content.reclaim_interval", SETTING_DURATION, &storage_reclaim_interval_ms, "1 h", 100, 604800000, NULL, true,
-		"How often content past its grace is looked for."},
+		"Interval of garbage collection for content past its grace period."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
 		"Rows of accounts in use that each of three threads looks at in a second, so that damage is put right before it is met; over Cassandra a tenth of it; twenty times as many for a minute after damage was found. 0: none."},
 	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
 		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
-		"Changes of one account that go into one commit at most."},
+		"Maximum changes to one account per commit."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,
-		"Changes of one account that may wait for their turn; further ones are told to come back."},
+		"Maximum queued changes per account. Further changes get a temporary failure."},
 	{"commit.resolve_budget", SETTING_DURATION, &commit_settings.resolve_budget_ms, "800 ms", 0, 600000, NULL, true,
-		"How long a client waits while the outcome of its change is found out."},
+		"How long a client waits while an uncertain commit is resolved."},
 	{"commit.projection_delay", SETTING_DURATION, &commit_settings.projection_delay_ms, "50 ms", 0, 60000, NULL, true,
-		"How long copies of what a commit did wait for further commits, where they do not go with it (Cassandra). Unless it is 0, up to a second in an account that changes flags hundreds of times a second."},
+		"With Cassandra, delay before writing projections, so that several commits are batched. Unless it is 0, it grows to a second for accounts with hundreds of flag changes per second."},
 	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, "5000", 16, 10000000, NULL, true,
-		"Accounts whose state is kept in memory."},
+		"Number of accounts whose state is cached in memory."},
 };
 const size_t storage_setting_count = ARRAY_SIZE(storage_settings);
 /* clang-format on */
@@ -111,13 +111,12 @@ struct error *storage_check(struct op *op, const char **ret_setting)
 		return NULL;
 	*ret_setting = "consistency.data_centre";
 	if (!levels_data_centre())
-		return op_fail(op, ERR_INVALID,
-			"the local data centre must be named: it is never guessed");
+		return op_fail(op, ERR_INVALID, "the name of the local data centre is required");
 	*ret_setting = "content.store";
 	if (config.content_store == CONTENT_FILE)
 		return op_fail(op, ERR_INVALID,
-			"files of one machine cannot be read by other nodes: s3, or rocksdb for "
-			"content among Cassandra's rows");
+			"file cannot be shared between nodes; use s3, or rocksdb to store content "
+			"in Cassandra");
 	TRY(levels_config_read(op, &levels, ret_setting));
 	*ret_setting = "cassandra.contact_points";
 	return cassandra_read_settings(op, levels_data_centre(), &options);
@@ -190,8 +189,7 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 	while (content_stores[store] && strcmp(content_stores[store], content_store) != 0)
 		store++;
 	if (!content_stores[store])
-		return op_fail(op, ERR_INVALID,
-			"content is kept in \"%s\", which is not known here", content_store);
+		return op_fail(op, ERR_INVALID, "unknown content store \"%s\"", content_store);
 	config.engine_kind = ENGINE_ROCKSDB;
 	config.content_store = store;
 	TRY(open_rows(op, data, (struct rocksdb_owner){0}, storage));

@@ -28,8 +28,8 @@ static struct error *check_schema(
 	if (!count)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
-		"Cassandra: " SLICE_FMT "%s (`holdfastctl schema check` tells all, `schema create` "
-		"and `schema upgrade` mend it)",
+		"Cassandra: " SLICE_FMT "%s (`holdfastctl schema check` lists all differences; "
+					"`schema create` or `schema upgrade` corrects them)",
 		SLICE_ARG(differences[0]), count > 1 ? ", and more" : "");
 }
 

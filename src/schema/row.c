@@ -100,7 +100,7 @@ struct error *row_decode(
 	if (reader.failed)
 		return op_fail(op, ERR_CORRUPT, "a row of %s cannot be decoded", type->name);
 	if (stored == type->column_count && reader.rest.len)
-		return op_fail(op, ERR_CORRUPT, "a row of %s has bytes left over", type->name);
+		return op_fail(op, ERR_CORRUPT, "a row of %s has trailing bytes", type->name);
 	return NULL;
 }
 

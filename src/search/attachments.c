@@ -9,13 +9,13 @@
 #include "base/random.h"
 #include "format/charset.h"
 
-METRIC_COUNTER(messages_read, "attachments_read_total",
-	"Messages whose attachments were read and put into an index");
+METRIC_COUNTER(messages_read, "attachments_read_total", "Messages whose attachments were indexed");
 METRIC_COUNTER(messages_failed, "attachments_failed_total",
-	"Times that attachments of a message were not read, and will be tried again");
+	"Failed attachment extractions that will be retried");
 METRIC_COUNTER(messages_given_up, "attachments_given_up_total",
-	"Messages whose attachments will not be tried again");
-METRIC_GAUGE(reader_away, "attachments_reader_away", "1 while nobody can read attachments");
+	"Messages whose attachments were abandoned after repeated failures");
+METRIC_GAUGE(
+	reader_away, "attachments_reader_away", "1 while attachment extraction is unavailable");
 HEALTH_SIGNAL(turns_fail, 3, "indexing of attachments keeps failing");
 
 /* Of one mailbox, at a time. */

@@ -5,11 +5,11 @@
 #include "base/metric.h"
 #include "mail/store/follow.h"
 
-METRIC_COUNTER(documents, "index_documents_total", "Messages whose text was put into an index");
-METRIC_COUNTER(places, "index_places_total", "Places of messages put into an index");
-METRIC_COUNTER(removals, "index_removals_total", "Places of messages taken out of an index");
+METRIC_COUNTER(documents, "index_documents_total", "Messages whose text was indexed");
+METRIC_COUNTER(places, "index_places_total", "Message locations added to an index");
+METRIC_COUNTER(removals, "index_removals_total", "Message locations removed from an index");
 METRIC_COUNTER(rebuilds, "index_rebuilds_total",
-	"Indexes begun anew, because they had too much that is dead or were of no use");
+	"Indexes rebuilt because they were unusable or held too many deleted documents");
 
 /* Of one transaction. */
 #define PAGE_MESSAGES 100
@@ -331,7 +331,8 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 		return index_drop(work->index, op, work->account);
 	TRY(err);
 	if (!news.is_complete)
-		return begin_anew(op, work, "the log does not join on", ret_more);
+		return begin_anew(
+			op, work, "the log does not continue from the index cursor", ret_more);
 	work->is_needless = !since && !has_had_messages(&news);
 	if (work->is_needless)
 		return NULL;
@@ -394,7 +395,8 @@ struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct in
 struct error *rebuild_begin(struct op *op, const struct catch_up *work)
 {
 	log_info(op, "index-rebuilt", FIELD_ID("account", op, work->account.uuid),
-		FIELD_TEXT("because", work->is_worn ? "much of it is dead" : "it was asked for"));
+		FIELD_TEXT("because", work->is_worn ? "it holds too many deleted documents"
+						    : "a rebuild was requested"));
 	metric_add(&rebuilds, 1);
 	return index_drop(index_beside(work->index), op, work->account);
 }

@@ -5,7 +5,7 @@
 #include "mail/store/store.h"
 
 METRIC_COUNTER(refusals, "index_refused_total",
-	"Messages that an index takes neither now nor later: searches read them");
+	"Messages that cannot be indexed, which searches must scan");
 
 void search_keep(struct search *search, struct search_keeper keeper)
 {

@@ -14,8 +14,8 @@
 #include "base/random.h"
 #include "mail/store/follow.h"
 
-METRIC_COUNTER(found, "index_found_behind_total",
-	"Accounts that a look at the notes found the nodes' common index behind with");
+METRIC_COUNTER(
+	found, "index_found_behind_total", "Accounts with missed index updates found by the sweep");
 HEALTH_SIGNAL(sweep_fails, 3,
 	"the sweep for missed index updates keeps failing (index-notes-unread in the log)");
 

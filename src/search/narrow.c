@@ -4,15 +4,12 @@
 #include "base/metric.h"
 #include "mail/store/follow.h"
 
-METRIC_COUNTER_LABELLED(
-	narrowed, "search_texts_total", "Texts that were searched for", "path=\"index\"");
-METRIC_COUNTER_LABELLED(
-	scanned, "search_texts_total", "Texts that were searched for", "path=\"scan\"");
+METRIC_COUNTER_LABELLED(narrowed, "search_texts_total", "Text search terms", "path=\"index\"");
+METRIC_COUNTER_LABELLED(scanned, "search_texts_total", "Text search terms", "path=\"scan\"");
 METRIC_COUNTER(doubted, "search_index_doubts_total",
-	"Messages that searches read because an index had lost them, or others had altered them "
-	"there");
+	"Messages scanned because their index entry was missing or altered");
 METRIC_COUNTER(failures, "search_index_failures_total",
-	"Questions that an index could not answer: the search read the messages instead");
+	"Index queries that failed, so that the search scanned the messages");
 
 /* More are not counted. */
 #define OWED_MOST 10000
@@ -112,7 +109,7 @@ static struct error *find_doubts(struct op *op, struct search *search, struct ac
 	}
 	if (now.count != held->count || now.uid_sum != held->uid_sum ||
 		now.altered != held->altered)
-		return op_fail(op, ERR_CONFLICT, "the index has changed since it answered");
+		return op_fail(op, ERR_CONFLICT, "the index changed during the query");
 	return NULL;
 }
 
@@ -232,7 +229,7 @@ static struct error *rank_with_attached(struct op *op, struct search *search,
 	TRY(index_rank(search->index, op, account, query, ret_found));
 	TRY(index_get_state(search->index, op, account, &now));
 	if (now.id != asked.id)
-		return op_fail(op, ERR_CONFLICT, "the index was replaced meanwhile");
+		return op_fail(op, ERR_CONFLICT, "the index was replaced during the query");
 	*ret_asked = asked;
 	return NULL;
 }

@@ -6,11 +6,11 @@
 #include "base/metric.h"
 #include "base/random.h"
 
-METRIC_GAUGE(accounts_waiting, "index_accounts_waiting", "Accounts whose index is behind");
-METRIC_HISTOGRAM(lag, "index_lag_seconds",
-	"From the change of an account to the end of the turn that brought its index up to date");
+METRIC_GAUGE(accounts_waiting, "index_accounts_waiting", "Accounts waiting for indexing");
+METRIC_HISTOGRAM(
+	lag, "index_lag_seconds", "Delay from an account change until its index is up to date");
 METRIC_COUNTER(forgotten_hints, "index_hints_forgotten_total",
-	"Changes of accounts that the indexer's queue had no room for");
+	"Account changes dropped because the indexer's queue was full");
 
 #define WAITING_MOST 100000
 #define RETRY_FIRST_NS (100 * NS_PER_MS)

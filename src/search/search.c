@@ -8,7 +8,7 @@
 #include "base/metric.h"
 #include "mail/store/follow.h"
 
-METRIC_COUNTER(failures, "index_failures_total", "Turns of the indexer that failed");
+METRIC_COUNTER(failures, "index_failures_total", "Indexer runs that failed");
 HEALTH_SIGNAL(notes_fail, 3,
 	"the indexer cannot read which accounts have changed (index-notes-unread in the log)");
 HEALTH_SIGNAL(tika_fails, 2,
@@ -36,30 +36,30 @@ static const char *const attached_choices[] = {
 /* clang-format off */
 const struct setting search_settings[] = {
 	{"search.rate", SETTING_NUMBER, &search_config.rate, "1000", 0, 1000000, NULL, true,
-		"Messages that the indexer reads in a second at the most; 0: as fast as it goes."},
+		"Maximum messages indexed per second. 0 means unlimited."},
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MOST, NULL, false,
-		"Where all nodes have one index (opensearch): accounts that a node indexes at once."},
+		"With OpenSearch, the number of accounts that a node indexes concurrently."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages of accounts in use that are held against their search index in a second, twenty times as many for a minute after damage was found; 0: none."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
-		"Where all nodes have one index (opensearch): how often accounts that changed lately are looked at for what no hint has told of."},
+		"With OpenSearch, the interval of the sweep for index updates whose notification was lost."},
 	{"search.text_limit", SETTING_BYTES, &search_config.text_bytes, "1 MiB", KIB(1), MIB(64), NULL, true,
-		"Text of one message that is indexed; what is longer is looked at by every search but FUZZY."},
+		"Maximum indexed text per message. Every search except FUZZY scans longer messages."},
 	{"search.tika", SETTING_TEXT, &search_config.tika, "", 0, 0, NULL, false,
-		"Where a server of Apache Tika is that reads attachments: http://host:9998; none if empty. After a change from none indexes are made anew."},
+		"URL of an Apache Tika server for extracting text from attachments, such as http://host:9998. Setting or clearing it rebuilds the indexes."},
 	{"search.tika_timeout", SETTING_DURATION, &search_config.tika_timeout_ms, "30 s", 100, 600000, NULL, false,
-		"How long Tika may take for one attachment."},
+		"Timeout of Tika for one attachment."},
 	{"search.tika_tries", SETTING_NUMBER, &search_config.tika_tries, "10", 1, 100, NULL, true,
-		"How often the attachments of a message may make Tika fail until they are given up."},
+		"Failed extractions of a message's attachments before they are abandoned."},
 	{"search.tika_size_limit", SETTING_BYTES, &search_config.attached.bytes, "20 MiB", KIB(1), MIB(1024), NULL, true,
-		"Attachments that are larger, as they stand in the mail, are not read."},
+		"Maximum encoded size of an attachment that is sent to Tika."},
 	{"search.tika_text_limit", SETTING_BYTES, &search_config.tika_text_bytes, "256 KiB", KIB(1), MIB(64), NULL, false,
-		"Text of one attachment that is indexed; of all of a message search.text_limit."},
+		"Maximum indexed text per attachment. search.text_limit limits the total per message."},
 	{"search.tika_types_left_out", SETTING_TEXT, &search_config.attached.left_out,
 		"text/* image/* audio/* video/* application/pgp-signature application/pgp-encrypted application/pkcs7-signature application/pkcs7-mime", 0, 0, NULL, false,
-		"Media types of attachments that are not read, with blanks between; type/* is all of a type. Texts are searched without it."},
+		"Media types that are not sent to Tika, separated by spaces; type/* matches all subtypes. Text parts are searched without Tika."},
 	{"search.attachments", SETTING_CHOICE, &search_config.attached_in, "fuzzy", 0, 0, attached_choices, true,
-		"Which keys find words in attachments: fuzzy: FUZZY TEXT and FUZZY BODY; text: TEXT and BODY too, if each word that is asked for begins a word of the attachment."},
+		"Which search keys match attachments: fuzzy (only FUZZY TEXT and FUZZY BODY), or text (also TEXT and BODY, matching each search word as a word prefix)."},
 };
 const size_t search_setting_count = ARRAY_SIZE(search_settings);
 /* clang-format on */
@@ -424,7 +424,7 @@ struct error *search_rebuild(struct op *op, struct search *search, struct accoun
 	TRY(rebuild_begin(op, &work));
 	return queue_put_rebuilt(&search->queue, account)
 		       ? NULL
-		       : op_fail(op, ERR_LIMIT, "too many accounts wait for the indexer");
+		       : op_fail(op, ERR_LIMIT, "too many accounts are queued for indexing");
 }
 
 struct error *search_rebuild_step(struct op *op, struct search *search, struct account_id account,

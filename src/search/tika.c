@@ -19,7 +19,7 @@ struct error *tika_open(struct op *op, const struct tika_options *options, struc
 	const struct http_config http = {
 		.connect_ms = options->connect_ms, .timeout_ms = options->timeout_ms};
 	if (!http_is_origin(url))
-		return op_fail(op, ERR_INVALID, "search.tika is no http://host:port");
+		return op_fail(op, ERR_INVALID, "search.tika must be http://host:port");
 	if (url.ptr[url.len - 1] == '/')
 		url.len--;
 	struct tika *tika = HEAP_NEW(struct tika);
@@ -49,7 +49,7 @@ enum tika_outcome tika_judge(
 	int status = request->status;
 	*ret_problem = request->problem;
 	if (status)
-		*ret_problem = arena_printf(&op->arena, "Tika answered %d", status);
+		*ret_problem = arena_printf(&op->arena, "Tika responded with %d", status);
 	if (status == 200 || status == 204 || status == 413 || status == 415 || status == 422)
 		return TIKA_READ;
 	bool is_heard = !status && !request->is_unreached;

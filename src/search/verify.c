@@ -7,7 +7,7 @@
 #include "mail/store/follow.h"
 
 METRIC_COUNTER(mended, "index_entries_mended_total",
-	"Entries of indexes that differed from their messages and were put right");
+	"Index entries that differed from their messages and were repaired");
 
 /* Of one batch. */
 #define PAGE_MESSAGES 100
@@ -387,7 +387,7 @@ static struct error *mend(struct op *op, const struct verifying *v, struct page 
 		TRY(index_get_state(v->index, op, v->account, &now));
 		return now.id == page->state.id
 			       ? NULL
-			       : op_fail(op, ERR_CONFLICT, "the index was made anew");
+			       : op_fail(op, ERR_CONFLICT, "the index was rebuilt");
 	}
 	TRY(apply_or_leave_out(op, &adding, &batch));
 	page->report.fixed = batch.removed_count + count_mended(page);
@@ -459,7 +459,7 @@ static struct error *verify_mailbox(
 		arena_release(&op->arena, mark);
 		const struct search_pace *pace = &v->scope->pace;
 		if (pace->pace && !pace->pace(pace->context, checked))
-			return op_fail(op, ERR_CANCELLED, "told to stop");
+			return op_fail(op, ERR_CANCELLED, "stopped on request");
 	}
 	return NULL;
 }

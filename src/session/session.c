@@ -16,10 +16,10 @@
 #define TURN_OUTPUT_MOST KIB(16)
 #define TURN_NS (NS_PER_MS / 2)
 
-METRIC_GAUGE(sessions_open, "sessions", "Sessions of all protocols");
+METRIC_GAUGE(sessions_open, "sessions", "Open sessions of all protocols");
 METRIC_COUNTER(steps_run, "session_steps_total", "Steps run by workers");
-METRIC_COUNTER(failed_logins, "auth_failures_total", "Wrong passwords");
-METRIC_HISTOGRAM(step_time, "session_step_seconds", "How long steps ran");
+METRIC_COUNTER(failed_logins, "auth_failures_total", "Failed logins");
+METRIC_HISTOGRAM(step_time, "session_step_seconds", "Run time of worker steps");
 
 enum work { WORK_NONE, WORK_CLOSED, WORK_MORE, WORK_GREET, WORK_WOKEN, WORK_COMMAND };
 

@@ -9,8 +9,8 @@
 
 METRIC_COUNTER(commands_framed, "commands_total", "Commands received");
 METRIC_COUNTER(throttled, "commands_throttled_total",
-	"Times a session waited since it sent too many commands in a second");
-METRIC_COUNTER(idle_closed, "sessions_idle_closed_total", "Sessions closed for silence");
+	"Times a session was throttled by the command rate limit");
+METRIC_COUNTER(idle_closed, "sessions_idle_closed_total", "Sessions closed by an idle timeout");
 
 /* ---- From input to commands ---- */
 

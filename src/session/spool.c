@@ -9,8 +9,8 @@
 #include "base/metric.h"
 #include "session/session_private.h"
 
-METRIC_COUNTER(spool_files, "spool_files_total", "Bodies that went to a file");
-METRIC_COUNTER(spool_failures, "spool_failures_total", "Bodies that the disk did not take");
+METRIC_COUNTER(spool_files, "spool_files_total", "Message bodies spooled to a file");
+METRIC_COUNTER(spool_failures, "spool_failures_total", "Message bodies that could not be spooled");
 
 #define IN_MEMORY_MAX KIB(64)
 

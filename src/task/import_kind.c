@@ -59,7 +59,7 @@ static struct error *begin(struct op *op, struct task_run *run)
 	struct import_request request;
 	struct account_id account;
 	if (!import_request_decode(&op->arena, run->task->input, &request))
-		return op_fail(op, ERR_CORRUPT, "what is asked for cannot be read");
+		return op_fail(op, ERR_CORRUPT, "the task's input cannot be decoded");
 	TRY(find_account(op, run, request.account, &account));
 	const struct import_config config = {.store = run->store,
 		.account = account,

@@ -105,7 +105,7 @@ struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_mor
 			!task_subject_parse(run->task->subject).path.len;
 	bool again = false;
 	if (!run->search)
-		return op_fail(op, ERR_INVALID, "there is no index: search.index");
+		return op_fail(op, ERR_INVALID, "search indexing is disabled (search.index)");
 	TRY(task_next_account(op, run, after, &next));
 	if (next.found && next.is_here && rebuilds)
 		TRY(rebuild_account(op, run, &next, !is_begun, &again));

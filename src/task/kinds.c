@@ -288,7 +288,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 		.suspect = counts[AUDITED_SUSPECT]};
 	size_t count;
 	if (cursor.len && !uuid_from_slice(slice_range(cursor, 0, sizeof(at.last)), &at.last))
-		return op_fail(op, ERR_CORRUPT, "the cursor is no id of content");
+		return op_fail(op, ERR_CORRUPT, "invalid content cursor");
 	TRY(audit_page(op, run->own, &at, &count, &report));
 	*ret_more = count != 0;
 	/* The second pass of tidy counts the same orphans again. */
@@ -302,12 +302,13 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	counts[AUDITED_SUSPECT] = report.suspect;
 	if (orphaned)
 		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena, "%llu up to %s are nobody's",
-				(unsigned long long)orphaned, uuid_text(&op->arena, at.last))));
+			slice_from_cstr(arena_printf(&op->arena,
+				"%llu objects up to %s are orphaned", (unsigned long long)orphaned,
+				uuid_text(&op->arena, at.last))));
 	if (suspect)
 		task_add_finding(
 			run, slice_from_cstr(arena_printf(&op->arena,
-				     "%llu messages up to %s lack their content",
+				     "%llu messages up to %s have no content",
 				     (unsigned long long)suspect, uuid_text(&op->arena, at.last))));
 	if (report.refused)
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
@@ -338,75 +339,72 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 
 const struct task_kind task_kinds[] = {
 	{.name = "solve",
-		.help = "Holds message rows, places, maps and counts against each other and "
-			"puts right what is derived.",
+		.help = "Verifies and repairs message rows, locations, maps and counts.",
 		SOLVES(SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS)},
 	{.name = "solve-rows",
-		.help = "Only message rows and places, against the log.",
+		.help = "Verifies and repairs message rows and locations against the log.",
 		SOLVES(SOLVE_ROWS)},
 	{.name = "solve-maps",
-		.help = "Only the maps of mailboxes, against the message rows.",
+		.help = "Verifies and repairs mailbox maps against the message rows.",
 		SOLVES(SOLVE_MAPS)},
 	{.name = "recount",
-		.help = "Holds the counts of mailboxes against the message rows; changes nothing, "
-			"and must find nothing.",
+		.help = "Verifies mailbox counts against the message rows. It changes nothing; any "
+			"finding is a bug.",
 		SOLVES(SOLVE_COUNTS)},
 	{.name = "directory",
-		.help = "Holds the names for listing against the domains, users and aliases.",
+		.help = "Verifies and repairs the listings of domains, users and aliases.",
 		.counts = listed_counts,
 		.step = directory_step},
 	{.name = "content",
-		.help = "Reads the content of every message, and tells what is lost; changes "
-			"nothing.",
+		.help = "Reads every message and reports lost content. It changes nothing.",
 		SOLVES(SOLVE_CONTENT)},
 	{.name = "audit",
-		.help = "Holds all stored content against what refers to it; changes nothing.",
+		.help = "Counts referenced and orphaned content. It changes nothing.",
 		AUDITS(audited_counts, AUDIT_TELLS)},
 	{.name = "tidy",
-		.help = "As audit, and leaves to reclaim what is nobody's for longer than "
-			"content.grace.",
+		.help = "Like audit, and schedules orphans older than content.grace for removal.",
 		AUDITS(tidied_counts, AUDIT_LEAVES)},
 	{.name = "tidy-force",
-		.help = "As tidy, but also when much content looks orphaned or an adopted object "
+		.help = "Like tidy, but also when much content looks orphaned or an adopted object "
 			"store is not verified.",
 		AUDITS(tidied_counts, AUDIT_FORCES)},
 	{.name = "summaries",
-		.help = "Makes the summaries (envelope, structure) that are missing or of an older "
-			"format, out of the content.",
+		.help = "Rebuilds missing or outdated message summaries from the content.",
 		.takes_account = true,
 		.counts = task_fill_counts,
 		.step = task_fill_step},
 	{.name = "usage",
-		.help = "Writes down what accounts hold, for holdfastctl usage: after an update, "
-			"or where it was off.",
+		.help = "Recomputes the figures for holdfastctl usage, after an upgrade or after "
+			"it was disabled.",
 		.takes_account = true,
 		.counts = task_usage_counts,
 		.step = task_usage_step},
 	{.name = "index-audit",
-		.help = "Holds the search index against every message; changes nothing.",
+		.help = "Verifies the search index against every message. It changes nothing.",
 		INDEXES(VERIFY_TELLS)},
 	{.name = "reindex-stale",
-		.help = "As index-audit, and indexes again what differs.",
+		.help = "Like index-audit, and reindexes the messages that differ.",
 		INDEXES(VERIFY_MENDS)},
 	{.name = "reindex-failed",
-		.help = "Indexes again what could not be read when it was to be indexed.",
+		.help = "Reindexes the messages that could not be read during indexing.",
 		INDEXES(VERIFY_RETRIES)},
 	{.name = "reindex",
-		.help = "Indexes every message again: whole accounts beside the index that is "
-			"searched meanwhile.",
+		.help = "Reindexes every message. Searches use the old index until an account is "
+			"finished.",
 		INDEXES(VERIFY_RENEWS)},
 	{.name = "import",
-		.help = "Takes in the mail of another IMAP server: holdfastctl import imap.",
+		.help = "Imports mail from another IMAP server (holdfastctl import imap).",
 		IMPORTS(task_import_counts, IMPORT_TAKES)},
 	{.name = "import-compare",
-		.help = "Holds the mail of another IMAP server against what was imported; changes "
+		.help = "Compares another IMAP server's mail with what was imported. It changes "
 			"nothing.",
 		IMPORTS(task_compare_counts, IMPORT_COMPARES)},
 	{.name = "export",
-		.help = "Gives an account's mail to another IMAP server: holdfastctl export imap.",
+		.help = "Exports an account's mail to another IMAP server (holdfastctl export "
+			"imap).",
 		IMPORTS(task_import_counts, IMPORT_GOES_OUT)},
 	{.name = "export-compare",
-		.help = "Holds an account's mail against what another IMAP server has of it; "
+		.help = "Compares an account's mail with its copy on another IMAP server. It "
 			"changes nothing.",
 		IMPORTS(task_compare_counts, IMPORT_GOES_OUT | IMPORT_COMPARES)},
 };

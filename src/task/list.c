@@ -104,7 +104,7 @@ static struct task_entry *find_task(const struct listing *listing, struct uuid i
 
 static struct error *not_there(struct op *op, struct uuid id)
 {
-	return op_fail(op, ERR_NOT_FOUND, "there is no task %s", uuid_text(&op->arena, id));
+	return op_fail(op, ERR_NOT_FOUND, "task %s not found", uuid_text(&op->arena, id));
 }
 
 static struct error *make_plan(struct op *op, struct engine *engine, enum read_level level,
@@ -161,7 +161,7 @@ static struct error *change_list(struct op *op, struct engine *engine, planner m
 	}
 	if (uncertain)
 		return uncertain;
-	return op_wrap(op, err, "the list of tasks was changed by others again and again");
+	return op_wrap(op, err, "too many concurrent changes to the task list; try again");
 }
 
 /* ---- For the administrator ---- */
@@ -170,16 +170,15 @@ static struct error *check_request(struct op *op, const struct task_request *req
 {
 	const struct task_kind *kind = task_kind_find(request->kind);
 	if (!kind)
-		return op_fail(op, ERR_INVALID, "there is no task \"" SLICE_FMT "\"",
+		return op_fail(op, ERR_INVALID, "unknown task kind \"" SLICE_FMT "\"",
 			SLICE_ARG(request->kind));
 	if (request->subject.len && !kind->takes_account)
-		return op_fail(op, ERR_INVALID, "%s is done for everything, not for an account",
-			kind->name);
+		return op_fail(op, ERR_INVALID, "%s cannot run for a single account", kind->name);
 	if (task_subject_parse(request->subject).path.len && !kind->takes_mailbox)
-		return op_fail(op, ERR_INVALID, "%s is done for whole accounts", kind->name);
+		return op_fail(op, ERR_INVALID, "%s runs only for whole accounts", kind->name);
 	if (kind->takes_input != (request->input.len != 0))
-		return op_fail(
-			op, ERR_INVALID, "%s is submitted by a request of its own", kind->name);
+		return op_fail(op, ERR_INVALID,
+			"%s must be submitted through its own command or route", kind->name);
 	return NULL;
 }
 
@@ -226,7 +225,7 @@ static struct error *plan_submit(struct planning *plan, void *context)
 			plan_delete(plan, now->tasks[i].id);
 			return NULL;
 		}
-	return op_fail(plan->op, ERR_LIMIT, "%d tasks wait already", TASKS_MOST);
+	return op_fail(plan->op, ERR_LIMIT, "the limit of %d queued tasks is reached", TASKS_MOST);
 }
 
 struct error *task_submit(struct op *op, struct engine *engine, const struct task_request *request,
@@ -294,7 +293,7 @@ static struct error *plan_cancel(struct planning *plan, void *context)
 	if (entry->task.state == TASK_CANCELLED || entry->task.is_cancelling)
 		return NULL;
 	if (task_has_ended(&entry->task))
-		return op_fail(plan->op, ERR_INVALID, "the task has ended");
+		return op_fail(plan->op, ERR_INVALID, "the task has already finished");
 	entry->task.is_cancelling = true;
 	if (entry->task.state == TASK_QUEUED)
 		end_task(&entry->task, TASK_CANCELLED);
@@ -354,7 +353,7 @@ static bool runs_elsewhere(const struct listing *now, const struct task_entry *e
 static void give_up(struct planning *plan, struct task_entry *entry)
 {
 	entry->task.error = slice_from_cstr(arena_printf(&plan->op->arena,
-		"given up: %u times in a row its node ended before it came any further",
+		"abandoned: its node stopped %u times in a row without progress",
 		entry->task.abandoned + 1));
 	end_task(&entry->task, TASK_FAILED);
 	plan_put(plan, entry->id, &entry->task);

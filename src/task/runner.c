@@ -7,14 +7,14 @@
 #include "base/log.h"
 #include "base/metric.h"
 
-METRIC_GAUGE(running, "tasks_running", "Tasks that this node runs");
-METRIC_COUNTER(rows_done, "task_rows_total", "Rows that tasks have looked at");
-METRIC_COUNTER(retries, "task_step_retries_total", "Steps of tasks that were tried again");
+METRIC_GAUGE(running, "tasks_running", "Tasks running on this node");
+METRIC_COUNTER(rows_done, "task_rows_total", "Rows processed by tasks");
+METRIC_COUNTER(retries, "task_step_retries_total", "Task steps that were retried");
 METRIC_COUNTER(leases_lost, "task_leases_lost_total",
-	"Tasks that another node took up while this one worked on them");
-METRIC_COUNTER_LABELLED(done, "tasks_ended_total", "Tasks that ended", "state=\"done\"");
-METRIC_COUNTER_LABELLED(failed, "tasks_ended_total", "Tasks that ended", "state=\"failed\"");
-METRIC_COUNTER_LABELLED(cancelled, "tasks_ended_total", "Tasks that ended", "state=\"cancelled\"");
+	"Tasks taken over by another node while this node ran them");
+METRIC_COUNTER_LABELLED(done, "tasks_ended_total", "Finished tasks", "state=\"done\"");
+METRIC_COUNTER_LABELLED(failed, "tasks_ended_total", "Finished tasks", "state=\"failed\"");
+METRIC_COUNTER_LABELLED(cancelled, "tasks_ended_total", "Finished tasks", "state=\"cancelled\"");
 HEALTH_SIGNAL(list_fails, 3, "the task list cannot be read or changed, so no task starts");
 HEALTH_SIGNAL(submit_fails, 3, "the periodic tidy task cannot be submitted");
 HEALTH_SIGNAL(steps_fail, 6, "a task keeps retrying the same step (holdfastctl task list)");
@@ -50,17 +50,17 @@ static struct {
 /* clang-format off */
 const struct setting task_settings[] = {
 	{"tasks.at_once", SETTING_NUMBER, &config.workers, "2", 0, WORKERS_MOST, NULL, false,
-		"How many tasks this node runs at once; 0: it leaves them to others."},
+		"Maximum concurrent tasks on this node. 0 leaves tasks to other nodes."},
 	{"tasks.rate", SETTING_NUMBER, &config.rate, "5000", 0, 10000000, NULL, true,
-		"Rows that a task looks at in a second at the most, unless it was given a rate of its own; 0: as fast as it goes."},
+		"Default maximum rows per second for a task. 0 means unlimited."},
 	{"tasks.lease", SETTING_DURATION, &config.lease_ms, "30 s", 1000, 3600000, NULL, true,
-		"A task whose node has not been heard of for so long is taken up by another."},
+		"Lease of a running task. If its node is silent for this long, another node takes it over."},
 	{"tasks.keep", SETTING_DURATION, &config.keep_ms, "7 d", 0, 31536000000, NULL, true,
-		"How long a task that has ended is listed; the last `tidy` always is."},
+		"How long finished tasks stay listed. The last `tidy` is always kept."},
 	{"tasks.poll_interval", SETTING_DURATION, &config.poll_ms, "2 s", 50, 60000, NULL, true,
-		"How often this node looks for tasks that others were told of."},
+		"Polling interval for tasks submitted on other nodes."},
 	{"tasks.tidy_interval", SETTING_DURATION, &config.tidy_ms, "7 d", 0, 31536000000, NULL, true,
-		"Content that a crash left without a message is looked for so often, by a task that some node submits; 0: never."},
+		"Interval of the automatic task that collects content orphaned by a crash. 0 disables it."},
 };
 const size_t task_setting_count = ARRAY_SIZE(task_settings);
 /* clang-format on */
@@ -368,7 +368,7 @@ static void do_work(struct work *work)
 	metric_add(&running, 1);
 	begin_work(work);
 	if (!work->run.kind) {
-		work->trouble = "this program knows no such task";
+		work->trouble = "this release does not support the task's kind";
 	} else {
 		if (work->run.kind->begin)
 			work->run.kind->begin(&work->run);

@@ -293,7 +293,7 @@ static void what_its_nodes_end_of_again_and_again_is_given_up(void **state)
 	assert_in_range(taken, 12, 17);
 	struct task task = get(w, id);
 	assert_int_equal(task.state, TASK_FAILED);
-	assert_true(slice_starts_with(task.error, SLICE("given up")));
+	assert_true(slice_starts_with(task.error, SLICE("abandoned")));
 }
 
 /* Writes a task's row as no program of ours does. */

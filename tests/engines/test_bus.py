@@ -301,7 +301,7 @@ def test_a_server_takes_mail_as_quickly_while_the_broker_hangs(rabbitmq, tmp_pat
         server.start()
         server.add_domain("example.org")
         server.add_user("alice@example.org")
-        until(lambda: "connected since" in server.ctl_json("status")["bus"])
+        until(lambda: "connected for" in server.ctl_json("status")["bus"])
         server.deliver(MAIL.format("one"))
         # No other node is there: it is work for this one.
         until(lambda: server.metric("bus_confirmed_total") > 0 and server.metric("bus_received_total") > 0)
@@ -312,7 +312,7 @@ def test_a_server_takes_mail_as_quickly_while_the_broker_hangs(rabbitmq, tmp_pat
             server.deliver(MAIL.format(number))
         assert time.monotonic() - began < 10
         until(lambda: "the event bus" in findings(server), seconds=30)
-        assert "does not answer" in server.ctl_json("status")["bus"]
+        assert "not responding" in server.ctl_json("status")["bus"]
         began = time.monotonic()
         server.stop()
         assert time.monotonic() - began < 15

@@ -87,7 +87,7 @@ def test_two_nodes_make_the_schema_at_once(cassandra_3, tmp_path, round):
         output, errors = process.communicate(timeout=280)
         assert process.returncode == 0, (output, errors)
     # The third host was told nothing by either.
-    assert "as it should be" in makers[2].ctl("--config", makers[2].config, "schema", "check").stdout
+    assert "is up to date" in makers[2].ctl("--config", makers[2].config, "schema", "check").stdout
     with makers[2] as server:
         server.start()
         server.add_domain("example.org")
@@ -201,7 +201,7 @@ def test_a_node_tells_what_another_did_with_a_mail(cassandra, tmp_path):
             tries = [step["detail"] for step in steps if step["step"] == "commit"]
             stored = [step["detail"] for step in steps if step["step"] == "append"]
             return {("accepted", "to be delivered"), ("commit", "applied"), ("append", "done"), ("mailbox", "there")} <= known and all(
-                f"write at {level}, decided at " in detail and "try 1" in detail and "by " in detail for detail in tries
+                f"write at {level}, serial " in detail and "try 1" in detail and "by " in detail for detail in tries
             ) and all(f"write at {level}, by " in detail for detail in stored)
 
         until(lambda: tells(answer), seconds=20)

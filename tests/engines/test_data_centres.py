@@ -217,8 +217,8 @@ def test_without_a_fallback_only_what_both_have_is_acknowledged(cassandra_2x3, c
 
 
 def test_an_account_is_changed_at_home_and_read_everywhere(centres):
-    centres.home.deliver(MAIL.format("at home"))
-    until(lambda: "at home" in texts(centres.away), 10)
+    centres.home.deliver(MAIL.format("home data centre"))
+    until(lambda: "home data centre" in texts(centres.away), 10)
     client = centres.away.imap()
     client.select("INBOX")
     for kind, data in (
@@ -379,7 +379,7 @@ def test_without_a_local_quorum_reads_go_on(cassandra_2x3, centres):
 def test_a_node_must_know_of_all_data_centres(centres):
     stray = centres.nodes.new(cassandra__replication="dc1=3")
     centres.nodes.servers.remove(stray)
-    with pytest.raises(RuntimeError, match="data centres that cassandra.replication does not name"):
+    with pytest.raises(RuntimeError, match="data centres missing from cassandra.replication"):
         stray.start()
 
 

@@ -117,7 +117,7 @@ def test_who_is_disabled_on_one_node_is_disconnected_from_the_other(nodes, accou
     client = other.imap(account)
     one.ctl("user", "disable", account)
     client.sock.settimeout(15)
-    assert b"* BYE The administrator" in client.readline()
+    assert b"* BYE Disconnected by the administrator" in client.readline()
     one.ctl("user", "enable", account)
     with other.imap(account) as again:
         time.sleep(3)  # it is told more than once, and not of those who came later
@@ -212,7 +212,7 @@ def test_levels_are_shown_and_have_no_fallback_to_pin_in_one_data_centre(nodes):
 def test_a_schema_is_made_once_and_checked(nodes):
     server = nodes.servers[0]
     for verb in ("check", "create", "upgrade", "check"):
-        assert "as it should be" in server.ctl("--config", server.config, "schema", verb).stdout
+        assert "is up to date" in server.ctl("--config", server.config, "schema", verb).stdout
 
 
 def test_a_wrong_data_centre_stops_the_start(nodes):

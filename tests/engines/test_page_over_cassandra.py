@@ -21,8 +21,8 @@ def test_levels_repair_and_an_uncertain_write_have_their_cards(browser, cassandr
         (entry,) = server.ctl_json("uncertain", "list")["uncertain"]
         sign_in(browser, server)
         shown = text_of(browser, ".cards")
-        for text in ("Level of reads", "Level of writes", "Level of deletes", "wanted: local_quorum", "Last repair", "never",
-                     "nodetool repair", "nodetool status", "The oldest for", f"Resolve {entry['operation'][:8]}"):
+        for text in ("Consistency of reads", "Consistency of writes", "Consistency of deletes", "primary level: local_quorum", "Last repair", "never",
+                     "nodetool repair", "nodetool status", "The oldest has been unresolved for", f"Resolve {entry['operation'][:8]}"):
             assert text in shown, text
         assert set(cards_without_action(browser)) <= {"Dead letters"}
         for mode in ("light", "dark"):

@@ -263,7 +263,7 @@ def test_a_part_is_shown_only_if_its_blocks_are_sound(cassandra, keyspace, s3, t
     ("setting", "value", "words"),
     [
         ("s3.bucket", "there-is-none", "NoSuchBucket"),
-        ("s3.access_key", "nobody", "the object store answers 40"),
+        ("s3.access_key", "nobody", "the object store responded with 40"),
         ("s3.endpoint", "127.0.0.1:9000", "http[s]://host"),
         ("s3.secret_file", "", "s3.secret_file"),
     ],

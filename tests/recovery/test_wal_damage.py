@@ -113,7 +113,7 @@ def test_a_torn_tail_recovers_by_itself(server, filler):
 
 def test_an_unfinished_salvage_does_not_serve(server):
     _, uidvalidity = deliver_all(server)
-    assert "another holdfastd runs" in salvage(server, check=False).stderr
+    assert "another holdfastd is running" in salvage(server, check=False).stderr
     server.kill()
     path, log = wal_of(server)
     flip_payload(log)

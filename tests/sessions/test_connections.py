@@ -175,5 +175,5 @@ def test_from_afar_no_password_is_taken_without_tls(tmp_path):
         assert done.returncode == 0, done.stderr
         before, login, plain, after, signed_in = done.stdout.splitlines()
         assert "'LOGINDISABLED'" in before and "'STARTTLS'" in before and "AUTH=PLAIN" not in before
-        assert "PRIVACYREQUIRED" in login and "not offered" in plain
+        assert "PRIVACYREQUIRED" in login and "unsupported authentication mechanism" in plain
         assert "LOGINDISABLED" not in after and "AUTH=PLAIN" in after and signed_in == "OK"

@@ -112,7 +112,7 @@ def test_logout_ends_a_search_that_runs(server, command):
     search = client.pending
     time.sleep(1.1)
     client.command(b"LOGOUT")
-    assert [client.read() for _ in range(3)] == [f"{search} NO Ended by LOGOUT", "* BYE Good bye", f"{client.pending} OK LOGOUT completed"]
+    assert [client.read() for _ in range(3)] == [f"{search} NO Cancelled by LOGOUT", "* BYE Logging out", f"{client.pending} OK LOGOUT completed"]
     client.close()
 
 

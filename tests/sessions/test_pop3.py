@@ -185,7 +185,7 @@ def test_a_wrong_password_is_told_by_its_code(shared_server, mailbox):
     client.user(mailbox.address)
     with pytest.raises(poplib.error_proto, match=r"-ERR \[AUTH\]"):
         client.pass_("wrong")
-    with pytest.raises(poplib.error_proto, match="USER comes first"):
+    with pytest.raises(poplib.error_proto, match="Send USER first"):
         client.pass_("holdfast")
     client.user("nobody@example.org")
     with pytest.raises(poplib.error_proto, match=r"-ERR \[AUTH\]"):
@@ -210,7 +210,7 @@ def test_what_is_sent_behind_stls_in_the_open_is_dropped(shared_server, mailbox)
         client.send(f"USER {mailbox.address}\r\nSTLS\r\nPASS holdfast\r\n")
         assert [client.line()[:3], client.line()[:3]] == ["+OK", "+OK"]
         client.start_tls(shared_server.tls_context())
-        assert client.say("PASS holdfast") == "-ERR USER comes first"
+        assert client.say("PASS holdfast") == "-ERR Send USER first"
 
 
 def test_pop3_on_tls_from_the_first_byte(shared_server, filled):

@@ -427,7 +427,7 @@ def test_who_is_full_behind_an_alias_keeps_nobody_from_the_mail(shared_server, m
 
     # Over SMTP who has no answer of his own has a mail of his own.
     answers = send([other.address, team]) if kind == "lmtp" else send([other.address]) + send([team])
-    assert answers[-1] == f"552 5.2.2 <{team}> somebody's mailbox is full, the others have the mail"
+    assert answers[-1] == f"552 5.2.2 <{team}> Delivered to some recipients; another recipient's mailbox is full"
     # The sender tries again where he was refused.
     assert send([team]) == answers[-1:]
     assert (mailbox.count(), other.count(), full.count()) == (1, 1, 1)
@@ -461,7 +461,7 @@ def test_submission_needs_a_sign_in_and_ones_own_address(shared_server):
     client.login("alice@example.org", "holdfast")
     assert client.mail("bob@example.org")[0] == 550
     assert client.mail("alice@example.org")[0] == 250
-    assert client.rcpt("x@example.com") == (550, b"5.7.1 <x@example.com> no mail is relayed to this domain")
+    assert client.rcpt("x@example.com") == (550, b"5.7.1 <x@example.com> Relay access denied")
     assert client.rcpt("bob@example.org")[0] == 250
     assert client.data(MAIL)[0] == 250
     client.quit()

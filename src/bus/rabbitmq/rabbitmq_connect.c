@@ -34,7 +34,7 @@ struct error *rabbitmq_check_status(struct op *op, int status, const char *what)
 
 struct error *rabbitmq_closed(struct op *op, const amqp_method_t *method)
 {
-	amqp_bytes_t text = amqp_cstring_bytes("for no reason");
+	amqp_bytes_t text = amqp_cstring_bytes("no reason given");
 	if (method->id == AMQP_CHANNEL_CLOSE_METHOD)
 		text = ((amqp_channel_close_t *)method->decoded)->reply_text;
 	else if (method->id == AMQP_CONNECTION_CLOSE_METHOD)
@@ -55,7 +55,7 @@ struct error *rabbitmq_check_reply(struct op *op, amqp_rpc_reply_t reply, const 
 			amqp_error_string2(reply.library_error));
 	case AMQP_RESPONSE_NONE:
 	default:
-		return op_fail(op, ERR_UNAVAILABLE, "%s: no answer", what);
+		return op_fail(op, ERR_UNAVAILABLE, "%s: no response", what);
 	}
 }
 
@@ -84,14 +84,14 @@ static struct error *set_up_tls(struct op *op, const struct rabbitmq_options *op
 				   ? amqp_ssl_socket_set_cacert(socket, options->tls_ca) == 0
 				   : SSL_CTX_set_default_verify_paths(context) == 1;
 	if (!is_trusting)
-		return op_fail(op, ERR_UNAVAILABLE, "the certificates to trust cannot be read: %s",
+		return op_fail(op, ERR_UNAVAILABLE, "cannot read the CA certificates: %s",
 			options->tls_ca ? options->tls_ca : "the system's");
 	if (options->tls_certificate &&
 		amqp_ssl_socket_set_key(socket, options->tls_certificate, options->tls_key) != 0)
 		return op_fail(op, ERR_UNAVAILABLE, "bus.tls_certificate cannot be used");
 	amqp_ssl_socket_set_ssl_versions(socket, AMQP_TLSv1_2, AMQP_TLSvLATEST);
 	if (!expect_host(socket, host))
-		return op_fail(op, ERR_UNAVAILABLE, "\"%s\" is no name for a certificate", host);
+		return op_fail(op, ERR_UNAVAILABLE, "\"%s\" is not a valid certificate name", host);
 	return NULL;
 }
 
@@ -104,7 +104,7 @@ static struct error *open_socket(
 	amqp_socket_t *socket =
 		options->tls ? amqp_ssl_socket_new(connection) : amqp_tcp_socket_new(connection);
 	if (!socket)
-		return op_fail(op, ERR_UNAVAILABLE, "no socket could be made");
+		return op_fail(op, ERR_UNAVAILABLE, "cannot create a socket");
 	if (options->tls)
 		TRY(set_up_tls(op, options, host->name, socket));
 	amqp_set_handshake_timeout(connection, &timeout);
@@ -201,7 +201,7 @@ static struct error *declare_watch(struct op *op, struct rabbitmq *rabbitmq)
 	TRY(rabbitmq_check_reply(
 		op, amqp_get_rpc_reply(link->connection), "declaring this node's queue"));
 	if (!queue || queue->queue.len >= sizeof(link->queue))
-		return op_fail(op, ERR_UNAVAILABLE, "the broker's name for a queue is too long");
+		return op_fail(op, ERR_UNAVAILABLE, "the queue name from the broker is too long");
 	memcpy(link->queue, queue->queue.bytes, queue->queue.len);
 	link->queue[queue->queue.len] = '\0';
 	TRY(bind_queue(op, rabbitmq, CHANNEL_WATCH, link->queue, "gap"));
@@ -263,7 +263,7 @@ struct error *rabbitmq_connect(
 	*link = (struct rabbitmq_link){
 		.connection = amqp_new_connection(), .first_tag = 1, .next_tag = 1};
 	if (!link->connection)
-		return op_fail(op, ERR_UNAVAILABLE, "no connection could be made");
+		return op_fail(op, ERR_UNAVAILABLE, "cannot connect");
 	TRY(open_socket(op, rabbitmq, host));
 	TRY(log_in(op, rabbitmq));
 	rabbitmq->generation++;

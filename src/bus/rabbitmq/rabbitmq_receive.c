@@ -80,7 +80,7 @@ static struct error *take_method(struct op *op, struct rabbitmq *rabbitmq, amqp_
 	switch (method->id) {
 	case AMQP_BASIC_DELIVER_METHOD:
 		if (channel < CHANNEL_WATCH || channel >= CHANNEL_WORK + rabbitmq->bus.worker_count)
-			return op_fail(op, ERR_UNAVAILABLE, "a delivery that was not asked for");
+			return op_fail(op, ERR_UNAVAILABLE, "unexpected delivery");
 		*incoming = (struct incoming){.kind = INCOMING_DELIVERY,
 			.tag = ((amqp_basic_deliver_t *)method->decoded)->delivery_tag};
 		return NULL;
@@ -100,7 +100,7 @@ static struct error *take_method(struct op *op, struct rabbitmq *rabbitmq, amqp_
 		return NULL;
 	}
 	case AMQP_BASIC_CANCEL_METHOD:
-		return op_fail(op, ERR_UNAVAILABLE, "a queue was taken away by the broker");
+		return op_fail(op, ERR_UNAVAILABLE, "the broker cancelled a consumer");
 	case AMQP_CHANNEL_CLOSE_METHOD:
 	case AMQP_CONNECTION_CLOSE_METHOD:
 		return rabbitmq_closed(op, method);
@@ -119,7 +119,7 @@ static void take_body(struct incoming *incoming, amqp_bytes_t fragment)
 static struct error *take_frame(struct op *op, struct rabbitmq *rabbitmq, const amqp_frame_t *frame)
 {
 	if (frame->channel >= CHANNELS)
-		return op_fail(op, ERR_UNAVAILABLE, "a frame of no channel of this node");
+		return op_fail(op, ERR_UNAVAILABLE, "frame for an unknown channel");
 	struct incoming *incoming = &rabbitmq->link.incoming[frame->channel];
 	if (frame->frame_type == AMQP_FRAME_METHOD)
 		return take_method(op, rabbitmq, frame->channel, &frame->payload.method);

@@ -27,33 +27,33 @@ static struct {
 /* clang-format off */
 const struct setting rabbitmq_settings[] = {
 	{"bus.hosts", SETTING_TEXT, &config.hosts, "", 0, 0, NULL, false,
-		"Nodes of RabbitMQ, separated by commas, each with :port where it is not 5672 (5671 with TLS)."},
+		"RabbitMQ nodes, separated by commas. The default port is 5672, or 5671 with TLS."},
 	{"bus.user", SETTING_TEXT, &config.user, "guest", 0, 0, NULL, false,
-		"Name to log in to RabbitMQ with."},
+		"RabbitMQ user name."},
 	{"bus.password_file", SETTING_TEXT, &config.password_file, "", 0, 0, NULL, false,
-		"File whose first line is the password; empty: the password is guest, which RabbitMQ takes from its own host only."},
+		"File whose first line is the password. Empty uses guest, which RabbitMQ accepts only from localhost."},
 	{"bus.vhost", SETTING_TEXT, &config.vhost, "/", 0, 0, NULL, false,
-		"RabbitMQ's virtual host."},
+		"RabbitMQ virtual host."},
 	{"bus.prefix", SETTING_TEXT, &config.prefix, "holdfast", 0, 0, NULL, false,
-		"What the names of exchange and queues begin with: the same on all nodes of one installation, and its own."},
+		"Prefix of exchange and queue names. It must be the same on all nodes and unique to this installation."},
 	{"bus.tls", SETTING_BOOL, &config.tls, "no", 0, 0, NULL, false,
-		"Connect with TLS; the broker's certificate must be for the name or address in bus.hosts."},
+		"Connect with TLS. The broker's certificate must match the name or address in bus.hosts."},
 	{"bus.tls_ca", SETTING_TEXT, &config.tls_ca, "", 0, 0, NULL, false,
-		"Certificates that sign the broker's; empty: the system's."},
+		"CA certificates for verifying the broker. Empty uses the system's."},
 	{"bus.tls_certificate", SETTING_TEXT, &config.tls_certificate, "", 0, 0, NULL, false,
-		"Certificate to show to the broker; empty: none."},
+		"Client certificate to present to the broker, if any."},
 	{"bus.tls_key", SETTING_TEXT, &config.tls_key, "", 0, 0, NULL, false,
-		"Its key."},
+		"Private key of the client certificate."},
 	{"bus.waiting", SETTING_NUMBER, &config.waiting, "10000", 16, 10000000, NULL, false,
-		"Accounts whose hint may wait for the broker; what is more is dropped, and found by polling."},
+		"Maximum accounts with a notification waiting to be published. Further notifications are dropped, and polling finds those changes."},
 	{"bus.prefetch", SETTING_NUMBER, &config.prefetch, "1000", 1, 10000, NULL, false,
-		"Hints of a work group that this node has at the same time."},
+		"Maximum unacknowledged notifications per work queue on this node."},
 	{"bus.timeout", SETTING_DURATION, &config.timeout_ms, "5 s", 100, 60000, NULL, false,
-		"How long a connection to RabbitMQ may take, and each of its answers."},
+		"Timeout for connecting to RabbitMQ and for each response."},
 	{"bus.heartbeat", SETTING_DURATION, &config.heartbeat_ms, "10 s", 1000, 600000, NULL, false,
-		"A connection on which nothing comes for twice so long is given up, in whole seconds."},
+		"Heartbeat interval (whole seconds). A connection that is silent for twice this long is closed."},
 	{"bus.reconnect_max", SETTING_DURATION, &config.reconnect_max_ms, "10 s", 100, 600000, NULL, false,
-		"The longest wait between two tries to connect; the first is 100 ms."},
+		"Maximum delay between connection attempts. The first delay is 100 ms."},
 };
 const size_t rabbitmq_setting_count = ARRAY_SIZE(rabbitmq_settings);
 /* clang-format on */
@@ -99,7 +99,7 @@ static struct error *read_hosts(struct op *op, struct rabbitmq_options *options)
 			TRY(read_host(op, part, &hosts[options->host_count++]));
 	}
 	options->hosts = hosts;
-	return options->host_count ? NULL : op_fail(op, ERR_INVALID, "names no host");
+	return options->host_count ? NULL : op_fail(op, ERR_INVALID, "must list at least one host");
 }
 
 static bool is_prefix(const char *text)
@@ -130,17 +130,17 @@ struct error *rabbitmq_read_settings(
 	TRY(read_hosts(op, &options));
 	*ret_setting = "bus.user";
 	if (!config.user)
-		return op_fail(op, ERR_INVALID, "is needed");
+		return op_fail(op, ERR_INVALID, "is required");
 	*ret_setting = "bus.vhost";
 	if (!config.vhost)
-		return op_fail(op, ERR_INVALID, "is needed");
+		return op_fail(op, ERR_INVALID, "is required");
 	*ret_setting = "bus.prefix";
 	if (!is_prefix(config.prefix))
-		return op_fail(
-			op, ERR_INVALID, "letters, digits, _, - and ., %d at most", NAME_MOST);
+		return op_fail(op, ERR_INVALID, "must be at most %d letters, digits, _, - or .",
+			NAME_MOST);
 	*ret_setting = "bus.tls_key";
 	if (!config.tls_certificate != !config.tls_key)
-		return op_fail(op, ERR_INVALID, "goes with bus.tls_certificate");
+		return op_fail(op, ERR_INVALID, "must be set together with bus.tls_certificate");
 	*ret_setting = "bus.password_file";
 	if (config.password_file)
 		TRY(secret_file_read(op, config.password_file, &options.password));

@@ -20,7 +20,7 @@ static int64_t condition_number(const struct column *column, const void *row)
 	case COLUMN_TEXT:
 		break;
 	}
-	assert(!"a condition column that is no number");
+	assert(!"a condition column is not a number");
 }
 
 static struct error *append_conditions(struct op *op, const struct table *table,
@@ -133,7 +133,8 @@ static struct error *read_answer(struct op *op, const struct cas *cas,
 	bool applied = false;
 	if (!result->row_count || !cql_to_boolean(cql_at(result, 0, 0), &applied))
 		return op_fail(op, ERR_UNCERTAIN,
-			"Cassandra does not say whether a CAS of table %s was applied",
+			"Cassandra did not report whether a lightweight transaction on table %s "
+			"was applied",
 			cas->table->name);
 	if (applied)
 		return NULL;

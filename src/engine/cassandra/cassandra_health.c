@@ -8,7 +8,7 @@
 #include "engine/cassandra/cassandra_repairs.h"
 
 METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
-	"When the last whole repair of the keyspace that succeeded has ended; 0: never seen");
+	"When the last successful full repair of the keyspace ended; 0 if none was seen");
 
 /* Clocks further apart than this make plain deletes and writes of different nodes overtake each
  * other; MODSEQ itself is safe from it. */
@@ -83,9 +83,9 @@ static struct error *check_settings(struct health *health, const char *host)
 	TRY(setting_of(health, host, "commitlog_sync", &value));
 	if (slice_equal_nocase(value, SLICE("periodic")))
 		add(health, arena_printf(arena,
-				    "host %s: commitlog_sync is periodic: a power failure of all "
-				    "replicas at once loses what was acknowledged in the last "
-				    "seconds; group or batch does not",
+				    "host %s: commitlog_sync is periodic, so a power failure of "
+				    "all replicas loses the last seconds of acknowledged writes; "
+				    "use group or batch",
 				    host));
 	return NULL;
 }
@@ -98,7 +98,7 @@ static struct error *check_clock(struct health *health, const char *host)
 	TRY(ask(health, host, "SELECT toUnixTimestamp(now()) FROM system.local", &result));
 	int64_t after_us = (int64_t)clock_realtime_us();
 	if (!result.row_count || !cql_to_bigint(cql_at(&result, 0, 0), &host_ms))
-		return op_fail(health->op, ERR_CORRUPT, "host %s does not tell the time", host);
+		return op_fail(health->op, ERR_CORRUPT, "host %s does not report its time", host);
 	int64_t skew_us = host_ms * 1000 - (before_us + after_us) / 2;
 	if (llabs(skew_us) > (int64_t)SKEW_MOST_US + (after_us - before_us) / 2)
 		add(health,

@@ -28,8 +28,8 @@ static struct error *expect_columns(
 	if (result->column_count == count)
 		return NULL;
 	return op_fail(op, ERR_INTERNAL,
-		"Cassandra answers %zu columns of table %s where %zu are asked for",
-		result->column_count, table->name, count);
+		"Cassandra returned %zu columns of table %s instead of %zu", result->column_count,
+		table->name, count);
 }
 
 static uint64_t number_of(struct cql_value value)
@@ -332,7 +332,7 @@ static struct error *read_one_moment(struct scan *scan, struct op *op)
 	}
 	*scan->ret_failure = (struct failure){.code = FAILURE_READ_TIMEOUT};
 	return op_fail(op, ERR_TIMEOUT,
-		"a partition of table %s changed while each of %d readings of its pages",
+		"a partition of table %s changed during each of %d attempts to read it",
 		scan->table->name, SCAN_TRIES);
 }
 

@@ -131,7 +131,7 @@ static struct error *append_factor(struct op *op, struct slice part, struct buf 
 		factor > 100)
 		return op_fail(op, ERR_INVALID,
 			"\"" SLICE_FMT
-			"\" is not a data centre and its number of replicas, as in dc1=3",
+			"\" must be a data centre and a replication factor, such as dc1=3",
 			SLICE_ARG(part));
 	buf_printf(out, ", '" SLICE_FMT "': '%llu'", SLICE_ARG(name), (unsigned long long)factor);
 	return NULL;
@@ -270,10 +270,11 @@ static struct error *check_format(
 	if (!slice_starts_with(text, prefix) ||
 		!slice_parse_u64(slice_from(text, prefix.len), &format))
 		return op_fail(
-			op, ERR_INVALID, "the table %s is not one of Holdfast's", table->name);
+			op, ERR_INVALID, "the table %s was not created by Holdfast", table->name);
 	if (format > SCHEMA_FORMAT)
 		return op_fail(op, ERR_INVALID,
-			"the table %s has format %llu, and this Holdfast knows %d: run a newer one",
+			"the table %s has format %llu, but this release supports up to %d; run a "
+			"newer release",
 			table->name, (unsigned long long)format, SCHEMA_FORMAT);
 	return NULL;
 }
@@ -292,7 +293,7 @@ static void check_options(struct op *op, struct findings *findings, const struct
 		    text_is(cql_at(tables, row, 6), SPECULATIVE_RETRY);
 	if (!same)
 		add_finding(findings, op,
-			arena_printf(&op->arena, "the options of table %s are not: %s", table->name,
+			arena_printf(&op->arena, "the options of table %s must be: %s", table->name,
 				options_text(&op->arena, table)));
 }
 
@@ -321,8 +322,7 @@ static struct error *check_columns(
 		right = right && has_column(columns, table, table->static_row->columns[i].name,
 					 "bigint", "static");
 	return right ? NULL
-		     : op_fail(op, ERR_INVALID, "the table %s has other columns than Holdfast's",
-			       table->name);
+		     : op_fail(op, ERR_INVALID, "the table %s has unexpected columns", table->name);
 }
 
 /* *ret_exists false: it is to be created, which is a finding too. */
@@ -336,7 +336,7 @@ static struct error *check_table(struct op *op, const struct stored_schema *stor
 	*ret_exists = row < stored->tables.row_count;
 	if (!*ret_exists) {
 		add_finding(findings, op,
-			arena_printf(&op->arena, "there is no table %s", table->name));
+			arena_printf(&op->arena, "table %s does not exist", table->name));
 		return NULL;
 	}
 	TRY(check_format(op, table, cql_at(&stored->tables, row, 1)));
@@ -375,8 +375,8 @@ static struct error *check_no_more_centres(
 	if (reader_u32(&reader) <= wanted + 1) /* the class is one of the pairs */
 		return NULL;
 	return op_fail(op, ERR_INVALID,
-		"the keyspace %s has replicas in data centres that cassandra.replication does not "
-		"name: name them, or take them out by ALTER KEYSPACE",
+		"the keyspace %s has replicas in data centres missing from cassandra.replication; "
+		"add them there, or remove them with ALTER KEYSPACE",
 		keyspace);
 }
 
@@ -398,7 +398,7 @@ static struct error *check_keyspace(
 	*ret_exists = result.row_count > 0;
 	if (!*ret_exists) {
 		add_finding(findings, op,
-			arena_printf(&op->arena, "there is no keyspace %s", options->keyspace));
+			arena_printf(&op->arena, "keyspace %s does not exist", options->keyspace));
 		return NULL;
 	}
 	struct slice map = cql_to_bytes(cql_at(&result, 0, 0));

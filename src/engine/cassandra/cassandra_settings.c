@@ -32,47 +32,47 @@ static struct {
 /* clang-format off */
 const struct setting cassandra_settings[] = {
 	{"cassandra.contact_points", SETTING_TEXT, &config.contact_points, "127.0.0.1", 0, 0, NULL, false,
-		"Hosts to ask first, separated by commas, each with :port where it is not cassandra.port."},
+		"Contact points, separated by commas. Add :port to override cassandra.port."},
 	{"cassandra.port", SETTING_NUMBER, &config.port, "9042", 1, 65535, NULL, false,
 		"Port of Cassandra's native protocol."},
 	{"cassandra.keyspace", SETTING_TEXT, &config.keyspace, "holdfast", 0, 0, NULL, false,
 		"Keyspace that holds the tables."},
 	{"cassandra.replication", SETTING_TEXT, &config.replication, "dc1=3", 0, 0, NULL, false,
-		"Replicas in each data centre, as `holdfastctl schema create` makes the keyspace."},
+		"Replication factor per data centre, used by `holdfastctl schema create`."},
 	{"cassandra.user", SETTING_TEXT, &config.user, "", 0, 0, NULL, false,
-		"Name to log in with; empty: no log-in."},
+		"Cassandra user name. Empty disables authentication."},
 	{"cassandra.password_file", SETTING_TEXT, &config.password_file, "", 0, 0, NULL, false,
 		"File whose first line is the password."},
 	{"cassandra.tls", SETTING_BOOL, &config.tls, "no", 0, 0, NULL, false,
 		"Connect with TLS."},
 	{"cassandra.tls_ca", SETTING_TEXT, &config.tls_ca, "", 0, 0, NULL, false,
-		"Certificates that sign the hosts'; empty: the system's."},
+		"CA certificates for verifying the hosts. Empty uses the system's."},
 	{"cassandra.tls_certificate", SETTING_TEXT, &config.tls_certificate, "", 0, 0, NULL, false,
-		"Certificate to show to the hosts; empty: none."},
+		"Client certificate to present to the hosts, if any."},
 	{"cassandra.tls_key", SETTING_TEXT, &config.tls_key, "", 0, 0, NULL, false,
-		"Its key."},
+		"Private key of the client certificate."},
 	{"cassandra.tls_verify_host", SETTING_BOOL, &config.tls_verify_host, "yes", 0, 0, NULL, false,
-		"A host's certificate must be for the address that it is reached at."},
+		"Require each host's certificate to match the address it is reached at."},
 	{"cassandra.protocol", SETTING_NUMBER, &config.protocol, "5", 4, 5, NULL, false,
 		"Highest version of the native protocol to offer."},
 	{"cassandra.compression", SETTING_BOOL, &config.compression, "no", 0, 0, NULL, false,
-		"Compress what travels, with LZ4: for links that are slower than the processors."},
+		"Compress traffic with LZ4. This helps when the network is slower than the CPU."},
 	{"cassandra.remote_data_centers", SETTING_BOOL, &config.remote_datacenters, "no", 0, 0, NULL, false,
-		"Ask hosts of other data centres when no host of this one can be asked, at levels that are not local ones."},
+		"Use hosts in other data centres when no local host is available. It applies only to non-local consistency levels."},
 	{"cassandra.address_map", SETTING_TEXT, &config.address_map, "", 0, 0, NULL, false,
-		"Where hosts are reached that are behind translated addresses: host=address:port, separated by commas."},
+		"Address translations for hosts behind NAT: host=address:port, separated by commas."},
 	{"cassandra.connections", SETTING_NUMBER, &config.connections, "2", 1, 64, NULL, false,
-		"Connections to each host."},
+		"Connections per host."},
 	{"cassandra.requests", SETTING_NUMBER, &config.requests, "2048", 1, 16384, NULL, false,
-		"Requests on their way to one host at most; further ones are refused at once."},
+		"Maximum requests in flight per host. Further requests fail immediately."},
 	{"cassandra.connect_timeout", SETTING_DURATION, &config.connect_timeout_ms, "2 s", 50, 60000, NULL, false,
-		"How long a connection may take."},
+		"Connection timeout."},
 	{"cassandra.request_timeout", SETTING_DURATION, &config.request_timeout_ms, "1 s", 50, 600000, NULL, false,
-		"How long one attempt of a request may take, whatever time its operation has."},
+		"Timeout of each request attempt, regardless of the operation's deadline."},
 	{"cassandra.heartbeat", SETTING_DURATION, &config.heartbeat_ms, "10 s", 100, 600000, NULL, false,
-		"How often a quiet connection is asked whether it lives."},
+		"Heartbeat interval on idle connections."},
 	{"cassandra.speculative_delay", SETTING_DURATION, &config.speculative_delay_ms, "0 ms", 0, 60000, NULL, false,
-		"After so long without an answer a read, or a write that may be repeated, is sent to another host too; 0: never."},
+		"Delay before a read or an idempotent write is also sent to a second host (speculative execution). 0 disables it."},
 };
 const size_t cassandra_setting_count = ARRAY_SIZE(cassandra_settings);
 /* clang-format on */
@@ -132,13 +132,14 @@ struct error *cassandra_read_settings(
 	struct cql_options cql = cql_default_options();
 	if (!is_keyspace_name(config.keyspace))
 		return op_fail(op, ERR_INVALID,
-			"cassandra.keyspace: small letters, digits and _, 48 at most, a letter "
-			"first");
+			"cassandra.keyspace must start with a letter and be at most 48 lower-case "
+			"letters, digits or _");
 	if (config.user && !config.password_file)
-		return op_fail(op, ERR_INVALID, "cassandra.user needs cassandra.password_file");
+		return op_fail(op, ERR_INVALID, "cassandra.user requires cassandra.password_file");
 	cql.contact_points = split(op, config.contact_points, &cql.contact_point_count);
 	if (!cql.contact_point_count)
-		return op_fail(op, ERR_INVALID, "cassandra.contact_points names no host");
+		return op_fail(
+			op, ERR_INVALID, "cassandra.contact_points must list at least one host");
 	TRY(read_address_map(op, &cql));
 	if (config.user)
 		TRY(secret_file_read(op, config.password_file, &cql.password));

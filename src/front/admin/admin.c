@@ -41,17 +41,17 @@ static struct {
 /* clang-format off */
 const struct setting admin_settings[] = {
 	{"admin.listen", SETTING_TEXT, &admin_config.listen, "", 0, 0, NULL, false,
-		"Addresses of the REST interface and its page over HTTP without TLS, such as 127.0.0.1:8080, commas between; none if empty. For loopback: tokens go over it as they are."},
+		"Addresses for the admin API and web page over plain HTTP, separated by commas, such as 127.0.0.1:8080. Tokens are sent unencrypted, so use loopback only."},
 	{"admin.listen_tls", SETTING_TEXT, &admin_config.listen_tls, "", 0, 0, NULL, false,
-		"Addresses of the REST interface and its page over HTTPS, commas between; none if empty."},
+		"Addresses for the admin API and web page over HTTPS, separated by commas."},
 	{"admin.token_file", SETTING_TEXT, &admin_config.token_file, "", 0, 0, NULL, false,
-		"File with a token that may do everything over HTTP, beside those that holdfastctl token makes; none if empty."},
+		"File with a token that has full access over HTTP, in addition to those from holdfastctl token."},
 	{"admin.max_message", SETTING_BYTES, &admin_config.max_message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
-		"The largest message that holdfastctl import puts into a mailbox."},
+		"Maximum size of a message imported by holdfastctl import."},
 	{"admin.threads", SETTING_NUMBER, &admin_config.threads, "4", 1, 64, NULL, false,
-		"Administrative requests worked on at the same time."},
+		"Maximum concurrent admin requests."},
 	{"admin.failure_delay", SETTING_DURATION, &admin_config.failure_delay_ms, "250 ms", 0, 10000, NULL, true,
-		"How long the answer to a wrong token is held back; doubled with each further one from that address, up to 64 times this."},
+		"Delay of the response to an invalid token. It doubles with each further failure from the same address, up to 64 times this value."},
 };
 const size_t admin_setting_count = ARRAY_SIZE(admin_settings);
 /* clang-format on */
@@ -212,12 +212,12 @@ static enum MHD_Result begin_request(struct door *door, struct MHD_Connection *c
 	if (file)
 		return send_file(connection, file);
 	if (door->is_local && !peer_may_enter(connection))
-		return refuse(connection, request, MHD_HTTP_FORBIDDEN, "not you");
+		return refuse(connection, request, MHD_HTTP_FORBIDDEN, "access denied");
 	if (!admin_path_parse(request, url))
-		return refuse(connection, request, MHD_HTTP_NOT_FOUND, "not a path");
+		return refuse(connection, request, MHD_HTTP_NOT_FOUND, "invalid path");
 	if (!read_arguments(request))
 		return refuse(connection, request, MHD_HTTP_BAD_REQUEST,
-			"an argument is broken, or there twice, or one too many");
+			"a query parameter is malformed or repeated, or there are too many");
 	if (door->is_local)
 		request->caller =
 			(struct admin_caller){.name = SLICE("socket"), .role = ADMIN_ADMIN};
@@ -333,7 +333,7 @@ static struct error *bind_local(struct op *op, struct admin *admin, const char *
 {
 	struct sockaddr_un address = {.sun_family = AF_UNIX};
 	if (strlen(path) >= sizeof(address.sun_path))
-		return op_fail(op, ERR_INVALID, "the name of the socket %s is too long", path);
+		return op_fail(op, ERR_INVALID, "the socket path %s is too long", path);
 	memcpy(address.sun_path, path, strlen(path));
 	admin->socket_path = heap_cstr(slice_from_cstr(path));
 	admin->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);

@@ -16,8 +16,8 @@
 #define WAIT_FOR_COMMANDS_NS (5 * NS_PER_S)
 
 const struct admin_field admin_quota_fields[] = {
-	{"bytes", ADMIN_NUMBER, "Bytes; 0: none of its own"},
-	{"count", ADMIN_NUMBER, "Messages; 0: none of its own"},
+	{"bytes", ADMIN_NUMBER, "Limit in bytes; 0 inherits the default"},
+	{"count", ADMIN_NUMBER, "Limit in messages; 0 inherits the default"},
 	{0},
 };
 
@@ -38,7 +38,7 @@ static struct error *read_back(struct op *op, struct error *err)
 {
 	if (!err)
 		return NULL;
-	return op_fail(op, ERR_UNCERTAIN, "it was made, and cannot be read back: %s",
+	return op_fail(op, ERR_UNCERTAIN, "it was created, but cannot be read back: %s",
 		error_chain(&op->arena, err));
 }
 
@@ -54,12 +54,12 @@ struct list_part admin_list_part(struct admin_request *request, const struct adm
 
 static const struct admin_field domain_fields[] = {
 	{"name", ADMIN_TEXT, "The domain"},
-	{"quota", ADMIN_OBJECT, "Limits of each account in it that has none of its own",
+	{"quota", ADMIN_OBJECT, "Default quota of each account in the domain",
 		.fields = admin_quota_fields},
 	{0},
 };
 static const struct admin_field domains_fields[] = {
-	{"domains", ADMIN_LIST, "By name", .fields = domain_fields}, {0}};
+	{"domains", ADMIN_LIST, "Sorted by name", .fields = domain_fields}, {0}};
 static const struct admin_field new_domain_fields[] = {
 	{"name", ADMIN_TEXT, "The domain", 0, 1, 255}, {0}};
 
@@ -158,32 +158,33 @@ static struct error *put_domain_quota(struct admin_request *request)
 /* ---- users ---- */
 
 static const struct admin_field user_fields[] = {
-	{"address", ADMIN_TEXT, "The address, folded"},
+	{"address", ADMIN_TEXT, "The normalised address"},
 	{"account", ADMIN_UUID, "The id of the account"},
-	{"enabled", ADMIN_BOOL, "May sign in"},
-	{"quota", ADMIN_OBJECT, "The account's own limits", .fields = admin_quota_fields},
-	{"created_us", ADMIN_TIME, "When it was made"},
+	{"enabled", ADMIN_BOOL, "Whether the user may log in"},
+	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
+	{"created_us", ADMIN_TIME, "Creation time"},
 	{0},
 };
 static const struct admin_field users_fields[] = {
-	{"users", ADMIN_LIST, "By address", .fields = user_fields}, {0}};
+	{"users", ADMIN_LIST, "Sorted by address", .fields = user_fields}, {0}};
 static const struct admin_field whole_user_fields[] = {
-	{"address", ADMIN_TEXT, "The address, folded"},
+	{"address", ADMIN_TEXT, "The normalised address"},
 	{"account", ADMIN_UUID, "The id of the account"},
-	{"enabled", ADMIN_BOOL, "May sign in"},
-	{"quota", ADMIN_OBJECT, "The account's own limits", .fields = admin_quota_fields},
-	{"created_us", ADMIN_TIME, "When it was made"},
-	{"used", ADMIN_OBJECT, "What it holds", .fields = admin_quota_fields},
-	{"limit", ADMIN_OBJECT, "The limits in force; 0: none", .fields = admin_quota_fields},
+	{"enabled", ADMIN_BOOL, "Whether the user may log in"},
+	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
+	{"created_us", ADMIN_TIME, "Creation time"},
+	{"used", ADMIN_OBJECT, "Current storage use", .fields = admin_quota_fields},
+	{"limit", ADMIN_OBJECT, "The effective quota; 0 means unlimited",
+		.fields = admin_quota_fields},
 	{0},
 };
 static const struct admin_field list_query[] = {
-	{"domain", ADMIN_TEXT, "Of this domain alone", ADMIN_OPTIONAL, 1, 255},
-	{"contains", ADMIN_TEXT, "Those whose address has this in it", ADMIN_OPTIONAL, 1, 255},
+	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
+	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
 	{0},
 };
-static const char hash_help[] = "In place of the password: its hash by another server, as crypt(3) "
-				"or Dovecot write it";
+static const char hash_help[] =
+	"A password hash in crypt(3) or Dovecot format, instead of a password";
 static const struct admin_field new_user_fields[] = {
 	{"address", ADMIN_TEXT, "The address", 0, 3, 320},
 	{"password", ADMIN_TEXT, "The password", ADMIN_OPTIONAL, 1, 1000},
@@ -191,7 +192,7 @@ static const struct admin_field new_user_fields[] = {
 	{0},
 };
 static const struct admin_field account_fields[] = {
-	{"account", ADMIN_UUID, "The id of the account, by which its vault is found"},
+	{"account", ADMIN_UUID, "The account id, which identifies its vault"},
 	{"removed_from_groups", ADMIN_TEXTS, "Aliases that no longer have the user as a target"},
 	{"removed_aliases", ADMIN_TEXTS,
 		"Aliases that were removed because the user was their only target"},
@@ -202,22 +203,24 @@ static const struct admin_field account_fields[] = {
 	{0},
 };
 static const struct admin_field password_fields[] = {
-	{"password", ADMIN_TEXT, "The new one", ADMIN_OPTIONAL, 1, 1000},
+	{"password", ADMIN_TEXT, "The new password", ADMIN_OPTIONAL, 1, 1000},
 	{"password_hash", ADMIN_TEXT, hash_help, ADMIN_OPTIONAL, 1, 1000},
 	{0},
 };
-static const struct admin_field enabled_fields[] = {{"enabled", ADMIN_BOOL, "May sign in"}, {0}};
+static const struct admin_field enabled_fields[] = {
+	{"enabled", ADMIN_BOOL, "Whether the user may log in"}, {0}};
 static const struct admin_field solved_fields[] = {
-	{"mailboxes", ADMIN_NUMBER, "Mailboxes looked at"},
-	{"checked", ADMIN_NUMBER, "Rows looked at"},
-	{"missing", ADMIN_NUMBER, "Derived rows that were not there"},
-	{"stale", ADMIN_NUMBER, "Derived rows that were older than their truth"},
-	{"orphaned", ADMIN_NUMBER, "Derived rows of nothing"},
-	{"fixed", ADMIN_NUMBER, "Rows put right"},
-	{"maps_fixed", ADMIN_NUMBER, "Maps put right"},
-	{"counts_wrong", ADMIN_NUMBER, "Counts that were not what the rows say: each is a bug"},
-	{"rows_lost", ADMIN_NUMBER, "Messages of which nothing tells the rest"},
-	{"content_lost", ADMIN_NUMBER, "Messages without their content"},
+	{"mailboxes", ADMIN_NUMBER, "Mailboxes checked"},
+	{"checked", ADMIN_NUMBER, "Rows checked"},
+	{"missing", ADMIN_NUMBER, "Derived rows that were missing"},
+	{"stale", ADMIN_NUMBER, "Derived rows that were stale"},
+	{"orphaned", ADMIN_NUMBER, "Derived rows that were orphaned"},
+	{"fixed", ADMIN_NUMBER, "Rows repaired"},
+	{"maps_fixed", ADMIN_NUMBER, "Mailbox maps repaired"},
+	{"counts_wrong", ADMIN_NUMBER,
+		"Counts that differed from the rows; any such count is a bug"},
+	{"rows_lost", ADMIN_NUMBER, "Messages whose row could not be recovered"},
+	{"content_lost", ADMIN_NUMBER, "Messages whose content is missing"},
 	{0},
 };
 
@@ -244,7 +247,7 @@ static struct error *end_sessions(struct admin_request *request, struct account_
 	if (!err)
 		return NULL;
 	return op_fail(op, ERR_UNCERTAIN,
-		"it was changed, but other nodes may not end the user's sessions: %s",
+		"the change was made, but other nodes may not close the user's sessions: %s",
 		error_chain(&op->arena, err));
 }
 
@@ -325,11 +328,11 @@ static struct error *password_given(
 	struct slice hash = admin_text_field(request, "password_hash");
 	if (!password.len == !hash.len)
 		return op_fail(&request->op, ERR_INVALID,
-			"either \"password\" or \"password_hash\" is to be given");
+			"exactly one of \"password\" and \"password_hash\" is required");
 	/* What its check costs, every wrong password of every domain may cost. */
 	if (hash.len && request->caller.domain.len)
 		return op_fail(&request->op, ERR_DENIED,
-			"this token is for one domain alone, and may give no hash");
+			"a token restricted to one domain may not set a password hash");
 	return hash.len ? password_take(&request->op, hash, password_wants_scram(), ret_record)
 			: password_make(&request->op, password, password_wants_scram(), ret_record);
 }
@@ -385,7 +388,8 @@ static struct error *delete_user(struct admin_request *request)
 		err = user_delete(op, request->context->accounts, NAME(request), account);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
-			"the user cannot sign in any more, and is removed by repeating this: %s",
+			"the user can no longer log in; repeat the request to finish the removal: "
+			"%s",
 			error_chain(&op->arena, err));
 	/* An import that was under way may have noted more. */
 	TRY(import_forget(op, request->context->store, account, true));
@@ -426,17 +430,17 @@ static struct error *put_user_enabled(struct admin_request *request)
 /* ---- folders ---- */
 
 static const struct admin_field folder_fields[] = {
-	{"path", ADMIN_TEXT, "The path, with / between its names"},
-	{"messages", ADMIN_NUMBER, "Messages in it"},
-	{"unseen", ADMIN_NUMBER, "Of them without \\Seen"},
-	{"bytes", ADMIN_NUMBER, "Their size"},
+	{"path", ADMIN_TEXT, "The path, with / as the separator"},
+	{"messages", ADMIN_NUMBER, "Number of messages"},
+	{"unseen", ADMIN_NUMBER, "Number of messages without \\Seen"},
+	{"bytes", ADMIN_NUMBER, "Total size in bytes"},
 	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY"},
 	{"uidnext", ADMIN_NUMBER, "UIDNEXT"},
-	{"subscribed", ADMIN_BOOL, "The user is subscribed to it"},
+	{"subscribed", ADMIN_BOOL, "Whether the user is subscribed"},
 	{0},
 };
 static const struct admin_field folders_fields[] = {
-	{"folders", ADMIN_LIST, "INBOX first, the others by path", .fields = folder_fields}, {0}};
+	{"folders", ADMIN_LIST, "INBOX first, then sorted by path", .fields = folder_fields}, {0}};
 static const struct admin_field path_fields[] = {
 	{"path", ADMIN_TEXT, "The path of the folder", 0, 1, 1000}, {0}};
 
@@ -488,21 +492,21 @@ static struct error *delete_folder(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "The domains that mail is taken for", NULL, NULL, domains_fields, NULL, true},
+	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", NULL, NULL, domains_fields, NULL, true},
 	{"POST", "v1/domains", ADMIN_ADMIN, ADMIN_SERVER, 201, post_domain, "Adds a domain", NULL, new_domain_fields, domain_fields},
-	{"GET", "v1/domains/{domain}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain, "One domain", NULL, NULL, domain_fields},
+	{"GET", "v1/domains/{domain}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain, "Shows a domain", NULL, NULL, domain_fields},
 	{"DELETE", "v1/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_domain, "Removes a domain that has no users and no aliases"},
-	{"PUT", "v1/domains/{domain}/quota", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_quota, "Sets the limits of each account in it", NULL, admin_quota_fields},
-	{"GET", "v1/users", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_users, "Who has an account", list_query, NULL, users_fields, NULL, true},
-	{"POST", "v1/users", ADMIN_ADMIN, ADMIN_BODY_DOMAIN, 201, post_user, "Adds a user, with an account and the usual folders", NULL, new_user_fields, user_fields},
-	{"GET", "v1/users/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_user, "One user, with what the account holds", NULL, NULL, whole_user_fields},
-	{"DELETE", "v1/users/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, delete_user, "Removes a user and the mail", NULL, NULL, account_fields},
+	{"PUT", "v1/domains/{domain}/quota", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_quota, "Sets the domain's default quota", NULL, admin_quota_fields},
+	{"GET", "v1/users", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_users, "Lists users", list_query, NULL, users_fields, NULL, true},
+	{"POST", "v1/users", ADMIN_ADMIN, ADMIN_BODY_DOMAIN, 201, post_user, "Adds a user with the standard folders", NULL, new_user_fields, user_fields},
+	{"GET", "v1/users/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_user, "Shows a user and the account's storage use", NULL, NULL, whole_user_fields},
+	{"DELETE", "v1/users/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, delete_user, "Removes a user and the user's mail", NULL, NULL, account_fields},
 	{"PUT", "v1/users/{address}/password", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_password, "Sets the password", NULL, password_fields},
-	{"PUT", "v1/users/{address}/quota", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_quota, "Sets the account's own limits", NULL, admin_quota_fields},
-	{"PUT", "v1/users/{address}/enabled", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_enabled, "Lets the user sign in, or not", NULL, enabled_fields},
-	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, solve_user, "Holds what is derived against its truth, and puts right what differs", NULL, NULL, solved_fields},
-	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "The folders of an account", NULL, NULL, folders_fields},
-	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder, and those above it", NULL, path_fields, folder_fields},
+	{"PUT", "v1/users/{address}/quota", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_quota, "Sets the user's quota", NULL, admin_quota_fields},
+	{"PUT", "v1/users/{address}/enabled", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_enabled, "Enables or disables login", NULL, enabled_fields},
+	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, solve_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
+	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "Lists an account's folders", NULL, NULL, folders_fields},
+	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder and any missing parents", NULL, path_fields, folder_fields},
 	{"DELETE", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_folder, "Removes a folder and its mail", path_fields},
 };
 /* clang-format on */

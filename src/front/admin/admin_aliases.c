@@ -5,27 +5,28 @@
 #define NAME(request) ((request)->parts[2])
 
 static const struct admin_field alias_fields[] = {
-	{"address", ADMIN_TEXT, "The address, folded"},
-	{"targets", ADMIN_TEXTS, "Where its mail goes"},
+	{"address", ADMIN_TEXT, "The normalised address"},
+	{"targets", ADMIN_TEXTS, "The target addresses"},
 	{0},
 };
 static const struct admin_field one_fields[] = {
-	{"address", ADMIN_TEXT, "The address, folded"},
-	{"targets", ADMIN_TEXTS, "Where its mail goes"},
+	{"address", ADMIN_TEXT, "The normalised address"},
+	{"targets", ADMIN_TEXTS, "The target addresses"},
 	{"accounts", ADMIN_NUMBER,
-		"So many get it in the end; 0: it is refused; null: it leads too far",
+		"Number of accounts reached; with 0, mail is rejected; null if the expansion is "
+		"too large",
 		ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field aliases_fields[] = {
-	{"aliases", ADMIN_LIST, "By address", .fields = alias_fields}, {0}};
+	{"aliases", ADMIN_LIST, "Sorted by address", .fields = alias_fields}, {0}};
 static const struct admin_field list_query[] = {
-	{"domain", ADMIN_TEXT, "Of this domain alone", ADMIN_OPTIONAL, 1, 255},
-	{"contains", ADMIN_TEXT, "Those whose address has this in it", ADMIN_OPTIONAL, 1, 255},
+	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
+	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
 	{0},
 };
 static const struct admin_field targets_fields[] = {
-	{"targets", ADMIN_TEXTS, "Where its mail goes", ADMIN_NOT_EMPTY, 1, 320}, {0}};
+	{"targets", ADMIN_TEXTS, "The target addresses", ADMIN_NOT_EMPTY, 1, 320}, {0}};
 
 static json_t *alias_json(const struct alias_info *alias)
 {
@@ -87,10 +88,10 @@ static struct error *delete_alias(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/aliases", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_aliases, "Addresses that lead to others", list_query, NULL, aliases_fields, NULL, true},
-	{"GET", "v1/aliases/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_alias, "One of them", NULL, NULL, one_fields},
-	{"PUT", "v1/aliases/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_alias, "Makes it, or sets where it leads", NULL, targets_fields},
-	{"DELETE", "v1/aliases/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_alias, "Removes it"},
+	{"GET", "v1/aliases", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_aliases, "Lists aliases", list_query, NULL, aliases_fields, NULL, true},
+	{"GET", "v1/aliases/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_alias, "Shows one entry", NULL, NULL, one_fields},
+	{"PUT", "v1/aliases/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_alias, "Creates an alias or replaces its targets", NULL, targets_fields},
+	{"DELETE", "v1/aliases/{address}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_alias, "Removes an alias"},
 };
 /* clang-format on */
 const struct admin_routes admin_alias_routes = ADMIN_ROUTES(routes);

@@ -9,7 +9,7 @@
 #include "front/admin/admin_private.h"
 #include "front/admin/admin_token.h"
 
-METRIC_COUNTER(refused, "admin_tokens_refused_total", "Requests over HTTP with a wrong token");
+METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
 
 /* The wait before a wrong token's answer is doubled so often at the most. */
 #define DOUBLINGS_MOST 6

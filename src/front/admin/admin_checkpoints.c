@@ -5,16 +5,17 @@
 
 static const struct admin_field checkpoint_fields[] = {
 	{"id", ADMIN_UUID, "The checkpoint"},
-	{"folder", ADMIN_TEXT, "Where it is, on the server's machine"},
-	{"content", ADMIN_TEXT, "Where content is, if that is in files", ADMIN_NULLABLE},
-	{"content_store", ADMIN_TEXT, "What keeps content, as content.store names it"},
-	{"version", ADMIN_TEXT, "Of the server"},
+	{"folder", ADMIN_TEXT, "Its directory on the server"},
+	{"content", ADMIN_TEXT, "The content directory, if content is stored in files",
+		ADMIN_NULLABLE},
+	{"content_store", ADMIN_TEXT, "The value of content.store"},
+	{"version", ADMIN_TEXT, "The server's version"},
 	{"taken_us", ADMIN_TIME, "When it was taken"},
-	{"held_until_us", ADMIN_TIME, "How long it is kept unless it is renewed"},
+	{"held_until_us", ADMIN_TIME, "When it expires unless renewed"},
 	{0},
 };
 static const struct admin_field checkpoints_fields[] = {
-	{"checkpoints", ADMIN_LIST, "The oldest first", .fields = checkpoint_fields}, {0}};
+	{"checkpoints", ADMIN_LIST, "Oldest first", .fields = checkpoint_fields}, {0}};
 
 static json_t *checkpoint_json(struct admin_request *request, const struct checkpoint *point)
 {
@@ -29,7 +30,7 @@ static struct error *parse_id(struct admin_request *request, struct uuid *ret_id
 {
 	if (uuid_parse(request->parts[2], ret_id))
 		return NULL;
-	return op_fail(&request->op, ERR_NOT_FOUND, "a checkpoint is named by its UUID");
+	return op_fail(&request->op, ERR_NOT_FOUND, "the checkpoint id must be a UUID");
 }
 
 static struct error *list_checkpoints(struct admin_request *request)
@@ -71,10 +72,10 @@ static struct error *drop_checkpoint(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/checkpoints", ADMIN_READ, ADMIN_SERVER, 200, list_checkpoints, "What is held for whoever copies it", NULL, NULL, checkpoints_fields},
-	{"POST", "v1/checkpoints", ADMIN_ADMIN, ADMIN_SERVER, 201, take_checkpoint, "All data as it is now, to be copied on the server's machine", NULL, NULL, checkpoint_fields},
-	{"POST", "v1/checkpoints/{checkpoint}/renew", ADMIN_ADMIN, ADMIN_SERVER, 200, renew_checkpoint, "Holds it for longer", NULL, NULL, checkpoint_fields},
-	{"DELETE", "v1/checkpoints/{checkpoint}", ADMIN_ADMIN, ADMIN_SERVER, 204, drop_checkpoint, "It is copied, or not wanted any more"},
+	{"GET", "v1/checkpoints", ADMIN_READ, ADMIN_SERVER, 200, list_checkpoints, "Lists checkpoints", NULL, NULL, checkpoints_fields},
+	{"POST", "v1/checkpoints", ADMIN_ADMIN, ADMIN_SERVER, 201, take_checkpoint, "Creates a consistent snapshot of all data on the server's disk", NULL, NULL, checkpoint_fields},
+	{"POST", "v1/checkpoints/{checkpoint}/renew", ADMIN_ADMIN, ADMIN_SERVER, 200, renew_checkpoint, "Renews a checkpoint", NULL, NULL, checkpoint_fields},
+	{"DELETE", "v1/checkpoints/{checkpoint}", ADMIN_ADMIN, ADMIN_SERVER, 204, drop_checkpoint, "Deletes a checkpoint"},
 };
 /* clang-format on */
 const struct admin_routes admin_checkpoint_routes = ADMIN_ROUTES(routes);

@@ -15,22 +15,23 @@ static const char *const pin_names[] = {[FALLBACK_FREE] = "no",
 	NULL};
 
 static const struct admin_field level_fields[] = {
-	{"kind", ADMIN_TEXT, "Queries of which kind: read, write or delete"},
-	{"primary", ADMIN_TEXT, "The level that is wanted"},
-	{"fallback", ADMIN_TEXT, "The one to go out at while that fails; \"none\": there is none"},
-	{"in_force", ADMIN_TEXT, "The one they go out at now"},
-	{"in_force_ms", ADMIN_NUMBER, "For how long, in milliseconds"},
-	{"next_probe_ms", ADMIN_NUMBER, "When the primary level is tried next; null: not planned",
+	{"kind", ADMIN_TEXT, "The kind of query: read, write or delete"},
+	{"primary", ADMIN_TEXT, "The primary consistency level"},
+	{"fallback", ADMIN_TEXT, "The fallback level, or \"none\""},
+	{"in_force", ADMIN_TEXT, "The level in use"},
+	{"in_force_ms", ADMIN_NUMBER, "Milliseconds since it took effect"},
+	{"next_probe_ms", ADMIN_NUMBER,
+		"When the primary level is next probed; null if no probe is scheduled",
 		ADMIN_NULLABLE},
-	{"pinned", ADMIN_TEXT, "Held by hand", .choices = pin_names},
+	{"pinned", ADMIN_TEXT, "Whether an operator pinned the level", .choices = pin_names},
 	{"failures", ADMIN_NUMBER, "Failures of the primary level so far"},
 	{0},
 };
 const struct admin_field admin_levels_fields[] = {
-	{"levels", ADMIN_LIST, "One for each kind", .fields = level_fields}, {0}};
+	{"levels", ADMIN_LIST, "One entry per kind of query", .fields = level_fields}, {0}};
 static const char *const pin_choices[] = {"primary", "fallback", NULL};
 static const struct admin_field pin_fields[] = {
-	{"level", ADMIN_TEXT, "Which one to hold", .choices = pin_choices}, {0}};
+	{"level", ADMIN_TEXT, "The level to pin", .choices = pin_choices}, {0}};
 
 static struct error *require_levels(struct admin_request *request)
 {
@@ -74,7 +75,7 @@ static struct error *kind_of(struct admin_request *request, enum fallback_kind *
 	TRY(require_levels(request));
 	if (levels_kind_by_name(request->parts[2], ret_kind))
 		return NULL;
-	return op_fail(&request->op, ERR_NOT_FOUND, "a kind is read, write or delete");
+	return op_fail(&request->op, ERR_NOT_FOUND, "the kind must be read, write or delete");
 }
 
 static struct error *put_pin(struct admin_request *request)
@@ -98,27 +99,27 @@ static struct error *delete_pin(struct admin_request *request)
 
 static const struct admin_field uncertain_fields[] = {
 	{"operation", ADMIN_UUID, "The operation"},
-	{"account", ADMIN_UUID, "Whose mail it would change"},
-	{"expected_modseq", ADMIN_NUMBER, "What the account's MODSEQ had to be"},
-	{"modseq", ADMIN_NUMBER, "What it would have become"},
-	{"recorded_us", ADMIN_TIME, "Since when it is not known"},
+	{"account", ADMIN_UUID, "The affected account"},
+	{"expected_modseq", ADMIN_NUMBER, "The MODSEQ that the commit expected"},
+	{"modseq", ADMIN_NUMBER, "The MODSEQ that the commit would set"},
+	{"recorded_us", ADMIN_TIME, "When the outcome became uncertain"},
 	{0},
 };
 static const struct admin_field uncertains_fields[] = {
-	{"uncertain", ADMIN_LIST, "By operation", .fields = uncertain_fields}, {0}};
+	{"uncertain", ADMIN_LIST, "Sorted by operation", .fields = uncertain_fields}, {0}};
 static const struct admin_field whole_uncertain_fields[] = {
 	{"operation", ADMIN_UUID, "The operation"},
-	{"account", ADMIN_UUID, "Whose mail it would change"},
-	{"expected_modseq", ADMIN_NUMBER, "What the account's MODSEQ had to be"},
-	{"modseq", ADMIN_NUMBER, "What it would have become"},
-	{"recorded_us", ADMIN_TIME, "Since when it is not known"},
-	{"account_modseq", ADMIN_NUMBER, "Where the account stands now", ADMIN_OPTIONAL},
-	{"account_modseq_error", ADMIN_TEXT, "Why that cannot be told", ADMIN_OPTIONAL},
+	{"account", ADMIN_UUID, "The affected account"},
+	{"expected_modseq", ADMIN_NUMBER, "The MODSEQ that the commit expected"},
+	{"modseq", ADMIN_NUMBER, "The MODSEQ that the commit would set"},
+	{"recorded_us", ADMIN_TIME, "When the outcome became uncertain"},
+	{"account_modseq", ADMIN_NUMBER, "The account's current MODSEQ", ADMIN_OPTIONAL},
+	{"account_modseq_error", ADMIN_TEXT, "Why the current MODSEQ is unknown", ADMIN_OPTIONAL},
 	{0},
 };
 static const char *const verdicts[] = {"applied", "not_applied", NULL};
 static const struct admin_field verdict_fields[] = {
-	{"verdict", ADMIN_TEXT, "What the store says of it", .choices = verdicts}, {0}};
+	{"verdict", ADMIN_TEXT, "The outcome according to the store", .choices = verdicts}, {0}};
 
 static json_t *uncertain_json(struct op *op, const struct ledger_entry *entry)
 {
@@ -160,7 +161,7 @@ static struct error *find_uncertain(struct admin_request *request, struct ledger
 	size_t count;
 	struct uuid operation;
 	if (!uuid_parse(request->parts[2], &operation))
-		return op_fail(&request->op, ERR_NOT_FOUND, "an operation is named by its UUID");
+		return op_fail(&request->op, ERR_NOT_FOUND, "the operation id must be a UUID");
 	ledger_list(&request->op, request->context->ledger, &entries, &count);
 	for (size_t i = 0; i < count; i++)
 		if (uuid_equal(entries[i].operation.uuid, operation)) {
@@ -168,7 +169,7 @@ static struct error *find_uncertain(struct admin_request *request, struct ledger
 			return NULL;
 		}
 	return op_fail(&request->op, ERR_NOT_FOUND,
-		"no such operation is uncertain on this node, or it has been resolved");
+		"this node has no such uncertain operation; it may have been resolved");
 }
 
 static struct error *show_uncertain(struct admin_request *request)
@@ -203,17 +204,17 @@ static struct error *resolve_uncertain(struct admin_request *request)
 /* ---- nodes ---- */
 
 static const struct admin_field node_fields[] = {
-	{"id", ADMIN_UUID, "Of the node's data directory"},
-	{"name", ADMIN_TEXT, "The name it goes by"},
-	{"data_center", ADMIN_TEXT, "Where it is; empty: the engine knows of none"},
-	{"version", ADMIN_TEXT, "Of the program"},
-	{"started_us", ADMIN_TIME, "When it began"},
-	{"seen_us", ADMIN_TIME, "When it last said that it is there"},
-	{"silent_s", ADMIN_NUMBER, "Seconds since then"},
+	{"id", ADMIN_UUID, "The id in the node's data directory"},
+	{"name", ADMIN_TEXT, "The node's name"},
+	{"data_center", ADMIN_TEXT, "The data centre; empty with the embedded engine"},
+	{"version", ADMIN_TEXT, "The Holdfast version"},
+	{"started_us", ADMIN_TIME, "Start time"},
+	{"seen_us", ADMIN_TIME, "Time of the last heartbeat"},
+	{"silent_s", ADMIN_NUMBER, "Seconds since the last heartbeat"},
 	{0},
 };
 static const struct admin_field nodes_fields[] = {
-	{"nodes", ADMIN_LIST, "By id", .fields = node_fields}, {0}};
+	{"nodes", ADMIN_LIST, "Sorted by id", .fields = node_fields}, {0}};
 
 static json_t *node_json(struct op *op, const struct node_info *node, uint64_t now_us)
 {
@@ -244,13 +245,13 @@ static struct error *list_nodes(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/consistency", ADMIN_READ, ADMIN_SERVER, 200, get_levels, "The consistency levels in force", NULL, NULL, admin_levels_fields},
-	{"PUT", "v1/consistency/{kind}/pin", ADMIN_OPERATE, ADMIN_SERVER, 204, put_pin, "Holds queries of a kind at one of their levels", NULL, pin_fields},
-	{"DELETE", "v1/consistency/{kind}/pin", ADMIN_OPERATE, ADMIN_SERVER, 204, delete_pin, "Lets them change by themselves again"},
-	{"GET", "v1/uncertain", ADMIN_READ, ADMIN_SERVER, 200, list_uncertain, "Writes of this node whose outcome is not known yet", NULL, NULL, uncertains_fields, NULL, true},
-	{"GET", "v1/uncertain/{operation}", ADMIN_READ, ADMIN_SERVER, 200, show_uncertain, "One of them", NULL, NULL, whole_uncertain_fields},
-	{"POST", "v1/uncertain/{operation}/resolve", ADMIN_OPERATE, ADMIN_SERVER, 200, resolve_uncertain, "Finds out now", NULL, NULL, verdict_fields},
-	{"GET", "v1/nodes", ADMIN_READ, ADMIN_SERVER, 200, list_nodes, "The nodes that serve from the same store", NULL, NULL, nodes_fields, NULL, true},
+	{"GET", "v1/consistency", ADMIN_READ, ADMIN_SERVER, 200, get_levels, "Shows the consistency levels in use", NULL, NULL, admin_levels_fields},
+	{"PUT", "v1/consistency/{kind}/pin", ADMIN_OPERATE, ADMIN_SERVER, 204, put_pin, "Pins one kind of query to its primary or fallback level", NULL, pin_fields},
+	{"DELETE", "v1/consistency/{kind}/pin", ADMIN_OPERATE, ADMIN_SERVER, 204, delete_pin, "Returns one kind of query to automatic fallback"},
+	{"GET", "v1/uncertain", ADMIN_READ, ADMIN_SERVER, 200, list_uncertain, "Lists this node's writes with an unknown outcome", NULL, NULL, uncertains_fields, NULL, true},
+	{"GET", "v1/uncertain/{operation}", ADMIN_READ, ADMIN_SERVER, 200, show_uncertain, "Shows one entry", NULL, NULL, whole_uncertain_fields},
+	{"POST", "v1/uncertain/{operation}/resolve", ADMIN_OPERATE, ADMIN_SERVER, 200, resolve_uncertain, "Tries to resolve the outcome now", NULL, NULL, verdict_fields},
+	{"GET", "v1/nodes", ADMIN_READ, ADMIN_SERVER, 200, list_nodes, "Lists the nodes of the cluster", NULL, NULL, nodes_fields, NULL, true},
 };
 /* clang-format on */
 const struct admin_routes admin_consistency_routes = ADMIN_ROUTES(routes);

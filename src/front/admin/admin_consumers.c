@@ -13,101 +13,105 @@
 #define GROUP_PAGE 100
 
 static const struct admin_field consumer_fields[] = {
-	{"name", ADMIN_TEXT, "Its name"},
-	{"waiting", ADMIN_NUMBER, "Accounts that it is behind with, as far as this node knows"},
-	{"retrying", ADMIN_NUMBER, "Of them those whose next event has failed"},
-	{"oldest_ms", ADMIN_NUMBER, "How long the first of them waits"},
-	{"dead_letters", ADMIN_NUMBER, "Events that were given up on"},
-	{"done", ADMIN_NUMBER, "Events that this node has brought to their effect"},
-	{"failures", ADMIN_NUMBER, "Tries that failed, on this node"},
+	{"name", ADMIN_TEXT, "The name"},
+	{"waiting", ADMIN_NUMBER, "Accounts with pending events, as known to this node"},
+	{"retrying", ADMIN_NUMBER, "Accounts whose next event failed"},
+	{"oldest_ms", ADMIN_NUMBER, "Age of the oldest pending account"},
+	{"dead_letters", ADMIN_NUMBER, "Events that became dead letters"},
+	{"done", ADMIN_NUMBER, "Events processed by this node"},
+	{"failures", ADMIN_NUMBER, "Failed attempts on this node"},
 	{"gaps", ADMIN_NUMBER,
-		"Accounts whose log did not reach back to the cursor, so that events were missed"},
+		"Accounts where events were missed because the log no longer reached the cursor"},
 	{0},
 };
 static const struct admin_field consumers_fields[] = {
-	{"consumers", ADMIN_LIST, "Those of this node", .fields = consumer_fields}, {0}};
-#define LETTER_FIELDS                                                                            \
-	{"id", ADMIN_TEXT, "Its name"}, {"consumer", ADMIN_TEXT, "Whose it is"},                 \
-		{"account", ADMIN_UUID, "The account"},                                          \
-		{"address", ADMIN_TEXT, "As it was called then"},                                \
-		{"modseq", ADMIN_NUMBER,                                                         \
-			"The event: the MODSEQ of the commit; of a message when it came there, " \
-			"in microseconds"},                                                      \
-		{"operation", ADMIN_UUID, "The operation that made it; null: it is no event",    \
-			ADMIN_NULLABLE},                                                         \
-		{"message", ADMIN_UUID, "A message that the search index has not; else null",    \
-			ADMIN_NULLABLE},                                                         \
-		{"mailbox", ADMIN_TEXT, "Where it is, as it was called then", ADMIN_NULLABLE},   \
-		{"uid", ADMIN_NUMBER, "Its UID there", ADMIN_NULLABLE},                          \
-		{"attempts", ADMIN_NUMBER, "How often it was tried"},                            \
-		{"first_failed_us", ADMIN_TIME, "The first time that it failed"},                \
-		{"failed_us", ADMIN_TIME, "The last time"},                                      \
-	{                                                                                        \
-		"error", ADMIN_TEXT, "Why, the last time"                                        \
+	{"consumers", ADMIN_LIST, "The consumers on this node", .fields = consumer_fields}, {0}};
+#define LETTER_FIELDS                                                                             \
+	{"id", ADMIN_TEXT, "The name"}, {"consumer", ADMIN_TEXT, "The consumer"},                 \
+		{"account", ADMIN_UUID, "The account"},                                           \
+		{"address", ADMIN_TEXT, "The address at that time"},                              \
+		{"modseq", ADMIN_NUMBER,                                                          \
+			"The MODSEQ of the event's commit, or the message's arrival time "        \
+			"in microseconds"},                                                       \
+		{"operation", ADMIN_UUID,                                                         \
+			"The operation of the commit; null if this is not an event",              \
+			ADMIN_NULLABLE},                                                          \
+		{"message", ADMIN_UUID, "The message missing from the search index, or null",     \
+			ADMIN_NULLABLE},                                                          \
+		{"mailbox", ADMIN_TEXT, "Its mailbox, by the name at that time", ADMIN_NULLABLE}, \
+		{"uid", ADMIN_NUMBER, "Its UID in that mailbox", ADMIN_NULLABLE},                 \
+		{"attempts", ADMIN_NUMBER, "Number of attempts"},                                 \
+		{"first_failed_us", ADMIN_TIME, "Time of the first failure"},                     \
+		{"failed_us", ADMIN_TIME, "Time of the last failure"},                            \
+	{                                                                                         \
+		"error", ADMIN_TEXT, "The last error"                                             \
 	}
 static const struct admin_field letter_fields[] = {LETTER_FIELDS, {0}};
 static const struct admin_field letters_fields[] = {
-	{"dead_letters", ADMIN_LIST, "The oldest day first", .fields = letter_fields}, {0}};
+	{"dead_letters", ADMIN_LIST, "Oldest day first", .fields = letter_fields}, {0}};
 static const char *const changes[] = {"came", "flags", "left", "mailbox", NULL};
 static const struct admin_field change_fields[] = {
-	{"change", ADMIN_TEXT, "What happened", .choices = changes},
+	{"change", ADMIN_TEXT, "The kind of change", .choices = changes},
 	{"mailbox", ADMIN_UUID, "Where"},
-	{"uids", ADMIN_TEXT, "To which messages"},
+	{"uids", ADMIN_TEXT, "The affected messages"},
 	{0},
 };
 static const struct admin_field letter_whole_fields[] = {
 	LETTER_FIELDS,
-	{"changes", ADMIN_LIST, "What the commit did; none if it is no event",
+	{"changes", ADMIN_LIST, "The commit's changes; empty if this is not an event",
 		.fields = change_fields},
 	{0},
 };
 static const struct admin_field filter_fields[] = {
-	{"consumer", ADMIN_TEXT, "Only this consumer's", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
-	{"domain", ADMIN_TEXT, "Only of accounts in this domain", ADMIN_OPTIONAL, 1, 320},
-	{"address", ADMIN_TEXT, "Only of this account", ADMIN_OPTIONAL, 1, 320},
+	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
+	{"domain", ADMIN_TEXT, "Only accounts in this domain", ADMIN_OPTIONAL, 1, 320},
+	{"address", ADMIN_TEXT, "Only this account", ADMIN_OPTIONAL, 1, 320},
 	{0},
 };
 static const struct admin_field group_fields[] = {
-	{"consumer", ADMIN_TEXT, "Only this consumer's", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
-	{"domain", ADMIN_TEXT, "Only of accounts in this domain", ADMIN_OPTIONAL, 1, 320},
-	{"address", ADMIN_TEXT, "Only of this account", ADMIN_OPTIONAL, 1, 320},
-	{"after", ADMIN_TEXT, "What the request before gave as \"next\"", ADMIN_OPTIONAL, 1, 320},
+	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
+	{"domain", ADMIN_TEXT, "Only accounts in this domain", ADMIN_OPTIONAL, 1, 320},
+	{"address", ADMIN_TEXT, "Only this account", ADMIN_OPTIONAL, 1, 320},
+	{"after", ADMIN_TEXT, "The \"next\" of the previous response", ADMIN_OPTIONAL, 1, 320},
 	{0},
 };
 static const struct admin_field redelivered_fields[] = {
-	{"redelivered", ADMIN_NUMBER, "Those that have had their effect now, and are gone"},
-	{"failed", ADMIN_NUMBER, "Those that failed once more, and stay"},
-	{"next", ADMIN_TEXT, "Where to go on; null: there are no more", ADMIN_NULLABLE},
+	{"redelivered", ADMIN_NUMBER, "Dead letters that were redelivered and deleted"},
+	{"failed", ADMIN_NUMBER, "Dead letters that failed again and were kept"},
+	{"next", ADMIN_TEXT, "Cursor for the next request; null if there are no more",
+		ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field deleted_fields[] = {
-	{"deleted", ADMIN_NUMBER, "Those that are gone"},
-	{"next", ADMIN_TEXT, "Where to go on; null: there are no more", ADMIN_NULLABLE},
+	{"deleted", ADMIN_NUMBER, "Dead letters deleted"},
+	{"next", ADMIN_TEXT, "Cursor for the next request; null if there are no more",
+		ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field usage_domain_fields[] = {
-	{"domain", ADMIN_TEXT, "Its name"},
-	{"accounts", ADMIN_NUMBER, "Accounts that hold any mail"},
-	{"messages", ADMIN_NUMBER, "In all of them"},
-	{"bytes", ADMIN_NUMBER, "In all of them"},
+	{"domain", ADMIN_TEXT, "The name"},
+	{"accounts", ADMIN_NUMBER, "Accounts that contain mail"},
+	{"messages", ADMIN_NUMBER, "Total over all accounts"},
+	{"bytes", ADMIN_NUMBER, "Total over all accounts"},
 	{0},
 };
 static const struct admin_field usage_fields[] = {
-	{"domains", ADMIN_LIST, "As last counted, some seconds ago", .fields = usage_domain_fields},
+	{"domains", ADMIN_LIST, "The most recent counts, which lag by usage.delay",
+		.fields = usage_domain_fields},
 	{0}};
 static const struct admin_field usage_query_fields[] = {
-	{"domain", ADMIN_TEXT, "Only this one", ADMIN_OPTIONAL, 1, 320}, {0}};
+	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 320}, {0}};
 static const struct admin_field bus_fields[] = {
-	{"kind", ADMIN_TEXT, "What tells other nodes of changes"},
-	{"reaches_others", ADMIN_BOOL, "It reaches other processes"},
-	{"connected", ADMIN_BOOL, "There is a connection to a broker"},
-	{"live", ADMIN_BOOL, "What this node says to itself comes back in time"},
-	{"since_us", ADMIN_TIME, "Since when it is connected, or is not", ADMIN_OPTIONAL},
-	{"where", ADMIN_TEXT, "Which broker, or the one tried last", ADMIN_NULLABLE},
+	{"kind", ADMIN_TEXT, "The kind of event bus"},
+	{"reaches_others", ADMIN_BOOL, "Whether it reaches other processes"},
+	{"connected", ADMIN_BOOL, "Whether a broker is connected"},
+	{"live", ADMIN_BOOL, "Whether this node's own test messages return in time"},
+	{"since_us", ADMIN_TIME, "When the connection state last changed", ADMIN_OPTIONAL},
+	{"where", ADMIN_TEXT, "The connected broker, or the last one tried", ADMIN_NULLABLE},
 	{"trouble", ADMIN_TEXT, "Why it is not connected", ADMIN_NULLABLE},
-	{"waiting", ADMIN_NUMBER, "Hints not yet given to the broker"},
-	{"unconfirmed", ADMIN_NUMBER, "Hints that the broker has not confirmed"},
-	{"counters", ADMIN_COUNTS, "Since this node started"},
+	{"waiting", ADMIN_NUMBER, "Notifications not yet published"},
+	{"unconfirmed", ADMIN_NUMBER, "Notifications not yet confirmed by the broker"},
+	{"counters", ADMIN_COUNTS, "Counts since this node started"},
 	{0},
 };
 
@@ -397,15 +401,15 @@ static struct error *get_bus(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/consumers", ADMIN_READ, ADMIN_SERVER, 200, list_consumers, "Who follows the accounts' logs, and how far they are behind", NULL, NULL, consumers_fields},
-	{"GET", "v1/dead-letters", ADMIN_READ, ADMIN_SERVER, 200, list_letters, "Events that were given up on, and messages that the search index has not", filter_fields, NULL, letters_fields, NULL, true},
-	{"GET", "v1/dead-letters/{letter}", ADMIN_READ, ADMIN_SERVER, 200, show_letter, "One of them, and what it is about", NULL, NULL, letter_whole_fields},
-	{"POST", "v1/dead-letters/{letter}/redeliver", ADMIN_OPERATE, ADMIN_SERVER, 200, redeliver_letter, "Tries it once more; it goes when that was right", NULL, NULL, redelivered_fields},
-	{"DELETE", "v1/dead-letters/{letter}", ADMIN_OPERATE, ADMIN_SERVER, 204, delete_letter, "Forgets it"},
-	{"POST", "v1/redeliver-dead-letters", ADMIN_OPERATE, ADMIN_SERVER, 200, redeliver_letters, "Tries many once more, for some seconds", NULL, group_fields, redelivered_fields},
-	{"POST", "v1/delete-dead-letters", ADMIN_OPERATE, ADMIN_SERVER, 200, delete_letters, "Forgets many", NULL, group_fields, deleted_fields},
-	{"GET", "v1/usage", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, get_usage, "How much mail domains hold", usage_query_fields, NULL, usage_fields, NULL, true},
-	{"GET", "v1/bus", ADMIN_READ, ADMIN_SERVER, 200, get_bus, "What tells other nodes of changes, and how it is", NULL, NULL, bus_fields},
+	{"GET", "v1/consumers", ADMIN_READ, ADMIN_SERVER, 200, list_consumers, "Lists consumers and their backlog", NULL, NULL, consumers_fields},
+	{"GET", "v1/dead-letters", ADMIN_READ, ADMIN_SERVER, 200, list_letters, "Lists failed events and messages that could not be indexed", filter_fields, NULL, letters_fields, NULL, true},
+	{"GET", "v1/dead-letters/{letter}", ADMIN_READ, ADMIN_SERVER, 200, show_letter, "Shows a dead letter and its event", NULL, NULL, letter_whole_fields},
+	{"POST", "v1/dead-letters/{letter}/redeliver", ADMIN_OPERATE, ADMIN_SERVER, 200, redeliver_letter, "Retries a dead letter and deletes it on success", NULL, NULL, redelivered_fields},
+	{"DELETE", "v1/dead-letters/{letter}", ADMIN_OPERATE, ADMIN_SERVER, 204, delete_letter, "Deletes a dead letter"},
+	{"POST", "v1/redeliver-dead-letters", ADMIN_OPERATE, ADMIN_SERVER, 200, redeliver_letters, "Retries matching dead letters for a few seconds", NULL, group_fields, redelivered_fields},
+	{"POST", "v1/delete-dead-letters", ADMIN_OPERATE, ADMIN_SERVER, 200, delete_letters, "Deletes matching dead letters", NULL, group_fields, deleted_fields},
+	{"GET", "v1/usage", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, get_usage, "Shows storage use per domain", usage_query_fields, NULL, usage_fields, NULL, true},
+	{"GET", "v1/bus", ADMIN_READ, ADMIN_SERVER, 200, get_bus, "Shows the state of the event bus", NULL, NULL, bus_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_consumer_routes = ADMIN_ROUTES(routes);

@@ -31,7 +31,7 @@ static struct error *check_choice(struct op *op, const struct admin_field *field
 			return NULL;
 		all = arena_printf(&op->arena, "%s%s\"%s\"", all, i ? ", " : "", field->choices[i]);
 	}
-	return op_fail(op, ERR_INVALID, "\"%s\" is one of %s", field->name, all);
+	return op_fail(op, ERR_INVALID, "\"%s\" must be one of %s", field->name, all);
 }
 
 /* Lower case, as this server writes them: one thing has one name. */
@@ -49,7 +49,7 @@ static struct error *check_number(struct op *op, const struct admin_field *field
 {
 	if (number >= field->min && number <= most_of(field))
 		return NULL;
-	return op_fail(op, ERR_INVALID, "\"%s\" is from %llu to %llu", field->name,
+	return op_fail(op, ERR_INVALID, "\"%s\" must be between %llu and %llu", field->name,
 		(unsigned long long)field->min, (unsigned long long)most_of(field));
 }
 
@@ -60,15 +60,16 @@ struct error *admin_check_text(struct op *op, const struct admin_field *field, s
 	case ADMIN_NUMBER:
 	case ADMIN_TIME:
 		if (!slice_parse_u64(text, &number))
-			return op_fail(op, ERR_INVALID, "\"%s\" is no whole number", field->name);
+			return op_fail(op, ERR_INVALID, "\"%s\" must be an integer", field->name);
 		return check_number(op, field, number);
 	case ADMIN_UUID:
-		return is_uuid(text) ? NULL
-				     : op_fail(op, ERR_INVALID, "\"%s\" is no UUID", field->name);
+		return is_uuid(text)
+			       ? NULL
+			       : op_fail(op, ERR_INVALID, "\"%s\" must be a UUID", field->name);
 	case ADMIN_BOOL:
 		if (slice_equal(text, SLICE("true")) || slice_equal(text, SLICE("false")))
 			return NULL;
-		return op_fail(op, ERR_INVALID, "\"%s\" is true or false", field->name);
+		return op_fail(op, ERR_INVALID, "\"%s\" must be true or false", field->name);
 	case ADMIN_TEXT:
 	case ADMIN_TEXTS:
 		break;
@@ -79,11 +80,11 @@ struct error *admin_check_text(struct op *op, const struct admin_field *field, s
 	case ADMIN_REALS:
 	case ADMIN_ANY:
 	case ADMIN_BASE64:
-		return op_fail(op, ERR_INVALID, "\"%s\" cannot be said so", field->name);
+		return op_fail(op, ERR_INVALID, "\"%s\" cannot be a query parameter", field->name);
 	}
 	uint64_t length = count_characters(text);
 	if (length < field->min || length > most_of(field))
-		return op_fail(op, ERR_INVALID, "\"%s\" has from %llu to %llu characters",
+		return op_fail(op, ERR_INVALID, "\"%s\" must be %llu to %llu characters long",
 			field->name, (unsigned long long)field->min,
 			(unsigned long long)most_of(field));
 	return field->choices ? check_choice(op, field, text) : NULL;
@@ -93,7 +94,7 @@ static struct error *check_json_text(
 	struct op *op, const struct admin_field *field, const json_t *value)
 {
 	if (!json_is_string(value))
-		return op_fail(op, ERR_INVALID, "\"%s\" is no text", field->name);
+		return op_fail(op, ERR_INVALID, "\"%s\" must be a string", field->name);
 	return admin_check_text(
 		op, field, slice_of(json_string_value(value), json_string_length(value)));
 }
@@ -104,8 +105,8 @@ static struct error *check_texts(
 	size_t count = json_array_size(value);
 	if (!json_is_array(value) || count > ADMIN_LIST_MOST ||
 		(!count && field->flags & ADMIN_NOT_EMPTY))
-		return op_fail(op, ERR_INVALID, "\"%s\" is no list of %s to %d texts", field->name,
-			field->flags & ADMIN_NOT_EMPTY ? "1" : "0", ADMIN_LIST_MOST);
+		return op_fail(op, ERR_INVALID, "\"%s\" must be an array of %s to %d strings",
+			field->name, field->flags & ADMIN_NOT_EMPTY ? "1" : "0", ADMIN_LIST_MOST);
 	for (size_t i = 0; i < count; i++)
 		TRY(check_json_text(op, field, json_array_get(value, i)));
 	return NULL;
@@ -130,8 +131,8 @@ static struct error *check_list(struct op *op, const struct admin_field *field, 
 {
 	size_t count = json_array_size(value);
 	if (!json_is_array(value) || count > ADMIN_LIST_MOST)
-		return op_fail(op, ERR_INVALID, "\"%s\" is no list of 0 to %d objects", field->name,
-			ADMIN_LIST_MOST);
+		return op_fail(op, ERR_INVALID, "\"%s\" must be an array of 0 to %d objects",
+			field->name, ADMIN_LIST_MOST);
 	for (size_t i = 0; i < count; i++)
 		TRY(admin_check_object(op, field->fields, json_array_get(value, i)));
 	return NULL;
@@ -148,12 +149,12 @@ static struct error *check_value(
 	case ADMIN_NUMBER:
 	case ADMIN_TIME:
 		if (!admin_whole_number(value, &number))
-			return op_fail(op, ERR_INVALID, "\"%s\" is no whole number", field->name);
+			return op_fail(op, ERR_INVALID, "\"%s\" must be an integer", field->name);
 		return check_number(op, field, number);
 	case ADMIN_BOOL:
 		return json_is_boolean(value)
 			       ? NULL
-			       : op_fail(op, ERR_INVALID, "\"%s\" is neither true nor false",
+			       : op_fail(op, ERR_INVALID, "\"%s\" must be true or false",
 					 field->name);
 	case ADMIN_TEXTS:
 		return check_texts(op, field, value);
@@ -161,7 +162,7 @@ static struct error *check_value(
 		/* Whether it is base64 is found by who decodes it. */
 		return json_is_string(value)
 			       ? NULL
-			       : op_fail(op, ERR_INVALID, "\"%s\" is no text", field->name);
+			       : op_fail(op, ERR_INVALID, "\"%s\" must be a string", field->name);
 	case ADMIN_OBJECT:
 		return admin_check_object(op, field->fields, value);
 	case ADMIN_LIST:
@@ -172,7 +173,7 @@ static struct error *check_value(
 	case ADMIN_ANY:
 		break;
 	}
-	return op_fail(op, ERR_INTERNAL, "\"%s\" is not taken from outside", field->name);
+	return op_fail(op, ERR_INTERNAL, "\"%s\" is read-only", field->name);
 }
 
 static bool is_known(const struct admin_field *fields, const char *name)
@@ -189,12 +190,12 @@ struct error *admin_check_object(
 	const char *name;
 	json_t *value;
 	if (!json_is_object(object))
-		return op_fail(op, ERR_INVALID, "no JSON object");
+		return op_fail(op, ERR_INVALID, "expected a JSON object");
 	/* The macro takes no const; nothing is changed. */
 	json_object_foreach((json_t *)(uintptr_t)object, name, value)
 	{
 		if (!is_known(fields, name))
-			return op_fail(op, ERR_INVALID, "there is no field \"%s\"", name);
+			return op_fail(op, ERR_INVALID, "unknown field \"%s\"", name);
 	}
 	for (; fields->name; fields++) {
 		value = json_object_get(object, fields->name);

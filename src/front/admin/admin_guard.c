@@ -38,13 +38,13 @@ const char *admin_guard(struct MHD_Connection *connection, const char *version)
 	if (count.transfer_encoding > 1)
 		return "more than one Transfer-Encoding";
 	if (count.content_length && count.transfer_encoding)
-		return "Content-Length beside Transfer-Encoding";
+		return "both Content-Length and Transfer-Encoding";
 	/* Load balancers ask whether a node is ready in HTTP/1.0, which needs none. */
 	bool may_lack_host = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
 	if (count.host != 1 && !(may_lack_host && !count.host))
-		return "not exactly one Host";
+		return "exactly one Host header is required";
 	if (count.has_bad_name)
-		return "a header name that is none";
+		return "invalid header name";
 	if (count.has_bad_value)
 		return "a control character in a header";
 	return NULL;

@@ -23,24 +23,22 @@ static const struct {
 	const char *metric;
 	const char *help;
 } series[] = {
-	{"deliveries", "1/s", SERIES_RATE, "holdfast_deliveries_total", "Mails delivered"},
-	{"changes", "1/s", SERIES_RATE, "holdfast_commit_changes_total",
-		"Changes that became true"},
-	{"commands", "1/s", SERIES_RATE, "holdfast_commands_total", "Commands of clients"},
-	{"wrong_passwords", "1/s", SERIES_RATE, "holdfast_auth_failures_total", "Wrong passwords"},
-	{"indexed", "1/s", SERIES_RATE, "holdfast_index_documents_total", "Mails indexed"},
-	{"commit_p50", "ms", SERIES_P50, "holdfast_commit_seconds", "Commits: half took less"},
-	{"commit_p99", "ms", SERIES_P99, "holdfast_commit_seconds", "Commits: 99 % took less"},
-	{"step_p99", "ms", SERIES_P99, "holdfast_session_step_seconds",
-		"Work for clients: 99 % took less"},
-	{"index_lag_p99", "ms", SERIES_P99, "holdfast_index_lag_seconds",
-		"From change to index: 99 % took less"},
-	{"sessions", "", SERIES_GAUGE, "holdfast_sessions", "Sessions open"},
-	{"uncertain", "", SERIES_GAUGE, "holdfast_ledger_entries", "Writes of unknown outcome"},
+	{"deliveries", "1/s", SERIES_RATE, "holdfast_deliveries_total", "Messages delivered"},
+	{"changes", "1/s", SERIES_RATE, "holdfast_commit_changes_total", "Changes committed"},
+	{"commands", "1/s", SERIES_RATE, "holdfast_commands_total", "Client commands"},
+	{"wrong_passwords", "1/s", SERIES_RATE, "holdfast_auth_failures_total", "Failed logins"},
+	{"indexed", "1/s", SERIES_RATE, "holdfast_index_documents_total", "Messages indexed"},
+	{"commit_p50", "ms", SERIES_P50, "holdfast_commit_seconds", "Commit latency, median"},
+	{"commit_p99", "ms", SERIES_P99, "holdfast_commit_seconds", "Commit latency, p99"},
+	{"step_p99", "ms", SERIES_P99, "holdfast_session_step_seconds", "Command latency, p99"},
+	{"index_lag_p99", "ms", SERIES_P99, "holdfast_index_lag_seconds", "Indexing delay, p99"},
+	{"sessions", "", SERIES_GAUGE, "holdfast_sessions", "Open sessions"},
+	{"uncertain", "", SERIES_GAUGE, "holdfast_ledger_entries",
+		"Writes with an unknown outcome"},
 	{"accounts_owed", "", SERIES_GAUGE, "holdfast_projection_accounts_owed",
-		"Accounts whose copies are behind"},
+		"Accounts with pending projections"},
 	{"index_waiting", "", SERIES_GAUGE, "holdfast_index_accounts_waiting",
-		"Accounts whose index is behind"},
+		"Accounts waiting for indexing"},
 };
 #define SERIES_COUNT ARRAY_SIZE(series)
 
@@ -199,26 +197,27 @@ static struct error *get_history(struct admin_request *request)
 }
 
 static const struct admin_field query_fields[] = {
-	{"minutes", ADMIN_NUMBER, "How far back; 60 if not given", ADMIN_OPTIONAL, 1, MINUTES_MOST},
+	{"minutes", ADMIN_NUMBER, "Minutes of history; default 60", ADMIN_OPTIONAL, 1,
+		MINUTES_MOST},
 	{0}};
 static const struct admin_field series_fields[] = {
-	{"name", ADMIN_TEXT, "Its name"},
-	{"unit", ADMIN_TEXT, "1/s, ms, or nothing"},
-	{"help", ADMIN_TEXT, "What it is"},
-	{"last", ADMIN_REAL, "The last sample; null: nothing to tell", ADMIN_NULLABLE},
-	{"values", ADMIN_REALS, "The oldest first; null: nothing to tell"},
+	{"name", ADMIN_TEXT, "The name"},
+	{"unit", ADMIN_TEXT, "The unit: 1/s, ms or empty"},
+	{"help", ADMIN_TEXT, "A description"},
+	{"last", ADMIN_REAL, "The latest sample; null if there is no data", ADMIN_NULLABLE},
+	{"values", ADMIN_REALS, "Samples, oldest first; null where there is no data"},
 	{0},
 };
 static const struct admin_field history_fields[] = {
-	{"period_s", ADMIN_NUMBER, "Seconds between two values"},
-	{"until_us", ADMIN_TIME, "When the last was taken; 0: none was yet"},
-	{"series", ADMIN_LIST, "One for each thing that is kept", .fields = series_fields},
+	{"period_s", ADMIN_NUMBER, "Seconds between samples"},
+	{"until_us", ADMIN_TIME, "Time of the latest sample; 0 if there is none"},
+	{"series", ADMIN_LIST, "One entry per series", .fields = series_fields},
 	{0},
 };
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/history", ADMIN_READ, ADMIN_SERVER, 200, get_history, "Rates and latencies of the last hours, since this process began", query_fields, NULL, history_fields},
+	{"GET", "v1/history", ADMIN_READ, ADMIN_SERVER, 200, get_history, "Shows recent throughput and latency of this process", query_fields, NULL, history_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_history_routes = ADMIN_ROUTES(routes);

@@ -14,41 +14,40 @@
 static const char *const securities[] = {"tls", "starttls", "clear", NULL};
 
 static const struct admin_field request_fields[] = {
-	{"host", ADMIN_TEXT, "The other server", 0, 1, 255},
-	{"port", ADMIN_NUMBER, "993 if not given; 143 without TLS from the start", ADMIN_OPTIONAL,
-		1, UINT16_MAX},
-	{"security", ADMIN_TEXT, "tls if not given; clear: the password can be read on the way",
+	{"host", ADMIN_TEXT, "The remote IMAP server", 0, 1, 255},
+	{"port", ADMIN_NUMBER, "Default 993, or 143 without implicit TLS", ADMIN_OPTIONAL, 1,
+		UINT16_MAX},
+	{"security", ADMIN_TEXT, "Default tls; clear sends the password unencrypted",
 		ADMIN_OPTIONAL, .choices = securities},
-	{"certificates", ADMIN_TEXT, "PEM: who may vouch for it; the system's if not given",
+	{"certificates", ADMIN_TEXT, "CA certificates in PEM format; default: the system's",
 		ADMIN_OPTIONAL, 1, IMPORT_CA_MOST},
-	{"user", ADMIN_TEXT, "Who signs in there", 0, 1, 320},
-	{"act_as", ADMIN_TEXT, "Whose mail it is, where the user may act for others",
+	{"user", ADMIN_TEXT, "The user name on the remote server", 0, 1, 320},
+	{"act_as", ADMIN_TEXT, "The account to access, if the user may act for others",
 		ADMIN_OPTIONAL, 1, 320},
-	{"password", ADMIN_TEXT, "Of the user; kept until the task has ended", 0, 1, 1000},
-	{"into", ADMIN_TEXT, "A folder that all of it goes into", ADMIN_OPTIONAL, 1, 900},
+	{"password", ADMIN_TEXT, "The user's password; stored until the task ends", 0, 1, 1000},
+	{"into", ADMIN_TEXT, "A parent folder for all copied mailboxes", ADMIN_OPTIONAL, 1, 900},
 	{"mailboxes", ADMIN_TEXTS,
-		"Which ones, with * and %, as they are called here; those with ! in front are not",
+		"Patterns for local mailbox names, with * and %; a leading ! excludes",
 		ADMIN_OPTIONAL, 1, 1000},
-	{"compare", ADMIN_BOOL, "Puts nothing: holds what is there against what is here",
-		ADMIN_OPTIONAL},
-	{"rate", ADMIN_NUMBER, "Messages in a second at the most; 0: the setting's", ADMIN_OPTIONAL,
-		0, UINT32_MAX},
+	{"compare", ADMIN_BOOL, "Only compare the two servers; copy nothing", ADMIN_OPTIONAL},
+	{"rate", ADMIN_NUMBER, "Maximum messages per second; 0 uses the configured rate",
+		ADMIN_OPTIONAL, 0, UINT32_MAX},
 	{0},
 };
 static const struct admin_field id_fields[] = {{"id", ADMIN_UUID, "The task"}, {0}};
 static const struct admin_field record_fields[] = {
-	{"source", ADMIN_TEXT, "Which message it is on the other server"},
-	{"mailbox", ADMIN_TEXT, "Where it is here; empty: that is gone"},
-	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY of that"},
-	{"uid", ADMIN_NUMBER, "Its UID there"},
-	{"sha256", ADMIN_TEXT, "Of its bytes, as they came or went"},
-	{"bytes", ADMIN_NUMBER, "Its size"},
-	{"flags", ADMIN_TEXTS, "Flags and keywords, as they came or went"},
-	{"received_us", ADMIN_TIME, "When it came to the source"},
+	{"source", ADMIN_TEXT, "The message's identity on the remote server"},
+	{"mailbox", ADMIN_TEXT, "The local mailbox; empty if it was deleted"},
+	{"uidvalidity", ADMIN_NUMBER, "That mailbox's UIDVALIDITY"},
+	{"uid", ADMIN_NUMBER, "Its UID in that mailbox"},
+	{"sha256", ADMIN_TEXT, "SHA-256 of the bytes transferred"},
+	{"bytes", ADMIN_NUMBER, "Size in bytes"},
+	{"flags", ADMIN_TEXTS, "Flags and keywords at the time of the transfer"},
+	{"received_us", ADMIN_TIME, "The internal date on the source"},
 	{0},
 };
 static const struct admin_field records_fields[] = {
-	{"messages", ADMIN_LIST, "By source", .fields = record_fields}, {0}};
+	{"messages", ADMIN_LIST, "Sorted by source", .fields = record_fields}, {0}};
 
 static struct error *account_named(struct admin_request *request, struct user_info *ret_user)
 {
@@ -188,7 +187,8 @@ static struct error *read_after(struct admin_request *request, struct slice text
 		int high = digit_of(text.ptr[i]);
 		int low = digit_of(text.ptr[i + 1]);
 		if (high < 0 || low < 0)
-			return op_fail(&request->op, ERR_INVALID, "\"after\" is of no page");
+			return op_fail(&request->op, ERR_INVALID,
+				"\"after\" must be the \"next\" of the previous page");
 		buf_u8(bytes, (uint8_t)(high * 16 + low));
 	}
 	return NULL;
@@ -227,10 +227,10 @@ static struct error *forget_records(struct admin_request *request)
 /* Only who may see all domains has this server connect to others. */
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"POST", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_import, "Takes in the mail of another IMAP server, as a task", NULL, request_fields, id_fields},
-	{"POST", "v1/users/{address}/exports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_export, "Gives the mail to another IMAP server, as a task", NULL, request_fields, id_fields},
-	{"GET", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_records, "What came from other IMAP servers and went to them, message by message", NULL, NULL, records_fields, NULL, true},
-	{"DELETE", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, forget_records, "Forgets what came and went; the mail stays, and may come a second time"},
+	{"POST", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_import, "Starts a task that imports mail from another IMAP server", NULL, request_fields, id_fields},
+	{"POST", "v1/users/{address}/exports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_export, "Starts a task that exports mail to another IMAP server", NULL, request_fields, id_fields},
+	{"GET", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_records, "Lists the messages copied from and to other IMAP servers", NULL, NULL, records_fields, NULL, true},
+	{"DELETE", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, forget_records, "Clears the record of copied messages; the mail is kept and may be copied again"},
 };
 /* clang-format on */
 const struct admin_routes admin_import_routes = ADMIN_ROUTES(routes);

@@ -4,17 +4,17 @@
 /* The search index of one account. */
 
 static const struct admin_field index_fields[] = {
-	{"messages", ADMIN_NUMBER, "Messages of the account"},
-	{"indexed", ADMIN_NUMBER, "Of them in the index"},
+	{"messages", ADMIN_NUMBER, "Messages in the account"},
+	{"indexed", ADMIN_NUMBER, "Messages in the index"},
 	{"modseq", ADMIN_NUMBER, "The account's MODSEQ"},
-	{"cursor", ADMIN_NUMBER, "How far the index has followed it; 0: there is none"},
-	{"documents", ADMIN_NUMBER, "Documents in it"},
-	{"dead", ADMIN_NUMBER, "Of them of mail that has gone"},
-	{"places", ADMIN_NUMBER, "Places of messages in it"},
-	{"bytes", ADMIN_NUMBER, "Its size"},
-	{"owed", ADMIN_NUMBER, "Messages whose attachments will be read"},
+	{"cursor", ADMIN_NUMBER, "The MODSEQ that the index has reached; 0 if there is no index"},
+	{"documents", ADMIN_NUMBER, "Documents in the index"},
+	{"dead", ADMIN_NUMBER, "Documents of deleted messages"},
+	{"places", ADMIN_NUMBER, "Message locations in the index"},
+	{"bytes", ADMIN_NUMBER, "Size in bytes"},
+	{"owed", ADMIN_NUMBER, "Messages whose attachments are waiting to be indexed"},
 	{"given_up", ADMIN_NUMBER, "Messages whose attachments could not be read"},
-	{"waiting", ADMIN_BOOL, "Its turn comes"},
+	{"waiting", ADMIN_BOOL, "Whether the account is queued for indexing"},
 	{0},
 };
 
@@ -22,7 +22,8 @@ static struct error *find_index(struct admin_request *request, struct account_id
 {
 	struct user_info user;
 	if (!request->context->search)
-		return op_fail(&request->op, ERR_NOT_FOUND, "there is no index: search.index");
+		return op_fail(
+			&request->op, ERR_NOT_FOUND, "search indexing is disabled (search.index)");
 	TRY(user_get(&request->op, request->context->accounts, request->parts[2], &user));
 	*ret_account = user.account;
 	return NULL;
@@ -55,8 +56,8 @@ static struct error *rebuild_index(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/users/{address}/index", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_index, "How much of an account is in its search index", NULL, NULL, index_fields},
-	{"POST", "v1/users/{address}/index/rebuild", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 204, rebuild_index, "Throws it away; it is made anew behind this"},
+	{"GET", "v1/users/{address}/index", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_index, "Shows the state of an account's search index", NULL, NULL, index_fields},
+	{"POST", "v1/users/{address}/index/rebuild", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 204, rebuild_index, "Rebuilds the index in the background"},
 };
 /* clang-format on */
 const struct admin_routes admin_index_routes = ADMIN_ROUTES(routes);

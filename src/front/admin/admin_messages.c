@@ -13,41 +13,41 @@
 #define FLAGS_MOST 64
 
 static const struct admin_field new_message_fields[] = {
-	{"mailbox", ADMIN_TEXT, "Where to; it must be there", 0, 1, 1000},
-	{"content", ADMIN_BASE64, "Its bytes"},
-	{"flags", ADMIN_TEXTS, "\\Seen and its like, and keywords", ADMIN_OPTIONAL, 1, 128},
-	{"received_us", ADMIN_TIME, "When it came; now if not given", ADMIN_OPTIONAL},
+	{"mailbox", ADMIN_TEXT, "The destination mailbox, which must exist", 0, 1, 1000},
+	{"content", ADMIN_BASE64, "The message content"},
+	{"flags", ADMIN_TEXTS, "System flags such as \\Seen, and keywords", ADMIN_OPTIONAL, 1, 128},
+	{"received_us", ADMIN_TIME, "The internal date; default: now", ADMIN_OPTIONAL},
 	{"source", ADMIN_TEXT,
-		"What it is where it comes from: the same bytes from there are put into that "
-		"mailbox once, within 7 days",
+		"Idempotency key: the same bytes with the same key are stored in the mailbox once "
+		"within 7 days",
 		ADMIN_OPTIONAL, 1, 1000},
 	{0},
 };
 static const struct admin_field added_fields[] = {
-	{"mailbox", ADMIN_TEXT, "Where it is"},
-	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY of that"},
+	{"mailbox", ADMIN_TEXT, "The location"},
+	{"uidvalidity", ADMIN_NUMBER, "That mailbox's UIDVALIDITY"},
 	{"uid", ADMIN_NUMBER, "Its UID"},
-	{"repeated", ADMIN_BOOL, "It was there from an earlier try"},
+	{"repeated", ADMIN_BOOL, "Whether an earlier request had already stored it"},
 	{0},
 };
 static const struct admin_field mailbox_query[] = {
-	{"mailbox", ADMIN_TEXT, "Which one", 0, 1, 1000}, {0}};
+	{"mailbox", ADMIN_TEXT, "The mailbox name", 0, 1, 1000}, {0}};
 static const struct admin_field message_fields[] = {
 	{"uid", ADMIN_NUMBER, "Its UID"},
 	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY of its mailbox"},
-	{"bytes", ADMIN_NUMBER, "Its size"},
-	{"sha256", ADMIN_TEXT, "Of its bytes, as they are read now"},
+	{"bytes", ADMIN_NUMBER, "Size in bytes"},
+	{"sha256", ADMIN_TEXT, "SHA-256 of the stored bytes"},
 	{"flags", ADMIN_TEXTS, "Flags and keywords"},
-	{"received_us", ADMIN_TIME, "When it came"},
+	{"received_us", ADMIN_TIME, "The internal date"},
 	{0},
 };
 
 static const struct admin_field listed_fields[] = {
 	{"uid", ADMIN_NUMBER, "Its UID"},
 	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY of its mailbox"},
-	{"bytes", ADMIN_NUMBER, "Its size"},
+	{"bytes", ADMIN_NUMBER, "Size in bytes"},
 	{"flags", ADMIN_TEXTS, "Flags and keywords"},
-	{"received_us", ADMIN_TIME, "When it came"},
+	{"received_us", ADMIN_TIME, "The internal date"},
 	{0},
 };
 static const struct admin_field list_fields[] = {
@@ -74,7 +74,8 @@ static struct error *read_flags(struct admin_request *request, struct append_req
 		append->flags |= flag;
 		if (!flag && !keyword_is_valid(name))
 			return op_fail(&request->op, ERR_INVALID,
-				"\"" SLICE_FMT "\" is no flag and no keyword", SLICE_ARG(name));
+				"\"" SLICE_FMT "\" is not a valid flag or keyword",
+				SLICE_ARG(name));
 		if (!flag)
 			keywords[append->keyword_count++] = name;
 	}
@@ -113,7 +114,7 @@ static struct error *add_message(struct admin_request *request)
 	TRY(account_named(request, &append.account));
 	if (!base64_decode(
 		    &request->op.arena, admin_text_field(request, "content"), &append.content))
-		return op_fail(&request->op, ERR_INVALID, "\"content\" is no base64");
+		return op_fail(&request->op, ERR_INVALID, "\"content\" must be base64");
 	if (append.content.len > admin_max_message_bytes()) {
 		request->status = MHD_HTTP_CONTENT_TOO_LARGE;
 		return op_fail(
@@ -172,7 +173,7 @@ static struct error *find_message(struct admin_request *request, struct account_
 	uid_set_add(&uids, uid);
 	TRY(mailbox_messages(&request->op, request->context->store, account, mailbox->id, &uids,
 		ret_message, &count));
-	return count ? NULL : op_fail(&request->op, ERR_NOT_FOUND, "there is no such message");
+	return count ? NULL : op_fail(&request->op, ERR_NOT_FOUND, "message not found");
 }
 
 /* The message that the path and the argument name. */
@@ -185,7 +186,7 @@ static struct error *find_named(struct admin_request *request, struct account_id
 	TRY(mailbox_find(op, request->context->store, *ret_account,
 		admin_argument(request, "mailbox"), ret_mailbox));
 	if (!slice_parse_u32(UID(request), &uid) || !uid)
-		return op_fail(op, ERR_NOT_FOUND, "there is no such message");
+		return op_fail(op, ERR_NOT_FOUND, "message not found");
 	return find_message(request, *ret_account, ret_mailbox, uid, ret_message);
 }
 
@@ -277,10 +278,10 @@ static struct error *list_messages(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "The messages of a mailbox", mailbox_query, NULL, list_fields, NULL, true},
-	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "The bytes of a message", mailbox_query, NULL, NULL, "message/rfc822"},
-	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Puts a message into a mailbox, as an import does", NULL, new_message_fields, added_fields},
-	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "What a message is: its SHA-256, flags, date", mailbox_query, NULL, message_fields},
+	{"GET", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_messages, "Lists the messages in a mailbox", mailbox_query, NULL, list_fields, NULL, true},
+	{"GET", "v1/users/{address}/messages/{uid}/content", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a message's content", mailbox_query, NULL, NULL, "message/rfc822"},
+	{"POST", "v1/users/{address}/messages", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_message, "Imports a message into a mailbox", NULL, new_message_fields, added_fields},
+	{"GET", "v1/users/{address}/messages/{uid}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_message, "Shows a message's SHA-256, flags and date", mailbox_query, NULL, message_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_message_routes = ADMIN_ROUTES(routes);

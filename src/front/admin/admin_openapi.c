@@ -5,12 +5,12 @@
 #define PROBLEM "#/components/schemas/Problem"
 
 static const struct admin_field problem_fields[] = {
-	{"type", ADMIN_TEXT, "about:blank: the status says what kind of problem it is"},
-	{"title", ADMIN_TEXT, "The status in words"},
-	{"status", ADMIN_NUMBER, "The status"},
-	{"detail", ADMIN_TEXT, "What is wrong, for people"},
-	{"kind", ADMIN_TEXT, "What kind of error it was in the server", ADMIN_OPTIONAL},
-	{"operation", ADMIN_TEXT, "The operation, which finds the rest in the log", ADMIN_OPTIONAL},
+	{"type", ADMIN_TEXT, "Always about:blank; the status identifies the problem"},
+	{"title", ADMIN_TEXT, "The HTTP reason phrase"},
+	{"status", ADMIN_NUMBER, "The HTTP status"},
+	{"detail", ADMIN_TEXT, "A human-readable explanation"},
+	{"kind", ADMIN_TEXT, "The server's internal error kind", ADMIN_OPTIONAL},
+	{"operation", ADMIN_TEXT, "The operation id, for searching the log", ADMIN_OPTIONAL},
 	{0},
 };
 
@@ -69,7 +69,7 @@ static json_t *answer_schema(const struct admin_route *route)
 		return schema;
 	json_object_set_new(json_object_get(schema, "properties"), "next",
 		json_pack("{s:[s, s], s:s}", "type", "string", "null", "description",
-			"The page after this one: its \"after\"; null when this is the last"));
+			"The \"after\" value for the next page; null on the last page"));
 	json_array_append_new(json_object_get(schema, "required"), json_string("next"));
 	return schema;
 }
@@ -77,13 +77,13 @@ static json_t *answer_schema(const struct admin_route *route)
 static json_t *good_answer(const struct admin_route *route)
 {
 	json_t *answer = json_pack("{s:s}", "description",
-		route->status == MHD_HTTP_CREATED      ? "It was made"
-		: route->status == MHD_HTTP_NO_CONTENT ? "It was done"
-						       : "The answer");
+		route->status == MHD_HTTP_CREATED      ? "Created"
+		: route->status == MHD_HTTP_NO_CONTENT ? "Done"
+						       : "Success");
 	if (route->status == MHD_HTTP_CREATED)
 		json_object_set_new(answer, "headers",
 			json_pack("{s:{s:s, s:b, s:{s:s}}}", "Location", "description",
-				"Where it is", "required", false, "schema", "type", "string"));
+				"The location", "required", false, "schema", "type", "string"));
 	if (route->answer)
 		json_object_set_new(answer, "content",
 			json_pack("{s:{s:o}}", "application/json", "schema", answer_schema(route)));
@@ -100,25 +100,26 @@ static json_t *answers_of(const struct admin_route *route)
 	json_t *answers = json_object();
 	snprintf(status, sizeof(status), "%u", route->status);
 	json_object_set_new(answers, status, good_answer(route));
-	add_problem(answers, MHD_HTTP_BAD_REQUEST, "The request is not what is described here");
+	add_problem(answers, MHD_HTTP_BAD_REQUEST, "The request is malformed");
 	if (route->role != ADMIN_OPEN) {
-		add_problem(answers, MHD_HTTP_UNAUTHORIZED, "A token is needed");
-		add_problem(answers, MHD_HTTP_FORBIDDEN, "The token is not for this");
+		add_problem(answers, MHD_HTTP_UNAUTHORIZED, "A token is required");
+		add_problem(answers, MHD_HTTP_FORBIDDEN, "The token does not permit this request");
 	}
-	add_problem(answers, MHD_HTTP_NOT_FOUND, "There is no such thing");
+	add_problem(answers, MHD_HTTP_NOT_FOUND, "Not found");
 	if (strcmp(route->method, "GET") != 0)
 		add_problem(answers, MHD_HTTP_CONFLICT,
-			"It is there already, or was changed by somebody else meanwhile");
+			"The resource already exists or was changed concurrently");
 	if (route->body) {
 		add_problem(answers, MHD_HTTP_CONTENT_TOO_LARGE, "The body is too large");
-		add_problem(answers, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "The body is no JSON");
+		add_problem(answers, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "The body is not JSON");
 	}
 	add_problem(answers, MHD_HTTP_UNPROCESSABLE_CONTENT,
-		"The request has the right form, and what it asks for cannot be");
-	add_problem(answers, MHD_HTTP_INTERNAL_SERVER_ERROR, "Stored data is damaged, or a bug");
+		"The request is well-formed, but a value is invalid");
+	add_problem(answers, MHD_HTTP_INTERNAL_SERVER_ERROR,
+		"Stored data is damaged, or an internal error occurred");
 	add_problem(answers, MHD_HTTP_SERVICE_UNAVAILABLE,
-		"The store cannot be used now, or it is not known yet whether this was done");
-	add_problem(answers, MHD_HTTP_INSUFFICIENT_STORAGE, "Over a limit");
+		"The store is unavailable, or the outcome is not yet known");
+	add_problem(answers, MHD_HTTP_INSUFFICIENT_STORAGE, "A limit was exceeded");
 	return answers;
 }
 
@@ -193,9 +194,8 @@ struct error *admin_openapi(struct admin_request *request)
 	request->answer = json_pack("{s:s, s:{s:s, s:s, s:s}, s:o, s:{s:{s:o}, s:{s:{s:s, s:s}}}}",
 		"openapi", "3.1.0", "info", "title", "Holdfast administration", "version",
 		request->context->version, "description",
-		"Times are microseconds since 1970. Lists are read page by page: \"next\" of one "
-		"is "
-		"\"after\" of the following. Errors are problem details (RFC 9457).",
+		"Times are microseconds since 1970. Lists are paged: pass a response's \"next\" as "
+		"\"after\" in the following request. Errors are problem details (RFC 9457).",
 		"paths", paths, "components", "schemas", "Problem",
 		admin_object_schema(problem_fields, false), "securitySchemes", "token", "type",
 		"http", "scheme", "bearer");

@@ -9,36 +9,37 @@
 #include "task/task.h"
 
 static const struct admin_field node_fields[] = {
-	{"name", ADMIN_TEXT, "The name it goes by"},
-	{"data_center", ADMIN_TEXT, "Where it is"},
-	{"version", ADMIN_TEXT, "Of the program"},
-	{"silent_s", ADMIN_NUMBER, "Seconds since it last said that it is there"},
+	{"name", ADMIN_TEXT, "The node's name"},
+	{"data_center", ADMIN_TEXT, "The location"},
+	{"version", ADMIN_TEXT, "The Holdfast version"},
+	{"silent_s", ADMIN_NUMBER, "Seconds since the last heartbeat"},
 	{0},
 };
 static const struct admin_field overview_fields[] = {
-	{"version", ADMIN_TEXT, "Of the program"},
-	{"engine", ADMIN_TEXT, "What stores rows"},
+	{"version", ADMIN_TEXT, "The Holdfast version"},
+	{"engine", ADMIN_TEXT, "The row store engine"},
 	{"name", ADMIN_TEXT, "This node"},
-	{"ready", ADMIN_BOOL, "Mail can be taken and read"},
-	{"now_us", ADMIN_TIME, "By this node's clock"},
-	{"findings", ADMIN_TEXTS, "What there is to mend"},
-	{"has_levels", ADMIN_BOOL, "The engine has consistency levels: v1/consistency"},
+	{"ready", ADMIN_BOOL, "Whether mail can be delivered and read"},
+	{"now_us", ADMIN_TIME, "The current time on this node"},
+	{"findings", ADMIN_TEXTS, "Problems that need attention"},
+	{"has_levels", ADMIN_BOOL,
+		"Whether the engine has consistency levels (see v1/consistency)"},
 	{"repaired_us", ADMIN_TIME,
-		"When the last repair of the keyspace has ended; null: no cluster, or never",
+		"When the last keyspace repair ended; null without Cassandra or if there was none",
 		ADMIN_NULLABLE},
-	{"uncertain", ADMIN_NUMBER, "Writes whose outcome is not known yet"},
-	{"uncertain_since_us", ADMIN_TIME, "Since when the oldest is not; null: there is none",
-		ADMIN_NULLABLE},
-	{"accounts_owed", ADMIN_NUMBER, "Accounts whose copies are behind their log"},
-	{"has_index", ADMIN_BOOL, "There is a search index"},
-	{"index_waiting", ADMIN_NUMBER, "Accounts whose index is behind their log"},
+	{"uncertain", ADMIN_NUMBER, "Writes with an unknown outcome"},
+	{"uncertain_since_us", ADMIN_TIME,
+		"When the oldest became uncertain; null if there is none", ADMIN_NULLABLE},
+	{"accounts_owed", ADMIN_NUMBER, "Accounts with pending projections"},
+	{"has_index", ADMIN_BOOL, "Whether a search index is enabled"},
+	{"index_waiting", ADMIN_NUMBER, "Accounts waiting for indexing"},
 	{"dead_letters", ADMIN_NUMBER,
-		"Events that were given up on, and messages that the search index has not"},
-	{"sessions", ADMIN_NUMBER, "Sessions of this node"},
-	{"tasks_running", ADMIN_NUMBER, "Tasks that run, on any node"},
-	{"tasks_waiting", ADMIN_NUMBER, "Tasks that wait"},
-	{"tasks_failed", ADMIN_NUMBER, "Tasks in the list that failed"},
-	{"nodes", ADMIN_LIST, "Those that serve from the same store", .fields = node_fields},
+		"Lists failed events and messages that could not be indexed"},
+	{"sessions", ADMIN_NUMBER, "Sessions on this node"},
+	{"tasks_running", ADMIN_NUMBER, "Running tasks on all nodes"},
+	{"tasks_waiting", ADMIN_NUMBER, "Queued tasks"},
+	{"tasks_failed", ADMIN_NUMBER, "Failed tasks that are still listed"},
+	{"nodes", ADMIN_LIST, "The nodes of the cluster", .fields = node_fields},
 	{0},
 };
 
@@ -142,7 +143,7 @@ static struct error *get_overview(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/overview", ADMIN_READ, ADMIN_SERVER, 200, get_overview, "Is anything wrong? In one answer", NULL, NULL, overview_fields},
+	{"GET", "v1/overview", ADMIN_READ, ADMIN_SERVER, 200, get_overview, "Shows a summary of the node's state", NULL, NULL, overview_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_overview_routes = ADMIN_ROUTES(routes);

@@ -9,21 +9,20 @@ static const struct {
 	bool shows_message; /* else the standard text: what failed inside is for the log */
 	const char *standard;
 } answers[] = {
-	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "this cannot be"},
+	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "invalid request"},
 	[ERR_DENIED] = {MHD_HTTP_FORBIDDEN, true, "not allowed"},
 	[ERR_NOT_FOUND] = {MHD_HTTP_NOT_FOUND, true, "not found"},
-	[ERR_EXISTS] = {MHD_HTTP_CONFLICT, true, "there already"},
-	[ERR_LIMIT] = {MHD_HTTP_INSUFFICIENT_STORAGE, true, "over a limit"},
-	[ERR_CONFLICT] = {MHD_HTTP_CONFLICT, false, "changed by somebody else meanwhile"},
+	[ERR_EXISTS] = {MHD_HTTP_CONFLICT, true, "already exists"},
+	[ERR_LIMIT] = {MHD_HTTP_INSUFFICIENT_STORAGE, true, "limit exceeded"},
+	[ERR_CONFLICT] = {MHD_HTTP_CONFLICT, false, "changed concurrently; try again"},
 	[ERR_UNAVAILABLE] = {MHD_HTTP_SERVICE_UNAVAILABLE, false,
-		"the store cannot be used now; nothing was changed"},
+		"the store is unavailable; nothing was changed"},
 	[ERR_TIMEOUT] = {MHD_HTTP_SERVICE_UNAVAILABLE, false,
-		"it took too long; nothing was changed"},
-	[ERR_UNCERTAIN] = {MHD_HTTP_SERVICE_UNAVAILABLE, false,
-		"it is not known yet whether this was done"},
+		"the request timed out; nothing was changed"},
+	[ERR_UNCERTAIN] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the outcome is not yet known"},
 	[ERR_CORRUPT] = {MHD_HTTP_INTERNAL_SERVER_ERROR, false, "stored data is damaged"},
 	[ERR_CANCELLED] = {MHD_HTTP_SERVICE_UNAVAILABLE, false, "the server is stopping"},
-	[ERR_INTERNAL] = {MHD_HTTP_INTERNAL_SERVER_ERROR, false, "an internal error"},
+	[ERR_INTERNAL] = {MHD_HTTP_INTERNAL_SERVER_ERROR, false, "internal error"},
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "an answer for each kind of error");
 
@@ -131,7 +130,7 @@ struct error *admin_may_see(struct admin_request *request, struct slice name)
 	struct error *err = address_normalise(op, request->context->accounts, name, &address);
 	if (!err && slice_equal(address.domain, own))
 		return NULL;
-	return op_fail(op, ERR_DENIED, "this token is for " SLICE_FMT " alone", SLICE_ARG(own));
+	return op_fail(op, ERR_DENIED, "this token is restricted to " SLICE_FMT, SLICE_ARG(own));
 }
 
 static struct error *fill_in_domain(struct admin_request *request)
@@ -142,7 +141,7 @@ static struct error *fill_in_domain(struct admin_request *request)
 	if (asked.len)
 		return admin_may_see(request, asked);
 	if (request->argument_count == ADMIN_ARGUMENTS_MAX)
-		return op_fail(&request->op, ERR_INVALID, "too many arguments");
+		return op_fail(&request->op, ERR_INVALID, "too many query parameters");
 	request->arguments[request->argument_count++] =
 		(struct admin_argument){SLICE("domain"), request->caller.domain};
 	return NULL;
@@ -164,7 +163,7 @@ static struct error *check_scope(struct admin_request *request)
 	}
 	if (!request->caller.domain.len)
 		return NULL;
-	return op_fail(&request->op, ERR_DENIED, "this token is for one domain alone");
+	return op_fail(&request->op, ERR_DENIED, "this token is restricted to one domain");
 }
 
 static struct error *check_role(struct admin_request *request, const char *allow)
@@ -174,18 +173,18 @@ static struct error *check_role(struct admin_request *request, const char *allow
 		request->status = MHD_HTTP_UNAUTHORIZED;
 		request->challenge = "Bearer realm=\"holdfast\"";
 		return op_fail(&request->op, ERR_DENIED,
-			request->hold_ms ? "this token is not known, or has ended"
-					 : "a token is needed");
+			request->hold_ms ? "the token is unknown or has expired"
+					 : "a token is required");
 	}
 	if (!request->route) {
 		request->allow = allow;
 		request->status = allow ? MHD_HTTP_METHOD_NOT_ALLOWED : MHD_HTTP_NOT_FOUND;
 		return op_fail(&request->op, ERR_NOT_FOUND,
-			allow ? "this cannot be done there" : "there is nothing here");
+			allow ? "method not allowed for this path" : "no such path");
 	}
 	if (request->caller.role >= request->route->role)
 		return NULL;
-	return op_fail(&request->op, ERR_DENIED, "this token may not do that");
+	return op_fail(&request->op, ERR_DENIED, "this token does not permit the request");
 }
 
 /* ---- the body ---- */
@@ -205,17 +204,17 @@ static struct error *parse_body(struct admin_request *request)
 		return NULL;
 	if (request->is_too_big) {
 		request->status = MHD_HTTP_CONTENT_TOO_LARGE;
-		return op_fail(&request->op, ERR_INVALID, "the request is too big");
+		return op_fail(&request->op, ERR_INVALID, "the request is too large");
 	}
 	if (request->upload.len && !says_json(request)) {
 		request->status = MHD_HTTP_UNSUPPORTED_MEDIA_TYPE;
 		return op_fail(
-			&request->op, ERR_INVALID, "the body must be application/json, and say so");
+			&request->op, ERR_INVALID, "the Content-Type must be application/json");
 	}
 	request->body = json_loadb(
 		request->upload.ptr, request->upload.len, JSON_REJECT_DUPLICATES, &fault);
 	if (!request->body)
-		return op_fail(&request->op, ERR_INVALID, "the body is no JSON: line %d: %s",
+		return op_fail(&request->op, ERR_INVALID, "invalid JSON in the body: line %d: %s",
 			fault.line, fault.text);
 	return admin_check_object(&request->op, request->route->body, request->body);
 }

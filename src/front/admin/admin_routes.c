@@ -12,9 +12,9 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 #define PAGE_MOST 10000
 
 const struct admin_field admin_page_fields[] = {
-	{"limit", ADMIN_NUMBER, "Items at the most; 1000 if not given", ADMIN_OPTIONAL, 1,
+	{"limit", ADMIN_NUMBER, "Maximum number of items; default 1000", ADMIN_OPTIONAL, 1,
 		PAGE_MOST},
-	{"after", ADMIN_TEXT, "What the page before gave as \"next\"", ADMIN_OPTIONAL},
+	{"after", ADMIN_TEXT, "The \"next\" of the previous page", ADMIN_OPTIONAL},
 	{0},
 };
 
@@ -32,8 +32,8 @@ static const struct admin_field path_fields[] = {
 	{"session", ADMIN_NUMBER, "The number of a session of this node", 0, 1},
 	{"letter", ADMIN_TEXT, "The name of a dead letter", 0, 1, 320},
 	{"token", ADMIN_UUID, "The id of a token"},
-	{"kind", ADMIN_TEXT, "A kind of queries", .choices = kinds},
-	{"id", ADMIN_TEXT, "A Message-ID, or the id in the answer to a delivery", 0, 1, 1000},
+	{"kind", ADMIN_TEXT, "A kind of query", .choices = kinds},
+	{"id", ADMIN_TEXT, "A Message-ID, or the id in the SMTP or LMTP reply", 0, 1, 1000},
 	{0},
 };
 
@@ -121,7 +121,7 @@ static struct error *must_be_there(struct admin_request *request, const struct a
 {
 	for (; fields && fields->name; fields++)
 		if (!(fields->flags & ADMIN_OPTIONAL) && !admin_argument(request, fields->name).ptr)
-			return op_fail(&request->op, ERR_INVALID, "the argument \"%s\" is missing",
+			return op_fail(&request->op, ERR_INVALID, "the parameter \"%s\" is missing",
 				fields->name);
 	return NULL;
 }
@@ -136,8 +136,7 @@ struct error *admin_check_query(struct admin_request *request)
 			field = find_field(admin_page_fields, argument->name);
 		if (!field)
 			return op_fail(&request->op, ERR_INVALID,
-				"there is no argument \"" SLICE_FMT "\" here",
-				SLICE_ARG(argument->name));
+				"unknown parameter \"" SLICE_FMT "\"", SLICE_ARG(argument->name));
 		TRY(admin_check_text(&request->op, field, argument->value));
 	}
 	return must_be_there(request, route->query);

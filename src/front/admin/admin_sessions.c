@@ -4,20 +4,20 @@
 /* Who is connected to this node. */
 
 static const struct admin_field session_fields[] = {
-	{"session", ADMIN_NUMBER, "Its number on this node"},
+	{"session", ADMIN_NUMBER, "The session number on this node"},
 	{"protocol", ADMIN_TEXT, "imap, pop3, smtp, submission or lmtp"},
 	{"peer", ADMIN_TEXT, "The client's address"},
-	{"tls", ADMIN_BOOL, "It is encrypted"},
-	{"since_us", ADMIN_TIME, "Since when it is connected"},
-	{"account", ADMIN_UUID, "Who has signed in; null: nobody", ADMIN_NULLABLE},
-	{"address", ADMIN_TEXT, "That user's address; null: nobody, or no user of this server",
+	{"tls", ADMIN_BOOL, "Whether the connection uses TLS"},
+	{"since_us", ADMIN_TIME, "Connection time"},
+	{"account", ADMIN_UUID, "The logged-in account, or null", ADMIN_NULLABLE},
+	{"address", ADMIN_TEXT, "The logged-in user's address; null if there is no such local user",
 		ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field sessions_fields[] = {
-	{"sessions", ADMIN_LIST, "By number", .fields = session_fields}, {0}};
+	{"sessions", ADMIN_LIST, "Sorted by number", .fields = session_fields}, {0}};
 static const struct admin_field list_query[] = {
-	{"address", ADMIN_TEXT, "Of this user alone", ADMIN_OPTIONAL, 1, 320}, {0}};
+	{"address", ADMIN_TEXT, "Only this user", ADMIN_OPTIONAL, 1, 320}, {0}};
 
 static json_t *session_json(struct admin_request *request, const struct session_info *info)
 {
@@ -70,13 +70,13 @@ static struct error *disconnect(struct admin_request *request)
 	uint64_t number;
 	if (slice_parse_u64(request->parts[2], &number) && session_disconnect(number))
 		return NULL;
-	return op_fail(&request->op, ERR_NOT_FOUND, "there is no such session on this node");
+	return op_fail(&request->op, ERR_NOT_FOUND, "session not found on this node");
 }
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/sessions", ADMIN_READ, ADMIN_SERVER, 200, list_sessions, "Who is connected to this node", list_query, NULL, sessions_fields, NULL, true},
-	{"DELETE", "v1/sessions/{session}", ADMIN_OPERATE, ADMIN_SERVER, 204, disconnect, "Ends a session behind the command it runs"},
+	{"GET", "v1/sessions", ADMIN_READ, ADMIN_SERVER, 200, list_sessions, "Lists the client sessions on this node", list_query, NULL, sessions_fields, NULL, true},
+	{"DELETE", "v1/sessions/{session}", ADMIN_OPERATE, ADMIN_SERVER, 204, disconnect, "Closes a session after its current command"},
 };
 /* clang-format on */
 const struct admin_routes admin_session_routes = ADMIN_ROUTES(routes);

@@ -9,47 +9,48 @@
 
 static const char *const lives[] = {"alive", NULL};
 static const struct admin_field alive_fields[] = {
-	{"status", ADMIN_TEXT, "It serves requests", .choices = lives}, {0}};
+	{"status", ADMIN_TEXT, "Whether the node serves requests", .choices = lives}, {0}};
 static const struct admin_field ready_fields[] = {
-	{"ready", ADMIN_BOOL, "Mail can be taken and read"}, {0}};
+	{"ready", ADMIN_BOOL, "Whether mail can be delivered and read"}, {0}};
 static const char *const healths[] = {"well", "ailing", NULL};
 static const struct admin_field health_fields[] = {
-	{"status", ADMIN_TEXT, "Is there anything to mend?", .choices = healths},
-	{"findings", ADMIN_TEXTS, "What there is, one sentence each"},
+	{"status", ADMIN_TEXT, "Whether any problem needs attention", .choices = healths},
+	{"findings", ADMIN_TEXTS, "The problems, one sentence each"},
 	{0},
 };
 static const struct admin_field status_fields[] = {
-	{"version", ADMIN_TEXT, "Of the program"},
-	{"engine", ADMIN_TEXT, "What stores rows"},
-	{"pid", ADMIN_NUMBER, "The process"},
-	{"ready", ADMIN_BOOL, "Mail can be taken and read"},
-	{"uncertain", ADMIN_NUMBER,
-		"Writes whose outcome is not known yet; null while the node starts",
+	{"version", ADMIN_TEXT, "The Holdfast version"},
+	{"engine", ADMIN_TEXT, "The row store engine"},
+	{"pid", ADMIN_NUMBER, "The process id"},
+	{"ready", ADMIN_BOOL, "Whether mail can be delivered and read"},
+	{"uncertain", ADMIN_NUMBER, "Writes with an unknown outcome; null while the node starts",
 		ADMIN_NULLABLE},
-	{"bus", ADMIN_TEXT, "What tells other nodes of changes, and how it is"},
+	{"bus", ADMIN_TEXT, "Shows the state of the event bus"},
 	{0},
 };
 static const struct admin_field audit_fields[] = {
-	{"blobs", ADMIN_NUMBER, "Contents that are stored"},
-	{"live", ADMIN_NUMBER, "A message refers to them"},
-	{"waiting", ADMIN_NUMBER, "Their last place has gone, and reclaim will come"},
-	{"orphaned", ADMIN_NUMBER, "Neither: left by a crash between content and commit"},
+	{"blobs", ADMIN_NUMBER, "Stored content objects"},
+	{"live", ADMIN_NUMBER, "Objects that a message refers to"},
+	{"waiting", ADMIN_NUMBER, "Objects of deleted messages, waiting for garbage collection"},
+	{"orphaned", ADMIN_NUMBER,
+		"Orphaned objects, left by a crash between storing content and committing"},
 	{"suspect", ADMIN_NUMBER, "Messages in mailboxes whose content is missing"},
-	{"next", ADMIN_TEXT, "Where to go on; null: that is all", ADMIN_NULLABLE},
+	{"next", ADMIN_TEXT, "Cursor for the next request; null when finished", ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field tidied_fields[] = {
-	{"blobs", ADMIN_NUMBER, "Contents that are stored"},
-	{"live", ADMIN_NUMBER, "A message refers to them"},
-	{"waiting", ADMIN_NUMBER, "Their last place has gone, and reclaim will come"},
-	{"orphaned", ADMIN_NUMBER, "Neither: left by a crash between content and commit"},
-	{"left", ADMIN_NUMBER, "Orphaned ones that were left to reclaim now"},
+	{"blobs", ADMIN_NUMBER, "Stored content objects"},
+	{"live", ADMIN_NUMBER, "Objects that a message refers to"},
+	{"waiting", ADMIN_NUMBER, "Objects of deleted messages, waiting for garbage collection"},
+	{"orphaned", ADMIN_NUMBER,
+		"Orphaned objects, left by a crash between storing content and committing"},
+	{"left", ADMIN_NUMBER, "Orphans scheduled for removal by this request"},
 	{"refused", ADMIN_TEXT, "Why no orphans were collected", ADMIN_OPTIONAL},
-	{"next", ADMIN_TEXT, "Where to go on; null: that is all", ADMIN_NULLABLE},
+	{"next", ADMIN_TEXT, "Cursor for the next request; null when finished", ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field walk_query[] = {
-	{"after", ADMIN_TEXT, "Goes on where an answer ended, and on counting: its `next`",
+	{"after", ADMIN_TEXT, "The `next` of the previous response; counting continues from it",
 		ADMIN_OPTIONAL, 1, 200},
 	{0},
 };
@@ -77,7 +78,8 @@ static struct error *get_ready(struct admin_request *request)
 	bool is_ready = request->context->is_ready(request->context->ready_context);
 	request->answer = json_pack("{s:b}", "ready", is_ready);
 	if (!is_ready)
-		admin_refuse(request, MHD_HTTP_SERVICE_UNAVAILABLE, "mail cannot be taken now");
+		admin_refuse(
+			request, MHD_HTTP_SERVICE_UNAVAILABLE, "the node cannot accept mail now");
 	return NULL;
 }
 
@@ -92,15 +94,15 @@ static const char *describe_bus(struct arena *arena, struct bus *bus)
 {
 	struct bus_status status;
 	if (!bus || !bus->reaches_others)
-		return "local: no other nodes are told";
+		return "local: other nodes are not notified";
 	bus_get_status(bus, arena, &status);
 	unsigned long long seconds = status.for_ms / 1000;
 	const char *where = status.where ? status.where : "no host yet";
 	if (!status.is_connected)
-		return arena_printf(arena, "%s: not connected since %llu s (%s: %s)", status.kind,
+		return arena_printf(arena, "%s: disconnected for %llu s (%s: %s)", status.kind,
 			seconds, where, status.trouble ? status.trouble : "not tried");
-	return arena_printf(arena, "%s: connected since %llu s (%s)%s", status.kind, seconds, where,
-		status.is_live ? "" : ", but it does not answer");
+	return arena_printf(arena, "%s: connected for %llu s (%s)%s", status.kind, seconds, where,
+		status.is_live ? "" : ", but not responding");
 }
 
 static struct error *get_status(struct admin_request *request)
@@ -142,7 +144,8 @@ static struct error *read_audit_cursor(
 		is_good = slice_split(&rest, '.', &part) && slice_parse_u64(part, counts[i]);
 	ret_cursor->at.is_at_messages = is_at_messages != 0;
 	return is_good ? NULL
-		       : op_fail(&request->op, ERR_INVALID, "`after` is not what an answer gave");
+		       : op_fail(&request->op, ERR_INVALID,
+				 "`after` must be the `next` of the previous response");
 }
 
 static json_t *audit_next(struct op *op, const struct audit_cursor *cursor)
@@ -207,14 +210,14 @@ static struct error *tidy(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "health", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_health, "Does the process live?", NULL, NULL, alive_fields},
-	{"GET", "ready", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_ready, "Can mail be taken and read? 503 while not", NULL, NULL, ready_fields},
-	{"GET", "openapi.json", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, admin_openapi, "This description", .content_type = "application/json"},
-	{"GET", "metrics", ADMIN_READ, ADMIN_SERVER, 200, get_metrics, "What is counted, as Prometheus text", .content_type = "text/plain"},
-	{"GET", "v1/health", ADMIN_READ, ADMIN_SERVER, 200, get_faults, "Is anything wrong that an operator should mend?", NULL, NULL, health_fields},
-	{"GET", "v1/status", ADMIN_READ, ADMIN_SERVER, 200, get_status, "What this server is", NULL, NULL, status_fields},
-	{"GET", "v1/blobs", ADMIN_OPERATE, ADMIN_SERVER, 200, get_audit, "Walks all content for some seconds, and counts it by what refers to it", walk_query, NULL, audit_fields},
-	{"POST", "v1/blobs/tidy", ADMIN_OPERATE, ADMIN_SERVER, 200, tidy, "As that, and leaves to reclaim what is nobody's for long", walk_query, NULL, tidied_fields},
+	{"GET", "health", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_health, "Liveness check", NULL, NULL, alive_fields},
+	{"GET", "ready", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_ready, "Readiness check; 503 while mail cannot be delivered or read", NULL, NULL, ready_fields},
+	{"GET", "openapi.json", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, admin_openapi, "Returns this OpenAPI description", .content_type = "application/json"},
+	{"GET", "metrics", ADMIN_READ, ADMIN_SERVER, 200, get_metrics, "Returns metrics in Prometheus text format", .content_type = "text/plain"},
+	{"GET", "v1/health", ADMIN_READ, ADMIN_SERVER, 200, get_faults, "Lists problems that need attention", NULL, NULL, health_fields},
+	{"GET", "v1/status", ADMIN_READ, ADMIN_SERVER, 200, get_status, "Shows the node's version, engine and readiness", NULL, NULL, status_fields},
+	{"GET", "v1/blobs", ADMIN_OPERATE, ADMIN_SERVER, 200, get_audit, "Audits stored content for a few seconds and returns counts", walk_query, NULL, audit_fields},
+	{"POST", "v1/blobs/tidy", ADMIN_OPERATE, ADMIN_SERVER, 200, tidy, "Audits stored content and schedules old orphans for removal", walk_query, NULL, tidied_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_status_routes = ADMIN_ROUTES(routes);

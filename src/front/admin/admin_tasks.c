@@ -9,41 +9,42 @@ static const char *const states[] = {"queued", "running", "done", "failed", "can
 
 static const struct admin_field task_fields[] = {
 	{"id", ADMIN_UUID, "The task"},
-	{"kind", ADMIN_TEXT, "What it does"},
-	{"subject", ADMIN_TEXT, "What it is about; empty: all"},
-	{"source", ADMIN_TEXT, "Where it reads from; empty: here"},
-	{"state", ADMIN_TEXT, "How it is", .choices = states},
-	{"cancelling", ADMIN_BOOL, "It was told to stop"},
-	{"rate", ADMIN_NUMBER, "Rows in a second at the most; 0: the setting's"},
-	{"runs", ADMIN_NUMBER, "How often it was taken up"},
-	{"node", ADMIN_TEXT, "Who runs it"},
+	{"kind", ADMIN_TEXT, "What the task does"},
+	{"subject", ADMIN_TEXT, "The subject; empty means all accounts"},
+	{"source", ADMIN_TEXT, "The remote source; empty for local tasks"},
+	{"state", ADMIN_TEXT, "The state", .choices = states},
+	{"cancelling", ADMIN_BOOL, "Whether cancellation was requested"},
+	{"rate", ADMIN_NUMBER, "Maximum rows per second; 0 uses tasks.rate"},
+	{"runs", ADMIN_NUMBER, "Number of times it was started or resumed"},
+	{"node", ADMIN_TEXT, "The node that runs it"},
 	{"created_us", ADMIN_TIME, "When it was submitted", ADMIN_OPTIONAL},
-	{"started_us", ADMIN_TIME, "When it was first taken up", ADMIN_OPTIONAL},
+	{"started_us", ADMIN_TIME, "When it first started", ADMIN_OPTIONAL},
 	{"ended_us", ADMIN_TIME, "When it ended", ADMIN_OPTIONAL},
-	{"lease_until_us", ADMIN_TIME, "When another node may take it up", ADMIN_OPTIONAL},
-	{"counts", ADMIN_COUNTS, "What it has counted"},
-	{"findings", ADMIN_TEXTS, "What it has found"},
-	{"findings_left_out", ADMIN_NUMBER, "Further ones, which are in the log alone"},
-	{"error", ADMIN_TEXT, "Why it failed, or is tried again"},
+	{"lease_until_us", ADMIN_TIME, "When its lease expires", ADMIN_OPTIONAL},
+	{"counts", ADMIN_COUNTS, "The task's counters"},
+	{"findings", ADMIN_TEXTS, "The task's findings"},
+	{"findings_left_out", ADMIN_NUMBER,
+		"Number of further findings, which appear only in the log"},
+	{"error", ADMIN_TEXT, "Why it failed or is being retried"},
 	{0},
 };
 static const struct admin_field tasks_fields[] = {
-	{"tasks", ADMIN_LIST, "The oldest first", .fields = task_fields}, {0}};
+	{"tasks", ADMIN_LIST, "Oldest first", .fields = task_fields}, {0}};
 static const struct admin_field kind_fields[] = {
-	{"kind", ADMIN_TEXT, "Its name"},
-	{"account", ADMIN_BOOL, "It can be of one account"},
-	{"help", ADMIN_TEXT, "What it does"},
+	{"kind", ADMIN_TEXT, "The name"},
+	{"account", ADMIN_BOOL, "Whether it can run for a single account"},
+	{"help", ADMIN_TEXT, "What the task does"},
 	{0},
 };
 static const struct admin_field kinds_fields[] = {
-	{"kinds", ADMIN_LIST, "What can be done", .fields = kind_fields}, {0}};
+	{"kinds", ADMIN_LIST, "The kinds of task", .fields = kind_fields}, {0}};
 static const struct admin_field new_task_fields[] = {
-	{"kind", ADMIN_TEXT, "What to do", 0, 1, 40},
+	{"kind", ADMIN_TEXT, "The kind of task", 0, 1, 40},
 	{"subject", ADMIN_TEXT,
-		"The one account, ADDRESS, or of its index ADDRESS/MAILBOX, or "
-		"ADDRESS/MAILBOX;UID=N; all without it",
+		"ADDRESS, or for index tasks also ADDRESS/MAILBOX or ADDRESS/MAILBOX;UID=N; "
+		"default: all accounts",
 		ADMIN_OPTIONAL, 1, 1400},
-	{"rate", ADMIN_NUMBER, "Rows in a second at the most; 0: the setting's", ADMIN_OPTIONAL, 0,
+	{"rate", ADMIN_NUMBER, "Maximum rows per second; 0 uses tasks.rate", ADMIN_OPTIONAL, 0,
 		UINT32_MAX},
 	{0},
 };
@@ -136,7 +137,7 @@ static struct error *parse_id(struct admin_request *request, struct uuid *ret_id
 {
 	if (uuid_parse(request->parts[2], ret_id))
 		return NULL;
-	return op_fail(&request->op, ERR_NOT_FOUND, "a task is named by its UUID");
+	return op_fail(&request->op, ERR_NOT_FOUND, "the task id must be a UUID");
 }
 
 static struct error *answer_task(struct admin_request *request, struct uuid id)
@@ -205,11 +206,11 @@ static struct error *cancel_task(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/task-kinds", ADMIN_READ, ADMIN_SERVER, 200, list_kinds, "What can be done as a task", NULL, NULL, kinds_fields},
-	{"GET", "v1/tasks", ADMIN_READ, ADMIN_SERVER, 200, list_tasks, "Tasks that wait, run, and have ended", NULL, NULL, tasks_fields, NULL, true},
-	{"POST", "v1/tasks", ADMIN_OPERATE, ADMIN_SERVER, 201, submit_task, "Has something done behind this request", NULL, new_task_fields, id_fields},
-	{"GET", "v1/tasks/{task}", ADMIN_READ, ADMIN_SERVER, 200, show_task, "One task", NULL, NULL, task_fields},
-	{"POST", "v1/tasks/{task}/cancel", ADMIN_OPERATE, ADMIN_SERVER, 204, cancel_task, "Stops it; what it has put right stays so"},
+	{"GET", "v1/task-kinds", ADMIN_READ, ADMIN_SERVER, 200, list_kinds, "Lists the kinds of task", NULL, NULL, kinds_fields},
+	{"GET", "v1/tasks", ADMIN_READ, ADMIN_SERVER, 200, list_tasks, "Lists queued, running and finished tasks", NULL, NULL, tasks_fields, NULL, true},
+	{"POST", "v1/tasks", ADMIN_OPERATE, ADMIN_SERVER, 201, submit_task, "Submits a background task", NULL, new_task_fields, id_fields},
+	{"GET", "v1/tasks/{task}", ADMIN_READ, ADMIN_SERVER, 200, show_task, "Shows a task", NULL, NULL, task_fields},
+	{"POST", "v1/tasks/{task}/cancel", ADMIN_OPERATE, ADMIN_SERVER, 204, cancel_task, "Cancels a task; finished work is kept"},
 };
 /* clang-format on */
 const struct admin_routes admin_task_routes = ADMIN_ROUTES(routes);

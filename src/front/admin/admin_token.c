@@ -285,7 +285,8 @@ struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct slice secret = make_secret(&op->arena);
 	TRY(read_all(op, tokens, &infos, &count));
 	if (count >= TOKENS_MOST)
-		return op_fail(op, ERR_LIMIT, "there are %d tokens already", TOKENS_MOST);
+		return op_fail(op, ERR_LIMIT, "the limit of %d tokens is reached; revoke one first",
+			TOKENS_MOST);
 	sha256_of(secret, hash);
 	token->hash = slice_of(hash, SHA256_SIZE);
 	token->created_us = clock_realtime_us();
@@ -327,5 +328,5 @@ struct error *admin_token_revoke(struct op *op, struct admin_tokens *tokens, str
 		forget(tokens);
 		return NULL;
 	}
-	return op_fail(op, ERR_NOT_FOUND, "there is no such token");
+	return op_fail(op, ERR_NOT_FOUND, "token not found");
 }

@@ -9,28 +9,30 @@
 static const char *const roles[] = {"read", "operate", "admin", NULL};
 
 static const struct admin_field token_fields[] = {
-	{"id", ADMIN_UUID, "The token's id, which lets nobody in"},
-	{"name", ADMIN_TEXT, "Whose it is, or what for"},
-	{"role", ADMIN_TEXT, "What it may do", .choices = roles},
-	{"domain", ADMIN_TEXT, "The one domain it is for; null: all", ADMIN_NULLABLE},
-	{"created_us", ADMIN_TIME, "When it was made"},
-	{"expires_us", ADMIN_TIME, "When it ends; null: never", ADMIN_NULLABLE},
-	{"used_us", ADMIN_TIME, "When it was last used, to an hour; null: never", ADMIN_NULLABLE},
+	{"id", ADMIN_UUID, "The token's id, which is not a secret"},
+	{"name", ADMIN_TEXT, "The token's owner or purpose"},
+	{"role", ADMIN_TEXT, "The token's role", .choices = roles},
+	{"domain", ADMIN_TEXT, "The domain it is restricted to; null for all domains",
+		ADMIN_NULLABLE},
+	{"created_us", ADMIN_TIME, "Creation time"},
+	{"expires_us", ADMIN_TIME, "Expiry time; null if it never expires", ADMIN_NULLABLE},
+	{"used_us", ADMIN_TIME, "Last use, accurate to an hour; null if never used",
+		ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field tokens_fields[] = {
-	{"tokens", ADMIN_LIST, "By id", .fields = token_fields}, {0}};
+	{"tokens", ADMIN_LIST, "Sorted by id", .fields = token_fields}, {0}};
 static const struct admin_field new_token_fields[] = {
-	{"name", ADMIN_TEXT, "Whose it is, or what for", 0, 1, 100},
-	{"role", ADMIN_TEXT, "What it may do", .choices = roles},
-	{"domain", ADMIN_TEXT, "The one domain it is for; all without it", ADMIN_OPTIONAL, 1, 255},
-	{"days", ADMIN_NUMBER, "Days until it ends; it does not without them", ADMIN_OPTIONAL, 1,
-		36500},
+	{"name", ADMIN_TEXT, "The token's owner or purpose", 0, 1, 100},
+	{"role", ADMIN_TEXT, "The token's role", .choices = roles},
+	{"domain", ADMIN_TEXT, "Restricts the token to this domain", ADMIN_OPTIONAL, 1, 255},
+	{"days", ADMIN_NUMBER, "Days until it expires; default: never", ADMIN_OPTIONAL, 1, 36500},
 	{0},
 };
 static const struct admin_field made_token_fields[] = {
 	{"id", ADMIN_UUID, "The token's id"},
-	{"token", ADMIN_TEXT, "What to send as \"Authorization: Bearer\"; it is not shown again"},
+	{"token", ADMIN_TEXT,
+		"The secret to send as \"Authorization: Bearer\"; it is shown only once"},
 	{0},
 };
 
@@ -100,14 +102,14 @@ static struct error *delete_token(struct admin_request *request)
 {
 	struct uuid id;
 	if (!uuid_parse(request->parts[2], &id))
-		return op_fail(&request->op, ERR_NOT_FOUND, "a token is named by its UUID");
+		return op_fail(&request->op, ERR_NOT_FOUND, "the token id must be a UUID");
 	return admin_token_revoke(&request->op, request->tokens, id);
 }
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/tokens", ADMIN_ADMIN, ADMIN_SERVER, 200, list_tokens, "Tokens that let in over HTTP", NULL, NULL, tokens_fields, NULL, true},
-	{"POST", "v1/tokens", ADMIN_ADMIN, ADMIN_SERVER, 201, post_token, "Makes a token, and shows it this once", NULL, new_token_fields, made_token_fields},
+	{"GET", "v1/tokens", ADMIN_ADMIN, ADMIN_SERVER, 200, list_tokens, "Lists API tokens", NULL, NULL, tokens_fields, NULL, true},
+	{"POST", "v1/tokens", ADMIN_ADMIN, ADMIN_SERVER, 201, post_token, "Creates a token and returns its secret once", NULL, new_token_fields, made_token_fields},
 	{"DELETE", "v1/tokens/{token}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_token, "Revokes a token"},
 };
 /* clang-format on */

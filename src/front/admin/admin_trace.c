@@ -82,7 +82,7 @@ static const char *with_levels(struct arena *arena, const char *detail, const st
 	if (sent->failed)
 		detail = arena_printf(arena, "%s after a failure at %s", detail, sent->failed);
 	if (sent->serial)
-		detail = arena_printf(arena, "%s, decided at %s", detail, sent->serial);
+		detail = arena_printf(arena, "%s, serial %s", detail, sent->serial);
 	return detail;
 }
 
@@ -92,7 +92,7 @@ static void tell_notes(struct trace *trace, const struct step_note *notes, size_
 	for (size_t i = 0; i < count; i++) {
 		const char *detail = address_text(trace, notes[i].account);
 		if (notes[i].attempt)
-			detail = arena_printf(arena, "%s, try %u", detail, notes[i].attempt);
+			detail = arena_printf(arena, "%s, attempt %u", detail, notes[i].attempt);
 		if (notes[i].modseq)
 			detail = arena_printf(arena, "%s, MODSEQ %llu", detail,
 				(unsigned long long)notes[i].modseq);
@@ -118,12 +118,13 @@ static size_t find_told(struct trace *trace, struct uuid operation, struct step_
 				  : NULL;
 	if (err)
 		tell(trace, 0, "tries", "not known",
-			arena_printf(&op->arena, "what other nodes told cannot be read: %s",
+			arena_printf(&op->arena, "cannot read other nodes' trace events: %s",
 				error_chain(&op->arena, err)));
 	if (left_out)
 		tell(trace, 0, "tries", "perhaps not all",
 			arena_printf(&op->arena,
-				"%llu steps of that minute were more than nodes tell each other",
+				"%llu trace events of that minute exceeded the limit and were not "
+				"shared between nodes",
 				(unsigned long long)left_out));
 	return err ? 0 : count;
 }
@@ -229,7 +230,7 @@ static struct error *tell_index(struct trace *trace, const struct place *place)
 	bool is_whole = !status.is_waiting && status.indexed == status.messages;
 	bool is_in = is_whole || status.cursor >= place->message->modseq;
 	tell(trace, 0, "index", is_in ? "indexed" : "waits",
-		arena_printf(&op->arena, "of this node: up to MODSEQ %llu of %llu",
+		arena_printf(&op->arena, "on this node: up to MODSEQ %llu of %llu",
 			(unsigned long long)status.cursor, (unsigned long long)status.modseq));
 	return NULL;
 }
@@ -243,7 +244,7 @@ static void tell_uncertain(struct trace *trace, const struct place *place)
 	for (size_t i = 0; i < count; i++)
 		if (uuid_equal(entries[i].account.uuid, place->account.uuid))
 			tell(trace, entries[i].recorded_us, "ledger", "not known yet",
-				arena_printf(&op->arena, "a change of the account: operation %s",
+				arena_printf(&op->arena, "account change: operation %s",
 					uuid_text(&op->arena, entries[i].operation.uuid)));
 }
 
@@ -510,7 +511,7 @@ static struct error *tell_deleted(struct trace *trace, const struct named_messag
 	const char *address = address_text(trace, named->account.uuid);
 	tell(trace, message.deleted_us, "mailbox", "deleted",
 		arena_printf(&op->arena,
-			"%s, from " SLICE_FMT "; holdfastctl vault restore %s %s brings it back",
+			"%s, from " SLICE_FMT "; restore it with holdfastctl vault restore %s %s",
 			address, SLICE_ARG(message.path), address,
 			uuid_text(&op->arena, named->id.uuid)));
 	trace->is_deleted = true;
@@ -526,7 +527,7 @@ static struct error *look_at_named(struct trace *trace, const struct named_messa
 	size_t count;
 	if (!trace->has_tries && !uuid_is_nil(named->operation)) {
 		tell(trace, uuid_made_at_us(named->operation), "accepted", "begun",
-			arena_printf(&op->arena, "operation %s, whose id says when",
+			arena_printf(&op->arena, "operation %s; the time is taken from its id",
 				uuid_text(&op->arena, named->operation)));
 		tell_tries_of(trace, named->operation);
 	}
@@ -589,9 +590,9 @@ static struct error *no_account(struct trace *trace)
 {
 	return op_fail(&trace->request->op, ERR_NOT_FOUND,
 		trace->is_operation
-			? "this node does not remember such a mail: say whose it is, by its address"
-			: "no mail with this Message-ID is noted: if it came before they were "
-			  "noted, say whose it is, by its address");
+			? "this node has no trace of the message; give the recipient's address"
+			: "this Message-ID is not recorded; if the message predates Message-ID "
+			  "recording, give the recipient's address");
 }
 
 static struct error *look(struct trace *trace, const struct step_note *notes, size_t count)
@@ -614,8 +615,7 @@ static struct error *look(struct trace *trace, const struct step_note *notes, si
 		return no_account(trace);
 	if (!trace->is_operation && !trace->goes_on)
 		tell(trace, 0, "search", "slow",
-			"nothing says where it is, as of mail from before Message-IDs were noted: "
-			"all mail of the account is looked through");
+			"its location is not recorded, so all mail in the account is searched");
 	qsort(accounts.ids, accounts.count, sizeof(*accounts.ids), compare_accounts);
 	for (size_t i = 0; i < accounts.count && !trace->is_cut; i++)
 		if (!trace->goes_on ||
@@ -630,18 +630,16 @@ static void tell_end(struct trace *trace)
 	struct arena *arena = &trace->request->op.arena;
 	if (!trace->has_tries)
 		tell(trace, 0, "tries", "not known",
-			"this node does not remember it, nor has another told of it: it was long "
-			"ago, or before a restart");
+			"no node has a trace of it; it is too old or predates a restart");
 	if (trace->is_cut || !trace->has_room)
 		tell(trace, 0, "search", "cut short",
 			arena_printf(arena,
-				"the headers of %llu messages were read, and there may be more "
-				"places",
+				"the headers of %llu messages were read; there may be more copies",
 				(unsigned long long)trace->looked_at));
 	else if (!trace->found && !trace->is_deleted)
 		tell(trace, 0, "mailbox", "not there",
-			"it is in no mailbox of the account: deleted, moved to another account, or "
-			"never put there (holdfastctl vault list shows what was deleted)");
+			"it is in no mailbox of the account: it was deleted, moved to another "
+			"account or never stored (see holdfastctl vault list)");
 }
 
 /* What stands in an envelope as it is: printable, and nothing that is quoted there. */
@@ -675,7 +673,8 @@ static struct error *go_on(struct trace *trace)
 		take_part(&rest, &trace->after.mailbox.uuid) && slice_split(&rest, '.', &uid) &&
 		slice_parse_u32(uid, &trace->after.uid) && slice_parse_u64(rest, &trace->looked_at))
 		return NULL;
-	return op_fail(&trace->request->op, ERR_INVALID, "`after` is not what an answer gave");
+	return op_fail(&trace->request->op, ERR_INVALID,
+		"`after` must be the `next` of the previous response");
 }
 
 /* Once the mail has been found nobody waits for places it might be in besides. */
@@ -694,7 +693,7 @@ static void tell_beginning(struct trace *trace, const struct step_note *notes, s
 {
 	if (trace->is_operation)
 		tell(trace, uuid_made_at_us(trace->operation), "accepted", "begun",
-			"the id itself says when");
+			"the time is taken from the id");
 	tell_notes(trace, notes, count);
 }
 
@@ -729,33 +728,34 @@ static struct error *get_trace(struct admin_request *request)
 
 static const struct admin_field query_fields[] = {
 	{"address", ADMIN_TEXT,
-		"Whose mail it is; needed for the id of an answer that no node remembers, and for "
-		"mail from before Message-IDs were noted",
+		"The recipient; required if no node has a trace of the id, or the message predates "
+		"Message-ID recording",
 		ADMIN_OPTIONAL, 1, 320},
-	{"after", ADMIN_TEXT, "Goes on where an answer ended: its `next`", ADMIN_OPTIONAL, 1, 128},
-	{"within_ms", ADMIN_NUMBER, "Looks for so long (800)", ADMIN_OPTIONAL, 1, TRACE_MS}, {0}};
+	{"after", ADMIN_TEXT, "The `next` of the previous response", ADMIN_OPTIONAL, 1, 128},
+	{"within_ms", ADMIN_NUMBER, "Time limit in milliseconds; default 800", ADMIN_OPTIONAL, 1,
+		TRACE_MS},
+	{0}};
 static const struct admin_field step_fields[] = {
-	{"at_us", ADMIN_TIME, "When; null: how it is now, or not known", ADMIN_NULLABLE},
-	{"step", ADMIN_TEXT, "What was done"},
-	{"outcome", ADMIN_TEXT, "What came of it"},
-	{"detail", ADMIN_TEXT, "Where, which try, which numbers"},
+	{"at_us", ADMIN_TIME, "The time; null for the current state or if unknown", ADMIN_NULLABLE},
+	{"step", ADMIN_TEXT, "The step"},
+	{"outcome", ADMIN_TEXT, "The step's outcome"},
+	{"detail", ADMIN_TEXT, "Details such as the node and the attempt"},
 	{0},
 };
 static const struct admin_field trace_fields[] = {
-	{"id", ADMIN_TEXT, "What was asked for"},
-	{"places", ADMIN_NUMBER, "Places in mailboxes that were found"},
-	{"read", ADMIN_NUMBER, "Messages whose header was read to find them"},
-	{"complete", ADMIN_BOOL,
-		"Everything was looked at; else time was over, or there were too many"},
-	{"steps", ADMIN_LIST, "In the order that is known", .fields = step_fields},
-	{"next", ADMIN_TEXT, "Where to go on looking; null: it was found, or there is no more",
+	{"id", ADMIN_TEXT, "The requested id"},
+	{"places", ADMIN_NUMBER, "Message locations found"},
+	{"read", ADMIN_NUMBER, "Messages whose header was read during the search"},
+	{"complete", ADMIN_BOOL, "False if a time or result limit ended the search early"},
+	{"steps", ADMIN_LIST, "In chronological order, where known", .fields = step_fields},
+	{"next", ADMIN_TEXT, "Cursor to continue the search; null if it is finished",
 		ADMIN_NULLABLE},
 	{0},
 };
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/trace/{id}", ADMIN_READ, ADMIN_SERVER, 200, get_trace, "What became of one mail, step by step", query_fields, NULL, trace_fields},
+	{"GET", "v1/trace/{id}", ADMIN_READ, ADMIN_SERVER, 200, get_trace, "Traces one message step by step", query_fields, NULL, trace_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_trace_routes = ADMIN_ROUTES(routes);

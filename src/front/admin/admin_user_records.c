@@ -15,25 +15,25 @@
 static const struct admin_field record_fields[] = {
 	{"address", ADMIN_TEXT, "The address", 0, 1, 320},
 	{"password_hash", ADMIN_TEXT,
-		"The hash of the password, as crypt(3) or Dovecot write it; {PLAIN} and the "
-		"password itself",
+		"The password hash in crypt(3) or Dovecot format, or {PLAIN} followed by the "
+		"password",
 		0, 1, 1000},
-	{"quota", ADMIN_OBJECT, "The account's own limits", ADMIN_OPTIONAL,
+	{"quota", ADMIN_OBJECT, "The account's own quota", ADMIN_OPTIONAL,
 		.fields = admin_quota_fields},
-	{"enabled", ADMIN_BOOL, "May sign in; yes if not given", ADMIN_OPTIONAL},
+	{"enabled", ADMIN_BOOL, "Whether the user may log in; default true", ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field records_fields[] = {
-	{"users", ADMIN_LIST, "By address where they are listed", .fields = record_fields}, {0}};
+	{"users", ADMIN_LIST, "Sorted by address in responses", .fields = record_fields}, {0}};
 static const struct admin_field failed_fields[] = {
-	{"index", ADMIN_NUMBER, "Where in the list it stands, from 0"},
-	{"error", ADMIN_TEXT, "What is wrong with it"},
+	{"index", ADMIN_NUMBER, "Index in the request's list, from 0"},
+	{"error", ADMIN_TEXT, "The error"},
 	{0},
 };
 static const struct admin_field taken_fields[] = {
-	{"added", ADMIN_NUMBER, "Users that were made"},
-	{"there_already", ADMIN_NUMBER, "Users that were there, and are as they were"},
-	{"failed", ADMIN_LIST, "Those that cannot be made", .fields = failed_fields},
+	{"added", ADMIN_NUMBER, "Users created"},
+	{"there_already", ADMIN_NUMBER, "Users that already existed and were not changed"},
+	{"failed", ADMIN_LIST, "Users that could not be created", .fields = failed_fields},
 	{0},
 };
 
@@ -215,12 +215,12 @@ static struct error *list_records(struct admin_request *request)
 }
 
 static const struct admin_field list_query[] = {
-	{"domain", ADMIN_TEXT, "Of this domain alone", ADMIN_OPTIONAL, 1, 255}, {0}};
+	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255}, {0}};
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/user-records", ADMIN_ADMIN, ADMIN_SERVER, 200, list_records, "Users with the hashes of their passwords, to be moved elsewhere", list_query, NULL, records_fields, NULL, true},
-	{"POST", "v1/user-records", ADMIN_ADMIN, ADMIN_SERVER, 200, post_records, "Adds many users with the password hashes that another server has of them", NULL, records_fields, taken_fields},
+	{"GET", "v1/user-records", ADMIN_ADMIN, ADMIN_SERVER, 200, list_records, "Exports users with their password hashes", list_query, NULL, records_fields, NULL, true},
+	{"POST", "v1/user-records", ADMIN_ADMIN, ADMIN_SERVER, 200, post_records, "Imports users with password hashes from another server", NULL, records_fields, taken_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_user_record_routes = ADMIN_ROUTES(routes);

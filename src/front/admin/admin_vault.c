@@ -10,42 +10,44 @@
 #define TERMS_MOST 32
 
 static const struct admin_field list_query[] = {
-	{"since_us", ADMIN_TIME, "Deleted then or later", ADMIN_OPTIONAL},
-	{"until_us", ADMIN_TIME, "Deleted before", ADMIN_OPTIONAL},
+	{"since_us", ADMIN_TIME, "Deleted at or after this time", ADMIN_OPTIONAL},
+	{"until_us", ADMIN_TIME, "Deleted before this time", ADMIN_OPTIONAL},
 	{"mailbox", ADMIN_TEXT, "From this mailbox", ADMIN_OPTIONAL, 1, 1000},
 	{"terms", ADMIN_TEXT,
-		"Texts that are all in it, one a line: subject:words, from:, to:, date:, text:",
+		"Search terms that must all match, one per line: subject:, from:, to:, date: or "
+		"text: followed by words",
 		ADMIN_OPTIONAL, 1},
-	{"limit", ADMIN_NUMBER, "Messages at the most; all if not given", ADMIN_OPTIONAL, 1},
+	{"limit", ADMIN_NUMBER, "Maximum number of messages; default: all", ADMIN_OPTIONAL, 1},
 	{0},
 };
 static const struct admin_field message_fields[] = {
 	{"id", ADMIN_UUID, "The message"},
 	{"deleted_us", ADMIN_TIME, "When it was deleted"},
-	{"mailbox", ADMIN_TEXT, "Where it was"},
+	{"mailbox", ADMIN_TEXT, "The mailbox it was deleted from"},
 	{"subject", ADMIN_TEXT, "Subject"},
 	{"from", ADMIN_TEXT, "From"},
 	{"to", ADMIN_TEXT, "To"},
-	{"date", ADMIN_TEXT, "Date, as it was written"},
-	{"received_us", ADMIN_TIME, "When it came"},
-	{"bytes", ADMIN_NUMBER, "Its size"},
+	{"date", ADMIN_TEXT, "The Date header as written"},
+	{"received_us", ADMIN_TIME, "The internal date"},
+	{"bytes", ADMIN_NUMBER, "Size in bytes"},
 	{"unreadable", ADMIN_BOOL, "Its content is damaged or missing, so it cannot be restored"},
 	{0},
 };
 static const struct admin_field messages_fields[] = {
-	{"messages", ADMIN_LIST, "The last deleted first", .fields = message_fields},
-	{"has_more", ADMIN_BOOL, "There are others beyond the limit"},
+	{"messages", ADMIN_LIST, "Most recently deleted first", .fields = message_fields},
+	{"has_more", ADMIN_BOOL, "Whether the limit cut off further results"},
 	{0},
 };
 static const struct admin_field target_fields[] = {
-	{"mailbox", ADMIN_TEXT, "Where to; it is made", 0, 1, 1000},
-	{"to", ADMIN_TEXT, "To whom; the account's own user if not given", ADMIN_OPTIONAL, 1, 320},
+	{"mailbox", ADMIN_TEXT, "The destination mailbox, created if necessary", 0, 1, 1000},
+	{"to", ADMIN_TEXT, "The destination user; default: the account's own user", ADMIN_OPTIONAL,
+		1, 320},
 	{0},
 };
 static const struct admin_field restored_fields[] = {
 	{"id", ADMIN_UUID, "The message"},
-	{"mailbox", ADMIN_TEXT, "Where it is"},
-	{"uidvalidity", ADMIN_NUMBER, "UIDVALIDITY of that"},
+	{"mailbox", ADMIN_TEXT, "The location"},
+	{"uidvalidity", ADMIN_NUMBER, "That mailbox's UIDVALIDITY"},
 	{"uid", ADMIN_NUMBER, "Its UID"},
 	{0},
 };
@@ -65,7 +67,7 @@ static struct error *find_message(struct admin_request *request, struct account_
 	struct message_id *ret_message)
 {
 	if (!uuid_parse(MESSAGE(request), &ret_message->uuid))
-		return op_fail(&request->op, ERR_NOT_FOUND, SLICE_FMT " is no id of a message",
+		return op_fail(&request->op, ERR_NOT_FOUND, SLICE_FMT " is not a valid message id",
 			SLICE_ARG(MESSAGE(request)));
 	return find_account(request, ret_account);
 }
@@ -185,10 +187,10 @@ static struct error *purge(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/users/{account}/vault", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_vault, "Deleted mail that can still be had", list_query, NULL, messages_fields},
-	{"GET", "v1/users/{account}/vault/{message}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "The bytes of a deleted message", NULL, NULL, NULL, "message/rfc822"},
-	{"POST", "v1/users/{account}/vault/{message}/restore", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, restore, "Puts it back", NULL, target_fields, restored_fields},
-	{"DELETE", "v1/users/{account}/vault/{message}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, purge, "It cannot be restored any more"},
+	{"GET", "v1/users/{account}/vault", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_vault, "Lists deleted mail that can be restored", list_query, NULL, messages_fields},
+	{"GET", "v1/users/{account}/vault/{message}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, get_content, "Returns a deleted message's content", NULL, NULL, NULL, "message/rfc822"},
+	{"POST", "v1/users/{account}/vault/{message}/restore", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, restore, "Restores a deleted message", NULL, target_fields, restored_fields},
+	{"DELETE", "v1/users/{account}/vault/{message}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, purge, "Purges a deleted message permanently"},
 };
 /* clang-format on */
 const struct admin_routes admin_vault_routes = ADMIN_ROUTES(routes);

@@ -13,7 +13,7 @@
 #include "query/sort_keys.h"
 #include "session/watch.h"
 
-METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands run");
+METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands executed");
 METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered with NO or BAD");
 
 /* The longest line a setting may allow, and room to see that it is too long. */
@@ -31,7 +31,7 @@ const struct setting imap_settings[] = {
 		.min = KIB(8),
 		.max = LINE_BYTES_MAX,
 		.reloadable = true,
-		.help = "Longest IMAP command, without the message of an APPEND.",
+		.help = "Maximum length of an IMAP command, excluding the message of an APPEND.",
 	},
 	{
 		.name = "imap.max_message",
@@ -41,7 +41,7 @@ const struct setting imap_settings[] = {
 		.min = KIB(64),
 		.max = MIB(1024),
 		.reloadable = true,
-		.help = "Largest message that APPEND takes (APPENDLIMIT).",
+		.help = "Maximum message size for APPEND (APPENDLIMIT).",
 	},
 	{
 		.name = "imap.max_append",
@@ -51,7 +51,7 @@ const struct setting imap_settings[] = {
 		.min = KIB(64),
 		.max = MIB(4096),
 		.reloadable = true,
-		.help = "Most that one APPEND takes in all, of several messages or parts of one.",
+		.help = "Maximum total size of one APPEND with several messages or parts.",
 	},
 	{
 		.name = "imap.message_limit",
@@ -59,8 +59,8 @@ const struct setting imap_settings[] = {
 		.target = &imap_message_limit,
 		.default_value = "0",
 		.max = UINT32_MAX,
-		.help = "Messages that one IMAP command works on, which clients are told "
-			"(MESSAGELIMIT, RFC 9738); 0: no limit.",
+		.help = "Maximum messages per IMAP command, advertised as MESSAGELIMIT (RFC 9738). "
+			"0 means unlimited.",
 	},
 	{
 		.name = "imap.progress_interval",
@@ -70,8 +70,8 @@ const struct setting imap_settings[] = {
 		.min = 1,
 		.max = 3600 * 1000,
 		.reloadable = true,
-		.help = "How often a SEARCH, SORT, THREAD, COPY or MOVE that takes long says so "
-			"(INPROGRESS).",
+		.help = "Interval between INPROGRESS responses during a long SEARCH, SORT, THREAD, "
+			"COPY or MOVE.",
 	},
 	{
 		.name = "imap.sort_cache",
@@ -80,7 +80,7 @@ const struct setting imap_settings[] = {
 		.default_value = "32 MiB",
 		.min = 0,
 		.max = MIB(1048576),
-		.help = "Memory for what messages have been sorted and threaded by.",
+		.help = "Size of the cache for sort and thread keys.",
 	},
 	{
 		.name = "imap.metadata_value",
@@ -90,7 +90,7 @@ const struct setting imap_settings[] = {
 		.min = KIB(1),
 		.max = KIB(64),
 		.reloadable = true,
-		.help = "Largest value of an entry of METADATA.",
+		.help = "Maximum size of one METADATA value.",
 	},
 	{
 		.name = "imap.metadata_entries",
@@ -100,7 +100,7 @@ const struct setting imap_settings[] = {
 		.min = 10,
 		.max = 1000,
 		.reloadable = true,
-		.help = "Most entries of METADATA that a mailbox has, or an account beside its "
+		.help = "Maximum METADATA entries per mailbox, and per account outside its "
 			"mailboxes.",
 	},
 	{
@@ -111,59 +111,61 @@ const struct setting imap_settings[] = {
 		.min = KIB(16),
 		.max = MIB(4),
 		.reloadable = true,
-		.help = "All METADATA of an account. It is in memory while the account is in use.",
+		.help = "Maximum total METADATA per account. It is held in memory while the "
+			"account is in use.",
 	},
 	{
 		.name = "imap.admin_contact",
 		.type = SETTING_TEXT,
 		.target = &imap_server_admin,
 		.default_value = "",
-		.help = "How users reach the administrator, as a URI: METADATA's /shared/admin.",
+		.help = "URI for contacting the administrator, returned as the METADATA entry "
+			"/shared/admin.",
 	},
 	{
 		.name = "imap.comment",
 		.type = SETTING_TEXT,
 		.target = &imap_server_comment,
 		.default_value = "",
-		.help = "What the server says of itself: METADATA's /shared/comment.",
+		.help = "Text returned as the METADATA entry /shared/comment.",
 	},
 	{
 		.name = "imap.other_users",
 		.type = SETTING_TEXT,
 		.target = &imap_other_users,
 		.default_value = "Other Users",
-		.help = "Under which name users find what others share with them; empty: nobody "
-			"shares anything (ACL).",
+		.help = "Namespace for mailboxes shared by other users. Empty disables sharing "
+			"(ACL).",
 	},
 	{
 		.name = "imap.shared_account",
 		.type = SETTING_TEXT,
 		.target = &sharing_config.shared_account,
 		.default_value = "",
-		.help = "The address of an account whose mailboxes have a namespace of their own, "
-			"and may be shared with anyone.",
+		.help = "Address of an account whose mailboxes form the shared namespace and may "
+			"be shared with anyone.",
 	},
 	{
 		.name = "imap.shared_name",
 		.type = SETTING_TEXT,
 		.target = &imap_shared_name,
 		.default_value = "Shared",
-		.help = "Under which name users find the mailboxes of imap.shared_account.",
+		.help = "Namespace for the mailboxes of imap.shared_account.",
 	},
 	{
 		.name = "imap.acl_anyone",
 		.type = SETTING_BOOL,
 		.target = &sharing_config.allows_anyone,
 		.default_value = "no",
-		.help = "May every user share mailboxes with everybody (\"anyone\")?",
+		.help = "Allow every user to share mailboxes with \"anyone\".",
 	},
 	{
 		.name = "imap.unauthenticate",
 		.type = SETTING_BOOL,
 		.target = &imap_unauthenticate_is_offered,
 		.default_value = "yes",
-		.help = "May a connection be used by one user after another (UNAUTHENTICATE)? Not "
-			"behind a proxy that limits who signs in.",
+		.help = "Allow UNAUTHENTICATE, so that one connection can serve several users in "
+			"turn. Do not enable it behind a proxy that restricts who may log in.",
 	},
 	{
 		.name = "imap.idle_timeout",
@@ -172,8 +174,7 @@ const struct setting imap_settings[] = {
 		.default_value = "31 min",
 		.min = 60 * 1000,
 		.max = UINT64_C(24) * 3600 * 1000,
-		.help = "Silence after which a signed-in IMAP client is dropped; RFC 9051 asks for "
-			"30 minutes or more.",
+		.help = "Idle timeout after login. RFC 9051 requires at least 30 minutes.",
 	},
 	{
 		.name = "imap.unknown_idle_timeout",
@@ -182,7 +183,7 @@ const struct setting imap_settings[] = {
 		.default_value = "1 min",
 		.min = 1000,
 		.max = UINT64_C(3600) * 1000,
-		.help = "Silence after which an IMAP client that has not signed in is dropped.",
+		.help = "Idle timeout before login.",
 	},
 };
 const size_t imap_setting_count = ARRAY_SIZE(imap_settings);
@@ -222,21 +223,21 @@ static const char *refusal(
 	const struct imap_session *imap, const struct imap_command *row, unsigned flags)
 {
 	if (!row)
-		return "There is no such command";
+		return "Unknown command";
 	if (flags & COMMAND_TOO_BIG)
 		return "The command is too long";
 	if (row->states & imap->state)
 		return NULL;
 	switch (imap->state) {
 	case IMAP_NOT_AUTHED:
-		return "Sign in first";
+		return "Log in first";
 	case IMAP_AUTHED:
-		return row->states == IMAP_NOT_AUTHED ? "Already signed in"
+		return row->states == IMAP_NOT_AUTHED ? "Already logged in"
 						      : "Select a mailbox first";
 	case IMAP_SELECTED:
 	default:
-		return row->states == IMAP_NOT_AUTHED ? "Already signed in"
-						      : "Not while a mailbox is selected";
+		return row->states == IMAP_NOT_AUTHED ? "Already logged in"
+						      : "Not allowed while a mailbox is selected";
 	}
 }
 
@@ -259,7 +260,7 @@ static struct error *finish(
 	/* RFC 7162 3.2: the answer may have told of what came later. */
 	if (imap->state == IMAP_SELECTED && imap->has_condstore &&
 		(imap->view->is_behind || imap->view->flags_told_to))
-		imap_write_highest_modseq(imap, "Not all is told yet");
+		imap_write_highest_modseq(imap, "Some changes are not yet reported");
 	return NULL;
 }
 
@@ -344,7 +345,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	struct imap_args *args = ARENA_NEW(&op->arena, struct imap_args);
 	struct slice name;
 	if (!imap_args_begin(command->line, args, &name)) {
-		imap_write_bad(imap, args->tag, "A command is a tag, a space and a name");
+		imap_write_bad(imap, args->tag, "Expected a tag, a space and a command name");
 		return STEP_DONE;
 	}
 	args->bodies = command->bodies;
@@ -353,7 +354,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	args->has_fuzzy = search_has_words(imap->search);
 	const char *reason = refusal(imap, row, command->flags);
 	if (!reason && needs_uids(imap, row, args))
-		reason = "[UIDREQUIRED] UIDs alone are known here";
+		reason = "[UIDREQUIRED] Use UIDs instead of sequence numbers";
 	if (reason) {
 		refuse(imap, args, command->flags, reason);
 		return STEP_DONE;
@@ -417,9 +418,9 @@ const struct protocol imap_protocol = {
 	.woken_lane = LANE_STORE,
 	.closed = closed,
 	.say_busy = SLICE_INIT("* BYE [UNAVAILABLE] Too many connections\r\n"),
-	.say_idle = SLICE_INIT("* BYE Silent for too long\r\n"),
+	.say_idle = SLICE_INIT("* BYE Idle timeout\r\n"),
 	.say_shutdown = SLICE_INIT("* BYE [UNAVAILABLE] The server is stopping\r\n"),
-	.say_disconnected = SLICE_INIT("* BYE The administrator has ended this session\r\n"),
+	.say_disconnected = SLICE_INIT("* BYE Disconnected by the administrator\r\n"),
 	.say_too_big = SLICE_INIT("* BYE The line is too long\r\n"),
 	.idle_timeout_ms = &idle_timeout_ms,
 	.unknown_idle_timeout_ms = &unknown_idle_timeout_ms,

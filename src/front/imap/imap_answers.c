@@ -15,17 +15,16 @@ static const struct answer {
 	[ERR_NOT_FOUND] = {"NONEXISTENT", NULL, LOG_LEVEL_DEBUG},
 	[ERR_EXISTS] = {"ALREADYEXISTS", NULL, LOG_LEVEL_DEBUG},
 	[ERR_LIMIT] = {"LIMIT", NULL, LOG_LEVEL_DEBUG},
-	[ERR_CONFLICT] = {"INUSE", "The mailbox is being changed by others, try again",
+	[ERR_CONFLICT] = {"INUSE", "The mailbox is being changed concurrently, try again",
 		LOG_LEVEL_WARNING},
-	[ERR_UNAVAILABLE] = {"UNAVAILABLE", "The store is not available, try again later",
+	[ERR_UNAVAILABLE] = {"UNAVAILABLE", "The store is unavailable, try again later",
 		LOG_LEVEL_WARNING},
-	[ERR_TIMEOUT] = {"UNAVAILABLE", "The store did not answer in time, try again later",
-		LOG_LEVEL_WARNING},
-	[ERR_UNCERTAIN] = {"UNAVAILABLE", "It is not known yet whether this was done",
+	[ERR_TIMEOUT] = {"UNAVAILABLE", "The store timed out, try again later", LOG_LEVEL_WARNING},
+	[ERR_UNCERTAIN] = {"UNAVAILABLE", "The outcome of the command is not yet known",
 		LOG_LEVEL_ERROR},
 	[ERR_CORRUPT] = {"CORRUPTION", "Stored data is damaged", LOG_LEVEL_ERROR},
 	[ERR_CANCELLED] = {"UNAVAILABLE", "The server is stopping", LOG_LEVEL_DEBUG},
-	[ERR_INTERNAL] = {"SERVERBUG", "The server made a mistake", LOG_LEVEL_ERROR},
+	[ERR_INTERNAL] = {"SERVERBUG", "Internal server error", LOG_LEVEL_ERROR},
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "every kind has its answer");
 

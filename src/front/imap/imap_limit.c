@@ -65,6 +65,6 @@ void imap_limit_tell(
 	if (is_ok && !args->ok_code.len)
 		args->ok_code = code;
 	else
-		buf_printf(session->out, "* NO [" SLICE_FMT "] Not all messages were looked at\r\n",
+		buf_printf(session->out, "* NO [" SLICE_FMT "] Not all messages were processed\r\n",
 			SLICE_ARG(code));
 }

@@ -65,7 +65,7 @@ static void write_tag(struct imap_session *session, const char *before, struct s
 static void write_noupdate(struct imap_session *session, struct slice tag)
 {
 	write_tag(session, "* NO [NOUPDATE ", tag);
-	buf_append(session->out, SLICE("] The search is not kept up to date\r\n"));
+	buf_append(session->out, SLICE("] The search results will not be updated\r\n"));
 }
 
 /* Numbers stand still in no update: such keys are not followed. */
@@ -268,13 +268,13 @@ IMAP_HANDLER(imap_cancelupdate)
 	size_t count = 0;
 	do {
 		if (count == LIVE_SEARCHES_MAX)
-			return imap_bad(op, args, "There are not so many searches");
+			return imap_bad(op, args, "Too many search tags");
 		TRY(imap_space(op, args));
 		TRY(imap_string(op, args, &tags[count++]));
 	} while (!imap_at_end(args));
 	for (size_t i = 0; i < count; i++)
 		if (!*find_live(session, tags[i]))
-			return imap_bad(op, args, "There is no such search");
+			return imap_bad(op, args, "Unknown search tag");
 	for (size_t i = 0; i < count; i++) {
 		struct live_search **link = find_live(session, tags[i]);
 		if (*link)

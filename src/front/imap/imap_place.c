@@ -149,7 +149,7 @@ struct error *imap_mailboxes_of(struct op *op, struct imap_session *session,
 
 static void leave_forbidden(struct imap_session *session)
 {
-	buf_append(session->out, SLICE("* BYE The selected mailbox may not be read any more\r\n"));
+	buf_append(session->out, SLICE("* BYE Access to the selected mailbox was revoked\r\n"));
 	imap_leave_mailbox(session);
 	session->next_step = STEP_CLOSE;
 }

@@ -24,9 +24,9 @@ static bool is_due(
 struct error *imap_progress_check(struct op *op, struct imap_session *session)
 {
 	if (session_is_gone(session->session))
-		return op_fail(op, ERR_CANCELLED, "The client is gone");
+		return op_fail(op, ERR_CANCELLED, "The client disconnected");
 	if (session_is_left(session->session))
-		return op_fail(op, ERR_CANCELLED, "Ended by LOGOUT");
+		return op_fail(op, ERR_CANCELLED, "Cancelled by LOGOUT");
 	return NULL;
 }
 
@@ -72,8 +72,8 @@ void imap_progress_tell(struct imap_session *session, const struct imap_args *ar
 	else
 		imap_print_string(session->out, args->tag);
 	if (goal)
-		buf_printf(session->out, " %llu %llu)] Still at it\r\n", (unsigned long long)done,
+		buf_printf(session->out, " %llu %llu)] In progress\r\n", (unsigned long long)done,
 			(unsigned long long)goal);
 	else
-		buf_append(session->out, SLICE(" NIL NIL)] Still at it\r\n"));
+		buf_append(session->out, SLICE(" NIL NIL)] In progress\r\n"));
 }

@@ -226,7 +226,7 @@ static void tell_all_but_expunges(struct op *op, struct imap_session *session,
 	tell(op, session, mixed, difference, told);
 	imap_view_move(view, mixed);
 	if (session->has_condstore)
-		imap_write_highest_modseq(session, "An expunge is not told yet");
+		imap_write_highest_modseq(session, "An expunge is not yet reported");
 }
 
 void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *takes,

@@ -60,7 +60,7 @@ static struct error *add_by_sequence(struct op *op, struct imap_args *args,
 		last = other;
 	}
 	if (first == 0 || last > count)
-		return imap_bad(op, args, "There is no message with this number");
+		return imap_bad(op, args, "Invalid message sequence number");
 	add_positions(uids, snapshot, first - 1, last - 1);
 	return NULL;
 }

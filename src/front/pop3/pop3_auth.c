@@ -10,7 +10,7 @@ static enum step signed_in(struct pop3 *pop3, struct command *command, struct ac
 	/* Once: a maildrop that could not be read may be asked for again. */
 	if (!session_is_signed_in(pop3->session) &&
 		!session_sign_in(pop3->session, account.uuid, name, mechanism)) {
-		pop3_reply(pop3, "-ERR [IN-USE] too many connections of this account");
+		pop3_reply(pop3, "-ERR [IN-USE] Too many connections for this account");
 		return STEP_CLOSE;
 	}
 	session_auth_succeeded(pop3->session);
@@ -36,7 +36,7 @@ static enum step open_maildrop(struct op *op, struct pop3 *pop3)
 static enum step wrong(struct pop3 *pop3, struct slice name)
 {
 	bool may_go_on = session_auth_failed(pop3->session, name);
-	pop3_reply(pop3, "-ERR [AUTH] wrong name or password");
+	pop3_reply(pop3, "-ERR [AUTH] Authentication failed");
 	return may_go_on ? STEP_DONE : STEP_CLOSE;
 }
 
@@ -47,17 +47,17 @@ enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, s
 	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
 	struct slice name = slice_trim(args);
 	if (!terms.is_private) {
-		pop3_reply(pop3, "-ERR [AUTH] STLS comes first");
+		pop3_reply(pop3, "-ERR [AUTH] Use STLS first");
 		return STEP_DONE;
 	}
 	if (!name.len || name.len >= sizeof(pop3->user) ||
 		slice_find_char(name, '\0') != name.len) {
-		pop3_reply(pop3, "-ERR a name is wanted here");
+		pop3_reply(pop3, "-ERR A user name is required");
 		return STEP_DONE;
 	}
 	memcpy(pop3->user, name.ptr, name.len);
 	pop3->user[name.len] = '\0';
-	pop3_reply(pop3, "+OK and the password?");
+	pop3_reply(pop3, "+OK Send PASS");
 	return STEP_DONE;
 }
 
@@ -66,7 +66,7 @@ enum step pop3_pass(struct op *op, struct pop3 *pop3, struct command *command, s
 	if (command->cursor)
 		return open_maildrop(op, pop3);
 	if (!pop3->user[0]) {
-		pop3_reply(pop3, "-ERR USER comes first");
+		pop3_reply(pop3, "-ERR Send USER first");
 		return STEP_DONE;
 	}
 	struct sasl_terms terms = sasl_terms_of(pop3->service->auth, pop3->session);
@@ -96,7 +96,8 @@ static enum step auth_over(struct op *op, struct pop3 *pop3, struct command *com
 	else if (outcome == SASL_WRONG)
 		return wrong(pop3, sasl_user_name(pop3->exchange));
 	else
-		pop3_reply(pop3, outcome == SASL_CANCELLED ? "-ERR given up" : "-ERR malformed");
+		pop3_reply(pop3, outcome == SASL_CANCELLED ? "-ERR Authentication cancelled"
+							   : "-ERR Malformed authentication data");
 	return STEP_DONE;
 }
 

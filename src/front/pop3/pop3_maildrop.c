@@ -103,7 +103,8 @@ struct pop3_message *pop3_message_get(struct pop3 *pop3, struct slice number)
 					       ? &pop3->maildrop.messages[n - 1]
 					       : NULL;
 	if (!message || message->is_deleted) {
-		pop3_reply(pop3, message ? "-ERR this message is deleted" : "-ERR no such message");
+		pop3_reply(pop3,
+			message ? "-ERR Message is marked as deleted" : "-ERR No such message");
 		return NULL;
 	}
 	return message;
@@ -196,7 +197,7 @@ enum step pop3_dele(struct op *op, struct pop3 *pop3, struct command *command, s
 	if (!message)
 		return STEP_DONE;
 	message->is_deleted = true;
-	pop3_reply(pop3, "+OK goes at QUIT");
+	pop3_reply(pop3, "+OK Marked for deletion");
 	return STEP_DONE;
 }
 
@@ -207,7 +208,7 @@ enum step pop3_rset(struct op *op, struct pop3 *pop3, struct command *command, s
 	(void)args;
 	for (size_t i = 0; i < pop3->maildrop.count; i++)
 		pop3->maildrop.messages[i].is_deleted = false;
-	pop3_reply(pop3, "+OK nothing is deleted");
+	pop3_reply(pop3, "+OK Deletion marks cleared");
 	return STEP_DONE;
 }
 
@@ -233,6 +234,6 @@ enum step pop3_quit(struct op *op, struct pop3 *pop3, struct command *command, s
 	if (err)
 		pop3_answer_error(op, pop3, err);
 	else
-		pop3_reply(pop3, "+OK goodbye");
+		pop3_reply(pop3, "+OK Bye");
 	return STEP_CLOSE;
 }

@@ -94,7 +94,7 @@ static enum step retrieve(struct op *op, struct pop3 *pop3, struct command *comm
 		return STEP_DONE;
 	}
 	if (!retrieval) {
-		pop3_reply(pop3, "-ERR this message has been deleted elsewhere");
+		pop3_reply(pop3, "-ERR Message was deleted by another session");
 		return STEP_DONE;
 	}
 	retrieval->stuffing.is_limited = is_limited;
@@ -114,7 +114,7 @@ enum step pop3_top(struct op *op, struct pop3 *pop3, struct command *command, st
 	uint64_t lines;
 	slice_split(&rest, ' ', &number);
 	if (!rest.ptr || !slice_parse_u64(slice_trim(rest), &lines)) {
-		pop3_reply(pop3, "-ERR a message and a number of lines are wanted here");
+		pop3_reply(pop3, "-ERR Syntax: TOP message lines");
 		return STEP_DONE;
 	}
 	return retrieve(op, pop3, command, number, true, lines);

@@ -57,7 +57,7 @@ void pop3_answer_error(struct op *op, struct pop3 *pop3, const struct error *err
 	if (answer->shows_message)
 		pop3_reply(pop3, "%s %s", answer->reply, err->message);
 	else
-		pop3_reply(pop3, "%s not possible now, try again later (%s)", answer->reply,
+		pop3_reply(pop3, "%s Temporary failure, try again later (%s)", answer->reply,
 			uuid_text(&op->arena, op->id));
 }
 
@@ -97,11 +97,11 @@ static enum step pop3_stls(
 	(void)command;
 	(void)args;
 	if (!session_can_start_tls(pop3->session)) {
-		pop3_reply(pop3, "-ERR there is no TLS to begin");
+		pop3_reply(pop3, "-ERR STLS is not available");
 		return STEP_DONE;
 	}
 	pop3->user[0] = '\0';
-	pop3_reply(pop3, "+OK go ahead");
+	pop3_reply(pop3, "+OK Begin TLS negotiation");
 	return STEP_START_TLS;
 }
 
@@ -121,7 +121,7 @@ static enum step pop3_unknown(
 	(void)op;
 	(void)command;
 	(void)args;
-	pop3_reply(pop3, "-ERR unknown command");
+	pop3_reply(pop3, "-ERR Unknown command");
 	return STEP_DONE;
 }
 
@@ -164,13 +164,13 @@ static enum step pop3_execute(struct op *op, struct session *session, struct com
 	struct pop3 *pop3 = session_state(session);
 	const struct pop3_verb *verb = command->row;
 	if (!verb) {
-		pop3_reply(pop3, "-ERR line too long");
+		pop3_reply(pop3, "-ERR Line too long");
 		return STEP_DONE;
 	}
 	bool too_late = verb->when == POP3_BEFORE && pop3->is_open;
 	bool too_early = verb->when == POP3_AFTER && !pop3->is_open;
 	if (too_late || too_early) {
-		pop3_reply(pop3, too_late ? "-ERR signed in already" : "-ERR sign in first");
+		pop3_reply(pop3, too_late ? "-ERR Already logged in" : "-ERR Log in first");
 		return STEP_DONE;
 	}
 	struct slice arguments;
@@ -197,11 +197,10 @@ const struct protocol pop3_protocol = {
 	.greet_lane = LANE_QUICK,
 	.execute = pop3_execute,
 	.closed = pop3_closed,
-	.say_busy = SLICE_INIT("-ERR [SYS/TEMP] too many connections\r\n"),
-	.say_idle = SLICE_INIT("-ERR nothing was said for too long\r\n"),
-	.say_shutdown = SLICE_INIT("-ERR [SYS/TEMP] the server stops, come again\r\n"),
-	.say_disconnected =
-		SLICE_INIT("-ERR [SYS/TEMP] the administrator has ended this session\r\n"),
-	.say_too_big = SLICE_INIT("-ERR line too long\r\n"),
+	.say_busy = SLICE_INIT("-ERR [SYS/TEMP] Too many connections\r\n"),
+	.say_idle = SLICE_INIT("-ERR Idle timeout\r\n"),
+	.say_shutdown = SLICE_INIT("-ERR [SYS/TEMP] The server is stopping, try again later\r\n"),
+	.say_disconnected = SLICE_INIT("-ERR [SYS/TEMP] Disconnected by the administrator\r\n"),
+	.say_too_big = SLICE_INIT("-ERR Line too long\r\n"),
 	.idle_timeout_ms = &pop3_config.idle_timeout_ms,
 };

@@ -44,10 +44,11 @@ void smtp_answer_error(
 			FIELD_ERROR(op, err)};
 		log_event(answer->level, op, "mail-refused", fields, ARRAY_SIZE(fields));
 	}
-	const char *text = answer->shows_message ? err->message
-						 : arena_printf(&op->arena,
-							   "not possible now, try again later (%s)",
-							   uuid_text(&op->arena, op->id));
+	const char *text =
+		answer->shows_message
+			? err->message
+			: arena_printf(&op->arena, "Temporary failure, try again later (%s)",
+				  uuid_text(&op->arena, op->id));
 	if (about.len)
 		smtp_reply(smtp, "%s <" SLICE_FMT "> %s", answer->reply, SLICE_ARG(about), text);
 	else

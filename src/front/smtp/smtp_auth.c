@@ -7,11 +7,11 @@ static enum step signed_in(struct smtp *smtp)
 	smtp->account = sasl_account(smtp->exchange);
 	if (!session_sign_in(smtp->session, smtp->account.uuid, sasl_user_name(smtp->exchange),
 		    sasl_mechanism(smtp->exchange))) {
-		smtp_reply(smtp, "421 4.7.0 too many connections of this account");
+		smtp_reply(smtp, "421 4.7.0 Too many connections for this account");
 		return STEP_CLOSE;
 	}
 	session_auth_succeeded(smtp->session);
-	smtp_reply(smtp, "235 2.7.0 signed in");
+	smtp_reply(smtp, "235 2.7.0 Authentication successful");
 	return STEP_DONE;
 }
 
@@ -34,11 +34,12 @@ static enum step auth_step(struct op *op, struct smtp *smtp, struct slice input)
 		step = signed_in(smtp);
 	} else if (outcome == SASL_WRONG) {
 		bool may_go_on = session_auth_failed(smtp->session, sasl_user_name(smtp->exchange));
-		smtp_reply(smtp, "535 5.7.8 wrong name or password");
+		smtp_reply(smtp, "535 5.7.8 Authentication failed");
 		step = may_go_on ? STEP_DONE : STEP_CLOSE;
 	} else {
-		step = smtp_refuse(smtp,
-			outcome == SASL_CANCELLED ? "501 5.7.0 given up" : "501 5.5.2 malformed");
+		step = smtp_refuse(smtp, outcome == SASL_CANCELLED
+						 ? "501 5.7.0 Authentication cancelled"
+						 : "501 5.5.2 malformed");
 	}
 	sasl_free(smtp->exchange);
 	smtp->exchange = NULL;
@@ -56,11 +57,11 @@ enum step smtp_auth(struct op *op, struct smtp *smtp, struct command *command, s
 {
 	(void)command;
 	if (!smtp->hello[0] || !smtp->is_extended)
-		return smtp_refuse(smtp, "503 5.5.1 EHLO comes first");
+		return smtp_refuse(smtp, "503 5.5.1 Send EHLO first");
 	if (session_is_signed_in(smtp->session))
-		return smtp_refuse(smtp, "503 5.5.1 signed in already");
+		return smtp_refuse(smtp, "503 5.5.1 Already authenticated");
 	if (smtp->envelope)
-		return smtp_refuse(smtp, "503 5.5.1 not within a mail");
+		return smtp_refuse(smtp, "503 5.5.1 AUTH is not allowed during a mail transaction");
 	struct slice rest = slice_trim(args), mechanism, initial = SLICE("");
 	slice_split(&rest, ' ', &mechanism);
 	if (rest.ptr)

@@ -23,9 +23,9 @@ static const char *look_at_content(struct slice content)
 	const struct header_limits limits = {.fields = (size_t)smtp_config.max_header_fields,
 		.bytes = (size_t)smtp_config.max_header_bytes};
 	if (!header_is_within(header, limits))
-		return "552 5.3.4 the header is too large";
+		return "552 5.3.4 Message header too large";
 	if (is_going_round(header))
-		return "554 5.4.6 this mail is going round in circles";
+		return "554 5.4.6 Mail loop detected: too many Received fields";
 	return NULL;
 }
 
@@ -150,9 +150,9 @@ static void deliver(struct op *op, struct smtp *smtp, struct spool *spool)
 static const char *refusal_of(unsigned flags)
 {
 	if (flags & COMMAND_TOO_BIG)
-		return "552 5.3.4 a mail of this size is not accepted";
+		return "552 5.3.4 Message too large";
 	if (flags & SMTP_BAD_LINE_END)
-		return "554 5.6.0 a line ends in CRLF, with no CR or LF within";
+		return "554 5.6.0 Bare CR or LF is not allowed; end lines with CRLF";
 	return NULL;
 }
 
@@ -173,10 +173,10 @@ static enum step data_is_here(struct op *op, struct session *session, struct com
 static const char *not_ready(const struct smtp *smtp)
 {
 	if (!smtp->envelope)
-		return "503 5.5.1 MAIL comes first";
+		return "503 5.5.1 Send MAIL first";
 	if (!smtp->envelope->recipient_count)
-		return smtp->kind == SMTP_LMTP ? "503 5.5.1 no valid recipients"
-					       : "554 5.5.1 no valid recipients";
+		return smtp->kind == SMTP_LMTP ? "503 5.5.1 No valid recipients"
+					       : "554 5.5.1 No valid recipients";
 	return NULL;
 }
 
@@ -188,10 +188,10 @@ enum step smtp_data(struct op *op, struct smtp *smtp, struct command *command, s
 		return smtp_refuse(smtp, "501 5.5.4 DATA takes no argument");
 	const char *missing = not_ready(smtp);
 	if (!missing && (smtp->envelope->chunks || smtp->envelope->is_binary))
-		missing = "503 5.5.1 this mail comes by BDAT";
+		missing = "503 5.5.1 This message must be sent with BDAT";
 	if (missing)
 		return smtp_refuse(smtp, "%s", missing);
-	smtp_reply(smtp, "354 send it, and CRLF . CRLF behind it");
+	smtp_reply(smtp, "354 End data with <CR><LF>.<CR><LF>");
 	session_expect(smtp->session, SMTP_MODE_DATA, LANE_DELIVER, data_is_here);
 	return STEP_DONE;
 }
@@ -234,7 +234,7 @@ static const char *chunk_refusal(const struct smtp *smtp, unsigned flags, uint64
 		return missing;
 	const struct envelope *envelope = smtp->envelope;
 	if (envelope->is_broken)
-		return "503 5.5.1 an earlier chunk was refused";
+		return "503 5.5.1 An earlier chunk was rejected";
 	if (flags & SMTP_BAD_LINE_END)
 		return SMTP_LINE_END_REPLY;
 	uint64_t so_far = envelope->chunks ? spool_size(envelope->chunks) : 0;
@@ -246,21 +246,21 @@ static const char *chunk_refusal(const struct smtp *smtp, unsigned flags, uint64
 enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
 	if (command->flags & SMTP_BAD_CHUNK_SIZE) {
-		smtp_reply(smtp, "501 5.5.4 BDAT takes a size and perhaps LAST");
+		smtp_reply(smtp, "501 5.5.4 Syntax: BDAT size [LAST]");
 		return STEP_CLOSE; /* where the next command begins cannot be known */
 	}
 	uint64_t size = 0;
 	bool is_last = false;
 	if (!smtp_parse_bdat(args, &size, &is_last))
-		return smtp_refuse(smtp, "501 5.5.4 BDAT takes a size and perhaps LAST");
+		return smtp_refuse(smtp, "501 5.5.4 Syntax: BDAT size [LAST]");
 	const char *refusal = chunk_refusal(smtp, command->flags, size);
 	if (refusal)
 		return break_off(smtp, is_last, refusal);
 	struct error *err = add_chunk(op, smtp->envelope, command);
 	if (err)
-		return break_off(smtp, is_last, "451 4.3.0 not possible now, try again later");
+		return break_off(smtp, is_last, "451 4.3.0 Temporary failure, try again later");
 	if (!is_last) {
-		smtp_reply(smtp, "250 2.0.0 %llu octets here", (unsigned long long)size);
+		smtp_reply(smtp, "250 2.0.0 %llu octets received", (unsigned long long)size);
 		return STEP_DONE;
 	}
 	deliver(op, smtp, smtp->envelope->chunks);

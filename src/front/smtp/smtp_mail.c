@@ -93,10 +93,10 @@ static const char *take_parameters(struct envelope *envelope, struct slice rest,
 	while (smtp_next_parameter(&rest, &parameter)) {
 		const struct parameter_row *row = row_find(rows, count, parameter.name);
 		if (!row)
-			return "555 5.5.4 unknown parameter";
+			return "555 5.5.4 Unknown parameter";
 		unsigned bit = 1u << (row - rows);
 		if (seen & bit || !row->take(envelope, parameter.value))
-			return "501 5.5.4 a parameter is wrong";
+			return "501 5.5.4 Invalid parameter";
 		seen |= bit;
 	}
 	return NULL;
@@ -128,7 +128,8 @@ static struct error *check_sender(struct op *op, struct smtp *smtp, struct slice
 		err = NULL;
 	if (err || may)
 		return err;
-	return op_fail(op, ERR_DENIED, "the sender is to be your own address or alias");
+	return op_fail(
+		op, ERR_DENIED, "The sender must be your own address or one of your aliases");
 }
 
 /* True when the sender is accepted; else it has been told why not. */
@@ -138,9 +139,9 @@ static bool mail_is_accepted(struct op *op, struct smtp *smtp, const struct smtp
 	const char *wrong = take_parameters(
 		envelope, path->parameters, mail_parameters, ARRAY_SIZE(mail_parameters));
 	if (!wrong && !path->is_ascii && !envelope->is_utf8)
-		wrong = "553 5.6.7 SMTPUTF8 is wanted for this address";
+		wrong = "553 5.6.7 This address requires SMTPUTF8";
 	if (!wrong && envelope->declared_size > smtp_config.max_message_bytes)
-		wrong = "552 5.3.4 a mail of this size is not accepted";
+		wrong = "552 5.3.4 Message too large";
 	if (wrong) {
 		*ret_step = smtp_refuse(smtp, "%s", wrong);
 		return false;
@@ -149,7 +150,7 @@ static bool mail_is_accepted(struct op *op, struct smtp *smtp, const struct smtp
 	if (err)
 		smtp_answer_error(op, smtp, err, SLICE_NONE);
 	else
-		smtp_reply(smtp, "250 2.1.0 sender accepted");
+		smtp_reply(smtp, "250 2.1.0 Sender accepted");
 	*ret_step = STEP_DONE;
 	return !err;
 }
@@ -158,12 +159,12 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 {
 	(void)command;
 	if (!smtp->hello[0])
-		return smtp_refuse(smtp, "503 5.5.1 %s comes first",
-			smtp->kind == SMTP_LMTP ? "LHLO" : "EHLO");
+		return smtp_refuse(
+			smtp, "503 5.5.1 Send %s first", smtp->kind == SMTP_LMTP ? "LHLO" : "EHLO");
 	if (smtp->kind == SMTP_SUBMISSION && !session_is_signed_in(smtp->session))
-		return smtp_refuse(smtp, "530 5.7.0 AUTH comes first");
+		return smtp_refuse(smtp, "530 5.7.0 Authentication required");
 	if (smtp->envelope)
-		return smtp_refuse(smtp, "503 5.5.1 there is a sender already");
+		return smtp_refuse(smtp, "503 5.5.1 Sender already specified");
 	struct smtp_path path;
 	struct error *err = smtp_parse_path(op, args, SLICE("FROM"), &path);
 	if (err)
@@ -202,7 +203,7 @@ static struct error *resolve_postmaster(
 				return err;
 		}
 	} while (part.has_more);
-	return op_fail(op, ERR_NOT_FOUND, "no domain has a postmaster");
+	return op_fail(op, ERR_NOT_FOUND, "No domain has a postmaster address");
 }
 
 static struct error *resolve(struct op *op, struct smtp *smtp, struct slice address,
@@ -227,7 +228,7 @@ static struct error *check_quota(
 		if (has_room)
 			return NULL;
 	}
-	return op_fail(op, ERR_LIMIT, "the mailbox is full");
+	return op_fail(op, ERR_LIMIT, "Mailbox full");
 }
 
 /* What is put before a mail's own header, and was not in the size that its sender knows. */
@@ -295,9 +296,9 @@ static struct error *rcpt_resolve(
 		return NULL;
 	struct error *err = resolve(op, smtp, path->address, &targets, &count);
 	if (err && err->kind == ERR_DENIED)
-		return op_fail(op, ERR_DENIED, "no mail is relayed to this domain");
+		return op_fail(op, ERR_DENIED, "Relay access denied");
 	if (err && err->kind == ERR_NOT_FOUND)
-		return op_fail(op, ERR_NOT_FOUND, "nobody has this address");
+		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
 	if (err)
 		return err;
 	TRY(check_quota(op, smtp, targets, count));
@@ -315,21 +316,22 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 	(void)command;
 	struct envelope *envelope = smtp->envelope;
 	if (!envelope || envelope->chunks)
-		return smtp_refuse(smtp, "503 5.5.1 MAIL comes first");
+		return smtp_refuse(smtp, "503 5.5.1 Send MAIL first");
 	struct smtp_path path;
 	struct error *err = smtp_parse_path(op, args, SLICE("TO"), &path);
 	if (err || !path.address.len)
-		return smtp_refuse(smtp, "501 5.1.3 %s", err ? err->message : "nobody is named");
+		return smtp_refuse(smtp, "501 5.1.3 %s",
+			err ? err->message : "The recipient address is empty");
 	const char *wrong = take_parameters(
 		envelope, path.parameters, rcpt_parameters, ARRAY_SIZE(rcpt_parameters));
 	if (wrong)
 		return smtp_refuse(smtp, "%s", wrong);
 	if (!path.is_ascii && !envelope->is_utf8)
-		return smtp_refuse(smtp, "553 5.6.7 SMTPUTF8 is wanted for this address");
+		return smtp_refuse(smtp, "553 5.6.7 This address requires SMTPUTF8");
 	if (envelope->recipient_count >= smtp_config.max_recipients) {
 		/* No mistake of the client's (RFC 5321 4.5.3.1.10): those before it are to get
 		 * their mail, however many it names behind them. */
-		smtp_reply(smtp, "452 4.5.3 too many recipients");
+		smtp_reply(smtp, "452 4.5.3 Too many recipients");
 		return STEP_DONE;
 	}
 	bool waits;
@@ -339,8 +341,9 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 	if (err && err->kind == ERR_INVALID)
 		return smtp_refuse(smtp, "553 5.1.3 %s", err->message);
 	if (!err) {
-		smtp_reply(smtp, waits ? "452 4.5.3 a mailbox is nearly full: send it one by one"
-				       : "250 2.1.5 recipient accepted");
+		smtp_reply(smtp, waits ? "452 4.5.3 A mailbox is nearly full; send to this "
+					 "recipient separately"
+				       : "250 2.1.5 Recipient accepted");
 		return STEP_DONE;
 	}
 	/* Guessing at addresses is a way to find them, and each guess is a line in the log. Who
@@ -348,7 +351,7 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
 	smtp->errors += guessed && smtp->kind != SMTP_LMTP;
 	if (smtp->errors > smtp_config.max_errors) {
-		smtp_reply(smtp, "421 4.7.0 too many errors");
+		smtp_reply(smtp, "421 4.7.0 Too many errors");
 		return STEP_CLOSE;
 	}
 	smtp_answer_error(op, smtp, err, path.address);

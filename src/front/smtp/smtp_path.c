@@ -69,23 +69,23 @@ struct error *smtp_parse_path(
 	if (!slice_starts_with_nocase(rest, keyword) || rest.len == keyword.len ||
 		rest.ptr[keyword.len] != ':')
 		return op_fail(
-			op, ERR_INVALID, SLICE_FMT ":<address> is wanted here", SLICE_ARG(keyword));
+			op, ERR_INVALID, "Syntax: " SLICE_FMT ":<address>", SLICE_ARG(keyword));
 	/* RFC 5321 allows no space behind the colon; many clients send one. */
 	rest = slice_trim(slice_from(rest, keyword.len + 1));
 	if (!rest.len || rest.ptr[0] != '<')
-		return op_fail(op, ERR_INVALID, "an address stands in < and >");
+		return op_fail(op, ERR_INVALID, "The address must be enclosed in < and >");
 	rest = slice_from(rest, 1);
 	size_t end = path_end(rest);
 	struct smtp_path path = {0};
 	struct slice inner = slice_range(rest, 0, end);
 	if (end == rest.len || !is_plausible(inner, &path.is_ascii))
-		return op_fail(op, ERR_INVALID, "this is no address");
+		return op_fail(op, ERR_INVALID, "Invalid address");
 	path.address = without_route(inner);
 	if (path.address.len > PATH_MAX_LENGTH || (inner.len && !path.address.len))
-		return op_fail(op, ERR_INVALID, "this is no address");
+		return op_fail(op, ERR_INVALID, "Invalid address");
 	rest = slice_from(rest, end + 1);
 	if (rest.len && rest.ptr[0] != ' ')
-		return op_fail(op, ERR_INVALID, "a space stands before parameters");
+		return op_fail(op, ERR_INVALID, "Parameters must be preceded by a space");
 	path.parameters = slice_trim(rest);
 	*ret_path = path;
 	return NULL;

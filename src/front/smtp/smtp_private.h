@@ -38,7 +38,7 @@ struct smtp {
 typedef enum step (*smtp_handler)(
 	struct op *op, struct smtp *smtp, struct command *command, struct slice arguments);
 
-#define SMTP_LINE_END_REPLY "500 5.5.2 a line ends in CRLF, with no CR within"
+#define SMTP_LINE_END_REPLY "500 5.5.2 Bare CR or LF is not allowed; end lines with CRLF"
 
 /* One line: "250 2.1.0 OK". */
 void smtp_reply(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -30,7 +30,7 @@ void smtp_reply(struct smtp *smtp, const char *format, ...)
 enum step smtp_refuse(struct smtp *smtp, const char *format, ...)
 {
 	if (++smtp->errors > smtp_config.max_errors) {
-		smtp_reply(smtp, "421 4.7.0 too many errors");
+		smtp_reply(smtp, "421 4.7.0 Too many errors");
 		return STEP_CLOSE;
 	}
 	va_list args;
@@ -87,7 +87,7 @@ static enum step smtp_ehlo(
 {
 	(void)command;
 	if (!keep_name(smtp, slice_trim(args)))
-		return smtp_refuse(smtp, "501 5.5.4 a domain or address literal is wanted here");
+		return smtp_refuse(smtp, "501 5.5.4 A domain or address literal is required");
 	smtp->is_extended = true;
 	smtp_forget_envelope(smtp);
 	smtp_reply(smtp, "250-%s greets %s", session_server_name(), smtp->hello);
@@ -112,7 +112,7 @@ static enum step smtp_helo(
 	(void)op;
 	(void)command;
 	if (!keep_name(smtp, slice_trim(args)))
-		return smtp_refuse(smtp, "501 5.5.4 a domain is wanted here");
+		return smtp_refuse(smtp, "501 5.5.4 A domain is required");
 	smtp->is_extended = false;
 	smtp_forget_envelope(smtp);
 	smtp_reply(smtp, "250 %s", session_server_name());
@@ -146,8 +146,8 @@ static enum step smtp_vrfy(
 	(void)op;
 	(void)command;
 	if (!slice_trim(args).len)
-		return smtp_refuse(smtp, "501 5.5.4 an address is wanted here");
-	smtp_reply(smtp, "252 2.5.0 not told; send mail and see");
+		return smtp_refuse(smtp, "501 5.5.4 An address is required");
+	smtp_reply(smtp, "252 2.5.0 Cannot verify the address; try sending to it");
 	return STEP_DONE;
 }
 
@@ -157,7 +157,7 @@ static enum step smtp_help(
 	(void)op;
 	(void)command;
 	(void)args;
-	smtp_reply(smtp, "214 2.0.0 RFC 5321 tells it all");
+	smtp_reply(smtp, "214 2.0.0 See RFC 5321");
 	return STEP_DONE;
 }
 
@@ -167,7 +167,7 @@ static enum step smtp_quit(
 	(void)op;
 	(void)command;
 	(void)args;
-	smtp_reply(smtp, "221 2.0.0 %s says goodbye", session_server_name());
+	smtp_reply(smtp, "221 2.0.0 %s closing connection", session_server_name());
 	return STEP_CLOSE;
 }
 
@@ -179,13 +179,13 @@ static enum step smtp_starttls(
 	if (slice_trim(args).len)
 		return smtp_refuse(smtp, "501 5.5.4 STARTTLS takes no argument");
 	if (session_is_tls(smtp->session) || session_is_signed_in(smtp->session))
-		return smtp_refuse(smtp, "503 5.5.1 too late for that");
+		return smtp_refuse(smtp, "503 5.5.1 STARTTLS is not allowed now");
 	if (!session_can_start_tls(smtp->session))
-		return smtp_refuse(smtp, "454 4.7.0 there is no certificate");
+		return smtp_refuse(smtp, "454 4.7.0 TLS is not available");
 	/* RFC 3207 4.2: what was said in the open does not count. */
 	smtp_forget_envelope(smtp);
 	smtp->hello[0] = '\0';
-	smtp_reply(smtp, "220 2.0.0 go ahead");
+	smtp_reply(smtp, "220 2.0.0 Ready to start TLS");
 	return STEP_START_TLS;
 }
 
@@ -195,7 +195,7 @@ static enum step smtp_unknown(
 	(void)op;
 	(void)command;
 	(void)args;
-	return smtp_refuse(smtp, "500 5.5.1 unknown command");
+	return smtp_refuse(smtp, "500 5.5.1 Unknown command");
 }
 
 static const smtp_handler handlers[] = {
@@ -238,7 +238,7 @@ enum step smtp_execute(struct op *op, struct session *session, struct command *c
 {
 	struct smtp *smtp = session_state(session);
 	if (!command->row)
-		return smtp_refuse(smtp, "500 5.5.2 line too long");
+		return smtp_refuse(smtp, "500 5.5.2 Line too long");
 	/* Of a mail in chunks it takes one, and with it the rest: BDAT knows. */
 	if (command->flags & SMTP_BAD_LINE_END && !(command->flags & SMTP_TAKES_CHUNK))
 		return smtp_refuse(smtp, SMTP_LINE_END_REPLY);
@@ -264,20 +264,20 @@ static struct frame submission_feed(void *framer, unsigned mode, struct slice in
 	return frame;
 }
 
-#define SMTP_PROTOCOL(protocol_name, cut, signs_in)                                               \
-	{                                                                                         \
-		.name = (protocol_name), .framer_size = sizeof(struct smtp_framer),               \
-		.state_size = sizeof(struct smtp), .feed = (cut), .max_input = SMTP_LINE_MAX + 2, \
-		.greet = smtp_greet, .greet_lane = LANE_QUICK, .execute = smtp_execute,           \
-		.closed = smtp_closed,                                                            \
-		.say_busy = SLICE_INIT("421 4.7.0 too many connections\r\n"),                     \
-		.say_idle = SLICE_INIT("421 4.4.2 nothing was said for too long\r\n"),            \
-		.say_shutdown = SLICE_INIT("421 4.3.2 the server stops, come again\r\n"),         \
-		.say_disconnected =                                                               \
-			SLICE_INIT("421 4.3.2 the administrator has ended this session\r\n"),     \
-		.say_too_big = SLICE_INIT("421 4.5.2 line too long\r\n"),                         \
-		.idle_timeout_ms = &smtp_config.idle_timeout_ms,                                  \
-		.spools_when_signed_in = (signs_in),                                              \
+#define SMTP_PROTOCOL(protocol_name, cut, signs_in)                                                \
+	{                                                                                          \
+		.name = (protocol_name), .framer_size = sizeof(struct smtp_framer),                \
+		.state_size = sizeof(struct smtp), .feed = (cut), .max_input = SMTP_LINE_MAX + 2,  \
+		.greet = smtp_greet, .greet_lane = LANE_QUICK, .execute = smtp_execute,            \
+		.closed = smtp_closed,                                                             \
+		.say_busy = SLICE_INIT("421 4.7.0 Too many connections\r\n"),                      \
+		.say_idle = SLICE_INIT("421 4.4.2 Idle timeout\r\n"),                              \
+		.say_shutdown =                                                                    \
+			SLICE_INIT("421 4.3.2 The server is stopping, try again later\r\n"),       \
+		.say_disconnected = SLICE_INIT("421 4.3.2 Disconnected by the administrator\r\n"), \
+		.say_too_big = SLICE_INIT("421 4.5.2 Line too long\r\n"),                          \
+		.idle_timeout_ms = &smtp_config.idle_timeout_ms,                                   \
+		.spools_when_signed_in = (signs_in),                                               \
 	}
 
 const struct protocol smtp_protocol = SMTP_PROTOCOL("smtp", smtp_feed, false);

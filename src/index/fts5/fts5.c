@@ -362,7 +362,7 @@ static struct error *change(struct op *op, sqlite3 *db, const struct index_batch
 	TRY(fts5_ask(op, db, "SELECT id FROM progress", &id));
 	bool is_another = batch->expected_id && batch->expected_id != id;
 	if (cursor != batch->expected_cursor || is_another)
-		return op_fail(op, ERR_CONFLICT, "the index is not where it was");
+		return op_fail(op, ERR_CONFLICT, "the index has changed since it was read");
 	if (batch->forgotten_count)
 		counted->mailbox = 0;
 	TRY(forget_mailboxes(op, db, batch));
@@ -754,7 +754,7 @@ static struct error *swap(struct index *index, struct op *op, struct account_id 
 	TRY(fts5_take(op, fts5, account, true, &file));
 	struct error *err = fts5_take(op, fts5->beside, account, false, &beside);
 	if (!err && !beside)
-		err = op_fail(op, ERR_NOT_FOUND, "nothing was made beside the index");
+		err = op_fail(op, ERR_NOT_FOUND, "no rebuilt index exists");
 	if (!err) {
 		err = fts5_replace(op, fts5, file, fts5->beside, beside);
 		fts5_give_back(fts5->beside, beside, err);
@@ -801,7 +801,8 @@ static struct error *open_folder(struct op *op, const struct fts5_options *optio
 	const char *folder, size_t open_files, struct fts5 **ret_fts5)
 {
 	if (mkdir(folder, 0700) < 0 && errno != EEXIST)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot make %s: %s", folder, strerror(errno));
+		return op_fail(
+			op, ERR_UNAVAILABLE, "cannot create %s: %s", folder, strerror(errno));
 	struct fts5 *fts5 = HEAP_NEW(struct fts5);
 	fts5->index = (struct index){.ops = &fts5_ops,
 		.has_words = options->has_words,

@@ -10,9 +10,9 @@
 #include "base/log.h"
 #include "base/metric.h"
 
-METRIC_GAUGE(files_known, "index_files_open", "Index files of accounts that are open");
+METRIC_GAUGE(files_known, "index_files_open", "Open index files");
 METRIC_COUNTER(thrown_away, "index_files_thrown_away_total",
-	"Index files that were damaged or of other rules and were made anew");
+	"Index files rebuilt because they were damaged or had another format");
 
 /* Bytes of pages that each open file may keep in memory. */
 #define CACHE_KIB "1024"
@@ -93,7 +93,8 @@ static struct error *make_folder(struct op *op, const char *path)
 {
 	return mkdir(path, 0700) == 0 || errno == EEXIST
 		       ? NULL
-		       : op_fail(op, ERR_UNAVAILABLE, "cannot make %s: %s", path, strerror(errno));
+		       : op_fail(op, ERR_UNAVAILABLE, "cannot create %s: %s", path,
+				 strerror(errno));
 }
 
 static struct error *open_database(struct op *op, struct fts5_file *file, const char *path)
@@ -150,7 +151,7 @@ static struct error *open_file(struct op *op, struct fts5 *fts5, struct fts5_fil
 	if (!err)
 		err = prepare_database(op, fts5, file, &is_ours);
 	if (!err && !is_ours)
-		err = op_fail(op, ERR_CORRUPT, "it was made by other rules");
+		err = op_fail(op, ERR_CORRUPT, "it has a different format");
 	if (!err && stat(path, &status) < 0)
 		err = op_fail(op, ERR_UNAVAILABLE, "%s: %s", path, strerror(errno));
 	if (!err)

@@ -23,7 +23,7 @@ struct error *fts5_error(struct op *op, sqlite3 *db, const char *what)
 {
 	int result = db ? sqlite3_extended_errcode(db) : SQLITE_NOMEM;
 	return op_fail(op, may_pass(result) ? ERR_UNAVAILABLE : ERR_CORRUPT, "%s: %s (%d)", what,
-		db ? sqlite3_errmsg(db) : "no memory", result);
+		db ? sqlite3_errmsg(db) : "out of memory", result);
 }
 
 struct error *fts5_run(struct op *op, sqlite3 *db, const char *sql)

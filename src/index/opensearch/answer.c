@@ -5,7 +5,7 @@
 
 static struct error *misunderstood(struct op *op, const char *what)
 {
-	return op_fail(op, ERR_UNAVAILABLE, "OpenSearch, %s cannot be understood", what);
+	return op_fail(op, ERR_UNAVAILABLE, "OpenSearch: cannot parse %s", what);
 }
 
 static json_t *parse(struct slice answer)
@@ -107,9 +107,9 @@ static struct error *check_search(struct op *op, const json_t *root)
 	const json_t *shards = json_object_get(root, "_shards");
 	const json_t *timed_out = json_object_get(root, "timed_out");
 	if (!json_is_boolean(timed_out) || !take_number(json_object_get(shards, "failed"), &failed))
-		return misunderstood(op, "the answer to a search");
+		return misunderstood(op, "the search response");
 	if (failed || json_is_true(timed_out))
-		return op_fail(op, ERR_UNAVAILABLE, "OpenSearch did not search all of it");
+		return op_fail(op, ERR_UNAVAILABLE, "OpenSearch returned partial results");
 	return NULL;
 }
 
@@ -143,7 +143,7 @@ static struct error *take_hits(struct op *op, const json_t *root, const json_t *
 {
 	TRY(check_search(op, root));
 	*ret_hits = json_object_get(json_object_get(root, "hits"), "hits");
-	return json_is_array(*ret_hits) ? NULL : misunderstood(op, "the answer to a search");
+	return json_is_array(*ret_hits) ? NULL : misunderstood(op, "the search response");
 }
 
 struct error *opensearch_parse_hits(struct op *op, struct slice answer, uint64_t last,
@@ -157,7 +157,7 @@ struct error *opensearch_parse_hits(struct op *op, struct slice answer, uint64_t
 	for (size_t i = 0; i < count; i++)
 		if (!take_entry(json_array_get(hits, i), last, &entries[i]) ||
 			(i && entries[i].uid <= entries[i - 1].uid))
-			return misunderstood(op, "a hit of a search");
+			return misunderstood(op, "a search hit");
 	*ret_entries = entries;
 	*ret_count = count;
 	return NULL;
@@ -192,7 +192,7 @@ struct error *opensearch_parse_ranking(struct op *op, struct slice answer, size_
 		if (!take_u32(uid, &ranking[i].uid) ||
 			!take_score(json_object_get(hit, "_score"), words, &ranking[i].score) ||
 			(i && ranking[i].uid <= ranking[i - 1].uid))
-			return misunderstood(op, "a hit of a search");
+			return misunderstood(op, "a search hit");
 	}
 	*ret_hits = ranking;
 	*ret_count = count;
@@ -205,7 +205,7 @@ struct error *opensearch_parse_total(struct op *op, struct slice answer, uint64_
 	const json_t *total = json_object_get(json_object_get(root, "hits"), "total");
 	TRY(check_search(op, root));
 	if (!take_number(json_object_get(total, "value"), ret_total))
-		return misunderstood(op, "the count of a search");
+		return misunderstood(op, "the hit count");
 	return NULL;
 }
 
@@ -230,7 +230,7 @@ struct error *opensearch_parse_held(struct op *op, struct slice answer, struct i
 		!take_sum(json_object_get(uids, "sum"), &held.uid_sum) ||
 		!take_number(json_object_get(json_object_get(told, "altered"), "doc_count"),
 			&held.altered))
-		return misunderstood(op, "what an account holds");
+		return misunderstood(op, "an account's statistics");
 	*ret_held = held;
 	return NULL;
 }
@@ -248,7 +248,7 @@ static struct error *check_item(struct op *op, json_t *item)
 	const char *action;
 	json_t *told;
 	if (json_object_size(item) != 1)
-		return misunderstood(op, "what became of a write");
+		return misunderstood(op, "the result of a write");
 	json_object_foreach(item, action, told)
 	{
 		const json_t *status = json_object_get(told, "status");
@@ -256,7 +256,7 @@ static struct error *check_item(struct op *op, json_t *item)
 			json_object_get(json_object_get(told, "error"), "reason"));
 		bool is_missing = json_integer_value(status) == 404 && reason;
 		if (!json_is_integer(status))
-			return misunderstood(op, "what became of a write");
+			return misunderstood(op, "the result of a write");
 		/* 400 is said of what is wrong with this document, whenever it comes. */
 		enum error_kind kind =
 			json_integer_value(status) == 400 ? ERR_INVALID : ERR_UNAVAILABLE;
@@ -275,7 +275,7 @@ struct error *opensearch_parse_bulk(struct op *op, struct slice answer)
 	if (json_is_false(errors))
 		return NULL;
 	if (!json_is_true(errors) || !json_is_array(items))
-		return misunderstood(op, "the answer to a bulk");
+		return misunderstood(op, "the bulk response");
 	for (size_t i = 0; i < json_array_size(items); i++)
 		TRY(check_item(op, json_array_get(items, i)));
 	return NULL;

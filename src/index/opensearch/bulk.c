@@ -28,7 +28,7 @@ static struct error *send_lines(struct op *op, struct opensearch *shared, struct
 		.is_bulk = true};
 	TRY(opensearch_write(op, shared, &call));
 	if (call.status >= 300)
-		return opensearch_refused(op, &call, "write places");
+		return opensearch_refused(op, &call, "write message locations");
 	return opensearch_parse_bulk(op, call.answer);
 }
 

@@ -6,14 +6,13 @@
 #include "base/random.h"
 
 METRIC_COUNTER(
-	requests, "opensearch_requests_total", "Requests sent to OpenSearch, repeats included");
+	requests, "opensearch_requests_total", "Requests sent to OpenSearch, including retries");
 METRIC_COUNTER(pushed_back, "opensearch_pushed_back_total",
-	"Requests that OpenSearch was too busy for (429, 503): sent again, later each time");
+	"Requests retried with backoff because OpenSearch was busy (429, 503)");
 METRIC_COUNTER(failures, "opensearch_failures_total",
-	"Requests to OpenSearch that got no answer, or that it could not serve, in all their "
-	"tries");
+	"Requests to OpenSearch that failed after all attempts");
 METRIC_HISTOGRAM(
-	seconds, "opensearch_request_seconds", "Time of one try of a request to OpenSearch");
+	seconds, "opensearch_request_seconds", "Latency of one OpenSearch request attempt");
 
 /* Of a good answer. */
 #define ANSWER_MAX MIB(32)
@@ -94,7 +93,7 @@ struct error *opensearch_send(
 		.timeout_ms = call->is_write ? shared->write_ms : shared->search_ms};
 	unsigned most = call->is_write ? WRITE_TRIES : SEARCH_TRIES;
 	if (clock_monotonic_ns() < shared->silent_until_ns)
-		return op_fail(op, ERR_UNAVAILABLE, "OpenSearch did not answer a moment ago");
+		return op_fail(op, ERR_UNAVAILABLE, "OpenSearch timed out recently");
 	size_t first = shared->host;
 	for (unsigned tries = 0; tries < most; tries++) {
 		size_t host = (first + tries) % shared->host_count;
@@ -162,7 +161,7 @@ static struct error *make_index(struct op *op, struct opensearch *shared)
 	struct slice exists = SLICE("resource_already_exists_exception");
 	if (call.status < 300 || slice_find(call.answer, exists) < call.answer.len)
 		return NULL;
-	return opensearch_refused(op, &call, "make the index");
+	return opensearch_refused(op, &call, "create the index");
 }
 
 /* OpenSearch creates an index when something writes to the alias's name while the alias is gone.

@@ -379,7 +379,8 @@ static struct error *take_hosts(struct op *op, const char *text, struct opensear
 			continue;
 		if (!http_is_origin(host) || shared->host_count == HOSTS_MOST)
 			return op_fail(op, ERR_INVALID,
-				"opensearch.hosts has what is no https://host:port, or too many");
+				"opensearch.hosts has an entry that is not https://host:port, or "
+				"too many entries");
 		if (host.ptr[host.len - 1] == '/')
 			host.len--;
 		shared->hosts[shared->host_count++] = heap_cstr(host);
@@ -397,7 +398,8 @@ static struct error *check_name(struct op *op, const char *name)
 	}
 	return is_good ? NULL
 		       : op_fail(op, ERR_INVALID,
-				 "opensearch.name has small letters, digits and '-' only");
+				 "opensearch.name may contain only lower-case letters, digits and "
+				 "'-'");
 }
 
 /* @SHARDS@ and the like become what the settings say. */
@@ -463,7 +465,8 @@ struct error *opensearch_open(
 	if (options->password_file)
 		TRY(secret_file_read(op, options->password_file, &http.password));
 	if (options->user && !http.password)
-		return op_fail(op, ERR_INVALID, "opensearch.user needs opensearch.password_file");
+		return op_fail(
+			op, ERR_INVALID, "opensearch.user requires opensearch.password_file");
 	struct opensearch *shared = HEAP_NEW(struct opensearch);
 	const struct index index = {.ops = &opensearch_ops,
 		.has_words = options->has_words,

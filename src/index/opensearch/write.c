@@ -254,7 +254,7 @@ static struct error *change_progress(struct op *op, const struct opensearch_view
 		.body = body};
 	TRY(opensearch_write(op, view->shared, &call));
 	if (call.status == 409 || (call.status == 404 && !body.ptr))
-		return op_fail(op, ERR_CONFLICT, "the index is not where it was");
+		return op_fail(op, ERR_CONFLICT, "the index has changed since it was read");
 	return call.status < 300 ? NULL
 				 : opensearch_refused(op, &call, "write an account's document");
 }
@@ -305,7 +305,7 @@ struct error *opensearch_apply(struct index *index, struct op *op, struct accoun
 	struct index_state state = was.state;
 	bool is_another = batch->expected_id && batch->expected_id != state.id;
 	if (state.cursor != batch->expected_cursor || is_another)
-		return op_fail(op, ERR_CONFLICT, "the index is not where it was");
+		return op_fail(op, ERR_CONFLICT, "the index has changed since it was read");
 	if (!was.found)
 		state.id = new_generation();
 	TRY(remove_forgotten(op, view, account, state.id, batch));
@@ -386,7 +386,7 @@ struct error *opensearch_swap(struct index *index, struct op *op, struct account
 	TRY(opensearch_read_progress(op, alias, view, account, &was));
 	TRY(opensearch_read_progress(op, alias, beside, account, &made));
 	if (!made.found || is_dropping(&made.state))
-		return op_fail(op, ERR_NOT_FOUND, "nothing was made beside the index");
+		return op_fail(op, ERR_NOT_FOUND, "no rebuilt index exists");
 	TRY(change_progress(
 		op, view, account, &was, "PUT", progress_body(op, account, &made.state)));
 	/* If this repeats a swap that was cut off, the old generation is no longer known. */

@@ -17,9 +17,9 @@
 
 METRIC_COUNTER(blobs_removed, "blobs_removed_total", "Blobs removed after the grace period");
 METRIC_COUNTER(candidates_left, "blob_candidates_left_total",
-	"Candidates that could not be dealt with, and are left for the next round");
+	"Garbage collection candidates deferred to the next round after an error");
 METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
-	"Candidates that turned out to have a place still");
+	"Garbage collection candidates that were still referenced");
 
 #define DAY_US (86400 * US_PER_S)
 /* For so long the log surely tells what a commit did. */
@@ -294,8 +294,8 @@ static struct error *lives_by_log(
 		return NULL;
 	TRY(err);
 	if (log.damaged_count)
-		return op_fail(
-			op, ERR_CORRUPT, "the log is damaged: it does not tell of all places");
+		return op_fail(op, ERR_CORRUPT,
+			"the log is damaged, so some message locations are unknown");
 	/* Content that no commit took became a candidate at no commit, but perhaps in the same
 	 * microsecond as one. */
 	if (!log.count || log.rows[0].modseq != c->version)
@@ -304,8 +304,8 @@ static struct error *lives_by_log(
 	if (!taken)
 		return NULL;
 	if (!log.is_complete)
-		return op_fail(
-			op, ERR_CORRUPT, "the log has a hole: it does not tell of all places");
+		return op_fail(op, ERR_CORRUPT,
+			"the log has a gap, so some message locations are unknown");
 	for (size_t i = 1; i < log.count; i++)
 		TRY(count_places(op, c, &log.rows[i], &given, &taken));
 	*ret_lives = given > taken;
@@ -459,7 +459,7 @@ static void leave(struct round *round, struct error *err)
 static struct error *go_on(struct op *op, const struct round *round)
 {
 	if (round->goes_on && !round->goes_on(round->context))
-		return op_fail(op, ERR_CANCELLED, "the rest is left to the next round");
+		return op_fail(op, ERR_CANCELLED, "the rest is deferred to the next round");
 	return NULL;
 }
 
@@ -472,7 +472,7 @@ static struct error *end_step(
 	if (err)
 		leave(round, err);
 	if (round->unanswered == UNANSWERED_MOST)
-		return op_wrap(op, err, "%d contents in a row", UNANSWERED_MOST);
+		return op_wrap(op, err, "%d consecutive content objects", UNANSWERED_MOST);
 	/* The first error is told at the end. */
 	if (!err || round->first != err)
 		arena_release(&op->arena, mark);
@@ -577,7 +577,8 @@ struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64
 	*ret_removed = round.removed;
 	if (err && err->kind != ERR_CANCELLED)
 		return err;
-	return round.left ? op_wrap(op, round.first, "%zu contents are left to the next round",
-				    round.left)
-			  : NULL;
+	return round.left
+		       ? op_wrap(op, round.first,
+				 "%zu content objects are deferred to the next round", round.left)
+		       : NULL;
 }

@@ -61,7 +61,7 @@ unsigned acl_rights_of(const struct acl *acl, struct account_id who)
 struct error *acl_read(struct op *op, struct slice bytes, struct acl *ret_acl)
 {
 	if (!acl_decode(&op->arena, bytes, ret_acl))
-		return op_fail(op, ERR_CORRUPT, "the access list of a mailbox cannot be read");
+		return op_fail(op, ERR_CORRUPT, "the ACL of a mailbox cannot be read");
 	return NULL;
 }
 

@@ -8,7 +8,7 @@
 #include "mail/repair/internal.h"
 #include "mail/model/projections.h"
 
-METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
+METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
 #define PAGE 512
 /* A page is one request: so many of its rows count as one that is read by itself. */

@@ -239,7 +239,7 @@ struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, si
 {
 	if (!scope || !scope->pace || scope->pace(scope->pace_context, rows))
 		return NULL;
-	return op_fail(op, ERR_CANCELLED, "solving was stopped");
+	return op_fail(op, ERR_CANCELLED, "the repair was stopped");
 }
 
 struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,

@@ -10,8 +10,8 @@
  * know a message the newer of the two: so a row that came back from the dead, or is older than the
  * map, is put right although the log that made it has gone. What fits nowhere is told. */
 
-METRIC_COUNTER(drift, "drift_total", "Counts that were not what the rows say: each is a bug");
-METRIC_COUNTER(lost, "rows_lost_total", "Messages known to be there whose row is gone for good");
+METRIC_COUNTER(drift, "drift_total", "Counts that differed from the rows; any such count is a bug");
+METRIC_COUNTER(lost, "rows_lost_total", "Messages whose row could not be recovered");
 
 /* A mailbox that changes while its rows are read is read again so often, and so is one that is put
  * right. */
@@ -44,7 +44,7 @@ static struct error *read_and_compare(
 	sha256_of(bytes, digest);
 	if (!found || slice_equal(summary.sha256, slice_of(digest, SHA256_SIZE)))
 		return NULL;
-	return op_fail(op, ERR_CORRUPT, "the content is not the one that came");
+	return op_fail(op, ERR_CORRUPT, "the content differs from what was received");
 }
 
 static struct error *check_content(struct op *op, struct solving *s, const struct message *message)

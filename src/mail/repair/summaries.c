@@ -112,7 +112,7 @@ static struct error *fill_page(
 	TRY(mailbox_messages(op, f->store, f->account, f->mailbox, &uids, &messages, &count));
 	TRY(fill_messages(op, f, messages, count, version, &rows));
 	if (f->scope->pace && !f->scope->pace(f->scope->pace_context, rows))
-		return op_fail(op, ERR_CANCELLED, "told to stop");
+		return op_fail(op, ERR_CANCELLED, "stopped on request");
 	return NULL;
 }
 

@@ -41,7 +41,7 @@ static struct error *edit(
 		return NULL;
 	if (!entry) {
 		if (acl->count == ACL_ENTRIES_MAX)
-			return op_fail(op, ERR_LIMIT, "an access list has at most %d names",
+			return op_fail(op, ERR_LIMIT, "an ACL can have at most %d entries",
 				ACL_ENTRIES_MAX);
 		entry = &acl->entries[acl->count++];
 	}
@@ -74,7 +74,7 @@ static struct error *plan_acl(struct op *op, struct commit_plan *plan, void *con
 	TRY(acl_read(op, row->acl, &acl));
 	if (!ID_EQUAL(change->by, plan_account(plan)) &&
 		!(acl_rights_of(&acl, change->by) & RIGHT_ADMIN))
-		return op_fail(op, ERR_DENIED, "you may not change who may do what here");
+		return op_fail(op, ERR_DENIED, "permission to change the ACL is required");
 	acl.entries = arena_grow(&op->arena, acl.entries, acl.count * sizeof(struct acl_entry),
 		(acl.count + 1) * sizeof(struct acl_entry));
 	TRY(edit(op, &acl, change, &has_changed));
@@ -82,7 +82,7 @@ static struct error *plan_acl(struct op *op, struct commit_plan *plan, void *con
 		return NULL;
 	struct slice bytes = acl_encode(&op->arena, &acl);
 	if (bytes.len > ACL_BYTES_MAX)
-		return op_fail(op, ERR_LIMIT, "the access list is too long");
+		return op_fail(op, ERR_LIMIT, "the ACL is too long");
 	plan_change_mailbox(plan, change->mailbox)->acl = bytes;
 	planned->grant =
 		(struct log_grant){change->entry.account, is_granted(&acl, change->entry.account)};

@@ -11,11 +11,11 @@
 #include "schema/content.h"
 #include "mail/store/steps.h"
 
-METRIC_COUNTER(appended, "messages_appended_total", "Messages that came to a mailbox");
-METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Deliveries found to be done already");
+METRIC_COUNTER(appended, "messages_appended_total", "Messages added to a mailbox");
+METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppressed");
 
 METRIC_COUNTER(left_behind, "content_left_behind_total",
-	"Contents that no commit took and that could not be left to reclaim");
+	"Uncommitted content objects that could not be marked for garbage collection");
 
 /* One message of those that are appended together. */
 struct part {
@@ -87,7 +87,8 @@ static struct error *result_of_log(
 				.was_done_before = true};
 			return NULL;
 		}
-	return log.err ? log.err : op_fail(op, ERR_CORRUPT, "a once-key stands beside no append");
+	return log.err ? log.err
+		       : op_fail(op, ERR_CORRUPT, "an idempotency key has no matching append");
 }
 
 static struct error *done_before(struct op *op, const struct append *append,
@@ -169,7 +170,7 @@ static struct error *plan_replaced(
 	uid_set_add(&uids, batch->replaced_uid);
 	struct error *err =
 		batch->replaced_is_gone
-			? op_fail(op, ERR_NOT_FOUND, "the message to be replaced is gone")
+			? op_fail(op, ERR_NOT_FOUND, "the message to be replaced no longer exists")
 			: plan_deletion(op, append->store, plan, snapshot, &uids, entry);
 	snapshot_unref(snapshot);
 	return err;
@@ -199,7 +200,7 @@ static struct error *plan_parts(
 	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
 	TRY(plan_live_mailbox(op, plan, mailbox, &before));
 	if (UINT32_MAX - before->uidnext < count)
-		return op_fail(op, ERR_LIMIT, "the mailbox has given out every UID");
+		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (pieces)
 		TRY(check_pieces(op, plan, pieces));
@@ -393,7 +394,8 @@ struct error *undo_append(struct op *op, struct engine *engine, struct slice det
 			   uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
 				   &candidate.account_id);
 		if (!ids)
-			return op_fail(op, ERR_CORRUPT, "the ledger does not say what to undo");
+			return op_fail(
+				op, ERR_CORRUPT, "the ledger entry does not describe what to undo");
 		mutations_put(&rows, &blob_candidate_table, key_candidates(arena, message, now_us),
 			key_id_row(arena, 0, message.uuid),
 			row_encode_in(arena, &blob_candidate_row, &candidate), now_us);
@@ -550,7 +552,7 @@ static struct error *find_latest(struct op *op, struct append *append)
 		return NULL;
 	}
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	return read_once(op, append);
 }
 

@@ -150,7 +150,7 @@ static struct error *plan_wanted(struct op *op, const struct flagging *f, struct
 	} else {
 		for (size_t i = 0; i < names.count; i++)
 			if (!keyword_is_valid(names.names[i]))
-				return op_fail(op, ERR_INVALID, "not a keyword: " SLICE_FMT,
+				return op_fail(op, ERR_INVALID, "invalid keyword: " SLICE_FMT,
 					SLICE_ARG(slice_range(
 						names.names[i], 0, KEYWORD_LENGTH_MAX)));
 		TRY(plan_keyword_slots(op, f->store, plan, f->mailbox, &names, &slots));

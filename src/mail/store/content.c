@@ -6,7 +6,7 @@
 #include "format/header.h"
 
 METRIC_COUNTER(contents_missing, "contents_missing_total",
-	"Reads of messages whose content the store says it does not have");
+	"Reads of messages whose content is missing from the store");
 
 /* What a message has for itself stands before what it shares. */
 static struct error *read_shared(struct op *op, struct mail_store *store, struct message_id message,

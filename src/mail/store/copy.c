@@ -43,7 +43,8 @@ struct error *refuse_incomplete(struct op *op, const struct snapshot *snapshot,
 		there += end - snapshot_lower_bound(snapshot, range->first);
 	}
 	*ret_refused = there < uid_set_size(wanted);
-	return *ret_refused ? op_fail(op, ERR_NOT_FOUND, "some of the messages are gone") : NULL;
+	return *ret_refused ? op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist")
+			    : NULL;
 }
 
 /* The first messages of `wanted` that are there. */
@@ -104,7 +105,7 @@ static struct error *put_in_target(
 	struct account_mailbox *row = plan_change_mailbox(plan, c->to);
 	keyword_slots_store(&op->arena, &slots, row);
 	if (UINT32_MAX - row->uidnext < c->count)
-		return op_fail(op, ERR_LIMIT, "the mailbox has given out every UID");
+		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	c->first_uid = row->uidnext;
 	c->uidvalidity = row->uidvalidity;
 	for (size_t i = 0; i < c->count; i++) {
@@ -148,7 +149,7 @@ struct error *check_pieces(
 	struct op *op, struct commit_plan *plan, const struct copy_pieces *pieces)
 {
 	if (!uuid_is_nil(pieces->intent) && !plan_has_intent(plan, pieces->intent))
-		return op_fail(op, ERR_UNAVAILABLE, "the copy was given up and undone");
+		return op_fail(op, ERR_UNAVAILABLE, "the copy was abandoned and undone");
 	return NULL;
 }
 
@@ -359,7 +360,7 @@ static struct error *plan_taken(struct op *op, struct commit_plan *plan, void *c
 	struct slice target = reader_bytes(&reader, sizeof(struct uuid));
 	reader_bytes(&reader, sizeof(struct uuid) + sizeof(uint64_t));
 	if (!uid_set_decode(&op->arena, &reader, &taking->copied))
-		return op_fail(op, ERR_CORRUPT, "an intent does not say what was copied");
+		return op_fail(op, ERR_CORRUPT, "an intent does not list the copied messages");
 	struct buf detail = buf_in(&op->arena);
 	buf_append(&detail, target);
 	buf_append(&detail, uuid_as_slice(&nobody));
@@ -385,7 +386,8 @@ struct error *undo_copy(struct op *op, struct mail_store *store, struct account_
 		    : store->engine->is_shared && clock_realtime_us() < begun_us + ABANDONED_US)
 		return NULL;
 	if (!has_instance)
-		return op_fail(op, ERR_CORRUPT, "an intent does not say who copies");
+		return op_fail(
+			op, ERR_CORRUPT, "an intent does not identify the copying operation");
 	TRY(commit_run(op, store->commit, account, &take));
 	if (!take.modseq)
 		return NULL;

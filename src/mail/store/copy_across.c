@@ -70,7 +70,7 @@ static struct error *fill(struct piece *piece, struct across *a)
 		op, a->store, a->copy->from_account, a->copy->from, &uids, &messages, &count));
 	a->result->is_refused = a->copy->needs_all && count < end - a->done;
 	if (a->result->is_refused)
-		return op_fail(op, ERR_NOT_FOUND, "some of the messages are gone");
+		return op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist");
 	for (size_t i = 0; i < count; i++) {
 		if (piece->bytes >= PIECE_BYTES) {
 			end = a->done;

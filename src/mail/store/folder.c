@@ -37,8 +37,8 @@ static bool begins_wrongly(struct slice text)
 struct error *check_path(struct op *op, struct slice path)
 {
 	if (!path.len || path.len > MAILBOX_PATH_MAX)
-		return op_fail(
-			op, ERR_INVALID, "a mailbox name has 1 to %d octets", MAILBOX_PATH_MAX);
+		return op_fail(op, ERR_INVALID, "a mailbox name must be 1 to %d octets long",
+			MAILBOX_PATH_MAX);
 	size_t depth = 0;
 	struct slice rest = path;
 	struct slice part;
@@ -46,13 +46,13 @@ struct error *check_path(struct op *op, struct slice path)
 		if (!part.len)
 			return op_fail(op, ERR_INVALID, "a part of the mailbox name is empty");
 		if (++depth > MAILBOX_DEPTH_MAX)
-			return op_fail(op, ERR_INVALID, "a mailbox name has at most %d parts",
+			return op_fail(op, ERR_INVALID, "a mailbox name can have at most %d levels",
 				MAILBOX_DEPTH_MAX);
 	}
 	for (size_t i = 0; i < path.len; i++) {
 		if (begins_wrongly(slice_from(path, i)))
 			return op_fail(op, ERR_INVALID,
-				"a mailbox name has no control characters, '*' or '%%'");
+				"a mailbox name must not contain control characters, '*' or '%%'");
 	}
 	return NULL;
 }
@@ -200,7 +200,8 @@ void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, str
 static struct error *check_room(struct op *op, struct commit_plan *plan, size_t more)
 {
 	if (plan_head(plan)->mailboxes.count + more > MAILBOXES_MAX)
-		return op_fail(op, ERR_LIMIT, "an account has at most %d mailboxes", MAILBOXES_MAX);
+		return op_fail(
+			op, ERR_LIMIT, "an account can have at most %d mailboxes", MAILBOXES_MAX);
 	return NULL;
 }
 
@@ -221,7 +222,7 @@ static struct error *plan_create(struct op *op, struct commit_plan *plan, void *
 	struct creation *creation = context;
 	struct mailbox_id existing;
 	if (plan_find_path(plan, creation->path, &existing))
-		return op_fail(op, ERR_EXISTS, "the mailbox exists");
+		return op_fail(op, ERR_EXISTS, "the mailbox already exists");
 	TRY(check_room(op, plan, MAILBOX_DEPTH_MAX));
 	struct buf entry = log_entry_begin(&op->arena);
 	add_parents(op, plan, &entry, creation->path);
@@ -288,7 +289,7 @@ static struct error *plan_delete(struct op *op, struct commit_plan *plan, void *
 	plan_all_mailboxes(op, plan, &ids, &rows, &count);
 	for (size_t i = 0; i < count; i++)
 		if (!rows[i]->deleted_modseq && is_below(rows[i]->path, deletion->path))
-			return op_fail(op, ERR_INVALID, "the mailbox has others below it");
+			return op_fail(op, ERR_INVALID, "the mailbox has child mailboxes");
 	struct buf entry = log_entry_begin(&op->arena);
 	plan_removal(op, plan, &entry, id);
 	plan_forget_metadata(op, plan, &id);
@@ -325,7 +326,7 @@ static struct error *plan_rename(struct op *op, struct commit_plan *plan, void *
 	size_t count;
 	TRY(find_expected(op, plan, renaming->from, renaming->expected, &id));
 	if (plan_find_path(plan, renaming->to, &id))
-		return op_fail(op, ERR_EXISTS, "the mailbox exists");
+		return op_fail(op, ERR_EXISTS, "the mailbox already exists");
 	TRY(check_room(op, plan, MAILBOX_DEPTH_MAX));
 	struct buf entry = log_entry_begin(&op->arena);
 	plan_all_mailboxes(op, plan, &ids, &rows, &count);

@@ -36,7 +36,7 @@ static struct error *log_from(struct op *op, struct mail_store *store, struct ac
 		if (now <= since)
 			return NULL;
 	}
-	return op_fail(op, ERR_UNAVAILABLE, "the account is too busy to be followed");
+	return op_fail(op, ERR_UNAVAILABLE, "the account changes too quickly to read its log");
 }
 
 struct places {

@@ -12,7 +12,7 @@ struct error *owed_find(struct op *op, struct mail_store *store, struct account_
 	row_changes_init(&owed->changes, &op->arena);
 	TRY(commit_log_since(op, store->commit, account, state->applied, &rows, &count, &complete));
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	owed->modseq = count ? MAX_OF(state->modseq, rows[count - 1].modseq) : state->modseq;
 	for (size_t i = 0; i < count; i++)
 		TRY(derive_projections(op, account, &rows[i], &owed->changes));

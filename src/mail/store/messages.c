@@ -248,7 +248,7 @@ struct error *read_messages(struct op *op, struct mail_store *store, struct acco
 		TRY(commit_log_since(
 			op, store->commit, account, bounds.applied, &rows, &count, &complete));
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	for (size_t i = 0; i < count; i++)
 		TRY(overlay_row(&r, &rows[i]));
 	*ret_messages = r.messages;
@@ -314,7 +314,8 @@ struct error *read_known(struct op *op, struct mail_store *store, struct commit_
 	*ret_behind = !uid_set_is_empty(&behind.uids);
 	if (!*ret_behind)
 		return NULL;
-	return op_fail(op, plan_mismatch(plan), "rows of %llu of %llu messages are missing or old",
+	return op_fail(op, plan_mismatch(plan),
+		"rows of %llu of %llu messages are missing or stale",
 		(unsigned long long)uid_set_size(&behind.uids),
 		(unsigned long long)uid_set_size(uids));
 }

@@ -81,13 +81,13 @@ static struct error *check_sizes(struct op *op, struct metadata_change *change)
 		const struct metadata_entry *entry = &change->entries[i];
 		if (entry->name.len > METADATA_NAME_MAX)
 			return op_fail(op, ERR_INVALID,
-				"the name of an entry has at most %d octets", METADATA_NAME_MAX);
+				"an entry name can be at most %d octets long", METADATA_NAME_MAX);
 		if (entry->value.len > metadata_limits.value_bytes)
 			return does_not_fit(op, change, METADATA_TOO_LARGE, "a value is too large");
 		bytes += entry->value.len;
 	}
 	if (bytes > MAX_OF(CHANGE_BYTES_MAX, metadata_limits.value_bytes))
-		return op_fail(op, ERR_LIMIT, "too much for one command");
+		return op_fail(op, ERR_LIMIT, "too much metadata for one command");
 	return NULL;
 }
 

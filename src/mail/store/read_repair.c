@@ -35,7 +35,7 @@ void heal_vault(struct op *op, struct mail_store *store, struct account_id accou
 static struct error *not_healed_yet(struct op *op, struct error *failure)
 {
 	bool is_certain = error_nothing_written(failure);
-	struct error *err = op_wrap(op, failure, "heal what the change is planned on");
+	struct error *err = op_wrap(op, failure, "repair the rows that the change reads");
 	if (!is_certain)
 		err->kind = ERR_UNAVAILABLE;
 	return err;

@@ -229,7 +229,7 @@ static struct error *build_from_map(struct op *op, struct mail_store *store,
 		return NULL;
 	TRY(log_after(op, store, account, plan, has, &rows, &count, &complete));
 	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to the map");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the mailbox map");
 	TRY(apply_rows(op, builder, &scope, rows, count));
 	*ret_as_of = count ? rows[count - 1].modseq : numbers->modseq;
 	return NULL;

@@ -7,8 +7,8 @@
 #include "base/metric.h"
 #include "mail/model/projections.h"
 
-METRIC_GAUGE(
-	summary_bytes, "summary_cache_bytes", "Summaries and rows of messages that are in memory");
+METRIC_GAUGE(summary_bytes, "summary_cache_bytes",
+	"Bytes of summaries and message rows cached in memory");
 
 struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.purge_after_ms = 7200 * 1000,

@@ -10,9 +10,8 @@
 #include "base/log.h"
 #include "blob/blob_sealed.h"
 
-METRIC_COUNTER(
-	summaries_hit, "summary_cache_hits_total", "Reads of summaries answered from memory");
-METRIC_COUNTER(summaries_missed, "summary_cache_misses_total", "Reads of summaries that were not");
+METRIC_COUNTER(summaries_hit, "summary_cache_hits_total", "Summary cache hits");
+METRIC_COUNTER(summaries_missed, "summary_cache_misses_total", "Summary cache misses");
 
 /* The first byte of the details. It also tells them from an encrypted value. */
 #define DETAILS_FORMAT 1
@@ -209,7 +208,7 @@ struct error *message_envelopes_get(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-METRIC_COUNTER(filled, "summaries_filled_total", "Summaries of messages made anew and stored");
+METRIC_COUNTER(filled, "summaries_filled_total", "Message summaries rebuilt and stored");
 
 struct error *write_summary(struct op *op, struct mail_store *store, struct account_id account,
 	const struct message *message, struct slice smtp_envelope,

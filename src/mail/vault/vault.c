@@ -17,7 +17,8 @@
 #include "schema/content.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
-METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");
+METRIC_COUNTER(
+	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
 /* Before the end of a grace period, by a clock that is ahead. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)

@@ -30,7 +30,7 @@ static struct error *ask_own(struct op *op, struct cql_connection *connection, u
 		"SELECT schema_version FROM system.local WHERE key = 'local'", deadline_ns, &row));
 	if (row.row_count != 1 || row.column_count != 1 ||
 		!cql_to_uuid(cql_at(&row, 0, 0), &version))
-		return op_fail(op, ERR_UNAVAILABLE, "%s names no schema version",
+		return op_fail(op, ERR_UNAVAILABLE, "%s reports no schema version",
 			cql_connection_address(connection));
 	add_version(versions, version);
 	return NULL;
@@ -118,7 +118,7 @@ static struct error *poll_hosts(struct op *op, struct cql_cluster *cluster, bool
 		}
 		cql_cluster_pause(cluster, clock_monotonic_ns() + POLL_NS);
 		if (cql_cluster_is_closing(cluster))
-			return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client closes");
+			return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
 	}
 }
 
@@ -126,7 +126,7 @@ struct error *cql_await_schema_agreement(
 	struct op *op, struct cql_cluster *cluster, bool *ret_agreed)
 {
 	if (!cql_cluster_enter(cluster))
-		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client closes");
+		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
 	struct error *err = poll_hosts(op, cluster, ret_agreed);
 	cql_cluster_leave(cluster);
 	return err;

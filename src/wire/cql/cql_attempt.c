@@ -187,7 +187,7 @@ static void fail_unsent(struct cql_execution *execution)
 	if (time_is_over(execution)) {
 		failure->code = CQL_CLIENT_TIMEOUT;
 		execution->err = op_fail(execution->op, ERR_UNAVAILABLE,
-			"cassandra: the time was over before anything was sent");
+			"cassandra: the deadline passed before the request was sent");
 		return;
 	}
 	if (execution->err && !execution->met_bound)
@@ -333,7 +333,7 @@ static struct error *take_answer(
 	if (attempt->call.opcode == CQL_OP_RESULT)
 		return take_result(execution, attempt, &body, &prelude);
 	if (attempt->call.opcode != CQL_OP_ERROR)
-		return op_fail(execution->op, ERR_INTERNAL, "%s: an answer of opcode %u",
+		return op_fail(execution->op, ERR_INTERNAL, "%s: unexpected response opcode %u",
 			attempt->node->address, attempt->call.opcode);
 	return take_server_error(execution, attempt, &body, ret_next);
 }

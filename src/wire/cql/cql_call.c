@@ -237,8 +237,8 @@ bool cql_call_abandon(struct cql_call *call)
 	connection->is_suspect = true;
 	cql_connection_attend(connection);
 	if (++connection->orphan_count > orphans_max(connection))
-		cql_connection_break(connection, CQL_CLOSING_LOST,
-			"%zu requests were not answered in time", connection->orphan_count);
+		cql_connection_break(connection, CQL_CLOSING_LOST, "%zu requests timed out",
+			connection->orphan_count);
 	return true;
 }
 
@@ -269,7 +269,7 @@ static struct error *take_asked(
 	struct op *op, struct cql_call *call, uint8_t *ret_opcode, struct reader *ret_body)
 {
 	if (!call->answered)
-		return op_fail(op, call->sent ? ERR_TIMEOUT : ERR_UNAVAILABLE, "%s: no answer",
+		return op_fail(op, call->sent ? ERR_TIMEOUT : ERR_UNAVAILABLE, "%s: no response",
 			cql_connection_address(call->connection));
 	struct cql_prelude prelude;
 	TRY(cql_call_take_answer(op, call, &prelude, ret_body));

@@ -73,11 +73,11 @@ static void copy_options(struct cql_cluster *cluster, const struct cql_options *
 static struct error *check_options(struct op *op, const struct cql_options *options)
 {
 	if (!options->contact_point_count)
-		return op_fail(op, ERR_INVALID, "cassandra: no contact point is named");
+		return op_fail(op, ERR_INVALID, "cassandra: no contact point is set");
 	if (!options->datacenter || !*options->datacenter)
-		return op_fail(op, ERR_INVALID, "cassandra: the local data centre is not named");
+		return op_fail(op, ERR_INVALID, "cassandra: the local data centre is not set");
 	if (options->protocol_version != 4 && options->protocol_version != 5)
-		return op_fail(op, ERR_INVALID, "cassandra: protocol version %u is not known",
+		return op_fail(op, ERR_INVALID, "cassandra: unsupported protocol version %u",
 			options->protocol_version);
 	bool sane = options->port && options->connections_per_host &&
 		    options->connections_per_host <= 64 && options->max_requests_per_host &&
@@ -86,8 +86,7 @@ static struct error *check_options(struct op *op, const struct cql_options *opti
 		    options->reconnect_min_ms &&
 		    options->reconnect_max_ms >= options->reconnect_min_ms;
 	if (!sane)
-		return op_fail(
-			op, ERR_INVALID, "cassandra: a number of the options is out of range");
+		return op_fail(op, ERR_INVALID, "cassandra: an option is out of range");
 	return NULL;
 }
 
@@ -155,7 +154,7 @@ static struct error *say_trouble(struct op *op, const struct cql_cluster *cluste
 			return op_fail(op, node->is_refused ? ERR_INVALID : ERR_UNAVAILABLE,
 				"cassandra: %s: %s", node->address, node->trouble);
 	}
-	return op_fail(op, ERR_UNAVAILABLE, "cassandra: no host of data centre %s answers",
+	return op_fail(op, ERR_UNAVAILABLE, "cassandra: no host in data centre %s responds",
 		cluster->options.datacenter);
 }
 

@@ -230,9 +230,9 @@ static void on_timer(evutil_socket_t fd, short what, void *argument)
 	struct cql_connection *connection = cql_connection_ref(argument);
 	mutex_lock(&connection->lock);
 	if (connection->phase != CQL_PHASE_READY)
-		cql_connection_break(connection, CQL_CLOSING_LOST, "not connected in time");
+		cql_connection_break(connection, CQL_CLOSING_LOST, "connection timed out");
 	else if (!connection->received && connection->heartbeat_waits)
-		cql_connection_break(connection, CQL_CLOSING_LOST, "no answer to a heart-beat");
+		cql_connection_break(connection, CQL_CLOSING_LOST, "no response to a heartbeat");
 	else if (!connection->received)
 		send_heartbeat(connection);
 	connection->received = false;

@@ -156,12 +156,12 @@ static struct error *connect_as(struct op *op, struct cql_control *control,
 	AUTO_LOCK(&cluster->lock);
 	drop_connection(control);
 	if (cluster->is_closing)
-		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client closes");
+		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
 	control->connection = open_control(cluster, target, version);
 	control->state = CONTROL_CONNECTING;
 	enum control_state state = await_state(op, control, deadline_ns);
 	if (!control->connection)
-		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client closes");
+		return op_fail(op, ERR_UNAVAILABLE, "cassandra: the client is closing");
 	if (state == CONTROL_READY) {
 		cluster->version = version;
 		return NULL;
@@ -169,7 +169,7 @@ static struct error *connect_as(struct op *op, struct cql_control *control,
 	if (state == CONTROL_CONNECTING) {
 		drop_connection(control);
 		return op_fail(
-			op, ERR_UNAVAILABLE, "cassandra: %s does not answer", target->address);
+			op, ERR_UNAVAILABLE, "cassandra: %s does not respond", target->address);
 	}
 	*ret_again = cql_connection_closing(control->connection) == CQL_CLOSING_VERSION;
 	return closing_error(op, control->connection);

@@ -5,9 +5,9 @@
 static const char *find_fault(const struct cql_request *request)
 {
 	if (!request->count || request->count > UINT16_MAX)
-		return "it has no statement, or too many";
+		return "it has no statements, or too many";
 	if (request->batch == CQL_NO_BATCH && request->count != 1)
-		return "several statements are a batch";
+		return "several statements require a batch";
 	for (size_t i = 0; i < request->count; i++) {
 		const struct cql_bound *bound = &request->statements[i];
 		if (!bound->statement && !bound->text)
@@ -118,7 +118,8 @@ void cql_execute_many(struct op *op, struct cql_cluster *cluster,
 		cql_cluster_leave(cluster);
 	} else {
 		for (size_t i = 0; i < count; i++)
-			refuse(&executions[i], CQL_NO_HOST, ERR_UNAVAILABLE, "the client closes");
+			refuse(&executions[i], CQL_NO_HOST, ERR_UNAVAILABLE,
+				"the client is closing");
 	}
 	for (size_t i = 0; i < count; i++) {
 		ret_failures[i] = executions[i].failure;

@@ -126,7 +126,7 @@ struct error *cql_frame_prelude(
 	if (flags & CQL_FRAME_CUSTOM_PAYLOAD)
 		skip_custom_payload(body);
 	if (body->failed)
-		return op_fail(op, ERR_INTERNAL, "a response ends within what its flags announce");
+		return op_fail(op, ERR_INTERNAL, "a response is shorter than its flags require");
 	*ret_prelude = prelude;
 	return NULL;
 }

@@ -86,13 +86,13 @@ static bool take_answer(struct cql_connection *connection, const struct cql_fram
 	if (connection->phase == CQL_PHASE_STARTING)
 		cql_start_answer(connection, frame);
 	else if (frame->version != connection->config.version)
-		cql_connection_break(
-			connection, CQL_CLOSING_LOST, "an answer of version %u", frame->version);
+		cql_connection_break(connection, CQL_CLOSING_LOST, "unexpected response version %u",
+			frame->version);
 	else if (frame->stream == 0)
 		connection->heartbeat_waits = false;
 	else if (!cql_call_answer(connection, frame, ret_waiter))
 		cql_connection_break(connection, CQL_CLOSING_LOST,
-			"an answer on stream %d, where none is due", frame->stream);
+			"unexpected response on stream %d", frame->stream);
 	return !connection->is_broken;
 }
 
@@ -122,7 +122,7 @@ static enum cql_scan take_frame(
 	size_t length;
 	enum cql_scan scan = cql_frame_scan(untaken(bytes, *taken), &frame, &length);
 	if (scan == CQL_SCAN_BROKEN)
-		break_input(connection, "the host sends no frames of CQL");
+		break_input(connection, "the host does not speak the CQL protocol");
 	if (scan != CQL_SCAN_WHOLE)
 		return scan;
 	*taken += length;

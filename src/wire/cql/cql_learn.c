@@ -28,7 +28,8 @@ struct error *cql_learn_rows(struct op *op, struct cql_connection *connection, c
 	}
 	struct cql_decoded decoded = {0};
 	if (opcode != CQL_OP_RESULT)
-		return op_fail(op, ERR_INTERNAL, "a query is answered by opcode %u", opcode);
+		return op_fail(
+			op, ERR_INTERNAL, "unexpected response opcode %u to a query", opcode);
 	TRY(cql_result_decode(op, &body, version, NULL, &decoded));
 	*ret_result = (struct cql_result){
 		.column_count = decoded.metadata.column_count,

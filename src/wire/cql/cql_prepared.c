@@ -132,7 +132,7 @@ static struct error *take_prepared(struct op *op, struct cql_statement *statemen
 {
 	const struct cql_prepared_result *result = decoded->prepared;
 	if (!result)
-		return op_fail(op, ERR_INTERNAL, "%s: no answer to PREPARE", node->address);
+		return op_fail(op, ERR_INTERNAL, "%s: no response to PREPARE", node->address);
 	struct cql_prepared *prepared = prepared_new(
 		result->id, result->result_id, result->marks.keyspace, &result->columns);
 	AUTO_LOCK(&statement->lock);
@@ -172,7 +172,7 @@ static struct error *ask_to_prepare(struct op *op, struct cql_statement *stateme
 	struct cql_decoded decoded = {0};
 	failure->code = CQL_PROTOCOL_ERROR;
 	if (opcode != CQL_OP_RESULT)
-		return op_fail(op, ERR_INTERNAL, "%s: PREPARE is answered by opcode %u",
+		return op_fail(op, ERR_INTERNAL, "%s: unexpected response opcode %u to PREPARE",
 			node->address, opcode);
 	TRY(cql_result_decode(op, &body, version, NULL, &decoded));
 	return take_prepared(op, statement, node, &decoded, ret_prepared);
@@ -185,7 +185,7 @@ static struct error *await_turn(
 	while (node->is_preparing)
 		if (!condition_wait_until(&node->prepare_ended, &node->lock, deadline_ns)) {
 			failure->code = CQL_CLIENT_TIMEOUT;
-			return op_fail(op, ERR_TIMEOUT, "%s: waited for another PREPARE too long",
+			return op_fail(op, ERR_TIMEOUT, "%s: timed out waiting for another PREPARE",
 				node->address);
 		}
 	node->is_preparing = true;

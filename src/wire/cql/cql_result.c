@@ -12,7 +12,7 @@ enum metadata_flag {
 
 static struct error *broken(struct op *op, const char *what)
 {
-	return op_fail(op, ERR_INTERNAL, "a result breaks the protocol: %s", what);
+	return op_fail(op, ERR_INTERNAL, "malformed result: %s", what);
 }
 
 static void skip_type(struct reader *in, enum cql_type type, unsigned depth);
@@ -116,7 +116,7 @@ static struct error *read_rows(struct op *op, struct reader *in, const struct cq
 	TRY(read_metadata(op, in, false, metadata));
 	if (!metadata->columns && metadata->column_count) {
 		if (!known || known->column_count != metadata->column_count)
-			return broken(op, "columns that nobody has told");
+			return broken(op, "rows without column metadata");
 		metadata->columns = known->columns;
 		metadata->keyspace = known->keyspace;
 		metadata->table = known->table;

@@ -82,12 +82,13 @@ static void send_token(struct cql_connection *connection)
 	const struct cql_link *link = connection->config.link;
 	if (!link->user || !link->password) {
 		cql_connection_break(connection, CQL_CLOSING_REFUSED,
-			"the host wants a user and a password, and none is set");
+			"the host requires authentication; set cassandra.user and "
+			"cassandra.password_file");
 		return;
 	}
 	if (++connection->auth_rounds > AUTH_ROUNDS_MAX) {
-		cql_connection_break(
-			connection, CQL_CLOSING_REFUSED, "the host's challenges do not end");
+		cql_connection_break(connection, CQL_CLOSING_REFUSED,
+			"the host sent too many authentication challenges");
 		return;
 	}
 	struct buf frame = new_frame();
@@ -260,10 +261,10 @@ void cql_start_answer(struct cql_connection *connection, const struct cql_frame 
 		fail_with_error(connection, frame);
 	else if (frame->version != connection->config.version)
 		cql_connection_break(connection, CQL_CLOSING_VERSION,
-			"the host answers in version %u", frame->version);
+			"the host responds with protocol version %u", frame->version);
 	else if (frame->stream != 0 || !is_expected(connection->start_step, frame->opcode))
 		cql_connection_break(connection, CQL_CLOSING_LOST,
-			"an unexpected answer (opcode %u) while starting", frame->opcode);
+			"unexpected response (opcode %u) during start-up", frame->opcode);
 	else
 		take_step(connection, frame);
 }

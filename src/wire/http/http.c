@@ -235,7 +235,7 @@ static void note_result(struct op *op, struct transfer *transfer, CURLcode resul
 	if (result != CURLE_OK && !transfer->is_cut) {
 		request->problem =
 			request->is_too_large
-				? "the answer is too large"
+				? "the response is too large"
 				: arena_printf(&op->arena, "%s%s%s", curl_easy_strerror(result),
 					  *transfer->detail ? ": " : "", transfer->detail);
 		return;
@@ -256,7 +256,7 @@ void http_send(struct op *op, struct http_client *client, struct http_request *r
 	request->answer = SLICE_NONE;
 	request->retry_after_s = 0;
 	request->is_too_large = request->is_late = request->is_unreached = false;
-	request->problem = "there was no answer";
+	request->problem = "no response";
 	struct curl_slist *headers = make_headers(request);
 	set_options(op, client, &transfer);
 	curl_easy_setopt(handle->easy, CURLOPT_HTTPHEADER, headers);

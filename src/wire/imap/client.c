@@ -120,24 +120,24 @@ static struct error *sign_in_failed(
 	const char *host = client->config->host;
 	unsigned port = client->config->port;
 	if (client->says_later)
-		return op_fail(op, ERR_UNAVAILABLE, "%s:%u takes nobody in now", host, port);
+		return op_fail(
+			op, ERR_UNAVAILABLE, "%s:%u is temporarily rejecting logins", host, port);
 	switch ((int)result) {
 	case CURLE_ABORTED_BY_CALLBACK:
-		return op_fail(op, ERR_CANCELLED, "given up while connecting");
+		return op_fail(op, ERR_CANCELLED, "cancelled while connecting");
 	case CURLE_LOGIN_DENIED:
-		return op_fail(op, ERR_DENIED, "%s:%u does not let the user in", host, port);
+		return op_fail(op, ERR_DENIED, "%s:%u rejected the login", host, port);
 	case CURLE_PEER_FAILED_VERIFICATION:
 	case CURLE_SSL_CACERT_BADFILE:
 	case CURLE_SSL_ISSUER_ERROR:
 		return op_fail(op, ERR_DENIED, "the certificate of %s:%u is not trusted: %s", host,
 			port, client->detail);
 	case CURLE_USE_SSL_FAILED:
-		return op_fail(op, ERR_DENIED, "%s:%u has no STARTTLS", host, port);
+		return op_fail(op, ERR_DENIED, "%s:%u does not offer STARTTLS", host, port);
 	case CURLE_WEIRD_SERVER_REPLY:
 	case CURLE_UNSUPPORTED_PROTOCOL:
 	case CURLE_URL_MALFORMAT:
-		return op_fail(op, ERR_INVALID, "%s:%u is no IMAP server that can be spoken with",
-			host, port);
+		return op_fail(op, ERR_INVALID, "%s:%u is not a usable IMAP server", host, port);
 	default:
 		return op_fail(op, ERR_UNAVAILABLE, "cannot reach %s:%u: %s", host, port,
 			curl_easy_strerror(result));
@@ -209,7 +209,7 @@ static struct error *must_go_on(
 		return NULL;
 	patience->asked_ns = now_ns;
 	if (!client->config->goes_on(client->config->context))
-		return op_fail(op, ERR_CANCELLED, "given up while reading");
+		return op_fail(op, ERR_CANCELLED, "cancelled while reading");
 	return NULL;
 }
 
@@ -220,7 +220,7 @@ static struct error *await(
 	uint64_t now_ns = clock_monotonic_ns();
 	TRY(must_go_on(op, client, patience));
 	if (now_ns >= patience->end_ns || now_ns >= patience->idle_end_ns)
-		return op_fail(op, ERR_UNAVAILABLE, "%s is silent", client->config->host);
+		return op_fail(op, ERR_UNAVAILABLE, "%s timed out", client->config->host);
 	if (poll(&wait, 1, LOOK_EVERY_MS) < 0 && errno != EINTR)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot wait for %s: %s", client->config->host,
 			strerror(errno));
@@ -229,7 +229,7 @@ static struct error *await(
 
 static struct error *was_cut(struct op *op, const struct imap_client *client)
 {
-	return op_fail(op, ERR_UNAVAILABLE, "the connection to %s was cut", client->config->host);
+	return op_fail(op, ERR_UNAVAILABLE, "the connection to %s was lost", client->config->host);
 }
 
 static struct error *send_bytes(
@@ -289,7 +289,7 @@ static void drop_used(struct imap_client *client)
 static struct error *cut_failed(struct op *op, const struct imap_client *client, enum imap_cut cut)
 {
 	if (cut == IMAP_CUT_BIG_LITERAL)
-		return op_fail(op, ERR_LIMIT, "a message is larger than what is taken");
+		return op_fail(op, ERR_LIMIT, "a message exceeds the size limit");
 	return op_fail(op, ERR_INVALID, "%s sent a line that is too long", client->config->host);
 }
 
@@ -309,8 +309,8 @@ static struct error *next_response(struct op *op, struct imap_client *client,
 			client->used += len;
 			if (imap_response_parse(slice_range(bytes, 0, len), ret_response))
 				return NULL;
-			return op_fail(
-				op, ERR_INVALID, "%s sent what is no IMAP", client->config->host);
+			return op_fail(op, ERR_INVALID, "%s sent an invalid IMAP response",
+				client->config->host);
 		}
 		if (cut != IMAP_CUT_MORE)
 			return cut_failed(op, client, cut);
@@ -351,14 +351,15 @@ static struct error *refused(
 	client->was_refused = true;
 	client->was_put_off = is_for_now(client, response);
 	if (client->was_put_off)
-		return op_fail(op, ERR_UNAVAILABLE, "%s says not now: %s", host,
+		return op_fail(op, ERR_UNAVAILABLE, "%s reported a temporary failure: %s", host,
 			shown(op, response->rest));
-	return op_fail(op, ERR_NOT_FOUND, "%s says no: %s", host, shown(op, response->rest));
+	return op_fail(
+		op, ERR_NOT_FOUND, "%s rejected the command: %s", host, shown(op, response->rest));
 }
 
 static struct error *not_asked(struct op *op, const struct imap_client *client)
 {
-	return op_fail(op, ERR_INVALID, "%s answers what was not asked", client->config->host);
+	return op_fail(op, ERR_INVALID, "%s sent an unexpected response", client->config->host);
 }
 
 /* One command, from its first byte to the answer. */
@@ -390,12 +391,12 @@ static struct error *read_to_end(struct op *op, struct exchange *exchange, bool 
 		if (!slice_equal(response.tag, SLICE("*")))
 			return not_asked(op, client);
 		if (response.status == IMAP_STATUS_BYE)
-			return op_fail(op, ERR_UNAVAILABLE, "%s ends the session: %s",
+			return op_fail(op, ERR_UNAVAILABLE, "%s closed the session: %s",
 				client->config->host, shown(op, response.rest));
 		if (exchange->visit)
 			TRY(exchange->visit(op, exchange->context, &response));
 	}
-	return op_fail(op, ERR_INVALID, "%s answers without an end", client->config->host);
+	return op_fail(op, ERR_INVALID, "%s sent too many responses", client->config->host);
 }
 
 bool imap_client_was_put_off(const struct imap_client *client)

@@ -28,7 +28,7 @@ struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key, st
 		return s3_fail(op, &request, false);
 	if (!s3_parse_upload_id(&op->arena, request.answer, ret_upload_id))
 		return op_fail(
-			op, ERR_UNAVAILABLE, "POST %s: the answer names no upload", request.url);
+			op, ERR_UNAVAILABLE, "POST %s: the response has no upload id", request.url);
 	return NULL;
 }
 
@@ -171,8 +171,8 @@ struct error *s3_abort_uploads(struct op *op, struct s3 *s3, struct slice prefix
 		if (!s3_is_good(&request))
 			return s3_fail(op, &request, false);
 		if (!s3_parse_uploads(&op->arena, request.answer, &page))
-			return op_fail(op, ERR_UNAVAILABLE, "GET %s: this is no list of uploads",
-				request.url);
+			return op_fail(op, ERR_UNAVAILABLE,
+				"GET %s: the response is not a list of uploads", request.url);
 		TRY(abort_page(op, s3, &page, prefix, is_ours, before_us, ret_aborted));
 		bool is_stuck = !page.next_key.len ||
 				(slice_equal(page.next_key, last.next_key) &&

@@ -18,7 +18,7 @@ struct error *s3_new(struct op *op, const struct s3_config *config, struct s3 **
 	const char *base_url;
 	TRY(s3_base_url(op, config, &base_url));
 	if (!config->access_key || !config->secret_key || !config->region)
-		return op_fail(op, ERR_INVALID, "S3 needs a region, an access key and its secret");
+		return op_fail(op, ERR_INVALID, "S3 requires a region, an access key and a secret");
 	struct s3 *s3 = HEAP_NEW(struct s3);
 	*s3 = (struct s3){.config = *config, .base_url = copy(base_url)};
 	s3->config.endpoint = copy(config->endpoint);
@@ -86,7 +86,7 @@ struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_w
 	else if (request->status == 307 || request->status == 308)
 		remark = " (the redirect is malformed, repeats too often or leads from https to "
 			 "http; check s3.endpoint)";
-	return op_fail(op, kind, "%s %s: the object store answers %d " SLICE_FMT "%s",
+	return op_fail(op, kind, "%s %s: the object store responded with %d " SLICE_FMT "%s",
 		s3_method_name(request->method), request->url, request->status,
 		SLICE_ARG(slice_range(request->code, 0, 64)), remark);
 }
@@ -182,7 +182,7 @@ struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, str
 	if (slice_equal(stored, sha256))
 		return NULL;
 	return op_fail(op, ERR_EXISTS,
-		"the object " SLICE_FMT " is there already, with other content", SLICE_ARG(key));
+		"the object " SLICE_FMT " already exists with different content", SLICE_ARG(key));
 }
 
 struct error *s3_put(
@@ -366,7 +366,8 @@ static struct error *list_page(struct op *op, struct s3 *s3, struct slice prefix
 	if (!s3_is_good(&request))
 		return s3_fail(op, &request, false);
 	if (!s3_parse_listing(&op->arena, request.answer, ret_listing))
-		return op_fail(op, ERR_UNAVAILABLE, "GET %s: this is no listing", request.url);
+		return op_fail(
+			op, ERR_UNAVAILABLE, "GET %s: the response is not a listing", request.url);
 	return NULL;
 }
 

@@ -9,14 +9,12 @@
 #include "base/sync.h"
 
 METRIC_COUNTER(
-	requests_sent, "s3_requests_total", "Requests sent to the object store, repeats included");
-METRIC_COUNTER(
-	requests_repeated, "s3_repeats_total", "Requests to the object store that were sent again");
+	requests_sent, "s3_requests_total", "Requests sent to the object store, including retries");
+METRIC_COUNTER(requests_repeated, "s3_repeats_total", "Retried requests to the object store");
 METRIC_COUNTER(requests_failed, "s3_failures_total",
-	"Requests to the object store that got no answer, or that it could not serve, in all their "
-	"tries");
+	"Requests to the object store that failed after all attempts");
 METRIC_HISTOGRAM(
-	request_seconds, "s3_request_seconds", "Time of one try of a request to the object store");
+	request_seconds, "s3_request_seconds", "Latency of one object store request attempt");
 
 #define BACKOFF_FIRST_NS (50 * NS_PER_MS)
 #define BACKOFF_MAX_NS (5 * NS_PER_S)
@@ -163,7 +161,7 @@ static void forget_answer(struct task *task)
 	request->location = SLICE("");
 	request->is_unproven = false;
 	request->range_total = UINT64_MAX;
-	request->problem = "there was no answer";
+	request->problem = "no response";
 	task->answer.len = 0;
 }
 
@@ -372,9 +370,8 @@ static void note_result(struct task *task, CURLcode result)
 	request->may_be_done |= task->sends > 1;
 	if (result != CURLE_OK) {
 		request->status = 0;
-		request->problem = task->is_too_large
-					   ? "the answer is larger than what was asked for"
-					   : curl_easy_strerror(result);
+		request->problem = task->is_too_large ? "the response is larger than requested"
+						      : curl_easy_strerror(result);
 		request->may_be_done |= sent_bytes != 0;
 		return;
 	}

@@ -45,11 +45,11 @@ struct error *s3_base_url(struct op *op, const struct s3_config *config, const c
 		host = slice_range(host, 0, host.len - usual.len);
 	if (!slice_starts_with(endpoint, scheme) || !is_host(host))
 		return op_fail(op, ERR_INVALID,
-			"the endpoint of S3 is http[s]://host[:port], not \"" SLICE_FMT "\"",
+			"the S3 endpoint must be http[s]://host[:port], not \"" SLICE_FMT "\"",
 			SLICE_ARG(endpoint));
 	struct slice bucket = slice_from_cstr(config->bucket ? config->bucket : "");
 	if (!is_host(bucket))
-		return op_fail(op, ERR_INVALID, "S3 needs the name of a bucket");
+		return op_fail(op, ERR_INVALID, "S3 requires a bucket name");
 	*ret_url = config->style == S3_HOST
 			   ? arena_printf(&op->arena, SLICE_FMT "%s." SLICE_FMT, SLICE_ARG(scheme),
 				     config->bucket, SLICE_ARG(host))

@@ -17,7 +17,7 @@ function sessionsOf(sessions, again) {
 		["Since", (session) => time(session.since_us)],
 		["", (session) => act(`end-${session.session}`, "Disconnect", async () => {
 			await ask("DELETE", path`/v1/sessions/${session.session}`);
-			return "The session ends.";
+			return "The session is being closed.";
 		}, again, true)],
 	], sessions);
 }
@@ -32,18 +32,18 @@ async function one(address, again) {
 		})]);
 	const enable = act("enable", user.enabled ? "Disable" : "Enable", async () => {
 		await ask("PUT", path`/v1/users/${address}/enabled`, { enabled: !user.enabled });
-		return user.enabled ? "The user cannot sign in any more." : "The user can sign in.";
+		return user.enabled ? "Login disabled." : "Login enabled.";
 	}, again, true);
-	const solve = act("solve", "Solve", async () => {
+	const solve = act("solve", "Repair", async () => {
 		const report = await ask("POST", path`/v1/users/${address}/solve`);
-		return `${report.checked} rows checked, ${report.fixed + report.maps_fixed} put right.`;
+		return `${report.checked} rows checked, ${report.fixed + report.maps_fixed} repaired.`;
 	}, again, true);
 	return make("section", { "aria-label": address },
 		make("h2", {}, address),
 		make("div", { class: "cards" }, make("div", { class: "card" },
 			make("div", { class: "value" }, used(user.used.bytes, user.limit.bytes, size)),
 			make("p", {}, `Messages: ${used(user.used.count, user.limit.count)}. `,
-				user.enabled ? "May sign in." : "May not sign in.", ` Since ${time(user.created_us)}.`),
+				user.enabled ? "Login enabled." : "Login disabled.", ` Created ${time(user.created_us)}.`),
 			make("div", { class: "acts" }, enable, solve))),
 		table("Folders", [
 			["Folder", (folder) => folder.path],
@@ -63,16 +63,16 @@ export async function show(main, again) {
 		contains = input.value;
 		chosen = null;
 		again();
-	} }, make("label", {}, "Part of the address", input), make("button", { id: "find" }, "Find"));
+	} }, make("label", {}, "Address contains", input), make("button", { id: "find" }, "Find"));
 	const choose = (address) => act(`choose-${address}`, address, async () => {
 		chosen = address;
 		return "";
 	}, again, true);
-	const list = table(users.next ? `The first ${PAGE}` : "Users", [
+	const list = table(users.next ? `First ${PAGE} users` : "Users", [
 		["User", (user) => choose(user.address)],
-		["Sign-in", (user) => (user.enabled ? "enabled" : "disabled")],
-		["Limit", (user) => (user.quota.bytes ? size(user.quota.bytes) : "–"), true],
-		["Since", (user) => time(user.created_us)],
+		["Login", (user) => (user.enabled ? "enabled" : "disabled")],
+		["Quota", (user) => (user.quota.bytes ? size(user.quota.bytes) : "–"), true],
+		["Created", (user) => time(user.created_us)],
 	], users.users);
 	fill(main, make("h2", {}, "Accounts"), form, list, chosen ? await one(chosen, again) : null);
 }

@@ -29,12 +29,12 @@ export async function ask(method, path, body) {
 	try {
 		answer = await fetch(path, { method, headers, body: JSON.stringify(body), cache: "no-store" });
 	} catch {
-		throw new Problem(0, "The server does not answer.");
+		throw new Problem(0, "The server is not responding.");
 	}
 	const text = await answer.text();
 	const json = text && answer.headers.get("Content-Type")?.includes("json") ? JSON.parse(text) : null;
 	if (!answer.ok)
-		throw new Problem(answer.status, json?.detail ?? `The server answered ${answer.status}.`);
+		throw new Problem(answer.status, json?.detail ?? `The server responded with ${answer.status}.`);
 	return json;
 }
 

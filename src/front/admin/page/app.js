@@ -67,7 +67,7 @@ async function show(isAsked = true) {
 			return;
 		if (problem.status === 401) {
 			forgetToken();
-			signIn("The token is not accepted any more.");
+			signIn("The token has expired or was revoked.");
 			return;
 		}
 		say(problem.message, true);

@@ -64,7 +64,7 @@ export function command(id, text) {
 			return `Copied: ${text}`;
 		}
 		getSelection().selectAllChildren(code);
-		return "It is selected: copy it with Ctrl+C.";
+		return "The command is selected. Copy it with Ctrl+C.";
 	}, undefined, true);
 	copy.setAttribute("aria-label", `Copy: ${text}`);
 	return make("div", { class: "command" }, code, copy);

@@ -10,7 +10,7 @@ const GC_GRACE_S = 10 * 86400;
 function card(title, value, isWell, detail, actions = []) {
 	return make("section", { class: isWell ? "card" : "card look" },
 		make("div", { class: "head" }, make("h3", {}, title),
-			make("span", { class: isWell ? "state well" : "state look" }, isWell ? "✓ well" : "⚠ look at this")),
+			make("span", { class: isWell ? "state well" : "state look" }, isWell ? "✓ healthy" : "⚠ needs attention")),
 		make("div", { class: "value" }, value), make("p", {}, detail),
 		actions.length ? make("div", { class: "acts" }, actions) : null);
 }
@@ -23,14 +23,14 @@ function task(kind, label, again) {
 }
 
 function serviceCard(overview) {
-	const look = overview.ready ? make("a", { class: "button quiet", href: "#plots" }, "See what it does") : command("service", "journalctl -u holdfast -n 50");
+	const look = overview.ready ? make("a", { class: "button quiet", href: "#plots" }, "Show activity") : command("service", "journalctl -u holdfast -n 50");
 	return card("Service", overview.ready ? "ready" : "not ready", overview.ready,
-		`${count(overview.sessions, "session")} on this node. Rows are in ${overview.engine}.`, [look]);
+		`${count(overview.sessions, "session")} on this node. Engine: ${overview.engine}.`, [look]);
 }
 
 function levelCard(level, again) {
 	const isWell = level.in_force === level.primary && level.pinned === "no";
-	const probe = level.next_probe_ms === null ? "" : ` The primary level is tried again in ${span(level.next_probe_ms / 1000)}.`;
+	const probe = level.next_probe_ms === null ? "" : ` The primary level is probed again in ${span(level.next_probe_ms / 1000)}.`;
 	const pinned = level.pinned === "no" ? "" : ` Pinned to its ${level.pinned} level.`;
 	const name = level.kind;
 	const pin = (to) => act(`pin-${name}-${to}`, `Pin to ${to}`, async () => {
@@ -39,19 +39,19 @@ function levelCard(level, again) {
 	}, again, true);
 	const release = act(`release-${name}`, "Release the pin", async () => {
 		await ask("DELETE", path`/v1/consistency/${name}/pin`);
-		return `${name} is free again.`;
+		return `${name} is no longer pinned.`;
 	}, again);
 	const hasFallback = level.fallback !== "none";
-	const replicas = hasFallback ? "" : " It has no fallback: if such requests fail, see which replicas are down.";
+	const replicas = hasFallback ? "" : " There is no fallback level. If these requests fail, check which replicas are down.";
 	const actions = level.pinned !== "no" ? [release] : hasFallback ? [pin("primary"), pin("fallback")] : [command(`level-${name}`, "nodetool status")];
-	return card(`Level of ${name}s`, level.in_force, isWell,
-		`For ${span(level.in_force_ms / 1000)}; wanted: ${level.primary}.${probe}${pinned}${replicas}`, actions);
+	return card(`Consistency of ${name}s`, level.in_force, isWell,
+		`In use for ${span(level.in_force_ms / 1000)}; primary level: ${level.primary}.${probe}${pinned}${replicas}`, actions);
 }
 
 function repairCard(overview) {
 	const age = overview.repaired_us ? (overview.now_us - overview.repaired_us) / 1e6 : null;
 	return card("Last repair", age === null ? "never" : `${span(age)} ago`, age !== null && age <= GC_GRACE_S,
-		`A deletion that a replica missed comes back if none ends within ${span(GC_GRACE_S)} (gc_grace_seconds). On each host of Cassandra, one after the other:`,
+		`Deleted rows can reappear unless a repair finishes every ${span(GC_GRACE_S)} (gc_grace_seconds). Run this on each Cassandra host in turn:`,
 		[command("repair", "nodetool repair -pr")]);
 }
 
@@ -60,10 +60,10 @@ function uncertainCard(overview, entries, again) {
 	const resolve = entries.map((entry) =>
 		act(`resolve-${entry.operation}`, `Resolve ${entry.operation.slice(0, 8)}`, async () => {
 			const answer = await ask("POST", path`/v1/uncertain/${entry.operation}/resolve`);
-			return `It was ${answer.verdict.replace("_", " ")}.`;
+			return `Outcome: ${answer.verdict.replace("_", " ")}.`;
 		}, again));
 	return card("Uncertain writes", overview.uncertain, !overview.uncertain,
-		overview.uncertain ? `The oldest for ${span(age)}.` : "The outcome of every write is known.", resolve);
+		overview.uncertain ? `The oldest has been unresolved for ${span(age)}.` : "The outcome of every write is known.", resolve);
 }
 
 /* The server does what it can in some seconds, and is asked to go on. */
@@ -84,15 +84,15 @@ function lettersCard(overview, letters, again) {
 	const forget = act("delete-all", "Delete all", async () =>
 		`${await withAll("/v1/delete-dead-letters", "deleted")} deleted.`, again, true);
 	const section = card("Dead letters", overview.dead_letters, !overview.dead_letters,
-		overview.dead_letters ? "What was given up on." : "Nothing was given up on.", letters.length ? [redeliver, forget] : []);
+		overview.dead_letters ? "These events failed permanently." : "There are no failed events.", letters.length ? [redeliver, forget] : []);
 	const rows = letters.map((letter) => make("li", {}, `${letter.consumer}, ${letter.address}${letter.uid ? ` ${letter.mailbox} ${letter.uid}` : ""}: ${letter.error} (${count(letter.attempts, "attempt")})`,
 		make("div", { class: "acts" }, act(`redeliver-${letter.id}`, "Redeliver", async () => {
 			const answer = await ask("POST", path`/v1/dead-letters/${letter.id}/redeliver`);
-			return answer.redelivered ? "It has been redelivered." : "It failed once more.";
+			return answer.redelivered ? "Redelivered." : "Redelivery failed.";
 		}, again, true),
 		act(`delete-${letter.id}`, "Delete", async () => {
 			await ask("DELETE", path`/v1/dead-letters/${letter.id}`);
-			return "It has been deleted.";
+			return "Dead letter deleted.";
 		}, again, true))));
 	if (rows.length)
 		section.append(make("ul", { class: "plain" }, rows));
@@ -101,11 +101,11 @@ function lettersCard(overview, letters, again) {
 
 function indexCard(overview, again) {
 	if (!overview.has_index)
-		return card("Index", "none", true, "Searches read the mail itself. In holdfast.conf, under “search”, this gives them one:",
+		return card("Index", "none", true, "Searches scan the messages. To enable an index, add this to the “search” section of holdfast.conf:",
 			[command("index", "index: fts5")]);
-	return card("Index behind", overview.index_waiting, overview.index_waiting < 1000,
-		"Accounts whose search index follows. Searches read the mail meanwhile.",
-		[task("reindex-failed", "Index what failed", again), task("index-audit", "Audit the index", again)]);
+	return card("Index backlog", overview.index_waiting, overview.index_waiting < 1000,
+		"Accounts waiting for indexing. Searches scan their unindexed messages.",
+		[task("reindex-failed", "Retry failed messages", again), task("index-audit", "Audit the index", again)]);
 }
 
 function nodesCard(overview) {
@@ -114,14 +114,14 @@ function nodesCard(overview) {
 		make("li", {}, `${node.name}${node.data_center ? ` (${node.data_center})` : ""} ${node.version}`,
 			node.silent_s > SILENT_S ? `, silent for ${span(node.silent_s)}` : ""));
 	const section = card("Nodes", overview.nodes.length, !silent.length,
-		silent.length ? `${silent.length} not heard of lately: look whether it runs there.` : "All have been heard of within the last minute.",
+		silent.length ? `${silent.length} without a recent heartbeat. Check that the service is running there.` : "Every node sent a heartbeat in the last minute.",
 		[command("nodes", silent.length ? "systemctl status holdfast" : "holdfastctl health")]);
 	section.querySelector(".acts").before(make("ul", { class: "plain" }, names));
 	return section;
 }
 
 function verdict(overview, wrong) {
-	const text = wrong ? `${wrong} ${wrong === 1 ? "thing wants" : "things want"} a look` : "Nothing is wrong";
+	const text = wrong ? `${wrong} ${wrong === 1 ? "item needs" : "items need"} attention` : "No problems found";
 	const findings = overview.findings.map((finding) => make("li", {}, finding));
 	return make("div", { class: wrong ? "verdict look" : "verdict", id: "verdict" },
 		make("div", {}, make("strong", {}, text),
@@ -135,21 +135,21 @@ export async function show(main, again) {
 	const letters = overview.dead_letters ? (await get(`/v1/dead-letters?limit=${SHOWN_MOST}`)).dead_letters : [];
 	const cards = [
 		serviceCard(overview),
-		card("Engine", overview.findings.length ? count(overview.findings.length, "finding") : "in order", !overview.findings.length,
-			overview.findings.length ? "They stand above." : "Stores, repairs and indexes give nothing to mend.",
+		card("Engine", overview.findings.length ? count(overview.findings.length, "finding") : "healthy", !overview.findings.length,
+			overview.findings.length ? "See the findings above." : "The stores and indexes report no problems.",
 			[task("audit", "Audit content", again)]),
 		...levels.map((level) => levelCard(level, again)),
 		overview.has_levels ? repairCard(overview) : null,
 		uncertainCard(overview, uncertain, again),
-		card("Copies behind", overview.accounts_owed, overview.accounts_owed < 1000,
-			"Accounts whose copies are not written yet. They are read rightly meanwhile.", [task("solve", "Solve all", again)]),
+		card("Pending projections", overview.accounts_owed, overview.accounts_owed < 1000,
+			"Accounts whose derived rows are not written yet. Reads are still correct.", [task("solve", "Repair all", again)]),
 		indexCard(overview, again),
 		lettersCard(overview, letters, again),
 		nodesCard(overview),
 		card("Tasks", `${overview.tasks_running} running`, !overview.tasks_failed,
-			`${overview.tasks_waiting} wait, ${overview.tasks_failed} have failed.`, [task("recount", "Check counts", again)]),
+			`${overview.tasks_waiting} queued, ${overview.tasks_failed} failed.`, [task("recount", "Check counts", again)]),
 	].filter((one) => one !== null);
 	const wrong = Math.max(cards.filter((one) => one.classList.contains("look")).length, overview.findings.length);
 	document.getElementById("node").textContent = `${overview.name} ${overview.version}`;
-	fill(main, make("h2", {}, "Is anything wrong?"), verdict(overview, wrong), make("div", { class: "cards" }, cards));
+	fill(main, make("h2", {}, "Health"), verdict(overview, wrong), make("div", { class: "cards" }, cards));
 }

@@ -12,15 +12,15 @@ const SPACE = "http://www.w3.org/2000/svg";
 /* One picture shows series of one unit. */
 const PICTURES = [
 	["Deliveries", ["deliveries"]],
-	["Changes of mail", ["changes"]],
-	["Commands of clients", ["commands"]],
-	["Commits", ["commit_p50", "commit_p99"]],
-	["Work for clients", ["step_p99"]],
-	["Index", ["index_lag_p99"]],
+	["Commits per second", ["changes"]],
+	["Client commands", ["commands"]],
+	["Commit latency", ["commit_p50", "commit_p99"]],
+	["Command latency", ["step_p99"]],
+	["Indexing delay", ["index_lag_p99"]],
 	["Sessions", ["sessions"]],
-	["Behind", ["accounts_owed", "index_waiting"]],
+	["Backlog", ["accounts_owed", "index_waiting"]],
 	["Uncertain writes", ["uncertain"]],
-	["Wrong passwords", ["wrong_passwords"]],
+	["Failed logins", ["wrong_passwords"]],
 ];
 let minutes = 60;
 
@@ -79,7 +79,7 @@ function picture(title, shown, history) {
 	const key = shown.map((one, at) => make("span", { class: at ? "two" : "one" },
 		`${one.help}${one.last === null ? "" : `: ${print(one.last)}${one.unit ? ` ${one.unit}` : ""}`}`));
 	return make("section", { class: "card" }, make("div", { class: "head" }, make("h3", {}, title), make("span", { class: "state" }, unit)),
-		svg, make("div", { class: "key" }, key), known.length ? null : make("p", {}, "Nothing to tell yet."));
+		svg, make("div", { class: "key" }, key), known.length ? null : make("p", {}, "No data yet."));
 }
 
 export async function show(main, again) {
@@ -89,6 +89,6 @@ export async function show(main, again) {
 		minutes = Number(choice.value);
 		again();
 	} }, [30, 60, 180, 360].map((one) => make("option", { value: one, selected: one === minutes }, span(one * 60))));
-	fill(main, make("h2", {}, "The last hours"), make("form", { class: "line" }, make("label", {}, "How far back", choice)),
+	fill(main, make("h2", {}, "Recent activity"), make("form", { class: "line" }, make("label", {}, "Time range", choice)),
 		make("div", { class: "plots" }, PICTURES.map(([title, names]) => picture(title, names.map((name) => byName[name]), history))));
 }

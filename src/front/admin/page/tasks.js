@@ -32,18 +32,18 @@ export async function show(main, again) {
 		} catch (problem) {
 			say(problem.message, true);
 		}
-	} }, make("label", {}, "What to do", kind), make("label", {}, "Of one account (an address); empty: of all", subject),
+	} }, make("label", {}, "Task", kind), make("label", {}, "Account address (empty for all accounts)", subject),
 		make("button", { id: "submit" }, "Start"));
 	const isOpen = (task) => task.state === "queued" || task.state === "running";
-	const list = table("Tasks, the latest first", [
+	const list = table("Tasks, newest first", [
 		["Kind", (task) => task.kind],
-		["Of", (task) => task.subject || "all"],
+		["Subject", (task) => task.subject || "all"],
 		["State", (task) => make("span", { class: STATES[task.state] }, task.cancelling && isOpen(task) ? "cancelling" : task.state)],
-		["Counted", progress],
-		["Since", (task) => time(task.created_us)],
+		["Progress", progress],
+		["Submitted", (task) => time(task.created_us)],
 		["", (task) => (isOpen(task) ? act(`cancel-${task.id}`, "Cancel", async () => {
 			await ask("POST", path`/v1/tasks/${task.id}/cancel`);
-			return "It stops.";
+			return "The task is being cancelled.";
 		}, again, true) : "")],
 	], tasks.tasks.reverse());
 	fill(main, make("h2", {}, "Tasks"), form, list);

@@ -134,11 +134,11 @@ IMAP_HANDLER(imap_replace)
 	TRY(imap_append_parse(op, args, session->has_utf8, &append));
 	if (sequence.is_saved || sequence.count != 1 ||
 		sequence.ranges->first != sequence.ranges->last || append.count != 1)
-		return imap_bad(op, args, "REPLACE puts one message in place of one");
+		return imap_bad(op, args, "REPLACE takes exactly one message");
 	TRY(imap_view_uids(op, args, session->view, &sequence, args->is_uid, &uids));
 	TRY(access_check(op, &session->selected, ACCESS_WRITE));
 	if (uid_set_is_empty(&uids))
-		return op_fail(op, ERR_NOT_FOUND, "There is no such message");
+		return op_fail(op, ERR_NOT_FOUND, "No such message");
 	struct access_target target;
 	TRY(find_target(op, session, args, append.path, &target));
 	struct access_append batch = {.target = &target,
@@ -147,7 +147,7 @@ IMAP_HANDLER(imap_replace)
 	TRY(access_check_append(op, &batch));
 	TRY(append_messages(op, session, args, &append, &batch, &code));
 	if (code.len)
-		buf_printf(session->out, "* OK [" SLICE_FMT "] The replacement is there\r\n",
+		buf_printf(session->out, "* OK [" SLICE_FMT "] Replacement message stored\r\n",
 			SLICE_ARG(code));
 	return NULL;
 }

@@ -194,7 +194,7 @@ IMAP_HANDLER(imap_noop)
 IMAP_HANDLER(imap_logout)
 {
 	TRY(imap_end(op, args));
-	buf_append(session->out, SLICE("* BYE Good bye\r\n"));
+	buf_append(session->out, SLICE("* BYE Logging out\r\n"));
 	imap_leave_mailbox(session);
 	session->next_step = STEP_CLOSE;
 	return NULL;

@@ -18,7 +18,7 @@ static struct error *bad_url(struct op *op, struct imap_args *args, struct slice
 	}
 	buf_append_char(&code, '"');
 	args->no_code = buf_as_slice(&code);
-	return op_fail(op, ERR_INVALID, "The URL names nothing that is here");
+	return op_fail(op, ERR_INVALID, "The URL does not refer to a message on this server");
 }
 
 static struct error *too_big(struct op *op, struct imap_args *args)

@@ -9,10 +9,10 @@ IMAP_HANDLER(imap_compress)
 	TRY(imap_atom(op, args, &mechanism));
 	TRY(imap_end(op, args));
 	if (!slice_equal_nocase(mechanism, SLICE("DEFLATE")))
-		return imap_bad(op, args, "There is no such compression");
+		return imap_bad(op, args, "Unsupported compression mechanism");
 	/* NO is for another layer that compresses (RFC 4978 3); TLS does not here. */
 	if (session_is_compressed(session->session))
-		return imap_bad(op, args, "[COMPRESSIONACTIVE] DEFLATE is active already");
+		return imap_bad(op, args, "[COMPRESSIONACTIVE] DEFLATE is already active");
 	session->next_step = STEP_COMPRESS;
 	args->ok_text = SLICE("DEFLATE is active");
 	return NULL;

@@ -100,7 +100,7 @@ static struct error *check_all(
 	if (args->is_uid || done == uid_set_size(&copy->uids))
 		return NULL;
 	args->no_code = SLICE("EXPUNGEISSUED");
-	return op_fail(op, ERR_NOT_FOUND, "Some of the messages are gone");
+	return op_fail(op, ERR_NOT_FOUND, "Some of the messages no longer exist");
 }
 
 /* COPY (RFC 9051 6.4.7) */

@@ -406,5 +406,5 @@ IMAP_HANDLER(imap_fetch)
 	if (!fetch->misses_some)
 		return NULL;
 	args->no_code = SLICE("EXPUNGEISSUED");
-	return op_fail(op, ERR_NOT_FOUND, "Some of the messages are gone");
+	return op_fail(op, ERR_NOT_FOUND, "Some of the messages no longer exist");
 }

@@ -170,7 +170,7 @@ static struct error *decode(struct op *op, struct imap_session *session, struct 
 		part->kind == MIME_LEAF ? transfer_encoding_of(part->encoding) : ENCODING_IDENTITY;
 	content->message->has_unknown_encoding = encoding == ENCODING_UNKNOWN;
 	if (encoding == ENCODING_UNKNOWN)
-		return op_fail(op, ERR_INVALID, "The part's transfer encoding is not known");
+		return op_fail(op, ERR_INVALID, "Unknown transfer encoding");
 	*ret_bytes = transfer_decode(&op->arena, encoding, *ret_bytes);
 	return NULL;
 }
@@ -372,8 +372,7 @@ static struct error *write_all(struct op *op, struct imap_session *session,
 		first = false;
 		TRY(write_item(op, session, &content, &request->items[i]));
 		if (session->out->len - start > most)
-			return op_fail(op, ERR_LIMIT,
-				"So many copies of one text do not fit into an answer");
+			return op_fail(op, ERR_LIMIT, "The response would be too large");
 	}
 	buf_append(session->out, SLICE(")\r\n"));
 	return NULL;

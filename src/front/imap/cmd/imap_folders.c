@@ -18,7 +18,7 @@ static struct error *parse_use(struct op *op, struct imap_args *args, uint32_t *
 		return NULL;
 	TRY(imap_space(op, args));
 	if (!imap_take_char(args, '(') || !imap_take_word(args, SLICE("USE")))
-		return imap_bad(op, args, "There is no such CREATE parameter");
+		return imap_bad(op, args, "Unknown CREATE parameter");
 	TRY(imap_space(op, args));
 	if (!imap_take_char(args, '('))
 		return imap_bad(op, args, "USE takes a list");
@@ -28,17 +28,17 @@ static struct error *parse_use(struct op *op, struct imap_args *args, uint32_t *
 		if (*ret_use)
 			TRY(imap_space(op, args));
 		if (!imap_take_char(args, '\\'))
-			return imap_bad(op, args, "A special use begins with \\");
+			return imap_bad(op, args, "A special-use attribute must begin with \\");
 		TRY(imap_atom(op, args, &name));
 		use = special_use_find(name);
 		if (!use) {
 			args->no_code = SLICE("USEATTR");
-			return op_fail(op, ERR_INVALID, "There is no such special use here");
+			return op_fail(op, ERR_INVALID, "Unsupported special-use attribute");
 		}
 		*ret_use |= use;
 	}
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	return imap_end(op, args);
 }
 

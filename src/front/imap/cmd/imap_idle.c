@@ -25,7 +25,7 @@ static enum step idle_done(struct op *op, struct session *session, struct comman
 	else if (slice_equal_nocase(slice_trim(command->line), SLICE("DONE")))
 		imap_write_ok(imap, &args, SLICE("IDLE"));
 	else
-		imap_write_bad(imap, args.tag, "DONE was expected");
+		imap_write_bad(imap, args.tag, "Expected DONE");
 	imap_free_dialog(imap);
 	return imap->next_step;
 }

@@ -84,7 +84,7 @@ static struct error *take_option(struct op *op, struct imap_args *args,
 		}
 		return NULL;
 	}
-	return imap_bad(op, args, "There is no such LIST option");
+	return imap_bad(op, args, "Unknown LIST option");
 }
 
 static struct error *take_options(struct op *op, struct imap_args *args,
@@ -92,7 +92,7 @@ static struct error *take_options(struct op *op, struct imap_args *args,
 {
 	request->options |= LIST_IS_EXTENDED;
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "LIST options are a list");
+		return imap_bad(op, args, "LIST options must be a list");
 	for (bool first = true; !imap_take_char(args, ')'); first = false) {
 		if (!first)
 			TRY(imap_space(op, args));
@@ -154,7 +154,7 @@ static struct error *take_patterns(
 		TRY(take_pattern(op, args, request));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	return NULL;
 }
 
@@ -172,14 +172,14 @@ static struct error *parse_list(
 	TRY(take_patterns(op, args, request));
 	if (!is_lsub && imap_take_char(args, ' ')) {
 		if (!imap_take_word(args, SLICE("RETURN")))
-			return imap_bad(op, args, "RETURN was expected");
+			return imap_bad(op, args, "Expected RETURN");
 		TRY(imap_space(op, args));
 		TRY(take_options(op, args, return_options, ARRAY_SIZE(return_options), request));
 	}
 	TRY(imap_end(op, args));
 	if ((request->options & LIST_RECURSIVE_MATCH) &&
 		!(request->options & (LIST_SELECT_SUBSCRIBED | LIST_SELECT_SPECIAL_USE)))
-		return imap_bad(op, args, "RECURSIVEMATCH needs SUBSCRIBED or SPECIAL-USE");
+		return imap_bad(op, args, "RECURSIVEMATCH requires SUBSCRIBED or SPECIAL-USE");
 	if (is_lsub)
 		request->options |= LIST_IS_LSUB | LIST_SELECT_SUBSCRIBED;
 	return NULL;

@@ -24,7 +24,7 @@ IMAP_HANDLER(imap_starttls)
 {
 	TRY(imap_end(op, args));
 	if (session_is_tls(session->session) || !session_can_start_tls(session->session))
-		return imap_bad(op, args, "TLS cannot be started here");
+		return imap_bad(op, args, "STARTTLS is not available");
 	args->ok_text = SLICE("Begin TLS now");
 	session->next_step = STEP_START_TLS;
 	return NULL;
@@ -44,7 +44,7 @@ static void write_signed_in(struct imap_session *session, struct slice tag)
 	buf_append(session->out, tag);
 	buf_append(session->out, SLICE(" OK [CAPABILITY "));
 	imap_write_capabilities(session);
-	buf_append(session->out, SLICE("] Signed in\r\n"));
+	buf_append(session->out, SLICE("] Logged in\r\n"));
 }
 
 static void write_no(struct imap_session *session, struct slice tag, const char *text)
@@ -61,7 +61,7 @@ IMAP_HANDLER(imap_unauthenticate)
 {
 	TRY(imap_end(op, args));
 	if (!imap_unauthenticate_is_offered)
-		return imap_bad(op, args, "UNAUTHENTICATE is not offered");
+		return imap_bad(op, args, "UNAUTHENTICATE is disabled");
 	imap_leave_mailbox(session);
 	imap_notify_end(session);
 	session_sign_out(session->session);
@@ -88,7 +88,7 @@ static enum step sign_in(
 {
 	if (!session_sign_in(session->session, attempt->account.uuid, attempt->user_name,
 		    attempt->mechanism)) {
-		write_no(session, tag, "[LIMIT] Too many connections of this account");
+		write_no(session, tag, "[LIMIT] Too many connections for this account");
 		return STEP_DONE;
 	}
 	session_auth_succeeded(session->session);
@@ -104,7 +104,7 @@ static enum step note_failure(struct imap_session *session, const struct attempt
 {
 	if (session_auth_failed(session->session, attempt->user_name))
 		return STEP_DONE;
-	buf_append(session->out, SLICE("* BYE Too many attempts failed\r\n"));
+	buf_append(session->out, SLICE("* BYE Too many failed login attempts\r\n"));
 	return STEP_CLOSE;
 }
 
@@ -116,7 +116,7 @@ static enum step end_exchange(
 	case SASL_SIGNED_IN:
 		return sign_in(session, tag, attempt);
 	case SASL_WRONG:
-		write_no(session, tag, "[AUTHENTICATIONFAILED] Wrong name or password");
+		write_no(session, tag, "[AUTHENTICATIONFAILED] Authentication failed");
 		return note_failure(session, attempt);
 	case SASL_CANCELLED:
 		imap_write_bad(session, tag, "Cancelled");
@@ -124,7 +124,7 @@ static enum step end_exchange(
 	case SASL_MALFORMED:
 	case SASL_CONTINUE:
 	default:
-		imap_write_bad(session, tag, "The exchange broke its mechanism's rules");
+		imap_write_bad(session, tag, "Malformed authentication exchange");
 		return note_failure(session, attempt);
 	}
 }
@@ -207,7 +207,7 @@ IMAP_HANDLER(imap_login)
 	struct sasl_terms terms = terms_of(session);
 	if (!terms.is_private) {
 		args->no_code = SLICE("PRIVACYREQUIRED");
-		return op_fail(op, ERR_DENIED, "Start TLS before you send a password");
+		return op_fail(op, ERR_DENIED, "Use STARTTLS before sending a password");
 	}
 	struct attempt attempt = {.mechanism = SLICE("LOGIN"), .user_name = user};
 	TRY(sasl_login(op, &terms, user, password, &attempt.account, &attempt.outcome));

@@ -181,7 +181,7 @@ static struct error *read_special_use(
 		uint32_t use =
 			word.len && word.ptr[0] == '\\' ? special_use_find(slice_from(word, 1)) : 0;
 		if (!use)
-			return op_fail(op, ERR_INVALID, "There is no such special use here");
+			return op_fail(op, ERR_INVALID, "Unsupported special-use attribute");
 		change->special_use |= use;
 	}
 	return NULL;

@@ -11,7 +11,7 @@
 #include "session/watch.h"
 
 METRIC_COUNTER(overflows, "imap_notify_overflows_total",
-	"Times a client was told that it is not notified any more");
+	"Times NOTIFY was turned off for a client because of an overflow");
 
 /* A mailbox as the client was told of it last. */
 struct known {
@@ -394,8 +394,8 @@ static const struct mailbox_status *find_status(
 static void overflow(struct imap_session *session)
 {
 	metric_add(&overflows, 1);
-	buf_append(session->out, SLICE("* OK [NOTIFICATIONOVERFLOW] Too many mailboxes: nothing is "
-				       "told any more\r\n"));
+	buf_append(session->out, SLICE("* OK [NOTIFICATIONOVERFLOW] Too many mailboxes; "
+				       "notifications are now off\r\n"));
 	imap_notify_end(session);
 	session->unwanted_events = NOTIFY_OF_MESSAGES;
 }

@@ -78,10 +78,10 @@ static struct error *take_limit(struct op *op, struct imap_args *args, struct qu
 	TRY(imap_u64(op, args, &limit));
 	bool is_storage = slice_equal_nocase(name, SLICE("STORAGE"));
 	if (!is_storage && !slice_equal_nocase(name, SLICE("MESSAGE")))
-		return op_fail(op, ERR_INVALID, "Quotas are of STORAGE and of MESSAGE");
+		return op_fail(op, ERR_INVALID, "The supported resources are STORAGE and MESSAGE");
 	/* 0 stands for none of the user's own. */
 	if (limit == 0 || limit > INT64_MAX / 1024)
-		return op_fail(op, ERR_INVALID, "That cannot be a limit");
+		return op_fail(op, ERR_INVALID, "Invalid limit");
 	*(is_storage ? &limits->bytes : &limits->count) = is_storage ? limit * 1024 : limit;
 	return NULL;
 }

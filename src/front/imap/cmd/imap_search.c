@@ -11,7 +11,8 @@ static struct error *resolve_sets(struct op *op, struct imap_session *session,
 	if (node->kind == SEARCH_UID) {
 		const struct imap_set_node *set = (const struct imap_set_node *)node;
 		if (set->is_by_number && !set->sequence.is_saved && session->has_uidonly)
-			return imap_bad(op, args, "[UIDREQUIRED] UIDs alone are known here");
+			return imap_bad(
+				op, args, "[UIDREQUIRED] Use UIDs instead of sequence numbers");
 		TRY(imap_view_uids(
 			op, args, session->view, &set->sequence, !set->is_by_number, &node->uids));
 	}
@@ -193,7 +194,7 @@ struct error *imap_search_run(struct op *op, struct imap_session *session,
 	TRY(query_step(op, &run->query, now, &pace.pace, ret_more));
 	if (!*ret_more && run->query.unread)
 		buf_printf(session->out,
-			"* NO [UNAVAILABLE] The attachments of %llu messages have not been read "
+			"* NO [UNAVAILABLE] The attachments of %llu messages have not been indexed "
 			"yet\r\n",
 			(unsigned long long)run->query.unread);
 	if (!*ret_more && run->query.lost)
@@ -224,10 +225,10 @@ static struct error *begin(
 	TRY(imap_search_parse(op, args, &search->request));
 	/* RFC 5267 4.3 */
 	if ((search->request.returns & SEARCH_RETURN_UPDATE) && imap_live_has(session, args->tag))
-		return imap_bad(op, args, "The tag is that of a search that is followed");
+		return imap_bad(op, args, "The tag is in use by an updating search");
 	/* RFC 9755 3 */
 	if (session->has_utf8 && search->request.has_charset)
-		return imap_bad(op, args, "With UTF8=ACCEPT a search has no CHARSET");
+		return imap_bad(op, args, "CHARSET is not allowed with UTF8=ACCEPT");
 	return imap_search_begin(op, session, args, &search->request, &search->run);
 }
 

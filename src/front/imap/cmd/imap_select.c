@@ -49,7 +49,7 @@ void imap_enable_condstore(struct imap_session *session)
 	session->has_condstore = true;
 	/* RFC 7162 3.1.2.1: the client must learn where it stands. */
 	if (session->state == IMAP_SELECTED)
-		imap_write_highest_modseq(session, "Mod-sequences are on");
+		imap_write_highest_modseq(session, "CONDSTORE is enabled");
 }
 
 /* Known UIDs are a set without `*`. */
@@ -87,10 +87,10 @@ static struct error *parse_qresync(struct op *op, struct imap_args *args, struct
 		TRY(imap_space(op, args));
 		TRY(imap_sequence(op, args, &sequence));
 		if (!imap_take_char(args, ')'))
-			return imap_bad(op, args, "A list is not closed");
+			return imap_bad(op, args, "Unterminated list");
 	}
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	qresync->wanted = true;
 	return NULL;
 }
@@ -105,20 +105,20 @@ static struct error *parse_select(struct op *op, struct imap_session *session,
 		return NULL;
 	TRY(imap_space(op, args));
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "Select parameters are a list");
+		return imap_bad(op, args, "SELECT parameters must be a list");
 	do {
 		if (imap_take_word(args, SLICE("CONDSTORE")))
 			ret_request->condstore = true;
 		else if (imap_take_word(args, SLICE("QRESYNC")))
 			TRY(parse_qresync(op, args, &ret_request->qresync));
 		else
-			return imap_bad(op, args, "There is no such select parameter");
+			return imap_bad(op, args, "Unknown select parameter");
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	/* RFC 9586 3.3: with numbers nothing can be told to such a client. */
 	if (ret_request->qresync.has_numbers && session->has_uidonly)
-		return imap_bad(op, args, "[UIDREQUIRED] UIDs alone are known here");
+		return imap_bad(op, args, "[UIDREQUIRED] Use UIDs instead of sequence numbers");
 	if (ret_request->qresync.wanted && !session->has_qresync)
 		return imap_bad(op, args, "Enable QRESYNC first");
 	return imap_end(op, args);
@@ -169,7 +169,7 @@ void imap_write_flag_lists(struct imap_session *session, const struct snapshot *
 		if (snapshot_takes_new_keyword(snapshot))
 			buf_append(out, SLICE(" \\*"));
 	}
-	buf_append(out, SLICE(")] Flags are kept\r\n"));
+	buf_append(out, SLICE(")] Flags permitted\r\n"));
 }
 
 /* What only rev1 knows. */

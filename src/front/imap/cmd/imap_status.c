@@ -81,7 +81,7 @@ static struct error *take_item(struct op *op, struct imap_args *args, unsigned *
 			return NULL;
 		}
 	}
-	return imap_bad(op, args, "There is no such status item");
+	return imap_bad(op, args, "Unknown status item");
 }
 
 struct error *imap_status_items_parse(
@@ -89,12 +89,12 @@ struct error *imap_status_items_parse(
 {
 	unsigned bits = 0;
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "Status items are a list");
+		return imap_bad(op, args, "STATUS items must be a list");
 	do {
 		TRY(take_item(op, args, &bits));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	ret_items->bits = bits;
 	return NULL;
 }

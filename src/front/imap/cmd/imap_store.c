@@ -18,12 +18,12 @@ static struct error *take_unchanged_since(
 	if (!imap_take_char(args, '('))
 		return NULL;
 	if (!imap_take_word(args, SLICE("UNCHANGEDSINCE")))
-		return imap_bad(op, args, "There is no such STORE modifier");
+		return imap_bad(op, args, "Unknown STORE modifier");
 	TRY(imap_space(op, args));
 	TRY(imap_u64(op, args, &change->unchanged_since));
 	change->has_unchanged_since = true;
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	return imap_space(op, args);
 }
 
@@ -44,7 +44,7 @@ static struct error *parse_store(
 		change->mode = FLAGS_REPLACE;
 	ret_request->is_silent = imap_take_word(args, SLICE("FLAGS.SILENT"));
 	if (!ret_request->is_silent && !imap_take_word(args, SLICE("FLAGS")))
-		return imap_bad(op, args, "FLAGS was expected");
+		return imap_bad(op, args, "Expected FLAGS");
 	TRY(imap_space(op, args));
 	TRY(imap_flag_list(op, args, true, &ret_request->flags));
 	change->flags = ret_request->flags.flags;
@@ -191,7 +191,7 @@ static struct error *tell_result(struct op *op, struct imap_session *session,
 		return NULL;
 	/* MODIFIED goes with either answer (RFC 7162 3.1.3). */
 	args->no_code = args->ok_code.len ? args->ok_code : SLICE("EXPUNGEISSUED");
-	return op_fail(op, ERR_NOT_FOUND, "Some of the messages are gone");
+	return op_fail(op, ERR_NOT_FOUND, "Some of the messages no longer exist");
 }
 
 /* Has nobody touched the flags that this is about, since the client knows the message? */

@@ -57,7 +57,7 @@ struct error *imap_setacl_parse(struct op *op, struct imap_args *args, struct ac
 	for (size_t i = ret_acl->mode != ACL_REPLACE; i < text.len; i++) {
 		unsigned right = right_of(text.ptr[i]);
 		if (!right)
-			return imap_bad(op, args, "There is no such right");
+			return imap_bad(op, args, "Unknown right");
 		ret_acl->rights |= right;
 	}
 	return imap_end(op, args);

@@ -10,7 +10,7 @@ static struct error *take_date(struct op *op, struct imap_args *args, uint64_t *
 	struct date date;
 	TRY(imap_string(op, args, &text));
 	if (!date_parse_imap(text, &date))
-		return imap_bad(op, args, "The date cannot be read");
+		return imap_bad(op, args, "Invalid date");
 	/* None is before 1970 here; 0 would be now. */
 	*ret_us = date.seconds > 0 ? (uint64_t)date.seconds * US_PER_S : 1;
 	return imap_space(op, args);
@@ -19,7 +19,7 @@ static struct error *take_date(struct op *op, struct imap_args *args, uint64_t *
 static struct error *take_literal(struct op *op, struct imap_args *args, struct slice *ret_text)
 {
 	if (!imap_next_is(args, '{') && !imap_next_is(args, '~'))
-		return imap_bad(op, args, "Text of a message comes as a literal");
+		return imap_bad(op, args, "The message must be sent as a literal");
 	return imap_string(op, args, ret_text);
 }
 
@@ -33,7 +33,7 @@ static struct error *take_utf8(
 	if (!imap_take_char(args, '('))
 		return imap_bad(op, args, "UTF8 takes a literal in parentheses");
 	TRY(take_literal(op, args, ret_text));
-	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "A list is not closed");
+	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "Unterminated list");
 }
 
 static struct error *take_part(
@@ -43,7 +43,7 @@ static struct error *take_part(
 		return take_utf8(op, args, may_utf8, &part->text);
 	part->is_url = imap_take_word(args, SLICE("URL"));
 	if (!part->is_url && !imap_take_word(args, SLICE("TEXT")))
-		return imap_bad(op, args, "A part is a TEXT or a URL");
+		return imap_bad(op, args, "A CATENATE part must be TEXT or URL");
 	TRY(imap_space(op, args));
 	if (part->is_url)
 		return imap_astring(op, args, &part->text);
@@ -64,7 +64,7 @@ static struct error *take_catenate(
 			return imap_bad(op, args, "The message has too many parts");
 		TRY(take_part(op, args, may_utf8, &message->parts[message->part_count++]));
 	} while (imap_take_char(args, ' '));
-	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "A list is not closed");
+	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "Unterminated list");
 }
 
 static struct error *take_message(

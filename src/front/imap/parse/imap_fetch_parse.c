@@ -63,16 +63,16 @@ static struct error *take_section_text(
 			continue;
 		section->text = section_names[i].text;
 		if (section->text == SECTION_MIME && section->part_count == 0)
-			return imap_bad(op, args, "MIME needs a part");
+			return imap_bad(op, args, "MIME requires a part number");
 		if (section->text != SECTION_FIELDS && section->text != SECTION_FIELDS_NOT)
 			return NULL;
 		TRY(imap_space(op, args));
 		TRY(imap_astring_list(op, args, &words));
 		section->fields = words.items;
 		section->field_count = words.count;
-		return words.count ? NULL : imap_bad(op, args, "A list of fields is empty");
+		return words.count ? NULL : imap_bad(op, args, "The header field list is empty");
 	}
-	return imap_bad(op, args, "There is no such section");
+	return imap_bad(op, args, "Unknown section");
 }
 
 /* Behind the `[`, up to and with the `]`. */
@@ -83,7 +83,7 @@ struct error *imap_section(struct op *op, struct imap_args *args, struct section
 		uint32_t number;
 		TRY(imap_u32(op, args, &number));
 		if (number == 0 || section->part_count == MIME_DEPTH_MAX)
-			return imap_bad(op, args, "There is no such part");
+			return imap_bad(op, args, "Invalid part number");
 		section->parts[section->part_count++] = number;
 		dotted = imap_take_char(args, '.');
 	}
@@ -95,7 +95,7 @@ struct error *imap_section(struct op *op, struct imap_args *args, struct section
 		TRY(take_section_text(op, args, section));
 	}
 	if (!imap_take_char(args, ']'))
-		return imap_bad(op, args, "A section is not closed");
+		return imap_bad(op, args, "Unterminated section");
 	return NULL;
 }
 
@@ -106,10 +106,10 @@ static struct error *take_partial(struct op *op, struct imap_args *args, struct 
 		return NULL;
 	TRY(imap_u32(op, args, &item->offset));
 	if (!imap_take_char(args, '.'))
-		return imap_bad(op, args, "A partial fetch has two numbers");
+		return imap_bad(op, args, "A partial fetch requires an offset and a length");
 	TRY(imap_u32(op, args, &item->length));
 	if (item->length == 0 || !imap_take_char(args, '>'))
-		return imap_bad(op, args, "A partial fetch cannot be read");
+		return imap_bad(op, args, "Invalid partial fetch range");
 	item->has_partial = true;
 	return NULL;
 }
@@ -182,7 +182,7 @@ static struct error *take_item(struct op *op, struct imap_args *args, struct fet
 			section_label(op, name, slice_of(start, (size_t)(args->rest.ptr - start)));
 		return name->kind == FETCH_BINARY_SIZE ? NULL : take_partial(op, args, item);
 	}
-	return imap_bad(op, args, "There is no such item");
+	return imap_bad(op, args, "Unknown FETCH item");
 }
 
 static struct error *take_items(
@@ -204,7 +204,7 @@ static struct error *take_items(
 		TRY(take_item(op, args, request));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	return NULL;
 }
 
@@ -215,7 +215,7 @@ static struct error *take_modifiers(
 	if (!imap_take_char(args, ' '))
 		return NULL;
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "FETCH modifiers are a list");
+		return imap_bad(op, args, "FETCH modifiers must be a list");
 	do {
 		if (imap_take_word(args, SLICE("CHANGEDSINCE"))) {
 			TRY(imap_space(op, args));
@@ -227,15 +227,15 @@ static struct error *take_modifiers(
 			TRY(imap_space(op, args));
 			TRY(imap_page_range(op, args, &request->page));
 		} else {
-			return imap_bad(op, args, "There is no such FETCH modifier");
+			return imap_bad(op, args, "Unknown FETCH modifier");
 		}
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	if (request->page.is_wanted && !args->is_uid)
-		return imap_bad(op, args, "PARTIAL is for UID FETCH");
+		return imap_bad(op, args, "PARTIAL requires UID FETCH");
 	if (request->wants_vanished && !(request->has_changed_since && args->is_uid))
-		return imap_bad(op, args, "VANISHED is for UID FETCH with CHANGEDSINCE");
+		return imap_bad(op, args, "VANISHED requires UID FETCH with CHANGEDSINCE");
 	return NULL;
 }
 

@@ -34,7 +34,7 @@ static struct error *take_name(struct op *op, struct imap_args *args, struct sli
 	for (size_t i = 0; i < name.len; i++)
 		lower[i] = ascii_lower(name.ptr[i]);
 	*ret_name = slice_of(lower, name.len);
-	return is_entry_name(*ret_name) ? NULL : imap_bad(op, args, "That is no name of an entry");
+	return is_entry_name(*ret_name) ? NULL : imap_bad(op, args, "Invalid entry name");
 }
 
 static struct error *take_path(struct op *op, struct imap_args *args, struct slice *ret_path)
@@ -61,7 +61,7 @@ static struct error *take_names(
 		TRY(take_name(op, args, &names.items[names.count++]));
 	} while ((is_list || ends_command) && imap_take_char(args, ' '));
 	if (is_list && !imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	*ret_names = names;
 	return NULL;
 }
@@ -81,7 +81,7 @@ static struct error *take_depth(struct op *op, struct imap_args *args, struct ge
 	else if (imap_take_word(args, SLICE("infinity")))
 		request->depth = METADATA_DEPTH_INFINITY;
 	else
-		return imap_bad(op, args, "DEPTH is 0, 1 or infinity");
+		return imap_bad(op, args, "DEPTH must be 0, 1 or infinity");
 	return NULL;
 }
 
@@ -90,7 +90,7 @@ static struct error *take_options(
 	struct op *op, struct imap_args *args, struct getmetadata *request)
 {
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "Options are a list");
+		return imap_bad(op, args, "Options must be a list");
 	do {
 		if (imap_take_word(args, SLICE("MAXSIZE"))) {
 			request->has_max_size = true;
@@ -100,10 +100,10 @@ static struct error *take_options(
 			TRY(imap_space(op, args));
 			TRY(take_depth(op, args, request));
 		} else {
-			return imap_bad(op, args, "There is no such option");
+			return imap_bad(op, args, "Unknown option");
 		}
 	} while (imap_take_char(args, ' '));
-	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "A list is not closed");
+	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "Unterminated list");
 }
 
 static bool options_follow(const struct imap_args *args)
@@ -139,7 +139,7 @@ static struct error *take_entry(
 	*ret_entry = (struct metadata_entry){0};
 	TRY(take_name(op, args, &ret_entry->name));
 	if (!may_be_set(ret_entry->name))
-		return imap_bad(op, args, "Such an entry holds no value");
+		return imap_bad(op, args, "This entry cannot have a value");
 	TRY(imap_space(op, args));
 	if (imap_take_word(args, SLICE("NIL"))) {
 		ret_entry->is_absent = true;
@@ -156,7 +156,7 @@ struct error *imap_setmetadata_parse(
 	TRY(take_path(op, args, &ret_request->path));
 	TRY(imap_space(op, args));
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "Entries are a list");
+		return imap_bad(op, args, "Entries must be a list");
 	do {
 		if (ret_request->count == METADATA_NAMES_MAX)
 			return imap_bad(op, args, "Too many entries");
@@ -170,6 +170,6 @@ struct error *imap_setmetadata_parse(
 		TRY(take_entry(op, args, &ret_request->entries[ret_request->count++]));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
+		return imap_bad(op, args, "Unterminated list");
 	return imap_end(op, args);
 }

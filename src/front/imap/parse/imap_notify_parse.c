@@ -52,7 +52,7 @@ static struct error *take_names(struct op *op, struct imap_args *args,
 	do {
 		TRY(take_name(op, args, request, group));
 	} while (imap_take_char(args, ' '));
-	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "A list is not closed");
+	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "Unterminated list");
 }
 
 static struct error *take_filter(struct op *op, struct imap_args *args,
@@ -68,7 +68,7 @@ static struct error *take_filter(struct op *op, struct imap_args *args,
 			TRY(take_names(op, args, request, group));
 		return NULL;
 	}
-	return imap_bad(op, args, "There is no such choice of mailboxes");
+	return imap_bad(op, args, "Unknown mailbox filter");
 }
 
 /* " (UID FLAGS)" behind MessageNew. */
@@ -77,7 +77,8 @@ static struct error *take_items(struct op *op, struct imap_args *args, struct no
 	if (!slice_starts_with(args->rest, SLICE(" (")))
 		return NULL;
 	if (!is_of_selected(group))
-		return imap_bad(op, args, "Items of messages are for the selected mailbox");
+		return imap_bad(
+			op, args, "Fetch attributes are allowed only for the selected mailbox");
 	TRY(imap_space(op, args));
 	return imap_fetch_items_text(op, args, &group->items);
 }
@@ -87,7 +88,7 @@ static struct error *bad_event(struct op *op, struct imap_args *args)
 {
 	args->no_code = SLICE("BADEVENT (MessageNew MessageExpunge FlagChange MailboxName "
 			      "SubscriptionChange MailboxMetadataChange ServerMetadataChange)");
-	return op_fail(op, ERR_INVALID, "Of such an event nothing is told");
+	return op_fail(op, ERR_INVALID, "Unsupported event");
 }
 
 static struct error *take_event(
@@ -122,32 +123,32 @@ static struct error *take_events(
 	if (imap_take_word(args, SLICE("NONE")))
 		return NULL;
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "Events are a list");
+		return imap_bad(op, args, "Events must be a list");
 	do {
 		TRY(take_event(op, args, group, is_unknown));
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
-		return imap_bad(op, args, "A list is not closed");
-	return fit_together(group) ? NULL : imap_bad(op, args, "These events do not go together");
+		return imap_bad(op, args, "Unterminated list");
+	return fit_together(group) ? NULL : imap_bad(op, args, "Invalid combination of events");
 }
 
 static struct error *take_group(
 	struct op *op, struct imap_args *args, struct notify_request *request, bool *is_unknown)
 {
 	if (request->group_count == NOTIFY_GROUPS_MAX)
-		return imap_bad(op, args, "Too many groups of events");
+		return imap_bad(op, args, "Too many event groups");
 	struct notify_group *group = &request->groups[request->group_count];
 	*group = (struct notify_group){0};
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "A group of events is a list");
+		return imap_bad(op, args, "An event group must be a list");
 	TRY(take_filter(op, args, request, group));
 	for (size_t i = 0; i < request->group_count; i++)
 		if (is_of_selected(group) && is_of_selected(&request->groups[i]))
-			return imap_bad(op, args, "The selected mailbox is named twice");
+			return imap_bad(op, args, "The selected mailbox is specified twice");
 	TRY(imap_space(op, args));
 	TRY(take_events(op, args, group, is_unknown));
 	request->group_count++;
-	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "A list is not closed");
+	return imap_take_char(args, ')') ? NULL : imap_bad(op, args, "Unterminated list");
 }
 
 struct error *imap_notify_parse(
@@ -161,7 +162,7 @@ struct error *imap_notify_parse(
 		return imap_end(op, args);
 	}
 	if (!imap_take_word(args, SLICE("SET")))
-		return imap_bad(op, args, "SET or NONE was expected");
+		return imap_bad(op, args, "Expected SET or NONE");
 	TRY(imap_space(op, args));
 	ret_request->wants_status = imap_take_word(args, SLICE("STATUS"));
 	if (ret_request->wants_status)

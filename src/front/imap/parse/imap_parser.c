@@ -120,12 +120,12 @@ static struct error *take_quoted(struct op *op, struct imap_args *args, struct s
 	while (end < args->rest.len && args->rest.ptr[end] != '"') {
 		char c = args->rest.ptr[end];
 		if (c == '\r' || c == '\n' || c == '\0')
-			return imap_bad(op, args, "A quoted string may not hold line breaks");
+			return imap_bad(op, args, "A quoted string must not contain line breaks");
 		escaped |= c == '\\';
 		end += c == '\\' ? 2 : 1;
 	}
 	if (end >= args->rest.len)
-		return imap_bad(op, args, "A quoted string is not closed");
+		return imap_bad(op, args, "Unterminated quoted string");
 	struct slice raw = slice_range(take(args, end + 1), 1, end);
 	/* RFC 6855 3 */
 	if (args->has_utf8 && !utf8_is_valid(raw))
@@ -138,7 +138,7 @@ static struct error *take_quoted(struct op *op, struct imap_args *args, struct s
 	size_t len = 0;
 	for (size_t i = 0; i < raw.len; i++) {
 		if (raw.ptr[i] == '\\' && ++i < raw.len && raw.ptr[i] != '"' && raw.ptr[i] != '\\')
-			return imap_bad(op, args, "A quoted string has a wrong escape");
+			return imap_bad(op, args, "Invalid escape in a quoted string");
 		text[len++] = raw.ptr[i];
 	}
 	*ret_text = slice_of(text, len);
@@ -156,7 +156,8 @@ static struct error *take_body(
 		TRY(spool_view(op, args->bodies[i].spool, ret_text));
 		*ret_found = true;
 		if (ret_text->len != size)
-			return op_fail(op, ERR_INTERNAL, "The literal is not as long as announced");
+			return op_fail(op, ERR_INTERNAL,
+				"The literal's length differs from its announced size");
 		return NULL;
 	}
 	return NULL;
@@ -183,10 +184,10 @@ static struct error *take_literal(
 	if (is_body)
 		return NULL;
 	if (size > args->rest.len)
-		return imap_bad(op, args, "A literal is cut off");
+		return imap_bad(op, args, "Truncated literal");
 	*ret_text = take(args, (size_t)size);
 	if (!may_hold_nul && memchr(ret_text->ptr, 0, ret_text->len))
-		return imap_bad(op, args, "A literal may not hold NUL");
+		return imap_bad(op, args, "A literal must not contain NUL");
 	return NULL;
 }
 
@@ -338,7 +339,7 @@ static struct error *take_system_flag(struct op *op, struct imap_args *args, uin
 			return NULL;
 		}
 	}
-	return imap_bad(op, args, "There is no such system flag");
+	return imap_bad(op, args, "Unknown system flag");
 }
 
 struct error *imap_flag_list(
@@ -361,7 +362,8 @@ struct error *imap_flag_list(
 		}
 		TRY(imap_atom(op, args, &keyword));
 		if (keyword.len > KEYWORD_LENGTH_MAX || keywords.count >= KEYWORDS_MAX)
-			return op_fail(op, ERR_LIMIT, "Too many keywords, or one too long");
+			return op_fail(
+				op, ERR_LIMIT, "Too many keywords, or a keyword is too long");
 		push(op, &keywords, &capacity, keyword);
 	}
 	*ret_flags = (struct imap_flags){flags, keywords.items, keywords.count};
@@ -376,7 +378,7 @@ static struct error *take_sequence_number(
 		return NULL;
 	TRY(imap_u32(op, args, ret_number));
 	if (*ret_number == 0)
-		return imap_bad(op, args, "There is no message 0");
+		return imap_bad(op, args, "Message numbers start at 1");
 	return NULL;
 }
 
@@ -396,7 +398,7 @@ struct error *imap_sequence(
 		if (imap_take_char(args, ':'))
 			TRY(take_sequence_number(op, args, &range.last));
 		if (ret_sequence->count >= IMAP_ITEMS_MAX)
-			return imap_bad(op, args, "The set has too many parts");
+			return imap_bad(op, args, "The sequence set has too many ranges");
 		if (ret_sequence->count == capacity) {
 			size_t larger = MAX_OF(capacity * 2, 4);
 			ret_sequence->ranges = arena_grow(&op->arena, ret_sequence->ranges,
@@ -412,9 +414,9 @@ static struct error *take_page_end(
 	struct op *op, struct imap_args *args, bool is_from_end, uint32_t *ret_number)
 {
 	if (is_from_end && !imap_take_char(args, '-'))
-		return imap_bad(op, args, "Both ends of a page are counted from one side");
+		return imap_bad(op, args, "Both ends of a PARTIAL range must have the same sign");
 	TRY(imap_u32(op, args, ret_number));
-	return *ret_number ? NULL : imap_bad(op, args, "A page is counted from 1");
+	return *ret_number ? NULL : imap_bad(op, args, "A PARTIAL range starts at 1");
 }
 
 struct error *imap_page_range(struct op *op, struct imap_args *args, struct query_page *ret_page)
@@ -422,7 +424,7 @@ struct error *imap_page_range(struct op *op, struct imap_args *args, struct quer
 	*ret_page = (struct query_page){.is_wanted = true, .is_from_end = imap_next_is(args, '-')};
 	TRY(take_page_end(op, args, ret_page->is_from_end, &ret_page->first));
 	if (!imap_take_char(args, ':'))
-		return imap_bad(op, args, "A page has two ends");
+		return imap_bad(op, args, "A PARTIAL range requires two numbers");
 	return take_page_end(op, args, ret_page->is_from_end, &ret_page->last);
 }
 

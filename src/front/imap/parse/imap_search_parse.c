@@ -105,7 +105,7 @@ static struct error *take_text(struct op *op, struct imap_args *args,
 	TRY(imap_space(op, args));
 	TRY(imap_astring(op, args, &text));
 	if (!charset_to_utf8(&op->arena, request->charset, text, &utf8))
-		return op_fail(op, ERR_INVALID, "The text is not in its charset");
+		return op_fail(op, ERR_INVALID, "The text is not valid in its charset");
 	search_node_set_text(&op->arena, node, utf8, request->fuzzy_keys > 0);
 	return NULL;
 }
@@ -116,7 +116,7 @@ static struct error *take_date(struct op *op, struct imap_args *args, struct sea
 	TRY(imap_space(op, args));
 	TRY(imap_astring(op, args, &text));
 	if (!date_parse_imap_day(text, &node->day))
-		return imap_bad(op, args, "The date cannot be read");
+		return imap_bad(op, args, "Invalid date");
 	return NULL;
 }
 
@@ -127,7 +127,7 @@ static struct error *take_interval(struct op *op, struct imap_args *args, struct
 	TRY(imap_space(op, args));
 	TRY(imap_u32(op, args, &seconds));
 	if (seconds == 0)
-		return imap_bad(op, args, "An interval has at least a second");
+		return imap_bad(op, args, "The interval must be at least one second");
 	node->number = seconds;
 	return NULL;
 }
@@ -157,7 +157,7 @@ static struct error *take_bound(
 	TRY(imap_space(op, args));
 	TRY(imap_u32(op, args, &uid));
 	if (uid == 0)
-		return imap_bad(op, args, "There is no UID 0");
+		return imap_bad(op, args, "UIDs start at 1");
 	struct uid_range range =
 		is_upper ? (struct uid_range){1, uid - 1} : (struct uid_range){uid + 1, UINT32_MAX};
 	*ret_sequence = (struct imap_sequence){0};
@@ -230,7 +230,7 @@ static struct error *take_fuzzy_key(struct op *op, struct imap_args *args,
 	struct search_request *request, struct search_node **ret_node)
 {
 	if (!args->has_fuzzy)
-		return imap_bad(op, args, "FUZZY is not offered");
+		return imap_bad(op, args, "FUZZY is not available");
 	TRY(imap_space(op, args));
 	request->has_fuzzy = true;
 	request->fuzzy_keys++;
@@ -255,7 +255,7 @@ static struct error *take_named_key(struct op *op, struct imap_args *args,
 		(*ret_node)->field = slice_from_cstr(keys[i].field);
 		return take_argument(op, args, request, keys[i].argument, *ret_node);
 	}
-	return imap_bad(op, args, "There is no such search key");
+	return imap_bad(op, args, "Unknown search key");
 }
 
 static struct error *take_group(struct op *op, struct imap_args *args,
@@ -315,7 +315,7 @@ static struct error *take_page(
 	struct op *op, struct imap_args *args, struct search_request *request)
 {
 	if (request->returns & SEARCH_RETURN_PARTIAL)
-		return imap_bad(op, args, "PARTIAL was said twice");
+		return imap_bad(op, args, "PARTIAL is specified twice");
 	TRY(imap_space(op, args));
 	return imap_page_range(op, args, &request->page);
 }
@@ -348,7 +348,7 @@ struct error *imap_search_take_returns(
 			if (slice_equal_nocase(name, return_options[i].name))
 				bit = return_options[i].bit;
 		if (!bit)
-			return imap_bad(op, args, "There is no such RETURN option");
+			return imap_bad(op, args, "Unknown RETURN option");
 		if (bit == SEARCH_RETURN_PARTIAL)
 			TRY(take_page(op, args, request));
 		if (bit == SEARCH_RETURN_UPDATE)
@@ -356,7 +356,7 @@ struct error *imap_search_take_returns(
 		request->returns |= bit;
 	}
 	if ((request->returns & SEARCH_RETURN_PARTIAL) && (request->returns & SEARCH_RETURN_ALL))
-		return imap_bad(op, args, "PARTIAL and ALL do not go together");
+		return imap_bad(op, args, "PARTIAL and ALL cannot be combined");
 	return imap_space(op, args);
 }
 
@@ -368,7 +368,7 @@ struct error *imap_search_take_charset(
 	request->has_charset = true;
 	if (!charset_is_known(request->charset) || request->charset.len == 0) {
 		args->no_code = SLICE("BADCHARSET (US-ASCII UTF-8)");
-		return op_fail(op, ERR_INVALID, "The charset is not known");
+		return op_fail(op, ERR_INVALID, "Unknown charset");
 	}
 	return imap_space(op, args);
 }
@@ -393,7 +393,7 @@ struct error *imap_search_parse_keys(
 		TRY(imap_space(op, args));
 	}
 	if ((request->returns & SEARCH_RETURN_RELEVANCY) && !request->has_fuzzy)
-		return imap_bad(op, args, "RELEVANCY goes with FUZZY");
+		return imap_bad(op, args, "RELEVANCY requires FUZZY");
 	return NULL;
 }
 

@@ -18,7 +18,7 @@ static struct error *take_key(struct op *op, struct imap_args *args, struct sort
 {
 	struct slice name;
 	if (request->order.key_count == SORT_KEYS_MAX)
-		return imap_bad(op, args, "There are too many sort keys");
+		return imap_bad(op, args, "Too many sort keys");
 	TRY(imap_atom(op, args, &name));
 	bool is_reverse = slice_equal_nocase(name, SLICE("REVERSE"));
 	if (is_reverse) {
@@ -31,13 +31,13 @@ static struct error *take_key(struct op *op, struct imap_args *args, struct sort
 			request->order.keys[request->order.key_count++].is_reverse = is_reverse;
 			return NULL;
 		}
-	return imap_bad(op, args, "There is no such sort key");
+	return imap_bad(op, args, "Unknown sort key");
 }
 
 static struct error *take_keys(struct op *op, struct imap_args *args, struct sort_request *request)
 {
 	if (!imap_take_char(args, '('))
-		return imap_bad(op, args, "The sort keys are a list");
+		return imap_bad(op, args, "Sort keys must be a list");
 	do {
 		if (request->order.key_count)
 			TRY(imap_space(op, args));
@@ -64,13 +64,13 @@ struct error *imap_sort_parse(
 	/* That would be CONTEXT=SORT. */
 	if (ret_request->search.returns &
 		(SEARCH_RETURN_PARTIAL | SEARCH_RETURN_UPDATE | SEARCH_RETURN_CONTEXT))
-		return imap_bad(op, args, "PARTIAL and UPDATE are for SEARCH");
+		return imap_bad(op, args, "PARTIAL and UPDATE are supported only for SEARCH");
 	TRY(take_keys(op, args, ret_request));
 	TRY(take_search(op, args, &ret_request->search));
 	for (size_t i = 0; i < ret_request->order.key_count; i++)
 		if (ret_request->order.keys[i].key == SORT_RELEVANCY &&
 			!ret_request->search.has_fuzzy)
-			return imap_bad(op, args, "RELEVANCY goes with FUZZY");
+			return imap_bad(op, args, "RELEVANCY requires FUZZY");
 	return NULL;
 }
 
@@ -84,6 +84,6 @@ struct error *imap_thread_parse(
 	if (slice_equal_nocase(name, SLICE("REFERENCES")))
 		ret_request->order.algorithm = THREAD_REFERENCES;
 	else if (!slice_equal_nocase(name, SLICE("ORDEREDSUBJECT")))
-		return imap_bad(op, args, "There is no such way of threading");
+		return imap_bad(op, args, "Unknown threading algorithm");
 	return take_search(op, args, &ret_request->search);
 }
