@@ -147,7 +147,7 @@ def test_the_periodic_scrub_does_not_occupy_a_worker(tmp_path):
 
 
 def test_what_cannot_be_done_is_refused(tended):
-    assert "no task" in tended.ctl("task", "submit", "dance", check=False).stderr
+    assert "unknown task kind" in tended.ctl("task", "submit", "dance", check=False).stderr
     assert tended.ctl("task", "submit", "audit", USERS[0], check=False).returncode == 1
     assert "no user" in tended.ctl("task", "submit", "solve", "nobody@example.org", check=False).stderr
     assert "whole accounts" in tended.ctl("task", "submit", "solve", f"{USERS[0]}/INBOX", check=False).stderr

@@ -16,7 +16,7 @@
 #include "base/metric.h"
 #include "schema/dirty.h"
 
-METRIC_COUNTER(swept, "swept_accounts_total", "Accounts that the sweeper looked at");
+METRIC_COUNTER(swept, "swept_accounts_total", "Accounts checked by the sweeper");
 
 HEALTH_SIGNAL(sweep_health, 3,
 	"the sweeper keeps failing, so work left by a crashed node is not finished; check the row "
