@@ -29,9 +29,9 @@ compile() {
 	flock "$1/lock" ninja -C "$@" >"$1.log" 2>&1 || { grep -v '^\[' "$1.log" | tail -n 60 && return 1; }
 }
 
-# -g1 gives a sanitizer's report its functions and lines.
+# -O1 compiles much faster than -O2. -g1 gives a sanitizer report its functions and lines.
 build_asan() {
-	configure build-asan -Db_sanitize=address,undefined -Dbuildtype=debugoptimized -Dc_args=-g1 && compile build-asan
+	configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 && compile build-asan
 }
 
 # Not optimised: it compiles in a third of the time.
