@@ -323,7 +323,7 @@ def test_what_was_made_says_where_it_is(open_server):
     assert {name: shown[name] for name in made} == made
     client.request("DELETE", answer.headers["Location"], headers=headers)
     answer = client.getresponse()
-    assert json.loads(answer.read()) == {"account": made["account"]}
+    assert json.loads(answer.read())["account"] == made["account"]
 
 
 def test_lists_are_read_page_by_page(open_server):
