@@ -19,8 +19,26 @@ struct mailbox_finder {
 		struct mailbox_id id, bool *ret_found);
 };
 
+struct mailbox_diff {
+	struct mailbox_id id;
+	const struct account_mailbox *before, *after; /* NULL: there is no such row */
+};
+
+/* The rows of the account that one log row's change writes. */
+struct account_diff {
+	uint64_t modseq;
+	const struct account_static *state_before, *state_after;
+	const struct mailbox_diff *mailboxes;
+	size_t mailbox_count;
+	const struct mutation *others; /* intents, subscriptions and annotations, in order */
+	size_t other_count;
+};
+
 /* What the owner of the log entries tells the commit point about them. All pure or read-only. */
 struct commit_rules {
+	/* Adds the changed account rows to the entry of a planned change. May be NULL. */
+	struct error *(*describe)(
+		struct op *op, const struct account_diff *diff, struct slice *inout_entry);
 	/* The rows that a log row means in all projections. */
 	struct error *(*derive)(struct op *op, struct account_id account, const struct log_row *log,
 		struct row_changes *out);
@@ -237,7 +255,7 @@ void plan_log(struct commit_plan *plan, struct slice entry);
 /* Ends one step of a change and begins the next. Each step that calls plan_log has a MODSEQ and a
  * log row of its own, and sees what the earlier steps did. All steps go in the same CAS, and an
  * error drops them all. The last row carries the idempotency key. */
-void plan_next_step(struct commit_plan *plan);
+MUST_CHECK struct error *plan_next_step(struct commit_plan *plan);
 
 /* The head that the group is planned on. The leader's alone: nothing changes under it. */
 const struct head *plan_head(const struct commit_plan *plan);

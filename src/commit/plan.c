@@ -69,6 +69,49 @@ static void begin_change(struct commit_plan *plan, struct commit_change *change)
 	change->modseq = 0;
 }
 
+static struct plan_mailbox *find_planned(struct commit_plan *plan, struct mailbox_id id)
+{
+	for (size_t i = plan->mailbox_count; i-- > 0;)
+		if (ID_EQUAL(plan->mailboxes[i]->id, id))
+			return plan->mailboxes[i];
+	return NULL;
+}
+
+/* The row as it was before the current step. */
+static const struct account_mailbox *mailbox_before(
+	const struct commit_plan *plan, struct mailbox_id id)
+{
+	for (size_t i = plan->layer; i-- > 0;)
+		if (ID_EQUAL(plan->mailboxes[i]->id, id))
+			return plan->mailboxes[i]->is_removed ? NULL : &plan->mailboxes[i]->row;
+	const struct head_mailbox *mailbox = head_mailbox(plan->head, id);
+	return mailbox ? &mailbox->row : NULL;
+}
+
+static struct error *describe_step(struct commit_plan *plan)
+{
+	struct op *op = plan->current->op;
+	if (!plan->entry.ptr || !plan->commit->rules.describe)
+		return NULL;
+	struct mailbox_diff *mailboxes =
+		ARENA_ARRAY(&op->arena, struct mailbox_diff, plan->mailbox_count - plan->layer + 1);
+	struct account_diff diff = {.modseq = plan->modseq,
+		.state_before = &plan->state_before,
+		.state_after = &plan->state,
+		.mailboxes = mailboxes,
+		.other_count = plan->extras.count - plan->extras_layer};
+	if (diff.other_count)
+		diff.others = &plan->extras.items[plan->extras_layer];
+	for (size_t i = plan->layer; i < plan->mailbox_count; i++) {
+		const struct plan_mailbox *planned = plan->mailboxes[i];
+		if (find_planned(plan, planned->id) == planned)
+			mailboxes[diff.mailbox_count++] = (struct mailbox_diff){planned->id,
+				mailbox_before(plan, planned->id),
+				planned->is_removed ? NULL : &planned->row};
+	}
+	return plan->commit->rules.describe(op, &diff, &plan->entry);
+}
+
 static void end_step(struct commit_plan *plan)
 {
 	if (!plan->entry.ptr) {
@@ -83,10 +126,12 @@ static void end_step(struct commit_plan *plan)
 	plan->state.modseq = plan->modseq;
 }
 
-void plan_next_step(struct commit_plan *plan)
+struct error *plan_next_step(struct commit_plan *plan)
 {
+	TRY(describe_step(plan));
 	end_step(plan);
 	begin_step(plan);
+	return NULL;
 }
 
 static void end_change(struct commit_plan *plan, struct commit_change *change)
@@ -103,6 +148,8 @@ bool plan_one(struct commit_plan *plan, struct commit_change *change)
 	if (!account_is_as_wanted(plan, change))
 		return false;
 	change->err = change->plan(change->op, plan, change->context);
+	if (!change->err)
+		change->err = describe_step(plan);
 	if (!change->err)
 		end_step(plan);
 	if (!change->err && plan->log_count > before.log_count) {
@@ -147,14 +194,6 @@ struct account_static *plan_state(struct commit_plan *plan)
 const struct head *plan_head(const struct commit_plan *plan)
 {
 	return plan->head;
-}
-
-static struct plan_mailbox *find_planned(struct commit_plan *plan, struct mailbox_id id)
-{
-	for (size_t i = plan->mailbox_count; i-- > 0;)
-		if (ID_EQUAL(plan->mailboxes[i]->id, id))
-			return plan->mailboxes[i];
-	return NULL;
 }
 
 const struct account_mailbox *plan_mailbox(struct commit_plan *plan, struct mailbox_id id)

@@ -153,7 +153,11 @@ struct error *data_directory_need_format(
 {
 	uint32_t now;
 	TRY(read_format(op, directory, &now));
-	return now < (uint32_t)format ? write_format(op, directory, format) : NULL;
+	if (now >= (uint32_t)format)
+		return NULL;
+	TRY(write_format(op, directory, format));
+	/* The new number must be durable before any data that needs it. */
+	return file_sync(op, directory->path);
 }
 
 void data_directory_close(struct data_directory *directory)

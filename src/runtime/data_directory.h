@@ -7,7 +7,7 @@
 #include "base/uuid.h"
 
 /* What this program reads. */
-#define DATA_FORMAT 5
+#define DATA_FORMAT 6
 
 /* What each feature needs of a program that reads the directory after it was used. */
 enum data_format {
@@ -16,6 +16,7 @@ enum data_format {
 	DATA_FORMAT_SEALED = 3,
 	DATA_FORMAT_BY_SIZE = 4, /* large content is in files, whatever content.store says */
 	DATA_FORMAT_SHARED = 5,  /* messages have a part of their content in common */
+	DATA_FORMAT_THREADS = 6, /* log entries of format 2, thread ids, the date listing */
 };
 
 /* What else a server keeps in it. */

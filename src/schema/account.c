@@ -17,7 +17,9 @@ ROW(account_static_row, account_static,
 	COLUMN(account_static, address, COLUMN_TEXT),
 	COLUMN(account_static, oldest_change, COLUMN_U64),
 	COLUMN(account_static, home, COLUMN_TEXT),
-	COLUMN(account_static, is_given_nothing, COLUMN_U8));
+	COLUMN(account_static, is_given_nothing, COLUMN_U8),
+	COLUMN(account_static, date_periods, COLUMN_BYTES),
+	COLUMN(account_static, data_version, COLUMN_U8));
 
 ROW(account_mailbox_row, account_mailbox,
 	COLUMN(account_mailbox, path, COLUMN_TEXT),

@@ -6,6 +6,9 @@
 
 /* ---- account: the commit point. Everything of one account that needs one order. ---- */
 
+/* 1: every message has a thread id, and is in the date listing. */
+#define ACCOUNT_DATA_VERSION 1
+
 struct account_static {
 	uint64_t modseq;  /* hybrid clock, microseconds: max(now, last + 1) */
 	uint32_t epoch;   /* these two are what a CAS compares */
@@ -15,12 +18,14 @@ struct account_static {
 	uint64_t used_bytes;
 	uint32_t used_count;
 	uint32_t uidvalidity_last;
-	uint32_t segment;         /* of account_log, where the next trim writes */
-	uint32_t segment_entries; /* so many it holds */
-	struct slice address;     /* whose account it is */
-	uint64_t oldest_change;   /* changes up to here are no longer listed one by one */
-	struct slice home;        /* the data centre that decides its changes; empty: any */
-	uint8_t is_given_nothing; /* no list of another's mailbox has ever named it */
+	uint32_t segment;          /* of account_log, where the next trim writes */
+	uint32_t segment_entries;  /* so many it holds */
+	struct slice address;      /* whose account it is */
+	uint64_t oldest_change;    /* changes up to here are no longer listed one by one */
+	struct slice home;         /* the data centre that decides its changes; empty: any */
+	uint8_t is_given_nothing;  /* no list of another's mailbox has ever named it */
+	struct slice date_periods; /* the partitions of message_date: mail/store/by_date.h */
+	uint8_t data_version;      /* 0: the upgrade task has yet to finish this account */
 };
 
 enum account_row_kind {
@@ -53,7 +58,7 @@ struct account_log {
 	struct uuid operation_id;
 	uint64_t previous; /* the MODSEQ of the log row before this one: a hole is seen */
 	struct slice once_key;
-	struct slice entry; /* schema/log_entry.h */
+	struct slice entry; /* mail/model/log_entry.h */
 };
 
 struct account_intent {

@@ -8,7 +8,9 @@ sources += files(
   'dirty.c',
   'import.c',
   'keys.c',
+  'listing.c',
   'message.c',
   'row.c',
   'tables.c',
+  'upgrade.c',
 )

@@ -16,7 +16,8 @@ ROW(mailbox_message_row, mailbox_message,
 	COLUMN(mailbox_message, size, COLUMN_U64),
 	COLUMN(mailbox_message, header_length, COLUMN_U32),
 	COLUMN(mailbox_message, first_uidvalidity, COLUMN_U32),
-	COLUMN(mailbox_message, first_uid, COLUMN_U32));
+	COLUMN(mailbox_message, first_uid, COLUMN_U32),
+	COLUMN(mailbox_message, thread_id, COLUMN_UUID));
 
 ROW(mailbox_map_row, mailbox_map,
 	COLUMN(mailbox_map, as_of, COLUMN_U64),
@@ -54,7 +55,8 @@ ROW(message_gone_row, message_gone,
 	COLUMN(message_gone, flags, COLUMN_U16),
 	COLUMN(message_gone, in_vault, COLUMN_U8),
 	COLUMN(message_gone, state, COLUMN_U8),
-	COLUMN(message_gone, known_modseq, COLUMN_U64));
+	COLUMN(message_gone, known_modseq, COLUMN_U64),
+	COLUMN(message_gone, keywords, COLUMN_BYTES));
 
 ROW(message_blocks_row, message_blocks,
 	COLUMN(message_blocks, size, COLUMN_U64),

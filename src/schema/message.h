@@ -22,6 +22,7 @@ struct mailbox_message {
 	/* Where in the account it came first, if it was copied or moved here; else 0. */
 	uint32_t first_uidvalidity;
 	uint32_t first_uid;
+	struct uuid thread_id; /* nil: not assigned yet */
 };
 
 extern const struct table mailbox_message_table;
@@ -91,6 +92,7 @@ struct message_gone {
 	uint8_t in_vault;      /* the vault was on */
 	uint8_t state;         /* enum gone_state */
 	uint64_t known_modseq; /* when purged, the account had come so far: no place was left */
+	struct slice keywords; /* varint-counted names; empty: none */
 };
 
 /* The content of a small message whose blob_id says that it stands here: blob/blob_inline.h. */

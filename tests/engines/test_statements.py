@@ -16,7 +16,7 @@ from support.vault import expunge, fetch_all, listed, wait_for
 VIA = {"127.0.0.1": "127.0.1.1"}
 VIA_APART = {"127.0.0.1": "127.0.1.2"}
 # Work of the background, whenever it comes: projections and their `applied`, notes, probes, the list of nodes.
-BACKGROUND = (".node ", ".dirty ", ".probe ", ".directory ", ".task ")
+BACKGROUND = (".node ", ".dirty ", ".probe ", ".directory ", ".task ", ".upgrade ")
 
 
 class Counter:
@@ -127,6 +127,16 @@ def test_an_append_is_its_content_and_one_commit(session):
     assert len(counter.reads) <= 1, counter.texts()
 
 
+def test_threading_is_one_read_however_many_references_there_are(session):
+    client, counter = session
+    for count in (0, 2, 30):
+        references = " ".join(f"<{count}.{number}@example.net>" for number in range(count))
+        mail = f"Message-ID: <{count}@example.net>\r\nReferences: {references}\r\n\r\ny\r\n"
+        with counter.counting():
+            assert client.append("INBOX", None, None, mail.encode())[0] == "OK"
+        assert tables_read(counter).count("thread_key") == 1, counter.texts()
+
+
 def test_content_among_the_rows_goes_in_the_write_that_says_what_it_is(counted):
     server, counter = counted
     server.settings["content.inline_max"] = "8 KiB"
@@ -149,14 +159,19 @@ def test_content_among_the_rows_goes_in_the_write_that_says_what_it_is(counted):
         assert client.fetch("2", "(BODY.PEEK[TEXT])")[1][0][1] == b"small\r\n"
 
 
+def relayed(name):
+    """Only mail with a Received id has an idempotency key."""
+    return f"Received: by b.example.net id {name}; Fri, 2 Oct 2026 10:00:00 +0000\r\nSubject: {name}\r\n\r\n{name}\r\n"
+
+
 def test_a_delivery_reads_who_it_is_for_and_whether_it_came_before(counted):
     server, counter = counted
     server.add_user("lmtp@example.org")
     with server.lmtp() as client:
-        client.sendmail("sender@example.net", ["lmtp@example.org"], "Subject: x\r\n\r\nx\r\n")
+        client.sendmail("sender@example.net", ["lmtp@example.org"], relayed("x"))
         time.sleep(5.5)  # what is known of the account's limits has grown old
         with counter.counting():
-            client.sendmail("sender@example.net", ["lmtp@example.org"], "Subject: y\r\n\r\ny\r\n")
+            client.sendmail("sender@example.net", ["lmtp@example.org"], relayed("y"))
     assert len(counter.commits) == 1, counter.texts()
     # The key of the mail before is given up, since its sender has gone on.
     deliveries = [request for request in counter.writes if not any(".once " in text for text in request.statements)]
@@ -174,9 +189,9 @@ def test_a_recipient_is_known_for_moments_and_copies_go_together(counted):
     server, counter = counted
     server.add_user("soon@example.org")
     with server.lmtp() as client:
-        client.sendmail("sender@example.net", ["soon@example.org"], "Subject: x\r\n\r\nx\r\n")
+        client.sendmail("sender@example.net", ["soon@example.org"], relayed("x"))
         with counter.counting():
-            client.sendmail("sender@example.net", ["soon@example.org"], "Subject: y\r\n\r\ny\r\n")
+            client.sendmail("sender@example.net", ["soon@example.org"], relayed("y"))
             assert tables_read(counter) in (["once"], ["once", "once"])
             wait_for(lambda: copies(counter), 10)
     # Every node has all rows, so those of several partitions are one request.

@@ -7,8 +7,8 @@
 #include "schema/cluster.h"
 
 /* Part of each table's comment. A higher one stands for tables that this program does not know.
- * 2: rows have seals (engine/seal.h). */
-#define SCHEMA_FORMAT 3
+ * 2: rows have seals (engine/seal.h). 4: log entries of format 2, thread ids, the date listing. */
+#define SCHEMA_FORMAT 4
 #define COMMENT "Holdfast format "
 
 /* Not MIN(99p,50ms): a host that has not read a table since its start waits 2.5 s by that. */

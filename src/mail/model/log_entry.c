@@ -1,7 +1,5 @@
 #include "mail/model/log_entry.h"
 
-#define LOG_ENTRY_FORMAT 1
-
 struct buf log_entry_begin(struct arena *arena)
 {
 	struct buf entry = buf_in(arena);
@@ -9,29 +7,61 @@ struct buf log_entry_begin(struct arena *arena)
 	return entry;
 }
 
-static void begin_item(struct buf *entry, enum log_item_kind kind, struct mailbox_id mailbox)
+/* Returns the offset of the item's length, which end_item() fills in. */
+static size_t begin_item(struct buf *entry, unsigned kind, struct mailbox_id mailbox)
 {
 	buf_u8(entry, (uint8_t)kind);
+	size_t start = entry->len;
+	buf_u8(entry, 0);
 	buf_append(entry, ID_SLICE(mailbox));
+	return start;
+}
+
+static void end_item(struct buf *entry, size_t start)
+{
+	size_t length = entry->len - start - 1;
+	char varint[10];
+	buf_varint(entry, length);
+	size_t size = entry->len - start - 1 - length;
+	memcpy(varint, entry->ptr + entry->len - size, size);
+	memmove(entry->ptr + start + size, entry->ptr + start + 1, length);
+	memcpy(entry->ptr + start, varint, size);
+	entry->len--;
 }
 
 void log_entry_append(struct buf *entry, struct mailbox_id mailbox, uint32_t uid,
-	uint32_t uidvalidity, const struct mailbox_message *row)
+	uint32_t uidvalidity, const struct mailbox_message *row, struct slice thread_keys)
 {
-	begin_item(entry, LOG_APPEND, mailbox);
+	struct slice encoded = row_encode_in(entry->arena, &mailbox_message_row, row);
+	size_t start = begin_item(entry, LOG_APPEND, mailbox);
 	buf_varint(entry, uid);
 	buf_varint(entry, uidvalidity);
-	buf_slice(entry, row_encode_in(entry->arena, &mailbox_message_row, row));
+	buf_slice(entry, encoded);
+	buf_slice(entry, thread_keys);
+	end_item(entry, start);
+}
+
+void log_entry_thread(struct buf *entry, struct mailbox_id mailbox, uint32_t uid,
+	const struct mailbox_message *row, struct slice thread_keys)
+{
+	size_t start = begin_item(entry, LOG_THREAD, mailbox);
+	buf_varint(entry, uid);
+	buf_append(entry, uuid_as_slice(&row->message_id));
+	buf_append(entry, uuid_as_slice(&row->thread_id));
+	buf_varint(entry, row->internal_date_us);
+	buf_slice(entry, thread_keys);
+	end_item(entry, start);
 }
 
 void log_entry_flags(struct buf *entry, struct mailbox_id mailbox, enum flag_mode mode,
 	uint16_t flags, const struct keyword_set *keywords, const struct uid_set *uids)
 {
-	begin_item(entry, LOG_FLAGS, mailbox);
+	size_t start = begin_item(entry, LOG_FLAGS, mailbox);
 	buf_u8(entry, (uint8_t)mode);
 	buf_varint(entry, flags);
 	buf_slice(entry, keyword_set_encode(entry->arena, keywords));
 	uid_set_encode(uids, entry);
+	end_item(entry, start);
 }
 
 static void write_expunged(
@@ -44,55 +74,94 @@ static void write_expunged(
 		previous = expunged[i].uid;
 		buf_append(entry, ID_SLICE(expunged[i].message));
 		buf_append(entry, ID_SLICE(expunged[i].blob));
+		buf_append(entry, uuid_as_slice(&expunged[i].thread_id));
+		buf_varint(entry, expunged[i].internal_date_us);
 		if (!is_deletion)
 			continue;
-		buf_varint(entry, expunged[i].internal_date_us);
 		buf_varint(entry, expunged[i].flags);
+		buf_slice(entry, keyword_set_encode(entry->arena, &expunged[i].keywords));
 	}
 }
 
 void log_entry_expunge(struct buf *entry, struct mailbox_id mailbox,
 	const struct expunged_message *expunged, size_t count)
 {
-	begin_item(entry, LOG_EXPUNGE, mailbox);
+	size_t start = begin_item(entry, LOG_EXPUNGE, mailbox);
 	write_expunged(entry, expunged, count, false);
+	end_item(entry, start);
+}
+
+/* The slots up to the last one that these messages use; the others have empty names. */
+static struct slice used_slots(struct arena *arena, const struct keyword_names *slots,
+	const struct expunged_message *expunged, size_t count)
+{
+	struct keyword_set used = {0};
+	for (size_t i = 0; i < count; i++)
+		for (size_t k = 0; k < ARRAY_SIZE(used.bits); k++)
+			used.bits[k] |= expunged[i].keywords.bits[k];
+	if (keyword_set_is_empty(&used))
+		return SLICE_NONE;
+	struct keyword_names names = {ARENA_ARRAY(arena, struct slice, slots->count + 1), 0};
+	for (unsigned bit = 0; bit < slots->count; bit++)
+		if (keyword_set_has(&used, bit)) {
+			names.names[bit] = slots->names[bit];
+			names.count = bit + 1;
+		}
+	return keyword_names_encode(arena, &names);
 }
 
 void log_entry_deletion(struct buf *entry, struct mailbox_id mailbox, struct slice path,
-	bool in_vault, const struct expunged_message *expunged, size_t count)
+	const struct keyword_names *slots, bool in_vault, const struct expunged_message *expunged,
+	size_t count)
 {
-	begin_item(entry, LOG_DELETION, mailbox);
+	size_t start = begin_item(entry, LOG_DELETION, mailbox);
 	buf_u8(entry, in_vault);
 	buf_slice(entry, path);
+	buf_slice(entry, used_slots(entry->arena, slots, expunged, count));
 	write_expunged(entry, expunged, count, true);
+	end_item(entry, start);
 }
 
 void log_entry_mailbox(struct buf *entry, struct mailbox_id mailbox)
 {
-	begin_item(entry, LOG_MAILBOX, mailbox);
+	end_item(entry, begin_item(entry, LOG_MAILBOX, mailbox));
 }
 
 void log_entry_metadata(struct buf *entry, struct mailbox_id mailbox, struct slice names)
 {
-	begin_item(entry, LOG_METADATA, mailbox);
+	size_t start = begin_item(entry, LOG_METADATA, mailbox);
 	buf_slice(entry, names);
+	end_item(entry, start);
 }
 
 void log_entry_grants(
 	struct buf *entry, struct mailbox_id mailbox, const struct log_grant *grants, size_t count)
 {
-	begin_item(entry, LOG_GRANTS, mailbox);
+	size_t start = begin_item(entry, LOG_GRANTS, mailbox);
 	buf_varint(entry, count);
 	for (size_t i = 0; i < count; i++) {
 		buf_append(entry, ID_SLICE(grants[i].account));
 		buf_u8(entry, grants[i].is_granted);
 	}
+	end_item(entry, start);
+}
+
+void log_entry_account_row(
+	struct buf *entry, struct mailbox_id mailbox, const struct log_account_row *row)
+{
+	size_t start = begin_item(entry, LOG_ACCOUNT_ROW | LOG_OPTIONAL, mailbox);
+	buf_u8(entry, (uint8_t)row->action);
+	buf_slice(entry, row->key);
+	buf_varint(entry, row->columns);
+	buf_slice(entry, row->value);
+	end_item(entry, start);
 }
 
 struct log_reader log_entry_read(struct op *op, struct slice entry)
 {
 	struct log_reader log = {.reader = reader_of(entry), .op = op};
-	if (reader_u8(&log.reader) != LOG_ENTRY_FORMAT)
+	log.format = reader_u8(&log.reader);
+	if (!log.format || log.format > LOG_ENTRY_FORMAT)
 		log.reader.failed = true;
 	return log;
 }
@@ -103,11 +172,28 @@ static void read_uuid(struct reader *reader, struct uuid *ret_uuid)
 		reader->failed = true;
 }
 
+static void read_thread_keys(struct log_reader *log, struct log_item *item)
+{
+	item->thread_keys = reader_slice(&log->reader);
+	log->reader.failed |= item->thread_keys.len % sizeof(uint64_t) != 0;
+}
+
+static void read_thread(struct log_reader *log, struct log_item *item)
+{
+	item->uid = (uint32_t)reader_varint(&log->reader);
+	read_uuid(&log->reader, &item->row.message_id);
+	read_uuid(&log->reader, &item->row.thread_id);
+	item->row.internal_date_us = reader_varint(&log->reader);
+	read_thread_keys(log, item);
+}
+
 static void read_append(struct log_reader *log, struct log_item *item)
 {
 	item->uid = (uint32_t)reader_varint(&log->reader);
 	item->uidvalidity = (uint32_t)reader_varint(&log->reader);
 	struct slice row = reader_slice(&log->reader);
+	if (log->format > 1)
+		read_thread_keys(log, item);
 	if (!log->reader.failed)
 		log->err = row_decode(log->op, &mailbox_message_row, row, &item->row);
 }
@@ -139,10 +225,16 @@ static void read_expunge(struct log_reader *log, struct log_item *item)
 		previous = message->uid;
 		read_uuid(&log->reader, &message->message.uuid);
 		read_uuid(&log->reader, &message->blob.uuid);
+		if (log->format > 1)
+			read_uuid(&log->reader, &message->thread_id);
+		if (log->format > 1 || item->is_deletion)
+			message->internal_date_us = reader_varint(&log->reader);
 		if (!item->is_deletion)
 			continue;
-		message->internal_date_us = reader_varint(&log->reader);
 		message->flags = (uint16_t)reader_varint(&log->reader);
+		if (log->format > 1 &&
+			!keyword_set_decode(reader_slice(&log->reader), &message->keywords))
+			log->reader.failed = true;
 	}
 }
 
@@ -152,6 +244,9 @@ static void read_deletion(struct log_reader *log, struct log_item *item)
 	item->is_deletion = true;
 	item->in_vault = reader_u8(&log->reader) != 0;
 	item->path = reader_slice(&log->reader);
+	if (log->format > 1 &&
+		!keyword_names_decode(&log->op->arena, reader_slice(&log->reader), &item->slots))
+		log->reader.failed = true;
 	read_expunge(log, item);
 }
 
@@ -170,11 +265,19 @@ static void read_grants(struct log_reader *log, struct log_item *item)
 	}
 }
 
-bool log_reader_next(struct log_reader *log, struct log_item *ret_item)
+static void read_account_row(struct log_reader *log, struct log_item *item)
 {
-	if (log->err || (!log->reader.failed && !log->reader.rest.len))
-		return false;
-	*ret_item = (struct log_item){.kind = (enum log_item_kind)reader_u8(&log->reader)};
+	uint8_t action = reader_u8(&log->reader);
+	log->reader.failed |= action > LOG_ROW_DELETE;
+	item->account_row.action = (enum log_row_action)action;
+	item->account_row.key = reader_slice(&log->reader);
+	item->account_row.columns = reader_varint(&log->reader);
+	item->account_row.value = reader_slice(&log->reader);
+}
+
+static void read_item(struct log_reader *log, unsigned kind, struct log_item *ret_item)
+{
+	*ret_item = (struct log_item){.kind = (enum log_item_kind)kind};
 	read_uuid(&log->reader, &ret_item->mailbox.uuid);
 	switch (ret_item->kind) {
 	case LOG_APPEND:
@@ -197,12 +300,54 @@ bool log_reader_next(struct log_reader *log, struct log_item *ret_item)
 	case LOG_GRANTS:
 		read_grants(log, ret_item);
 		break;
+	case LOG_THREAD:
+		read_thread(log, ret_item);
+		break;
+	case LOG_ACCOUNT_ROW:
+		read_account_row(log, ret_item);
+		break;
 	default:
 		log->reader.failed = true;
 	}
-	if (log->reader.failed)
+}
+
+/* False: the item was skipped. Bytes after the known fields of an item are ignored, so that a later
+ * version can add optional fields. */
+static bool read_framed_item(struct log_reader *log, struct log_item *ret_item)
+{
+	unsigned stored = reader_u8(&log->reader);
+	unsigned kind = stored & ~(unsigned)LOG_OPTIONAL;
+	struct slice body = reader_slice(&log->reader);
+	if (log->reader.failed || (kind == LOG_ACCOUNT_ROW && !log->wants_account_rows))
+		return false;
+	if (kind > LOG_ACCOUNT_ROW) {
+		if (!(stored & LOG_OPTIONAL))
+			log->err = op_fail(log->op, ERR_UNAVAILABLE,
+				"the account's log has a required item of kind %u, which this "
+				"version does not know: upgrade this node",
+				kind);
+		return false;
+	}
+	struct slice rest = log->reader.rest;
+	log->reader.rest = body;
+	read_item(log, kind, ret_item);
+	log->reader.rest = rest;
+	return true;
+}
+
+bool log_reader_next(struct log_reader *log, struct log_item *ret_item)
+{
+	bool has_item = false;
+	while (!has_item && !log->err && !log->reader.failed && log->reader.rest.len) {
+		has_item = log->format == 1;
+		if (has_item)
+			read_item(log, reader_u8(&log->reader), ret_item);
+		else
+			has_item = read_framed_item(log, ret_item);
+	}
+	if (log->reader.failed && !log->err)
 		log->err = op_fail(log->op, ERR_CORRUPT, "a log entry cannot be decoded");
-	return !log->err;
+	return has_item && !log->err;
 }
 
 void flags_apply(enum flag_mode mode, uint16_t flags, const struct keyword_set *keywords,

@@ -2,12 +2,15 @@
 
 /* What one commit did, as its log row says it: a list of items. It is the change feed, the
  * overlay's source and the write-ahead log of every projection, so an item holds all that they
- * need. */
+ * need. docs/data-model.md describes the stored formats. */
 
 #include "base/op.h"
 #include "mail/model/flags.h"
 #include "mail/model/uid_set.h"
 #include "schema/message.h"
+
+/* The format that is written. Format 1, without lengths, is still read. */
+#define LOG_ENTRY_FORMAT 2
 
 enum log_item_kind {
 	LOG_APPEND = 1,  /* a message has come to a mailbox: appended, copied or moved in */
@@ -18,6 +21,23 @@ enum log_item_kind {
 	LOG_DELETION = 5,
 	LOG_METADATA = 6, /* annotations of a mailbox, or (nil id) of the account, have changed */
 	LOG_GRANTS = 7,   /* who may do something with a mailbox, or may no more */
+	LOG_THREAD = 8,   /* a message from before thread ids has been given one */
+	/* A row of the account's partition has changed. Returned only to readers that ask for it.
+	 */
+	LOG_ACCOUNT_ROW = 9,
+};
+
+/* Set in the stored kind of an item that a node may skip if it does not know the kind. */
+#define LOG_OPTIONAL 0x80
+
+enum log_row_action { LOG_ROW_PUT, LOG_ROW_PATCH, LOG_ROW_DELETE };
+
+/* With an empty key, the row is that of the item's mailbox, or the static row if that is nil. */
+struct log_account_row {
+	enum log_row_action action;
+	struct slice key;
+	uint64_t columns;   /* of a patch: bit n is set if column n has changed */
+	struct slice value; /* an encoded row; in a patch, the other columns are zero */
 };
 
 struct log_grant {
@@ -29,19 +49,23 @@ struct expunged_message {
 	uint32_t uid;
 	struct message_id message;
 	struct blob_id blob;
+	struct uuid thread_id;     /* nil in format 1 */
+	uint64_t internal_date_us; /* 0 for a move in format 1 */
 	/* Of a deletion only. */
-	uint64_t internal_date_us;
 	uint16_t flags;
+	struct keyword_set keywords; /* bits of the item's slots */
 };
 
 struct log_item {
 	enum log_item_kind kind;
 	struct mailbox_id mailbox;
 
-	/* LOG_APPEND */
+	/* LOG_APPEND. LOG_THREAD sets the UID, the keys, and the row's message_id, thread_id and
+	 * internal_date_us. */
 	uint32_t uid;
 	uint32_t uidvalidity;
 	struct mailbox_message row;
+	struct slice thread_keys; /* 8 bytes each: the keys that now lead to row.thread_id */
 
 	/* LOG_FLAGS */
 	enum flag_mode mode;
@@ -54,7 +78,8 @@ struct log_item {
 	size_t expunged_count;
 	bool is_deletion; /* they were expunged, not moved away; what follows is of it */
 	bool in_vault;
-	struct slice path; /* of the mailbox */
+	struct slice path;          /* of the mailbox */
+	struct keyword_names slots; /* the names of the keyword slots that the messages use */
 
 	/* LOG_METADATA */
 	struct slice names; /* varint-counted */
@@ -62,18 +87,24 @@ struct log_item {
 	/* LOG_GRANTS */
 	struct log_grant *grants;
 	size_t grant_count;
+
+	/* LOG_ACCOUNT_ROW */
+	struct log_account_row account_row;
 };
 
 /* Begins an entry; items are appended to it. */
 struct buf log_entry_begin(struct arena *arena);
 void log_entry_append(struct buf *entry, struct mailbox_id mailbox, uint32_t uid,
-	uint32_t uidvalidity, const struct mailbox_message *row);
+	uint32_t uidvalidity, const struct mailbox_message *row, struct slice thread_keys);
+void log_entry_thread(struct buf *entry, struct mailbox_id mailbox, uint32_t uid,
+	const struct mailbox_message *row, struct slice thread_keys);
 void log_entry_flags(struct buf *entry, struct mailbox_id mailbox, enum flag_mode mode,
 	uint16_t flags, const struct keyword_set *keywords, const struct uid_set *uids);
 void log_entry_expunge(struct buf *entry, struct mailbox_id mailbox,
 	const struct expunged_message *expunged, size_t count);
 void log_entry_deletion(struct buf *entry, struct mailbox_id mailbox, struct slice path,
-	bool in_vault, const struct expunged_message *expunged, size_t count);
+	const struct keyword_names *slots, bool in_vault, const struct expunged_message *expunged,
+	size_t count);
 void log_entry_mailbox(struct buf *entry, struct mailbox_id mailbox);
 /* `names`: each behind its length as a varint. */
 void log_entry_metadata(struct buf *entry, struct mailbox_id mailbox, struct slice names);
@@ -81,11 +112,17 @@ void log_entry_metadata(struct buf *entry, struct mailbox_id mailbox, struct sli
 void log_entry_grants(
 	struct buf *entry, struct mailbox_id mailbox, const struct log_grant *grants, size_t count);
 
-/* Walks an entry: false at its end. Slices borrow from it. ERR_CORRUPT through *ret_err. */
+void log_entry_account_row(
+	struct buf *entry, struct mailbox_id mailbox, const struct log_account_row *row);
+
+/* Walks an entry: false at its end. Slices borrow from it. `err` is ERR_CORRUPT for damage, and
+ * ERR_UNAVAILABLE for a required item that only a newer version knows. */
 struct log_reader {
 	struct reader reader;
 	struct op *op;
 	struct error *err;
+	uint8_t format;
+	bool wants_account_rows; /* the caller may set it */
 };
 struct log_reader log_entry_read(struct op *op, struct slice entry);
 bool log_reader_next(struct log_reader *log, struct log_item *ret_item);

@@ -7,3 +7,7 @@ sources += files(
   'projections.c',
   'uid_set.c',
 )
+
+unit_tests += {
+  'log_entry': files('log_entry_test.c'),
+}

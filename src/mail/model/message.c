@@ -18,7 +18,8 @@ void message_to_row(
 		.size = message->size,
 		.header_length = message->header_length,
 		.first_uidvalidity = message->first_uidvalidity,
-		.first_uid = message->first_uid};
+		.first_uid = message->first_uid,
+		.thread_id = message->thread_id};
 }
 
 struct error *message_row_decode(
@@ -36,7 +37,8 @@ struct error *message_row_decode(
 		.size = row.size,
 		.header_length = row.header_length,
 		.first_uidvalidity = row.first_uidvalidity,
-		.first_uid = row.first_uid};
+		.first_uid = row.first_uid,
+		.thread_id = row.thread_id};
 	if (!keyword_set_decode(row.keywords, &ret_message->keywords))
 		return op_fail(op, ERR_CORRUPT, "the keywords of a message cannot be read");
 	return NULL;

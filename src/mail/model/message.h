@@ -16,6 +16,9 @@ struct message {
 	struct keyword_set keywords;
 	struct message_id id; /* OBJECTID: copies share it */
 	struct blob_id blob_id;
+	/* THREADID: copies share it. Nil until the upgrade task has reached an old message. It may
+	 * have the bytes of a message id, so print it with a prefix of its own. */
+	struct uuid thread_id;
 	uint64_t internal_date_us;
 	uint64_t save_date_us;
 	uint64_t size; /* octets */

@@ -1,5 +1,7 @@
 #include "mail/model/projections.h"
+#include "mail/model/keywords.h"
 #include "schema/content.h"
+#include "schema/listing.h"
 
 /* What a log entry means in the tables that copy it. The only place that knows; the commit point,
  * the overlay and every healing task use it. */
@@ -49,6 +51,74 @@ static void derive_flags(
 						     .edit = edit_flags,
 						     .edit_data = kept});
 		}
+}
+
+static struct error *edit_thread(
+	struct op *op, const struct row_change *change, struct slice old, struct slice *ret_value)
+{
+	struct mailbox_message row;
+	TRY(row_decode(op, &mailbox_message_row, old, &row));
+	row.thread_id = *(const struct uuid *)change->edit_data;
+	*ret_value = row_encode_in(&op->arena, &mailbox_message_row, &row);
+	return NULL;
+}
+
+/* A copy is in the date listing from the moment that it has a thread id. */
+static void derive_listings(struct op *op, struct account_id account, const struct log_item *item,
+	uint64_t modseq, struct row_changes *out)
+{
+	struct arena *arena = &op->arena;
+	const struct thread_pointer row = {item->row.thread_id};
+	const struct date_key key = {
+		item->row.internal_date_us, {item->row.message_id}, item->mailbox, item->uid};
+	if (uuid_is_nil(row.thread_id))
+		return;
+	struct row_change change = {.table = &message_date_table,
+		.partition = key_date_period(arena, account, date_period(key.date_us)),
+		.key = key_date(arena, &key),
+		.modseq = modseq,
+		.kind = ROW_PUT,
+		.value = row_encode_in(arena, &thread_pointer_row, &row)};
+	row_changes_add(out, &change);
+	change.table = &thread_key_table;
+	for (struct reader keys = reader_of(item->thread_keys); keys.rest.len;) {
+		uint64_t thread_key = reader_u64(&keys);
+		change.partition = key_thread_shard(arena, account, thread_key);
+		change.key = key_u64_row(arena, thread_key);
+		row_changes_add(out, &change);
+	}
+}
+
+/* The message keeps its own MODSEQ: its flags have not changed. */
+static void derive_thread(
+	struct op *op, const struct log_item *item, uint64_t modseq, struct row_changes *out)
+{
+	struct arena *arena = &op->arena;
+	struct uuid *kept = ARENA_NEW(arena, struct uuid);
+	*kept = item->row.thread_id;
+	row_changes_add(
+		out, &(struct row_change){.table = &mailbox_message_table,
+			     .partition = key_message_bucket(arena, item->mailbox, item->uid),
+			     .key = key_u32_row(arena, item->uid),
+			     .modseq = modseq,
+			     .kind = ROW_EDIT,
+			     .edit = edit_thread,
+			     .edit_data = kept});
+}
+
+static void derive_unlisting(struct op *op, struct account_id account, const struct log_item *item,
+	const struct expunged_message *gone, uint64_t modseq, struct row_changes *out)
+{
+	const struct date_key key = {
+		gone->internal_date_us, gone->message, item->mailbox, gone->uid};
+	if (uuid_is_nil(gone->thread_id))
+		return;
+	row_changes_add(out,
+		&(struct row_change){.table = &message_date_table,
+			.partition = key_date_period(&op->arena, account, date_period(key.date_us)),
+			.key = key_date(&op->arena, &key),
+			.modseq = modseq,
+			.kind = ROW_DELETE});
 }
 
 static void derive_append(struct op *op, struct account_id account, const struct log_item *item,
@@ -107,6 +177,9 @@ static void derive_gone(struct op *op, struct account_id account, const struct l
 		.internal_date_us = message->internal_date_us,
 		.flags = message->flags,
 		.in_vault = item->in_vault};
+	struct keyword_names keywords = keyword_names_in(arena, &item->slots, &message->keywords);
+	if (keywords.count)
+		gone.keywords = keyword_names_encode(arena, &keywords);
 	row_changes_add(out, &(struct row_change){.table = &message_table,
 				     .partition = key_id(arena, message->message.uuid),
 				     .key = key_kind_row(arena, MESSAGE_GONE),
@@ -152,6 +225,7 @@ static void derive_expunge(struct op *op, struct account_id account, const struc
 				.modseq = modseq,
 				.kind = ROW_PUT,
 				.value = row_encode_in(arena, &blob_candidate_row, &candidate)});
+		derive_unlisting(op, account, item, gone, modseq, out);
 		if (item->is_deletion)
 			derive_gone(op, account, item, gone, modseq, out);
 	}
@@ -188,6 +262,11 @@ struct error *derive_projections(struct op *op, struct account_id account,
 		case LOG_APPEND:
 			derive_append(op, account, &item, log, out);
 			append = item;
+			derive_listings(op, account, &item, log->modseq, out);
+			break;
+		case LOG_THREAD:
+			derive_thread(op, &item, log->modseq, out);
+			derive_listings(op, account, &item, log->modseq, out);
 			break;
 		case LOG_FLAGS:
 			derive_flags(op, &item, log->modseq, out);
@@ -201,6 +280,7 @@ struct error *derive_projections(struct op *op, struct account_id account,
 		case LOG_DELETION:
 		case LOG_MAILBOX:
 		case LOG_METADATA:
+		case LOG_ACCOUNT_ROW:
 			break;
 		}
 	if (log->row.once_key.len && !reader.err)
@@ -214,8 +294,10 @@ void keep_derived(struct row_changes *out, const struct row_change *change)
 	copy.partition = arena_dup(out->arena, change->partition);
 	copy.key = arena_dup(out->arena, change->key);
 	copy.value = arena_dup(out->arena, change->value);
-	if (change->kind == ROW_EDIT)
-		copy.edit_data = memcpy(ARENA_NEW(out->arena, struct flag_edit), change->edit_data,
-			sizeof(struct flag_edit));
+	if (change->kind == ROW_EDIT) {
+		size_t size =
+			change->edit == edit_flags ? sizeof(struct flag_edit) : sizeof(struct uuid);
+		copy.edit_data = memcpy(arena_alloc(out->arena, size), change->edit_data, size);
+	}
 	row_changes_add(out, &copy);
 }

@@ -6,6 +6,7 @@ sources += files(
   'places.c',
   'sample.c',
   'solve.c',
+  'solve_dates.c',
   'solve_mailbox.c',
   'solve_once.c',
   'solve_places.c',

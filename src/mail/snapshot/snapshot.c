@@ -469,6 +469,8 @@ struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 		case LOG_MAILBOX:
 		case LOG_METADATA:
 		case LOG_GRANTS:
+		case LOG_THREAD:
+		case LOG_ACCOUNT_ROW:
 			break;
 		}
 	}

@@ -7,7 +7,9 @@
 #include "base/steps.h"
 #include "base/world.h"
 #include "blob/blob_by_size.h"
+#include "mail/store/by_date.h"
 #include "mail/store/keywords.h"
+#include "mail/store/threads.h"
 #include "schema/content.h"
 #include "mail/store/steps.h"
 
@@ -36,7 +38,8 @@ struct append {
 	struct append_batch *batch;    /* NULL: one message, in place of none */
 	struct once once;              /* as read before the commit */
 	bool has_once;
-	struct op_sent sent;   /* how the content's rows went out */
+	struct thread_lookup threads; /* one candidate for each part */
+	struct op_sent sent;          /* how the content's rows went out */
 	uint64_t once_applied; /* what was applied when the row was read: it tells of the log up to
 				  there */
 };
@@ -131,6 +134,9 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 	TRY(plan_take_quota(op, append->store, plan, request->content.len, 1));
 	struct account_mailbox *row = plan_change_mailbox(plan, mailbox);
 	struct message message = part->message;
+	const struct thread_candidate *thread = &append->threads.candidates[index];
+	message.thread_id = thread->thread_id;
+	TRY(plan_date_period(op, plan, message.internal_date_us));
 	message.keywords = keyword_set_of(slots, request->keywords, request->keyword_count);
 	message.uid = row->uidnext++;
 	if (is_planted(BUG_DOUBLED_UID) && random_below(8) == 0)
@@ -141,7 +147,7 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 
 	struct mailbox_message stored;
 	message_to_row(&op->arena, &message, &stored);
-	log_entry_append(entry, mailbox, message.uid, row->uidvalidity, &stored);
+	log_entry_append(entry, mailbox, message.uid, row->uidvalidity, &stored, thread->new_keys);
 	append->result[index] = (struct append_result){.mailbox = mailbox,
 		.message = message.id,
 		.blob = message.blob_id,
@@ -237,25 +243,36 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 	if (is_done)
 		return done_before(op, append, plan, done);
 	append->result->was_done_before = false;
+	TRY(plan_threads(op, append->store->engine, plan, &append->threads));
 	return append->own ? append->own->plan(op, plan, append, append->own->context)
 			   : plan_parts(op, plan, append, 0, append->part_count);
 }
 
-static struct error *read_once(struct op *op, struct append *append)
+/* Reads the once row together with the `count` rows of `reads`, which has room for one more. */
+static struct error *read_once_with(
+	struct op *op, struct append *append, struct engine_read *reads, size_t count)
 {
 	const struct append_request *request = append->request;
+	struct engine *engine = append->store->engine;
 	if (!request->once_key.len)
-		return NULL;
-	struct engine_row row;
-	TRY(engine_get(append->store->engine, op, &once_table,
-		key_once(&op->arena, request->account, request->once_key),
-		key_kind_row(&op->arena, 0), READ_NORMAL, &append->has_once, &row));
+		return count ? engine_get_many(engine, op, reads, count, READ_NORMAL) : NULL;
+	reads[count] = (struct engine_read){.table = &once_table,
+		.partition = key_once(&op->arena, request->account, request->once_key),
+		.key = key_kind_row(&op->arena, 0)};
+	TRY(engine_get_many(engine, op, reads, count + 1, READ_NORMAL));
+	append->has_once = reads[count].found;
 	if (!append->has_once)
 		return NULL;
-	struct error *err = row_decode(op, &once_row, row.value, &append->once);
+	struct error *err = row_decode(op, &once_row, reads[count].row.value, &append->once);
 	/* A damaged one is as good as none: the mail comes, and at the worst twice. */
 	append->has_once = !err;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
+}
+
+static struct error *read_once(struct op *op, struct append *append)
+{
+	struct engine_read read;
+	return read_once_with(op, append, &read, 0);
 }
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
@@ -499,7 +516,8 @@ static struct error *read_once_and_store(
 		.context = &storing,
 		.asks_soon = !engine_is_atomic(append->store->engine)};
 	op_give_errand(op, &errand);
-	struct error *err = read_once(op, append);
+	struct error *err =
+		read_once_with(op, append, append->threads.reads, append->threads.read_count);
 	if (!err)
 		op_run_errand(op);
 	op->errand = NULL;
@@ -633,6 +651,17 @@ static struct error *begin_part(struct op *op, const struct mail_store *store,
 	return NULL;
 }
 
+static struct error *begin_threads(struct op *op, struct append *append)
+{
+	struct thread_candidate *candidates =
+		ARENA_ARRAY(&op->arena, struct thread_candidate, append->part_count + 1);
+	for (size_t i = 0; i < append->part_count; i++)
+		thread_candidate_init(&op->arena, append->parts[i].message.id,
+			append->parts[i].summary, &candidates[i]);
+	return thread_lookup_begin(op, append->store->commit, append->request->account, candidates,
+		append->part_count, &append->threads);
+}
+
 static struct error *append_messages(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
@@ -644,6 +673,7 @@ static struct error *append_messages(struct op *op, struct append *append)
 		TRY(commit_read_known(op, append->store->commit, request->account, copy_applied,
 			&append->once_applied));
 	TRY(refuse_early(op, append));
+	TRY(begin_threads(op, append));
 	TRY(commit_append(op, append));
 	if (!append->result->was_done_before)
 		metric_add(&appended, append->part_count);

@@ -123,7 +123,7 @@ static struct error *put_in_target(
 		count_message(row, message.flags, message.size, +1);
 		struct mailbox_message stored;
 		message_to_row(&op->arena, &message, &stored);
-		log_entry_append(entry, c->to, message.uid, row->uidvalidity, &stored);
+		log_entry_append(entry, c->to, message.uid, row->uidvalidity, &stored, SLICE_NONE);
 	}
 	row->highest_modseq = plan_modseq(plan);
 	return NULL;
@@ -137,7 +137,9 @@ static void take_from_source(
 	for (size_t i = 0; i < c->count; i++) {
 		gone[i] = (struct expunged_message){.uid = c->messages[i].uid,
 			.message = c->messages[i].id,
-			.blob = c->messages[i].blob_id};
+			.blob = c->messages[i].blob_id,
+			.thread_id = c->messages[i].thread_id,
+			.internal_date_us = c->messages[i].internal_date_us};
 		count_message(row, c->messages[i].flags, c->messages[i].size, -1);
 	}
 	row->highest_modseq = plan_modseq(plan);

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "engine/reserve.h"
+#include "mail/store/keywords.h"
 #include "mail/store/steps.h"
 
 struct expunging {
@@ -47,7 +48,19 @@ static struct expunged_message expunged_of(const struct message *message)
 		.message = message->id,
 		.blob = message->blob_id,
 		.internal_date_us = message->internal_date_us,
-		.flags = message->flags};
+		.thread_id = message->thread_id,
+		.flags = message->flags,
+		.keywords = message->keywords};
+}
+
+static struct error *log_deletion(struct op *op, struct buf *entry, struct mailbox_id mailbox,
+	const struct account_mailbox *row, const struct expunged_message *expunged, size_t count)
+{
+	struct keyword_names slots;
+	TRY(mailbox_keyword_slots(op, row, &slots));
+	log_entry_deletion(
+		entry, mailbox, row->path, &slots, mail_settings.keeps_vault, expunged, count);
+	return NULL;
 }
 
 /* What a removed mailbox has; it is counted nowhere any more. Of a message whose row is lost
@@ -75,8 +88,7 @@ static struct error *delete_removed(struct op *op, struct expunging *e, struct c
 			at += is_there;
 		}
 	row->highest_modseq = plan_modseq(plan);
-	log_entry_deletion(entry, e->mailbox, row->path, mail_settings.keeps_vault, expunged, gone);
-	return NULL;
+	return log_deletion(op, entry, e->mailbox, row, expunged, gone);
 }
 
 static struct error *delete_messages(struct op *op, struct mail_store *store,
@@ -97,8 +109,7 @@ static struct error *delete_messages(struct op *op, struct mail_store *store,
 		state->used_count--;
 	}
 	row->highest_modseq = plan_modseq(plan);
-	log_entry_deletion(entry, mailbox, row->path, mail_settings.keeps_vault, expunged, count);
-	return NULL;
+	return log_deletion(op, entry, mailbox, row, expunged, count);
 }
 
 struct error *plan_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,

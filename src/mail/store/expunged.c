@@ -39,6 +39,7 @@ static struct error *take_gone(
 			.modseq = row->modseq,
 			.id = expunged->message,
 			.blob_id = expunged->blob,
+			.thread_id = expunged->thread_id,
 			.internal_date_us = expunged->internal_date_us,
 			.is_expunged = true};
 		if (item->is_deletion)

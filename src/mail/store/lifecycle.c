@@ -48,6 +48,7 @@ static struct error *plan_account_made(struct op *op, struct commit_plan *plan, 
 	struct buf entry = log_entry_begin(&op->arena);
 	plan_state(plan)->address = *(const struct slice *)context;
 	plan_state(plan)->is_given_nothing = true;
+	plan_state(plan)->data_version = ACCOUNT_DATA_VERSION;
 	for (size_t i = 0; i < ARRAY_SIZE(usual); i++) {
 		add_mailbox(op, plan, &entry, (struct mailbox_id){uuid_v7()}, usual[i].path,
 			usual[i].special_use);

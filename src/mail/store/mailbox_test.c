@@ -220,7 +220,7 @@ static void rows_from_before_they_said_where_a_message_came_first_are_read(void 
 {
 	struct mail_world *w = *state;
 	struct row_type before = mailbox_message_row;
-	before.column_count -= 2;
+	before.column_count = 9; /* up to header_length */
 	struct mailbox_message row = {
 		.size = 9, .header_length = 4, .first_uidvalidity = 77, .first_uid = 5};
 	struct message message;

@@ -140,7 +140,8 @@ static struct error *overlay_append(struct reading *r, const struct log_item *it
 		.size = item->row.size,
 		.header_length = item->row.header_length,
 		.first_uidvalidity = item->row.first_uidvalidity,
-		.first_uid = item->row.first_uid};
+		.first_uid = item->row.first_uid,
+		.thread_id = item->row.thread_id};
 	if (!keyword_set_decode(item->row.keywords, &message->keywords))
 		return op_fail(r->op, ERR_CORRUPT, "the keywords of a message cannot be read");
 	return NULL;
@@ -156,6 +157,13 @@ static void overlay_flags(struct reading *r, const struct log_item *item, uint64
 			&message->keywords);
 		message->modseq = modseq;
 	}
+}
+
+static void overlay_thread(struct reading *r, const struct log_item *item)
+{
+	size_t at = position_of(r, item->uid);
+	if (at < r->count && r->messages[at].uid == item->uid)
+		r->messages[at].thread_id = item->row.thread_id;
 }
 
 static void overlay_expunge(struct reading *r, const struct log_item *item)
@@ -187,6 +195,8 @@ static struct error *overlay_row(struct reading *r, const struct log_row *row)
 			overlay_flags(r, &item, row->modseq);
 		else if (item.kind == LOG_EXPUNGE)
 			overlay_expunge(r, &item);
+		else if (item.kind == LOG_THREAD)
+			overlay_thread(r, &item);
 	}
 	return log.err;
 }
@@ -409,6 +419,9 @@ static struct uuid id_of_place(struct mailbox_id mailbox, uint32_t uid)
 static void remember(struct op *op, struct mail_store *store, struct mailbox_id mailbox,
 	const struct message *message)
 {
+	/* The upgrade task will still change this row. */
+	if (uuid_is_nil(message->thread_id))
+		return;
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct mailbox_message row;
 	struct buf bytes = buf_in(&op->arena);

@@ -10,6 +10,7 @@ static void read_log_entry(struct op *op, struct slice bytes)
 {
 	struct log_reader log = log_entry_read(op, bytes);
 	struct log_item item;
+	log.wants_account_rows = true;
 	while (log_reader_next(&log, &item))
 		;
 }

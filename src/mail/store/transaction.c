@@ -32,7 +32,7 @@ static struct error *plan_steps(
 	for (size_t i = 0; i < t->transaction->count; i++) {
 		struct mail_step *step = &t->transaction->steps[i];
 		if (i)
-			plan_next_step(plan);
+			TRY(plan_next_step(plan));
 		TRY(step->kind == MAIL_APPEND
 				? plan_append_step(op, plan, append, appends++, &step->appended)
 				: plan_step(op, plan, t, step));

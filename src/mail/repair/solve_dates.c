@@ -1,0 +1,167 @@
+/* Repairs the date listing. The folders are its truth, so the age of a message does not matter. */
+
+#include "mail/repair/solve_dates.h"
+
+#include "mail/repair/internal.h"
+#include "mail/store/by_date.h"
+
+#define PAGE 500
+
+struct solving {
+	struct mail_store *store;
+	struct account_id account;
+	const struct solve_scope *scope;
+	struct repair_report *report;
+	struct mailbox_id mailbox;
+	uint64_t applied; /* read before the folder's rows */
+};
+
+/* Keeps only the rows that the log after `applied` does not write or delete. */
+static struct error *drop_pending(struct op *op, const struct solving *s, struct mutations *rows)
+{
+	struct row_changes later;
+	struct hash_map pending;
+	size_t kept = 0;
+	row_changes_init(&later, &op->arena);
+	op_look_again(op);
+	TRY(derive_since(op, s->store, s->account, s->applied, &later));
+	hash_map_init(&pending);
+	for (size_t i = 0; i < later.count; i++)
+		if (later.items[i].table == &message_date_table)
+			hash_map_put(&pending, later.items[i].key, rows);
+	for (size_t i = 0; i < rows->count; i++)
+		if (!hash_map_find(&pending, rows->items[i].key))
+			rows->items[kept++] = rows->items[i];
+	rows->count = kept;
+	hash_map_done(&pending);
+	return NULL;
+}
+
+/* Writes at the MODSEQ of a new commit, which wins over the damage and loses to later changes. */
+static struct error *mend(
+	struct op *op, const struct solving *s, struct mutations *rows, uint64_t *inout_found)
+{
+	uint64_t version;
+	if (rows->count)
+		TRY(drop_pending(op, s, rows));
+	if (!rows->count)
+		return NULL;
+	TRY(step_modseq(op, s->store, s->account, &version));
+	TRY(drop_pending(op, s, rows));
+	for (size_t i = 0; i < rows->count; i++)
+		rows->items[i].version = version;
+	*inout_found += rows->count;
+	return projection_mend(op, s->store->engine, rows, s->report);
+}
+
+static struct error *put_missing(
+	struct op *op, const struct solving *s, const struct message *messages, size_t count)
+{
+	struct arena *arena = &op->arena;
+	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, count);
+	struct mutations missing;
+	struct snapshot *snapshot;
+	mutations_init(&missing, arena);
+	for (size_t i = 0; i < count; i++) {
+		const struct date_key key = {
+			messages[i].internal_date_us, messages[i].id, s->mailbox, messages[i].uid};
+		reads[i] = (struct engine_read){.table = &message_date_table,
+			.partition = key_date_period(arena, s->account, date_period(key.date_us)),
+			.key = key_date(arena, &key)};
+	}
+	TRY(engine_get_many(s->store->engine, op, reads, count, READ_NORMAL));
+	TRY(mailbox_snapshot(op, s->store, s->account, s->mailbox, &snapshot));
+	for (size_t i = 0; i < count; i++) {
+		const struct thread_pointer row = {messages[i].thread_id};
+		struct slice value = row_encode_in(arena, &thread_pointer_row, &row);
+		struct snapshot_message known;
+		uint32_t position;
+		if (!uuid_is_nil(row.thread_id) &&
+			!(reads[i].found && slice_equal(reads[i].row.value, value)) &&
+			snapshot_find(snapshot, messages[i].uid, &position, &known))
+			mutations_put(&missing, &message_date_table, reads[i].partition,
+				reads[i].key, value, 0);
+	}
+	snapshot_unref(snapshot);
+	TRY(mend(op, s, &missing, &s->report->missing));
+	return solve_keep_pace(op, s->scope, count);
+}
+
+static struct error *take_rows(
+	struct op *op, void *context, const struct message *messages, size_t count)
+{
+	for (size_t at = 0; at < count; at += PAGE)
+		TRY(put_missing(op, context, messages + at, MIN_OF(count - at, (size_t)PAGE)));
+	return NULL;
+}
+
+/* A copy is gone for good if its UID was given out and neither the map nor a row has it. */
+static struct error *is_orphan(
+	struct op *op, const struct solving *s, const struct date_key *key, bool *ret_is)
+{
+	struct uid_set one = {.arena = &op->arena};
+	struct snapshot_message known;
+	struct message *rows;
+	uint32_t position;
+	size_t count;
+	struct snapshot *snapshot;
+	*ret_is = false;
+	TRY(mailbox_snapshot(op, s->store, s->account, key->mailbox, &snapshot));
+	bool may_exist = key->uid >= snapshot_uidnext(snapshot) ||
+			 snapshot_find(snapshot, key->uid, &position, &known);
+	snapshot_unref(snapshot);
+	if (may_exist)
+		return NULL;
+	uid_set_add(&one, key->uid);
+	TRY(read_messages(op, s->store, s->account, NULL, key->mailbox, &one, &rows, &count));
+	*ret_is = !count;
+	return NULL;
+}
+
+static struct error *remove_orphans(
+	struct op *op, struct solving *s, struct date_query *query, struct date_key *last)
+{
+	struct date_page page;
+	struct mutations orphans;
+	mutations_init(&orphans, &op->arena);
+	TRY(read_applied(op, s->store, s->account, &s->applied));
+	TRY(messages_by_date(op, s->store, s->account, query, &page));
+	for (size_t i = 0; i < page.count; i++) {
+		bool is;
+		*last = page.items[i].key;
+		struct error *err = is_orphan(op, s, last, &is);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+		if (is)
+			mutations_delete(&orphans, &message_date_table,
+				key_date_period(&op->arena, s->account, date_period(last->date_us)),
+				key_date(&op->arena, last), 0);
+	}
+	query->after = page.count == query->limit ? last : NULL;
+	TRY(mend(op, s, &orphans, &s->report->orphaned));
+	return solve_keep_pace(op, s->scope, page.count);
+}
+
+struct error *solve_dates(struct op *op, struct mail_store *store, struct account_id account,
+	const struct solve_scope *scope, struct repair_report *inout_report)
+{
+	struct solving s = {
+		.store = store, .account = account, .scope = scope, .report = inout_report};
+	struct date_query query = {.limit = PAGE};
+	struct date_key last;
+	struct mailbox_list list;
+	TRY(mailbox_list(op, store, account, &list));
+	for (size_t i = 0; i < list.count; i++) {
+		s.mailbox = list.items[i].id;
+		TRY(read_applied(op, store, account, &s.applied));
+		struct error *err =
+			walk_messages(op, store, account, &list.items[i], take_rows, &s);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	struct arena_mark mark = arena_mark(&op->arena);
+	do
+		TRY(op_release(op, mark, remove_orphans(op, &s, &query, &last)));
+	while (query.after);
+	return NULL;
+}
