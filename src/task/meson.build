@@ -5,6 +5,7 @@ sources += files(
   'list.c',
   'runner.c',
   'subject.c',
+  'upgrade_kind.c',
 )
 
 unit_tests += {

@@ -10,21 +10,45 @@ import pytest
 
 from support.nodes import cassandra_settings
 from support.server import Server
-from upgrade import sample_mail
+from upgrade import backfill, sample_mail
 
 ROOT = pathlib.Path(__file__).parents[2]
 RELEASE = os.environ.get("HOLDFAST_RELEASE", ROOT / "build-4fc7f98")
+
+
+def write_with_release(settings, tmp_path):
+    subprocess.run([ROOT / "tests/upgrade/build-release", RELEASE], check=True)
+    writer = ROOT / "tests/upgrade/write_with_release.py"
+    subprocess.run([sys.executable, writer, RELEASE, tmp_path, json.dumps(settings)], check=True)
+    return json.loads((tmp_path / "expected.json").read_text())["data"]
+
+
+def upgrade_schema(server):
+    server.write_configuration()
+    assert "older format than 4" in server.ctl("--config", server.config, "schema", "check", check=False).stdout
+    server.ctl("--config", server.config, "schema", "upgrade", seconds=300)
+    released = [pathlib.Path(RELEASE) / "build-asan/src/holdfastctl", "--config", server.config, "schema", "check"]
+    refused = subprocess.run(released, capture_output=True, text=True, check=False)
+    assert refused.returncode != 0 and "has format 4" in refused.stderr, refused
+
+
+@pytest.mark.full
+@pytest.mark.timeout(2400)
+def test_the_backfill_of_a_released_keyspace_survives_kill_9(cassandra, keyspace, tmp_path):
+    settings = cassandra_settings(cassandra, keyspace)
+    expected = write_with_release(settings, tmp_path)
+    with Server(tmp_path, settings) as server:
+        upgrade_schema(server)
+        backfill.run_with_kills(server, expected)
 
 
 @pytest.mark.full
 @pytest.mark.timeout(2400)
 def test_a_released_keyspace_reads_back_whole(cassandra, keyspace, tmp_path):
     settings = cassandra_settings(cassandra, keyspace)
-    subprocess.run([ROOT / "tests/upgrade/build-release", RELEASE], check=True)
-    writer = ROOT / "tests/upgrade/write_with_release.py"
-    subprocess.run([sys.executable, writer, RELEASE, tmp_path, json.dumps(settings)], check=True)
-    expected = json.loads((tmp_path / "expected.json").read_text())["data"]
+    expected = write_with_release(settings, tmp_path)
     with Server(tmp_path, settings) as server:
+        upgrade_schema(server)
         server.start()
         sample_mail.assert_same(sample_mail.read(server), expected)
 

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from upgrade import sample_mail
+from upgrade import backfill, sample_mail
 
 HERE = pathlib.Path(__file__).parent
 FIXTURE = HERE / "4fc7f98"
@@ -46,6 +46,7 @@ def test_a_released_data_directory_reads_back_whole(bare_server):
     assert any(b"Subject: late" in log.read_bytes() for log in data.glob("rows/*.log"))
     assert list(data.glob("rows/*.sst")) and list(data.glob("rows/*.blob"))
     bare_server.start()
+    assert (data / "FORMAT").read_text() == "6\n"
     assert abs(bare_server.ctl_json("nodes")["nodes"][0]["seen_us"] / 1e6 - EXPECTED["written_at"]) < 7200
     sample_mail.assert_same(sample_mail.read(bare_server), EXPECTED["data"])
     bare_server.ctl("compact")
@@ -53,6 +54,20 @@ def test_a_released_data_directory_reads_back_whole(bare_server):
     sample_mail.assert_same(sample_mail.read(bare_server), EXPECTED["data"])
     sample_mail.assert_healthy_and_writable(bare_server, EXPECTED["data"])
     assert bare_server.alarms() == []
+
+
+def test_the_backfill_survives_kill_9(bare_server):
+    unpack("data", bare_server.data)
+    backfill.run_with_kills(bare_server, EXPECTED["data"])
+    assert bare_server.alarms() == []
+
+
+def test_a_new_installation_needs_no_upgrade_task(server):
+    server.deliver(sample_mail.mail("new"))
+    server.restart()
+    assert "NIL" not in backfill.thread_ids(server).values()
+    server.ctl("task", "await", server.ctl_json("task", "submit", "recount")["id"])
+    assert backfill.upgrade_tasks(server) == []
 
 
 def test_a_released_backup_reads_back_whole(bare_server):
