@@ -37,9 +37,12 @@ folders = [
   'mail/vault',
   'mail/repair',
   'mail/gc',
+  'follow',
   'search',
   'directory',
   'auth',
+  'access',
+  'query',
   'consumer',
   'migrate',
   'task',
@@ -82,6 +85,7 @@ holdfastd_sources = files(
   'holdfastd/storage_work.c',
 )
 holdfastctl_sources = files(
+  'holdfastctl/completion.c',
   'holdfastctl/ctl.c',
   'holdfastctl/ctl_backup.c',
   'holdfastctl/ctl_client.c',
@@ -98,6 +102,8 @@ holdfastctl_sources = files(
   'holdfastctl/ctl_table.c',
   'holdfastctl/ctl_users.c',
   'holdfastctl/ctl_vault.c',
+  'holdfastctl/help.c',
+  'holdfastctl/help_text.c',
   'holdfastctl/import.c',
 )
 

@@ -15,6 +15,7 @@
 #include "runtime/privileges.h"
 #include "runtime/search_index.h"
 #include "runtime/storage.h"
+#include "auth/local_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -34,12 +35,12 @@
 #include "session/session_settings.h"
 #include "task/runner.h"
 #include "holdfastd/storage_work.h"
-#include "mail/repair/repair.h"
 
 struct server {
 	void (*fail)(const char *reason);
 	struct data_directory data;
 	struct net *net;
+	struct local_backend logins;
 	struct fronts fronts;
 	struct admin_context admin_context;
 	struct admin *admin;
@@ -185,7 +186,6 @@ static void account_changed(void *context, struct account_id account, uint64_t m
 	struct server *server = context;
 	const struct bus_hint hint = {.account = account, .modseq = modseq};
 	imap_account_changed(NULL, account);
-	mailbox_used(server->storage.mails, account);
 	bus_publish(server->bus, &hint);
 	/* While the bus does not carry hints, what this node does is indexed by itself. */
 	if (!search_is_shared(server->storage.search) || !bus_is_live(server->bus))
@@ -253,11 +253,17 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	struct mail_store *mails = server->storage.mails;
 	struct accounts *accounts = server->storage.accounts;
-	server->fronts.imap = (struct imap_context){
-		.store = mails, .accounts = accounts, .search = server->storage.search};
+	server->logins = local_backend_of(accounts);
+	const struct auth_backend *auth = &server->logins.backend;
+	server->fronts.imap = (struct imap_context){.store = mails,
+		.accounts = accounts,
+		.auth = auth,
+		.search = server->storage.search};
 	server->fronts.smtp.delivery =
 		(struct delivery_service){.store = mails, .accounts = accounts};
-	server->fronts.pop3 = (struct pop3_service){.store = mails, .accounts = accounts};
+	server->fronts.smtp.auth = auth;
+	server->fronts.pop3 =
+		(struct pop3_service){.store = mails, .accounts = accounts, .auth = auth};
 	server->admin_context = (struct admin_context){.accounts = accounts,
 		.store = mails,
 		.ledger = server->storage.ledger,

@@ -188,11 +188,13 @@ static const struct engine_ops *whole;
 static atomic_bool notes_are_away;
 
 static struct error *no_notes(struct engine *engine, struct op *op, const struct table *table,
-	struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count)
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
 {
 	if (table == &dirty_table && atomic_load(&notes_are_away))
 		return op_fail(op, ERR_UNAVAILABLE, "two replicas are away");
-	return whole->partitions(engine, op, table, after, limit, ret_partitions, ret_count);
+	return whole->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
 }
 
 static void hints_are_followed_while_the_notes_cannot_be_read(void **state)
@@ -202,7 +204,7 @@ static void hints_are_followed_while_the_notes_cannot_be_read(void **state)
 	whole = w->m.engine->ops;
 	static struct engine_ops without_notes;
 	without_notes = *whole;
-	without_notes.partitions = no_notes;
+	without_notes.scan = no_notes;
 	w->m.engine->ops = &without_notes;
 	atomic_store(&notes_are_away, true);
 	begin(w, &none);
@@ -316,21 +318,22 @@ static void an_account_that_fails_holds_up_no_other(void **state)
 static void an_account_has_one_turn_at_a_time(void **state)
 {
 	struct world *w = *state;
-	struct queue *queue = &w->search->queue;
+	struct backlog *queue = &w->search->queue;
 	struct account_id taken, other = {uuid_v7()};
 	uint64_t forgotten;
-	queue_remember(queue, queue->forgotten);
-	queue_put(queue, w->m.account, 0);
-	assert_true(queue_take(queue, &taken, &forgotten));
-	queue_put(queue, w->m.account, 0);
+	backlog_remember(queue, queue->forgotten);
+	backlog_hurry(queue, w->m.account, 0);
+	assert_true(backlog_take(queue, &taken, &forgotten));
+	backlog_hurry(queue, w->m.account, 0);
 	uint64_t changed_ns = clock_monotonic_ns();
-	queue_put(queue, other, 0);
-	assert_true(queue_take(queue, &taken, &forgotten));
+	backlog_hurry(queue, other, 0);
+	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, other));
-	queue_give_back(queue, w->m.account, TURN_DONE);
+	backlog_give_back(queue, w->m.account, &(struct turn){TURN_DONE});
 	/* It lags since it changed, not since that turn ended. */
-	assert_true(queue->last->since_ns <= changed_ns);
-	assert_true(queue_take(queue, &taken, &forgotten));
+	const struct waiting *waiting = hash_map_find(&queue->waiting, ID_SLICE(w->m.account));
+	assert_true(waiting->since_ns <= changed_ns);
+	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, w->m.account));
 }
 

@@ -134,7 +134,7 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 		FIELD_ID("mailbox", op, snapshot_mailbox(snapshot).uuid),
 		FIELD_U64("messages", uid_set_size(doubts)));
 	metric_add(&doubted, (int64_t)uid_set_size(doubts));
-	queue_put_doubted(&search->queue, account);
+	backlog_hurry(&search->queue, account, MARK_DOUBTED);
 	return NULL;
 }
 
@@ -170,7 +170,6 @@ void search_narrow(struct op *op, struct search *search, struct account_id accou
 			.below = snapshot_uidnext(snapshot),
 			.fields = fields,
 			.needle = needle};
-		watch_sought(&search->watch, account, fields, needle);
 		bool asks_again = true;
 		for (int i = 0; i < ASKED_MOST && asks_again; i++) {
 			struct error *err = index_find(search->index, op, account, &query, &found);
@@ -267,7 +266,6 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 	bool has_answer = false;
 	*ret_ranking = (struct search_ranking){0};
 	if (search_has_words(search)) {
-		watch_sought_words(&search->watch, account, fields, words);
 		const struct index_word_query query = {.mailbox = snapshot_mailbox(snapshot),
 			.below = snapshot_uidnext(snapshot),
 			.fields = fields,

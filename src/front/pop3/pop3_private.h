@@ -2,6 +2,7 @@
 
 /* Within front/pop3 only. */
 
+#include "access/messages.h"
 #include "auth/auth.h"
 #include "front/pop3/pop3.h"
 #include "front/pop3/pop3_framer.h"
@@ -19,7 +20,7 @@ struct pop3_message {
 
 /* What the INBOX held when the client signed in (RFC 1939 3: numbers do not change later). */
 struct pop3_maildrop {
-	struct mailbox_id mailbox;
+	struct access_mailbox mailbox;
 	struct pop3_message *messages; /* on the heap */
 	size_t count;
 };
@@ -41,7 +42,6 @@ void pop3_reply(struct pop3 *pop3, const char *format, ...) PRINTF_LIKE(2, 3);
 void pop3_answer_error(struct op *op, struct pop3 *pop3, const struct error *err);
 
 /* pop3_auth.c */
-struct sasl_terms pop3_sasl_terms(const struct pop3 *pop3);
 enum step pop3_user(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 enum step pop3_pass(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 enum step pop3_auth(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);

@@ -1,10 +1,8 @@
 sources += files(
   'grants.c',
   'heal.c',
-  'in_use.c',
   'log_share.c',
   'places.c',
-  'sample.c',
   'solve.c',
   'solve_dates.c',
   'solve_mailbox.c',
@@ -12,7 +10,6 @@ sources += files(
   'solve_places.c',
   'solve_vault.c',
   'summaries.c',
-  'watch.c',
 )
 
 unit_tests += {

@@ -46,7 +46,6 @@ struct repair_hook {
 	struct error *(*account)(struct op *op, struct mail_store *store, struct account_id account,
 		bool with_maps, bool *ret_healed);
 	void (*vault)(struct op *op, struct mail_store *store, struct account_id account);
-	void (*detach)(struct mail_store *store);
 };
 
 struct mail_store {
@@ -75,7 +74,7 @@ struct mail_store {
 	uint64_t next_intents_ns;
 	unsigned intent_failures;         /* consecutive rounds */
 	const struct repair_hook *repair; /* NULL: damage is reported, not repaired */
-	struct mail_watch *watch;         /* the hook's own */
+	struct hash_map damaged;          /* account_id -> non-NULL: a repair is to be queued */
 };
 
 void snapshot_cache_init(struct mail_store *store);
@@ -173,19 +172,6 @@ MUST_CHECK struct error *refuse_incomplete(struct op *op, const struct snapshot 
 MUST_CHECK struct error *read_known(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, const struct snapshot *snapshot, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count, bool *ret_behind);
-
-/* Walks the accounts that are noted for the sweeper. Starts zeroed; what it reads stays in the
- * operation's arena. */
-struct dirty_walk {
-	bool only_owing; /* not those whose followers alone may be behind */
-	struct slice *partitions;
-	size_t partition_count, partition_at;
-	struct engine_rows rows;
-	size_t row_at;
-	struct slice after;
-};
-MUST_CHECK struct error *dirty_next(struct op *op, struct mail_store *store,
-	struct dirty_walk *walk, struct account_id *ret_account, bool *ret_more);
 
 /* Content is to be left to reclaim by mail_store_work; `detail` is copied. */
 void owe_undo(struct mail_store *store, struct slice detail);

@@ -2,21 +2,12 @@
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "session/watch.h"
-#include "mail/repair/repair.h"
 
 #include <stdlib.h>
 
 static struct sasl_terms terms_of(struct imap_session *session)
 {
-	return (struct sasl_terms){
-		.find_login = account_find_login,
-		.renew_password = user_renew_password,
-		.find_salt_key = domain_salt_key,
-		.accounts = session->accounts,
-		.is_private =
-			session_is_tls(session->session) || session_is_loopback(session->session),
-		.channel_binding = session_channel_binding(session->session),
-	};
+	return sasl_terms_of(imap_context(session)->auth, session->session);
 }
 
 void imap_write_mechanisms(struct imap_session *session)
@@ -102,7 +93,6 @@ static enum step sign_in(
 	session_auth_succeeded(session->session);
 	session->account = attempt->account;
 	session->state = IMAP_AUTHED;
-	mailbox_used(session->store, session->account);
 	write_signed_in(session, tag);
 	return STEP_DONE;
 }
