@@ -6,6 +6,7 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "schema/directory.h"
+#include "task/upgrade_kind.h"
 
 /* ---- What is put into a report ---- */
 
@@ -416,6 +417,12 @@ const struct task_kind task_kinds[] = {
 		.takes_account = true,
 		.counts = task_fill_counts,
 		.step = task_fill_step},
+	{.name = "upgrade",
+		.help = "Gives mail from an earlier version its thread ids, date listing and new "
+			"summaries. It starts by itself.",
+		.takes_account = true,
+		.counts = task_upgrade_counts,
+		.step = task_upgrade_step},
 	{.name = "usage",
 		.help = "Recomputes the figures for holdfastctl usage, after an upgrade or after "
 			"it was disabled.",

@@ -7,6 +7,7 @@ sources += files(
   'runner.c',
   'scrub.c',
   'subject.c',
+  'upgrade_kind.c',
 )
 
 unit_tests += {

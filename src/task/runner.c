@@ -1,4 +1,5 @@
 #include "task/task_private.h"
+#include "task/upgrade_kind.h"
 
 #include <stdlib.h>
 
@@ -525,11 +526,25 @@ static void submit_repair(struct task_runner *runner)
 			FIELD_ERROR(&op, err));
 }
 
+/* Returns when to ask again. */
+static uint64_t submit_upgrade(struct task_runner *runner)
+{
+	AUTO_OP(op, "task");
+	bool is_finished;
+	op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	struct error *err = task_upgrade_submit_due(&op, runner->store, &is_finished);
+	if (err)
+		log_info(&op, "upgrade-not-submitted", FIELD_ERROR(&op, err));
+	return is_finished ? UINT64_MAX
+			   : clock_monotonic_ns() + (err ? 60 * NS_PER_S : DUE_EVERY_NS);
+}
+
 static void *run_keeper(void *argument)
 {
 	struct task_runner *runner = argument;
 	uint64_t tidy_ns = next_due_ns(config.tidy_ms);
 	uint64_t scrub_ns = next_due_ns(config.scrub_ms);
+	uint64_t upgrade_ns = runner->worker_count ? 0 : UINT64_MAX;
 	while (!is_stopping(runner)) {
 		struct task_holder holder = holder_now(runner);
 		uint64_t now_ns = clock_monotonic_ns();
@@ -548,6 +563,8 @@ static void *run_keeper(void *argument)
 			scrub_ns = submit_due(runner, SLICE("scrub"),
 				task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0);
 		submit_repair(runner);
+		if (now_ns >= upgrade_ns)
+			upgrade_ns = submit_upgrade(runner);
 		wait_until(runner, now_ns + write_interval_ns());
 	}
 	return NULL;

@@ -7,6 +7,7 @@
 #include "base/metric.h"
 #include "mail/repair/internal.h"
 #include "mail/model/projections.h"
+#include "schema/listing.h"
 
 METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
@@ -36,7 +37,8 @@ static bool is_selected(const struct log_selection *only, const struct row_chang
 		       (change->table == &message_table && change->kind == ROW_DELETE);
 	if (uuid_is_nil(only->mailbox.uuid))
 		return change->table == &mailbox_message_table || change->table == &message_table ||
-		       change->table == &shared_to_table || change->table == &once_table;
+		       change->table == &shared_to_table || change->table == &once_table ||
+		       change->table == &thread_key_table;
 	struct reader key = reader_of(slice_from(change->key, 1));
 	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
 	if (!is_place && change->table != &mailbox_message_table)

@@ -4,6 +4,7 @@ sources += files(
   'log_share.c',
   'places.c',
   'solve.c',
+  'solve_dates.c',
   'solve_mailbox.c',
   'solve_once.c',
   'solve_places.c',

@@ -4,6 +4,7 @@
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
+#include "mail/repair/solve_dates.h"
 
 /* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
  * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
@@ -268,7 +269,9 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	return NULL;
+	return scope->parts & SOLVE_PLACES
+		       ? solve_dates(op, store, account, scope, &inout_report->rows)
+		       : NULL;
 }
 
 struct error *mail_store_solve(struct op *op, struct mail_store *store, struct account_id account,

@@ -6,6 +6,7 @@
 #include "base/byte_cache.h"
 #include "base/metric.h"
 #include "mail/model/projections.h"
+#include "mail/store/account_rows.h"
 
 METRIC_GAUGE(summary_bytes, "summary_cache_bytes",
 	"Bytes of summaries and message rows cached in memory");
@@ -25,8 +26,10 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
 {
-	static const struct commit_rules rules = {
-		.derive = derive_projections, .map = map_refresh, .undo = undo_append};
+	static const struct commit_rules rules = {.describe = account_rows_describe,
+		.derive = derive_projections,
+		.map = map_refresh,
+		.undo = undo_append};
 	struct mail_store *store = HEAP_NEW(struct mail_store);
 	store->engine = engine;
 	store->blobs = blobs;

@@ -418,11 +418,16 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 		return not_there(op, id);
 	TRY(describe(op, store, id, &rows, &message));
 	TRY(vault_content(op, store, &message, &content));
+	struct keyword_names keywords;
+	if (!keyword_names_decode(&op->arena, rows.gone.keywords, &keywords))
+		return op_fail(op, ERR_CORRUPT, "the keywords of a deleted message cannot be read");
 	TRY(make_mailbox(op, store, target, path));
 	struct append_request request = {.account = target,
 		.path = path,
 		.content = content,
 		.flags = message.flags & (uint16_t)~FLAG_DELETED,
+		.keywords = keywords.names,
+		.keyword_count = keywords.count,
 		.internal_date_us = message.internal_date_us,
 		.once_key = vault_once_key(op, id, message.deleted_us),
 		.smtp_envelope = message.smtp_envelope};

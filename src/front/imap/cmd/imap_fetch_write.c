@@ -306,8 +306,12 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		buf_printf(out, "EMAILID (M%s)", uuid_text(&op->arena, message->row->id.uuid));
 		return NULL;
 	case FETCH_THREADID:
-		/* RFC 8474 5.2: NIL while the server keeps no threads. */
-		buf_append(out, SLICE("THREADID NIL"));
+		/* RFC 8474 5.2: NIL until the upgrade task has reached an old message. */
+		if (uuid_is_nil(message->row->thread_id))
+			buf_append(out, SLICE("THREADID NIL"));
+		else
+			buf_printf(out, "THREADID (T%s)",
+				uuid_text(&op->arena, message->row->thread_id));
 		return NULL;
 	case FETCH_ENVELOPE:
 	case FETCH_BODY:
