@@ -19,6 +19,7 @@ static enum search_cost cost_of(enum search_kind kind)
 	case SEARCH_LARGER:
 	case SEARCH_SMALLER:
 	case SEARCH_EMAILID:
+	case SEARCH_THREADID:
 		return SEARCH_COSTS_ROW;
 	case SEARCH_SENTBEFORE:
 	case SEARCH_SENTON:

@@ -110,10 +110,10 @@ static bool has_keyword(const struct search_message *message, struct slice name)
 	return set && bit >= 0 && keyword_set_has(set, (unsigned)bit);
 }
 
-static bool match_id(const struct search_message *message, struct slice text)
+static bool match_id(char prefix, struct uuid uuid, struct slice text)
 {
-	char id[UUID_TEXT_LENGTH + 2] = "M";
-	uuid_format(&message->row->id.uuid, id + 1);
+	char id[UUID_TEXT_LENGTH + 2] = {prefix};
+	uuid_format(&uuid, id + 1);
 	return slice_equal(slice_from_cstr(id), text);
 }
 
@@ -176,9 +176,12 @@ static bool match_simple(const struct matcher *matcher, const struct search_node
 		assert(row);
 		return row->size < node->number;
 	case SEARCH_EMAILID:
-		return match_id(message, node->text);
+		assert(row);
+		return match_id('M', row->id.uuid, node->text);
+	case SEARCH_THREADID:
+		assert(row);
+		return !uuid_is_nil(row->thread_id) && match_id('T', row->thread_id, node->text);
 	default:
-		/* THREADID: there are no threads, so nothing is in one. */
 		return false;
 	}
 }

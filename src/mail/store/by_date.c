@@ -115,7 +115,7 @@ static struct error *add_unapplied(struct op *op, struct round *r)
 	TRY(commit_log_since(
 		op, r->store->commit, r->account, r->applied, &rows, &count, &is_complete));
 	if (!is_complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	row_changes_init(&changes, &op->arena);
 	for (size_t i = 0; i < count; i++)
 		TRY(derive_projections(op, r->account, &rows[i], &changes));

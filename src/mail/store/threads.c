@@ -131,7 +131,7 @@ static struct error *find_known(struct op *op, struct engine *engine, struct com
 	}
 	TRY(plan_log_since(op, plan, lookup->applied, &rows, &count, &is_complete));
 	if (!is_complete)
-		return op_fail(op, ERR_CORRUPT, "the log does not reach back to what is applied");
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	for (size_t i = 0; i < count; i++)
 		TRY(learn_from_entry(op, known, lookup->read_count, rows[i].row.entry));
 	return NULL;
