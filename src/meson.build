@@ -37,6 +37,7 @@ folders = [
   'mail/vault',
   'mail/repair',
   'mail/gc',
+  'follow',
   'search',
   'directory',
   'auth',

@@ -1,11 +1,13 @@
 sources += files(
   'features.c',
   'nodes.c',
+  'roster.c',
   'trail.c',
 )
 
 unit_tests += {
   'features': files('features_test.c'),
   'nodes': files('nodes_test.c'),
+  'roster': files('roster_test.c'),
   'trail': files('trail_test.c'),
 }

@@ -7,6 +7,7 @@
 #include "base/due_queue.h"
 #include "base/sync.h"
 #include "commit/commit.h"
+#include "commit/sweep.h"
 
 struct commit_account {
 	struct account_id id;
@@ -60,11 +61,10 @@ struct commit {
 	} followers[COMMIT_FOLLOWERS_MOST];
 	struct account_shard shards[ACCOUNT_SHARDS];
 	struct mutex owed_lock;
-	uint64_t swept_old_us; /* when old notes were last swept; 0: not yet */
-	uint64_t swept_ns;     /* when the last sweep began */
-	struct hash_map owed;  /* account_id -> struct owed: log rows not applied yet */
-	struct due_queue due;  /* those of them that nobody works on */
-	size_t failing;        /* those of them that keep failing */
+	struct sweep_state sweep;
+	struct hash_map owed; /* account_id -> struct owed: log rows not applied yet */
+	struct due_queue due; /* those of them that nobody works on */
+	size_t failing;       /* those of them that keep failing */
 	atomic_bool is_stopping;
 };
 

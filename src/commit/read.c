@@ -200,7 +200,7 @@ static struct error *copy_state(struct op *op, const struct head *head, void *co
 	(void)op;
 	struct account_static *state = context;
 	*state = head->state;
-	state->address = state->home = SLICE_NONE;
+	state->address = state->home = state->date_periods = SLICE_NONE;
 	return NULL;
 }
 

@@ -3,7 +3,7 @@
 #include "base/hash_map.h"
 #include "base/metric.h"
 
-METRIC_COUNTER(repaired, "projection_repairs_total", "Rows found unlike their truth and put right");
+METRIC_COUNTER(repaired, "projection_repairs_total", "Derived rows repaired");
 
 /* A partition from which more rows than this are needed is read by one scan. The embedded engine
  * steps over all that lately written rows have been before in a scan, and in reads of each does
@@ -284,7 +284,18 @@ struct repairing {
 	bool has_differed;
 };
 
-static bool is_unlike(const struct repair_bounds *bounds, const struct pending *row,
+/* A row that was stored before a column was added has other bytes for the same values. */
+static bool has_same_values(struct op *op, const struct pending *row, struct slice stored)
+{
+	if (slice_equal(row->value, stored))
+		return true;
+	const struct row_type *type = row->table->rows[(uint8_t)row->key.ptr[0]];
+	void *decoded = arena_alloc(&op->arena, type->size);
+	return !row_decode(op, type, stored, decoded) &&
+	       slice_equal(row->value, row_encode_in(&op->arena, type, decoded));
+}
+
+static bool is_unlike(struct op *op, const struct repair_bounds *bounds, const struct pending *row,
 	const struct engine_read *read)
 {
 	if (!read->found)
@@ -292,7 +303,7 @@ static bool is_unlike(const struct repair_bounds *bounds, const struct pending *
 	/* Of a damaged row the version is worth no more than the rest. */
 	if (!read->row.is_damaged && read->row.version > bounds->newest)
 		return false;
-	return !row->exists || !slice_equal(row->value, read->row.value);
+	return !row->exists || !has_same_values(op, row, read->row.value);
 }
 
 static struct error *go_on(struct op *op, const struct repair_bounds *bounds, size_t rows)
@@ -308,7 +319,7 @@ static struct error *hold_rows(struct op *op, struct repairing *r)
 	for (size_t i = 0; i < r->count; i++) {
 		struct pending *row = r->rows[i];
 		row->is_stored = r->reads[i].found;
-		if (!is_unlike(r->bounds, row, &r->reads[i]))
+		if (!is_unlike(op, r->bounds, row, &r->reads[i]))
 			continue;
 		row->next_unlike = r->unlike;
 		r->unlike = row;

@@ -99,6 +99,14 @@ static bool take_addresses(struct arena *arena, struct slice *rest, struct slice
 	return take(rest, SLICE(") "));
 }
 
+struct slice envelope_subject(struct arena *arena, struct slice printed)
+{
+	struct slice date, subject;
+	bool has = take(&printed, SLICE("(")) && take_string(arena, &printed, &date) &&
+		   take_string(arena, &printed, &subject);
+	return has ? encoded_words_decode(arena, subject) : SLICE_NONE;
+}
+
 void envelope_texts_read(
 	struct arena *arena, struct slice printed, struct envelope_texts *ret_texts)
 {

@@ -20,6 +20,9 @@ struct envelope_texts {
 	struct date sent;
 };
 
+/* Only the subject, decoded. */
+struct slice envelope_subject(struct arena *arena, struct slice printed);
+
 /* Of what format/envelope.h prints. What cannot be read stays empty. */
 void envelope_texts_read(
 	struct arena *arena, struct slice printed, struct envelope_texts *ret_texts);

@@ -47,7 +47,7 @@ static struct error *check_s3(struct op *op, const char **ret_setting)
 	for (size_t i = 0; i < ARRAY_SIZE(needed); i++) {
 		*ret_setting = needed[i].setting;
 		if (!needed[i].value)
-			return op_fail(op, ERR_INVALID, "is needed, as content.store is s3");
+			return op_fail(op, ERR_INVALID, "is required when content.store is s3");
 	}
 	struct blob_store *blobs;
 	*ret_setting = "content.store";
@@ -125,7 +125,7 @@ struct error *content_open(struct op *op, enum content_store store,
 	struct blob_store **ret_blobs)
 {
 	struct blob_store *blobs = NULL;
-	TRY(data_directory_need_format(op, data, DATA_FORMAT_SHARED));
+	TRY(data_directory_need_format(op, data, DATA_FORMAT_THREADS));
 	/* A program that does not know of it would take such content for lost. */
 	if (content_inline_max)
 		TRY(data_directory_need_format(op, data, DATA_FORMAT_INLINE));

@@ -7,15 +7,18 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "cluster/roster.h"
+#include "commit/sweep.h"
 #include "cluster/trail.h"
 #include "session/session.h"
 #include "session/watch.h"
 #include "schema/cluster.h"
 
-METRIC_COUNTER(polls, "watched_account_polls_total", "Reads of watched accounts' MODSEQ");
+METRIC_COUNTER(
+	polls, "watched_account_polls_total", "Polls of the MODSEQ of accounts with idle sessions");
 METRIC_COUNTER(news, "watched_account_news_total", "Polls that found another node's commit");
 METRIC_COUNTER(hints, "watched_account_hints_total",
-	"Hints of another node's commit to an account, from the bus");
+	"Notifications of other nodes' commits received from the bus");
 METRIC_COUNTER(failures, "watched_account_failures_total", "Polls that failed");
 
 HEALTH_SIGNAL(announce_health, 3,
@@ -40,9 +43,9 @@ static struct {
 /* clang-format off */
 const struct setting neighbours_settings[] = {
 	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
-		"How often accounts with waiting sessions (IDLE) are looked at for what other nodes did to them, while no bus tells of it."},
+		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
 	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 50, 3600000, NULL, true,
-		"How often they are while the bus tells of it: what it tells may be lost."},
+		"Polling interval while the event bus works. It catches lost notifications."},
 };
 const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 /* clang-format on */
@@ -53,6 +56,7 @@ struct neighbours {
 	struct op node_op; /* its arena holds the node's texts */
 	struct node_info node;
 	struct hash_map seen; /* account -> struct seen */
+	struct roster roster;
 	uint64_t announce_ns, polled_ns;
 	uint64_t told;         /* steps of operations */
 	uint64_t ended_us;     /* whose sessions are to end was looked for up to here */
@@ -153,6 +157,23 @@ static void poll_all(struct neighbours *neighbours)
 	forget_unwatched(neighbours, &op.arena);
 }
 
+/* Tells the sweep which part of the dirty markers is this node's. */
+static struct error *share_sweep(struct op *op, struct neighbours *neighbours)
+{
+	struct engine *engine = mail_store_engine(neighbours->store);
+	struct roster *roster = &neighbours->roster;
+	struct node_info *nodes;
+	size_t count;
+	if (!engine->is_shared)
+		return NULL;
+	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
+	TRY(node_list(op, engine, &nodes, &count));
+	roster_update(roster, &neighbours->node, nodes, count, clock_monotonic_ns());
+	commit_share_sweep(mail_store_commit(neighbours->store),
+		(struct sweep_share){roster->index, roster->live, roster->fingerprint});
+	return NULL;
+}
+
 static void announce(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "announce");
@@ -163,6 +184,8 @@ static void announce(struct neighbours *neighbours)
 	op.deadline_ns = now_ns + POLL_TIMEOUT_NS;
 	struct error *err =
 		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
+	if (!err)
+		err = share_sweep(&op, neighbours);
 	health_record(&announce_health, &op, err);
 	if (err)
 		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
@@ -326,6 +349,7 @@ void neighbours_stop(struct neighbours *neighbours)
 		free(value);
 	hash_map_done(&neighbours->seen);
 	hash_map_done(&neighbours->ended);
+	roster_done(&neighbours->roster);
 	mutex_done(&neighbours->lock);
 	condition_done(&neighbours->wake);
 	op_done(&neighbours->node_op);

@@ -1,6 +1,7 @@
 sources += files(
   'account.c',
   'admin.c',
+  'bucket.c',
   'cluster.c',
   'consumer.c',
   'content.c',
@@ -8,7 +9,9 @@ sources += files(
   'dirty.c',
   'import.c',
   'keys.c',
+  'listing.c',
   'message.c',
   'row.c',
   'tables.c',
+  'upgrade.c',
 )

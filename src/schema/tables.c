@@ -2,20 +2,24 @@
 
 #include "schema/account.h"
 #include "schema/admin.h"
+#include "schema/bucket.h"
 #include "schema/cluster.h"
 #include "schema/consumer.h"
 #include "schema/content.h"
 #include "schema/directory.h"
 #include "schema/dirty.h"
 #include "schema/import.h"
+#include "schema/listing.h"
 #include "schema/message.h"
+#include "schema/upgrade.h"
 
 static const struct table *const all_tables[] = {&account_table, &account_log_table, &once_table,
 	&mailbox_message_table, &mailbox_map_table, &message_table, &blob_table, &blob_ref_table,
 	&blob_candidate_table, &dirty_table, &user_table, &domain_table, &alias_table,
 	&directory_table, &probe_table, &node_table, &vault_table, &task_table, &admin_token_table,
 	&cursor_table, &dead_letter_table, &usage_table, &shared_to_table, &imported_table,
-	&message_name_table};
+	&message_name_table, &bucket_mark_table, &thread_key_table, &message_date_table,
+	&upgrade_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

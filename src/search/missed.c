@@ -14,8 +14,8 @@
 #include "base/random.h"
 #include "mail/store/follow.h"
 
-METRIC_COUNTER(found, "index_found_behind_total",
-	"Accounts that a look at the notes found the nodes' common index behind with");
+METRIC_COUNTER(
+	found, "index_found_behind_total", "Accounts with missed index updates found by the sweep");
 HEALTH_SIGNAL(sweep_fails, 3,
 	"the sweep for missed index updates keeps failing (index-notes-unread in the log)");
 
@@ -172,7 +172,7 @@ static void put_behind(struct look *look)
 		const struct looked_at now = look->items[i];
 		if (now.is_behind && has_moved(look, &now))
 			continue;
-		if (now.is_behind && !queue_put(&search->queue, now.account, 0))
+		if (now.is_behind && !backlog_hurry(&search->queue, now.account, 0))
 			continue;
 		metric_add(&found, now.is_behind);
 		look->items[kept++] = now;

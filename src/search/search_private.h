@@ -4,8 +4,8 @@
 
 #include "base/hash_map.h"
 #include "base/sync.h"
+#include "follow/backlog.h"
 #include "format/attachments.h"
-#include "mail/repair/in_use.h"
 #include "search/search.h"
 #include "search/tika.h"
 
@@ -14,7 +14,7 @@
 struct search_config {
 	uint64_t threads;           /* of the indexer, where the index is every node's */
 	uint64_t rate;              /* messages read in a second; 0: as fast as it goes */
-	uint64_t watch_rate;        /* messages held against indexes in use in a second; 0: none */
+	uint64_t watch_rate;        /* messages per second that the scrub verifies; 0: none */
 	uint64_t sweep_interval_ms; /* between looks for what no hint has told of */
 	uint64_t text_bytes;        /* of a message */
 
@@ -31,122 +31,11 @@ enum attached_in { ATTACHED_IN_FUZZY, ATTACHED_IN_TEXT };
 
 extern struct search_config search_config;
 
-/* The latest work of a group on the bus, to be told when it is done. */
-struct held_work {
-	struct bus_work name;
-	bool is_held;
+/* Marks of an account in the indexer's backlog. */
+enum {
+	MARK_REBUILT = 1 << 0, /* its index is being rebuilt */
+	MARK_DOUBTED = 1 << 1, /* a search missed something in its index */
 };
-
-/* An account whose index is behind, or may be. */
-struct waiting {
-	struct account_id account;
-	uint64_t since_ns;   /* it is behind */
-	uint64_t renewed_ns; /* when is_renewed became true */
-	uint64_t due_ns;
-	unsigned failures;             /* since the last success */
-	unsigned faults;               /* of them the account's own */
-	bool is_taken;                 /* its turn is under way */
-	bool is_renewed;               /* it has changed again since its turn began */
-	bool is_rebuilt;               /* its index is made anew */
-	bool is_doubted;               /* a search missed something in its index */
-	struct held_work work;         /* came with its hints, and since its turn began */
-	struct held_work work_of_turn; /* had come before */
-	struct waiting *next, *previous;
-};
-
-/* Accounts in the order in which they are due, save for those that have failed. */
-struct queue {
-	struct mutex lock;        /* of what follows */
-	struct condition wake;    /* of the one that takes */
-	struct condition stopped; /* of those that pause */
-	struct hash_map waiting;  /* account -> struct waiting */
-	struct waiting *first, *last;
-	/* How often an account found no room, or may have: at the start all are forgotten. The
-	 * sweeper's notes say which they were; so many times they have been read. */
-	uint64_t forgotten, remembered;
-	uint64_t notes_ns; /* they are not read before: that has failed */
-	bool is_stopping;
-	bool is_quiet;   /* no metric tells of it */
-	struct bus *bus; /* whose work it is; NULL: none */
-};
-
-void queue_init(struct queue *queue);
-void queue_done(struct queue *queue);
-
-/* Without a delay its turn is at once, even if it has failed. False: there is no room. */
-bool queue_put(struct queue *queue, struct account_id account, uint64_t delay_ns);
-/* As queue_put without a delay; it is said to be rebuilt until that has ended, or its turn is done.
- * False: there is no room. */
-bool queue_put_rebuilt(struct queue *queue, struct account_id account);
-void queue_end_rebuilt(struct queue *queue, struct account_id account);
-bool queue_is_rebuilt(struct queue *queue, struct account_id account);
-
-/* As queue_put without a delay. Who ends the doubt does so before he looks. */
-void queue_put_doubted(struct queue *queue, struct account_id account);
-bool queue_end_doubted(struct queue *queue, struct account_id account);
-/* Of one whose turn it is: that had no success, and is no reason for another. */
-void queue_keep_doubted(struct queue *queue, struct account_id account);
-
-/* As queue_put; the queue says when the work is done. */
-void queue_put_work(
-	struct queue *queue, struct account_id account, uint64_t delay_ns, struct bus_work name);
-
-/* Accounts may have been forgotten: the notes are read again. */
-void queue_forget(struct queue *queue);
-
-bool queue_has(struct queue *queue, struct account_id account);
-bool queue_is_stopping(struct queue *queue);
-void queue_stop(struct queue *queue);
-
-/* Waits until an account is due and takes it. False when told to stop, or, with *ret_forgotten not
- * 0, when accounts have been forgotten and there is room for them: queue_remember is told of it
- * when they have been put again. One thread at a time; an account is not taken again until it is
- * given back. */
-bool queue_take(struct queue *queue, struct account_id *ret_account, uint64_t *ret_forgotten);
-void queue_remember(struct queue *queue, uint64_t forgotten);
-/* Not now, since the notes cannot be read; others have their turns meanwhile. */
-void queue_remember_later(struct queue *queue, uint64_t at_ns);
-
-/* The turn under way has failed by the account's own fault. How often, since the last success? */
-unsigned queue_count_fault(struct queue *queue, struct account_id account);
-
-enum turn { TURN_DONE, TURN_MORE, TURN_FAILED };
-void queue_give_back(struct queue *queue, struct account_id account, enum turn turn);
-
-/* Waits, or until told to stop. */
-void queue_pause(struct queue *queue, uint64_t until_ns);
-
-/* ---- watch.c: a thread that holds the indexes in use against the messages ---- */
-
-#define SOUGHT_BYTES 64
-#define SOUGHT_MOST 8
-
-/* What a search has looked for, as far as there is room: a needle's beginning is in all texts that
- * the needle is in. */
-struct search_sought {
-	bool is_word; /* messages with a word that is like it are to be found */
-	unsigned fields;
-	size_t length;
-	char needle[SOUGHT_BYTES];
-};
-
-struct watch {
-	struct in_use in_use; /* of struct watched */
-	pthread_t thread;
-};
-
-void watch_init(struct watch *watch);
-void watch_done(struct watch *watch);
-void watch_start(struct search *search);
-void watch_stop(struct watch *watch);
-
-/* Somebody uses the account: for a while its index is looked at again and again. */
-void watch_used(struct watch *watch, struct account_id account);
-void watch_damaged(struct watch *watch, struct account_id account);
-void watch_sought(
-	struct watch *watch, struct account_id account, unsigned fields, struct slice needle);
-void watch_sought_words(struct watch *watch, struct account_id account, unsigned fields,
-	const struct search_words *words);
 
 /* ---- missed.c: accounts whose changes no hint told of, where an index is every node's ---- */
 
@@ -181,7 +70,8 @@ bool missed_has_looked_at(struct missed *missed, struct account_id account);
 struct search {
 	struct mail_store *store;
 	struct index *index;
-	struct queue queue;
+	struct backlog queue;
+	struct bus *bus; /* NULL: none */
 	bool is_started;
 	pthread_t threads[SEARCH_THREADS_MOST];
 	size_t thread_count;
@@ -192,17 +82,16 @@ struct search {
 
 	struct mutex taking; /* held by the thread that waits for the queue; of the next two */
 	/* Of the accounts that were noted, the last that the queue had room for,
-	 * and what queue_take() says next if it forgets no other. */
+	 * and what backlog_take() says next if it forgets no other. */
 	struct account_id noted;
 	uint64_t noted_forgotten;
 
-	struct tika *tika; /* NULL: nobody reads attachments */
-	struct queue owed; /* accounts whose index owes attachments, or may */
+	struct tika *tika;   /* NULL: nobody reads attachments */
+	struct backlog owed; /* accounts whose index owes attachments, or may */
 	pthread_t owed_thread;
 	atomic_bool is_stopping;
 	unsigned times_away; /* its own: in a row */
 
-	struct watch watch;
 	struct missed missed;
 };
 
@@ -273,24 +162,6 @@ MUST_CHECK struct error *verify_altered(struct op *op, const struct catch_up *wo
 /* Indexes one message that is there as one that is not known. */
 MUST_CHECK struct error *verify_left_out(struct op *op, struct search *search,
 	const struct search_subject *subject, const struct search_keeper *keeper);
-
-/* Where a round over an account has left off; nil and 0: at its beginning. */
-struct verify_place {
-	struct mailbox_id mailbox;
-	uint32_t uid;
-};
-
-struct verify_part {
-	struct search_pace pace;
-	uint64_t until_ns;
-	const struct search_sought *sought;
-	size_t sought_count;
-};
-
-/* As VERIFY_MENDS does, a part of the account at a time. Each message that has what was sought has
- * to be found by it. */
-MUST_CHECK struct error *verify_some(struct op *op, struct search *search,
-	struct account_id account, const struct verify_part *part, struct verify_place *inout_at);
 
 /* What an index is told of a message; its attachments are owed. *ret_lost: why its content cannot
  * be read, whatever is done; NULL: it can. */

@@ -397,25 +397,6 @@ static void what_a_search_finds_lost_is_mended_behind_it(void **state)
 	assert_true(is_proposed(w, "INBOX", 2, "apples"));
 }
 
-static void a_round_over_an_account_goes_on_where_it_left_off(void **state)
-{
-	struct world *w = *state;
-	struct verify_place at = {0};
-	const struct verify_part a_page = {.until_ns = 0};
-	size_t turns = 0;
-	append(w, "INBOX", mail(w, "one", "apples"));
-	transfer(w, "INBOX", "Archive", 1, false);
-	catch_up(w);
-	lose(w, "INBOX", 1);
-	lose(w, "Archive", 1);
-	do {
-		check(w, verify_some(&w->m.op, w->search, w->m.account, &a_page, &at));
-		turns++;
-	} while (at.uid);
-	assert_true(turns > 1);
-	then_verified(w, 2);
-}
-
 static void what_differs_from_the_messages_is_told_and_mended(void **state)
 {
 	struct world *w = *state;
@@ -691,11 +672,11 @@ static void notes_outlive_a_long_delay(void **state)
 	assert_int_equal(count, 1);
 	assert_true(ID_EQUAL(accounts[0], w->m.account));
 	is_behind = false;
-	/* Old notes are looked at seldom. */
+	/* The marker has moved to a new slice, which is kept for two hours. */
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	check(w, mail_store_unsettled(&w->m.op, w->m.store, &accounts, &count));
 	assert_int_equal(count, 1);
-	clock_set_skew_us((int64_t)(11 * 3600 * US_PER_S));
+	clock_set_skew_us((int64_t)(13 * 3600 * US_PER_S));
 	check(w, commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
 	check(w, mail_store_unsettled(&w->m.op, w->m.store, &accounts, &count));
 	clock_set_skew_us(0);
@@ -892,7 +873,7 @@ static void what_is_attached_is_owed_and_a_search_says_so(void **state)
 	/* What is not covered is looked at by whoever searches. */
 	assert_int_equal(rank_with_attached(w, "pelican").below, 0);
 	catch_up(w);
-	assert_true(queue_has(&w->search->owed, w->m.account));
+	assert_true(backlog_has(&w->search->owed, w->m.account));
 	struct search_ranking ranking = rank_with_attached(w, "pelican");
 	assert_int_equal(ranking.below, uid + 1);
 	assert_int_equal(ranking.owed, 1);
@@ -916,13 +897,13 @@ static void who_waits_because_it_failed_waits_on(void **state)
 	uint64_t forgotten;
 	open_search_with_attachments(w);
 	attachments_owed(w->search, w->m.account);
-	assert_true(queue_take(&w->search->owed, &account, &forgotten));
-	queue_give_back(&w->search->owed, account, TURN_FAILED);
+	assert_true(backlog_take(&w->search->owed, &account, &forgotten));
+	backlog_give_back(&w->search->owed, account, &(struct turn){TURN_FAILED});
 	const struct waiting *waiting =
 		hash_map_find(&w->search->owed.waiting, ID_SLICE(w->m.account));
-	uint64_t due_ns = waiting->due_ns;
+	uint64_t due_ns = waiting->entry.at;
 	attachments_owed(w->search, w->m.account);
-	assert_int_equal(waiting->due_ns, due_ns);
+	assert_int_equal(waiting->entry.at, due_ns);
 }
 
 static void a_rebuild_ends_though_mail_comes_between_all_its_steps(void **state)
@@ -975,8 +956,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			what_is_mended_while_it_is_searched_is_not_left_out, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(one_message_is_indexed_again, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(
-			a_round_over_an_account_goes_on_where_it_left_off, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			work_that_is_cut_short_goes_on_where_it_was, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

@@ -6,6 +6,7 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "schema/directory.h"
+#include "task/upgrade_kind.h"
 
 /* ---- What is put into a report ---- */
 
@@ -24,6 +25,14 @@ void task_set_cursor(struct task_run *run, struct slice cursor)
 {
 	run->cursor.len = 0;
 	buf_append(&run->cursor, cursor);
+}
+
+int task_count_index(const struct task_kind *kind, const char *name)
+{
+	for (int i = 0; kind->counts[i]; i++)
+		if (strcmp(kind->counts[i], name) == 0)
+			return i;
+	return -1;
 }
 
 /* ---- Healing of accounts ---- */
@@ -169,6 +178,17 @@ struct error *task_account_failed(struct op *op, struct task_run *run,
 	return NULL;
 }
 
+struct error *task_report_solved(struct op *op, struct task_run *run,
+	const struct task_account *account, const struct solve_report *report, struct error *err)
+{
+	if (err && error_is_passing(err))
+		return err;
+	run->counts[SOLVED_ACCOUNTS]++;
+	count_solved(run, report);
+	tell_solved(op, run, account, report);
+	return task_account_failed(op, run, account, err, &run->counts[SOLVED_FAILED]);
+}
+
 static struct error *solve_account(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
@@ -177,12 +197,7 @@ static struct error *solve_account(
 		.parts = run->kind->parts, .pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
 		mail_store_solve_parts(op, run->store, account->account, &scope, &report);
-	if (err && error_is_passing(err))
-		return err;
-	run->counts[SOLVED_ACCOUNTS]++;
-	count_solved(run, &report);
-	tell_solved(op, run, account, &report);
-	return task_account_failed(op, run, account, err, &run->counts[SOLVED_FAILED]);
+	return task_report_solved(op, run, account, &report, err);
 }
 
 static struct error *solve_step(struct op *op, struct task_run *run, bool *ret_more)
@@ -288,7 +303,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 		.suspect = counts[AUDITED_SUSPECT]};
 	size_t count;
 	if (cursor.len && !uuid_from_slice(slice_range(cursor, 0, sizeof(at.last)), &at.last))
-		return op_fail(op, ERR_CORRUPT, "the cursor is no id of content");
+		return op_fail(op, ERR_CORRUPT, "invalid content cursor");
 	TRY(audit_page(op, run->own, &at, &count, &report));
 	*ret_more = count != 0;
 	/* The second pass of tidy counts the same orphans again. */
@@ -302,12 +317,13 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	counts[AUDITED_SUSPECT] = report.suspect;
 	if (orphaned)
 		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena, "%llu up to %s are nobody's",
-				(unsigned long long)orphaned, uuid_text(&op->arena, at.last))));
+			slice_from_cstr(arena_printf(&op->arena,
+				"%llu objects up to %s are orphaned", (unsigned long long)orphaned,
+				uuid_text(&op->arena, at.last))));
 	if (suspect)
 		task_add_finding(
 			run, slice_from_cstr(arena_printf(&op->arena,
-				     "%llu messages up to %s lack their content",
+				     "%llu messages up to %s have no content",
 				     (unsigned long long)suspect, uuid_text(&op->arena, at.last))));
 	if (report.refused)
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena,
@@ -336,77 +352,109 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	.takes_account = true, .takes_input = true, .counts = (names), .parts = (what), \
 	.step = task_import_step, .end = task_import_end
 
+#define PHASES(names, list)                                                                   \
+	.takes_account = true, .counts = (names), .phases = (list), .step = task_phases_step, \
+	.end = task_phases_end
+
+static const char *const check_counts[] = {"accounts", "failed", "checked", "missing", "stale",
+	"orphaned", "unreadable", "counts_wrong", "rows_lost", "content_lost", "suspect", "busy",
+	NULL};
+static const char *const repair_counts[] = {"accounts", "failed", "checked", "missing", "stale",
+	"orphaned", "unreadable", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "busy",
+	"log_holes", "log_damaged", NULL};
+
+static const struct task_phase check_phases[] = {
+	{"recount"}, {"content"}, {"index-audit", .needs_index = true}, {"audit"}, {0}};
+static const struct task_phase repair_phases[] = {
+	{"solve"}, {"summaries"}, {"reindex-stale", .needs_index = true}, {"directory"}, {0}};
+
 const struct task_kind task_kinds[] = {
+	{.name = "check",
+		.help = "Verifies counts, content and the search index, and reports the damage.",
+		PHASES(check_counts, check_phases)},
+	{.name = "repair",
+		.help = "Verifies and repairs rows, maps, summaries, the search index and the "
+			"lists of names.",
+		PHASES(repair_counts, repair_phases)},
+	{.name = "gc",
+		.help = "Finds orphaned content, which is then removed after content.grace.",
+		AUDITS(tidied_counts, AUDIT_LEAVES)},
+	{.name = "scrub",
+		.help = "The periodic repair, paced by content.watch_rate and search.watch_rate.",
+		PHASES(repair_counts, task_scrub_phases)},
 	{.name = "solve",
-		.help = "Holds message rows, places, maps and counts against each other and "
-			"puts right what is derived.",
+		.help = "Verifies and repairs message rows, locations, maps and counts.",
 		SOLVES(SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS)},
 	{.name = "solve-rows",
-		.help = "Only message rows and places, against the log.",
+		.help = "Verifies and repairs message rows and locations against the log.",
 		SOLVES(SOLVE_ROWS)},
 	{.name = "solve-maps",
-		.help = "Only the maps of mailboxes, against the message rows.",
+		.help = "Verifies and repairs mailbox maps against the message rows.",
 		SOLVES(SOLVE_MAPS)},
 	{.name = "recount",
-		.help = "Holds the counts of mailboxes against the message rows; changes nothing, "
-			"and must find nothing.",
+		.help = "Verifies mailbox counts against the message rows. It changes nothing; any "
+			"finding is a bug.",
 		SOLVES(SOLVE_COUNTS)},
 	{.name = "directory",
-		.help = "Holds the names for listing against the domains, users and aliases.",
+		.help = "Verifies and repairs the listings of domains, users and aliases.",
 		.counts = listed_counts,
 		.step = directory_step},
 	{.name = "content",
-		.help = "Reads the content of every message, and tells what is lost; changes "
-			"nothing.",
+		.help = "Reads every message and reports lost content. It changes nothing.",
 		SOLVES(SOLVE_CONTENT)},
 	{.name = "audit",
-		.help = "Holds all stored content against what refers to it; changes nothing.",
+		.help = "Counts referenced and orphaned content. It changes nothing.",
 		AUDITS(audited_counts, AUDIT_TELLS)},
 	{.name = "tidy",
-		.help = "As audit, and leaves to reclaim what is nobody's for longer than "
-			"content.grace.",
+		.help = "Like audit, and schedules orphans older than content.grace for removal.",
 		AUDITS(tidied_counts, AUDIT_LEAVES)},
 	{.name = "tidy-force",
-		.help = "As tidy, but also when much content looks orphaned or an adopted object "
+		.help = "Like tidy, but also when much content looks orphaned or an adopted object "
 			"store is not verified.",
 		AUDITS(tidied_counts, AUDIT_FORCES)},
 	{.name = "summaries",
-		.help = "Makes the summaries (envelope, structure) that are missing or of an older "
-			"format, out of the content.",
+		.help = "Rebuilds missing or outdated message summaries from the content.",
 		.takes_account = true,
 		.counts = task_fill_counts,
 		.step = task_fill_step},
+	{.name = "upgrade",
+		.help = "Gives mail from an earlier version its thread ids, date listing and new "
+			"summaries. It starts by itself.",
+		.takes_account = true,
+		.counts = task_upgrade_counts,
+		.step = task_upgrade_step},
 	{.name = "usage",
-		.help = "Writes down what accounts hold, for holdfastctl usage: after an update, "
-			"or where it was off.",
+		.help = "Recomputes the figures for holdfastctl usage, after an upgrade or after "
+			"it was disabled.",
 		.takes_account = true,
 		.counts = task_usage_counts,
 		.step = task_usage_step},
 	{.name = "index-audit",
-		.help = "Holds the search index against every message; changes nothing.",
+		.help = "Verifies the search index against every message. It changes nothing.",
 		INDEXES(VERIFY_TELLS)},
 	{.name = "reindex-stale",
-		.help = "As index-audit, and indexes again what differs.",
+		.help = "Like index-audit, and reindexes the messages that differ.",
 		INDEXES(VERIFY_MENDS)},
 	{.name = "reindex-failed",
-		.help = "Indexes again what could not be read when it was to be indexed.",
+		.help = "Reindexes the messages that could not be read during indexing.",
 		INDEXES(VERIFY_RETRIES)},
 	{.name = "reindex",
-		.help = "Indexes every message again: whole accounts beside the index that is "
-			"searched meanwhile.",
+		.help = "Reindexes every message. Searches use the old index until an account is "
+			"finished.",
 		INDEXES(VERIFY_RENEWS)},
 	{.name = "import",
-		.help = "Takes in the mail of another IMAP server: holdfastctl import imap.",
+		.help = "Imports mail from another IMAP server (holdfastctl import imap).",
 		IMPORTS(task_import_counts, IMPORT_TAKES)},
 	{.name = "import-compare",
-		.help = "Holds the mail of another IMAP server against what was imported; changes "
+		.help = "Compares another IMAP server's mail with what was imported. It changes "
 			"nothing.",
 		IMPORTS(task_compare_counts, IMPORT_COMPARES)},
 	{.name = "export",
-		.help = "Gives an account's mail to another IMAP server: holdfastctl export imap.",
+		.help = "Exports an account's mail to another IMAP server (holdfastctl export "
+			"imap).",
 		IMPORTS(task_import_counts, IMPORT_GOES_OUT)},
 	{.name = "export-compare",
-		.help = "Holds an account's mail against what another IMAP server has of it; "
+		.help = "Compares an account's mail with its copy on another IMAP server. It "
 			"changes nothing.",
 		IMPORTS(task_compare_counts, IMPORT_GOES_OUT | IMPORT_COMPARES)},
 };

@@ -9,6 +9,7 @@
 
 #define ATTEMPTS 16
 #define ABANDONED_MOST 10
+#define REPAIR_AGAIN_US (600 * US_PER_S)
 #define CONFLICT_PAUSE_NS (20 * NS_PER_MS)
 
 struct listing {
@@ -104,7 +105,7 @@ static struct task_entry *find_task(const struct listing *listing, struct uuid i
 
 static struct error *not_there(struct op *op, struct uuid id)
 {
-	return op_fail(op, ERR_NOT_FOUND, "there is no task %s", uuid_text(&op->arena, id));
+	return op_fail(op, ERR_NOT_FOUND, "task %s not found", uuid_text(&op->arena, id));
 }
 
 static struct error *make_plan(struct op *op, struct engine *engine, enum read_level level,
@@ -161,7 +162,7 @@ static struct error *change_list(struct op *op, struct engine *engine, planner m
 	}
 	if (uncertain)
 		return uncertain;
-	return op_wrap(op, err, "the list of tasks was changed by others again and again");
+	return op_wrap(op, err, "too many concurrent changes to the task list; try again");
 }
 
 /* ---- For the administrator ---- */
@@ -170,16 +171,15 @@ static struct error *check_request(struct op *op, const struct task_request *req
 {
 	const struct task_kind *kind = task_kind_find(request->kind);
 	if (!kind)
-		return op_fail(op, ERR_INVALID, "there is no task \"" SLICE_FMT "\"",
+		return op_fail(op, ERR_INVALID, "unknown task kind \"" SLICE_FMT "\"",
 			SLICE_ARG(request->kind));
 	if (request->subject.len && !kind->takes_account)
-		return op_fail(op, ERR_INVALID, "%s is done for everything, not for an account",
-			kind->name);
+		return op_fail(op, ERR_INVALID, "%s cannot run for a single account", kind->name);
 	if (task_subject_parse(request->subject).path.len && !kind->takes_mailbox)
-		return op_fail(op, ERR_INVALID, "%s is done for whole accounts", kind->name);
+		return op_fail(op, ERR_INVALID, "%s runs only for whole accounts", kind->name);
 	if (kind->takes_input != (request->input.len != 0))
-		return op_fail(
-			op, ERR_INVALID, "%s is submitted by a request of its own", kind->name);
+		return op_fail(op, ERR_INVALID,
+			"%s must be submitted through its own command or route", kind->name);
 	return NULL;
 }
 
@@ -189,11 +189,21 @@ struct submitting {
 	uint64_t unless_since_us; /* none if there is one of its kind since; 0: whatever there is */
 };
 
+static bool is_same_job(const struct task *a, const struct task *b)
+{
+	return slice_equal(a->kind, b->kind) && slice_equal(a->subject, b->subject);
+}
+
+static bool is_full_scrub(const struct task *task)
+{
+	return slice_equal(task->kind, SLICE("scrub")) && !task->subject.len;
+}
+
 static bool is_due(const struct listing *now, const struct submitting *submitting)
 {
 	for (size_t i = 0; i < now->count && submitting->unless_since_us; i++) {
 		const struct task *other = &now->tasks[i].task;
-		if (slice_equal(other->kind, submitting->task.kind) &&
+		if (is_same_job(other, &submitting->task) &&
 			(!task_has_ended(other) || other->created_us > submitting->unless_since_us))
 			return false;
 	}
@@ -203,9 +213,9 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 /* The last one of the kind that nodes submit themselves tells when the next is due: it stays. */
 static bool may_be_forgotten(const struct listing *now, const struct task_entry *entry)
 {
-	bool is_last = slice_equal(entry->task.kind, SLICE("tidy"));
+	bool is_last = slice_equal(entry->task.kind, SLICE("tidy")) || is_full_scrub(&entry->task);
 	for (size_t i = 0; i < now->count && is_last; i++)
-		is_last = !slice_equal(now->tasks[i].task.kind, entry->task.kind) ||
+		is_last = !is_same_job(&now->tasks[i].task, &entry->task) ||
 			  now->tasks[i].task.created_us <= entry->task.created_us;
 	return task_has_ended(&entry->task) && !is_last;
 }
@@ -226,7 +236,7 @@ static struct error *plan_submit(struct planning *plan, void *context)
 			plan_delete(plan, now->tasks[i].id);
 			return NULL;
 		}
-	return op_fail(plan->op, ERR_LIMIT, "%d tasks wait already", TASKS_MOST);
+	return op_fail(plan->op, ERR_LIMIT, "the limit of %d queued tasks is reached", TASKS_MOST);
 }
 
 struct error *task_submit(struct op *op, struct engine *engine, const struct task_request *request,
@@ -253,6 +263,27 @@ struct error *task_submit_due(
 		.task = {.kind = kind, .created_us = now_us},
 		.unless_since_us = now_us > interval_us ? now_us - interval_us : 1};
 	return change_list(op, engine, plan_submit, &submitting);
+}
+
+static struct error *plan_repair(struct planning *plan, void *context)
+{
+	const struct submitting *submitting = context;
+	for (size_t i = 0; i < plan->now->count; i++) {
+		const struct task_entry *other = &plan->now->tasks[i];
+		if (slice_equal(other->task.kind, submitting->task.kind) &&
+			!task_has_ended(&other->task) && !uuid_equal(other->id, submitting->id))
+			return op_fail(plan->op, ERR_LIMIT, "another repair has not ended");
+	}
+	return plan_submit(plan, context);
+}
+
+struct error *task_submit_repair(struct op *op, struct engine *engine, struct slice address)
+{
+	uint64_t now_us = clock_realtime_us();
+	struct submitting submitting = {.id = uuid_v7(),
+		.task = {.kind = SLICE("repair"), .subject = address, .created_us = now_us},
+		.unless_since_us = now_us - REPAIR_AGAIN_US};
+	return change_list(op, engine, plan_repair, &submitting);
 }
 
 struct error *task_list(
@@ -294,7 +325,7 @@ static struct error *plan_cancel(struct planning *plan, void *context)
 	if (entry->task.state == TASK_CANCELLED || entry->task.is_cancelling)
 		return NULL;
 	if (task_has_ended(&entry->task))
-		return op_fail(plan->op, ERR_INVALID, "the task has ended");
+		return op_fail(plan->op, ERR_INVALID, "the task has already finished");
 	entry->task.is_cancelling = true;
 	if (entry->task.state == TASK_QUEUED)
 		end_task(&entry->task, TASK_CANCELLED);
@@ -354,7 +385,7 @@ static bool runs_elsewhere(const struct listing *now, const struct task_entry *e
 static void give_up(struct planning *plan, struct task_entry *entry)
 {
 	entry->task.error = slice_from_cstr(arena_printf(&plan->op->arena,
-		"given up: %u times in a row its node ended before it came any further",
+		"abandoned: its node stopped %u times in a row without progress",
 		entry->task.abandoned + 1));
 	end_task(&entry->task, TASK_FAILED);
 	plan_put(plan, entry->id, &entry->task);
@@ -411,6 +442,7 @@ static struct error *plan_take(struct planning *plan, void *context)
 			entry->task.state == TASK_QUEUED || is_abandoned(&entry->task, taking);
 		/* A later program's task is left to its nodes. */
 		if (taking->found || !may_run || !task_kind_find(entry->task.kind) ||
+			is_full_scrub(&entry->task) != taking->holder->is_scrubber ||
 			runs_elsewhere(now, entry))
 			continue;
 		take_task(plan, entry, taking);

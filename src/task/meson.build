@@ -3,8 +3,11 @@ sources += files(
   'index_kinds.c',
   'kinds.c',
   'list.c',
+  'phases.c',
   'runner.c',
+  'scrub.c',
   'subject.c',
+  'upgrade_kind.c',
 )
 
 unit_tests += {

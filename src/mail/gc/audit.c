@@ -7,8 +7,10 @@
 #include "blob/blob_owner.h"
 #include "commit/unread.h"
 #include "mail/store/follow.h"
+#include "mail/store/held_content.h"
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
+#include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "schema/content.h"
 
@@ -47,16 +49,15 @@ struct audit {
 	size_t orphan_count, orphan_capacity;
 };
 
-static struct error *note_candidates(struct op *op, struct audit *a, struct slice partition)
+static struct error *note_candidates(struct op *op, struct audit *a, struct bucket_id id)
 {
-	struct engine_rows rows;
-	TRY(engine_scan(a->store->engine, op, &blob_candidate_table, partition, SLICE_NONE,
-		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
-	for (size_t i = 0; i < rows.count; i++) {
+	struct bucket bucket;
+	TRY(bucket_read(op, a->store->engine, &blob_candidate_table, id, &bucket));
+	for (size_t i = 0; i < bucket.count; i++) {
 		struct blob_candidate candidate;
 		struct error *err =
-			row_decode(op, &blob_candidate_row, rows.rows[i].value, &candidate);
-		hash_map_put(&a->candidates, slice_from(rows.rows[i].key, 1), a->store);
+			row_decode(op, &blob_candidate_row, bucket.pending[i].value, &candidate);
+		hash_map_put(&a->candidates, slice_from(bucket.pending[i].key, 1), a->store);
 		/* Of a damaged one the message is known, and not the content. */
 		if (err && err->kind == ERR_CORRUPT)
 			continue;
@@ -68,18 +69,13 @@ static struct error *note_candidates(struct op *op, struct audit *a, struct slic
 
 static struct error *find_candidates(struct op *op, struct audit *a)
 {
-	struct slice after = SLICE_NONE;
-	for (;;) {
-		struct slice *partitions;
-		size_t count;
-		TRY(engine_partitions(a->store->engine, op, &blob_candidate_table, after, PAGE,
-			&partitions, &count));
-		if (!count)
-			return NULL;
-		for (size_t i = 0; i < count; i++)
-			TRY(note_candidates(op, a, partitions[i]));
-		after = partitions[count - 1];
-	}
+	struct bucket_id *ids;
+	size_t count;
+	/* Another node's clock may be ahead. */
+	TRY(candidates_list(op, a->store, clock_realtime_us() + 86400 * US_PER_S, &ids, &count));
+	for (size_t i = 0; i < count; i++)
+		TRY(note_candidates(op, a, ids[i]));
+	return NULL;
 }
 
 /* ---- Places ---- */
@@ -421,6 +417,8 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 	bool is_live;
 	bool is_waiting = false;
 	TRY(has_place(op, a, ID_SLICE(blob), &is_live));
+	if (!is_live)
+		TRY(content_is_held(op, a->store->engine, blob, &is_live));
 	if (!is_live)
 		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
 	for (size_t i = 0; i < refs.count && !is_live; i++)

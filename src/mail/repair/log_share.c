@@ -7,8 +7,9 @@
 #include "base/metric.h"
 #include "mail/repair/internal.h"
 #include "mail/model/projections.h"
+#include "schema/listing.h"
 
-METRIC_COUNTER(holes, "log_holes_total", "Places where rows of an account's log are missing");
+METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
 #define PAGE 512
 /* A page is one request: so many of its rows count as one that is read by itself. */
@@ -36,7 +37,8 @@ static bool is_selected(const struct log_selection *only, const struct row_chang
 		       (change->table == &message_table && change->kind == ROW_DELETE);
 	if (uuid_is_nil(only->mailbox.uuid))
 		return change->table == &mailbox_message_table || change->table == &message_table ||
-		       change->table == &shared_to_table || change->table == &once_table;
+		       change->table == &shared_to_table || change->table == &once_table ||
+		       change->table == &thread_key_table;
 	struct reader key = reader_of(slice_from(change->key, 1));
 	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
 	if (!is_place && change->table != &mailbox_message_table)

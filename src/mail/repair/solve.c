@@ -4,6 +4,7 @@
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
+#include "mail/repair/solve_dates.h"
 
 /* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
  * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
@@ -187,9 +188,6 @@ static struct error *repair_share(struct op *op, struct repairing *r)
 		r->report->rows.checked += found.checked;
 		return NULL;
 	}
-	/* So that a round does the rest at its higher rate. */
-	if (r->only.scope)
-		mail_watch_damaged(r->store->watch, r->account);
 	TRY(step_modseq(op, r->store, r->account, &version));
 	return hold_against_log(op, r, version, &r->report->rows);
 }
@@ -239,7 +237,7 @@ struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, si
 {
 	if (!scope || !scope->pace || scope->pace(scope->pace_context, rows))
 		return NULL;
-	return op_fail(op, ERR_CANCELLED, "solving was stopped");
+	return op_fail(op, ERR_CANCELLED, "the repair was stopped");
 }
 
 struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
@@ -271,7 +269,9 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	return NULL;
+	return scope->parts & SOLVE_PLACES
+		       ? solve_dates(op, store, account, scope, &inout_report->rows)
+		       : NULL;
 }
 
 struct error *mail_store_solve(struct op *op, struct mail_store *store, struct account_id account,
@@ -283,4 +283,17 @@ struct error *mail_store_solve(struct op *op, struct mail_store *store, struct a
 		scope.parts |= SOLVE_CONTENT;
 	*ret_report = (struct solve_report){0};
 	return mail_store_solve_parts(op, store, account, &scope, ret_report);
+}
+
+struct error *mail_store_scrub(struct op *op, struct mail_store *store, struct account_id account,
+	const struct solve_scope *pace, struct solve_report *inout_solved,
+	struct fill_report *inout_filled)
+{
+	struct solve_scope scope = *pace;
+	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_PLACES;
+	if (!store->engine->is_shared)
+		scope.parts |= SOLVE_STRAYS;
+	scope.keeps_old = scope.leaves_pending = true;
+	TRY(mail_store_solve_parts(op, store, account, &scope, inout_solved));
+	return mail_store_fill_summaries(op, store, account, &scope, inout_filled);
 }

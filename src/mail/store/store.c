@@ -6,9 +6,10 @@
 #include "base/byte_cache.h"
 #include "base/metric.h"
 #include "mail/model/projections.h"
+#include "mail/store/account_rows.h"
 
-METRIC_GAUGE(
-	summary_bytes, "summary_cache_bytes", "Summaries and rows of messages that are in memory");
+METRIC_GAUGE(summary_bytes, "summary_cache_bytes",
+	"Bytes of summaries and message rows cached in memory");
 
 struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.purge_after_ms = 7200 * 1000,
@@ -25,8 +26,10 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
 {
-	static const struct commit_rules rules = {
-		.derive = derive_projections, .map = map_refresh, .undo = undo_append};
+	static const struct commit_rules rules = {.describe = account_rows_describe,
+		.derive = derive_projections,
+		.map = map_refresh,
+		.undo = undo_append};
 	struct mail_store *store = HEAP_NEW(struct mail_store);
 	store->engine = engine;
 	store->blobs = blobs;
@@ -40,6 +43,7 @@ struct mail_store *mail_store_new(
 	store->own_helper = (struct mail_helper){.store = store, .parts = 1};
 	mutex_init(&store->lock);
 	hash_map_init(&store->copying);
+	hash_map_init(&store->damaged);
 	hash_map_init(&store->owed_intents);
 	snapshot_cache_init(store);
 	return store;
@@ -49,13 +53,12 @@ void mail_store_free(struct mail_store *store)
 {
 	if (!store)
 		return;
-	if (store->repair)
-		store->repair->detach(store);
 	snapshot_cache_done(store);
 	byte_cache_free(store->summaries);
 	byte_cache_free(store->places);
 	commit_free(store->commit);
 	hash_map_done(&store->copying);
+	hash_map_done(&store->damaged);
 	hash_map_done(&store->owed_intents);
 	while (store->owed_undo_count)
 		free((void *)(uintptr_t)store->owed_undos[--store->owed_undo_count].ptr);

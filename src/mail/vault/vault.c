@@ -17,7 +17,8 @@
 #include "schema/content.h"
 
 METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were restored");
-METRIC_COUNTER(purged, "vault_purged_total", "Deleted messages that were purged before their time");
+METRIC_COUNTER(
+	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
 /* Before the end of a grace period, by a clock that is ahead. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)
@@ -417,11 +418,16 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 		return not_there(op, id);
 	TRY(describe(op, store, id, &rows, &message));
 	TRY(vault_content(op, store, &message, &content));
+	struct keyword_names keywords;
+	if (!keyword_names_decode(&op->arena, rows.gone.keywords, &keywords))
+		return op_fail(op, ERR_CORRUPT, "the keywords of a deleted message cannot be read");
 	TRY(make_mailbox(op, store, target, path));
 	struct append_request request = {.account = target,
 		.path = path,
 		.content = content,
 		.flags = message.flags & (uint16_t)~FLAG_DELETED,
+		.keywords = keywords.names,
+		.keyword_count = keywords.count,
 		.internal_date_us = message.internal_date_us,
 		.once_key = vault_once_key(op, id, message.deleted_us),
 		.smtp_envelope = message.smtp_envelope};

@@ -170,7 +170,7 @@ static struct error *decode(struct op *op, struct imap_session *session, struct 
 		part->kind == MIME_LEAF ? transfer_encoding_of(part->encoding) : ENCODING_IDENTITY;
 	content->message->has_unknown_encoding = encoding == ENCODING_UNKNOWN;
 	if (encoding == ENCODING_UNKNOWN)
-		return op_fail(op, ERR_INVALID, "The part's transfer encoding is not known");
+		return op_fail(op, ERR_INVALID, "Unknown transfer encoding");
 	*ret_bytes = transfer_decode(&op->arena, encoding, *ret_bytes);
 	return NULL;
 }
@@ -306,8 +306,12 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		buf_printf(out, "EMAILID (M%s)", uuid_text(&op->arena, message->row->id.uuid));
 		return NULL;
 	case FETCH_THREADID:
-		/* RFC 8474 5.2: NIL while the server keeps no threads. */
-		buf_append(out, SLICE("THREADID NIL"));
+		/* RFC 8474 5.2: NIL until the upgrade task has reached an old message. */
+		if (uuid_is_nil(message->row->thread_id))
+			buf_append(out, SLICE("THREADID NIL"));
+		else
+			buf_printf(out, "THREADID (T%s)",
+				uuid_text(&op->arena, message->row->thread_id));
 		return NULL;
 	case FETCH_ENVELOPE:
 	case FETCH_BODY:
@@ -372,8 +376,7 @@ static struct error *write_all(struct op *op, struct imap_session *session,
 		first = false;
 		TRY(write_item(op, session, &content, &request->items[i]));
 		if (session->out->len - start > most)
-			return op_fail(op, ERR_LIMIT,
-				"So many copies of one text do not fit into an answer");
+			return op_fail(op, ERR_LIMIT, "The response would be too large");
 	}
 	buf_append(session->out, SLICE(")\r\n"));
 	return NULL;
