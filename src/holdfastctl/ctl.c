@@ -197,8 +197,8 @@ static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 static const struct ctl_column step_columns[] = {{"AT", "at_us", CTL_DATE},
 	{"STEP", "step", CTL_TEXT}, {"OUTCOME", "outcome", CTL_TEXT},
 	{"DETAIL", "detail", CTL_TEXT}, {0}};
-static const struct ctl_column series_columns[] = {
-	{"WHAT", "name", CTL_TEXT}, {"UNIT", "unit", CTL_TEXT}, {"LAST", "last", CTL_NUMBER}, {0}};
+static const struct ctl_column series_columns[] = {{"SERIES", "name", CTL_TEXT},
+	{"UNIT", "unit", CTL_TEXT}, {"LAST", "last", CTL_NUMBER}, {0}};
 static const struct ctl_column session_columns[] = {{"SESSION", "session", CTL_NUMBER},
 	{"PROTOCOL", "protocol", CTL_TEXT}, {"PEER", "peer", CTL_TEXT}, {"TLS", "tls", CTL_TEXT},
 	{"USER", "address", CTL_TEXT}, {"SINCE", "since_us", CTL_DATE}, {0}};
@@ -208,10 +208,10 @@ static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"NODE", "node", CTL_TEXT}, {"ERROR", "error", CTL_TEXT},
 	{0}};
 static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
-	{"OF AN ACCOUNT", "account", CTL_TEXT}, {"WHAT IT DOES", "help", CTL_TEXT}, {0}};
+	{"PER ACCOUNT", "account", CTL_TEXT}, {"DESCRIPTION", "help", CTL_TEXT}, {0}};
 
 static const struct ctl_column consumer_columns[] = {{"CONSUMER", "name", CTL_TEXT},
-	{"BEHIND WITH", "waiting", CTL_NUMBER}, {"RETRYING", "retrying", CTL_NUMBER},
+	{"PENDING", "waiting", CTL_NUMBER}, {"RETRYING", "retrying", CTL_NUMBER},
 	{"OLDEST (MS)", "oldest_ms", CTL_NUMBER}, {"DEAD LETTERS", "dead_letters", CTL_NUMBER},
 	{"DONE", "done", CTL_NUMBER}, {"FAILURES", "failures", CTL_NUMBER},
 	{"GAPS", "gaps", CTL_NUMBER}, {0}};
