@@ -117,7 +117,7 @@ def test_a_reload_takes_up_a_new_certificate_and_tells_when_it_ends(server):
     renew(server, 2)
     server.reload()
     assert certificate(server) != before
-    assert any(finding.startswith("a certificate ends on ") for finding in findings(server))
+    assert any(finding.startswith("a certificate expires on ") for finding in findings(server))
     assert server.ctl("health", check=False).returncode == 1
     renew(server, 90)
     server.reload()

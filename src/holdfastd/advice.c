@@ -19,7 +19,7 @@ const char *advice_on_end(struct arena *arena, uint64_t end_us)
 	char date[16] = "";
 	if (gmtime_r(&seconds, &end))
 		strftime(date, sizeof(date), "%Y-%m-%d", &end);
-	return arena_printf(arena, "%s on %s", end_us <= now_us ? "has expired" : "ends", date);
+	return arena_printf(arena, "%s on %s", end_us <= now_us ? "expired" : "expires", date);
 }
 
 static const char *on_certificates(struct op *op, const struct config *config)

@@ -44,7 +44,8 @@ def test_every_example_is_accepted(tmp_path):
     for example in examples:
         words = [str(tmp_path) + word if word.startswith("/") else word for word in shlex.split(example)]
         done = run(*words, "--data", tmp_path, input="a long password\n", cwd=tmp_path)
-        assert done.returncode >= 0 and done.returncode != 64, (example, done.stderr)
+        assert done.returncode >= 0, example
+        assert not re.search("usage:|unknown|Sanitizer", done.stderr), (example, done.stderr)
 
 
 def test_backup_help_creates_no_backup(shared_server, tmp_path):

@@ -14,7 +14,7 @@
 /* Not MIN(99p,50ms): a host that has not read a table since its start waits 2.5 s by that. */
 #define SPECULATIVE_RETRY "50ms"
 
-/* What a table of Cassandra's is told beyond its columns, and why: docs/cassandra.md. */
+/* What a table of Cassandra's is told beyond its columns, and why: docs/design/data-model.md. */
 struct table_options {
 	const char *compaction;
 	const char *read_repair;

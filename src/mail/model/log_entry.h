@@ -2,7 +2,7 @@
 
 /* What one commit did, as its log row says it: a list of items. It is the change feed, the
  * overlay's source and the write-ahead log of every projection, so an item holds all that they
- * need. docs/data-model.md describes the stored formats. */
+ * need. docs/design/log-format.md describes the stored formats. */
 
 #include "base/op.h"
 #include "mail/model/flags.h"
