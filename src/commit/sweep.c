@@ -165,7 +165,7 @@ static struct error *check_account(
 	}
 	if (*ret_finding == FOUND_UNFINISHED)
 		owe_projections(s->commit, account);
-	if (*ret_finding == FOUND_UNFINISHED || *ret_finding == FOUND_UNREADABLE)
+	if (*ret_finding != FOUND_CLEAN && *ret_finding != FOUND_ELSEWHERE)
 		hash_map_put(unfinished, ID_SLICE(account), s->commit);
 	else
 		hash_map_remove(unfinished, ID_SLICE(account));
@@ -450,9 +450,7 @@ struct error *commit_list_dirty(
 	hash_map_init(&found);
 	for (size_t i = 0; !err && i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		err = commit->is_stopping ? op_fail(op, ERR_CANCELLED, "the node is stopping")
-					  : add_accounts(op, commit->engine, ids[i], &found);
-		err = op_release(op, mark, err);
+		err = op_release(op, mark, add_accounts(op, commit->engine, ids[i], &found));
 	}
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct account_id, found.count + 1);
 	*ret_count = 0;

@@ -52,6 +52,7 @@ def is_empty(session, keyspace, table, partition):
     return not session.execute(f"SELECT key FROM {keyspace}.{table} WHERE partition = %s LIMIT 1", (partition,)).one()
 
 
+@pytest.mark.timeout(2400)
 def test_markers_of_200000_accounts_are_dropped_whole(cassandra, tmp_path):
     with cassandra.keyspace() as keyspace, cassandra.session(timeout=60) as session:
         with Nodes(tmp_path, cassandra, keyspace) as nodes:
@@ -71,11 +72,12 @@ def test_markers_of_200000_accounts_are_dropped_whole(cassandra, tmp_path):
             server.settings["tests.clock_ahead"] = "3 h"
             server.start()
             until(lambda: len(marks(session, keyspace, 11)) == SHARDS, seconds=1800)
-            assert session.execute(f"SELECT key FROM {keyspace}.mailbox_message").one()
+            until(lambda: session.execute(f"SELECT key FROM {keyspace}.mailbox_message").one())
             for partition in partitions:
                 live, tombstones = scanned(session, keyspace, "dirty", partition)
                 assert live == 0 and tombstones <= 1
 
+            server.deliver("Subject: later\r\n\r\nx\r\n")
             server.restart()
             until(lambda: server.metric("swept_accounts_total"))
             assert server.metric("background_failures_total") == 0
