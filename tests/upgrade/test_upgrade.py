@@ -56,6 +56,7 @@ def test_a_released_data_directory_reads_back_whole(bare_server):
     assert bare_server.alarms() == []
 
 
+@pytest.mark.full
 def test_the_backfill_survives_kill_9(bare_server):
     unpack("data", bare_server.data)
     backfill.run_with_kills(bare_server, EXPECTED["data"])
