@@ -1,5 +1,7 @@
 """A removed user leaves nothing that a new user with the same address could inherit."""
 
+from support import control
+
 MAIL = b"Subject: for the team\r\n\r\nbody\r\n"
 
 
@@ -30,6 +32,7 @@ def test_a_new_user_inherits_neither_groups_nor_rights(server):
 def test_the_command_names_the_groups_on_every_page_of_aliases(server):
     names = [f"group{number:03}@example.org" for number in range(205)]
     for number, name in enumerate(names):
-        server.ctl("alias", "set", name, "alice@example.org", *(["bob@example.org"] if number in (0, 204) else []))
+        targets = ["alice@example.org", *(["bob@example.org"] if number in (0, 204) else [])]
+        control.succeed(server.data, "PUT", f"/v1/aliases/{name}", {"targets": targets})
     said = server.ctl("user", "remove", "bob@example.org").stdout
     assert [name for name in names if name in said] == [names[0], names[204]]

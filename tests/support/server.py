@@ -15,6 +15,8 @@ import subprocess
 import time
 import uuid
 
+from support import control
+
 BUILD = pathlib.Path(os.environ.get("HOLDFAST_BUILD", pathlib.Path(__file__).parents[2] / "build"))
 HOLDFASTD = BUILD / "src/holdfastd"
 HOLDFASTCTL = BUILD / "src/holdfastctl"
@@ -155,7 +157,7 @@ class Server:
         while time.monotonic() < end:
             if self.process.poll() is not None:
                 raise RuntimeError(f"holdfastd ended with {self.process.returncode}:\n{self.log_text()}")
-            if self.ctl("ready", check=False).returncode == 0:
+            if control.is_ready(self.data):
                 return
             time.sleep(0.02)
         raise TimeoutError(f"holdfastd is not ready:\n{self.log_text()}")
@@ -234,23 +236,26 @@ class Server:
         finds = arguments == ("health",)  # its exit code is 1 when it finds anything
         return json.loads(self.ctl(*arguments, as_json=True, check=not finds, seconds=seconds).stdout)
 
+    def metric_lines(self):
+        return control.succeed(self.data, "GET", "/metrics").splitlines()
+
     def metric(self, name):
         """Without "holdfast_", and with its labels."""
-        [line] = [line for line in self.ctl("metrics").stdout.splitlines() if line.startswith(f"holdfast_{name} ")]
+        [line] = [line for line in self.metric_lines() if line.startswith(f"holdfast_{name} ")]
         return float(line.split()[1])
 
     def repairs(self):
         """Rows that this process has found damaged and repaired, on a read or in the background."""
         names = {f"holdfast_{name}_total" for name in ("projection_repairs", "drift", "summaries_filled")}
-        found = [float(line.split()[1]) for line in self.ctl("metrics").stdout.splitlines() if line.partition(" ")[0] in names]
+        found = [float(line.split()[1]) for line in self.metric_lines() if line.partition(" ")[0] in names]
         assert len(found) == len(names)
         return int(sum(found))
 
     def add_domain(self, name):
-        self.ctl("domain", "add", name)
+        control.succeed(self.data, "POST", "/v1/domains", {"name": name})
 
     def add_user(self, address, password=PASSWORD):
-        self.ctl("user", "add", address, text=password + "\n")
+        control.succeed(self.data, "POST", "/v1/users", {"address": address, "password": password})
 
     def folders(self, address):
         return {folder["path"]: folder for folder in self.ctl_json("folder", "list", address)["folders"]}

@@ -1,0 +1,34 @@
+"""Requests over a server's control socket. Fixtures and polling loops use this, because starting holdfastctl under a
+sanitizer costs far more than the request."""
+
+import http.client
+import json
+import socket
+
+
+def request(data, method, path, body=None, seconds=60):
+    """The status and the text of the response."""
+    connection = http.client.HTTPConnection("localhost")
+    try:
+        connection.sock = socket.socket(socket.AF_UNIX)
+        connection.sock.settimeout(seconds)
+        connection.sock.connect(f"{data}/control")
+        headers = {} if body is None else {"Content-Type": "application/json"}
+        connection.request(method, path, None if body is None else json.dumps(body), headers)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    finally:
+        connection.close()
+
+
+def succeed(data, method, path, body=None):
+    status, text = request(data, method, path, body)
+    assert status < 300, text
+    return text
+
+
+def is_ready(data):
+    try:
+        return request(data, "GET", "/ready")[0] == 200
+    except (FileNotFoundError, ConnectionError):
+        return False
