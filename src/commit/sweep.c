@@ -14,6 +14,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "engine/reserve.h"
 #include "schema/dirty.h"
 
 METRIC_COUNTER(swept, "swept_accounts_total", "Accounts checked by the sweeper");
@@ -400,6 +401,7 @@ struct error *commit_sweep(struct op *op, struct commit *commit)
 		.commit = commit,
 		.now_us = clock_realtime_us(),
 		.shards = take_share(commit)};
+	USE_DISK_RESERVE(op); /* garbage collection waits for the receipts */
 	struct hash_map checked;
 	hash_map_init(&checked);
 	struct error *err = check_running(&s);

@@ -7,6 +7,7 @@
 #include "commit/unread.h"
 #include "mail/store/follow.h"
 #include "mail/repair/internal.h"
+#include "engine/reserve.h"
 #include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "schema/content.h"
@@ -578,6 +579,7 @@ static struct error *reclaim_all(struct op *op, struct round *round)
 struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64_t grace_us,
 	bool (*goes_on)(void *context), void *context, size_t *ret_removed)
 {
+	USE_DISK_RESERVE(op);
 	uint64_t now_us = clock_realtime_us();
 	struct round round = {.store = store,
 		.before_us = now_us - MIN_OF(grace_us, now_us),
