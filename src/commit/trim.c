@@ -96,16 +96,16 @@ static bool wants_map(
 	return is_behind && (is_first || is_quiet || account->unmapped >= UNMAPPED_MOST);
 }
 
-void commit_hurry_map(struct commit *commit, struct account_id id)
+void commit_hurry_map(struct commit *commit, struct account_id account)
 {
 	if (engine_is_atomic(commit->engine))
 		return; /* there each trim writes the map */
-	struct commit_account *account = account_get(commit, id);
-	mutex_lock(&account->lock);
-	account->unmapped = MAX_OF(account->unmapped, (uint64_t)UNMAPPED_MOST);
-	mutex_unlock(&account->lock);
-	account_put(commit, account);
-	owe_projections(commit, id);
+	struct commit_account *cached = account_get(commit, account);
+	mutex_lock(&cached->lock);
+	cached->unmapped = MAX_OF(cached->unmapped, (uint64_t)UNMAPPED_MOST);
+	mutex_unlock(&cached->lock);
+	account_put(commit, cached);
+	owe_projections(commit, account);
 }
 
 struct error *map_behind_commit(struct op *op, struct commit *commit,

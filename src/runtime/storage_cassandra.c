@@ -29,7 +29,7 @@ static struct error *check_schema(
 		return NULL;
 	return op_fail(op, ERR_INVALID,
 		"Cassandra: " SLICE_FMT "%s (`holdfastctl schema check` lists all differences; "
-					"`schema create` or `schema upgrade` corrects them)",
+		"`schema create` or `schema upgrade` corrects them)",
 		SLICE_ARG(differences[0]), count > 1 ? ", and more" : "");
 }
 
