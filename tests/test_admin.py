@@ -405,7 +405,7 @@ def test_one_mail_is_traced_from_acceptance_to_index(server):
         assert {("accepted", "to be delivered"), ("commit", "applied"), ("append", "done"), ("content", "stored"),
                 ("mailbox", "there"), ("copies", "written")} <= steps
         assert (shown["places"], shown["complete"]) == (1, True)
-        assert any("try 1" in step["detail"] for step in shown["steps"] if step["step"] == "commit")
+        assert any("attempt 1" in step["detail"] for step in shown["steps"] if step["step"] == "commit")
         assert any("INBOX, UID 2," in step["detail"] for step in shown["steps"])
     assert "INBOX, UID 2," in server.ctl("trace", answer).stdout
     server.restart()

@@ -7,6 +7,8 @@ import smtplib
 import subprocess
 import time
 
+import pytest
+
 from support.server import Server
 
 
@@ -50,6 +52,7 @@ def fill(server):
 SETTINGS = {"rocksdb.write_buffer": "4 MiB", "rocksdb.min_free": "24 MiB"}
 
 
+@pytest.mark.full
 def test_large_mails_that_come_at_once_leave_room_for_rows(tmp_path):
     with small_disk(tmp_path / "disk", 96) as disk, Server(disk, SETTINGS) as server:
         server.log = tmp_path / "log"

@@ -169,6 +169,7 @@ class Cutting:
         self.end(client, there)
 
 
+@pytest.mark.full
 def test_what_was_taken_as_the_connection_was_cut_is_there_once(server, other, user):
     name = "cut@example.net"
     mine = server.imap(user)
@@ -228,6 +229,7 @@ class Filling(Cutting):
         time.sleep(0.3)  # the server looks ten times a second
 
 
+@pytest.mark.full
 def test_what_could_not_be_noted_is_found_there(other, tmp_path):
     name = "noted@example.net"
     settings = {"rocksdb.write_buffer": "4 MiB", "rocksdb.min_free": "32 MiB", "tasks.poll_interval": "100 ms"}
@@ -251,6 +253,7 @@ def test_what_could_not_be_noted_is_found_there(other, tmp_path):
         filling.listener.close()
 
 
+@pytest.mark.full
 def test_a_server_that_does_not_say_where_a_message_went_has_it_once(server, other, user):
     name = "old@example.net"
     mine = server.imap(user)
@@ -277,10 +280,11 @@ def test_a_server_that_does_not_say_where_a_message_went_has_it_once(server, oth
 @pytest.mark.parametrize("answer, why", [
     (b"TAG OK done\r\n", "unexpected response"),
     (b"+ go\r\n* BYE enough\r\n", "closed the session"),
-    (b"", "is silent"),
+    (b"", "timed out"),
     (b"TAG NO [OVERQUOTA] full\r\n", "reported a temporary failure: full"),
     (b"TAG NO [LIMIT] not this one\r\n", None),
 ])
+@pytest.mark.full
 def test_a_server_that_does_not_take_it(server, user, answer, why):
     hostile = Hostile(b"APPEND", answer)
     mine = server.imap(user)

@@ -105,6 +105,7 @@ def test_what_is_read_is_right_at_once_and_healed_by_it(world):
     assert "holdfast_rows_damaged_total 0\n" not in world.server.ctl("metrics").stdout
 
 
+@pytest.mark.full
 def test_what_nobody_reads_is_healed_by_tasks(world):
     with world.stopped():
         true = truth(world.rows)
@@ -214,6 +215,7 @@ def test_names_for_listing_are_healed(world):
     assert world.run("directory")["fixed"] == 0
 
 
+@pytest.mark.full
 def test_the_scrub_lists_lost_names_again(world):
     world.server.ctl("alias", "set", "info@example.org", READ)
     world.server.stop()

@@ -132,6 +132,7 @@ def test_a_paused_broker_holds_up_nobody_and_nothing_is_lost(nodes, rabbitmq):
         node.wait_for("connected live waiting 0 unconfirmed 0")
 
 
+@pytest.mark.full
 def test_a_broker_that_is_killed_and_loses_everything_is_taken_up_again(nodes, rabbitmq):
     watched = account()
     # As on nodes of one installation: each that publishes is in the group, too, so that its queue is there.
@@ -182,6 +183,7 @@ def test_work_under_way_when_a_node_is_killed_is_given_to_another(nodes):
     assert {other.hear("take ").split()[1] for _ in names} == set(names)
 
 
+@pytest.mark.full
 def test_a_broker_that_confirms_nothing_is_not_live(nodes, rabbitmq):
     """It answers, and the queue of a group does not: as when that has no majority of its brokers. So no hint is sure to come."""
     worker, publisher = nodes("group=index"), nodes()
@@ -295,6 +297,7 @@ def findings(server):
 MAIL = "From: a@example.net\r\nSubject: {}\r\n\r\nbody\r\n"
 
 
+@pytest.mark.full
 def test_a_server_takes_mail_as_quickly_while_the_broker_hangs(rabbitmq, tmp_path):
     settings = {"bus.hosts": rabbitmq.HOST, "bus.prefix": f"test-{uuid.uuid4().hex}"}
     with Server(tmp_path, settings) as server:

@@ -75,6 +75,7 @@ def deliver_in_the_end(server, text, to=ALICE, seconds=60):
 
 
 @pytest.mark.parametrize("round", range(3))
+@pytest.mark.full
 def test_two_nodes_make_the_schema_at_once(cassandra_3, tmp_path, round):
     keyspace = f"race_{uuid.uuid4().hex[:12]}"
     makers = [maker_of_schema(tmp_path / f"{node}", cassandra_3, keyspace, node) for node in (1, 2, 3)]

@@ -32,6 +32,7 @@ def test_one_node_keeps_what_it_took_through_kill(cassandra, keyspace):
     assert stored(cassandra, keyspace) == [1]
 
 
+@pytest.mark.full
 def test_a_majority_of_three_goes_on(cassandra_3, keyspace):
     table(cassandra_3, keyspace)
     cassandra_3.kill(3)
@@ -45,6 +46,7 @@ def test_a_majority_of_three_goes_on(cassandra_3, keyspace):
     assert stored(cassandra_3, keyspace) in ([1, 3], [1, 2, 3])
 
 
+@pytest.mark.full
 def test_a_node_that_is_cut_off_is_in_the_minority(cassandra_3, keyspace):
     table(cassandra_3, keyspace)
     cassandra_3.partition("1", "2,3")

@@ -174,6 +174,7 @@ def test_a_certificate_of_nobody_is_refused(cassandra, keyspace, front):
     assert "TLS handshake" in errors and "certificate" in errors
 
 
+@pytest.mark.full
 def test_a_killed_host_costs_no_read_and_no_deadline(cassandra_3, keyspace):
     run("-k", keyspace, "batches")
     client = start("-k", keyspace, "-t", 16, "-s", 12, "-m", 5000, "load")
@@ -185,6 +186,7 @@ def test_a_killed_host_costs_no_read_and_no_deadline(cassandra_3, keyspace):
     assert load.past_deadline_ms < 500
 
 
+@pytest.mark.full
 def test_a_killed_host_leaves_writes_uncertain_or_done(cassandra_3, keyspace):
     run("-k", keyspace, "batches")
     client = start("-k", keyspace, "-t", 16, "-s", 12, "-m", 5000, "-w", "load")
@@ -197,6 +199,7 @@ def test_a_killed_host_leaves_writes_uncertain_or_done(cassandra_3, keyspace):
     assert load.past_deadline_ms < 500
 
 
+@pytest.mark.full
 def test_a_paused_host_makes_nobody_wait_past_the_deadline(cassandra_3, keyspace):
     run("-k", keyspace, "batches")
     client = start("-k", keyspace, "-t", 16, "-s", 12, "-m", 1500, "-w", "load")
@@ -208,6 +211,7 @@ def test_a_paused_host_makes_nobody_wait_past_the_deadline(cassandra_3, keyspace
     assert load.worst_ms < 2500
 
 
+@pytest.mark.full
 def test_speculation_hides_a_paused_host(cassandra_3, keyspace):
     run("-k", keyspace, "batches")
     client = start("-k", keyspace, "-t", 8, "-s", 10, "-m", 4000, "-x", 200, "load")

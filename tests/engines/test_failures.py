@@ -47,6 +47,7 @@ def subjects(server):
 
 
 @pytest.mark.timeout(900)  # a suite of its own
+@pytest.mark.full
 def test_one_replica_down_every_protocol_test_passes(cluster):
     cluster.kill(3)
     time.sleep(DETECTION_S)
@@ -86,6 +87,7 @@ def test_one_replica_down_is_not_noticed(cluster, nodes):
     assert {f"one down {number}" for number in range(30)} <= set(subjects(nodes.servers[0]))
 
 
+@pytest.mark.full
 def test_two_replicas_down_are_told_in_time(cluster, nodes):
     server = nodes.servers[0]
     server.deliver(MAIL.format("before the fall"))
@@ -122,6 +124,7 @@ def is_ready(server):
     return server.ctl("ready", check=False).returncode == 0
 
 
+@pytest.mark.full
 def test_all_down_and_up_in_the_worst_order(cluster, s3, nodes):
     """Holdfast before its stores, the replicas as they come, S3 last."""
     one, other = nodes.servers
@@ -148,6 +151,7 @@ def test_all_down_and_up_in_the_worst_order(cluster, s3, nodes):
     assert not one.ctl_json("uncertain", "list")["uncertain"]
 
 
+@pytest.mark.full
 def test_a_stopped_replica_holds_up_nobody(cluster, nodes):
     """SIGSTOP: its connections stay, and nothing comes out of them."""
     server = nodes.servers[0]

@@ -10,6 +10,8 @@ from support.mailbox import Mailbox
 from support.searching import wait_for_index
 from support.server import Server
 
+pytestmark = pytest.mark.full
+
 OPENSEARCH = {
     "search.index": "opensearch",
     "opensearch.hosts": "http://127.0.0.1:9200",

@@ -142,6 +142,7 @@ def is_mended(mailbox):
     return not any(counts[name] for name in ("missing", "stale", "orphaned", "behind"))
 
 
+@pytest.mark.full
 def test_what_is_altered_there_is_found_at_once_and_mended_behind_it(mailbox):
     fill(mailbox)
     client = mailbox.server.imap(mailbox.address)
@@ -245,6 +246,7 @@ def block_writes(blocks):
     request("PUT", "/searched-write/_settings", {"index.blocks.read_only_allow_delete": True if blocks else None})
 
 
+@pytest.mark.full
 def test_whatever_becomes_of_it_searches_find_the_same(mailbox):
     fill(mailbox)
     wait_for_index(mailbox)
@@ -298,6 +300,7 @@ def test_whatever_becomes_of_it_searches_find_the_same(mailbox):
     then_whole(mailbox, 13)
 
 
+@pytest.mark.full
 def test_an_index_that_is_slow_slows_nothing_else(opensearch_engine, tmp_path):
     with SlowProxy(9200) as proxy:
         with Server(tmp_path, {**SETTINGS, "opensearch.hosts": f"http://127.0.0.1:{proxy.port}"}) as server:
@@ -330,6 +333,7 @@ def test_the_indexer_does_not_wait_for_the_next_refresh(opensearch_engine, tmp_p
         then_whole(mailbox, 12)
 
 
+@pytest.mark.full
 def test_accounts_share_a_refresh_and_not_a_refusal(opensearch_engine, tmp_path):
     def refreshes():
         return request("GET", "/many-write/_stats/refresh")["_all"]["primaries"]["refresh"]["external_total"]
@@ -370,6 +374,7 @@ def test_accounts_share_a_refresh_and_not_a_refusal(opensearch_engine, tmp_path)
         then_whole(mailboxes[9], 3)
 
 
+@pytest.mark.full
 def test_an_indexer_that_is_killed_at_any_point_leaves_nothing_out(opensearch_engine, tmp_path):
     chance = random.Random(7)
     with Server(tmp_path, {**SETTINGS, "opensearch.name": "killed"}) as server:
@@ -428,6 +433,7 @@ def test_what_was_half_made_anew_does_not_stay(mailbox):
     then_whole(mailbox, 13)
 
 
+@pytest.mark.full
 def test_an_index_that_is_made_anew_under_traffic_is_whole(mailbox):
     server, left = mailbox.server, set(range(1, 61))
     fill(mailbox, 60)
@@ -464,6 +470,7 @@ def count_of(alias, mailbox):
     return request("POST", f"/{alias}/_count", query)["count"]
 
 
+@pytest.mark.full
 def test_an_index_of_an_older_making_is_read_until_the_new_one_is_whole(opensearch_engine, tmp_path):
     """Under searches and deliveries, and with a kill half-way. What is not in the new one yet is asked of the old."""
     settings = {**SETTINGS, "opensearch.name": "older", "search.fuzzy": "no"}
@@ -541,6 +548,7 @@ def older_index(name, made):
     request("PUT", f"/{name}-00000001/_doc/{made['_id']}?routing={routing}", {"account": routing, **source})
 
 
+@pytest.mark.full
 def test_an_index_of_an_older_mapping_is_known_as_such_and_filled_anew(opensearch_engine, tmp_path):
     """The mapping of a version before is kept beside the tests."""
     with Server(tmp_path, {**SETTINGS, "opensearch.name": "mapped"}) as server:

@@ -86,6 +86,7 @@ def indexes(name):
 
 
 @pytest.mark.parametrize("what", ["folder", "user", "rebuild"])
+@pytest.mark.full
 def test_a_failed_removal_is_finished_after_a_restart(relay, tmp_path, what):
     name = f"removed-{what}"
     with indexed(tmp_path, name, relay.url) as mailbox:
@@ -156,6 +157,7 @@ def test_an_index_under_the_name_of_the_alias_is_reported_and_removed(opensearch
         wait_until_healthy(mailbox.server)
 
 
+@pytest.mark.full
 def test_a_hung_host_is_failed_over_and_reported(opensearch_engine, tmp_path):
     with SlowProxy(9200) as proxy, indexed(tmp_path, "hung", f"http://127.0.0.1:{proxy.port} {URL}") as mailbox:
         proxy.delay_s = 60

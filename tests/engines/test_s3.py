@@ -210,6 +210,7 @@ def test_sealed_content_does_not_show_and_comes_back(s3, tmp_path):
         assert sorted(kind for kind, _ in answers) == ["NO", "OK"]
 
 
+@pytest.mark.full
 def test_cached_content_is_served_while_the_store_hangs(s3, tmp_path):
     with Server(tmp_path, settings(tmp_path, **{"content.cache": "16 MiB", "s3.stall_timeout": "2 s"})) as server:
         server.start()
@@ -224,6 +225,7 @@ def test_cached_content_is_served_while_the_store_hangs(s3, tmp_path):
             assert kind == "NO" and b"UNAVAILABLE" in data[0]
 
 
+@pytest.mark.full
 def test_a_store_that_hangs_does_not_keep_the_server_from_stopping(s3, tmp_path):
     with Server(tmp_path, settings(tmp_path, **{"content.reclaim_interval": "100 ms"})) as server:
         server.start()

@@ -132,6 +132,7 @@ def test_words_of_attachments_are_found(tika, index_settings, tmp_path):
         assert [counts[name] for name in ("missing", "stale", "orphaned", "unreadable", "behind")] == [0] * 5
 
 
+@pytest.mark.full
 def test_while_tika_is_away_mail_is_found_by_its_own_texts_and_one_is_told(tika, tmp_path):
     with serve(tmp_path, URL, FTS5) as server:
         mailbox = Mailbox(server, "alice@example.org")
@@ -164,6 +165,7 @@ def test_while_tika_is_away_mail_is_found_by_its_own_texts_and_one_is_told(tika,
         assert search(mailbox, 'FUZZY TEXT "nashorn"') == (str(index(mailbox)["messages"]), 0)
 
 
+@pytest.mark.full
 def test_what_makes_tika_fail_is_given_up_and_holds_nobody_up(tmp_path):
     with FakeTika() as fake, serve(tmp_path, fake.url, {**FTS5, "search.tika_timeout": "1 s", "search.tika_tries": "3"}) as server:
         mailbox = Mailbox(server, "alice@example.org")
@@ -243,6 +245,7 @@ def test_a_503_for_one_file_blocks_no_later_attachment(tmp_path):
         assert index(mailbox)["given_up"] == 1
 
 
+@pytest.mark.full
 def test_a_503_for_every_file_gives_up_none(tmp_path):
     with FakeTika() as fake, serve(tmp_path, fake.url, {**FTS5, "search.tika_tries": "1"}) as server:
         mailbox = Mailbox(server, "alice@example.org")

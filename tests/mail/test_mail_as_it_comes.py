@@ -4,6 +4,8 @@ differences.py says why not."""
 import pathlib
 import re
 
+import pytest
+
 from corpora import hostile
 from mail import views
 from mail.compare import differences
@@ -67,6 +69,7 @@ def test_python_sees_the_same(corpus):
     assert not found, "\n".join(found)
 
 
+@pytest.mark.full
 def test_python_s_default_policy_sees_the_same(corpus):
     seen = [views.of_python_default(content) for content in corpus.contents]
     assert seen.count(None) < 20

@@ -12,6 +12,8 @@ from mail.differences import PREVIEWS_EXPLAINED, UTF_7, Case, has_a_line_that_is
 from mail.search_reference import Found, fold
 from support.searching import wait_for_index
 
+pytestmark = pytest.mark.full
+
 WORD = re.compile(r"\w{4,20}")
 # Kinds of key, and how many needles of each are taken out of the mails.
 KINDS = {"SUBJECT": 30, "FROM": 12, "TO": 12, "HEADER Content-Type": 10, "HEADER Content-Disposition": 6, "BODY": 25, "TEXT": 20}

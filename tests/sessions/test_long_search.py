@@ -13,6 +13,8 @@ from support.patience import until
 from support.server import PASSWORD, Server
 from support.transcript import Connection
 
+pytestmark = pytest.mark.full
+
 LINES = 20000
 DOUBLINGS = 13  # 8,192 messages: minutes of reading
 SAMPLE = 64  # of them

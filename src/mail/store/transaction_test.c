@@ -74,7 +74,7 @@ static void all_steps_are_one_commit_and_happen_once(void **state)
 	for (int is_atomic = 0; is_atomic < 2; is_atomic++) {
 		struct mail_world w = {0};
 		const struct metric *commits = metric_find("holdfast_commits_total");
-		bool was_done;
+		bool was_done = false;
 		open_world(&w, is_atomic);
 		int64_t before = metric_value(commits);
 		assert_null(when_all_kinds_run(&w, false, &was_done));
@@ -95,7 +95,7 @@ static void all_steps_are_one_commit_and_happen_once(void **state)
 static void a_step_that_fails_undoes_the_earlier_ones(void **state)
 {
 	struct mail_world w = {0};
-	bool was_done;
+	bool was_done = false;
 	open_world(&w, false);
 	assert_int_equal(when_all_kinds_run(&w, true, &was_done)->kind, ERR_NOT_FOUND);
 	then_counts_are(&w, BEFORE);
@@ -114,7 +114,7 @@ static void a_retry_after_any_fault_applies_it_once(void **state)
 	for (size_t f = 0; f < ARRAY_SIZE(faults); f++)
 		for (unsigned n = 1; n <= 6; n++) {
 			struct mail_world w = {0};
-			bool was_done;
+			bool was_done = false;
 			open_world(&w, false);
 			fault_on_call(w.engine, FAULT_WRITES | FAULT_CAS, n, faults[f]);
 			struct error *err = when_all_kinds_run(&w, false, &was_done);
