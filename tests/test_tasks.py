@@ -65,7 +65,7 @@ def test_a_task_is_cancelled(tended):
     assert time.monotonic() - begun < 10
     shown = tended.ctl_json("task", "show", task)
     assert (shown["state"], shown["subject"], shown["rate"]) == ("cancelled", USERS[0], 1)
-    assert "ended" in tended.ctl("task", "cancel", run(tended, "recount")["id"], check=False).stderr
+    assert "already finished" in tended.ctl("task", "cancel", run(tended, "recount")["id"], check=False).stderr
 
 
 def test_several_subjects_at_once_and_the_list_shows_them(tended):

@@ -98,7 +98,7 @@ def test_an_import_that_was_cut_off_is_repeated(bare_server):
         while "u1500@" not in bare_server.ctl("user", "list", check=False).stdout:
             assert importing.poll() is None
         bare_server.kill()
-        assert importing.wait(60) == 69 and "repeated" in importing.stderr.read()
+        assert importing.wait(60) == 69 and "run it again" in importing.stderr.read()
     bare_server.start()
     counts, said, code = run(bare_server, text)
     assert counts["added"] > 0 and counts["there_already"] > 1000 and counts["added"] + counts["there_already"] == count

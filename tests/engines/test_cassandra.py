@@ -202,7 +202,7 @@ def test_a_node_tells_what_another_did_with_a_mail(cassandra, tmp_path):
             tries = [step["detail"] for step in steps if step["step"] == "commit"]
             stored = [step["detail"] for step in steps if step["step"] == "append"]
             return {("accepted", "to be delivered"), ("commit", "applied"), ("append", "done"), ("mailbox", "there")} <= known and all(
-                f"write at {level}, serial " in detail and "try 1" in detail and "by " in detail for detail in tries
+                f"write at {level}, serial " in detail and "attempt 1" in detail and "by " in detail for detail in tries
             ) and all(f"write at {level}, by " in detail for detail in stored)
 
         until(lambda: tells(answer), seconds=20)

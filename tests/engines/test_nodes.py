@@ -164,6 +164,7 @@ def reflag(server, account, keyword, failures):
         failures.append(error)
 
 
+@pytest.mark.full
 def test_two_nodes_change_one_account_at_once(nodes, account):
     """500 appends each into one mailbox, and 50 keywords each on one message."""
     starter = nodes.servers[0].imap(account)
