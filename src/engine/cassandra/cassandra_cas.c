@@ -21,6 +21,7 @@ static int64_t condition_number(const struct column *column, const void *row)
 		break;
 	}
 	assert(!"a condition column is not a number");
+	return 0;
 }
 
 static struct error *append_conditions(struct op *op, const struct table *table,
