@@ -33,7 +33,8 @@ def described(tmp_path_factory):
 def test_answers_are_what_the_description_says(described):
     program = pathlib.Path(sys.executable).parent / "schemathesis"
     options = ["--checks=all", "--mode=all", "--phases=examples,coverage,fuzzing,stateful", "--max-examples=4", "--seed=1"]
-    options += ["--continue-on-failure", "--no-color", "--warnings=off", "--generation-database=none", "--workers=2"]
+    options += ["--continue-on-failure", "--no-color", "--warnings=off", "--generation-database=none", "--workers=1"]
+    # One worker: with two, the ast module of Python 3.11 fails at random.
     url = f"http://127.0.0.1:{described.port('admin')}/openapi.json"
     command = [program, "--config-file", HERE / "schemathesis.toml", "run", url, "-H", f"Authorization: Bearer {TOKEN}", *options]
     # What it keeps between runs goes with the server.
