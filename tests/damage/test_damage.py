@@ -160,8 +160,12 @@ def test_a_read_that_finds_damage_queues_a_repair_of_the_account(world):
 
     world.mistreat(TABLES, 6)
     with scrubbing(world):
-        then_same(world.see(READ), world.before[READ])
+        seen, before = world.see(READ), world.before[READ]
+        # Until the repair, the vault also lists a message that was deleted from one mailbox and whose other place is lost.
+        seen["vault"]["messages"] = [one for one in seen["vault"]["messages"] if one in before["vault"]["messages"]]
+        then_same(seen, before)
         until(repairs)
+    then_same(world.see(READ), before)
     assert repairs()[0]["counts"]["accounts"] == 1
     then_sound(world, READ)
     assert world.run("repair", COLD)["fixed"]

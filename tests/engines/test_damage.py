@@ -112,7 +112,9 @@ def world(cluster, tmp_path_factory):
 
 
 def test_what_is_read_is_right_at_once_and_healed_by_it(world):
+    world.other.stop()  # its background work may have loaded the maps
     world.mistreat(TABLES[:2], 1)
+    world.other.start()
     # One has the mailboxes open, the other has to read its maps.
     for server in (world.one, world.other):
         then_same(everything(server, ALICE, world.known), world.before)
