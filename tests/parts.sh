@@ -142,9 +142,10 @@ part_engines() {
 		python_tests engines build-asan 16000 "$(tier_markers)" tests/engines
 }
 
-# TSan needs address space randomisation switched off on recent kernels.
+# TSan needs address space randomisation switched off on recent kernels. The time limits are tripled, because this
+# unoptimised build runs at the lowest priority.
 part_threads() {
-	step "TSan build" build_tsan && meson_suite threads build-tsan --suite concurrent --wrapper "setarch -R"
+	step "TSan build" build_tsan && meson_suite threads build-tsan --suite concurrent -t 3 --wrapper "setarch -R"
 }
 
 part_lint() {
