@@ -1,5 +1,7 @@
 """The first screen of the administrator's page on a cluster: levels, repair, a write whose outcome is not known."""
 
+import pytest
+
 from support.cql_proxy import DROP_REPLY, DROP_REQUEST, SILENT, Fault, is_lwt, is_serial_read
 from support.page import TOKEN, browser, cards_without_action, picture, scheme, sign_in, text_of, until
 from test_uncertain import lossy_server
@@ -17,7 +19,8 @@ def test_levels_repair_and_an_uncertain_write_have_their_cards(browser, cassandr
         faults = [Fault(DROP_REPLY, match=is_lwt, then=SILENT), Fault(DROP_REQUEST, match=is_serial_read, then=SILENT)]
         for fault in faults:
             proxy.add(fault)
-        assert client.append("INBOX", None, None, b"Subject: lost\r\n\r\nx\r\n")[0] == "NO"
+        with pytest.raises(client.abort, match="may have been applied"):
+            client.append("INBOX", None, None, b"Subject: lost\r\n\r\nx\r\n")
         (entry,) = server.ctl_json("uncertain", "list")["uncertain"]
         sign_in(browser, server)
         shown = text_of(browser, ".cards")
