@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
-#include "sieve/sieve.h"
+#include "sieve/language/sieve.h"
 
 #define RULES 50
 

@@ -6,7 +6,7 @@
 
 #include "base/sync.h"
 #include "format/charset.h"
-#include "sieve/message.h"
+#include "sieve/language/message.h"
 
 /* libical recurses over nested components. */
 #define COMPONENTS_MAX 1000

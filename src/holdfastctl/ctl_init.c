@@ -15,7 +15,7 @@
 #include "holdfastctl/ctl_init_config.h"
 #include "holdfastctl/ctl_offline.h"
 #include "holdfastctl/help.h"
-#include "mailauth/domain_dns.h"
+#include "mta/mailauth/domain_dns.h"
 #include "runtime/all_settings.h"
 
 #define PASSWORD_LENGTH 24

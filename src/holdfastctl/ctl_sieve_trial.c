@@ -13,8 +13,8 @@
 #include "format/charset.h"
 #include "format/mbox.h"
 #include "holdfastctl/ctl_table.h"
-#include "sieve/message.h"
-#include "sieve/sieve.h"
+#include "sieve/language/message.h"
+#include "sieve/language/sieve.h"
 
 #define MAIL_BYTES_MAX MIB(256)
 #define REDIRECTS_MAX 4

@@ -2,7 +2,7 @@
 
 /* The mail-to-self health check: delivers a message now and then, reads it back and deletes it. */
 
-#include "delivery/deliver.h"
+#include "mta/local/deliver.h"
 
 struct mail_probe;
 

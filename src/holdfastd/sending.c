@@ -4,12 +4,12 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "consumer/webhook.h"
-#include "delivery/outgoing.h"
-#include "filter/filters.h"
+#include "mta/local/outgoing.h"
+#include "sieve/scripts/filters.h"
 #include "front/smtp/smtp.h"
-#include "queue/manage.h"
-#include "scan/scan.h"
-#include "transport/transport.h"
+#include "mta/queue/manage.h"
+#include "mta/scan/scan.h"
+#include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 
 #define HEALTH_DEADLINE_NS NS_PER_S

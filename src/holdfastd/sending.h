@@ -3,9 +3,9 @@
 /* The server's parts for mail to and from other servers: the resolver, the DKIM signer, the
  * queue with its carrier, and delivery with its Sieve scripts. */
 
-#include "delivery/deliver.h"
-#include "outbound/outbound.h"
-#include "rules/rules.h"
+#include "mta/local/deliver.h"
+#include "mta/dispatch/outbound.h"
+#include "mta/rules/rules.h"
 #include "runtime/storage.h"
 
 struct sending {

@@ -38,7 +38,7 @@
 #include "index/opensearch/opensearch.h"
 #include "mail/catalog/catalog.h"
 #include "net/net.h"
-#include "repository/manage.h"
+#include "mta/repository/manage.h"
 #include "session/lane.h"
 #include "session/session.h"
 #include "migrate/import.h"

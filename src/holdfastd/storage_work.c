@@ -9,7 +9,7 @@
 #include "consistency/levels.h"
 #include "holdfastd/site_watch.h"
 #include "mail/gc/gc.h"
-#include "repository/manage.h"
+#include "mta/repository/manage.h"
 #include "runtime/app_settings.h"
 
 METRIC_COUNTER(

@@ -11,7 +11,7 @@
 #include "cluster/roster.h"
 #include "commit/sweep.h"
 #include "cluster/trail.h"
-#include "queue/manage.h"
+#include "mta/queue/manage.h"
 #include "session/session.h"
 #include "session/watch.h"
 #include "schema/cluster.h"

@@ -13,7 +13,7 @@
 #include "consumer/quota_warning.h"
 #include "consumer/usage.h"
 #include "consumer/webhook.h"
-#include "scan/learn.h"
+#include "mta/scan/learn.h"
 #include "extension/extension.h"
 #include "extension/listener.h"
 #include "engine/cassandra/cassandra.h"

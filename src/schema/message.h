@@ -61,7 +61,7 @@ struct message_summary_columns {
 	struct slice bodystructure;
 	uint64_t sent_at; /* seconds since 1970, of the Date field; 0: none */
 	struct slice sha256;
-	struct slice smtp_envelope; /* delivery/smtp_envelope.h; empty: it came by APPEND */
+	struct slice smtp_envelope; /* mta/envelope/smtp_envelope.h; empty: it came by APPEND */
 	uint16_t format;    /* SUMMARY_FORMAT when it was made; 0: from before there was one */
 	uint64_t name_hash; /* of the Message-ID: where its row in message_name is; 0: none */
 	uint8_t has_attachment;

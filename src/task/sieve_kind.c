@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/digest.h"
-#include "filter/filters.h"
-#include "filter/script_edits.h"
-#include "filter/steps.h"
+#include "sieve/scripts/filters.h"
+#include "sieve/scripts/script_edits.h"
+#include "sieve/scripts/steps.h"
 #include "format/header.h"
 #include "task/task_private.h"
 

@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "base/world.h"
-#include "queue/manage.h"
-#include "queue/steps.h"
+#include "mta/queue/manage.h"
+#include "mta/queue/steps.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
 

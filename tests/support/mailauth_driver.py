@@ -1,4 +1,4 @@
-"""Runs src/mailauth/driver_test.c, which signs and verifies mail with DNS records in memory."""
+"""Runs src/mta/mailauth/driver_test.c, which signs and verifies mail with DNS records in memory."""
 
 import base64
 import ipaddress

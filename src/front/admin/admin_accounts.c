@@ -7,7 +7,7 @@
 #include "front/admin/admin_rules.h"
 #include "front/admin/admin_user_tokens.h"
 #include "front/admin/admin_token.h"
-#include "mailauth/keys.h"
+#include "mta/mailauth/keys.h"
 #include "migrate/import.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"

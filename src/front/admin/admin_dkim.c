@@ -2,8 +2,8 @@
 
 #include "front/admin/admin_dkim.h"
 
-#include "mailauth/crypto.h"
-#include "mailauth/keys.h"
+#include "mta/mailauth/crypto.h"
+#include "mta/mailauth/keys.h"
 
 #define SELECTOR(request) ((request)->parts[4])
 

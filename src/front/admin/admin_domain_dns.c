@@ -3,7 +3,7 @@
 #include "cluster/nodes.h"
 #include "front/admin/admin_dkim.h"
 #include "mail/store/store.h"
-#include "mailauth/domain_dns.h"
+#include "mta/mailauth/domain_dns.h"
 #include "net/net.h"
 
 /* In the order of their enums. */

@@ -1,7 +1,7 @@
 /* The routes for the identities that a user sends with over JMAP. */
 
 #include "front/admin/admin_private.h"
-#include "submission/identities.h"
+#include "mail/identity/identities.h"
 
 #define SIGNATURE_MAX 16000
 

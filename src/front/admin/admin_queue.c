@@ -2,7 +2,7 @@
 
 #include "front/admin/admin_queue.h"
 
-#include "queue/manage.h"
+#include "mta/queue/manage.h"
 
 #define CHANGE_PAGE 5000
 #define AGE_MAX_S UINT64_C(315360000)

@@ -1,7 +1,7 @@
 /* The queue's part of a trace: each attempt, each report, and what is still pending. */
 
 #include "front/admin/admin_queue.h"
-#include "queue/manage.h"
+#include "mta/queue/manage.h"
 
 static void add_step(json_t *steps, uint64_t at_us, const char *step, const char *outcome,
 	const struct buf *detail)

@@ -2,7 +2,7 @@
 
 #include "front/admin/admin_repositories.h"
 
-#include "rules/process.h"
+#include "mta/intake/process.h"
 
 #define EXPIRE_PAGE 1000
 #define AGE_MAX_S UINT64_C(315360000)

@@ -3,7 +3,7 @@
 /* Mail repositories in the admin interface. */
 
 #include "front/admin/admin_private.h"
-#include "repository/manage.h"
+#include "mta/repository/manage.h"
 
 struct delivery_service;
 

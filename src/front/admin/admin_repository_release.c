@@ -1,7 +1,7 @@
 /* Delivers a mail from a repository to its original recipients, without rules or filters. */
 
 #include "base/digest.h"
-#include "delivery/accept.h"
+#include "mta/intake/accept.h"
 #include "front/admin/admin_repositories.h"
 
 /* The idempotency key comes from the mail's id, so a repeated release gives a mailbox no second

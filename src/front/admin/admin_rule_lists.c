@@ -1,8 +1,8 @@
 /* The routes for drop lists and DLP patterns. */
 
 #include "front/admin/admin_rules.h"
-#include "rules/lists.h"
-#include "rules/rules.h"
+#include "mta/rules/lists.h"
+#include "mta/rules/rules.h"
 
 #define LAST_PART(request) ((request)->parts[(request)->part_count - 1])
 

@@ -3,8 +3,8 @@
 #include "front/admin/admin_rules.h"
 
 #include "format/encoding.h"
-#include "mailauth/spf.h"
-#include "rules/trial.h"
+#include "mta/mailauth/spf.h"
+#include "mta/intake/trial.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
 static const char *const results[] = {"deliver", "send", "copy", "redirect", "reject", "defer",

@@ -2,8 +2,8 @@
 
 #include "front/admin/admin_sieve.h"
 
-#include "filter/out_of_office.h"
-#include "filter/script_edits.h"
+#include "sieve/scripts/out_of_office.h"
+#include "sieve/scripts/script_edits.h"
 #include "format/charset.h"
 #include "task/sieve_kind.h"
 #include "task/task.h"

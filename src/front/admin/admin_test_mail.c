@@ -1,7 +1,7 @@
 /* The route that sends a test mail the way a user's own mail is sent. */
 
 #include "front/admin/admin_private.h"
-#include "submission/submit.h"
+#include "mta/intake/submit.h"
 
 static const struct admin_field request_fields[] = {
 	{"to", ADMIN_TEXT, "The recipient", 0, 3, 320}, {0}};

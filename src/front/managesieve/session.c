@@ -1,9 +1,9 @@
 /* The ManageSieve session: greeting, replies and the table of commands. */
 
 #include "base/log.h"
-#include "filter/settings.h"
+#include "sieve/scripts/settings.h"
 #include "front/managesieve/internal.h"
-#include "sieve/sieve.h"
+#include "sieve/language/sieve.h"
 
 struct managesieve_config managesieve_config;
 

@@ -5,7 +5,7 @@
 
 #include "auth/backend.h"
 #include "base/setting.h"
-#include "delivery/deliver.h"
+#include "mta/local/deliver.h"
 #include "session/session.h"
 #include "wire/dns/dns.h"
 

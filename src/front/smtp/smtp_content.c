@@ -1,9 +1,9 @@
 /* What is checked in a message, and added to it, before it is delivered or queued. */
 
-#include "delivery/admission.h"
-#include "delivery/submission.h"
+#include "mta/intake/admission.h"
+#include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
-#include "mailauth/inbound.h"
+#include "mta/mailauth/inbound.h"
 
 static struct slice joined(struct arena *arena, struct slice first, struct slice second)
 {

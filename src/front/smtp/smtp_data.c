@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "delivery/submission.h"
+#include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
-#include "rules/process.h"
+#include "mta/intake/process.h"
 
 /* ---- Answers: one for each recipient in LMTP, one for all in SMTP ---- */
 

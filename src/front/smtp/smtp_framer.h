@@ -6,7 +6,7 @@
  * taken LF "." LF or CR "." CR for an end and passed on what follows as commands of its own
  * (SMTP smuggling), so mail with a lone CR or LF in it is refused as a whole. */
 
-#include "delivery/smtp_config.h"
+#include "mta/envelope/smtp_config.h"
 #include "front/smtp/smtp_verb.h"
 #include "session/line_framer.h"
 #include "session/session.h"

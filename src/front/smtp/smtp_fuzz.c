@@ -1,7 +1,7 @@
 #include <assert.h>
 
 #include "front/smtp/smtp_frame_trace_test.h"
-#include "delivery/smtp_path.h"
+#include "mta/envelope/smtp_path.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "delivery/accept.h"
-#include "delivery/admission.h"
-#include "delivery/submission.h"
+#include "mta/intake/accept.h"
+#include "mta/intake/admission.h"
+#include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
 
 /* ---- MAIL ---- */

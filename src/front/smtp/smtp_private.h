@@ -3,12 +3,12 @@
 /* Within front/smtp only. */
 
 #include "auth/auth.h"
-#include "delivery/smtp_parameters.h"
-#include "delivery/smtp_path.h"
+#include "mta/envelope/smtp_parameters.h"
+#include "mta/envelope/smtp_path.h"
 #include "front/smtp/smtp.h"
 #include "front/smtp/smtp_framer.h"
 #include "front/smtp/smtp_verb.h"
-#include "rules/rules.h"
+#include "mta/rules/rules.h"
 
 /* A mail on its way in; dies with RSET, or when it is delivered. */
 struct envelope {

@@ -1,7 +1,7 @@
 #include "testing/test.h"
 
 #include "front/smtp/smtp_frame_trace_test.h"
-#include "delivery/smtp_path.h"
+#include "mta/envelope/smtp_path.h"
 
 static int set_up(void **state)
 {

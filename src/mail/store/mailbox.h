@@ -254,7 +254,7 @@ struct append_request {
 	size_t keyword_count;
 	uint64_t internal_date_us;  /* 0: now */
 	struct slice once_key;      /* ONCE_KEY_SIZE bytes, or empty: whoever repeats means two */
-	struct slice smtp_envelope; /* kept beside the message: delivery/smtp_envelope.h */
+	struct slice smtp_envelope; /* kept beside the message: mta/envelope/smtp_envelope.h */
 	/* The content from `own_length` on; NULL: nothing is shared. */
 	struct shared_content *shared;
 	size_t own_length;

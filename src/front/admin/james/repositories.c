@@ -1,7 +1,7 @@
 /* James's routes for mail repositories. */
 
 #include "front/admin/james/call.h"
-#include "repository/repository.h"
+#include "mta/repository/repository.h"
 
 /* /v1/repositories stops counting here. */
 #define COUNTED_MAX 1000

@@ -8,7 +8,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/quantity.h"
-#include "delivery/smtp_path.h"
+#include "mta/envelope/smtp_path.h"
 
 #define CRITERIA_MAX 32
 

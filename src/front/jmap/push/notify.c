@@ -15,7 +15,7 @@
 #include "front/jmap/push/states.h"
 #include "front/jmap/push/webpush.h"
 #include "net/net.h"
-#include "transport/names.h"
+#include "mta/transport/names.h"
 #include "wire/http/http.h"
 
 METRIC_COUNTER(sent, "jmap_push_sent_total", "Messages that push services accepted");

@@ -1,9 +1,9 @@
 /* EmailSubmission (RFC 8621 section 7), and the capability that it shares with Identity. */
 
 #include "base/clock.h"
-#include "delivery/smtp_config.h"
+#include "mta/envelope/smtp_config.h"
 #include "front/jmap/submission/internal.h"
-#include "submission/records.h"
+#include "mta/tracking/records.h"
 
 #define SUBMISSION_ID 'E'
 

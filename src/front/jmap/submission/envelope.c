@@ -1,6 +1,6 @@
 /* Converts between an Envelope object and SMTP's form, and derives one from a message. */
 
-#include "delivery/smtp_path.h"
+#include "mta/envelope/smtp_path.h"
 #include "format/encoding.h"
 #include "front/jmap/submission/internal.h"
 

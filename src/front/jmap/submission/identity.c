@@ -1,7 +1,7 @@
 /* Identity (RFC 8621 section 6). */
 
 #include "front/jmap/submission/internal.h"
-#include "sieve/values.h"
+#include "sieve/language/values.h"
 
 #define WRITABLE "name replyTo bcc textSignature htmlSignature"
 

@@ -6,8 +6,8 @@
 #include "front/jmap/mail/emails.h"
 #include "front/jmap/settings/small_type.h"
 #include "front/jmap/submission/capabilities.h"
-#include "submission/identities.h"
-#include "submission/submit.h"
+#include "mail/identity/identities.h"
+#include "mta/intake/submit.h"
 
 #define JMAP_IDENTITY 'I'
 

@@ -1,12 +1,12 @@
 /* MDN/send and MDN/parse (RFC 9007). */
 
-#include "submission/mdn.h"
+#include "mail/identity/mdn.h"
 
 #include "front/jmap/blob/blob.h"
 #include "front/jmap/core/get.h"
 #include "front/jmap/submission/internal.h"
-#include "sieve/compose.h"
-#include "submission/records.h"
+#include "sieve/language/compose.h"
+#include "mta/tracking/records.h"
 
 #define WRITABLE                                                                      \
 	"forEmailId subject textBody includeOriginalMessage reportingUA disposition " \

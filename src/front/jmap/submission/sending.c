@@ -1,6 +1,6 @@
 /* What EmailSubmission/set and MDN/send have in common. */
 
-#include "delivery/smtp_config.h"
+#include "mta/envelope/smtp_config.h"
 #include "front/jmap/submission/internal.h"
 
 struct error *jmap_email_find(struct jmap_call *call, const char *id, struct jmap_email **ret_email)

@@ -1,0 +1,368 @@
+#include "mta/dispatch/outbound.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "mta/intake/accept.h"
+#include "mta/intake/dsn_request.h"
+#include "engine/sites.h"
+#include "mail/store/follow.h"
+#include "mta/dispatch/dsn.h"
+#include "mta/dispatch/send_rules.h"
+#include "mta/queue/steps.h"
+#include "mta/queue/workers.h"
+#include "mta/tracking/records.h"
+#include "mta/transport/transport.h"
+#include "wire/dns/resolver.h"
+
+#define STORE_DEADLINE_NS (60 * NS_PER_S)
+
+struct outbound {
+	struct outbound_options options;
+	struct delivery_service delivery;
+	struct transport *transport;
+	struct queue_workers *workers;
+};
+
+static void set_result(struct queue_recipient *recipient, enum queue_state state,
+	const char *status, const char *reply)
+{
+	recipient->state = state;
+	recipient->status = slice_from_cstr(status);
+	recipient->reply = slice_from_cstr(reply);
+	recipient->peer = SLICE_NONE;
+	recipient->is_peer_reply = false;
+}
+
+/* The sender may read the reply, so the error's own words go to the log. */
+static void defer_after(struct op *op, const struct queue_item *item,
+	struct queue_recipient *recipient, const struct error *err)
+{
+	log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
+		FIELD_SLICE("recipient", recipient->address), FIELD_ERROR(op, err));
+	set_result(recipient, QUEUE_PENDING, "4.3.0",
+		arena_printf(&op->arena, "Temporary failure in the mail store (%s)",
+			uuid_text(&op->arena, op->id)));
+}
+
+/* ---- Local mailboxes ---- */
+
+/* Has the delivery failed because the account's home is unreachable, or still being replaced? */
+static bool is_home_away(
+	struct op *op, struct mail_store *store, struct account_id account, const struct error *err)
+{
+	struct engine *engine = mail_store_engine(store);
+	struct account_facts facts;
+	if (!sites_are_several(engine->sites) || delivery_retry_rank(err) <= 1)
+		return false;
+	op->defers_takeover = true;
+	const struct error *unread = account_facts_get(op, store, account, &facts);
+	op->defers_takeover = false;
+	if (!unread)
+		return facts.is_read_only;
+	/* It has no copy here. */
+	return error_is_passing(unread) &&
+	       (sites_are_cut(engine->sites) || !sites_are_settled(engine->sites));
+}
+
+static void deliver_locally(struct op *op, struct outbound *outbound, const struct queue_item *item,
+	struct delivery_mail *mail, struct queue_recipient *recipient)
+{
+	struct delivery_target target = {
+		.account = {recipient->account}, .address = recipient->address};
+	const struct delivery_recipient as_given = {.address = recipient->original,
+		.parameters = recipient->parameters,
+		.targets = &target,
+		.target_count = 1,
+		.folder = recipient->folder};
+	struct slice address;
+	bool is_retry;
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = deliver_to_target(
+		op, &outbound->delivery, mail, &as_given, 0, recipient->once_key, &is_retry);
+	struct error *lookup =
+		err ? account_address(op, outbound->options.accounts, target.account, &address)
+		    : NULL;
+	bool is_away = is_home_away(op, outbound->options.store, target.account, err);
+	bool is_unknown = lookup && lookup->kind == ERR_NOT_FOUND;
+	bool may_fail = !outbound->options.is_local_only;
+	op->deadline_ns = 0;
+	if (!err)
+		set_result(recipient, QUEUE_DELIVERED, "2.0.0", "Delivered to the mailbox");
+	else if (is_unknown && may_fail)
+		set_result(recipient, QUEUE_FAILED, "5.1.1", "Unknown recipient");
+	else if (is_unknown)
+		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_UNKNOWN, "Unknown recipient");
+	else if (is_away)
+		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_HOME_AWAY,
+			"The mailbox's data centre is unreachable");
+	else if (err->kind == ERR_DENIED && may_fail)
+		set_result(recipient, QUEUE_FAILED, "5.7.1", err->message);
+	else if (err->kind == ERR_LIMIT && item->envelope.sender.len && may_fail)
+		set_result(recipient, QUEUE_FAILED, "5.2.2", "Mailbox full");
+	else if (err->kind == ERR_LIMIT) /* a report cannot be returned, so it waits for room */
+		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_FULL, "Mailbox full");
+	else
+		defer_after(op, item, recipient, err);
+}
+
+static void send_local(struct op *op, struct outbound *outbound, struct queue_attempt *attempt)
+{
+	struct queue_item *item = attempt->item;
+	struct delivery_mail mail = {.sender = item->envelope.sender,
+		.sender_parameters = item->envelope.parameters,
+		.content = attempt->content,
+		.flags = item->envelope.flags,
+		.spam_level = item->envelope.spam_level,
+		.virus_level = item->envelope.virus_level,
+		.cannot_be_refused = outbound->options.is_local_only,
+		.protocol = "queue",
+		.peer = ""};
+	delivery_prepare(&mail, item->recipient_count);
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (item->recipients[i].state == QUEUE_PENDING)
+			deliver_locally(op, outbound, item, &mail, &item->recipients[i]);
+}
+
+/* ---- Other servers ---- */
+
+static struct queue_route route(struct op *op, void *context, struct slice sender,
+	struct slice recipient, struct slice name)
+{
+	struct outbound *outbound = context;
+	struct transport_route found =
+		transport_route(op, outbound->transport, sender, recipient, name);
+	return (struct queue_route){found.destination, found.concurrency, found.mails_per_minute};
+}
+
+/* Mail from strangers is never signed, whatever its From field says. */
+static struct error *make_header(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, const struct send_batch *batch, struct slice *ret_header)
+{
+	struct buf header = buf_in(&op->arena);
+	struct slice signatures = SLICE_NONE;
+	if (item->envelope.flags & QUEUE_MAY_SIGN &&
+		transport_route(op, outbound->transport, item->group.sender,
+			batch->recipients[0]->address, batch->route)
+			.signs)
+		TRY(dkim_signer_sign(op, outbound->options.signer, batch->content, &signatures));
+	buf_append(&header, item->group.header);
+	buf_append(&header, signatures);
+	*ret_header = buf_as_slice(&header);
+	return NULL;
+}
+
+/* After rewriting, ORCPT tells later servers which address the sender used (RFC 3461 5.2.7). */
+static struct slice orcpt_of(struct arena *arena, const struct queue_recipient *recipient)
+{
+	struct slice given = smtp_parameter_value(recipient->parameters, SLICE("ORCPT"));
+	struct buf out = buf_in(arena);
+	if (given.len || slice_equal(recipient->address, recipient->original))
+		return given;
+	buf_append(&out, SLICE("rfc822;"));
+	for (size_t i = 0; i < recipient->original.len; i++) {
+		unsigned char c = (unsigned char)recipient->original.ptr[i];
+		if (c >= 0x7f)
+			return SLICE_NONE;
+		if (c <= ' ' || c == '+' || c == '=')
+			buf_printf(&out, "+%02X", c);
+		else
+			buf_append_char(&out, (char)c);
+	}
+	return buf_as_slice(&out);
+}
+
+static void take_result(struct arena *arena, struct queue_recipient *recipient,
+	const struct transport_recipient *result)
+{
+	static const enum queue_state states[] = {[TRANSPORT_DEFERRED] = QUEUE_PENDING,
+		[TRANSPORT_DELIVERED] = QUEUE_DELIVERED,
+		[TRANSPORT_FAILED] = QUEUE_FAILED};
+	recipient->state = states[result->outcome];
+	recipient->status = arena_dup(arena, slice_from_cstr(result->status));
+	recipient->reply = result->reply;
+	recipient->peer = result->peer;
+	recipient->is_peer_reply = result->is_peer_reply;
+	recipient->peer_takes_dsn = result->peer_takes_dsn;
+	if (result->may_have_arrived)
+		recipient->doubt = DOUBT_LOST_REPLY;
+}
+
+static void send_remote(
+	struct op *op, void *context, struct queue_attempt *attempt, const struct send_batch *batch)
+{
+	struct outbound *outbound = context;
+	struct queue_item *item = attempt->item;
+	const struct queue_envelope *envelope = &item->envelope;
+	struct transport_attempt sending = {.sender = item->group.sender,
+		.ret = smtp_parameter_value(envelope->parameters, SLICE("RET")),
+		.envid = smtp_parameter_value(envelope->parameters, SLICE("ENVID")),
+		.is_utf8 = envelope->flags & QUEUE_IS_UTF8,
+		.is_binary = envelope->flags & QUEUE_IS_BINARY,
+		.requires_tls = envelope->flags & QUEUE_REQUIRES_TLS,
+		.priority = envelope->priority - QUEUE_PRIORITY_NORMAL,
+		.route = batch->route,
+		.content = batch->content,
+		.recipients = ARENA_ARRAY(&op->arena, struct transport_recipient, batch->count),
+		.recipient_count = batch->count,
+		.may_finish = attempt->may_finish,
+		.context = attempt->context};
+	struct error *err = make_header(op, outbound, item, batch, &sending.added_header);
+	for (size_t i = 0; i < batch->count; i++) {
+		struct queue_recipient *recipient = batch->recipients[i];
+		if (err)
+			defer_after(op, item, recipient, err);
+		sending.recipients[i] = (struct transport_recipient){.address = recipient->address,
+			.notify = smtp_parameter_value(recipient->parameters, SLICE("NOTIFY")),
+			.orcpt = orcpt_of(&op->arena, recipient)};
+	}
+	if (err)
+		return;
+	transport_send(op, outbound->transport, &sending);
+	for (size_t i = 0; i < batch->count; i++)
+		take_result(&op->arena, batch->recipients[i], &sending.recipients[i]);
+	/* A route that the send stage has chosen says nothing about the group's destination. */
+	if (slice_equal(batch->route, item->group.route))
+		attempt->is_destination_down |= sending.is_destination_down;
+	attempt->tls = sending.tls;
+}
+
+static void send_group(struct op *op, void *context, struct queue_attempt *attempt)
+{
+	struct outbound *outbound = context;
+	if (queue_item_is_local(attempt->item))
+		send_local(op, outbound, attempt);
+	else
+		send_by_rules(op, outbound->options.rules, attempt, send_remote, outbound);
+}
+
+/* ---- Reports ---- */
+
+static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return dsn_is_wanted(item->envelope.sender, recipient);
+}
+
+/* A report on mail for one of our domains comes from that domain, whose key can sign it. */
+static struct slice reporting_domain(
+	struct op *op, const struct outbound *outbound, const struct queue_item *item)
+{
+	const struct queue_recipient *first = item->recipients;
+	struct address address;
+	if ((queue_item_is_local(item) || item->group.header.len) &&
+		!address_normalise(op, outbound->options.accounts, first->original, &address))
+		return address.domain;
+	return slice_from_cstr(outbound->options.server_name);
+}
+
+/* The same report, made again after a crash, reaches a local sender once. */
+static struct slice report_name(struct arena *arena, const struct queue_item *item)
+{
+	struct buf name = buf_in(arena);
+	buf_append(&name, uuid_as_slice(&item->id));
+	buf_u32(&name, item->number);
+	for (size_t i = 0; i < item->recipient_count; i++)
+		buf_u8(&name, item->recipients[i].owes_report ? 1 + item->recipients[i].state : 0);
+	return buf_as_slice(&name);
+}
+
+static struct error *report(
+	struct op *op, void *context, const struct queue_item *item, struct slice content)
+{
+	struct outbound *outbound = context;
+	struct delivery_recipient sender = {.address = item->envelope.sender};
+	struct delivery_outcome outcome = {0};
+	struct error *err = delivery_resolve_any(op, &outbound->delivery, &sender);
+	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
+		return err;
+	if (!err) {
+		struct dsn dsn = dsn_compose(&op->arena, item, content,
+			outbound->options.server_name, reporting_domain(op, outbound, item));
+		struct delivery_mail mail = {.content = dsn.content,
+			.flags = QUEUE_MAY_SIGN | (dsn.is_utf8 ? QUEUE_IS_UTF8 : 0) |
+				 (item->envelope.flags & QUEUE_REQUIRES_TLS),
+			.name = report_name(&op->arena, item),
+			.cause = item->id};
+		TRY(delivery_accept(op, &outbound->delivery, &mail, &sender, 1, &outcome));
+	}
+	if (err || outcome.refusal.len)
+		log_warn(op, "queue-unreturnable", FIELD_ID("mail", op, item->id),
+			FIELD_SLICE("recipient", sender.address),
+			FIELD_SLICE(
+				"reply", err ? slice_from_cstr(err->message) : outcome.refusal));
+	return NULL;
+}
+
+/* ---- Submissions ---- */
+
+static struct error *check_cancelled(struct op *op, void *context, const struct queue_item *item,
+	bool is_due, bool *ret_is_cancelled)
+{
+	struct outbound *outbound = context;
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = submission_check_cancelled(
+		op, outbound->options.store, item, is_due, ret_is_cancelled);
+	op->deadline_ns = 0;
+	return err;
+}
+
+static struct error *track(struct op *op, void *context, const struct queue_item *item)
+{
+	struct outbound *outbound = context;
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = submission_track(op, outbound->options.store, item);
+	op->deadline_ns = 0;
+	return err;
+}
+
+/* ---- The service ---- */
+
+struct error *outbound_open(
+	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound)
+{
+	struct transport *transport;
+	TRY(transport_open(op, options->resolver, options->server_name, &transport));
+	struct outbound *outbound = HEAP_NEW(struct outbound);
+	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
+		options->is_local_only, check_cancelled, track};
+	*outbound = (struct outbound){.options = *options,
+		.delivery = {.accounts = options->accounts,
+			.store = options->store,
+			.filters = options->filters,
+			.server_name = options->server_name,
+			.queue = queue_new(options->store, options->server_name, &carrier)},
+		.transport = transport};
+	*ret_outbound = outbound;
+	return NULL;
+}
+
+struct queue *outbound_queue(struct outbound *outbound)
+{
+	return outbound->delivery.queue;
+}
+
+static void close_idle(void *transport)
+{
+	transport_close_idle(transport);
+}
+
+void outbound_start(struct outbound *outbound)
+{
+	outbound->workers =
+		queue_workers_start(outbound->delivery.queue, close_idle, outbound->transport);
+}
+
+void outbound_close(struct outbound *outbound)
+{
+	if (!outbound)
+		return;
+	queue_begin_stop(outbound->delivery.queue);
+	transport_cancel(outbound->transport);
+	if (outbound->workers)
+		resolver_cancel(outbound->options.resolver);
+	queue_workers_stop(outbound->workers);
+	queue_free(outbound->delivery.queue);
+	transport_close(outbound->transport);
+	free(outbound);
+}

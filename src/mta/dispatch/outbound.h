@@ -1,0 +1,33 @@
+#pragma once
+
+/* Sending: the queue, with the carrier that takes its mail to other servers and to local mailboxes,
+ * and that reports to senders. */
+
+#include "mta/local/deliver.h"
+#include "mta/mailauth/signer.h"
+#include "wire/dns/dns.h"
+
+struct outbound;
+struct rules;
+
+struct outbound_options {
+	struct mail_store *store;
+	struct accounts *accounts;
+	struct filters *filters;
+	struct resolver *resolver;
+	struct dkim_signer *signer;
+	struct rules *rules; /* may be NULL */
+	const char *server_name;
+	bool is_local_only; /* as in struct queue_carrier */
+};
+
+/* Borrows everything in `options`. The queue can be inspected at once, but takes and sends mail
+ * only after outbound_start. */
+MUST_CHECK struct error *outbound_open(
+	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound);
+struct queue *outbound_queue(struct outbound *outbound);
+void outbound_start(struct outbound *outbound);
+
+/* Ends the attempts in progress by cancelling the resolver too. Nothing may add mail any more.
+ * `outbound` may be NULL. */
+void outbound_close(struct outbound *outbound);

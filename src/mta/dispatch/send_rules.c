@@ -1,0 +1,170 @@
+/* The send stage. The mail has been accepted, so if a rule can never be applied to it, it goes to
+ * the errors repository. */
+
+#include "mta/dispatch/send_rules.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "mta/repository/repository.h"
+#include "mta/intake/store.h"
+
+#define RULES_DEADLINE_NS (120 * NS_PER_S)
+
+struct sending {
+	struct op *op;
+	struct rules *rules;
+	struct queue_attempt *attempt;
+	struct rule_facts facts;
+	struct rule_decision *decisions; /* one for each recipient */
+	bool *is_taken;
+};
+
+static void set_result(struct queue_recipient *recipient, enum queue_state state,
+	struct slice status, struct slice reply)
+{
+	recipient->state = state;
+	recipient->status = status;
+	recipient->reply = reply;
+	recipient->peer = SLICE_NONE;
+	recipient->is_peer_reply = false;
+}
+
+static void set_all(const struct send_batch *batch, enum queue_state state, struct slice status,
+	struct slice reply)
+{
+	for (size_t i = 0; i < batch->count; i++)
+		set_result(batch->recipients[i], state, status, reply);
+}
+
+static void store(struct sending *s, const struct send_batch *batch, struct slice repository,
+	struct slice reason)
+{
+	struct op *op = s->op;
+	const struct queue_item *item = s->attempt->item;
+	const struct delivery_mail mail = {.sender = item->group.sender,
+		.sender_parameters = item->envelope.parameters,
+		.received_by_us = item->group.header,
+		.content = s->attempt->content,
+		.flags = item->envelope.flags,
+		.priority = item->envelope.priority - QUEUE_PRIORITY_NORMAL,
+		.cause = item->id,
+		.protocol = "queue",
+		.peer = ""};
+	struct delivery_recipient *recipients =
+		ARENA_ARRAY(&op->arena, struct delivery_recipient, batch->count);
+	for (size_t i = 0; i < batch->count; i++)
+		recipients[i] =
+			(struct delivery_recipient){.address = batch->recipients[i]->address,
+				.parameters = batch->recipients[i]->parameters,
+				.is_relayed = true,
+				.route = batch->route};
+	struct error *err = rules_store(op, s->rules, repository, reason, &s->facts.client, &mail,
+		recipients, batch->count);
+	if (err) {
+		log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
+			FIELD_SLICE("recipient", recipients->address), FIELD_ERROR(op, err));
+		set_all(batch, QUEUE_PENDING, SLICE("4.3.0"),
+			SLICE("Temporary failure in the mail store"));
+		return;
+	}
+	set_all(batch, QUEUE_DELETED, SLICE("5.7.1"),
+		slice_from_cstr(arena_printf(
+			&op->arena, "Moved to the repository " SLICE_FMT, SLICE_ARG(repository))));
+}
+
+static void store_as_failed(
+	struct sending *s, const struct send_batch *batch, const struct error *err)
+{
+	store(s, batch, SLICE(REPOSITORY_ERRORS), slice_from_cstr(error_chain(&s->op->arena, err)));
+}
+
+static bool are_alike(const struct rule_decision *a, const struct rule_decision *b)
+{
+	return a->verdict == b->verdict && a->rule == b->rule && !a->err == !b->err &&
+	       (!a->err || a->err->kind == b->err->kind) && slice_equal(a->reply, b->reply) &&
+	       slice_equal(a->route, b->route) && slice_equal(a->stored.reason, b->stored.reason) &&
+	       edits_compare(&a->edits, &b->edits) == 0;
+}
+
+/* The recipients from `first` on that have the same decision. */
+static struct send_batch take_batch(struct sending *s, size_t first)
+{
+	struct queue_item *item = s->attempt->item;
+	struct slice route = s->decisions[first].route;
+	struct send_batch batch = {.recipients = ARENA_ARRAY(&s->op->arena,
+					   struct queue_recipient *, item->recipient_count),
+		.route = route.len ? route : item->group.route,
+		.content = s->attempt->content};
+	for (size_t i = first; i < item->recipient_count; i++)
+		if (!s->is_taken[i] && are_alike(&s->decisions[first], &s->decisions[i])) {
+			s->is_taken[i] = true;
+			batch.recipients[batch.count++] = &item->recipients[i];
+		}
+	return batch;
+}
+
+/* True: the batch is to be sent. */
+static bool carry_out(
+	struct sending *s, const struct rule_decision *decision, struct send_batch *batch)
+{
+	struct slice rest = slice_from(decision->reply, 4), status = SLICE_NONE;
+	slice_split(&rest, ' ', &status);
+	if (decision->err && decision->err->kind == ERR_LIMIT)
+		store_as_failed(s, batch, decision->err);
+	else if (decision->verdict == VERDICT_STORE)
+		store(s, batch, decision->stored.repository, decision->stored.reason);
+	else if (decision->verdict == VERDICT_DISCARD)
+		set_all(batch, QUEUE_DELETED, SLICE("5.7.1"),
+			slice_from_cstr(arena_printf(
+				&s->op->arena, "Discarded by the rule %s", decision->rule)));
+	else if (decision->verdict != VERDICT_ACCEPT)
+		set_all(batch, decision->verdict == VERDICT_DEFER ? QUEUE_PENDING : QUEUE_FAILED,
+			status, decision->reply);
+	return decision->verdict == VERDICT_ACCEPT;
+}
+
+void send_by_rules(struct op *op, struct rules *rules, struct queue_attempt *attempt,
+	batch_sender send, void *context)
+{
+	struct queue_item *item = attempt->item;
+	size_t count = item->recipient_count;
+	uint64_t deadline_ns = op->deadline_ns;
+	struct sending s = {op, rules, attempt,
+		{.id = item->id,
+			.client.is_trusted = item->envelope.flags & QUEUE_MAY_SIGN,
+			.sender = item->envelope.sender,
+			.size = attempt->content.len,
+			.content = attempt->content,
+			.is_released = item->envelope.flags & QUEUE_IS_RELEASED},
+		ARENA_ARRAY(&op->arena, struct rule_decision, count),
+		ARENA_ARRAY(&op->arena, bool, count)};
+	struct rule_run *run = rules_begin(op, rules, STAGE_SEND, &s.facts);
+	op->deadline_ns = clock_monotonic_ns() + RULES_DEADLINE_NS;
+	for (size_t i = 0; i < count; i++) {
+		const struct delivery_target target = {
+			.address = item->recipients[i].address, .kind = TARGET_OUTSIDE};
+		s.is_taken[i] = item->recipients[i].state != QUEUE_PENDING;
+		if (!s.is_taken[i])
+			s.decisions[i] = rules_decide(
+				run, &(struct rule_recipient){target.address, &target, true});
+	}
+	op->deadline_ns = deadline_ns;
+	bool has_progress = false;
+	for (size_t i = 0; i < count; i++) {
+		if (s.is_taken[i])
+			continue;
+		AUTO_OP(memory, "edit");
+		struct send_batch batch = take_batch(&s, i);
+		if (carry_out(&s, &s.decisions[i], &batch)) {
+			struct error *err = edits_apply(
+				&memory, &s.decisions[i].edits, batch.content, &batch.content);
+			if (err)
+				store_as_failed(&s, &batch, err);
+			else
+				send(op, context, attempt, &batch);
+		}
+		for (size_t k = 0; k < batch.count; k++)
+			has_progress |= batch.recipients[k]->state != QUEUE_PENDING;
+	}
+	rules_end(run, !has_progress);
+}

@@ -1,0 +1,256 @@
+/* Asks the filters and the data stage about each final recipient, and resolves the addresses of
+ * copies and redirects. */
+
+#include "mta/intake/plan.h"
+
+#include "base/log.h"
+#include "mta/mailauth/spf.h"
+#include "mta/rules/rule.h"
+#include "mta/rules/settings.h"
+#include "mta/scan/scan.h"
+
+static bool is_scanned(const struct rules *rules, struct slice listener)
+{
+	return rules && rules->options.scanners &&
+	       (rules_config.scans_lmtp || !slice_equal(listener, SLICE("lmtp")));
+}
+
+bool rules_must_process(const struct rules *rules, struct slice listener)
+{
+	return rules_exist(rules, STAGE_DATA) || is_scanned(rules, listener);
+}
+
+size_t plan_first_mention(const struct processed_mail *request, size_t index)
+{
+	const struct delivery_recipient *all = request->recipients;
+	size_t first = 0;
+	while (!slice_equal(all[first].address, all[index].address) ||
+		!slice_equal(all[first].parameters, all[index].parameters))
+		first++;
+	return first;
+}
+
+static void add(struct plan *plan, const struct addressee *addressee)
+{
+	if (plan->count == plan->capacity) {
+		size_t capacity = plan->capacity ? 2 * plan->capacity : 4;
+		plan->addressees = arena_grow(&plan->op->arena, plan->addressees,
+			plan->capacity * sizeof(*addressee), capacity * sizeof(*addressee));
+		plan->capacity = capacity;
+	}
+	plan->addressees[plan->count++] = *addressee;
+}
+
+/* The address comes from the administrator, so a fault in it is never the sender's. */
+static struct error *resolve(
+	struct plan *plan, struct slice address, struct delivery_recipient *ret_recipient)
+{
+	struct op *op = plan->op;
+	*ret_recipient = (struct delivery_recipient){.address = address};
+	struct error *err = delivery_resolve_any(op, plan->delivery, ret_recipient);
+	for (size_t i = 0; !err && i < ret_recipient->target_count; i++) {
+		enum target_kind kind = ret_recipient->targets[i].kind;
+		if (kind == TARGET_ERROR)
+			err = op_fail(op, ERR_NOT_FOUND, "the address is mapped to an error");
+		else if (kind == TARGET_OUTSIDE && !plan->delivery->queue)
+			err = op_fail(op, ERR_DENIED, "other domains require outbound.enabled");
+	}
+	if (err)
+		return op_fail(op, ERR_UNAVAILABLE, "cannot send to " SLICE_FMT ": %s",
+			SLICE_ARG(address), error_chain(&op->arena, err));
+	return NULL;
+}
+
+/* The members of a group often have the same copy or redirect. */
+static bool is_added(const struct plan *plan, const struct addressee *wanted)
+{
+	for (size_t i = plan->count; i-- && plan->addressees[i].given == wanted->given;) {
+		const struct addressee *other = &plan->addressees[i];
+		if (other->is_copy == wanted->is_copy &&
+			other->decision.verdict == VERDICT_REDIRECT &&
+			slice_equal(other->recipient.targets->address,
+				wanted->recipient.targets->address))
+			return true;
+	}
+	return false;
+}
+
+/* The new targets stand behind the original recipient, like those of a forward, so they get sender
+ * rewriting and loop detection. The sender must not learn of a copy from a bounce. */
+static struct error *add_others(struct plan *plan, const struct addressee *original,
+	const struct rule_addresses *addresses, bool is_copy)
+{
+	for (; addresses; addresses = addresses->next) {
+		struct delivery_recipient resolved;
+		struct addressee other = *original;
+		TRY(resolve(plan, addresses->address, &resolved));
+		other.is_copy = is_copy;
+		other.decision.verdict = VERDICT_REDIRECT;
+		other.decision.stored = other.decision.stored_copy = (struct rule_storing){0};
+		other.decision.fired = NULL;
+		if (is_copy) {
+			other.recipient.parameters = SLICE("NOTIFY=NEVER");
+			other.recipient.folder = other.recipient.route = SLICE_NONE;
+		}
+		for (size_t i = 0; i < resolved.target_count; i++) {
+			other.recipient.targets = &resolved.targets[i];
+			if (!is_added(plan, &other))
+				add(plan, &other);
+		}
+	}
+	return NULL;
+}
+
+static void defer(struct plan *plan, struct addressee *addressee, struct error *err)
+{
+	const char *rule = addressee->decision.rule;
+	if (!plan->facts.is_dry_run)
+		log_warn(plan->op, "rule-failed", FIELD_TEXT("rule", rule ? rule : ""),
+			FIELD_TEXT("stage", "data"),
+			FIELD_SLICE("peer", plan->facts.client.address),
+			FIELD_SLICE("sender", plan->facts.sender), FIELD_ERROR(plan->op, err));
+	addressee->decision.verdict = VERDICT_DEFER;
+	addressee->decision.reply = SLICE("451 4.3.0 Temporary failure, try again later");
+	addressee->decision.err = err;
+}
+
+static void decide(struct plan *plan, struct addressee addressee)
+{
+	struct delivery_recipient *recipient = &addressee.recipient;
+	struct rule_decision *decision = &addressee.decision;
+	const struct rule_recipient subject = {
+		recipient->address, recipient->targets, recipient->is_relayed};
+	size_t index = plan->count;
+	if (decision->verdict == VERDICT_ACCEPT && recipient->targets->kind != TARGET_ERROR)
+		*decision = rules_decide(plan->run, &subject);
+	if (decision->folder.len)
+		recipient->folder = decision->folder;
+	recipient->route = decision->route;
+	add(plan, &addressee);
+	/* What is redirected is not delivered to this target. */
+	if (decision->verdict == VERDICT_REDIRECT)
+		plan->addressees[index].decision.verdict = VERDICT_DISCARD;
+	struct error *err = add_others(plan, &addressee, decision->redirects, false);
+	if (!err && decision->verdict != VERDICT_DEFER)
+		err = add_others(plan, &addressee, decision->copies, true);
+	if (err)
+		defer(plan, &plan->addressees[index], err);
+}
+
+/* Changes the mail as the filters ask. */
+static struct scan_verdict scan(struct plan *plan)
+{
+	struct op *op = plan->op;
+	const struct processed_mail *request = plan->request;
+	const struct rule_client *client = &request->client;
+	struct delivery_mail *mail = request->mail;
+	struct scan_verdict verdict = {0};
+	struct ip_address address;
+	if (plan->facts.is_dry_run || !is_scanned(plan->rules, client->listener))
+		return verdict;
+	struct slice *recipients = ARENA_ARRAY(&op->arena, struct slice, request->recipient_count);
+	for (size_t i = 0; i < request->recipient_count; i++)
+		recipients[i] = request->recipients[i].address;
+	const struct scan_request question = {
+		.client_address =
+			ip_address_parse(client->address, &address) ? client->address : SLICE(""),
+		.helo = client->helo,
+		.login = client->login,
+		.sender = mail->sender,
+		.recipients = recipients,
+		.recipient_count = request->recipient_count,
+		.id = slice_from_cstr(uuid_text(&op->arena, op->id)),
+		.received_by_us = mail->received_by_us,
+		.content = mail->content,
+		.is_trusted = client->is_trusted,
+		.tls_version = client->tls_version};
+	scan_message(op, plan->rules->options.scanners, &question, &verdict);
+	if (verdict.action >= SCAN_DISCARD)
+		return verdict;
+	mail->content = verdict.content;
+	mail->sender = verdict.sender;
+	mail->flags |= verdict.action == SCAN_JUNK ? QUEUE_IS_JUNK : 0;
+	mail->spam_level = verdict.is_spam_tested ? (uint8_t)(1 + verdict.spam_percent) : 0;
+	mail->virus_level = (uint8_t)verdict.virus_level;
+	plan->facts.is_spam_tested = verdict.is_spam_tested;
+	plan->facts.spam_score = verdict.spam_score;
+	return verdict;
+}
+
+/* VERDICT_ACCEPT leaves the recipient to the rules. `address` is empty for one that was added. */
+static struct rule_decision decision_of(const struct scan_verdict *verdict, struct slice address)
+{
+	if (verdict->action == SCAN_REFUSE)
+		return (struct rule_decision){.reply = verdict->reply,
+			.verdict = verdict->reply.ptr[0] == '4' ? VERDICT_DEFER : VERDICT_REJECT};
+	for (size_t i = 0; i < verdict->rejection_count; i++)
+		if (slice_equal(verdict->rejections[i].address, address))
+			return (struct rule_decision){
+				.verdict = VERDICT_REJECT, .reply = verdict->rejections[i].reply};
+	bool is_discarded = verdict->action == SCAN_DISCARD;
+	for (size_t i = 0; i < verdict->removed_count; i++)
+		is_discarded |= slice_equal(verdict->removed[i], address);
+	if (is_discarded)
+		return (struct rule_decision){.verdict = VERDICT_DISCARD};
+	if (verdict->action == SCAN_QUARANTINE)
+		return (struct rule_decision){.verdict = VERDICT_STORE,
+			.stored = {SLICE(REPOSITORY_QUARANTINE), verdict->reply}};
+	return (struct rule_decision){0};
+}
+
+static void decide_targets(struct plan *plan, struct addressee addressee)
+{
+	const struct delivery_recipient given = addressee.recipient;
+	addressee.recipient.target_count = 1;
+	for (size_t i = 0; i < given.target_count; i++) {
+		addressee.recipient.targets = &given.targets[i];
+		decide(plan, addressee);
+	}
+}
+
+/* They share the reply of the last recipient. */
+static void add_from_filters(struct plan *plan, const struct scan_verdict *verdict)
+{
+	for (size_t i = 0; i < verdict->added_count && verdict->action < SCAN_DISCARD; i++) {
+		struct addressee added = plan->addressees[plan->count - 1];
+		struct delivery_recipient resolved;
+		added.is_copy = true;
+		added.decision = decision_of(verdict, SLICE_NONE);
+		struct error *err = resolve(plan, verdict->added[i], &resolved);
+		if (err) {
+			defer(plan, &added, err);
+			add(plan, &added);
+			return;
+		}
+		added.recipient = resolved;
+		decide_targets(plan, added);
+	}
+}
+
+void plan_make(struct plan *plan)
+{
+	const struct processed_mail *request = plan->request;
+	const struct delivery_mail *mail = request->mail;
+	struct rule_facts *facts = &plan->facts;
+	facts->signed_content =
+		request->signed_content.len ? request->signed_content : mail->content;
+	struct scan_verdict verdict = scan(plan);
+	facts->id = plan->op->id;
+	facts->client = request->client;
+	facts->sender = mail->sender;
+	facts->recipient_count = request->recipient_count;
+	facts->size = mail->content.len;
+	facts->auth = request->auth;
+	facts->received_by_us = mail->received_by_us;
+	facts->content = mail->content;
+	plan->run = rules_begin(plan->op, plan->rules, STAGE_DATA, facts);
+	for (size_t i = 0; i < request->recipient_count; i++) {
+		const struct delivery_recipient *given = &request->recipients[i];
+		if (plan_first_mention(request, i) == i)
+			decide_targets(
+				plan, (struct addressee){.recipient = *given,
+					      .given = i,
+					      .decision = decision_of(&verdict, given->address)});
+	}
+	add_from_filters(plan, &verdict);
+}

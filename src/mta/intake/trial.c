@@ -1,0 +1,174 @@
+/* Runs the stages in the order of a session, with the code that real mail uses. */
+
+#include "mta/intake/trial.h"
+
+#include "mta/intake/plan.h"
+
+struct trying {
+	struct op *op;
+	struct rules *rules;
+	const struct delivery_service *delivery;
+	const struct trial_request *request;
+	struct buf steps, outcomes;
+};
+
+static void add_steps(
+	struct trying *t, const struct rule_decision *decision, struct slice recipient)
+{
+	struct arena *arena = &t->op->arena;
+	for (const struct rule_firing *fired = decision->fired; fired; fired = fired->next) {
+		const struct trial_step step = {
+			{fired->stage, arena_printf(arena, "%s", fired->rule), fired->actions,
+				fired->match},
+			recipient};
+		buf_append(&t->steps, slice_of(&step, sizeof(step)));
+	}
+}
+
+static void add_outcome(struct trying *t, struct slice recipient, enum rule_stage stage,
+	const char *result, struct slice detail)
+{
+	const struct trial_outcome outcome = {
+		recipient, stage, result, arena_dup(&t->op->arena, detail)};
+	buf_append(&t->outcomes, slice_of(&outcome, sizeof(outcome)));
+}
+
+/* False, and nothing is added, if the mail goes on. */
+static bool add_verdict(struct trying *t, struct slice recipient, enum rule_stage stage,
+	const struct rule_decision *decision)
+{
+	static const char *const names[VERDICT_REDIRECT + 1] = {[VERDICT_REJECT] = "reject",
+		[VERDICT_DEFER] = "defer",
+		[VERDICT_BOUNCE] = "bounce",
+		[VERDICT_DISCARD] = "discard",
+		[VERDICT_STORE] = "store"};
+	struct slice detail =
+		decision->verdict == VERDICT_STORE ? decision->stored.repository : decision->reply;
+	if (decision->err)
+		detail = slice_from_cstr(error_chain(&t->op->arena, decision->err));
+	if (names[decision->verdict])
+		add_outcome(t, recipient, stage, names[decision->verdict], detail);
+	return names[decision->verdict];
+}
+
+/* False if the stage refuses the recipient or, without one, the whole mail. */
+static bool try_envelope(struct trying *t, enum rule_stage stage,
+	const struct rule_recipient *recipient, size_t recipient_count)
+{
+	const struct trial_request *request = t->request;
+	const struct rule_facts facts = {.client = request->client,
+		.sender = stage >= STAGE_MAIL ? request->sender : SLICE_NONE,
+		.recipient_count = recipient_count,
+		.size = request->content.len,
+		.is_dry_run = true};
+	struct rule_run *run = rules_begin(t->op, t->rules, stage, &facts);
+	struct rule_decision decision = rules_decide(run, recipient);
+	add_steps(t, &decision, recipient ? recipient->address : SLICE_NONE);
+	for (size_t i = 0; i < (recipient ? 1 : request->recipient_count); i++)
+		add_verdict(t, recipient ? recipient->address : request->recipients[i], stage,
+			&decision);
+	rules_end(run, false);
+	return decision.verdict == VERDICT_ACCEPT;
+}
+
+static bool try_recipient(struct trying *t, struct delivery_recipient *recipient, size_t count)
+{
+	struct error *err = t->delivery->queue && t->request->client.is_trusted
+				    ? delivery_resolve_any(t->op, t->delivery, recipient)
+				    : delivery_resolve(t->op, t->delivery, recipient->address,
+					      &recipient->targets, &recipient->target_count);
+	if (err) {
+		add_outcome(t, recipient->address, STAGE_RCPT,
+			delivery_retry_rank(err) > 1 ? "defer" : "reject",
+			slice_from_cstr(err->kind == ERR_DENIED      ? "Relay access denied"
+					: err->kind == ERR_NOT_FOUND ? "Unknown recipient"
+								     : err->message));
+		return false;
+	}
+	const struct rule_recipient subject = {recipient->address,
+		recipient->target_count == 1 ? recipient->targets : NULL, recipient->is_relayed};
+	return try_envelope(t, STAGE_RCPT, &subject, count + 1);
+}
+
+static void try_sending(struct trying *t, const struct addressee *addressee, const char *result)
+{
+	const struct delivery_target *target = addressee->recipient.targets;
+	struct rule_facts facts = {.client.is_trusted = t->request->client.is_trusted,
+		.sender = t->request->sender,
+		.is_dry_run = true};
+	struct error *err =
+		edits_apply(t->op, &addressee->decision.edits, t->request->content, &facts.content);
+	if (err) {
+		add_outcome(t, target->address, STAGE_DATA, "defer", slice_from_cstr(err->message));
+		return;
+	}
+	facts.size = facts.content.len;
+	struct rule_run *run = rules_begin(t->op, t->rules, STAGE_SEND, &facts);
+	struct rule_decision decision =
+		rules_decide(run, &(struct rule_recipient){target->address, target, true});
+	add_steps(t, &decision, target->address);
+	if (!add_verdict(t, target->address, STAGE_SEND, &decision))
+		add_outcome(t, target->address, STAGE_SEND, result ? result : "send",
+			decision.route.len ? decision.route : addressee->recipient.route);
+	rules_end(run, false);
+}
+
+static void try_addressee(struct trying *t, const struct addressee *addressee)
+{
+	const struct rule_decision *decision = &addressee->decision;
+	const struct delivery_target *target = addressee->recipient.targets;
+	const char *result = addressee->is_copy                      ? "copy"
+			     : decision->verdict == VERDICT_REDIRECT ? "redirect"
+								     : NULL;
+	struct slice folder = addressee->recipient.folder;
+	add_steps(t, decision, target->address);
+	if ((decision->verdict == VERDICT_DISCARD && decision->redirects) ||
+		add_verdict(t, target->address, STAGE_DATA, decision))
+		return;
+	if (target->kind == TARGET_OUTSIDE)
+		try_sending(t, addressee, result);
+	else if (target->kind == TARGET_ERROR)
+		add_outcome(t, target->address, STAGE_RCPT, "reject", target->reply);
+	else
+		add_outcome(t, target->address, STAGE_DATA, result ? result : "deliver",
+			folder.len          ? folder
+			: decision->is_junk ? SLICE("Junk")
+					    : SLICE("INBOX"));
+}
+
+static void try_mail(struct trying *t)
+{
+	const struct trial_request *request = t->request;
+	struct delivery_recipient *recipients =
+		ARENA_ARRAY(&t->op->arena, struct delivery_recipient, request->recipient_count);
+	struct delivery_mail mail = {.sender = request->sender, .content = request->content};
+	struct processed_mail processed = {
+		.client = request->client, .mail = &mail, .recipients = recipients};
+	for (size_t i = 0; i < request->recipient_count; i++) {
+		size_t count = processed.recipient_count;
+		recipients[count] = (struct delivery_recipient){.address = request->recipients[i]};
+		processed.recipient_count += try_recipient(t, &recipients[count], count);
+	}
+	struct plan plan = {t->op, t->rules, t->delivery, &processed,
+		{.is_spam_tested = request->is_spam_tested,
+			.spam_score = request->spam_score,
+			.is_dry_run = true}};
+	plan_make(&plan);
+	for (size_t i = 0; i < plan.count; i++)
+		try_addressee(t, &plan.addressees[i]);
+	rules_end(plan.run, false);
+}
+
+struct trial rules_try(struct op *op, struct rules *rules, const struct delivery_service *delivery,
+	const struct trial_request *request)
+{
+	struct trying t = {op, rules, delivery, request, buf_in(&op->arena), buf_in(&op->arena)};
+	if (try_envelope(&t, STAGE_CONNECT, NULL, 0) && try_envelope(&t, STAGE_HELO, NULL, 0) &&
+		(!request->client.login.len || try_envelope(&t, STAGE_AUTH, NULL, 0)) &&
+		try_envelope(&t, STAGE_MAIL, NULL, 0))
+		try_mail(&t);
+	return (struct trial){(struct trial_step *)(void *)t.steps.ptr,
+		t.steps.len / sizeof(struct trial_step),
+		(struct trial_outcome *)(void *)t.outcomes.ptr,
+		t.outcomes.len / sizeof(struct trial_outcome)};
+}

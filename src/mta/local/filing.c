@@ -1,0 +1,348 @@
+/* Runs the scripts for one delivery and commits what they decide. */
+
+#include "mta/local/filing.h"
+
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/steps.h"
+#include "mta/local/sieve_sending.h"
+#include "sieve/scripts/filters.h"
+#include "sieve/scripts/memory.h"
+#include "sieve/scripts/script_set.h"
+#include "sieve/scripts/steps.h"
+#include "mail/store/held_content.h"
+
+METRIC_COUNTER(runs, "sieve_runs_total", "Deliveries for which Sieve scripts ran");
+METRIC_COUNTER(failures, "sieve_errors_total", "Messages kept because of a Sieve runtime error");
+
+#define ATTEMPTS_MAX 5
+
+struct work {
+	struct op *op;
+	const struct filing *filing;
+	struct mail_store *store;
+	struct account_id account;
+	struct document_guard guard;
+	struct append_result *result;
+	struct mail_transaction transaction;
+};
+
+static void note(const struct work *w, const char *outcome, struct slice detail)
+{
+	steps_note_detail(w->op, w->account.uuid, "sieve", outcome, detail);
+}
+
+static void report_failure(const struct work *w, const char *text)
+{
+	metric_add(&failures, 1);
+	note(w, "error", slice_from_cstr(text));
+	log_info(w->op, "sieve-failed", FIELD_SLICE("user", w->filing->target->address),
+		FIELD_TEXT("error", text));
+}
+
+/* What is left over is harmless, or finished in the background. */
+static void report_leftover(const struct work *w, const struct error *err)
+{
+	if (err)
+		log_warn(w->op, "sieve-step-postponed",
+			FIELD_SLICE("user", w->filing->target->address), FIELD_ERROR(w->op, err));
+}
+
+/* ---- The steps of the commit ---- */
+
+static void begin(struct work *w, size_t action_count)
+{
+	w->transaction = (struct mail_transaction){.account = w->account,
+		.once_key = w->filing->request.once_key,
+		.steps = ARENA_ARRAY(&w->op->arena, struct mail_step, 2 * action_count + 2),
+		.guard = w->filing->service->filters ? &w->guard : NULL};
+}
+
+static struct mail_step *add_step(struct work *w, struct mail_step step)
+{
+	w->transaction.steps[w->transaction.count] = step;
+	return &w->transaction.steps[w->transaction.count++];
+}
+
+/* The folder of mail that no script files elsewhere. */
+static struct error *plan_usual_folder(struct work *w, struct slice *ret_path)
+{
+	struct mailbox_list list;
+	*ret_path = w->filing->recipient->folder;
+	if (ret_path->len) {
+		add_step(w, (struct mail_step){.kind = MAIL_ENSURE_FOLDER, .path = *ret_path});
+		return NULL;
+	}
+	*ret_path = SLICE("INBOX");
+	if (!(w->filing->mail->flags & QUEUE_IS_JUNK))
+		return NULL;
+	TRY(mailbox_list(w->op, w->store, w->account, &list));
+	for (size_t i = 0; i < list.count; i++) {
+		bool is_marked = list.items[i].special_use & SPECIAL_JUNK;
+		if (is_marked || slice_equal(list.items[i].path, SLICE("Junk")))
+			*ret_path = list.items[i].path;
+		if (is_marked)
+			break;
+	}
+	return NULL;
+}
+
+static bool is_same_message(const struct append_request *a, const struct append_request *b)
+{
+	bool is_same = a->content.ptr == b->content.ptr && a->flags == b->flags &&
+		       a->keyword_count == b->keyword_count;
+	for (size_t i = 0; is_same && i < a->keyword_count; i++)
+		is_same = slice_equal(a->keywords[i], b->keywords[i]);
+	return is_same;
+}
+
+/* A keep and a fileinto may name one folder. Copies share their content. */
+static void plan_message(struct work *w, struct append_request request)
+{
+	const struct mail_step *original = NULL;
+	bool is_first = true;
+	for (size_t i = 0; i < w->transaction.count; i++) {
+		const struct mail_step *step = &w->transaction.steps[i];
+		struct slice path = step->kind == MAIL_APPEND ? step->append.path : step->path;
+		if (step->kind != MAIL_ENSURE_FOLDER && slice_equal(path, request.path))
+			return;
+		if (step->kind == MAIL_APPEND && is_same_message(&step->append, &request))
+			original = step;
+		is_first &= step->kind != MAIL_APPEND;
+	}
+	if (!is_first || request.content.ptr != w->filing->request.content.ptr)
+		request.shared = NULL;
+	add_step(w, original ? (struct mail_step){.kind = MAIL_COPY,
+				       .of_append = original,
+				       .path = request.path}
+			     : (struct mail_step){.kind = MAIL_APPEND, .append = request});
+}
+
+static struct error *plan_store(struct work *w, const struct sieve_action *action)
+{
+	struct arena *arena = &w->op->arena;
+	struct append_request request = w->filing->request;
+	struct mail_step folder;
+	request.content = action->content;
+	sieve_store_flags(arena, action, &request);
+	if (action->folder.len)
+		request.path = sieve_store_path(arena, action);
+	else
+		TRY(plan_usual_folder(w, &request.path));
+	if (sieve_store_folder_step(arena, action, &folder))
+		add_step(w, folder);
+	plan_message(w, request);
+	return NULL;
+}
+
+/* ---- Committing ---- */
+
+static struct error *commit(struct work *w)
+{
+	struct mail_transaction *transaction = &w->transaction;
+	struct mail_step *steps = transaction->steps;
+	/* Most deliveries are one append, which needs no commit when it is repeated. */
+	if (transaction->count == 1 && steps->kind == MAIL_APPEND) {
+		steps->append.guard = transaction->guard;
+		return mailbox_append(w->op, w->store, &steps->append, w->result);
+	}
+	TRY(mailbox_transact(w->op, w->store, transaction));
+	*w->result = (struct append_result){0};
+	for (size_t i = 0; i < transaction->count && !w->result->uid; i++)
+		*w->result = steps[i].appended;
+	w->result->was_done_before = transaction->was_done_before;
+	return NULL;
+}
+
+/* Is it the folder's, the flags' or an address's fault, so that INBOX may still take the mail? */
+static bool may_fall_back(const struct work *w, const struct error *err)
+{
+	return err && !w->guard.is_stale && err->kind != ERR_DENIED &&
+	       delivery_retry_rank(err) == 1;
+}
+
+static struct error *keep(struct work *w)
+{
+	struct append_request request = w->filing->request;
+	begin(w, 1);
+	TRY(plan_usual_folder(w, &request.path));
+	plan_message(w, request);
+	struct error *err = commit(w);
+	if (!may_fall_back(w, err) || slice_equal(request.path, SLICE("INBOX")))
+		return err;
+	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
+	request.path = SLICE("INBOX");
+	begin(w, 1);
+	plan_message(w, request);
+	return commit(w);
+}
+
+static void release_unused(
+	struct work *w, const struct mail_step *sends, size_t count, bool is_done)
+{
+	for (size_t i = 0; i < count; i++)
+		if (!is_done || !sends[i].is_in_outbox)
+			report_leftover(
+				w, held_content_release(w->op, w->store, sends[i].send.content));
+}
+
+/* A failover does not take the outbox along. So with several data centres a delivery succeeds only
+ * when its mail is in the queue; otherwise the commit is enough. */
+static struct error *empty_outbox(
+	struct work *w, const struct mail_step *sends, const struct outgoing *mails, size_t count)
+{
+	bool must_queue = mail_store_engine(w->store)->has_remote_datacenters, is_empty = true;
+	struct outbox_entry *queued = ARENA_ARRAY(&w->op->arena, struct outbox_entry, count);
+	size_t queued_count = 0;
+	if (w->result->was_done_before && must_queue)
+		TRY(outbox_is_empty(w->op, w->store, w->account, &is_empty));
+	for (size_t i = 0; i < count && !w->result->was_done_before; i++) {
+		if (!sends[i].is_in_outbox)
+			continue;
+		struct error *err = outgoing_queue(
+			w->op, w->filing->service, w->account, &sends[i].send, &mails[i]);
+		report_leftover(w, err);
+		if (!err)
+			queued[queued_count++] = sends[i].send;
+		is_empty &= !err;
+	}
+	if (queued_count)
+		report_leftover(
+			w, outbox_remove(w->op, w->store, w->account, queued, queued_count));
+	return is_empty || !must_queue ? NULL
+				       : op_fail(w->op, ERR_UNCERTAIN,
+						 "mail from a Sieve script is not queued yet");
+}
+
+static struct error *commit_and_send(struct work *w, const struct outgoing *mails, size_t count)
+{
+	const struct mail_step *sends = w->transaction.steps + w->transaction.count;
+	struct error *err = NULL;
+	size_t stored = 0;
+	while (stored < count) {
+		struct mail_step step = {.kind = MAIL_SEND};
+		err = outgoing_store(w->op, w->filing->service, &mails[stored], &step.send);
+		if (err) {
+			err->kind = ERR_UNAVAILABLE;
+			break;
+		}
+		add_step(w, step);
+		stored++;
+	}
+	if (!err)
+		err = commit(w);
+	if (!err || error_nothing_written(err))
+		release_unused(w, sends, stored, !err && !w->result->was_done_before);
+	return err || !count ? err : empty_outbox(w, sends, mails, count);
+}
+
+/* Without a commit, a read has to show that the scripts were current. */
+static struct error *confirm_scripts(struct work *w)
+{
+	struct blob_id version;
+	TRY(document_find(w->op, w->store, w->account, w->guard.name, DOCUMENT_CERTAIN, &version));
+	w->guard.is_stale = !ID_EQUAL(version, w->guard.version);
+	*w->result = (struct append_result){0};
+	return w->guard.is_stale ? op_fail(w->op, ERR_EXISTS, "the scripts have changed") : NULL;
+}
+
+static struct error *carry_out(struct work *w, const struct sieve_result *actions)
+{
+	struct buf mails = buf_in(&w->op->arena);
+	struct error *err = sieve_sending_plan(w->op, w->filing, actions, &mails);
+	if (err && err->kind == ERR_DENIED)
+		TRY(confirm_scripts(w));
+	TRY(err);
+	begin(w, actions->count);
+	for (size_t i = 0; i < actions->count; i++)
+		if (actions->actions[i].kind == SIEVE_STORE)
+			TRY(plan_store(w, &actions->actions[i]));
+	if (!w->transaction.count && !mails.len)
+		return confirm_scripts(w);
+	return commit_and_send(
+		w, (const struct outgoing *)(void *)mails.ptr, mails.len / sizeof(struct outgoing));
+}
+
+/* An id is remembered only after the delivery, so a failed one is no duplicate (RFC 7352 3). */
+static void conclude(struct work *w, const struct sieve_result *actions)
+{
+	bool is_discarded = true;
+	for (const struct sieve_action *one = actions->actions;
+		one < actions->actions + actions->count; one++) {
+		is_discarded &= one->kind != SIEVE_STORE && one->kind != SIEVE_REDIRECT &&
+				one->kind != SIEVE_REJECT;
+		if (one->kind == SIEVE_REMEMBER)
+			report_leftover(w, sieve_memory_add(w->op, w->store, w->account, one->key,
+						   one->seconds));
+		else if (!one->is_implicit)
+			note(w, "action", sieve_action_text(&w->op->arena, one));
+	}
+	if (actions->note)
+		note(w, "not sent", slice_from_cstr(actions->note));
+	if (!is_discarded)
+		return;
+	note(w, "action", SLICE("discard"));
+	log_info(w->op, "sieve-discarded", FIELD_SLICE("user", w->filing->target->address),
+		FIELD_SLICE("sender", w->filing->mail->sender));
+}
+
+static struct error *run_scripts(struct work *w)
+{
+	const struct filing *filing = w->filing;
+	const struct delivery_mail *mail = filing->mail;
+	struct sieve_result actions;
+	const struct filter_run run = {.account = w->account,
+		.version = w->guard.version,
+		.is_junk = mail->flags & QUEUE_IS_JUNK,
+		.input = {.content = filing->request.content,
+			.sender = mail->sender,
+			.recipient = filing->recipient->address,
+			.user = filing->target->address,
+			.server_name = slice_from_cstr(filing->service->server_name),
+			.is_spam_tested = mail->spam_level,
+			.spam_percent = mail->spam_level ? mail->spam_level - 1U : 0,
+			.virus_level = mail->virus_level,
+			.may_send = filing->service->queue}};
+	TRY(filters_run(w->op, filing->service->filters, &run, &actions));
+	metric_add(&runs, 1);
+	struct error *err = carry_out(w, &actions);
+	if (may_fall_back(w, err)) {
+		const char *why = err->message;
+		TRY(keep(w));
+		report_failure(w, why);
+		return NULL;
+	}
+	if (err && err->kind == ERR_DENIED)
+		note(w, "rejected", slice_from_cstr(err->message));
+	TRY(err);
+	conclude(w, &actions);
+	if (actions.problem.text)
+		report_failure(w, arena_printf(&w->op->arena, SLICE_FMT ", line %u: %s",
+					  SLICE_ARG(actions.problem_script), actions.problem.line,
+					  actions.problem.text));
+	return NULL;
+}
+
+/* The scripts are chosen by the cached head, and the commit checks that they are still current. */
+struct error *filing_run(
+	struct op *op, const struct filing *filing, struct append_result *ret_result)
+{
+	struct filters *filters = filing->service->filters;
+	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+		struct work w = {.op = op,
+			.filing = filing,
+			.store = filing->service->store,
+			.account = filing->target->account,
+			.guard.name = SCRIPT_SET_DOCUMENT,
+			.result = ret_result};
+		if (filters)
+			TRY(document_find(op, w.store, w.account, w.guard.name,
+				attempt ? DOCUMENT_CURRENT : DOCUMENT_KNOWN, &w.guard.version));
+		struct error *err = filters && filters_apply(filters, w.guard.version)
+					    ? run_scripts(&w)
+					    : keep(&w);
+		if (!err || !w.guard.is_stale)
+			return err;
+	}
+	return op_fail(op, ERR_UNAVAILABLE, "the user's Sieve scripts keep changing");
+}

@@ -1,0 +1,18 @@
+#pragma once
+
+/* Puts a message where the recipient's scripts want it, with all their actions in one commit. */
+
+#include "mta/local/deliver.h"
+
+struct filing {
+	const struct delivery_service *service;
+	const struct delivery_mail *mail;
+	const struct delivery_recipient *recipient;
+	const struct delivery_target *target;
+	struct append_request request; /* of the message with our trace fields, without a folder */
+};
+
+/* ERR_DENIED: a script has rejected the message, and the error has its reason. ERR_NOT_FOUND: the
+ * account is gone. The result is that of the first copy; its UID is 0 if there is none. */
+MUST_CHECK struct error *filing_run(
+	struct op *op, const struct filing *filing, struct append_result *ret_result);

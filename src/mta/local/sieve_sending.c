@@ -1,0 +1,143 @@
+/* Turns redirect, reject, vacation and notify into outgoing mail. */
+
+#include "mta/local/sieve_sending.h"
+
+#include "base/steps.h"
+#include "mta/intake/accept.h"
+#include "mta/intake/submission_checks.h"
+#include "sieve/scripts/memory.h"
+#include "format/header.h"
+
+#define REASON_MAX 400
+
+static void add(struct buf *list, const struct outgoing *outgoing)
+{
+	buf_append(list, slice_of(outgoing, sizeof(*outgoing)));
+}
+
+static void note_skipped(struct op *op, const struct filing *filing, const char *why)
+{
+	steps_note_detail(
+		op, filing->target->account.uuid, "sieve", "not sent", slice_from_cstr(why));
+}
+
+/* The next delivery adds a Return-Path of its own. */
+static struct slice redirected_content(
+	struct op *op, const struct filing *filing, struct slice content)
+{
+	struct buf out = buf_in(&op->arena);
+	struct slice rest = content;
+	struct header_field first;
+	if (header_next(&rest, &first) && slice_equal_nocase(first.name, SLICE("Return-Path")))
+		content = rest;
+	buf_printf(&out, "X-Sieve-Redirected-From: " SLICE_FMT "\r\n",
+		SLICE_ARG(filing->target->address));
+	buf_append(&out, content);
+	return buf_as_slice(&out);
+}
+
+static struct error *plan_redirect(struct op *op, const struct filing *filing,
+	const struct sieve_action *action, struct buf *list)
+{
+	const struct delivery_mail *mail = filing->mail;
+	for (size_t i = 0; i < action->recipient_count; i++) {
+		struct delivery_recipient recipient = {.address = action->recipients[i]};
+		struct error *err = delivery_resolve_any(op, filing->service, &recipient);
+		if (err && delivery_retry_rank(err) > 1)
+			return err;
+		if (err)
+			return op_fail(op, ERR_INVALID, "cannot redirect to " SLICE_FMT ": %s",
+				SLICE_ARG(recipient.address), err->message);
+	}
+	/* After editheader, a signature would vouch for fields that the author did not write. */
+	bool is_edited = action->content.ptr != filing->request.content.ptr;
+	add(list, &(struct outgoing){.sender = action->sender,
+			  .forwarder = filing->target->address,
+			  .recipients = action->recipients,
+			  .recipient_count = action->recipient_count,
+			  .content = redirected_content(op, filing, action->content),
+			  .flags = mail->flags & (uint8_t) ~(is_edited ? QUEUE_MAY_SIGN : 0),
+			  .spam_level = mail->spam_level,
+			  .virus_level = mail->virus_level,
+			  .cause = op->id});
+	return NULL;
+}
+
+static bool is_ascii(struct slice text)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if (text.ptr[i] & 0x80)
+			return false;
+	return true;
+}
+
+/* A script can name any author. We vouch, by DKIM and SPF, only for the user's own addresses. */
+static struct error *plan_message(struct op *op, const struct filing *filing,
+	const struct sieve_action *action, struct buf *list)
+{
+	bool is_vacation = action->kind == SIEVE_VACATION, has_replied = false;
+	struct account_id account = filing->target->account;
+	if (!filing->service->queue) {
+		note_skipped(op, filing, "outbound.enabled is off");
+		return NULL;
+	}
+	if (is_vacation)
+		TRY(sieve_memory_has(
+			op, filing->service->store, account, action->key, &has_replied));
+	if (has_replied) {
+		note_skipped(op, filing, "the sender has had a vacation reply");
+		return NULL;
+	}
+	struct error *foreign =
+		submission_check_author(op, filing->service->accounts, account, action->content);
+	if (delivery_retry_rank(foreign) > 1)
+		return foreign;
+	struct outgoing outgoing = {.sender = foreign ? SLICE_NONE : action->sender,
+		.recipients = action->recipients,
+		.recipient_count = action->recipient_count,
+		.content = action->content,
+		.flags = foreign ? 0 : QUEUE_MAY_SIGN,
+		.cause = op->id,
+		.memory_key = is_vacation ? action->key : SLICE_NONE,
+		.memory_seconds = action->seconds};
+	if (!is_ascii(slice_range(action->content, 0, header_length(action->content))))
+		outgoing.flags |= QUEUE_IS_UTF8;
+	if (outgoing.recipient_count)
+		add(list, &outgoing);
+	return NULL;
+}
+
+/* A refusal cannot go to a forged sender, so an MDN is sent only for a reason that no SMTP reply
+ * can hold (RFC 5429 2.2). */
+static struct error *plan_reject(struct op *op, const struct filing *filing,
+	const struct sieve_action *action, struct buf *list)
+{
+	struct slice reason = slice_trim(action->reason);
+	struct buf text = buf_in(&op->arena);
+	if (!action->is_ereject && action->content.len && filing->service->queue &&
+		(!is_ascii(reason) || reason.len > REASON_MAX))
+		return plan_message(op, filing, action, list);
+	if (filing->mail->cannot_be_refused)
+		return op_fail(op, ERR_INVALID, "rejecting queued mail needs outbound.enabled");
+	if (!reason.len || !is_ascii(reason))
+		reason = SLICE("Rejected by the recipient's mail filter");
+	for (size_t i = 0; i < MIN_OF(reason.len, REASON_MAX); i++)
+		if (reason.ptr[i] != '\r')
+			buf_append_char(&text, reason.ptr[i] < ' ' ? ' ' : reason.ptr[i]);
+	return op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(buf_as_slice(&text)));
+}
+
+struct error *sieve_sending_plan(struct op *op, const struct filing *filing,
+	const struct sieve_result *result, struct buf *list)
+{
+	for (size_t i = 0; i < result->count; i++) {
+		const struct sieve_action *action = &result->actions[i];
+		if (action->kind == SIEVE_REDIRECT)
+			TRY(plan_redirect(op, filing, action, list));
+		else if (action->kind == SIEVE_REJECT)
+			TRY(plan_reject(op, filing, action, list));
+		else if (action->kind == SIEVE_VACATION || action->kind == SIEVE_NOTIFY)
+			TRY(plan_message(op, filing, action, list));
+	}
+	return NULL;
+}

@@ -1,0 +1,12 @@
+#pragma once
+
+/* Decides what the sending actions of a script come to. */
+
+#include "mta/local/filing.h"
+#include "mta/local/outgoing.h"
+#include "sieve/language/sieve.h"
+
+/* Appends a struct outgoing to `list` for each mail to send. ERR_DENIED: the message is rejected in
+ * the SMTP session or by a bounce. ERR_INVALID: an action cannot be carried out. */
+MUST_CHECK struct error *sieve_sending_plan(struct op *op, const struct filing *filing,
+	const struct sieve_result *result, struct buf *list);

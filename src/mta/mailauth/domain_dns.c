@@ -1,0 +1,310 @@
+/* Implements mta/mailauth/domain_dns.h. */
+
+#include "mta/mailauth/domain_dns.h"
+
+#include "base/clock.h"
+#include "mta/mailauth/dmarc.h"
+#include "mta/mailauth/dns_budget.h"
+#include "mta/mailauth/inbound.h"
+#include "mta/mailauth/key_record.h"
+#include "mta/mailauth/spf.h"
+
+#define TXT_STRING_MAX 255
+#define ADDRESSES_MAX 16
+#define MX_HOSTS_MAX 16
+
+/* ---- what to publish ---- */
+
+struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct domain_dns *dns)
+{
+	struct arena *arena = &op->arena;
+	struct dkim_key_info *keys;
+	size_t key_count;
+	TRY(dkim_keys_list(op, signer, dns->domain, &keys, &key_count));
+	dns->records[dns->count++] = (struct domain_record){RECORD_MX, dns->domain,
+		slice_from_cstr(arena_printf(arena, "10 " SLICE_FMT ".", SLICE_ARG(dns->host)))};
+	/* With -all, some receivers reject forwarded mail before they look at its signature. */
+	dns->records[dns->count++] =
+		(struct domain_record){RECORD_SPF, dns->domain, SLICE("v=spf1 mx ~all")};
+	for (size_t i = 0; i < key_count; i++) {
+		dns->has_active_key = dns->has_active_key || keys[i].key.state == DKIM_KEY_ACTIVE;
+		dns->records[dns->count++] = (struct domain_record){RECORD_DKIM,
+			dkim_record_name(arena, keys[i].selector, dns->domain),
+			dkim_record_text(arena, &keys[i].key), &keys[i].key};
+	}
+	/* Unsigned mail fails DMARC whenever it is forwarded. */
+	dns->records[dns->count++] = (struct domain_record){RECORD_DMARC,
+		slice_from_cstr(arena_printf(arena, "_dmarc." SLICE_FMT, SLICE_ARG(dns->domain))),
+		dns->has_active_key ? SLICE("v=DMARC1; p=quarantine") : SLICE("v=DMARC1; p=none")};
+	return NULL;
+}
+
+/* Our texts contain no quotes or backslashes. */
+struct slice domain_record_line(struct arena *arena, const struct domain_record *record)
+{
+	struct buf line = buf_in(arena);
+	buf_printf(&line, SLICE_FMT ". IN ", SLICE_ARG(record->name));
+	if (record->purpose == RECORD_MX) {
+		buf_printf(&line, "MX " SLICE_FMT, SLICE_ARG(record->value));
+		return buf_as_slice(&line);
+	}
+	buf_append(&line, SLICE("TXT"));
+	for (size_t at = 0; at < record->value.len; at += TXT_STRING_MAX) {
+		struct slice part = slice_range(record->value, at, at + TXT_STRING_MAX);
+		buf_printf(&line, " \"" SLICE_FMT "\"", SLICE_ARG(part));
+	}
+	return buf_as_slice(&line);
+}
+
+/* ---- what is published ---- */
+
+struct addresses {
+	struct ip_address items[ADDRESSES_MAX];
+	size_t count;
+};
+
+struct checking {
+	struct op *op;
+	struct resolver *resolver;
+	const struct domain_dns *dns;
+	struct domain_record *record;
+};
+
+/* Returns NULL, so that a check can end with it. */
+static PRINTF_LIKE(3, 4) struct error *conclude(
+	struct checking *c, enum record_status status, const char *format, ...)
+{
+	va_list args;
+	va_start(args, format);
+	char *text = arena_vprintf(&c->op->arena, format, args);
+	va_end(args);
+	/* Names from DNS may contain any byte. */
+	for (char *at = text; *at; at++)
+		if ((unsigned char)*at < ' ' || (unsigned char)*at > '~')
+			*at = '?';
+	c->record->status = status;
+	c->record->explanation = text;
+	return NULL;
+}
+
+static struct error *find_addresses(struct checking *c, struct slice host, struct addresses *found)
+{
+	static const enum dns_type types[] = {DNS_A, DNS_AAAA};
+	found->count = 0;
+	for (size_t t = 0; t < ARRAY_SIZE(types); t++) {
+		struct dns_answer answer;
+		TRY(dns_lookup(c->op, c->resolver, host, types[t], &answer));
+		for (size_t i = 0; i < answer.count && found->count < ADDRESSES_MAX; i++) {
+			struct slice data = answer.records[i].data;
+			struct ip_address *address = &found->items[found->count++];
+			*address = (struct ip_address){
+				.len = MIN_OF(data.len, sizeof(address->bytes))};
+			memcpy(address->bytes, data.ptr, address->len);
+		}
+	}
+	return NULL;
+}
+
+static bool has_address(const struct addresses *addresses, const struct ip_address *address)
+{
+	for (size_t i = 0; i < addresses->count; i++)
+		if (slice_equal(slice_of(addresses->items[i].bytes, addresses->items[i].len),
+			    slice_of(address->bytes, address->len)))
+			return true;
+	return false;
+}
+
+/* Whether the host has an address of one of our nodes. */
+static struct error *leads_to_us(struct checking *c, struct slice host, bool *ret_does)
+{
+	struct addresses theirs, ours;
+	*ret_does = false;
+	TRY(find_addresses(c, host, &theirs));
+	for (size_t n = 0; n <= c->dns->node_count && theirs.count && !*ret_does; n++) {
+		TRY(find_addresses(c, n ? c->dns->nodes[n - 1] : c->dns->host, &ours));
+		for (size_t i = 0; i < theirs.count; i++)
+			*ret_does = *ret_does || has_address(&ours, &theirs.items[i]);
+	}
+	return NULL;
+}
+
+static struct error *conclude_no_address(struct checking *c)
+{
+	return conclude(c, RECORD_DIFFERENT,
+		"This server's name, " SLICE_FMT
+		", has no A or AAAA record. Publish its address, or correct server.name.",
+		SLICE_ARG(c->dns->host));
+}
+
+static struct error *check_mx(struct checking *c)
+{
+	struct dns_answer answer;
+	struct addresses ours;
+	bool is_ours;
+	TRY(dns_lookup(c->op, c->resolver, c->dns->domain, DNS_MX, &answer));
+	if (!answer.count) {
+		TRY(leads_to_us(c, c->dns->domain, &is_ours));
+		return is_ours ? conclude(c, RECORD_OK,
+					 "There is no MX record, but the domain's address is this "
+					 "server's.")
+			       : conclude(c, RECORD_MISSING,
+					 "There is no MX record, so mail does not reach this "
+					 "server.");
+	}
+	TRY(find_addresses(c, c->dns->host, &ours));
+	if (!ours.count)
+		return conclude_no_address(c);
+	uint16_t best = UINT16_MAX;
+	for (size_t i = 0; i < answer.count; i++)
+		best = MIN_OF(best, answer.records[i].preference);
+	for (size_t i = 0; i < MIN_OF(answer.count, MX_HOSTS_MAX); i++) {
+		struct slice host = answer.records[i].data;
+		if (!host.len)
+			return conclude(c, RECORD_DIFFERENT,
+				"The domain has a null MX record, which refuses all mail. Remove "
+				"it.");
+		if (answer.records[i].preference != best)
+			continue;
+		TRY(leads_to_us(c, host, &is_ours));
+		if (!is_ours)
+			return conclude(c, RECORD_DIFFERENT,
+				"Mail goes to " SLICE_FMT " (preference %u), which does not have "
+				"this server's address.",
+				SLICE_ARG(host), (unsigned)best);
+	}
+	return conclude(c, RECORD_OK, "Mail for the domain goes to this server.");
+}
+
+/* Concludes and returns false if the result shows a problem that concerns every client. */
+static bool evaluate_spf(
+	struct checking *c, const struct ip_address *client, enum auth_result *ret_result)
+{
+	struct spf_request request = {.resolver = c->resolver,
+		.client = *client,
+		.helo = c->dns->host,
+		.sender = slice_from_cstr(arena_printf(
+			&c->op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(c->dns->domain)))};
+	struct spf_result spf = spf_check(c->op, &request);
+	*ret_result = spf.result;
+	if (spf.result == AUTH_NONE)
+		conclude(c, RECORD_MISSING, "There is no SPF record.");
+	else if (spf.result == AUTH_PERMERROR)
+		conclude(c, RECORD_DIFFERENT, "Receivers cannot use the SPF record: %s.",
+			spf.reason);
+	else if (spf.result == AUTH_TEMPERROR)
+		conclude(c, RECORD_LOOKUP_FAILED, "The SPF record cannot be evaluated: %s.",
+			spf.reason);
+	else
+		return true;
+	return false;
+}
+
+static struct error *check_spf(struct checking *c)
+{
+	/* Reserved (RFC 1112), so no record has a reason to list it. It is only compared. */
+	static const struct ip_address stranger = {{240, 0, 0, 1}, 4};
+	struct addresses ours;
+	enum auth_result result;
+	if (!evaluate_spf(c, &stranger, &result))
+		return NULL;
+	if (result == AUTH_PASS)
+		return conclude(c, RECORD_DIFFERENT,
+			"The SPF record allows any host to send. End it with ~all or -all.");
+	TRY(find_addresses(c, c->dns->host, &ours));
+	if (!ours.count)
+		return conclude_no_address(c);
+	for (size_t i = 0; i < ours.count; i++) {
+		if (!evaluate_spf(c, &ours.items[i], &result))
+			return NULL;
+		struct slice text = ip_address_text(&c->op->arena, &ours.items[i]);
+		if (result != AUTH_PASS)
+			return conclude(c, RECORD_DIFFERENT,
+				"The SPF result for this server's address " SLICE_FMT
+				" is %s. Add a:" SLICE_FMT " to the record.",
+				SLICE_ARG(text), auth_result_name(result), SLICE_ARG(c->dns->host));
+	}
+	return conclude(c, RECORD_OK, "The SPF record allows every address of this server.");
+}
+
+static struct error *check_dkim(struct checking *c)
+{
+	const struct dkim_key *key = c->record->key;
+	struct dns_answer answer;
+	struct key_record published;
+	TRY(dns_lookup(c->op, c->resolver, c->record->name, DNS_TXT, &answer));
+	if (answer.count > 1)
+		return conclude(c, RECORD_DIFFERENT,
+			"There are %zu TXT records. Publish one record, whose strings form the "
+			"key.",
+			answer.count);
+	const char *fault =
+		answer.count ? key_record_parse(&c->op->arena, answer.records[0].data, &published)
+			     : "there is no record";
+	if (fault && key->state == DKIM_KEY_RETIRED)
+		return conclude(c, RECORD_OK,
+			"The key is retired and no longer published, so it can be removed.");
+	if (!answer.count)
+		return conclude(c, RECORD_MISSING,
+			key->state == DKIM_KEY_ACTIVE
+				? "The key is not published, so its signatures do not verify."
+				: "The key is not published. Publish it before you activate it.");
+	if (fault)
+		return conclude(c, RECORD_DIFFERENT, "Receivers cannot use the record: %s.", fault);
+	EVP_PKEY *ours = dkim_public_key_parse(key->algorithm, key->public_key);
+	bool is_same = ours && published.algorithm == key->algorithm &&
+		       EVP_PKEY_eq(ours, published.key) == 1;
+	EVP_PKEY_free(ours);
+	EVP_PKEY_free(published.key);
+	if (!is_same)
+		return conclude(c, RECORD_DIFFERENT, "The record contains a different key.");
+	if (published.is_testing)
+		return conclude(c, RECORD_DIFFERENT,
+			"The record has t=y, so receivers may treat signed mail as unsigned.");
+	return conclude(c, RECORD_OK, "The key is published.");
+}
+
+/* Which policy to publish is the owner's choice, so every valid one is accepted. */
+static struct error *check_dmarc(struct checking *c)
+{
+	struct dns_answer answer;
+	struct dmarc_record record;
+	size_t count = 0;
+	TRY(dns_lookup(c->op, c->resolver, c->record->name, DNS_TXT, &answer));
+	for (size_t i = 0; i < answer.count; i++)
+		count += dmarc_record_parse(answer.records[i].data, &record);
+	if (count > 1)
+		return conclude(c, RECORD_DIFFERENT,
+			"There are %zu DMARC records, so receivers ignore all of them.", count);
+	struct dmarc_discovery found = dmarc_discover(c->op, c->resolver, c->dns->domain);
+	TRY(found.failure);
+	if (!found.is_found && answer.count)
+		return conclude(
+			c, RECORD_DIFFERENT, "The TXT record does not begin with v=DMARC1.");
+	if (!found.is_found)
+		return conclude(c, RECORD_MISSING, "There is no DMARC record.");
+	if (!found.record.has_policy)
+		return conclude(c, RECORD_DIFFERENT,
+			"The record needs a p tag; p, sp and np must be none, quarantine or "
+			"reject.");
+	return conclude(c, RECORD_OK, "The policy is %s, published at _dmarc." SLICE_FMT ".%s",
+		dmarc_policy_name(found.policy), SLICE_ARG(found.found_at),
+		found.policy == DMARC_NONE ? " It does not ask receivers to act on forged mail."
+					   : "");
+}
+
+void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns)
+{
+	static struct error *(*const checks[])(struct checking *) = {[RECORD_MX] = check_mx,
+		[RECORD_SPF] = check_spf,
+		[RECORD_DKIM] = check_dkim,
+		[RECORD_DMARC] = check_dmarc};
+	struct dns_budget budget = dns_budget_of(
+		resolver, clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);
+	for (size_t i = 0; i < dns->count; i++) {
+		struct checking c = {op, &budget.resolver, dns, &dns->records[i]};
+		struct error *err = checks[c.record->purpose](&c);
+		if (err)
+			conclude(&c, RECORD_LOOKUP_FAILED, "A DNS lookup failed: %s.",
+				error_chain(&op->arena, err));
+	}
+}

@@ -1,0 +1,42 @@
+#pragma once
+
+/* The DNS records that a domain should publish, and their comparison with what it does publish.
+ * A published record is evaluated as a remote server would evaluate it, so any equivalent one is
+ * accepted. */
+
+#include "mta/mailauth/keys.h"
+#include "wire/dns/dns.h"
+
+enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC };
+enum record_status { RECORD_OK, RECORD_MISSING, RECORD_DIFFERENT, RECORD_LOOKUP_FAILED };
+
+struct domain_record {
+	enum record_purpose purpose;
+	struct slice name;  /* without the final dot */
+	struct slice value; /* MX: "10 host."; the others are TXT records, and this is their text */
+	const struct dkim_key *key; /* RECORD_DKIM */
+	/* Set by domain_dns_check(). */
+	enum record_status status;
+	const char *explanation; /* printable ASCII */
+};
+
+struct domain_dns {
+	struct slice domain;
+	struct slice host; /* this node's name */
+	/* The names of the cluster's nodes; an MX record may name any of them. */
+	const struct slice *nodes;
+	size_t node_count;
+	/* Set by domain_dns_plan(). */
+	struct domain_record records[DKIM_KEYS_MAX + 3];
+	size_t count;
+	bool has_active_key;
+};
+
+/* ERR_NOT_FOUND if the domain is not ours. */
+MUST_CHECK struct error *domain_dns_plan(
+	struct op *op, struct dkim_signer *signer, struct domain_dns *dns);
+
+void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns);
+
+/* One line of a zone file, with TXT data in strings of at most 255 bytes. */
+struct slice domain_record_line(struct arena *arena, const struct domain_record *record);

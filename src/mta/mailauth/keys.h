@@ -1,0 +1,54 @@
+#pragma once
+
+/* The stored DKIM keys of our domains, and their rotation. A change takes effect on this node at
+ * once, and on the others within DKIM_CACHE_LIFETIME_S. `domain` is in its normalised form;
+ * ERR_NOT_FOUND if it is not ours. Any thread. */
+
+#include "mta/mailauth/signer.h"
+#include "schema/dkim.h"
+
+#define DKIM_CACHE_LIFETIME_S 5
+#define DKIM_KEYS_MAX 8
+#define DKIM_SELECTOR_MAX 63
+
+struct dkim_key_info {
+	struct slice selector;
+	struct dkim_key key; /* without the private key */
+};
+
+struct dkim_new_key {
+	struct slice selector; /* empty: one is chosen */
+	struct slice pem;      /* ptr NULL: a key is generated, as the next two fields say */
+	enum dkim_algorithm algorithm;
+	unsigned bits; /* 0: the default */
+};
+
+/* The first key of a domain is active at once; later ones are pending. */
+MUST_CHECK struct error *dkim_keys_add(struct op *op, struct dkim_signer *signer,
+	struct slice domain, const struct dkim_new_key *request, struct dkim_key_info *ret_key);
+
+/* Sorted by selector. */
+MUST_CHECK struct error *dkim_keys_list(struct op *op, struct dkim_signer *signer,
+	struct slice domain, struct dkim_key_info **ret_keys, size_t *ret_count);
+
+/* Also retires the active key of the same algorithm. */
+MUST_CHECK struct error *dkim_keys_activate(
+	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector);
+
+MUST_CHECK struct error *dkim_keys_retire(
+	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector);
+
+/* ERR_INVALID for an active key. */
+MUST_CHECK struct error *dkim_keys_remove(
+	struct op *op, struct dkim_signer *signer, struct slice domain, struct slice selector);
+
+/* Deletes the keys that a removed domain of this name left behind. They never sign in any case. */
+MUST_CHECK struct error *dkim_keys_purge(
+	struct op *op, struct dkim_signer *signer, struct slice domain);
+
+/* The name and the text of the key's TXT record. */
+struct slice dkim_record_name(struct arena *arena, struct slice selector, struct slice domain);
+struct slice dkim_record_text(struct arena *arena, const struct dkim_key *key);
+
+/* Whether it is one or more DNS labels, separated by dots. */
+bool dkim_selector_is_valid(struct slice selector);

@@ -1,0 +1,95 @@
+/* Implements mta/mailauth/lexer.h. */
+
+#include "mta/mailauth/lexer.h"
+
+#include "base/buf.h"
+
+bool lex_take_char(struct slice *rest, char c)
+{
+	if (!rest->len || rest->ptr[0] != c)
+		return false;
+	*rest = slice_from(*rest, 1);
+	return true;
+}
+
+struct slice lex_take_while(struct slice *rest, bool (*accepts)(char c))
+{
+	size_t len = 0;
+	while (len < rest->len && accepts(rest->ptr[len]))
+		len++;
+	struct slice taken = slice_range(*rest, 0, len);
+	*rest = slice_from(*rest, len);
+	return taken;
+}
+
+bool lex_skip_comment(struct slice *rest)
+{
+	if (!slice_starts_with(*rest, SLICE("(")))
+		return false;
+	size_t depth = 0;
+	for (size_t i = 0; i < rest->len; i++) {
+		char c = rest->ptr[i];
+		if (c == '\\') {
+			i++;
+		} else if (c == '(') {
+			depth++;
+		} else if (c == ')' && --depth == 0) {
+			*rest = slice_from(*rest, i + 1);
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool is_space(char c)
+{
+	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+void lex_skip_cfws(struct slice *rest)
+{
+	do
+		lex_take_while(rest, is_space);
+	while (lex_skip_comment(rest));
+}
+
+bool lex_take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_text)
+{
+	if (!slice_starts_with(*rest, SLICE("\"")))
+		return false;
+	struct buf text = buf_in(arena);
+	for (size_t i = 1; i < rest->len; i++) {
+		if (rest->ptr[i] == '"') {
+			*ret_text = buf_as_slice(&text);
+			*rest = slice_from(*rest, i + 1);
+			return true;
+		}
+		if (rest->ptr[i] == '\\' && i + 1 < rest->len)
+			i++;
+		buf_append_char(&text, rest->ptr[i]);
+	}
+	return false;
+}
+
+static bool is_blank(char c)
+{
+	return c == ' ' || c == '\t';
+}
+
+bool lex_find_field(struct slice *rest, struct slice name, struct slice *ret_value)
+{
+	for (struct slice next = *rest; next.len;) {
+		struct slice line = next;
+		next = slice_from(next, slice_find_char(next, '\r') + 1);
+		if (!slice_starts_with_nocase(line, name))
+			continue;
+		line = slice_from(line, name.len);
+		lex_take_while(&line, is_blank);
+		if (lex_take_char(&line, ':')) {
+			*rest = next;
+			*ret_value = line;
+			return true;
+		}
+	}
+	return false;
+}

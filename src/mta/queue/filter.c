@@ -1,0 +1,79 @@
+/* Selects queued mail, and encodes a selection as a command for a shard's owner. */
+
+#include "base/clock.h"
+#include "mta/queue/internal.h"
+
+const char *const queue_phase_names[] = {"new", "deferred", "held", "scheduled", "damaged", NULL};
+
+enum queue_phase queue_item_phase(const struct queue_item *item)
+{
+	if (item->is_damaged)
+		return PHASE_DAMAGED;
+	if (item->control.order == ORDER_HOLD ||
+		(queue_config.holds_outbound && !queue_item_is_local(item)))
+		return PHASE_HELD;
+	if (item->envelope.release_us > clock_realtime_us())
+		return PHASE_SCHEDULED;
+	return item->group.events ? PHASE_DEFERRED : PHASE_NEW;
+}
+
+/* The pattern is an address, a domain with or without its "@", or "<>". */
+static bool address_matches(struct slice pattern, struct slice address)
+{
+	if (slice_equal(pattern, SLICE("<>")))
+		return !address.len;
+	if (pattern.ptr[0] == '@')
+		pattern = slice_from(pattern, 1);
+	if (slice_find_char(pattern, '@') < pattern.len)
+		return slice_equal_nocase(pattern, address);
+	return address.len > pattern.len && address.ptr[address.len - pattern.len - 1] == '@' &&
+	       slice_equal_nocase(pattern, slice_from(address, address.len - pattern.len));
+}
+
+static bool recipient_matches(
+	const struct queue_filter *filter, const struct queue_recipient *recipient)
+{
+	return recipient->state == QUEUE_PENDING &&
+	       (!filter->recipient.len || address_matches(filter->recipient, recipient->address));
+}
+
+bool filter_matches(const struct queue_filter *filter, const struct queue_item *item)
+{
+	if ((!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id)) ||
+		(filter->phase && filter->phase != queue_item_phase(item)))
+		return false;
+	if (item->is_damaged)
+		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms;
+	if (filter->sender.len && !address_matches(filter->sender, item->envelope.sender))
+		return false;
+	if (filter->older_than_ms &&
+		clock_realtime_us() / 1000 <
+			item->envelope.accepted_us / 1000 + filter->older_than_ms)
+		return false;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (recipient_matches(filter, &item->recipients[i]))
+			return true;
+	return false;
+}
+
+/* clang-format off */
+static const struct column command_columns[] = {
+	COLUMN(command_request, is_flush, COLUMN_U8),
+	COLUMN(command_request, filter.id, COLUMN_UUID),
+	COLUMN(command_request, filter.sender, COLUMN_BYTES),
+	COLUMN(command_request, filter.recipient, COLUMN_BYTES),
+	COLUMN(command_request, filter.phase, COLUMN_U8),
+	COLUMN(command_request, filter.older_than_ms, COLUMN_U64)};
+/* clang-format on */
+static const struct row_type command_row = ROW_TYPE(command_request, command_columns);
+
+struct slice command_encode(struct arena *arena, const struct command_request *command)
+{
+	return row_encode_in(arena, &command_row, command);
+}
+
+struct error *command_decode(
+	struct op *op, struct slice encoded, struct command_request *ret_command)
+{
+	return row_decode(op, &command_row, encoded, ret_command);
+}

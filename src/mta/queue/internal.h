@@ -1,0 +1,309 @@
+#pragma once
+
+/* What the files of the queue share. */
+
+#include "base/due_queue.h"
+#include "base/hash_map.h"
+#include "base/sync.h"
+#include "mta/queue/manage.h"
+#include "mta/queue/steps.h"
+
+/* No entry is further ahead than this, so readers know which slots to look at. Mail that must wait
+ * longer is rescheduled. */
+#define HORIZON_US (4 * 3600 * UINT64_C(1000000))
+#define SHARDS_MAX 1024
+/* Ends the owner's name in the shards of a node with a local-only carrier. */
+#define LOCAL_ONLY_SUFFIX " (local mail only)"
+
+/* A place in one shard's index. */
+struct position {
+	uint64_t due_us;
+	struct uuid mail;
+	uint32_t group;
+};
+
+struct entry {
+	struct position at;
+	struct queue_entry row; /* zero if it is damaged */
+};
+
+/* A command that is being carried out. */
+struct wake {
+	struct wake *next;
+	struct position from;
+	uint64_t begun_us; /* shard time */
+	uint64_t stepped_ns;
+	bool has_begun;
+	bool is_for_local; /* it skips groups for other servers */
+	struct buf encoded;
+};
+
+/* One acquisition of one shard. The queue's lock guards all of it. */
+struct lease {
+	struct lease *next;
+	uint32_t shard;
+	uint64_t epoch;
+	bool is_lost;
+	bool is_drained;         /* adopted, and nothing is left in it */
+	uint64_t valid_until_ns; /* boot time */
+	uint64_t renewed_ns;
+	uint64_t clock_us, clock_ns; /* shard time at one moment of boot time */
+	struct position cursor;      /* earlier entries were loaded */
+	uint64_t scanned_to_us;      /* a scan may have missed entries that are due by this time */
+	uint32_t low, stored_low, dropped;
+	uint32_t checked_slot; /* when it was last checked for being drained */
+	struct hash_map jobs;  /* by mail and group */
+	struct wake *wakes;
+
+	/* cut.c */
+	uint64_t flushed_view;   /* the `view` for which its local groups were flushed */
+	struct hash_map exposed; /* struct exposure, by mail and group */
+	uint64_t waiting_count, exposed_count; /* recipients */
+};
+
+enum job_place { JOB_WAITING, JOB_ACTIVE, JOB_PAUSED };
+
+/* A group that is due. While it exists, its shard's `low` stays at or below `slot`. */
+struct queue_job {
+	struct due_entry rank; /* first, for casts */
+	struct lease *lease;
+	struct destination *destination;
+	struct destination *line; /* where it waits or runs: its destination, or the overflow */
+	struct uuid mail;
+	uint32_t group;
+	uint32_t slot;
+	uint64_t since_ns;
+	enum job_place place;
+	uint8_t priority;
+	bool is_fresh;
+	bool is_forced;    /* attempt it even if it is not due */
+	bool runs_again;   /* a command arrived while it was active */
+	bool is_discarded; /* its mail was never acknowledged */
+	struct uuid discarded_content;
+	uint32_t discarded_groups;
+};
+
+/* What another node's shard looked like, and since when. */
+struct sighting {
+	uint64_t renewals;
+	uint64_t since_ns;
+};
+
+/* The progress of queue_inherit, which alone uses it. */
+struct inheritance {
+	uint64_t orders;      /* the digest of the orders for which the pass is made */
+	uint64_t next_ns;     /* when the next pass begins */
+	struct buf after;     /* the last partition of the index that this pass has finished */
+	size_t left;          /* groups that this pass has postponed */
+	size_t reported_left; /* of the last whole pass; the queue's lock guards it */
+};
+
+struct queue {
+	struct mail_store *store;
+	struct engine *engine;
+	struct queue_carrier carrier;
+	struct uuid run; /* names this process as an owner */
+	char *node_name;
+
+	struct mutex lock;
+	struct condition has_work, has_changed;
+	bool is_stopping;
+	struct lease *leases;
+	struct lease *own; /* new mail goes here; NULL: none */
+	struct hash_map destinations;
+	struct destination *overflow;
+	struct due_queue ready, throttled; /* destinations */
+	size_t job_count, active_count;
+	uint64_t turns;
+	uint64_t swept_ns;
+	struct hash_map overdue; /* by mail and group */
+
+	uint64_t sites_state; /* which data centres answer, and their orders */
+	uint64_t view;        /* counts the changes of `sites_state`; 0 with one data centre */
+
+	struct inheritance inheritance;
+	struct sighting sightings[SHARDS_MAX]; /* queue_keep_leases only */
+};
+
+static inline uint32_t slot_of(uint64_t shard_us)
+{
+	return (uint32_t)(shard_us / QUEUE_SLOT_US);
+}
+
+struct group_key {
+	char bytes[sizeof(struct uuid) + sizeof(uint32_t)];
+};
+
+static inline struct slice group_key(struct group_key *key, struct uuid mail, uint32_t group)
+{
+	memcpy(key->bytes, mail.bytes, sizeof(mail.bytes));
+	memcpy(key->bytes + sizeof(mail.bytes), &group, sizeof(group));
+	return slice_of(key->bytes, sizeof(key->bytes));
+}
+
+/* ---- leases.c ---- */
+
+/* Shard time runs with the owner's elapsed time, so a step of the wall clock cannot strand mail. */
+uint64_t lease_now_us(const struct lease *lease);
+/* With the lock. */
+bool lease_holds(const struct queue *queue, const struct lease *lease);
+void lease_free(struct lease *lease);
+
+struct shard_row {
+	struct queue_shard state;
+	struct slice encoded;
+};
+
+/* Every shard of this data centre, by number. */
+MUST_CHECK struct error *shards_read(
+	struct op *op, struct engine *engine, struct shard_row **ret_rows, uint32_t *ret_count);
+
+/* The shard's time by this node's wall clock. */
+uint64_t shard_clock_us(const struct queue_shard *state);
+/* An upper bound for the due time of the shard's entries. */
+uint64_t shard_end_us(const struct queue_shard *state);
+
+MUST_CHECK struct error *shard_send_command(
+	struct op *op, struct engine *engine, uint32_t shard, struct slice command);
+
+/* Is the shard from a node with a local-only carrier? Then it has no mail for other servers. */
+bool shard_is_local_only(const struct queue_shard *state);
+
+/* With the lock. Queues a command for the scanner. */
+struct wake *lease_add_wake(struct lease *lease, struct slice command);
+
+/* ---- cut.c ---- */
+
+bool recipient_waits_for_home(const struct queue_recipient *recipient);
+bool item_waits_for_home(const struct queue_item *item);
+
+/* With the lock. Counts the group's pending recipients for queue_count_unreplicated.
+ * `is_unreplicated`: it has just been written to this data centre only. */
+void cut_track(struct lease *lease, const struct queue_item *item, bool is_unreplicated);
+
+/* For the scanner. Flushes local groups when a data centre comes or goes, and sets the metrics. */
+void cut_watch(struct op *op, struct queue *queue);
+
+/* ---- slots.c ---- */
+
+void entry_put(struct mutations *out, struct engine *engine, const struct queue_item *item,
+	uint64_t started_in, uint64_t written_us);
+
+/* Reads entries from *from on that are due by `to_us`, from one slot only, and moves *from past
+ * them. It is finished when from->due_us > to_us. */
+MUST_CHECK struct error *entries_read(struct op *op, struct engine *engine, uint32_t shard,
+	struct position *from, uint64_t to_us, struct entry **ret_entries, size_t *ret_count);
+
+/* The same for a shard of any data centre. */
+MUST_CHECK struct error *entries_read_in(struct op *op, struct engine *engine,
+	struct slice datacenter, uint32_t shard, struct position *from, uint64_t to_us,
+	struct entry **ret_entries, size_t *ret_count);
+
+void entry_put_delete(struct mutations *out, struct slice partition, struct position at);
+
+MUST_CHECK struct error *slot_drop(
+	struct op *op, struct engine *engine, uint32_t shard, uint32_t slot);
+
+/* ---- items.c ---- */
+
+enum item_presence { ITEM_PRESENT, ITEM_WITHOUT_GROUP, ITEM_ABSENT };
+
+MUST_CHECK struct error *item_read(struct op *op, struct engine *engine, struct uuid id,
+	uint32_t number, bool with_content, struct queue_item *ret_item,
+	enum item_presence *ret_presence);
+MUST_CHECK struct error *item_content(struct op *op, struct queue *queue,
+	const struct queue_item *item, struct slice *ret_content);
+
+/* Raises the version so that the writes of this owner beat the late writes of every earlier one. */
+void item_fence(struct queue_item *item, uint64_t epoch);
+
+/* Each call uses the next version. */
+void item_put_group(struct mutations *out, struct queue_item *item);
+
+/* Marks the group as finished, with a version that no write of its shard's owner reaches. */
+void item_put_group_taken(struct mutations *out, struct queue_item *item);
+
+void item_put_group_delete(struct mutations *out, const struct queue_item *item);
+
+bool item_has_pending(const struct queue_item *item);
+bool item_owes_report(const struct queue_item *item);
+/* Does the group need more than this queue's local-only carrier can do? */
+bool item_needs_sending(const struct queue *queue, const struct queue_item *item);
+
+/* Deletes the rows of a mail with so many groups; no later write can bring them back. */
+void mail_put_deletes(
+	struct mutations *out, struct engine *engine, struct uuid id, uint32_t group_count);
+
+struct slice recipients_encode(
+	struct arena *arena, const struct queue_recipient *recipients, size_t count);
+MUST_CHECK struct error *recipients_decode(struct op *op, struct slice encoded,
+	struct queue_recipient **ret_recipients, size_t *ret_count);
+
+/* ---- history.c ---- */
+
+void history_put_link(struct mutations *out, struct uuid name, struct uuid mail);
+
+/* `changed`: the recipients that the event is about. Call it before item_put_group. */
+void history_put_event(struct mutations *out, const struct queue *queue, struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, struct slice tls);
+
+/* ---- filter.c ---- */
+
+bool filter_matches(const struct queue_filter *filter, const struct queue_item *item);
+
+/* A command asks a shard's owner to look at the matching groups now. */
+struct command_request {
+	struct queue_filter filter;
+	uint8_t is_flush; /* else only groups with a new control row */
+};
+
+struct slice command_encode(struct arena *arena, const struct command_request *command);
+MUST_CHECK struct error *command_decode(
+	struct op *op, struct slice encoded, struct command_request *ret_command);
+
+/* ---- schedule.c; every function but the first requires the lock ---- */
+
+struct queue_route schedule_route(struct op *op, struct queue *queue, struct slice sender,
+	struct slice recipient, struct slice name);
+
+void schedule_init(struct queue *queue);
+void schedule_done(struct queue *queue);
+
+/* The new job is active: its creator passes it to schedule_admit. */
+struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
+	const struct queue_route *route, uint8_t priority);
+void schedule_admit(struct queue *queue, struct queue_job *job);
+void job_free(struct queue *queue, struct queue_job *job);
+
+/* Why the job must be deferred without an attempt, in the arena; NULL if it may be attempted. */
+const char *schedule_excuse(struct arena *arena, const struct queue *queue,
+	const struct queue_job *job, bool *ret_is_down);
+
+/* Tells the destination how an attempt went. `failure` is empty if a server answered. */
+void schedule_learn(struct queue_job *job, struct slice failure);
+
+/* The job has run. `next_due_us` is the time of its next entry; 0: it has none. */
+void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us);
+/* The job has failed, and runs again in a moment. */
+void schedule_pause(struct queue *queue, struct queue_job *job);
+
+/* Resumes paused jobs, moves long waiters aside, forgets idle destinations, and sets each `low`. */
+void schedule_sweep(struct queue *queue);
+bool schedule_is_full(const struct queue *queue);
+void schedule_forget_failures(struct queue *queue);
+
+/* ---- outcome.c ---- */
+
+/* Counts and logs what an attempt has recorded. */
+void outcome_announce(struct op *op, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, struct slice tls);
+void outcome_count_stall(struct op *op, const struct queue_item *item);
+
+/* Keeps the list of overdue groups that health reports. */
+void outcome_track_age(struct queue *queue, const struct queue_item *item, bool is_deferred);
+
+/* With the lock, when a shard has gone to another node. The next attempts fill the list again. */
+void outcome_forget_ages(struct queue *queue);
+
+/* The time since the mail could first be sent. */
+uint64_t item_age_ms(const struct queue_item *item);

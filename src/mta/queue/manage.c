@@ -1,0 +1,312 @@
+/* Walks the queue for administrators, and stores their orders. */
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "engine/reserve.h"
+#include "mta/queue/internal.h"
+
+#define PAGE_NS (2 * NS_PER_S)
+
+struct walk {
+	struct op *op;
+	struct queue *queue;
+	const struct queue_filter *filter;
+	/* The item is valid during the call, unless `keeps_items` is set. */
+	struct error *(*visit)(struct walk *walk, struct queue_item *item);
+	bool keeps_items;
+	size_t room; /* visits that are left */
+	uint64_t until_ns;
+	struct buf items;
+
+	enum queue_action action;
+	bool is_restore;
+	struct mutations orders;
+	uint64_t recipients;
+};
+
+/* ---- Walking ---- */
+
+static struct slice format_cursor(struct arena *arena, uint32_t shard, struct position at)
+{
+	return slice_from_cstr(arena_printf(arena, "%u.%llu.%s.%u", shard,
+		(unsigned long long)at.due_us, uuid_text(arena, at.mail), at.group));
+}
+
+static struct error *parse_cursor(
+	struct op *op, struct slice text, uint32_t *ret_shard, struct position *ret_at)
+{
+	struct slice shard, due, mail;
+	if (slice_split(&text, '.', &shard) && slice_split(&text, '.', &due) &&
+		slice_split(&text, '.', &mail) && slice_parse_u32(shard, ret_shard) &&
+		slice_parse_u64(due, &ret_at->due_us) && uuid_parse(mail, &ret_at->mail) &&
+		slice_parse_u32(text, &ret_at->group))
+		return NULL;
+	return op_fail(op, ERR_INVALID, "`after` must be the `next` of the previous response");
+}
+
+static bool is_leaving(const struct queue_item *item)
+{
+	return item->control.order == ORDER_DELETE || item->control.order == ORDER_BOUNCE;
+}
+
+/* The entries of a page from the one being visited on, and the due time at which the page ends. */
+struct page_rest {
+	const struct entry *entries;
+	size_t count;
+	uint64_t end_us;
+};
+
+/* A group's earlier entries stay in the index, and only its current one counts. If that was written
+ * after the page was read and belongs into the page, the last one before it stands in. */
+static bool stands_for_group(const struct page_rest *rest, uint64_t due_us)
+{
+	struct position at = rest->entries[0].at;
+	if (due_us <= at.due_us || due_us > rest->end_us)
+		return due_us == at.due_us;
+	for (size_t i = 1; i < rest->count && rest->entries[i].at.due_us <= due_us; i++)
+		if (rest->entries[i].at.group == at.group &&
+			uuid_equal(rest->entries[i].at.mail, at.mail))
+			return false;
+	return true;
+}
+
+static struct error *visit_entry(struct walk *walk, const struct page_rest *rest)
+{
+	struct position at = rest->entries[0].at;
+	struct arena_mark mark = arena_mark(&walk->op->arena);
+	struct queue_item item;
+	enum item_presence presence;
+	TRY(item_read(walk->op, walk->queue->engine, at.mail, at.group, false, &item, &presence));
+	bool matches = presence == ITEM_PRESENT && !is_leaving(&item) &&
+		       (item.is_damaged || stands_for_group(rest, item.group.due_us)) &&
+		       filter_matches(walk->filter, &item);
+	if (matches) {
+		walk->room--;
+		TRY(walk->visit(walk, &item));
+	}
+	if (!matches || !walk->keeps_items)
+		arena_release(&walk->op->arena, mark);
+	return NULL;
+}
+
+static bool is_page_over(const struct walk *walk)
+{
+	return !walk->room || clock_monotonic_ns() > walk->until_ns;
+}
+
+/* Stops early with *at on the first entry that was not visited. */
+static struct error *walk_shard(
+	struct walk *walk, uint32_t shard, uint64_t end_us, struct position *at)
+{
+	while (at->due_us <= end_us && !is_page_over(walk)) {
+		AUTO_OP(page, "queue page");
+		struct entry *entries;
+		size_t count;
+		struct error *err = entries_read(
+			&page, walk->queue->engine, shard, at, end_us, &entries, &count);
+		if (err)
+			return op_error_copy(walk->op, err);
+		for (size_t i = 0; i < count; i++) {
+			if (i && is_page_over(walk)) {
+				*at = entries[i].at;
+				return NULL;
+			}
+			TRY(visit_entry(
+				walk, &(struct page_rest){entries + i, count - i, at->due_us}));
+		}
+	}
+	return NULL;
+}
+
+static struct error *walk_mail(struct walk *walk)
+{
+	struct queue_item *items = NULL;
+	size_t count = 0;
+	TRY(queue_show(walk->op, walk->queue, walk->filter->id, &items, &count));
+	for (size_t i = 0; i < count; i++)
+		if (!is_leaving(&items[i]) && filter_matches(walk->filter, &items[i]))
+			TRY(walk->visit(walk, &items[i]));
+	return NULL;
+}
+
+static struct error *walk_page(struct walk *walk, struct queue_page *page)
+{
+	struct shard_row *rows;
+	struct position at = {0};
+	uint32_t shard = 0, count;
+	page->next = SLICE_NONE;
+	if (!uuid_is_nil(walk->filter->id))
+		return walk_mail(walk);
+	if (page->after.len)
+		TRY(parse_cursor(walk->op, page->after, &shard, &at));
+	TRY(shards_read(walk->op, walk->queue->engine, &rows, &count));
+	walk->room = page->limit;
+	walk->until_ns = clock_monotonic_ns() + PAGE_NS;
+	for (; shard < count; shard++, at = (struct position){0}) {
+		const struct queue_shard *state = &rows[shard].state;
+		uint64_t end_us = shard_end_us(state);
+		if (state->is_empty)
+			continue;
+		if (slot_of(MIN_OF(at.due_us, end_us)) < state->low)
+			at = (struct position){.due_us = state->low * QUEUE_SLOT_US};
+		TRY(walk_shard(walk, shard, end_us, &at));
+		if (at.due_us <= end_us) {
+			page->next = format_cursor(&walk->op->arena, shard, at);
+			break;
+		}
+	}
+	return NULL;
+}
+
+/* ---- Listing ---- */
+
+static struct error *keep_item(struct walk *walk, struct queue_item *item)
+{
+	buf_append(&walk->items, slice_of(item, sizeof(*item)));
+	return NULL;
+}
+
+struct error *queue_list(struct op *op, struct queue *queue, const struct queue_filter *filter,
+	struct queue_page *page, struct queue_item **ret_items, size_t *ret_count)
+{
+	struct walk walk = {.op = op,
+		.queue = queue,
+		.filter = filter,
+		.visit = keep_item,
+		.keeps_items = true,
+		.items = buf_in(&op->arena)};
+	TRY(walk_page(&walk, page));
+	*ret_items = (struct queue_item *)(void *)walk.items.ptr;
+	*ret_count = walk.items.len / sizeof(struct queue_item);
+	return NULL;
+}
+
+struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
+	struct queue_item **ret_items, size_t *ret_count)
+{
+	struct buf items = buf_in(&op->arena);
+	for (uint32_t number = 0, count = 1; number < count; number++) {
+		struct queue_item item;
+		enum item_presence presence;
+		TRY(item_read(op, queue->engine, id, number, false, &item, &presence));
+		if (presence == ITEM_ABSENT)
+			break;
+		/* With a damaged envelope, the groups end where no row is found. */
+		count = item.envelope.group_count ? item.envelope.group_count
+						  : number + 1 + (presence == ITEM_PRESENT);
+		if (presence == ITEM_PRESENT)
+			buf_append(&items, slice_of(&item, sizeof(item)));
+	}
+	if (!items.len)
+		return op_fail(op, ERR_NOT_FOUND,
+			"%s is not in the queue; holdfastctl trace shows what became of it",
+			uuid_text(&op->arena, id));
+	*ret_items = (struct queue_item *)(void *)items.ptr;
+	*ret_count = items.len / sizeof(struct queue_item);
+	return NULL;
+}
+
+/* ---- Changing ---- */
+
+/* False if the action changes nothing for this group. */
+static bool plan_order(const struct walk *walk, struct queue_item *item)
+{
+	struct queue_control *control = &item->control;
+	bool is_held = control->order == ORDER_HOLD;
+	control->is_restored |= walk->is_restore;
+	switch (walk->action) {
+	case QUEUE_FLUSH:
+		return queue_item_phase(item) == PHASE_NEW ||
+		       queue_item_phase(item) == PHASE_DEFERRED;
+	case QUEUE_HOLD:
+		control->order = ORDER_HOLD;
+		return !is_held || walk->is_restore;
+	case QUEUE_RELEASE:
+		control->order = ORDER_NONE;
+		return is_held;
+	case QUEUE_DELETE:
+		control->order = ORDER_DELETE;
+		return true;
+	case QUEUE_BOUNCE:
+		control->order = ORDER_BOUNCE;
+		return !item->is_damaged;
+	}
+	return false;
+}
+
+static struct error *give_order(struct walk *walk, struct queue_item *item)
+{
+	struct arena *arena = walk->orders.arena;
+	if (!plan_order(walk, item))
+		return NULL;
+	walk->recipients += item->is_damaged;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		walk->recipients += item->recipients[i].state == QUEUE_PENDING;
+	if (walk->action != QUEUE_FLUSH)
+		mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
+			key_queue_group(arena, QUEUE_CONTROL, item->number),
+			row_encode_in(arena, &queue_control_row, &item->control),
+			MAX_OF(item->control_version, uuid_made_at_us(item->id)) + 1);
+	return NULL;
+}
+
+static struct error *order_page(struct walk *walk, struct queue_page *page)
+{
+	USE_DISK_RESERVE(walk->op);
+	struct arena arena;
+	arena_init(&arena);
+	mutations_init(&walk->orders, &arena);
+	walk->visit = give_order;
+	struct error *err = walk_page(walk, page);
+	if (!err && walk->orders.count)
+		err = engine_write(walk->queue->engine, walk->op, walk->orders.items,
+			walk->orders.count, DURABLE);
+	arena_done(&arena);
+	return err;
+}
+
+static struct error *wake_owners(struct op *op, struct queue *queue, enum queue_action action,
+	const struct queue_filter *filter)
+{
+	struct command_request command = {.filter = *filter, .is_flush = action == QUEUE_FLUSH};
+	struct shard_row *rows;
+	uint32_t count;
+	if (!command.is_flush)
+		command.filter.phase = PHASE_ANY; /* the order has changed it */
+	struct slice encoded = command_encode(&op->arena, &command);
+	TRY(shards_read(op, queue->engine, &rows, &count));
+	for (uint32_t shard = 0; shard < count; shard++)
+		if (!rows[shard].state.is_empty)
+			TRY(shard_send_command(op, queue->engine, shard, encoded));
+	return NULL;
+}
+
+struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
+	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients)
+{
+	struct walk walk = {.op = op, .queue = queue, .filter = filter, .action = action};
+	if (action == QUEUE_BOUNCE && queue->carrier.is_local_only)
+		return op_fail(op, ERR_INVALID,
+			"this node cannot return mail, because outbound.enabled is off; switch it "
+			"on, or use queue delete");
+	TRY(order_page(&walk, page));
+	*ret_recipients = walk.recipients;
+	return page->next.len ? NULL : wake_owners(op, queue, action, filter);
+}
+
+struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *ret_recipients)
+{
+	const struct queue_filter everything = {0};
+	struct walk walk = {.op = op,
+		.queue = queue,
+		.filter = &everything,
+		.action = QUEUE_HOLD,
+		.is_restore = true};
+	struct queue_page page = {.limit = 10000};
+	do {
+		page.after = page.next;
+		TRY(order_page(&walk, &page));
+	} while (page.next.len);
+	*ret_recipients = walk.recipients;
+	return NULL;
+}

@@ -1,0 +1,91 @@
+#pragma once
+
+/* Listing and changing queued mail, for administrators. Any node of the data centre can do it. */
+
+#include "mta/queue/queue.h"
+
+enum queue_phase {
+	PHASE_ANY,
+	PHASE_NEW,
+	PHASE_DEFERRED,
+	PHASE_HELD,
+	PHASE_SCHEDULED,
+	PHASE_DAMAGED
+};
+
+/* By enum queue_phase, from PHASE_NEW on; ends with NULL. */
+extern const char *const queue_phase_names[];
+
+enum queue_phase queue_item_phase(const struct queue_item *item);
+
+/* Selects groups. Every part that is set must match; ASCII case is ignored. */
+struct queue_filter {
+	struct uuid id;
+	struct slice sender;    /* an address, a domain, or "<>" */
+	struct slice recipient; /* an address or a domain, of a pending recipient */
+	uint8_t phase;          /* enum queue_phase */
+	uint64_t older_than_ms;
+};
+
+/* One call covers part of the queue. Pass `next` as `after` to continue. */
+struct queue_page {
+	struct slice after;
+	size_t limit;
+	struct slice next; /* out; empty at the end */
+};
+
+/* Groups with pending recipients, by shard and due time. A group that is rescheduled between two
+ * pages can appear on both. */
+MUST_CHECK struct error *queue_list(struct op *op, struct queue *queue,
+	const struct queue_filter *filter, struct queue_page *page, struct queue_item **ret_items,
+	size_t *ret_count);
+
+/* All groups of one mail. ERR_NOT_FOUND. */
+MUST_CHECK struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
+	struct queue_item **ret_items, size_t *ret_count);
+
+enum queue_action { QUEUE_FLUSH, QUEUE_HOLD, QUEUE_RELEASE, QUEUE_DELETE, QUEUE_BOUNCE };
+
+/* Applies the action to the matching groups, and counts their pending recipients. It cannot stop
+ * an attempt that is under way. ERR_NOT_FOUND: the filter's id is not in the queue. */
+MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
+	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
+
+/* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
+MUST_CHECK struct error *queue_hold_restored(
+	struct op *op, struct queue *queue, uint64_t *ret_recipients);
+
+/* What an operator should know, one sentence each, appended to `findings` as slices. */
+MUST_CHECK struct error *queue_find_faults(
+	struct op *op, struct queue *queue, struct buf *findings);
+
+/* This node's pending recipients that wait for an unreachable home, or were accepted while a data
+ * centre was cut off. It reads nothing; a restart forgets those that do not wait for a home. */
+uint64_t queue_count_unreplicated(struct queue *queue);
+
+/* ---- History, kept for seven days ---- */
+
+struct queue_step {
+	struct uuid mail;
+	struct queue_event event;
+	struct queue_recipient *recipients;
+	size_t recipient_count;
+};
+
+struct queue_history {
+	struct uuid *mails; /* every mail that the name led to, with its reports */
+	size_t mail_count;
+	struct queue_step *steps; /* oldest first */
+	size_t step_count;
+};
+
+/* The name under which mail with this Message-ID is found. */
+struct uuid queue_name_of_message_id(struct slice message_id);
+
+/* `name` is a queue id, the id of an SMTP reply, or comes from queue_name_of_message_id. */
+MUST_CHECK struct error *queue_history(
+	struct op *op, struct queue *queue, struct uuid name, struct queue_history *ret_history);
+
+const char *queue_state_name(const struct queue_recipient *recipient);
+/* NULL for DOUBT_NONE. */
+const char *queue_doubt_text(enum queue_doubt doubt);

@@ -1,0 +1,79 @@
+/* Creates and frees the queue, and declares its settings. */
+
+#include <stdlib.h>
+
+#include "mta/queue/internal.h"
+
+struct queue_config queue_config;
+
+#define DAY_MS UINT64_C(86400000)
+
+/* clang-format off */
+const struct setting queue_settings[] = {
+	{"outbound.hold", SETTING_BOOL, &queue_config.holds_outbound, "no", 0, 0, NULL, true,
+		"Accept mail for other servers, but keep it in the queue. After switching this off, run holdfastctl queue flush --all."},
+	{"outbound.concurrency", SETTING_NUMBER, &queue_config.concurrency, "100", 1, 10000, NULL, false,
+		"Maximum simultaneous delivery attempts of this node."},
+	{"outbound.destination_concurrency", SETTING_NUMBER, &queue_config.destination_concurrency, "20", 1, 10000, NULL, true,
+		"Maximum simultaneous attempts of this node to one domain or relay."},
+	{"outbound.destination_rate", SETTING_NUMBER, &queue_config.destination_rate, "0", 0, 100000000, NULL, true,
+		"Maximum attempts per minute of this node to one domain or relay. 0: no limit."},
+	{"queue.retry_min", SETTING_DURATION, &queue_config.retry_min_ms, "5 min", 100, HORIZON_US / 1000, NULL, true,
+		"Delay before the first retry. It doubles with each further attempt."},
+	{"queue.retry_max", SETTING_DURATION, &queue_config.retry_max_ms, "1 h", 100, HORIZON_US / 1000, NULL, true,
+		"Maximum delay between retries."},
+	{"queue.delay_warning", SETTING_DURATION, &queue_config.delay_warning_ms, "4 h", 0, 100 * DAY_MS, NULL, true,
+		"Age at which the sender is told that a message is delayed. 0 disables the warning."},
+	{"queue.lifetime", SETTING_DURATION, &queue_config.lifetime_ms, "5 d", 100, 100 * DAY_MS, NULL, true,
+		"Age at which an undelivered message is returned to its sender."},
+	{"queue.overdue_after", SETTING_DURATION, &queue_config.overdue_ms, "1 d", 0, 100 * DAY_MS, NULL, true,
+		"Age at which health reports a message that is still being retried. 0 disables this."},
+	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, "10 s", 2000, 600000, NULL, false,
+		"With Cassandra, how long a node may be silent before another takes over its queue. It must be the same on every node."},
+};
+const size_t queue_setting_count = ARRAY_SIZE(queue_settings);
+/* clang-format on */
+
+struct queue *queue_new(
+	struct mail_store *store, const char *node_name, const struct queue_carrier *carrier)
+{
+	struct queue *queue = HEAP_NEW(struct queue);
+	*queue = (struct queue){.store = store,
+		.engine = mail_store_engine(store),
+		.carrier = *carrier,
+		.run = uuid_random(),
+		.node_name = heap_cstr(slice_from_cstr(node_name))};
+	mutex_init(&queue->lock);
+	condition_init(&queue->has_work);
+	condition_init(&queue->has_changed);
+	hash_map_init(&queue->overdue);
+	schedule_init(queue);
+	return queue;
+}
+
+void queue_begin_stop(struct queue *queue)
+{
+	AUTO_LOCK(&queue->lock);
+	queue->is_stopping = true;
+	condition_broadcast(&queue->has_work);
+	condition_broadcast(&queue->has_changed);
+}
+
+void queue_free(struct queue *queue)
+{
+	if (!queue)
+		return;
+	while (queue->leases) {
+		struct lease *lease = queue->leases;
+		queue->leases = lease->next;
+		lease_free(lease);
+	}
+	schedule_done(queue);
+	buf_done(&queue->inheritance.after);
+	hash_map_done(&queue->overdue);
+	condition_done(&queue->has_changed);
+	condition_done(&queue->has_work);
+	mutex_done(&queue->lock);
+	free(queue->node_name);
+	free(queue);
+}

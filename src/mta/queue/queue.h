@@ -1,0 +1,129 @@
+#pragma once
+
+/* The mail queue: it keeps accepted mail until each recipient is delivered, bounced or deleted. It
+ * decides what is due and how much runs at once; a carrier makes the attempts. Any thread.
+ * docs/design/queue.md explains why nothing is lost. */
+
+#include "base/setting.h"
+#include "mail/store/store.h"
+#include "schema/queue.h"
+
+struct queue;
+
+struct queue_config {
+	uint64_t retry_min_ms, retry_max_ms;
+	uint64_t delay_warning_ms; /* 0: none */
+	uint64_t lifetime_ms;
+	uint64_t overdue_ms; /* 0: never */
+	uint64_t lease_ms;
+	uint64_t concurrency;
+	uint64_t destination_concurrency;
+	uint64_t destination_rate; /* mails per minute; 0: no limit */
+	bool holds_outbound;
+};
+
+extern struct queue_config queue_config;
+extern const struct setting queue_settings[];
+extern const size_t queue_setting_count;
+
+/* One group of recipients of a mail, as read from the store. */
+struct queue_item {
+	struct uuid id;
+	uint32_t number;
+	struct queue_envelope envelope;
+	struct queue_group group;
+	struct queue_control control;
+	struct queue_recipient *recipients;
+	size_t recipient_count;
+	uint64_t group_version, control_version;
+	struct slice stored_content; /* if it is in a row, and was asked for */
+	bool has_leftovers;          /* the mail is not in the queue, but a row of it exists */
+	bool is_damaged;             /* only `id`, `number` and the control are known */
+};
+
+static inline bool queue_item_is_local(const struct queue_item *item)
+{
+	return item->recipient_count && !uuid_is_nil(item->recipients[0].account);
+}
+
+static inline bool queue_item_is_tracked(const struct queue_item *item)
+{
+	return !uuid_is_nil(item->envelope.submission);
+}
+
+/* Statuses of a pending local recipient that the queue acts on. */
+#define QUEUE_STATUS_HOME_AWAY "4.4.1"
+#define QUEUE_STATUS_FULL "4.2.2"
+#define QUEUE_STATUS_UNKNOWN "4.1.1"
+
+/* ---- What the queue needs from the layer above ---- */
+
+struct queue_route {
+	struct slice destination;
+	uint64_t concurrency;      /* 0: the default */
+	uint64_t mails_per_minute; /* 0: the default */
+};
+
+struct queue_attempt {
+	struct queue_item *item;
+	struct slice content;
+	/* Must be called before the end of the data is sent to another server. False: do not. */
+	bool (*may_finish)(void *context);
+	void *context;
+
+	/* Results. */
+	bool is_destination_down;
+	struct slice tls;
+};
+
+struct queue_carrier {
+	/* Must not block. It is not asked about local recipients. `name` is the group's route. */
+	struct queue_route (*route)(struct op *op, void *context, struct slice sender,
+		struct slice recipient, struct slice name);
+	/* Sets the state and the last reply of each pending recipient, and DOUBT_LOST_REPLY. */
+	void (*send)(struct op *op, void *context, struct queue_attempt *attempt);
+	/* Does the sender want to know the recipient's state? Pending means delayed. */
+	bool (*wants_report)(
+		const struct queue_item *item, const struct queue_recipient *recipient);
+	/* Durably reports on the recipients with `owes_report`. It is repeated after an error or a
+	 * crash. `content` is empty if it cannot be read. */
+	struct error *(*report)(
+		struct op *op, void *context, const struct queue_item *item, struct slice content);
+	void *context;
+	/* It only delivers to local mailboxes and cannot report, so no mail may fail or expire. */
+	bool is_local_only;
+	/* The following are called only for mail whose envelope names a submission. */
+	/* Has the user cancelled this delayed mail? If not, and it `is_due`, they no longer can. */
+	struct error *(*check_cancelled)(struct op *op, void *context,
+		const struct queue_item *item, bool is_due, bool *ret_is_cancelled);
+	/* Durably passes on the recipients' states. It may be repeated. */
+	struct error *(*track)(struct op *op, void *context, const struct queue_item *item);
+};
+
+/* Borrows the store. Nothing runs until the steps of mta/queue/steps.h are called. */
+struct queue *queue_new(
+	struct mail_store *store, const char *node_name, const struct queue_carrier *carrier);
+void queue_free(struct queue *queue);
+
+/* ---- Adding mail ---- */
+
+struct queue_target {
+	/* It may have failed already; then only its report is left to send. */
+	struct queue_recipient recipient;
+	struct slice sender, header, route; /* as in struct queue_group */
+};
+
+struct queue_request {
+	struct uuid id;
+	struct queue_envelope envelope; /* up to `release_us`; `accepted_us` 0: now */
+	struct queue_control control;   /* of every group */
+	struct slice content;
+	struct queue_target *targets; /* reordered by the call */
+	size_t target_count;
+	struct uuid cause; /* another id under which a trace finds the mail; nil: none */
+};
+
+/* NULL: the mail is durable and will be attempted. After an error the queue discards whatever was
+ * written; only a crash before that can still send it. */
+MUST_CHECK struct error *queue_add(
+	struct op *op, struct queue *queue, struct queue_request *request);

@@ -1,0 +1,268 @@
+/* What a server test cannot reach: damaged rows, a failed add, and what is left afterwards. */
+
+#include "testing/test.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "mta/queue/internal.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
+
+struct world {
+	struct mail_world mail;
+	struct queue *queue;
+	unsigned sent;
+	bool defers;
+};
+
+static struct queue_route route(struct op *op, void *context, struct slice sender,
+	struct slice recipient, struct slice name)
+{
+	return (struct queue_route){.destination = SLICE("example.net")};
+}
+
+static void deliver(struct op *op, void *context, struct queue_attempt *attempt)
+{
+	struct world *w = context;
+	if (w->defers)
+		return;
+	assert_true(attempt->may_finish(attempt->context));
+	attempt->item->recipients[0].state = QUEUE_DELIVERED;
+	w->sent++;
+}
+
+static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return false;
+}
+
+static void start(struct world *w)
+{
+	const struct queue_carrier carrier = {route, deliver, wants_report, NULL, w, false};
+	w->queue = queue_new(w->mail.store, "node", &carrier);
+	assert_null(queue_keep_leases(&w->mail.op, w->queue));
+}
+
+static int set_up(void **state)
+{
+	struct world *w = HEAP_NEW(struct world);
+	*w = (struct world){0};
+	queue_config = (struct queue_config){.lifetime_ms = 86400000,
+		.lease_ms = 10000,
+		.concurrency = 4,
+		.destination_concurrency = 4};
+	/* A slot has just begun, so it does not end during the test. */
+	clock_set_skew_us((int64_t)(QUEUE_SLOT_US - clock_realtime_us() % QUEUE_SLOT_US));
+	mail_world_open(&w->mail, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
+	start(w);
+	*state = w;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct world *w = *state;
+	clock_set_skew_us(0);
+	queue_free(w->queue);
+	mail_world_close(&w->mail);
+	free(w);
+	return 0;
+}
+
+static struct error *add(struct world *w, struct uuid id)
+{
+	struct queue_target target = {.recipient.address = SLICE("x@example.net")};
+	struct queue_request request = {.id = id,
+		.content = SLICE("Subject: x\r\n"),
+		.targets = &target,
+		.target_count = 1};
+	return queue_add(&w->mail.op, w->queue, &request);
+}
+
+static void run_until_idle(struct world *w)
+{
+	struct op *op = &w->mail.op;
+	for (int round = 0; round < 3; round++) {
+		w->queue->swept_ns = 0;
+		assert_null(queue_keep_leases(op, w->queue));
+		for (bool has_more = true; has_more;)
+			assert_null(queue_scan(op, w->queue, &has_more));
+		for (struct queue_job *job; (job = queue_take(w->queue, 0));)
+			assert_null(queue_work(op, w->queue, job));
+	}
+}
+
+static size_t count_partitions(struct world *w, const struct table *table)
+{
+	struct slice *partitions;
+	struct engine_rows rows;
+	size_t count, live = 0;
+	assert_null(engine_partitions(
+		w->mail.engine, &w->mail.op, table, SLICE_NONE, 100, &partitions, &count));
+	for (size_t i = 0; i < count; i++) {
+		assert_null(engine_scan(w->mail.engine, &w->mail.op, table, partitions[i],
+			SLICE_NONE, SLICE_NONE, 1, false, READ_NORMAL, &rows));
+		live += rows.count;
+	}
+	return live;
+}
+
+static void sent_mail_leaves_no_rows_once_its_slot_has_passed(void **state)
+{
+	struct world *w = *state;
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
+	assert_int_equal(count_partitions(w, &queue_slot_table), 1);
+	queue_free(w->queue);
+	clock_set_skew_us(600 * US_PER_S);
+	start(w);
+	run_until_idle(w);
+	assert_int_equal(count_partitions(w, &queue_slot_table), 0);
+	assert_int_equal(w->sent, 1);
+}
+
+static void mail_that_was_not_acknowledged_is_not_sent(void **state)
+{
+	struct world *w = *state;
+	fault_on_call(w->mail.engine, FAULT_WRITES, 1, FAULT_UNCERTAIN_APPLIED);
+	assert_non_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	assert_int_equal(w->sent, 0);
+	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
+}
+
+static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	const struct queue_filter damaged = {.phase = PHASE_DAMAGED};
+	struct queue_page page = {.limit = 10};
+	struct buf findings = buf_in(&op->arena);
+	struct uuid id = uuid_v7();
+	struct mutations rows;
+	struct queue_item *items;
+	uint64_t recipients;
+	size_t count;
+	assert_null(add(w, id));
+	mutations_init(&rows, &op->arena);
+	mutations_put(&rows, &queue_mail_table, key_id(&op->arena, id),
+		key_queue_group(&op->arena, QUEUE_GROUP, 0), SLICE("\x09\xff"),
+		uuid_made_at_us(id) + 100);
+	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
+	run_until_idle(w);
+	assert_null(queue_list(op, w->queue, &damaged, &page, &items, &count));
+	assert_true(count > 0 && uuid_equal(items[0].id, id));
+	assert_null(queue_find_faults(op, w->queue, &findings));
+	assert_int_equal(findings.len, sizeof(struct slice));
+
+	assert_null(queue_change(op, w->queue, QUEUE_DELETE, &damaged, &page, &recipients));
+	run_until_idle(w);
+	findings.len = 0;
+	assert_null(queue_find_faults(op, w->queue, &findings));
+	assert_null(queue_list(op, w->queue, &damaged, &page, &items, &count));
+	assert_int_equal(count + findings.len + w->sent, 0);
+}
+
+static struct world *racing;
+static const struct engine_ops *plain_ops;
+
+/* The waiting job runs just after the first entries have been read. */
+static struct error *scan_then_work(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
+{
+	TRY(plain_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
+	if (table != &queue_slot_table || !ret_rows->count)
+		return NULL;
+	engine->ops = plain_ops;
+	struct queue_job *job = queue_take(racing->queue, 0);
+	assert_non_null(job);
+	AUTO_OP(work, "test");
+	assert_null(queue_work(&work, racing->queue, job));
+	return NULL;
+}
+
+static void mail_that_is_rescheduled_during_a_listing_is_listed(void **state)
+{
+	struct world *w = racing = *state;
+	struct engine_ops racing_ops = *(plain_ops = w->mail.engine->ops);
+	racing_ops.scan = scan_then_work;
+	queue_config.retry_min_ms = 1000;
+	w->defers = true;
+	assert_null(add(w, uuid_v7()));
+	w->mail.engine->ops = &racing_ops;
+	/* The second listing finds both of its entries. */
+	for (int i = 0; i < 2; i++) {
+		struct queue_page page = {.limit = 10};
+		struct queue_item *items;
+		size_t count;
+		assert_null(queue_list(
+			&w->mail.op, w->queue, &(struct queue_filter){0}, &page, &items, &count));
+		assert_int_equal(count, 1);
+		assert_int_equal(items->group.attempts, 1);
+	}
+}
+
+static struct queue_item read_item(struct world *w, struct uuid id)
+{
+	struct queue_item item;
+	enum item_presence presence;
+	assert_null(item_read(&w->mail.op, w->mail.engine, id, 0, false, &item, &presence));
+	assert_int_equal(presence, ITEM_PRESENT);
+	return item;
+}
+
+static void late_writes_of_a_former_owner_lose(void **state)
+{
+	struct world *w = *state;
+	struct uuid id = uuid_v7();
+	struct mutations late;
+	queue_config.retry_min_ms = 60000;
+	w->defers = true;
+	assert_null(add(w, id));
+	struct queue_item stalled = read_item(w, id);
+	queue_free(w->queue);
+	start(w);
+	run_until_idle(w);
+	mutations_init(&late, &w->mail.op.arena);
+	for (int i = 0; i < 4; i++)
+		item_put_group(&late, &stalled);
+	assert_null(engine_write(w->mail.engine, &w->mail.op, &late.items[3], 1, DURABLE));
+	assert_int_equal(read_item(w, id).group.attempts, 1);
+}
+
+static void a_command_is_sent_again_if_its_outcome_is_unknown(void **state)
+{
+	struct world *w = *state;
+	struct queue_page page = {.limit = 10};
+	uint64_t recipients;
+	queue_config.retry_min_ms = 60000;
+	w->defers = true;
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	w->defers = false;
+	fault_on_call(w->mail.engine, FAULT_CAS, 1, FAULT_UNCERTAIN_NOT_APPLIED);
+	assert_null(queue_change(
+		&w->mail.op, w->queue, QUEUE_FLUSH, &(struct queue_filter){0}, &page, &recipients));
+	run_until_idle(w);
+	assert_int_equal(w->sent, 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(sent_mail_leaves_no_rows_once_its_slot_has_passed),
+		TEST(mail_that_is_rescheduled_during_a_listing_is_listed),
+		TEST(late_writes_of_a_former_owner_lose),
+		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
+		TEST(mail_that_was_not_acknowledged_is_not_sent),
+		TEST(damaged_mail_is_reported_and_kept_until_it_is_deleted),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,347 @@
+/* The jobs in memory: which one runs next, within the limits of its destination. What a destination
+ * cannot take soon goes to the overflow, which only reschedules it, so memory stays bounded and one
+ * slow destination never keeps the scanner from the others. */
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/metric.h"
+#include "mta/queue/internal.h"
+
+METRIC_GAUGE(due_jobs, "queue_due", "Recipient groups that are due or being attempted");
+METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
+
+#define JOBS_MAX 100000
+#define DESTINATION_JOBS_MAX 10000
+#define OVERFLOW_JOBS_MAX 5000
+#define WAIT_MAX_NS (300 * NS_PER_S)
+#define IDLE_NS (120 * NS_PER_S)
+/* A destination starts with few connections and earns more, so a dead one occupies few workers. */
+#define FIRST_WINDOW 2
+#define FAILURES_UNTIL_DOWN 5
+#define DOWN_MAX_MS 60000
+#define LOCAL_CONCURRENCY 16
+#define DEFERRING_CONCURRENCY 16
+
+/* A rank sorts fresh mail first, then by priority, then by turn. */
+#define RANK_RETRY (UINT64_C(1) << 63)
+#define RANK_PRIORITY_SHIFT 56
+#define RANK_TURN_MASK ((UINT64_C(1) << RANK_PRIORITY_SHIFT) - 1)
+
+struct destination {
+	struct due_entry turn;   /* first, for casts */
+	struct due_queue *among; /* the queue's `ready` or `throttled`; NULL: neither */
+	struct due_queue waiting;
+	size_t users, active;
+	uint64_t limit, window, mails_per_minute;
+	uint64_t allowed_ns, used_ns, down_until_ns;
+	bool is_local;
+	unsigned failures;
+	char *failure;
+};
+
+struct queue_route schedule_route(struct op *op, struct queue *queue, struct slice sender,
+	struct slice recipient, struct slice name)
+{
+	if (!recipient.len)
+		return (struct queue_route){.concurrency = LOCAL_CONCURRENCY};
+	struct queue_route route =
+		queue->carrier.route(op, queue->carrier.context, sender, recipient, name);
+	if (!route.concurrency)
+		route.concurrency = queue_config.destination_concurrency;
+	if (!route.mails_per_minute)
+		route.mails_per_minute = queue_config.destination_rate;
+	return route;
+}
+
+static struct destination *destination_new(uint64_t window)
+{
+	struct destination *destination = HEAP_NEW(struct destination);
+	*destination = (struct destination){.limit = window, .window = window};
+	return destination;
+}
+
+static void destination_free(struct destination *destination)
+{
+	due_queue_done(&destination->waiting);
+	free(destination->failure);
+	free(destination);
+}
+
+void schedule_init(struct queue *queue)
+{
+	hash_map_init(&queue->destinations);
+	queue->overflow = destination_new(DEFERRING_CONCURRENCY);
+}
+
+void schedule_done(struct queue *queue)
+{
+	struct hash_cursor cursor = {0};
+	struct slice name;
+	void *destination;
+	while (hash_map_next(&queue->destinations, &cursor, &name, &destination))
+		destination_free(destination);
+	hash_map_done(&queue->destinations);
+	destination_free(queue->overflow);
+	due_queue_done(&queue->ready);
+	due_queue_done(&queue->throttled);
+}
+
+static struct due_entry *first_of(const struct due_queue *heap)
+{
+	return heap->count ? heap->heap[1] : NULL;
+}
+
+static bool is_down(const struct destination *destination)
+{
+	return destination->down_until_ns && clock_monotonic_ns() < destination->down_until_ns;
+}
+
+/* Puts the destination where its state says. Ready ones of equal rank take turns. */
+static void place(struct queue *queue, struct destination *destination)
+{
+	const struct due_entry *best = first_of(&destination->waiting);
+	bool only_defers = is_down(destination);
+	uint64_t window = only_defers ? DEFERRING_CONCURRENCY
+				      : MIN_OF(destination->window, destination->limit);
+	struct due_queue *among = NULL;
+	uint64_t at = destination->allowed_ns;
+	if (best && destination->active < window)
+		among = !only_defers && at > clock_monotonic_ns() ? &queue->throttled
+								  : &queue->ready;
+	if (among == &queue->ready) {
+		bool keeps_turn = destination->among == among;
+		at = (best->at & ~RANK_TURN_MASK) |
+		     (keeps_turn ? destination->turn.at & RANK_TURN_MASK : ++queue->turns);
+	}
+	if (destination->among && destination->among != among)
+		due_queue_remove(destination->among, &destination->turn);
+	destination->among = among;
+	if (among) {
+		due_queue_set(among, &destination->turn, at);
+		condition_signal(&queue->has_work);
+	}
+}
+
+struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
+	const struct queue_route *route, uint8_t priority)
+{
+	struct group_key key;
+	struct destination *destination = hash_map_find(&queue->destinations, route->destination);
+	if (!destination) {
+		destination = destination_new(FIRST_WINDOW);
+		destination->is_local = !route->destination.len;
+		hash_map_put(&queue->destinations, route->destination, destination);
+	}
+	destination->limit = route->concurrency;
+	destination->mails_per_minute = route->mails_per_minute;
+	destination->users++;
+	struct queue_job *job = HEAP_NEW(struct queue_job);
+	*job = (struct queue_job){.lease = lease,
+		.destination = destination,
+		.mail = at.mail,
+		.group = at.group,
+		/* A job that starts before its entry is due must also hold back that entry's slot.
+		 */
+		.slot = MAX_OF(slot_of(MIN_OF(at.due_us, lease->cursor.due_us)), lease->low),
+		.place = JOB_ACTIVE,
+		.priority = MIN_OF(priority, 2 * QUEUE_PRIORITY_NORMAL)};
+	hash_map_put(&lease->jobs, group_key(&key, at.mail, at.group), job);
+	metric_set(&due_jobs, (int64_t)++queue->job_count);
+	return job;
+}
+
+void job_free(struct queue *queue, struct queue_job *job)
+{
+	struct group_key key;
+	hash_map_remove(&job->lease->jobs, group_key(&key, job->mail, job->group));
+	job->destination->users--;
+	job->destination->used_ns = clock_monotonic_ns();
+	metric_set(&due_jobs, (int64_t)--queue->job_count);
+	free(job);
+}
+
+static void wait_in(struct queue *queue, struct queue_job *job, struct destination *line)
+{
+	uint64_t urgency = 2 * QUEUE_PRIORITY_NORMAL - job->priority;
+	job->place = JOB_WAITING;
+	job->line = line;
+	job->since_ns = clock_monotonic_ns();
+	due_queue_set(&line->waiting, &job->rank,
+		(job->is_fresh ? 0 : RANK_RETRY) | urgency << RANK_PRIORITY_SHIFT | ++queue->turns);
+	place(queue, line);
+}
+
+void schedule_admit(struct queue *queue, struct queue_job *job)
+{
+	const struct destination *destination = job->destination;
+	size_t room = queue->job_count > JOBS_MAX ? destination->limit : DESTINATION_JOBS_MAX;
+	if (job->is_fresh)
+		room *= 4;
+	bool overflows = destination->waiting.count >= room && !is_down(destination);
+	wait_in(queue, job, overflows ? queue->overflow : job->destination);
+}
+
+bool schedule_is_full(const struct queue *queue)
+{
+	return queue->overflow->waiting.count > OVERFLOW_JOBS_MAX ||
+	       queue->job_count > JOBS_MAX + OVERFLOW_JOBS_MAX;
+}
+
+static struct queue_job *take_ready(struct queue *queue)
+{
+	uint64_t now_ns = clock_monotonic_ns();
+	struct due_entry *first;
+	while ((first = first_of(&queue->throttled)) && first->at <= now_ns)
+		place(queue, (struct destination *)first);
+	first = first_of(&queue->ready);
+	/* A quarter of the workers is kept for fresh mail. */
+	uint64_t retries_max = queue_config.concurrency - queue_config.concurrency / 4;
+	if (!first || (first->at & RANK_RETRY && queue->active_count >= retries_max))
+		return NULL;
+	struct destination *line = (struct destination *)first;
+	struct queue_job *job = (struct queue_job *)first_of(&line->waiting);
+	due_queue_remove(&line->waiting, &job->rank);
+	due_queue_remove(&queue->ready, &line->turn);
+	line->among = NULL;
+	line->active++;
+	if (line->mails_per_minute && !is_down(line))
+		line->allowed_ns = now_ns + 60 * NS_PER_S / line->mails_per_minute;
+	job->place = JOB_ACTIVE;
+	metric_set(&active_jobs, (int64_t)++queue->active_count);
+	place(queue, line);
+	if (queue->ready.count || queue->throttled.count)
+		condition_signal(&queue->has_work);
+	return job;
+}
+
+struct queue_job *queue_take(struct queue *queue, uint64_t until_ns)
+{
+	AUTO_LOCK(&queue->lock);
+	while (!queue->is_stopping) {
+		struct queue_job *job = take_ready(queue);
+		if (job || clock_monotonic_ns() >= until_ns)
+			return job;
+		const struct due_entry *next = first_of(&queue->throttled);
+		condition_wait_until(&queue->has_work, &queue->lock,
+			next ? MIN_OF(next->at, until_ns) : until_ns);
+	}
+	return NULL;
+}
+
+const char *schedule_excuse(struct arena *arena, const struct queue *queue,
+	const struct queue_job *job, bool *ret_is_down)
+{
+	*ret_is_down = is_down(job->destination);
+	if (*ret_is_down)
+		return arena_printf(
+			arena, "Delivery is suspended after: %s", job->destination->failure);
+	return job->line == queue->overflow
+		       ? "Waiting for the destination's connection or rate limit"
+		       : NULL;
+}
+
+void schedule_learn(struct queue_job *job, struct slice failure)
+{
+	struct destination *destination = job->destination;
+	if (!failure.len || destination->is_local) {
+		destination->failures = 0;
+		destination->down_until_ns = 0;
+		destination->window += destination->window < destination->limit;
+		return;
+	}
+	destination->window = MAX_OF(destination->window / 2, FIRST_WINDOW);
+	if (++destination->failures < FAILURES_UNTIL_DOWN)
+		return;
+	free(destination->failure);
+	destination->failure = heap_cstr(failure);
+	destination->down_until_ns =
+		clock_monotonic_ns() + MIN_OF(queue_config.retry_min_ms, DOWN_MAX_MS) * NS_PER_MS;
+}
+
+void schedule_forget_failures(struct queue *queue)
+{
+	struct hash_cursor cursor = {0};
+	struct slice name;
+	void *value;
+	while (hash_map_next(&queue->destinations, &cursor, &name, &value)) {
+		struct destination *destination = value;
+		destination->failures = 0;
+		destination->down_until_ns = 0;
+	}
+}
+
+static void leave_line(struct queue *queue, struct queue_job *job)
+{
+	job->line->active--;
+	metric_set(&active_jobs, (int64_t)--queue->active_count);
+	place(queue, job->line);
+}
+
+void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us)
+{
+	leave_line(queue, job);
+	/* The scanner may have passed the next entry before it was written, or skipped it because
+	 * this job existed. */
+	bool is_needed =
+		next_due_us && (job->runs_again || next_due_us <= job->lease->scanned_to_us);
+	if (!is_needed || job->lease->is_lost) {
+		job_free(queue, job);
+		return;
+	}
+	job->is_fresh = job->runs_again = false;
+	job->slot = MAX_OF(slot_of(MIN_OF(next_due_us, job->lease->cursor.due_us)), job->slot);
+	schedule_admit(queue, job);
+}
+
+void schedule_pause(struct queue *queue, struct queue_job *job)
+{
+	leave_line(queue, job);
+	job->place = JOB_PAUSED;
+}
+
+static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_ns)
+{
+	struct hash_cursor cursor = {0};
+	struct slice key;
+	void *value;
+	lease->low = slot_of(lease->cursor.due_us);
+	while (hash_map_next(&lease->jobs, &cursor, &key, &value)) {
+		struct queue_job *job = value;
+		lease->low = MIN_OF(lease->low, job->slot);
+		if (job->place == JOB_PAUSED) {
+			schedule_admit(queue, job);
+		} else if (job->place == JOB_WAITING && job->line != queue->overflow &&
+			   (lease->is_lost || now_ns > job->since_ns + WAIT_MAX_NS)) {
+			due_queue_remove(&job->line->waiting, &job->rank);
+			place(queue, job->line);
+			wait_in(queue, job, queue->overflow);
+		}
+	}
+}
+
+static void forget_idle_destinations(struct queue *queue, uint64_t now_ns)
+{
+	struct arena arena;
+	struct hash_cursor cursor = {0};
+	struct slice name;
+	void *value;
+	arena_init(&arena);
+	struct buf idle = buf_in(&arena);
+	while (hash_map_next(&queue->destinations, &cursor, &name, &value)) {
+		const struct destination *destination = value;
+		if (!destination->users && now_ns > destination->used_ns + IDLE_NS)
+			buf_slice(&idle, name);
+	}
+	for (struct reader names = reader_of(buf_as_slice(&idle)); names.rest.len;)
+		destination_free(hash_map_remove(&queue->destinations, reader_slice(&names)));
+	arena_done(&arena);
+}
+
+void schedule_sweep(struct queue *queue)
+{
+	uint64_t now_ns = clock_monotonic_ns();
+	for (struct lease *lease = queue->leases; lease; lease = lease->next)
+		sweep_lease(queue, lease, now_ns);
+	forget_idle_destinations(queue, now_ns);
+}

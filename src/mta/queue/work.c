@@ -1,0 +1,481 @@
+/* Does one job: reads the group, attempts it if it is due, records the result, and sends reports.
+ *
+ * A job ends only when its group is finished or has an entry ahead of the scanner. Every writer
+ * stores that entry before the group that names it, so this holds whichever write wins. */
+
+#include "base/clock.h"
+#include "base/health.h"
+#include "base/log.h"
+#include "base/random.h"
+#include "engine/reserve.h"
+#include "engine/sites.h"
+#include "mail/store/held_content.h"
+#include "mta/queue/internal.h"
+
+HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,
+	"the results of delivery attempts cannot be recorded, so sending has paused; check the row "
+	"store");
+
+#define LOCAL_RETRY_MIN_MS 2000
+#define TAKEOVER_RETRY_MS 5000
+#define WRITE_PAUSE_NS (250 * NS_PER_MS)
+
+struct work {
+	struct op *op;
+	struct queue *queue;
+	struct queue_job *job;
+	struct queue_item item;
+	bool is_forced;
+	const char *excuse; /* why no attempt may be made */
+	bool is_down;
+	struct slice content;
+	struct slice tls;
+	struct queue_recipient *before; /* the recipients before the attempt */
+	uint64_t next_due_us;
+};
+
+static bool owns_shard(struct work *w)
+{
+	AUTO_LOCK(&w->queue->lock);
+	return lease_holds(w->queue, w->job->lease);
+}
+
+static bool is_stopping(struct work *w)
+{
+	AUTO_LOCK(&w->queue->lock);
+	return w->queue->is_stopping;
+}
+
+/* ---- Writing ---- */
+
+/* Giving up would repeat the attempt, so this only ends with success or a stop. */
+static struct error *write_until_done(struct work *w, const struct mutation *rows, size_t count)
+{
+	USE_DISK_RESERVE(w->op);
+	for (;;) {
+		struct arena_mark mark = arena_mark(&w->op->arena);
+		struct error *err = engine_write(w->queue->engine, w->op, rows, count, DURABLE);
+		health_record(&record_health, w->op, err);
+		if (!err || is_stopping(w))
+			return err;
+		arena_release(&w->op->arena, mark);
+		clock_sleep_ns(WRITE_PAUSE_NS);
+	}
+}
+
+/* Adds the group to `rows` and writes them. With `delay_ms` set, the group is rescheduled. */
+static struct error *save(struct work *w, struct mutations *rows, const uint64_t *delay_ms)
+{
+	struct queue_item *item = &w->item;
+	struct engine *engine = w->queue->engine;
+	size_t first = 0;
+	if (delay_ms) {
+		uint64_t delay_us = MIN_OF(*delay_ms * 1000, HORIZON_US);
+		uint64_t now_us = lease_now_us(w->job->lease);
+		item->group.due_us = now_us + delay_us;
+		item->group.attempt_us = clock_realtime_us() + delay_us;
+		entry_put(rows, engine, item, 0, now_us);
+		first = engine_is_atomic(engine) ? 0 : rows->count;
+	}
+	if (first)
+		TRY(write_until_done(w, rows->items, first));
+	item->group.control_version = item->control_version;
+	item_put_group(rows, item);
+	return write_until_done(w, rows->items + first, rows->count - first);
+}
+
+static struct error *reschedule(struct work *w, uint64_t delay_ms)
+{
+	struct mutations rows;
+	mutations_init(&rows, &w->op->arena);
+	return save(w, &rows, &delay_ms);
+}
+
+static struct error *delete_mail(struct work *w, struct uuid content_id, uint32_t group_count)
+{
+	USE_DISK_RESERVE(w->op);
+	struct mutations rows;
+	if (!uuid_is_nil(content_id))
+		TRY(held_content_release(w->op, w->queue->store, (struct blob_id){content_id}));
+	mutations_init(&rows, &w->op->arena);
+	mail_put_deletes(&rows, w->queue->engine, w->job->mail, group_count);
+	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
+}
+
+/* Another group's job may not have passed on its result yet, and could not after the deletion. */
+static struct error *track_others(struct work *w)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	uint32_t count = w->item.envelope.group_count;
+	for (uint32_t i = 1; queue_item_is_tracked(&w->item) && i < count; i++) {
+		struct arena_mark mark = arena_mark(&w->op->arena);
+		struct queue_item other;
+		enum item_presence presence;
+		TRY(item_read(w->op, w->queue->engine, w->item.id, (w->item.number + i) % count,
+			false, &other, &presence));
+		if (presence == ITEM_PRESENT && !other.is_damaged)
+			TRY(carrier->track(w->op, carrier->context, &other));
+		arena_release(&w->op->arena, mark);
+	}
+	return NULL;
+}
+
+/* Each group is recorded before it looks at the others, so the last one sees them all finished. */
+static struct error *delete_if_finished(struct work *w)
+{
+	const struct queue_envelope *envelope = &w->item.envelope;
+	for (uint32_t i = 1; i < envelope->group_count; i++) {
+		struct arena_mark mark = arena_mark(&w->op->arena);
+		struct queue_item other;
+		enum item_presence presence;
+		TRY(item_read(w->op, w->queue->engine, w->item.id,
+			(w->item.number + i) % envelope->group_count, false, &other, &presence));
+		if (other.is_damaged || item_has_pending(&other) || item_owes_report(&other))
+			return NULL;
+		arena_release(&w->op->arena, mark);
+	}
+	TRY(track_others(w));
+	return delete_mail(w, envelope->content_id, envelope->group_count);
+}
+
+/* ---- The attempt ---- */
+
+static void set_pending(
+	struct work *w, enum queue_state state, const char *status, const char *reply)
+{
+	for (size_t i = 0; i < w->item.recipient_count; i++) {
+		struct queue_recipient *recipient = &w->item.recipients[i];
+		if (recipient->state != QUEUE_PENDING)
+			continue;
+		recipient->state = state;
+		recipient->status = slice_from_cstr(status);
+		recipient->reply = slice_from_cstr(reply);
+		recipient->peer = SLICE_NONE;
+		recipient->is_peer_reply = false;
+	}
+}
+
+/* The marker lets the next attempt know that this one may have delivered the mail. */
+static bool may_finish(void *context)
+{
+	struct work *w = context;
+	USE_DISK_RESERVE(w->op);
+	struct mutations rows;
+	if (!owns_shard(w))
+		return false;
+	if (w->item.group.is_sending)
+		return true;
+	w->item.group.is_sending = true;
+	mutations_init(&rows, &w->op->arena);
+	/* Results that the carrier has set so far are stored later, together with their reports. */
+	struct queue_item marked = w->item;
+	marked.recipients = w->before;
+	item_put_group(&rows, &marked);
+	w->item.group_version = marked.group_version;
+	struct error *err = engine_write(w->queue->engine, w->op, rows.items, rows.count, RELAXED);
+	health_record(&record_health, w->op, err);
+	w->item.group.is_sending = !err;
+	return !err && owns_shard(w);
+}
+
+static void note_doubts(struct queue_item *item)
+{
+	enum queue_doubt doubt = item->control.is_restored ? DOUBT_RESTORE
+				 : item->group.is_sending  ? DOUBT_UNRECORDED
+							   : DOUBT_NONE;
+	item->group.is_sending = false;
+	for (size_t i = 0; doubt && !queue_item_is_local(item) && i < item->recipient_count; i++)
+		if (item->recipients[i].state == QUEUE_PENDING)
+			item->recipients[i].doubt = doubt;
+}
+
+static void attempt(struct work *w)
+{
+	struct queue_item *item = &w->item;
+	struct queue_carrier *carrier = &w->queue->carrier;
+	item->group.attempts++;
+	struct error *err = item_content(w->op, w->queue, item, &w->content);
+	if (err) {
+		w->content = SLICE_NONE;
+		log_warn(w->op, "queue-content-unreadable", FIELD_ID("mail", w->op, item->id),
+			FIELD_ERROR(w->op, err));
+		set_pending(w, QUEUE_PENDING, "4.3.0", "The queued message cannot be read");
+		return;
+	}
+	struct queue_attempt attempt = {
+		.item = item, .content = w->content, .may_finish = may_finish, .context = w};
+	carrier->send(w->op, carrier->context, &attempt);
+	w->tls = attempt.tls;
+	/* Waiting for a home does not lengthen the delays that follow it. */
+	if (item_waits_for_home(item))
+		item->group.attempts = 1;
+	if (item->group.is_sending && !owns_shard(w))
+		outcome_count_stall(w->op, item);
+	item->group.is_sending = false;
+	struct slice failure = SLICE_NONE;
+	for (size_t i = 0; attempt.is_destination_down && i < item->recipient_count; i++)
+		if (item->recipients[i].state == QUEUE_PENDING)
+			failure = item->recipients[i].reply;
+	AUTO_LOCK(&w->queue->lock);
+	schedule_learn(w->job, failure);
+}
+
+/* ---- The result ---- */
+
+static uint64_t backoff_ms(struct work *w)
+{
+	const struct queue_item *item = &w->item;
+	uint64_t delay_ms = queue_config.retry_min_ms;
+	uint64_t age_ms = item_age_ms(item);
+	/* Then the attempt was cut short here, and says nothing about the destination. */
+	if (is_stopping(w) || !owns_shard(w))
+		return 0;
+	if (w->excuse && !w->is_down)
+		return delay_ms / 5 + random_below(delay_ms - delay_ms / 5);
+	/* The end of a cut flushes the group. Nothing announces the end of a takeover. */
+	if (item_waits_for_home(item)) {
+		if (!sites_are_cut(w->queue->engine->sites))
+			delay_ms = MIN_OF(delay_ms, TAKEOVER_RETRY_MS);
+		return delay_ms + random_below(delay_ms + 1);
+	}
+	if (queue_item_is_local(item))
+		delay_ms = MIN_OF(delay_ms, LOCAL_RETRY_MIN_MS);
+	for (uint32_t i = 1; i < item->group.attempts && delay_ms < queue_config.retry_max_ms; i++)
+		delay_ms *= 2;
+	delay_ms = MIN_OF(delay_ms + random_below(delay_ms / 10 + 1),
+		MAX_OF(queue_config.retry_max_ms, queue_config.retry_min_ms));
+	return age_ms < queue_config.lifetime_ms
+		       ? MIN_OF(delay_ms, queue_config.lifetime_ms - age_ms + 1)
+		       : delay_ms;
+}
+
+static bool wants_report(struct work *w, const struct queue_recipient *recipient)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	return !carrier->is_local_only && carrier->wants_report(&w->item, recipient);
+}
+
+static void apply_age(
+	struct work *w, const struct queue_recipient *before, struct queue_recipient *recipient)
+{
+	bool may_expire = !w->queue->carrier.is_local_only && !recipient_waits_for_home(before) &&
+			  !recipient_waits_for_home(recipient);
+	uint64_t age_ms = item_age_ms(&w->item);
+	bool was_tried = (!w->excuse || w->is_down) && !is_stopping(w) && owns_shard(w);
+	if (age_ms >= queue_config.lifetime_ms && was_tried && may_expire) {
+		recipient->state = QUEUE_FAILED;
+		recipient->status = SLICE("4.4.7");
+	} else if (queue_config.delay_warning_ms && age_ms >= queue_config.delay_warning_ms &&
+		   !recipient->was_warned) {
+		recipient->was_warned = true;
+		recipient->owes_report = wants_report(w, recipient);
+	}
+}
+
+/* One write can both record the result and delete the mail. */
+static bool ends_at_once(struct work *w)
+{
+	const struct queue_item *item = &w->item;
+	const struct engine *engine = w->queue->engine;
+	return (engine_is_atomic(engine) || engine->drops_partitions) &&
+	       item->envelope.group_count == 1 && uuid_is_nil(item->envelope.content_id) &&
+	       !item_has_pending(item) && !item_owes_report(item) && !queue_item_is_tracked(item);
+}
+
+static struct error *record(struct work *w, bool *ret_is_deleted)
+{
+	struct queue_item *item = &w->item;
+	struct arena *arena = &w->op->arena;
+	struct queue_recipient *changed =
+		ARENA_ARRAY(arena, struct queue_recipient, item->recipient_count);
+	struct mutations rows;
+	size_t count = 0;
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		struct queue_recipient *recipient = &item->recipients[i];
+		if (w->before[i].state != QUEUE_PENDING)
+			continue;
+		if (recipient->state == QUEUE_PENDING)
+			apply_age(w, &w->before[i], recipient);
+		if (recipient->state != QUEUE_PENDING)
+			recipient->owes_report = wants_report(w, recipient);
+		changed[count++] = *recipient;
+	}
+	mutations_init(&rows, arena);
+	history_put_event(&rows, w->queue, item, changed, count, w->tls);
+	*ret_is_deleted = ends_at_once(w);
+	if (*ret_is_deleted) {
+		mail_put_deletes(&rows, w->queue->engine, item->id, 1);
+		TRY(write_until_done(w, rows.items, rows.count));
+	} else {
+		uint64_t delay_ms = backoff_ms(w);
+		TRY(save(w, &rows, item_has_pending(item) ? &delay_ms : NULL));
+	}
+	outcome_announce(w->op, item, changed, count, w->tls);
+	outcome_track_age(w->queue, item, item_has_pending(item));
+	return NULL;
+}
+
+static struct error *send_report(struct work *w)
+{
+	struct queue_item *item = &w->item;
+	struct mutations rows;
+	if (w->queue->carrier.is_local_only)
+		return op_fail(w->op, ERR_UNAVAILABLE,
+			"a report cannot be sent, because outbound.enabled is off");
+	struct error *err =
+		w->content.ptr ? NULL : item_content(w->op, w->queue, item, &w->content);
+	/* The sender must hear of the failure even if the message cannot be returned. */
+	if (err && error_is_passing(err))
+		return err;
+	TRY(w->queue->carrier.report(
+		w->op, w->queue->carrier.context, item, err ? SLICE_NONE : w->content));
+	for (size_t i = 0; i < item->recipient_count; i++)
+		item->recipients[i].owes_report = false;
+	mutations_init(&rows, &w->op->arena);
+	item_put_group(&rows, item);
+	return write_until_done(w, rows.items, rows.count);
+}
+
+/* ---- Deciding ---- */
+
+/* How long the group must wait without an attempt; 0: not at all. */
+static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item)
+{
+	uint64_t now_us = clock_realtime_us();
+	if (item->control.order == ORDER_HOLD || item_needs_sending(queue, item))
+		return HORIZON_US / 1000;
+	if (item->envelope.release_us > now_us)
+		return (item->envelope.release_us - now_us) / 1000 + 1;
+	return queue_config.holds_outbound && !queue_item_is_local(item) ? queue_config.retry_max_ms
+									 : 0;
+}
+
+static struct error *check_cancelled(struct work *w, bool is_due, bool *ret_is_cancelled)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	*ret_is_cancelled = false;
+	if (!queue_item_is_tracked(&w->item) || !w->item.envelope.release_us)
+		return NULL;
+	return carrier->check_cancelled(
+		w->op, carrier->context, &w->item, is_due, ret_is_cancelled);
+}
+
+static struct error *advance(struct work *w, bool *ret_is_deleted)
+{
+	struct queue_item *item = &w->item;
+	if (!w->is_forced && item->control_version == item->group.control_version &&
+		item->group.due_us > lease_now_us(w->job->lease))
+		return NULL;
+	note_doubts(item);
+	w->before = ARENA_ARRAY(&w->op->arena, struct queue_recipient, item->recipient_count);
+	memcpy(w->before, item->recipients, item->recipient_count * sizeof(*w->before));
+	uint64_t delay_ms = wait_ms(w->queue, item);
+	bool is_cancelled;
+	struct error *unchecked = check_cancelled(w, !delay_ms, &is_cancelled);
+	if (unchecked)
+		log_warn(w->op, "submission-not-updated", FIELD_ID("mail", w->op, item->id),
+			FIELD_ERROR(w->op, unchecked));
+	if (item->control.order == ORDER_DELETE) {
+		set_pending(w, QUEUE_DELETED, "5.0.0", "Deleted by the administrator");
+	} else if (is_cancelled) {
+		set_pending(w, QUEUE_DELETED, "5.0.0", "Cancelled by the sender");
+	} else if (item->control.order == ORDER_BOUNCE && !w->queue->carrier.is_local_only) {
+		set_pending(w, QUEUE_FAILED, "5.0.0", "Delivery was stopped by the administrator");
+	} else if (delay_ms) {
+		outcome_track_age(w->queue, item, item_needs_sending(w->queue, item));
+		return reschedule(w, delay_ms);
+	} else if (unchecked) {
+		item->group.attempts++;
+		set_pending(w, QUEUE_PENDING, "4.3.0", "The sender's account cannot be read");
+	} else if (w->excuse) {
+		item->group.attempts += w->is_down;
+		set_pending(w, QUEUE_PENDING, w->is_down ? "4.4.1" : "4.4.5", w->excuse);
+	} else {
+		attempt(w);
+	}
+	return record(w, ret_is_deleted);
+}
+
+/* Nothing can be sent and nothing is guessed: it stays listed until an administrator deletes it. */
+static struct error *keep_damaged(struct work *w)
+{
+	struct queue_item *item = &w->item;
+	struct mutations rows;
+	bool is_deleted = item->control.order == ORDER_DELETE;
+	outcome_track_age(w->queue, item, !is_deleted);
+	mutations_init(&rows, &w->op->arena);
+	if (is_deleted) {
+		item_put_group_delete(&rows, item);
+		return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
+	}
+	log_error(w->op, "queue-mail-damaged", FIELD_ID("mail", w->op, item->id));
+	item->envelope.shard = w->job->lease->shard;
+	item->group.due_us = w->next_due_us = lease_now_us(w->job->lease) + HORIZON_US;
+	entry_put(&rows, w->queue->engine, item, 0, 0);
+	return engine_write(w->queue->engine, w->op, rows.items, rows.count, DURABLE);
+}
+
+/* A failure must not delay the next attempt, after which the states are passed on again. */
+static struct error *track(struct work *w)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	struct error *err = carrier->track(w->op, carrier->context, &w->item);
+	if (!err || !item_has_pending(&w->item))
+		return err;
+	log_warn(w->op, "submission-not-updated", FIELD_ID("mail", w->op, w->item.id),
+		FIELD_ERROR(w->op, err));
+	return NULL;
+}
+
+static struct error *do_job(struct work *w)
+{
+	struct queue_job *job = w->job;
+	struct queue_item *item = &w->item;
+	enum item_presence presence;
+	bool is_deleted = false;
+	if (job->is_discarded)
+		return delete_mail(w, job->discarded_content, job->discarded_groups);
+	if (!owns_shard(w))
+		return op_fail(w->op, ERR_CANCELLED, "the queue shard's lease has ended");
+	TRY(item_read(w->op, w->queue->engine, job->mail, job->group, true, item, &presence));
+	if (presence == ITEM_ABSENT)
+		return item->has_leftovers ? delete_mail(w, (struct uuid){0}, job->group + 1)
+					   : NULL;
+	if (item->is_damaged)
+		return keep_damaged(w);
+	item_fence(item, job->lease->epoch);
+	if (item_owes_report(item))
+		TRY(send_report(w));
+	if (item_has_pending(item))
+		TRY(advance(w, &is_deleted));
+	if (item_owes_report(item))
+		TRY(send_report(w));
+	if (queue_item_is_tracked(item))
+		TRY(track(w));
+	if (item_has_pending(item))
+		w->next_due_us = item->group.due_us;
+	return w->next_due_us || is_deleted ? NULL : delete_if_finished(w);
+}
+
+struct error *queue_work(struct op *op, struct queue *queue, struct queue_job *job)
+{
+	struct work w = {.op = op, .queue = queue, .job = job};
+	mutex_lock(&queue->lock);
+	uint64_t view = queue->view;
+	w.is_forced = job->is_forced;
+	job->is_forced = false;
+	w.excuse = schedule_excuse(&op->arena, queue, job, &w.is_down);
+	mutex_unlock(&queue->lock);
+	struct error *err = do_job(&w);
+	AUTO_LOCK(&queue->lock);
+	if (!err && queue->view)
+		cut_track(job->lease, &w.item, false);
+	/* The flush for that change may have missed the group's new entry. */
+	if (view != queue->view && w.next_due_us && queue_item_is_local(&w.item))
+		job->is_forced = job->runs_again = true;
+	if (err && (!job->lease->is_lost || job->is_discarded))
+		schedule_pause(queue, job);
+	else
+		schedule_finish(queue, job, w.next_due_us);
+	return err;
+}

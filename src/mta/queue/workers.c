@@ -1,0 +1,174 @@
+/* Runs the steps of mta/queue/steps.h on threads. Workers are started as they are needed. */
+
+#include "mta/queue/workers.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/health.h"
+#include "base/log.h"
+#include "base/sync.h"
+#include "mta/queue/internal.h"
+
+HEALTH_SIGNAL(lease_health, HEALTH_QUEUE, 20,
+	"this node cannot keep its share of the mail queue, so it cannot queue mail; "
+	"check the row store");
+HEALTH_SIGNAL(scan_health, HEALTH_QUEUE, 20,
+	"the mail queue cannot be read, so deferred mail is not retried; check the row store");
+HEALTH_SIGNAL(inherit_health, HEALTH_QUEUE, 10,
+	"the mail queue of a lost data centre cannot be taken over; check the row store");
+HEALTH_SIGNAL(
+	work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; check the row store");
+
+#define STEP_INTERVAL_NS (250 * NS_PER_MS)
+#define STEP_DEADLINE_NS (10 * NS_PER_S)
+#define RELEASE_DEADLINE_NS (2 * NS_PER_S)
+#define IDLE_WAIT_NS (60 * NS_PER_S)
+#define WARNING_INTERVAL_NS (10 * NS_PER_S)
+
+struct queue_workers {
+	struct queue *queue;
+	void (*tick)(void *context);
+	void *context;
+	pthread_t keeper, scanner, heir;
+
+	struct mutex lock;
+	struct condition stopping;
+	bool is_stopping;
+	pthread_t *threads;
+	size_t count, idle;
+	uint64_t warned_ns;
+};
+
+/* False when it is time to stop. */
+static bool pause_for(struct queue_workers *workers, uint64_t duration_ns)
+{
+	uint64_t until_ns = clock_monotonic_ns() + duration_ns;
+	AUTO_LOCK(&workers->lock);
+	while (duration_ns && !workers->is_stopping &&
+		condition_wait_until(&workers->stopping, &workers->lock, until_ns))
+		;
+	return !workers->is_stopping;
+}
+
+static void note(struct queue_workers *workers, struct health_signal *signal, struct op *op,
+	const struct error *err)
+{
+	health_record(signal, op, err);
+	if (!err || err->kind == ERR_CANCELLED)
+		return;
+	AUTO_LOCK(&workers->lock);
+	if (workers->warned_ns && clock_monotonic_ns() - workers->warned_ns < WARNING_INTERVAL_NS)
+		return;
+	workers->warned_ns = clock_monotonic_ns();
+	log_warn(op, "queue-step-failed", FIELD_TEXT("step", op->name), FIELD_ERROR(op, err));
+}
+
+static void *keep_leases(void *argument)
+{
+	struct queue_workers *workers = argument;
+	do {
+		AUTO_OP(op, "queue lease");
+		op.deadline_ns = clock_monotonic_ns() + queue_config.lease_ms * NS_PER_MS / 2;
+		note(workers, &lease_health, &op, queue_keep_leases(&op, workers->queue));
+	} while (pause_for(workers, STEP_INTERVAL_NS));
+	return NULL;
+}
+
+static void *scan(void *argument)
+{
+	struct queue_workers *workers = argument;
+	uint64_t ticked_ns = 0;
+	for (bool has_more = false; pause_for(workers, has_more ? 0 : STEP_INTERVAL_NS);) {
+		AUTO_OP(op, "queue scan");
+		op.deadline_ns = clock_monotonic_ns() + STEP_DEADLINE_NS;
+		note(workers, &scan_health, &op, queue_scan(&op, workers->queue, &has_more));
+		if (clock_monotonic_ns() - ticked_ns >= NS_PER_S) {
+			ticked_ns = clock_monotonic_ns();
+			workers->tick(workers->context);
+		}
+	}
+	return NULL;
+}
+
+static void *inherit(void *argument)
+{
+	struct queue_workers *workers = argument;
+	for (bool has_more = false; pause_for(workers, has_more ? 0 : NS_PER_S);) {
+		AUTO_OP(op, "queue takeover");
+		op.deadline_ns = clock_monotonic_ns() + STEP_DEADLINE_NS;
+		note(workers, &inherit_health, &op, queue_inherit(&op, workers->queue, &has_more));
+	}
+	return NULL;
+}
+
+static void *work(void *argument);
+
+/* Keeps one worker idle while there may be more. */
+static void change_idle(struct queue_workers *workers, int change)
+{
+	AUTO_LOCK(&workers->lock);
+	workers->idle += (size_t)change;
+	if (workers->idle || workers->is_stopping || workers->count == queue_config.concurrency)
+		return;
+	workers->idle++;
+	thread_start(&workers->threads[workers->count++], "outbound", work, workers);
+}
+
+static void *work(void *argument)
+{
+	struct queue_workers *workers = argument;
+	for (;;) {
+		uint64_t until_ns = clock_monotonic_ns() + IDLE_WAIT_NS;
+		struct queue_job *job = queue_take(workers->queue, until_ns);
+		if (!job && clock_monotonic_ns() < until_ns)
+			return NULL;
+		if (!job)
+			continue;
+		AUTO_OP(op, "queue attempt");
+		change_idle(workers, -1);
+		note(workers, &work_health, &op, queue_work(&op, workers->queue, job));
+		change_idle(workers, 1);
+	}
+}
+
+struct queue_workers *queue_workers_start(
+	struct queue *queue, void (*tick)(void *context), void *context)
+{
+	struct queue_workers *workers = HEAP_NEW(struct queue_workers);
+	*workers = (struct queue_workers){.queue = queue,
+		.tick = tick,
+		.context = context,
+		.threads = heap_alloc(queue_config.concurrency * sizeof(pthread_t))};
+	mutex_init(&workers->lock);
+	condition_init(&workers->stopping);
+	thread_start(&workers->keeper, "queue-lease", keep_leases, workers);
+	thread_start(&workers->scanner, "queue-scan", scan, workers);
+	if (queue->engine->sites)
+		thread_start(&workers->heir, "queue-takeover", inherit, workers);
+	change_idle(workers, 0);
+	return workers;
+}
+
+void queue_workers_stop(struct queue_workers *workers)
+{
+	if (!workers)
+		return;
+	mutex_lock(&workers->lock);
+	workers->is_stopping = true;
+	condition_broadcast(&workers->stopping);
+	mutex_unlock(&workers->lock);
+	for (size_t i = 0; i < workers->count; i++)
+		thread_join(workers->threads[i]);
+	if (workers->queue->engine->sites)
+		thread_join(workers->heir);
+	thread_join(workers->scanner);
+	thread_join(workers->keeper);
+	AUTO_OP(op, "queue release");
+	op.deadline_ns = clock_monotonic_ns() + RELEASE_DEADLINE_NS;
+	note(workers, &lease_health, &op, queue_release(&op, workers->queue));
+	condition_done(&workers->stopping);
+	mutex_done(&workers->lock);
+	free(workers->threads);
+	free(workers);
+}

@@ -1,0 +1,65 @@
+#pragma once
+
+/* Reads and removes the mail in repositories. Any thread; results are in the operation's arena. */
+
+#include "base/setting.h"
+#include "mta/repository/repository.h"
+
+/* repository.* */
+extern const struct setting repository_settings[];
+extern const size_t repository_setting_count;
+
+/* Empty fields match everything. */
+struct repository_filter {
+	struct slice sender,
+		recipient;     /* an address or a domain; the sender "<>" is the empty one */
+	struct slice contains; /* in the subject or the reason, in any case */
+	uint64_t older_than_ms;
+};
+
+struct repository_page {
+	struct uuid after; /* nil: from the newest */
+	size_t limit;
+	/* Results. One call reads a limited number of rows, so even an empty page can have a next.
+	 */
+	struct repository_mail *mails; /* newest first, without their content */
+	size_t count;
+	struct uuid next; /* nil: this was the last page */
+};
+
+#define REPOSITORY_COUNT_MAX 1000
+
+struct repository_summary {
+	struct slice name;
+	size_t count; /* up to REPOSITORY_COUNT_MAX */
+};
+
+/* Those that have mail, and always quarantine and errors; by name. */
+MUST_CHECK struct error *repository_summaries(struct op *op, struct mail_store *store,
+	struct repository_summary **ret_summaries, size_t *ret_count);
+
+MUST_CHECK struct error *repository_list(struct op *op, struct mail_store *store, struct slice name,
+	const struct repository_filter *filter, struct repository_page *page);
+
+/* Without its content. ERR_NOT_FOUND. */
+MUST_CHECK struct error *repository_get(struct op *op, struct mail_store *store, struct slice name,
+	struct uuid id, struct repository_mail *ret_mail);
+
+/* Sets `received_by_us` and `content`. ERR_CORRUPT: the content is damaged or missing. */
+MUST_CHECK struct error *repository_read_content(
+	struct op *op, struct mail_store *store, struct repository_mail *mail);
+
+/* Stores the mail's list of recipients, which the caller has shortened. A delete still wins. */
+MUST_CHECK struct error *repository_save_recipients(
+	struct op *op, struct mail_store *store, const struct repository_mail *mail);
+
+/* It can be repeated. */
+MUST_CHECK struct error *repository_delete(
+	struct op *op, struct mail_store *store, const struct repository_mail *mails, size_t count);
+
+/* Deletes the days that are past repository.retention, and logs and records a failure. `goes_on` is
+ * asked between steps. Several nodes may run it at once. */
+void repositories_expire(struct mail_store *store, bool (*goes_on)(void *context), void *context);
+
+/* Appends a struct slice to `findings` if `errors` has mail or cannot be read. */
+void repositories_find_faults(struct op *op, struct mail_store *store, struct buf *findings);

@@ -1,0 +1,329 @@
+/* Conditions that ask the DNS: block lists (RFC 5782), checks of names, and SPF, DKIM and DMARC. A
+ * lookup that fails is an error, never a result, except where a standard defines "temperror". */
+
+#include "base/clock.h"
+#include "mta/mailauth/dns_budget.h"
+#include "mta/mailauth/inbound.h"
+#include "mta/mailauth/spf.h"
+#include "net/networks.h"
+#include "mta/rules/links.h"
+#include "mta/rules/rule.h"
+#include "mta/transport/names.h"
+
+#define ZONES_MAX 20
+#define POINTERS_MAX 10
+
+/* A text that cannot be a DNS name does not exist. */
+static struct error *lookup(
+	struct rule_run *run, struct slice name, enum dns_type type, struct dns_answer *ret_answer)
+{
+	struct error *err =
+		dns_lookup(run->op, run->rules->options.resolver, name, type, ret_answer);
+	if (err && err->kind != ERR_INVALID)
+		return err;
+	if (err)
+		*ret_answer = (struct dns_answer){0};
+	return NULL;
+}
+
+/* "1.2.0.192", or the nibbles of an IPv6 address. */
+static struct slice reversed(struct arena *arena, const struct ip_address *address)
+{
+	struct buf name = buf_in(arena);
+	for (size_t i = address->len; i--;)
+		if (address->len == 4)
+			buf_printf(&name, "%u.", address->bytes[i]);
+		else
+			buf_printf(&name, "%x.%x.", address->bytes[i] & 15, address->bytes[i] >> 4);
+	return slice_range(buf_as_slice(&name), 0, name.len - 1);
+}
+
+static struct slice below(struct arena *arena, struct slice name, struct slice zone)
+{
+	return slice_from_cstr(
+		arena_printf(arena, SLICE_FMT "." SLICE_FMT, SLICE_ARG(name), SLICE_ARG(zone)));
+}
+
+/* ---- Block lists ---- */
+
+struct block_list {
+	struct slice zone;
+	struct slice answers; /* networks; empty: every listing */
+};
+
+static struct error *parse_block_lists(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	size_t count = node_count(node);
+	if (!count || count > ZONES_MAX)
+		return parse_fail(p, node, "expected 1 to %d DNS zones", ZONES_MAX);
+	struct block_list *lists = ARENA_ARRAY(p->arena, struct block_list, count);
+	for (size_t i = 0; i < count; i++) {
+		const yaml_node_t *item = node_item(p, node, i);
+		struct slice text, zone;
+		TRY(parse_line(p, item, &text));
+		slice_split(&text, '=', &zone);
+		if (!name_to_ascii(p->arena, slice_trim(zone), &lists[i].zone))
+			return parse_fail(p, item,
+				"expected a DNS zone, such as bl.example.net or "
+				"bl.example.net=127.0.0.2");
+		struct error *err = networks_check(p->op, text);
+		if (err)
+			return parse_fail(p, item, "%s", err->message);
+		lists[i].answers = slice_trim(text);
+	}
+	condition->data = lists;
+	condition->number = count;
+	return NULL;
+}
+
+static struct error *ask_list(
+	struct rule_run *run, const struct block_list *list, struct slice name, bool *ret_is_listed)
+{
+	struct arena *arena = &run->op->arena;
+	struct dns_answer answer;
+	const char *refusal = NULL;
+	TRY(lookup(run, below(arena, name, list->zone), DNS_A, &answer));
+	for (size_t i = 0; i < answer.count && !*ret_is_listed; i++) {
+		union smtp_socket_address address = ip_from_bytes(answer.records[i].data);
+		const char *code = ip_text(arena, &address);
+		/* Lists answer so when they refuse a resolver, and expired zones with other
+		 * networks. */
+		bool is_listing = networks_contain(SLICE("127.0.0.0/8"), code) &&
+				  !networks_contain(SLICE("127.0.0.1, 127.255.255.0/24"), code);
+		*ret_is_listed =
+			list->answers.len ? networks_contain(list->answers, code) : is_listing;
+		if (!is_listing)
+			refusal = code;
+	}
+	if (refusal && !*ret_is_listed)
+		return op_fail(run->op, ERR_UNAVAILABLE,
+			"the block list " SLICE_FMT
+			" answered %s, which is not a listing; it may refuse "
+			"this resolver or be shut down",
+			SLICE_ARG(list->zone), refusal);
+	return NULL;
+}
+
+/* One listing decides, even if another list is down. */
+static struct error *ask_lists(struct rule_run *run, const struct rule_condition *condition,
+	const struct slice *names, size_t count, bool *ret_is_listed)
+{
+	const struct block_list *lists = condition->data;
+	struct error *failure = NULL;
+	*ret_is_listed = false;
+	for (size_t i = 0; i < condition->number && !*ret_is_listed; i++) {
+		struct error *err = NULL;
+		for (size_t k = 0; k < count && !err && !*ret_is_listed; k++)
+			err = ask_list(run, &lists[i], names[k], ret_is_listed);
+		failure = failure ? failure : err;
+		run->match = lists[i].zone;
+	}
+	return *ret_is_listed ? NULL : failure;
+}
+
+static struct error *test_dnsbl(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct ip_address client;
+	bool has_address = ip_address_parse(run->facts->client.address, &client);
+	struct slice name = has_address ? reversed(&run->op->arena, &client) : SLICE_NONE;
+	return ask_lists(run, condition, &name, has_address, ret_holds);
+}
+
+static bool sender_domain(struct rule_run *run, struct slice *ret_domain)
+{
+	return name_to_ascii(&run->op->arena, name_domain_of(run->facts->sender), ret_domain);
+}
+
+static struct error *test_sender_dnsbl(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice domain = SLICE_NONE;
+	bool has_domain = sender_domain(run, &domain);
+	return ask_lists(run, condition, &domain, has_domain, ret_holds);
+}
+
+static struct error *test_uribl(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct link_domains domains = {0};
+	struct view_part *parts;
+	size_t count;
+	TRY(run_parts(run, &parts, &count));
+	for (size_t i = 0; i < count; i++)
+		link_domains_add(&run->view, &parts[i], &domains);
+	return ask_lists(run, condition, domains.names, domains.count, ret_holds);
+}
+
+/* ---- Names ---- */
+
+static struct error *has_address(struct rule_run *run, struct slice name, bool *ret_has)
+{
+	struct dns_answer answer;
+	TRY(lookup(run, name, DNS_A, &answer));
+	if (!answer.count && answer.name_exists)
+		TRY(lookup(run, name, DNS_AAAA, &answer));
+	*ret_has = answer.count;
+	return NULL;
+}
+
+static struct error *test_helo_resolves(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice helo = run->facts->client.helo, name;
+	*ret_holds = ip_parse_literal(helo, &name);
+	if (*ret_holds || !name_to_ascii(&run->op->arena, helo, &name))
+		return NULL;
+	return has_address(run, name, ret_holds);
+}
+
+static struct error *test_sender_resolves(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct dns_answer answer;
+	struct slice domain;
+	*ret_holds = !run->facts->sender.len;
+	if (!sender_domain(run, &domain))
+		return NULL;
+	TRY(lookup(run, domain, DNS_MX, &answer));
+	/* An empty name is a null MX (RFC 7505). */
+	for (size_t i = 0; i < answer.count; i++)
+		*ret_holds |= answer.records[i].data.len != 0;
+	return answer.count || !answer.name_exists ? NULL : has_address(run, domain, ret_holds);
+}
+
+/* A PTR record whose name leads back to the address. */
+static struct error *test_reverse_dns(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct arena *arena = &run->op->arena;
+	struct dns_answer names, addresses;
+	struct ip_address client;
+	*ret_holds = false;
+	if (!ip_address_parse(run->facts->client.address, &client))
+		return NULL;
+	struct slice zone = client.len == 4 ? SLICE("in-addr.arpa") : SLICE("ip6.arpa");
+	TRY(lookup(run, below(arena, reversed(arena, &client), zone), DNS_PTR, &names));
+	for (size_t i = 0; i < MIN_OF(names.count, POINTERS_MAX) && !*ret_holds; i++) {
+		TRY(lookup(run, names.records[i].data, client.len == 4 ? DNS_A : DNS_AAAA,
+			&addresses));
+		for (size_t k = 0; k < addresses.count; k++)
+			*ret_holds |= slice_equal(
+				addresses.records[k].data, slice_of(client.bytes, client.len));
+	}
+	return NULL;
+}
+
+/* ---- Sender authentication ---- */
+
+static struct error *parse_results(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	const char *names[AUTH_RESULT_COUNT + 1] = {0};
+	for (int i = 0; i < AUTH_RESULT_COUNT; i++)
+		names[i] = auth_result_name((enum auth_result)i);
+	return parse_choices(p, node, names, &condition->number);
+}
+
+static bool is_result(
+	struct rule_run *run, const struct rule_condition *condition, enum auth_result result)
+{
+	run->match = slice_from_cstr(auth_result_name(result));
+	return condition->number >> result & 1;
+}
+
+static struct error *is_no_local_domain(
+	struct op *op, void *context, struct slice domain, bool *ret_is_local)
+{
+	*ret_is_local = false; /* it affects only the verdict, which rules do not use */
+	return NULL;
+}
+
+/* Before the data stage, only SPF is checked. Without a client address every result is "none". */
+static struct error *authenticate(struct rule_run *run)
+{
+	const struct rule_facts *facts = run->facts;
+	const struct rules_options *options = &run->rules->options;
+	struct ip_address client;
+	if (run->auth)
+		return NULL;
+	struct inbound_verdict *verdict = ARENA_NEW(&run->op->arena, struct inbound_verdict);
+	bool has_client = ip_address_parse(facts->client.address, &client);
+	if (has_client && run->stage == STAGE_DATA) {
+		const struct inbound_mail mail = {.resolver = options->resolver,
+			.server_name = slice_from_cstr(options->server_name),
+			.client_address = facts->client.address,
+			.helo = facts->client.helo,
+			.sender = facts->sender,
+			.content = facts->signed_content,
+			.is_local_domain = is_no_local_domain};
+		TRY(inbound_check(run->op, &mail, verdict));
+	} else if (has_client) {
+		TRY(op_wait(run->op));
+		struct dns_budget budget = dns_budget_of(options->resolver,
+			clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);
+		const struct spf_request request = {&budget.resolver, client, facts->client.helo,
+			facts->sender, slice_from_cstr(options->server_name)};
+		verdict->results.spf = spf_check(run->op, &request);
+		TRY(budget.cancelled);
+	}
+	run->auth = &verdict->results;
+	return NULL;
+}
+
+static struct error *test_spf(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	TRY(authenticate(run));
+	*ret_holds = is_result(run, condition, run->auth->spf.result);
+	return NULL;
+}
+
+/* The best result of all signatures, since anyone can add a bad one. */
+static struct error *test_dkim(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	static const int ranks[AUTH_RESULT_COUNT] = {[AUTH_NEUTRAL] = 1,
+		[AUTH_PERMERROR] = 2,
+		[AUTH_FAIL] = 3,
+		[AUTH_TEMPERROR] = 4,
+		[AUTH_PASS] = 5};
+	enum auth_result best = AUTH_NONE;
+	TRY(authenticate(run));
+	for (size_t i = 0; i < run->auth->dkim_count; i++)
+		if (ranks[run->auth->dkim[i].result] > ranks[best])
+			best = run->auth->dkim[i].result;
+	*ret_holds = is_result(run, condition, best);
+	return NULL;
+}
+
+/* The worst result of all authors, since anyone can add a domain of their own. */
+static struct error *test_dmarc(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	static const int ranks[AUTH_RESULT_COUNT] = {
+		[AUTH_NONE] = 1, [AUTH_PERMERROR] = 2, [AUTH_TEMPERROR] = 3, [AUTH_FAIL] = 4};
+	TRY(authenticate(run));
+	enum auth_result worst = run->auth->dmarc_count ? AUTH_PASS : AUTH_NONE;
+	for (size_t i = 0; i < run->auth->dmarc_count; i++)
+		if (ranks[run->auth->dmarc[i].result] > ranks[worst])
+			worst = run->auth->dmarc[i].result;
+	*ret_holds = is_result(run, condition, worst);
+	return NULL;
+}
+
+/* clang-format off */
+const struct condition_kind dns_conditions[] = {
+	{"dnsbl", AT_SESSION, CONDITION_WAITS, parse_block_lists, test_dnsbl},
+	{"reverse_dns", AT_SESSION, CONDITION_WAITS, parse_flag_condition, test_reverse_dns},
+	{"helo_resolves", AT_SESSION_FROM(STAGE_HELO), CONDITION_WAITS, parse_flag_condition, test_helo_resolves},
+	{"sender_resolves", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_resolves},
+	{"sender_dnsbl", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_block_lists, test_sender_dnsbl},
+	{"uribl", AT_CONTENT, CONDITION_WAITS, parse_block_lists, test_uribl},
+	{"spf", AT_SESSION_FROM(STAGE_MAIL), CONDITION_WAITS, parse_results, test_spf},
+	{"dkim", AT(STAGE_DATA), CONDITION_WAITS, parse_results, test_dkim},
+	{"dmarc", AT(STAGE_DATA), CONDITION_WAITS, parse_results, test_dmarc},
+	{0},
+};
+/* clang-format on */

@@ -1,0 +1,190 @@
+/* Conditions on the client and the envelope. */
+
+#include "net/networks.h"
+#include "mta/rules/rule.h"
+#include "mta/transport/names.h"
+
+static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
+
+static struct error *parse_networks(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	struct buf list = buf_in(&p->op->arena);
+	for (size_t i = 0; i < node_count(node); i++) {
+		struct slice text;
+		TRY(parse_line(p, node_item(p, node, i), &text));
+		struct error *err = networks_check(p->op, text);
+		if (err)
+			return parse_fail(p, node_item(p, node, i), "%s", err->message);
+		buf_printf(&list, SLICE_FMT ",", SLICE_ARG(text));
+	}
+	condition->text = arena_dup(p->arena, buf_as_slice(&list));
+	return list.len ? NULL : parse_fail(p, node, "the list is empty");
+}
+
+static struct error *test_client(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = networks_contain(
+		condition->text, arena_cstr(&run->op->arena, run->facts->client.address));
+	return NULL;
+}
+
+static struct error *parse_listener(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	return parse_choices(p, node, listeners, &condition->number);
+}
+
+static struct error *test_listener(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = false;
+	for (size_t i = 0; listeners[i]; i++)
+		*ret_holds |= condition->number >> i & 1 && slice_equal(run->facts->client.listener,
+								    slice_from_cstr(listeners[i]));
+	return NULL;
+}
+
+static struct error *test_tls(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->client.is_tls;
+	return NULL;
+}
+
+static struct error *test_trusted(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->client.is_trusted;
+	return NULL;
+}
+
+static struct error *test_authenticated(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->client.login.len;
+	return NULL;
+}
+
+static struct error *test_login(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice login = run->facts->client.login;
+	*ret_holds = false;
+	return login.len ? run_match(run, &condition->patterns, login, ret_holds) : NULL;
+}
+
+static struct error *test_helo(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return run_match(run, &condition->patterns, run->facts->client.helo, ret_holds);
+}
+
+/* RFC 5321 4.1.1.1: a fully qualified domain name or an address literal. */
+static struct error *test_helo_valid(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice helo = run->facts->client.helo, name;
+	union smtp_socket_address address;
+	*ret_holds = ip_parse_literal(helo, &name) ||
+		     (!ip_parse(helo, &address) && name_to_ascii(&run->op->arena, helo, &name) &&
+			     slice_find_char(name, '.') < name.len);
+	return NULL;
+}
+
+/* Another spelling of an address must not get past a rule. */
+static struct error *match_address(
+	struct rule_run *run, const struct patterns *patterns, struct slice given, bool *ret_holds)
+{
+	struct slice normal = run_address(run, given).text;
+	TRY(run_match(run, patterns, given, ret_holds));
+	if (*ret_holds || slice_equal_nocase(normal, given))
+		return NULL;
+	return run_match(run, patterns, normal, ret_holds);
+}
+
+static struct error *test_sender(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice sender = run->facts->sender;
+	return match_address(
+		run, &condition->patterns, sender.len ? sender : SLICE("<>"), ret_holds);
+}
+
+static struct error *test_recipient(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	const struct rule_recipient *recipient = run->recipient;
+	TRY(match_address(run, &condition->patterns, recipient->address, ret_holds));
+	if (*ret_holds || !recipient->target ||
+		slice_equal(recipient->target->address, recipient->address))
+		return NULL;
+	return match_address(run, &condition->patterns, recipient->target->address, ret_holds);
+}
+
+static struct error *test_sender_local(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice domain = run_address(run, run->facts->sender).domain;
+	struct domain_info info;
+	struct error *err =
+		domain.len ? domain_get(run->op, run->rules->options.accounts, domain, &info)
+			   : NULL;
+	*ret_holds = domain.len && !err;
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+static struct error *test_recipient_local(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	const struct delivery_target *target = run->recipient->target;
+	*ret_holds = !run->recipient->is_relayed && (!target || target->kind != TARGET_OUTSIDE);
+	return NULL;
+}
+
+static struct error *parse_count(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	return parse_number(p, node, &condition->number);
+}
+
+static struct error *test_recipients_over(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->recipient_count > condition->number;
+	return NULL;
+}
+
+static struct error *parse_bytes(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	return parse_size(p, node, &condition->number);
+}
+
+static struct error *test_size_over(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->size > condition->number;
+	return NULL;
+}
+
+/* clang-format off */
+const struct condition_kind envelope_conditions[] = {
+	{"client", AT_SESSION, 0, parse_networks, test_client},
+	{"listener", AT_SESSION, 0, parse_listener, test_listener},
+	{"tls", AT_SESSION, 0, parse_flag_condition, test_tls},
+	{"trusted", AT_ALL, 0, parse_flag_condition, test_trusted},
+	{"helo", AT_SESSION_FROM(STAGE_HELO), 0, parse_pattern_condition, test_helo},
+	{"helo_valid", AT_SESSION_FROM(STAGE_HELO), 0, parse_flag_condition, test_helo_valid},
+	{"login", AT_SESSION_FROM(STAGE_AUTH), 0, parse_pattern_condition, test_login},
+	{"authenticated", AT_SESSION_FROM(STAGE_MAIL), 0, parse_flag_condition, test_authenticated},
+	{"sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_sender},
+	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},
+	{"size_over", AT_FROM(STAGE_MAIL), 0, parse_bytes, test_size_over},
+	{"recipient", AT_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_recipient},
+	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
+	{"recipients_over", AT_SESSION_FROM(STAGE_RCPT), 0, parse_count, test_recipients_over},
+	{0},
+};
+/* clang-format on */

@@ -1,0 +1,286 @@
+#pragma once
+
+/* Within src/mta/rules: parsed rules, and the tables of conditions and actions. To add a condition or
+ * an action, write its two functions and add a row to a table. */
+
+#include <stdatomic.h>
+#include <yaml.h>
+
+#include "base/buf.h"
+#include "base/sync.h"
+#include "mta/rules/limiter.h"
+#include "mta/rules/patterns.h"
+#include "mta/rules/rules.h"
+
+/* Sets of stages. */
+#define AT(stage) (1U << (stage))
+#define AT_ALL (AT(STAGE_COUNT) - 1)
+#define AT_FROM(stage) (AT_ALL & ~(AT(stage) - 1))
+#define AT_SESSION_FROM(stage) (AT(STAGE_SEND) - AT(stage))
+#define AT_SESSION AT_SESSION_FROM(STAGE_CONNECT)
+#define AT_CONTENT AT_FROM(STAGE_DATA)
+
+struct rule_parser;
+struct rule_condition;
+struct rule_action;
+
+/* ---- Conditions ---- */
+
+enum condition_flag {
+	CONDITION_WAITS = 1,     /* for the DNS, a store or Redis */
+	CONDITION_RECIPIENT = 2, /* it depends on the recipient; others are tested once per run */
+};
+
+struct condition_kind {
+	const char *name;
+	unsigned stages, flags;
+	struct error *(*parse)(
+		struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
+	/* It may set run->match. The result is compared with condition->expected. */
+	struct error *(*test)(
+		struct rule_run *run, const struct rule_condition *condition, bool *ret_holds);
+};
+
+struct rule_condition {
+	const struct condition_kind *kind;
+	size_t index;  /* in the file */
+	bool expected; /* false for "tls: no" and for "not" */
+	/* The argument, in the members that the kind needs. */
+	struct rule_condition *children;
+	size_t child_count;
+	struct patterns patterns;
+	struct slice text;
+	uint64_t number;
+	double real;
+	const void *data;
+};
+
+/* Each table ends with a row without a name. */
+extern const struct condition_kind logic_conditions[], envelope_conditions[], content_conditions[],
+	dns_conditions[], list_conditions[], rate_conditions[], lua_conditions[];
+
+/* ---- Actions ---- */
+
+enum action_flag {
+	ACTION_WAITS = 1,
+	ACTION_IS_FINAL = 2, /* it always ends the stage */
+	ACTION_SENDS = 4,    /* it requires outbound.enabled */
+	ACTION_IS_BARE = 8,  /* it may be written without a value */
+	ACTION_STORES = 16,  /* instead of delivery */
+};
+
+struct action_kind {
+	const char *name;
+	unsigned stages, flags;
+	/* `node` is NULL for a bare action. Without this function, it takes no value. */
+	struct error *(*parse)(
+		struct rule_parser *p, const yaml_node_t *node, struct rule_action *action);
+	/* A verdict other than VERDICT_ACCEPT ends the stage. */
+	struct error *(*apply)(struct rule_run *run, const struct rule_action *action,
+		struct rule_decision *decision);
+	int variant; /* for functions that serve several rows */
+};
+
+struct rule_action {
+	const struct action_kind *kind;
+	struct slice text;
+	uint64_t number;
+	const void *data;
+	size_t count;
+};
+
+extern const struct action_kind verdict_actions[], edit_actions[], greylist_actions[],
+	lua_actions[];
+
+/* ---- Rules ---- */
+
+struct rule {
+	const char *name;
+	size_t line;
+	enum rule_stage stage;
+	struct rule_condition condition;
+	struct rule_action *actions;
+	size_t action_count;
+	_Atomic uint64_t fired;
+};
+
+/* Immutable but for its counters. */
+struct rule_set {
+	atomic_uint references;
+	struct arena arena;
+	struct rule *rules;
+	size_t count, condition_count;
+	unsigned stages, waiting_stages;
+};
+
+/* What a file is checked against. */
+struct rule_environment {
+	bool sends;
+	const char **routes;
+	size_t route_count;
+};
+
+/* ERR_INVALID: "line N: ...". */
+MUST_CHECK struct error *rule_set_parse(struct op *op, struct slice text,
+	const struct rule_environment *environment, struct rule_set **ret_set);
+
+struct rules {
+	struct rules_options options;
+	struct op memory; /* holds the environment */
+	struct rule_environment environment;
+	struct rule_lists *lists;
+	struct limiter *limiter;
+	atomic_uint stages, waiting_stages; /* of `set` */
+	struct mutex lock;
+	struct rule_set *set;
+};
+
+/* NULL, or a reference for rule_set_release. */
+struct rule_set *rules_acquire(struct rules *rules);
+
+/* ---- Parsing: parse.c and values.c. Results are in the set's arena. ---- */
+
+struct rule_parser {
+	struct op *op;
+	struct arena *arena;
+	yaml_document_t *document;
+	const struct rule_environment *environment;
+	struct rule_set *set;
+	struct rule *rule;
+	struct slice key;   /* of the condition or action being parsed */
+	size_t rate_count;  /* of the rule's rate conditions so far */
+	size_t depth, cost; /* YAML aliases can make a small file endless */
+};
+
+struct error *parse_error(struct rule_parser *p, const yaml_node_t *node, const char *format, ...)
+	PRINTF_LIKE(3, 4);
+#define parse_fail(...) op_error_certain(parse_error(__VA_ARGS__))
+
+/* Counts memory and work against the file's limit. */
+MUST_CHECK struct error *parse_charge(struct rule_parser *p, const yaml_node_t *node, size_t bytes);
+
+/* Empty for a node that is not a scalar. It borrows from the document. */
+struct slice node_text(const yaml_node_t *node);
+
+/* A list's items; any other node is a list of itself. */
+size_t node_count(const yaml_node_t *node);
+const yaml_node_t *node_item(struct rule_parser *p, const yaml_node_t *node, size_t index);
+
+/* `names` and `choices` end with NULL. ret_nodes[i] is the value of names[i], or NULL. */
+MUST_CHECK struct error *parse_keys(struct rule_parser *p, const yaml_node_t *node,
+	const char *const *names, const yaml_node_t **ret_nodes);
+MUST_CHECK struct error *parse_choice(struct rule_parser *p, const yaml_node_t *node,
+	const char *const *choices, size_t *ret_index);
+/* One or several choices, as bits. */
+MUST_CHECK struct error *parse_choices(struct rule_parser *p, const yaml_node_t *node,
+	const char *const *choices, uint64_t *ret_bits);
+
+/* Not empty, and without control characters; the second allows line breaks. */
+MUST_CHECK struct error *parse_line(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
+MUST_CHECK struct error *parse_lines(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
+MUST_CHECK struct error *parse_field_name(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_name);
+MUST_CHECK struct error *parse_number(
+	struct rule_parser *p, const yaml_node_t *node, uint64_t *ret_number);
+MUST_CHECK struct error *parse_size(
+	struct rule_parser *p, const yaml_node_t *node, uint64_t *ret_bytes);
+MUST_CHECK struct error *parse_duration(
+	struct rule_parser *p, const yaml_node_t *node, uint64_t max_ms, uint64_t *ret_ms);
+
+/* A text, a list of texts, or a mapping from match types to either. `plain` is the type of the
+ * first two. */
+MUST_CHECK struct error *parse_patterns(struct rule_parser *p, const yaml_node_t *node,
+	enum match_type plain, struct patterns *ret_patterns);
+MUST_CHECK struct error *parse_pattern_group(struct rule_parser *p, const yaml_node_t *node,
+	enum match_type type, struct patterns *patterns);
+
+/* For rows of condition tables: "yes" or "no"; wildcards. */
+MUST_CHECK struct error *parse_flag_condition(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
+MUST_CHECK struct error *parse_pattern_condition(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
+
+/* A mapping of conditions, all of which must hold. */
+MUST_CHECK struct error *parse_conditions(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition);
+
+/* The value of `then`, into p->rule. */
+MUST_CHECK struct error *parse_actions(struct rule_parser *p, const yaml_node_t *node);
+
+/* ---- Variables in texts: variables.c ---- */
+
+/* A line whose ${variables} exist. */
+MUST_CHECK struct error *parse_template(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
+
+/* Valid UTF-8 without control characters. */
+struct slice template_expand(struct rule_run *run, struct slice text);
+
+/* At most `max` bytes, with '?' for whatever is not printable ASCII. */
+struct slice printable_text(struct arena *arena, struct slice text, size_t max);
+
+/* ---- Evaluation: decide.c ---- */
+
+/* A condition's result for one key, kept for the run's other recipients. */
+struct condition_memo {
+	struct slice key;
+	bool is_known, holds;
+	struct error *err;
+	struct slice match;
+	struct condition_memo *next;
+};
+
+struct rule_run {
+	struct op *op;
+	struct rules *rules;
+	struct rule_set *set;
+	enum rule_stage stage;
+	const struct rule_facts *facts;
+	struct message_view view, our_fields;
+	uint64_t steps; /* the budget for matching */
+	const struct auth_results *auth;
+	struct condition_memo **memos; /* by condition index */
+	struct buf charges;            /* struct rate_charge: what was counted */
+
+	const struct rule *rule;
+	const struct rule_recipient *recipient;
+	struct slice match;
+};
+
+MUST_CHECK struct error *condition_test(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds);
+
+/* Finds or adds the memo. It borrows the key. */
+struct condition_memo *condition_memo(
+	struct rule_run *run, const struct rule_condition *condition, struct slice key);
+
+/* patterns_match with the run's budget. */
+static inline struct error *run_match(
+	struct rule_run *run, const struct patterns *patterns, struct slice value, bool *ret_holds)
+{
+	return patterns_match(run->op, patterns, value, &run->steps, ret_holds);
+}
+
+/* The normalised address. If it is not valid, `text` is as given and `domain` is empty. */
+struct address run_address(struct rule_run *run, struct slice given);
+
+/* The recipient's final address if it has one, else the one given; normalised. */
+struct address run_recipient(struct rule_run *run);
+
+/* conditions_content.c. The parts of the message; ERR_LIMIT if some of them cannot be examined. */
+MUST_CHECK struct error *run_parts(
+	struct rule_run *run, struct view_part **ret_parts, size_t *ret_count);
+
+/* Do the patterns match one of the message's fields of this name? Without patterns, any does. */
+MUST_CHECK struct error *run_match_field(
+	struct rule_run *run, const struct patterns *patterns, struct slice name, bool *ret_holds);
+/* The same for its text parts, and for the names of its attachments. */
+MUST_CHECK struct error *run_match_body(
+	struct rule_run *run, const struct patterns *patterns, bool *ret_holds);
+MUST_CHECK struct error *run_match_file_names(
+	struct rule_run *run, const struct patterns *patterns, bool *ret_holds);
+
+/* conditions_rate.c */
+void run_refund(struct rule_run *run);

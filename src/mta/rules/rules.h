@@ -1,0 +1,168 @@
+#pragma once
+
+/* The administrator's rules: given a stage of a mail's path and the facts known so far, they return
+ * a decision. docs/guides/rules.md describes the file. Any thread. */
+
+#include "base/setting.h"
+#include "directory/account.h"
+#include "mta/mailauth/result.h"
+#include "mta/rules/edit.h"
+#include "wire/dns/dns.h"
+
+enum rule_stage {
+	STAGE_CONNECT,
+	STAGE_HELO,
+	STAGE_AUTH,
+	STAGE_MAIL,
+	STAGE_RCPT,
+	STAGE_DATA,
+	STAGE_SEND,
+	STAGE_COUNT,
+};
+
+extern const char *const rule_stage_names[]; /* ends with NULL */
+
+/* ---- The service ---- */
+
+struct rules;
+struct rule_set;
+struct rule_lists;
+struct mail_store;
+struct scanners;
+
+struct rules_options {
+	struct mail_store *store;
+	struct scanners *scanners; /* NULL: no filter is configured */
+	struct accounts *accounts;
+	struct resolver *resolver;
+	const char *server_name;
+};
+
+extern const struct setting rules_settings[];
+extern const size_t rules_setting_count;
+
+/* Checks the settings and the rules file. *ret_setting names the one at fault. */
+MUST_CHECK struct error *rules_check(struct op *op, const char **ret_setting);
+
+/* Borrows everything in `options`. */
+MUST_CHECK struct error *rules_open(
+	struct op *op, const struct rules_options *options, struct rules **ret_rules);
+void rules_close(struct rules *rules); /* may be NULL */
+
+/* A reload has two steps, so that it can be abandoned. *ret_set is NULL without a file. */
+MUST_CHECK struct error *rules_read(struct op *op, struct rules *rules, struct rule_set **ret_set);
+void rules_install(struct rules *rules, struct rule_set *set);
+void rule_set_release(struct rule_set *set); /* may be NULL */
+
+struct rule_lists *rules_lists(struct rules *rules);
+
+/* Does the stage have rules? Do they wait for the DNS or a store? Neither takes a lock, and `rules`
+ * may be NULL. */
+bool rules_exist(const struct rules *rules, enum rule_stage stage);
+bool rules_may_wait(const struct rules *rules, enum rule_stage stage);
+
+struct rule_info {
+	const char *name;
+	enum rule_stage stage;
+	size_t line;
+	uint64_t fired; /* on this node, since the file was loaded */
+};
+
+size_t rules_describe(struct arena *arena, struct rules *rules, struct rule_info **ret_rules);
+
+/* ---- Facts ---- */
+
+struct rule_client {
+	struct slice listener; /* "smtp", "submission" or "lmtp" */
+	struct slice address;  /* not an IP address on a Unix socket */
+	struct slice helo;
+	struct slice login;       /* the account's address; empty: not authenticated */
+	struct slice tls_version; /* for the filters */
+	bool is_tls;
+	bool is_trusted; /* authenticated, or from outbound.networks */
+};
+
+/* What a stage does not know yet is left empty. */
+struct rule_facts {
+	struct uuid id; /* that a trace finds the mail by */
+	struct rule_client client;
+	struct slice sender;
+	size_t recipient_count; /* at STAGE_RCPT, including the new one */
+	uint64_t size;          /* before STAGE_DATA, as declared */
+	struct slice received_by_us, content;
+	struct slice signed_content;     /* as received, for DKIM */
+	const struct auth_results *auth; /* NULL: computed if a rule asks */
+	bool is_spam_tested;
+	double spam_score;
+	bool is_released; /* from a repository: a rule that would put it back is skipped */
+	bool is_dry_run;  /* nothing is stored, counted or logged */
+};
+
+struct rule_recipient {
+	struct slice address;                 /* as given */
+	const struct delivery_target *target; /* NULL: it has several */
+	bool is_relayed;
+};
+
+/* ---- Decisions ---- */
+
+enum rule_verdict {
+	VERDICT_ACCEPT,
+	VERDICT_REJECT,
+	VERDICT_DEFER,
+	VERDICT_BOUNCE,
+	VERDICT_DISCARD,
+	VERDICT_STORE, /* as `stored` says, instead of delivery */
+	VERDICT_REDIRECT,
+};
+
+struct rule_firing {
+	enum rule_stage stage;
+	const char *rule;
+	const char *actions; /* "add_header, junk"; NULL: it could not be evaluated */
+	struct slice match;  /* what matched, such as a file name; printable ASCII */
+	struct rule_firing *next;
+};
+
+struct rule_addresses {
+	struct slice address;
+	struct rule_addresses *next;
+};
+
+struct rule_storing {
+	struct slice repository; /* empty: none */
+	struct slice reason;
+};
+
+struct rule_decision {
+	enum rule_verdict verdict;
+	const char *rule;   /* that gave the verdict; NULL: none did */
+	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
+	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, it never
+	 * can be for this message. */
+	struct error *err;
+	bool is_junk;
+	struct slice folder, route;
+	struct rule_storing stored, stored_copy;
+	struct rule_addresses *copies, *redirects;
+	struct edits edits;
+	struct rule_firing *fired;
+};
+
+/* One stage for one mail. It keeps what is the same for every recipient. */
+struct rule_run;
+
+/* NULL if the stage has no rules. The run lives in the operation's arena, which must not be
+ * released to an earlier mark, and borrows the facts. */
+struct rule_run *rules_begin(
+	struct op *op, struct rules *rules, enum rule_stage stage, const struct rule_facts *facts);
+
+/* `recipient` is NULL before STAGE_RCPT. The decision is valid until rules_end. */
+struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipient *recipient);
+
+/* `is_deferred`: the mail will come again, so it is taken off the rate counters. */
+void rules_end(struct rule_run *run, bool is_deferred);
+
+/* Adds a firing to the trace of a mail. `name_hash` is that of its Message-ID, or 0. */
+void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *firing,
+	struct slice recipient);

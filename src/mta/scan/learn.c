@@ -1,0 +1,215 @@
+/* Teaches rspamd what users move into and out of Junk. A repeated event does no harm, because
+ * rspamd remembers what it has learned. */
+
+#include "mta/scan/learn.h"
+
+#include <stdlib.h>
+
+#include "base/health.h"
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/secret_file.h"
+#include "mail/model/log_entry.h"
+#include "mail/store/store.h"
+#include "mta/scan/internal.h"
+
+METRIC_COUNTER(spam_learned, "scan_learned_spam_total", "Messages reported to rspamd as spam");
+METRIC_COUNTER(ham_learned, "scan_learned_ham_total", "Messages reported to rspamd as not spam");
+
+HEALTH_SIGNAL(learn_health, HEALTH_FILTERS, 3,
+	"rspamd cannot learn from Junk folders; check rspamd.learn_url and rspamd.password_file");
+
+#define RESPONSE_MAX KIB(16)
+#define LOCATIONS_MAX 100
+
+struct learner {
+	struct mail_store *store;
+	struct http_client *client;
+	atomic_bool is_stopping;
+};
+
+enum folder_role { ROLE_GONE, ROLE_OTHER, ROLE_JUNK, ROLE_TRASH };
+
+struct lesson {
+	struct op *op;
+	struct learner *learner;
+	const struct consumer_event *event;
+	struct consumer_outcome *outcome;
+	struct mailbox_list mailboxes;
+	bool has_copies, has_arrivals;
+	struct uuid source; /* of a move; nil for a copy */
+};
+
+static enum folder_role role_of(const struct lesson *lesson, struct uuid mailbox)
+{
+	for (size_t i = 0; i < lesson->mailboxes.count; i++) {
+		const struct mailbox_status *one = &lesson->mailboxes.items[i];
+		if (!uuid_equal(one->id.uuid, mailbox))
+			continue;
+		if (one->special_use & SPECIAL_JUNK || slice_equal(one->path, SLICE("Junk")))
+			return ROLE_JUNK;
+		bool is_trash =
+			one->special_use & SPECIAL_TRASH || slice_equal(one->path, SLICE("Trash"));
+		return is_trash ? ROLE_TRASH : ROLE_OTHER;
+	}
+	return ROLE_GONE;
+}
+
+/* A delivery, and the merge after a failover, are no decisions of the user. */
+static struct error *survey(struct lesson *lesson)
+{
+	struct log_item item;
+	struct log_reader log = log_entry_read(lesson->op, lesson->event->entry);
+	log.wants_taken = true;
+	while (log_reader_next(&log, &item)) {
+		bool is_append = item.kind == LOG_APPEND;
+		lesson->has_copies |= is_append && item.row.first_uid;
+		lesson->has_arrivals |=
+			(is_append && !item.row.first_uid) || item.kind == LOG_TAKEN;
+		if (item.kind == LOG_EXPUNGE && !item.is_deletion)
+			lesson->source = item.mailbox.uuid;
+	}
+	return log.err;
+}
+
+/* The log does not name the source of a copy. The message was in Junk if it still is, or if it has
+ * been expunged from there since. */
+static struct error *was_in_junk(struct lesson *lesson, struct uuid message, bool *ret_was)
+{
+	struct op *op = lesson->op;
+	struct engine_rows rows;
+	*ret_was = role_of(lesson, lesson->source) == ROLE_JUNK;
+	if (!uuid_is_nil(lesson->source))
+		return NULL;
+	TRY(engine_scan(mail_store_engine(lesson->learner->store), op, &message_table,
+		key_id(&op->arena, message), key_kind_row(&op->arena, MESSAGE_PLACE),
+		key_kind_row(&op->arena, MESSAGE_GONE + 1), LOCATIONS_MAX, false, READ_NORMAL,
+		&rows));
+	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
+		struct message_gone gone;
+		struct message_place place;
+		struct uuid mailbox;
+		if (row->key.ptr[0] == MESSAGE_GONE) {
+			TRY(row_decode(op, &message_gone_row, row->value, &gone));
+			*ret_was |= gone.modseq > lesson->event->modseq &&
+				    role_of(lesson, gone.mailbox_id) == ROLE_JUNK;
+		} else if (uuid_from_slice(
+				   slice_range(row->key, 1, 1 + sizeof(mailbox)), &mailbox)) {
+			TRY(row_decode(op, &message_place_row, row->value, &place));
+			*ret_was |= place.modseq < lesson->event->modseq &&
+				    role_of(lesson, mailbox) == ROLE_JUNK;
+		}
+	}
+	return NULL;
+}
+
+/* A message that was learned before gets 208, or 404 with the SQLite backend. 204: rspamd does not
+ * want it, as when it has too few words. */
+static struct error *post(struct lesson *lesson, struct slice content, bool is_spam)
+{
+	struct op *op = lesson->op;
+	const char *password = NULL;
+	if (scan_config.password_file)
+		TRY(secret_file_read(op, scan_config.password_file, &password));
+	const char *const headers[] = {"Expect:", "Content-Type: application/octet-stream",
+		rspamd_header(&op->arena, "Deliver-To", lesson->event->address),
+		password ? rspamd_header(&op->arena, "Password", slice_from_cstr(password)) : NULL};
+	struct http_request request = {.method = "POST",
+		.url = rspamd_url(
+			&op->arena, scan_config.learn_url, is_spam ? "learnspam" : "learnham"),
+		.headers = headers,
+		.header_count = ARRAY_SIZE(headers) - !password,
+		.body = content,
+		.answer_max = RESPONSE_MAX,
+		.is_cancelled = &lesson->learner->is_stopping};
+	http_send(op, lesson->learner->client, &request);
+	if (lesson->learner->is_stopping)
+		return op_fail(op, ERR_CANCELLED, "the server is stopping");
+	bool is_known = slice_find(request.answer, SLICE("already learned")) < request.answer.len;
+	if (!is_known && (request.status < 200 || request.status > 299))
+		return op_fail(op, request.is_unreached ? ERR_UNAVAILABLE : ERR_DENIED,
+			"rspamd: %s", rspamd_problem(&op->arena, &request));
+	return NULL;
+}
+
+static struct error *teach(struct lesson *lesson, const struct log_item *item)
+{
+	struct op *op = lesson->op;
+	enum folder_role target = role_of(lesson, item->mailbox.uuid);
+	bool is_spam = target == ROLE_JUNK, is_ham = false;
+	if (target == ROLE_OTHER)
+		TRY(was_in_junk(lesson, item->row.message_id, &is_ham));
+	if ((!is_spam && !is_ham) || !item->row.size)
+		return NULL;
+	const struct message message = {.id = {item->row.message_id},
+		.blob_id = {item->row.blob_id},
+		.size = item->row.size,
+		.is_expunged = true};
+	struct slice content;
+	struct error *err =
+		message_content(op, lesson->learner->store, &message, 0, UINT64_MAX, &content);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	err = post(lesson, content, is_spam);
+	health_record(&learn_health, op, err);
+	TRY(err);
+	metric_add(is_spam ? &spam_learned : &ham_learned, 1);
+	log_info(op, "mail-learned", FIELD_ID("account", op, lesson->event->account.uuid),
+		FIELD_ID("message", op, item->row.message_id),
+		FIELD_TEXT("class", is_spam ? "spam" : "ham"));
+	lesson->outcome->delivery = DELIVERY_DONE;
+	return NULL;
+}
+
+/* An event waits for as long as rspamd is down. If rspamd keeps refusing it, it becomes a dead
+ * letter. */
+static struct error *take(struct op *op, void *context, const struct consumer_event *event,
+	struct consumer_outcome *ret_outcome)
+{
+	struct lesson lesson = {
+		.op = op, .learner = context, .event = event, .outcome = ret_outcome};
+	*ret_outcome = (struct consumer_outcome){.delivery = DELIVERY_NOTHING};
+	TRY(survey(&lesson));
+	if (!lesson.has_copies || lesson.has_arrivals)
+		return NULL;
+	struct error *err =
+		mailbox_list(op, lesson.learner->store, event->account, &lesson.mailboxes);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	struct log_item item;
+	struct log_reader log = log_entry_read(op, event->entry);
+	while (log_reader_next(&log, &item)) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		if (item.kind == LOG_APPEND)
+			TRY(op_release(op, mark, teach(&lesson, &item)));
+	}
+	return log.err;
+}
+
+static void stop(void *context)
+{
+	struct learner *learner = context;
+	learner->is_stopping = true;
+}
+
+static void free_learner(void *context)
+{
+	struct learner *learner = context;
+	http_client_free(learner->client);
+	free(learner);
+}
+
+void learning_add_consumer(struct consumers *consumers, struct mail_store *store)
+{
+	if (!scan_config.learn_url)
+		return;
+	struct learner *learner = HEAP_NEW(struct learner);
+	learner->store = store;
+	learner->client = rspamd_client_new();
+	consumers_add(consumers, &(struct consumer){.name = "rspamd-learn",
+					 .workers = 2,
+					 .take = take,
+					 .stop = stop,
+					 .free = free_learner,
+					 .context = learner});
+}

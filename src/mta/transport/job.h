@@ -1,0 +1,71 @@
+#pragma once
+
+/* The state of an attempt for one destination: the mail as it goes on the wire, and the results. */
+
+#include "mta/transport/routes.h"
+#include "mta/transport/transport.h"
+#include "wire/smtp/data.h"
+
+/* Why a host did not take the mail. */
+struct setback {
+	char status[SMTP_STATUS_SIZE];
+	struct slice text;
+	bool is_peer_reply;
+};
+
+enum recipient_state {
+	RECIPIENT_WAITING,   /* for a transaction with this host */
+	RECIPIENT_ACCEPTED,  /* in the current transaction */
+	RECIPIENT_OVERFLOW,  /* for the next transaction, because this one is full */
+	RECIPIENT_POSTPONED, /* for the next host */
+	RECIPIENT_SETTLED,
+};
+
+struct job_recipient {
+	struct transport_recipient *result;
+	struct slice path; /* quoted as needed, with the domain in ASCII */
+	enum recipient_state state;
+};
+
+struct job {
+	struct op *op;
+	struct transport_attempt *attempt;
+	const struct route *route;
+	struct slice domain; /* of the first recipient */
+	struct slice sender; /* like a recipient's path */
+	struct job_recipient *recipients;
+	size_t count;
+
+	struct smtp_data_traits header_traits, content_traits;
+	bool needs_utf8;   /* for the sender or the header */
+	bool requires_tls; /* REQUIRETLS, unless the mail is a bounce */
+	bool waives_tls;   /* TLS-Required: No */
+
+	struct slice peer; /* the one being tried */
+	bool is_abandoned; /* no further host is tried */
+};
+
+/* Examines the mail, and fails the recipients that cannot be written in a command. */
+void job_prepare(struct job *job);
+
+/* The domain of an address in lower-case ASCII, or its address literal. Empty if it is invalid. */
+struct slice job_domain_of(struct arena *arena, struct slice address);
+
+struct setback setback_of(struct op *op, const char *status, const char *format, ...)
+	PRINTF_LIKE(3, 4);
+struct setback setback_of_reply(struct op *op, const struct smtp_response *response);
+
+/* Records the result, whose outcome follows from the status. Success and a permanent failure settle
+ * the recipient; a temporary failure postpones it. */
+void job_record(struct job *job, struct job_recipient *recipient, const struct setback *result);
+
+/* The same for every recipient in `state`. */
+void job_record_all(struct job *job, enum recipient_state state, const struct setback *result);
+
+/* Returns the number of recipients that were in state `from`. */
+size_t job_move(struct job *job, enum recipient_state from, enum recipient_state to);
+
+static inline size_t job_count(struct job *job, enum recipient_state state)
+{
+	return job_move(job, state, state);
+}

@@ -1,0 +1,296 @@
+/* Opens an SMTP session: the greeting, EHLO, TLS and AUTH. */
+
+#include "mta/transport/peer.h"
+
+#include <openssl/err.h>
+#include <openssl/evp.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/metric.h"
+#include "mta/transport/settings.h"
+
+METRIC_COUNTER(connections, "outbound_connections_total", "Outbound SMTP connections opened.");
+METRIC_COUNTER(fallbacks, "outbound_tls_fallbacks_total",
+	"Outbound connections repeated without TLS because opportunistic TLS failed.");
+
+/* Its functions return false after setting request->setback. */
+struct opening {
+	struct op *op;
+	struct job *job;
+	struct peer_request *request;
+	struct smtp_peer *peer;
+	struct smtp_response response; /* the last one */
+	bool skips_tls;
+	bool tls_failed;
+};
+
+struct error *peer_tls_context_new(struct op *op, SSL_CTX **ret_context)
+{
+	SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+	const char *path = transport_config.ca_file;
+	struct error *err = NULL;
+	if (!context || SSL_CTX_dane_enable(context) <= 0 ||
+		!SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) ||
+		(!path && !SSL_CTX_set_default_verify_paths(context)))
+		err = op_fail(op, ERR_INTERNAL, "OpenSSL cannot create a client context");
+	else if (path && !SSL_CTX_load_verify_file(context, path))
+		err = op_fail(op, ERR_INVALID,
+			"outbound.ca_file: %s must be a readable file of PEM certificates", path);
+	ERR_clear_error();
+	if (err) {
+		SSL_CTX_free(context);
+		return err;
+	}
+	SSL_CTX_dane_set_flags(context, DANE_FLAG_NO_DANE_EE_NAMECHECKS); /* RFC 7672 3.1.1 */
+	SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
+	*ret_context = context;
+	return NULL;
+}
+
+static bool fail(struct opening *self, const char *status, const char *what, const char *why)
+{
+	self->request->setback = setback_of(self->op, status, "%s: %s", what, why);
+	return false;
+}
+
+static bool fail_on(struct opening *self, const char *status, const char *what, struct error *err)
+{
+	self->peer->is_broken = true;
+	return fail(self, status, what, error_chain(&self->op->arena, err));
+}
+
+/* Before MAIL, even a 5xx reply says nothing about the mail, so it only defers it. */
+static bool refused(struct opening *self)
+{
+	self->request->setback = setback_of_reply(self->op, &self->response);
+	self->request->setback.status[0] = '4';
+	return false;
+}
+
+/* A host that lacks the TLS which only the mail demands will not have it later either. */
+static bool tls_is_missing(struct opening *self, const char *why)
+{
+	const struct tls_policy *policy = self->request->policy;
+	if (policy->is_for_mail)
+		return fail(self, "5.7.10", "The mail requires verified TLS (REQUIRETLS)", why);
+	return fail(self, "4.7.5",
+		policy->level == TLS_DANE || policy->level == TLS_ENCRYPTED ? "DANE requires TLS"
+		: policy->is_from_sts ? "MTA-STS requires verified TLS"
+				      : "The route requires verified TLS",
+		why);
+}
+
+static bool ask(struct opening *self, const char *what, const char *line)
+{
+	struct smtp_link *link = self->peer->link;
+	struct error *err = smtp_link_write(self->op, link, slice_from_cstr(line));
+	if (!err)
+		err = smtp_link_read(self->op, link, &self->response);
+	return !err || fail_on(self, "4.4.2", what, err);
+}
+
+static bool say_hello(struct opening *self)
+{
+	struct arena *arena = &self->op->arena;
+	const struct route *route = self->job->route;
+	const char *name = route->helo ? route->helo : self->request->host_name;
+	self->peer->offer = (struct smtp_offer){0};
+	if (!ask(self, "No reply to EHLO", arena_printf(arena, "EHLO %s\r\n", name)))
+		return false;
+	if (self->response.code / 100 == 2)
+		self->peer->offer = smtp_response_offer(&self->response);
+	else if (self->response.code / 100 == 5 &&
+		 !ask(self, "No reply to HELO", arena_printf(arena, "HELO %s\r\n", name)))
+		return false;
+	if (self->response.code / 100 != 2)
+		return refused(self);
+	if (route->relay_count || !slice_equal_nocase(smtp_response_name(&self->response),
+					  slice_from_cstr(self->request->host_name)))
+		return true;
+	self->request->is_ourselves = true;
+	return fail(self, "5.4.6", "Mail loop", "the MX host has this server's own name");
+}
+
+static bool expect_identity(SSL *ssl, const struct tls_policy *policy)
+{
+	union smtp_socket_address literal;
+	if (ip_parse(slice_from_cstr(policy->names[0]), &literal))
+		return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), policy->names[0]);
+	SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+	if (!SSL_set_tlsext_host_name(ssl, policy->names[0]))
+		return false;
+	if (policy->level != TLS_DANE)
+		return SSL_set1_host(ssl, policy->names[0]);
+	if (SSL_dane_enable(ssl, policy->names[0]) <= 0)
+		return false;
+	for (size_t i = 1; i < policy->name_count; i++)
+		if (!SSL_add1_host(ssl, policy->names[i]))
+			return false;
+	for (size_t i = 0; i < policy->tlsa_count; i++) {
+		const uint8_t *record = (const uint8_t *)policy->tlsa[i].data.ptr;
+		if (SSL_dane_tlsa_add(ssl, record[0], record[1], record[2], record + 3,
+			    policy->tlsa[i].data.len - 3) < 0)
+			return false;
+	}
+	return true;
+}
+
+/* NULL if the certificate is good. */
+static const char *certificate_fault(SSL *ssl, const struct tls_policy *policy)
+{
+	long result = SSL_get_verify_result(ssl);
+	if (!SSL_get0_peer_certificate(ssl))
+		return "the peer sent no certificate";
+	if (result != X509_V_OK)
+		return X509_verify_cert_error_string(result);
+	/* Had OpenSSL refused every record, it would have fallen back to the CAs. */
+	if (policy->level == TLS_DANE && SSL_get0_dane_authority(ssl, NULL, NULL) < 0)
+		return "no TLSA record matches the certificate";
+	return NULL;
+}
+
+static bool shake_hands(struct opening *self)
+{
+	const struct tls_policy *policy = self->request->policy;
+	SSL *ssl = SSL_new(self->request->tls_context);
+	if (!ssl || !expect_identity(ssl, policy)) {
+		SSL_free(ssl);
+		ERR_clear_error();
+		self->peer->is_broken = true;
+		return fail(self, "4.7.5", "TLS cannot start", "OpenSSL refuses the host's name");
+	}
+	struct error *err = smtp_link_start_tls(self->op, self->peer->link, ssl);
+	if (err)
+		return fail_on(self, "4.7.5", "The TLS handshake failed", err);
+	const char *fault = certificate_fault(ssl, policy);
+	self->peer->is_verified = !fault;
+	if (fault && policy->level >= TLS_VERIFIED)
+		return tls_is_missing(self, fault);
+	self->peer->tls = policy->level == TLS_DANE      ? "dane"
+			  : policy->level < TLS_VERIFIED ? "opportunistic"
+			  : policy->is_from_sts          ? "mta-sts"
+							 : "verified";
+	return true;
+}
+
+static bool start_tls(struct opening *self)
+{
+	enum tls_level level = self->request->policy->level;
+	if (level == TLS_NONE || self->skips_tls)
+		return true;
+	if (!(self->peer->offer.extensions & SMTP_OFFERS_STARTTLS))
+		return level == TLS_OPPORTUNISTIC ||
+		       tls_is_missing(self, "the peer does not offer STARTTLS");
+	self->tls_failed = true;
+	if (!ask(self, "No reply to STARTTLS", "STARTTLS\r\n"))
+		return false;
+	if (self->response.code != 220)
+		return refused(self);
+	if (!shake_hands(self))
+		return false;
+	/* With TLS 1.3, a failed handshake may show only at the first read. */
+	bool is_ready = say_hello(self);
+	self->tls_failed = self->peer->is_broken;
+	return is_ready;
+}
+
+static const char *base64_line(struct arena *arena, const char *prefix, struct slice bytes)
+{
+	unsigned char *text = arena_alloc(arena, bytes.len / 3 * 4 + 5);
+	EVP_EncodeBlock(text, (const unsigned char *)bytes.ptr, (int)bytes.len);
+	return arena_printf(arena, "%s%s\r\n", prefix, (const char *)text);
+}
+
+static bool authenticate(struct opening *self)
+{
+	const struct route *route = self->job->route;
+	struct arena *arena = &self->op->arena;
+	unsigned offered = self->peer->offer.extensions;
+	const char *lines[3] = {0};
+	if (offered & SMTP_OFFERS_AUTH_PLAIN) {
+		struct buf response = buf_in(arena);
+		buf_printf(&response, "%c%s%c%s", 0, route->user, 0, route->password);
+		lines[0] = base64_line(arena, "AUTH PLAIN ", buf_as_slice(&response));
+	} else if (offered & SMTP_OFFERS_AUTH_LOGIN) {
+		lines[0] = "AUTH LOGIN\r\n";
+		lines[1] = base64_line(arena, "", slice_from_cstr(route->user));
+		lines[2] = base64_line(arena, "", slice_from_cstr(route->password));
+	} else {
+		return fail(self, "4.7.0", "Cannot authenticate",
+			"the relay offers neither AUTH PLAIN nor AUTH LOGIN");
+	}
+	for (size_t i = 0; i < ARRAY_SIZE(lines) && lines[i]; i++) {
+		if (!ask(self, "No reply to AUTH", lines[i]))
+			return false;
+		if (self->response.code != 334)
+			break;
+	}
+	return self->response.code == 235 || refused(self);
+}
+
+static bool negotiate(struct opening *self)
+{
+	const struct route *route = self->job->route;
+	struct peer_request *request = self->request;
+	struct smtp_link_options options = {
+		.address = request->address,
+		.source = request->address.any.sa_family == AF_INET ? route->source_v4
+								    : route->source_v6,
+		.connect_timeout_ns = transport_config.connect_timeout_ms * NS_PER_MS,
+		.timeout_ns = transport_config.command_timeout_ms * NS_PER_MS,
+		.cancel_fd = request->cancel_fd,
+	};
+	struct error *err = smtp_link_open(self->op, &options, &self->peer->link);
+	if (err)
+		return fail_on(self, "4.4.1", "Cannot connect", err);
+	metric_add(&connections, 1);
+	if ((request->policy->is_implicit && !shake_hands(self)) || !ask(self, "No greeting", ""))
+		return false;
+	if (self->response.code / 100 != 2)
+		return refused(self);
+	if (!say_hello(self))
+		return false;
+	request->was_greeted = true;
+	return (request->policy->is_implicit || start_tls(self)) &&
+	       (!route->user || authenticate(self));
+}
+
+static struct smtp_peer *open_once(struct opening *self)
+{
+	self->peer = HEAP_NEW(struct smtp_peer);
+	self->peer->tls = "none";
+	self->peer->opened_ns = clock_monotonic_ns();
+	if (negotiate(self))
+		return self->peer;
+	peer_close(self->peer);
+	return NULL;
+}
+
+struct smtp_peer *peer_open(struct job *job, struct peer_request *request)
+{
+	struct opening opening = {.op = job->op, .job = job, .request = request};
+	struct smtp_peer *peer = open_once(&opening);
+	if (!peer && opening.tls_failed && request->policy->level == TLS_OPPORTUNISTIC) {
+		log_info(job->op, "outbound-tls-fallback", FIELD_SLICE("peer", job->peer),
+			FIELD_SLICE("error", request->setback.text));
+		metric_add(&fallbacks, 1);
+		opening.skips_tls = true;
+		peer = open_once(&opening);
+	}
+	if (peer && request->policy->is_from_sts && !peer->is_verified)
+		log_info(job->op, "mta-sts-testing-failed", FIELD_SLICE("domain", job->domain),
+			FIELD_SLICE("peer", job->peer),
+			FIELD_TEXT("error", "the host has no valid certificate"));
+	return peer;
+}
+
+void peer_close(struct smtp_peer *peer)
+{
+	smtp_link_close(peer->link, !peer->is_broken);
+	free(peer->key);
+	free(peer);
+}

@@ -1,0 +1,69 @@
+/* Idle SMTP sessions, kept for further mail. */
+
+#include "mta/transport/pool.h"
+
+#include "base/clock.h"
+#include "mta/transport/settings.h"
+
+#define IDLE_MAX 256
+/* Then a session is replaced, so that a better host and a new certificate are noticed. */
+#define LIFETIME_NS (300 * NS_PER_S)
+
+struct smtp_peer *pool_take(struct peer_pool *pool, struct slice key)
+{
+	AUTO_LOCK(&pool->lock);
+	for (struct smtp_peer **link = &pool->idle; *link; link = &(*link)->next) {
+		struct smtp_peer *peer = *link;
+		if (slice_equal(slice_of(peer->key, peer->key_length), key)) {
+			*link = peer->next;
+			peer->is_reused = true;
+			return peer;
+		}
+	}
+	return NULL;
+}
+
+/* Returns the session that no longer fits, or NULL. */
+static struct smtp_peer *push(struct peer_pool *pool, struct smtp_peer *peer)
+{
+	AUTO_LOCK(&pool->lock);
+	peer->next = pool->idle;
+	pool->idle = peer;
+	for (size_t count = 1; count < IDLE_MAX && peer->next; count++)
+		peer = peer->next;
+	struct smtp_peer *oldest = peer->next;
+	peer->next = NULL;
+	return oldest;
+}
+
+void pool_give(struct peer_pool *pool, struct slice key, struct smtp_peer *peer)
+{
+	peer->idle_since_ns = clock_monotonic_ns();
+	if (!peer->is_broken && !smtp_link_has_input(peer->link) &&
+		transport_config.idle_timeout_ms &&
+		peer->idle_since_ns - peer->opened_ns < LIFETIME_NS) {
+		if (!peer->key) {
+			peer->key = memcpy(heap_alloc(key.len), key.ptr, key.len);
+			peer->key_length = key.len;
+		}
+		peer = push(pool, peer);
+	}
+	if (peer)
+		peer_close(peer);
+}
+
+void pool_close_idle(struct peer_pool *pool, uint64_t idle_ns)
+{
+	mutex_lock(&pool->lock);
+	uint64_t now = clock_monotonic_ns();
+	struct smtp_peer **link = &pool->idle;
+	while (*link && now - (*link)->idle_since_ns < idle_ns)
+		link = &(*link)->next;
+	struct smtp_peer *peer = *link;
+	*link = NULL;
+	mutex_unlock(&pool->lock);
+	for (struct smtp_peer *next; peer; peer = next) {
+		next = peer->next;
+		peer_close(peer);
+	}
+}

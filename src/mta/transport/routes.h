@@ -1,0 +1,72 @@
+#pragma once
+
+/* Routes: how mail from some domains, or to some domains, leaves. */
+
+#include "mta/transport/names.h"
+
+/* In the order of route_tls_names and route_family_names. */
+enum route_tls {
+	ROUTE_TLS_AUTO,
+	ROUTE_TLS_NONE,
+	ROUTE_TLS_OPPORTUNISTIC,
+	ROUTE_TLS_STARTTLS,
+	ROUTE_TLS_IMPLICIT,
+};
+enum route_family { ROUTE_ANY_FAMILY, ROUTE_IPV4, ROUTE_IPV6 };
+
+/* A relay or an MX host. */
+struct mail_host {
+	struct slice name; /* or an IP address */
+	uint16_t port;
+	uint16_t preference;
+};
+
+/* Domains in lower-case ASCII; ".example.net" stands for its subdomains. Empty matches all. */
+struct domain_patterns {
+	struct slice *items;
+	size_t count;
+};
+
+struct route {
+	const char *name;
+	struct domain_patterns senders, recipients;
+	struct mail_host *relays; /* none: the recipient domain's MX hosts */
+	size_t relay_count;
+	enum route_tls tls;
+	const char *user, *password_file, *password;
+	bool allows_insecure_auth;
+	union smtp_socket_address source_v4, source_v6;
+	enum route_family family;
+	const char *helo; /* NULL: the host name */
+	bool signs;
+	bool is_for_rules; /* it matches no mail by itself */
+	uint64_t concurrency, mails_per_minute;
+	size_t line; /* in the routes file */
+};
+
+struct routes {
+	struct route *items; /* of the file */
+	size_t count;
+	struct route fallback; /* of the settings */
+};
+
+/* Reads the settings and their files into the operation's arena. */
+MUST_CHECK struct error *routes_load(
+	struct op *op, struct routes *ret_routes, const char **ret_setting);
+
+/* Parses a routes file, given routes->fallback. It reads no password file. */
+MUST_CHECK struct error *routes_parse(struct op *op, struct slice text, struct routes *routes);
+
+/* The first route that matches both domains. */
+const struct route *routes_find(
+	const struct routes *routes, struct slice sender_domain, struct slice recipient_domain);
+
+/* The route with this name; NULL if there is none. */
+const struct route *routes_named(const struct routes *routes, struct slice name);
+
+bool route_allows_family(const struct route *route, int family);
+
+/* For routes_file.c. Lists are separated by commas. */
+MUST_CHECK struct error *route_set_relays(struct op *op, struct route *route, struct slice list);
+MUST_CHECK struct error *route_set_sources(struct op *op, struct route *route, struct slice list);
+MUST_CHECK struct error *route_check(struct op *op, const struct route *route);

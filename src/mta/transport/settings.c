@@ -1,0 +1,53 @@
+/* The outbound.* settings that belong to the SMTP client. */
+
+#include "mta/transport/settings.h"
+
+#include "mta/transport/transport.h"
+
+struct transport_config transport_config;
+
+const char *const route_tls_names[] = {
+	"auto", "none", "opportunistic", "starttls", "implicit", NULL};
+const char *const route_family_names[] = {"any", "ipv4", "ipv6", NULL};
+
+/* clang-format off */
+const struct setting transport_settings[] = {
+	{"outbound.relay", SETTING_LIST, &transport_config.relay, "", 0, 0, NULL, false,
+		"Relays for outbound mail as HOST:PORT, separated by commas and tried in order. Empty delivers to each domain's MX hosts."},
+	{"outbound.relay_tls", SETTING_CHOICE, &transport_config.relay_tls, "auto", 0, 0, route_tls_names, false,
+		"TLS towards the relays. starttls and implicit verify the certificate. auto is starttls with a relay user, and otherwise opportunistic."},
+	{"outbound.relay_user", SETTING_TEXT, &transport_config.relay_user, "", 0, 0, NULL, false,
+		"User name for AUTH at the relays."},
+	{"outbound.relay_password_file", SETTING_TEXT, &transport_config.relay_password_file, "", 0, 0, NULL, false,
+		"File whose first line is the relay user's password."},
+	{"outbound.relay_insecure_auth", SETTING_BOOL, &transport_config.relay_insecure_auth, "no", 0, 0, NULL, false,
+		"Allow sending the relay password without a verified TLS certificate."},
+	{"outbound.routes_file", SETTING_TEXT, &transport_config.routes_file, "", 0, 0, NULL, false,
+		"YAML file with routes by sender or recipient domain."},
+	{"outbound.source_address", SETTING_LIST, &transport_config.source_address, "", 0, 0, NULL, false,
+		"Local addresses for outbound SMTP: one IPv4 address, one IPv6 address, or both separated by a comma. Only their families are used. Empty lets the system choose."},
+	{"outbound.address_family", SETTING_CHOICE, &transport_config.address_family, "any", 0, 0, route_family_names, false,
+		"IP versions for outbound SMTP."},
+	{"outbound.ca_file", SETTING_TEXT, &transport_config.ca_file, "", 0, 0, NULL, false,
+		"CA certificates for verifying relays, MX hosts and MTA-STS policy hosts. Empty uses the system's."},
+	{"outbound.dane", SETTING_BOOL, &transport_config.uses_dane, "yes", 0, 0, NULL, false,
+		"Enforce the TLSA records of MX hosts (RFC 7672)."},
+	{"outbound.mta_sts", SETTING_BOOL, &transport_config.uses_sts, "yes", 0, 0, NULL, false,
+		"Enforce the MTA-STS policies of recipient domains (RFC 8461)."},
+	{"outbound.mta_sts_allow_private", SETTING_BOOL, &transport_config.sts_allows_private, "no", 0, 0, NULL, false,
+		"Allow fetching MTA-STS policies from loopback, private and link-local addresses."},
+	{"outbound.mta_sts_port", SETTING_NUMBER, &transport_config.sts_port, "443", 1, 65535, NULL, false,
+		"Port of MTA-STS policy hosts. Change it only for tests."},
+	{"outbound.mx_port", SETTING_NUMBER, &transport_config.mx_port, "25", 1, 65535, NULL, false,
+		"Port of MX hosts. Change it only for tests."},
+	{"outbound.connect_timeout", SETTING_DURATION, &transport_config.connect_timeout_ms, "30 s", 10, 600000, NULL, false,
+		"Timeout for connecting to one address, and for fetching an MTA-STS policy."},
+	{"outbound.command_timeout", SETTING_DURATION, &transport_config.command_timeout_ms, "5 min", 10, 3600000, NULL, false,
+		"Timeout for the greeting, the TLS handshake, each reply and each 64 KiB of data."},
+	{"outbound.data_timeout", SETTING_DURATION, &transport_config.data_timeout_ms, "10 min", 10, 3600000, NULL, false,
+		"Timeout for the reply to the end of the data. A short one causes duplicates."},
+	{"outbound.idle_timeout", SETTING_DURATION, &transport_config.idle_timeout_ms, "5 s", 0, 300000, NULL, false,
+		"How long an idle connection is kept for further mail. 0 s disables reuse."},
+};
+const size_t transport_setting_count = ARRAY_SIZE(transport_settings);
+/* clang-format on */

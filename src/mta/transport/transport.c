@@ -1,0 +1,362 @@
+/* Tries the hosts and addresses of a destination until every recipient has a result. */
+
+#include "mta/transport/transport.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "mta/transport/pool.h"
+#include "mta/transport/settings.h"
+#include "mta/transport/transaction.h"
+
+/* Per attempt, for MX hosts. Every relay of a route is tried. */
+#define TRIED_ADDRESSES_MAX 6
+#define SESSIONS_MAX 2
+
+struct transport {
+	struct op memory; /* holds the routes and the host name */
+	struct routes routes;
+	const char *host_name;
+	struct resolver *resolver;
+	SSL_CTX *tls_context;
+	struct sts_cache *sts;
+	struct peer_pool pool;
+	int cancel_fd;
+	atomic_bool is_cancelled;
+};
+
+/* The walk over the hosts of one destination. */
+struct walk {
+	struct transport *transport;
+	struct job *job;
+	struct domain_policy domain;
+	const struct mail_host *host;
+	size_t addresses, sessions;
+	bool was_greeted;
+	/* Recipients fail only if every host that was tried has a permanent fault. */
+	bool has_temporary_fault, has_permanent_fault;
+	struct setback permanent_fault;
+	struct slice permanent_peer;
+};
+
+struct error *transport_check(struct op *op, const char **ret_setting)
+{
+	struct routes routes;
+	TRY(routes_load(op, &routes, ret_setting));
+	if (!transport_config.ca_file)
+		return NULL;
+	SSL_CTX *context;
+	*ret_setting = "outbound.ca_file";
+	TRY(peer_tls_context_new(op, &context));
+	SSL_CTX_free(context);
+	return NULL;
+}
+
+struct error *transport_open(struct op *op, struct resolver *resolver, const char *host_name,
+	struct transport **ret_transport)
+{
+	struct transport *self = HEAP_NEW(struct transport);
+	op_init(&self->memory, "transport");
+	mutex_init(&self->pool.lock);
+	self->host_name = arena_cstr(&self->memory.arena, slice_from_cstr(host_name));
+	self->resolver = resolver;
+	self->sts = sts_cache_new();
+	self->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	const char *setting;
+	struct error *err =
+		self->cancel_fd < 0
+			? op_fail(&self->memory, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno))
+			: routes_load(&self->memory, &self->routes, &setting);
+	err = err ? op_error_copy(op, err) : peer_tls_context_new(op, &self->tls_context);
+	if (err)
+		transport_close(self);
+	else
+		*ret_transport = self;
+	return err;
+}
+
+void transport_close_idle(struct transport *transport)
+{
+	pool_close_idle(&transport->pool, transport_config.idle_timeout_ms * NS_PER_MS);
+}
+
+void transport_cancel(struct transport *transport)
+{
+	if (!atomic_exchange(&transport->is_cancelled, true) &&
+		eventfd_write(transport->cancel_fd, 1))
+		abort();
+}
+
+void transport_close(struct transport *transport)
+{
+	if (!transport)
+		return;
+	pool_close_idle(&transport->pool, 0);
+	mutex_done(&transport->pool.lock);
+	sts_cache_free(transport->sts);
+	SSL_CTX_free(transport->tls_context);
+	if (transport->cancel_fd >= 0)
+		close(transport->cancel_fd);
+	op_done(&transport->memory);
+	free(transport);
+}
+
+struct transport_route transport_route(struct op *op, struct transport *transport,
+	struct slice sender, struct slice recipient, struct slice name)
+{
+	struct slice domain = job_domain_of(&op->arena, recipient);
+	const struct route *route = name.len ? routes_named(&transport->routes, name)
+					     : routes_find(&transport->routes,
+						       job_domain_of(&op->arena, sender), domain);
+	if (!route)
+		return (struct transport_route){.destination = SLICE("invalid")};
+	if (route->relay_count)
+		domain = slice_from_cstr(arena_printf(&op->arena, "relay:%s", route->name));
+	return (struct transport_route){.destination = domain.len ? domain : SLICE("invalid"),
+		.signs = route->signs,
+		.concurrency = route->concurrency,
+		.mails_per_minute = route->mails_per_minute};
+}
+
+static bool is_stopped(const struct walk *walk)
+{
+	return atomic_load(&walk->transport->is_cancelled) || !op_time_left_ns(walk->job->op);
+}
+
+/* Also makes the recipients that the last host postponed wait for the next one. */
+static bool goes_on(struct walk *walk)
+{
+	struct job *job = walk->job;
+	job_move(job, RECIPIENT_POSTPONED, RECIPIENT_WAITING);
+	return job_count(job, RECIPIENT_WAITING) && !job->is_abandoned && !is_stopped(walk) &&
+	       (job->route->relay_count ||
+		       (walk->addresses < TRIED_ADDRESSES_MAX && walk->sessions < SESSIONS_MAX));
+}
+
+/* The host cannot take the mail. */
+static void note_fault(struct walk *walk, const struct setback *fault)
+{
+	if (fault->status[0] == '5') {
+		walk->has_permanent_fault = true;
+		walk->permanent_fault = *fault;
+		walk->permanent_peer = walk->job->peer;
+		return;
+	}
+	walk->has_temporary_fault = true;
+	/* A server's reply to the mail explains more than a failure to reach the next one. */
+	if (!walk->sessions)
+		job_record_all(walk->job, RECIPIENT_WAITING, fault);
+}
+
+/* Makes this address the job's peer, and returns its key in the pool. The route determines the
+ * credentials, the source address and the EHLO name. */
+static struct slice select_peer(struct walk *walk, const struct tls_policy *policy,
+	const union smtp_socket_address *address)
+{
+	struct job *job = walk->job;
+	struct arena *arena = &job->op->arena;
+	job->peer = slice_from_cstr(arena_printf(arena, SLICE_FMT "[%s]:%u",
+		SLICE_ARG(walk->host->name), ip_text(arena, address), walk->host->port));
+	struct buf key = buf_in(arena);
+	buf_slice(&key, job->peer);
+	buf_slice(&key, slice_from_cstr(job->route->name));
+	policy_append_key(policy, &key);
+	return buf_as_slice(&key);
+}
+
+/* False: the session was stale, and a new one should be tried. */
+static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *peer)
+{
+	struct job *job = walk->job;
+	bool is_done = true;
+	if (job->requires_tls && !(peer->offer.extensions & SMTP_OFFERS_REQUIRETLS)) {
+		struct setback fault = setback_of(job->op, "5.7.30",
+			"The mail requires TLS on every hop, but the server does not offer "
+			"REQUIRETLS");
+		note_fault(walk, &fault);
+	} else if ((is_done = transaction_run(job, peer))) {
+		job->attempt->tls = slice_from_cstr(peer->tls);
+		walk->has_temporary_fault = true; /* for the recipients that remain */
+		walk->sessions++;
+	}
+	walk->was_greeted |= is_done;
+	pool_give(&walk->transport->pool, key, peer);
+	return is_done;
+}
+
+static void try_address(struct walk *walk, const struct tls_policy *policy,
+	const union smtp_socket_address *address)
+{
+	struct transport *transport = walk->transport;
+	struct slice key = select_peer(walk, policy, address);
+	struct peer_request request = {.policy = policy,
+		.address = *address,
+		.tls_context = transport->tls_context,
+		.host_name = transport->host_name,
+		.cancel_fd = transport->cancel_fd};
+	/* A new session goes stale only after a transaction that took some recipients. */
+	struct smtp_peer *peer;
+	while ((peer = peer_open(walk->job, &request)))
+		if (use_session(walk, key, peer))
+			return;
+	walk->was_greeted |= request.was_greeted;
+	walk->job->is_abandoned |= request.is_ourselves;
+	note_fault(walk, &request.setback);
+}
+
+static void try_addresses(
+	struct walk *walk, const struct tls_policy *policy, struct host_addresses *addresses)
+{
+	size_t used = SIZE_MAX;
+	for (size_t i = 0; i < addresses->count; i++) {
+		struct slice key = select_peer(walk, policy, &addresses->items[i]);
+		struct smtp_peer *peer = pool_take(&walk->transport->pool, key);
+		if (peer) {
+			used = use_session(walk, key, peer) ? i : SIZE_MAX;
+			break;
+		}
+	}
+	/* After a reply to the mail, another MX host is more promising than another address. */
+	size_t sessions = used == SIZE_MAX ? walk->sessions : SIZE_MAX;
+	bool is_last = walk->host == &walk->domain.hosts.items[walk->domain.hosts.count - 1];
+	for (size_t i = 0; i < addresses->count && goes_on(walk); i++) {
+		if (i == used || (walk->sessions != sessions && !is_last))
+			continue;
+		walk->addresses++;
+		try_address(walk, policy, &addresses->items[i]);
+	}
+}
+
+static void try_host(struct walk *walk)
+{
+	struct job *job = walk->job;
+	struct op *op = job->op;
+	struct resolver *resolver = walk->transport->resolver;
+	struct host_addresses addresses;
+	struct tls_policy policy;
+	struct setback fault;
+	job->peer = SLICE("");
+	struct error *err = host_find_addresses(op, resolver, job->route, walk->host, &addresses);
+	bool has_all_families = route_allows_family(job->route, AF_INET) &&
+				route_allows_family(job->route, AF_INET6);
+	if (err) {
+		fault = setback_of(op, "4.4.3", "%s", error_chain(&op->arena, err));
+	} else if (!addresses.count && walk->domain.hosts.is_implicit && has_all_families) {
+		fault = setback_of(
+			op, "5.1.2", "The recipient's domain has no MX or address record");
+	} else if (!addresses.count) {
+		fault = setback_of(op, "4.4.4", "The host " SLICE_FMT " has no address%s",
+			SLICE_ARG(walk->host->name),
+			has_all_families ? "" : " of the configured family");
+	} else if (policy_choose(
+			   job, resolver, &walk->domain, walk->host, &addresses, &policy, &fault)) {
+		try_addresses(walk, &policy, &addresses);
+		return;
+	} else {
+		/* The refusal may be this mail's alone, so it must not delay others. */
+		walk->was_greeted = true;
+	}
+	note_fault(walk, &fault);
+}
+
+static void find_hosts(struct walk *walk)
+{
+	struct transport *transport = walk->transport;
+	struct job *job = walk->job;
+	struct op *op = job->op;
+	struct host_list *hosts = &walk->domain.hosts;
+	if (job->route->relay_count) {
+		*hosts = (struct host_list){
+			.items = job->route->relays, .count = job->route->relay_count};
+		return;
+	}
+	struct error *err = hosts_find(
+		op, transport->resolver, job->domain, slice_from_cstr(transport->host_name), hosts);
+	if (err || !hosts->count) {
+		struct setback fault =
+			err ? setback_of(op, "4.4.3", "%s", error_chain(&op->arena, err))
+			    : setback_of(op, hosts->status, "%s", hosts->reason);
+		note_fault(walk, &fault);
+	} else if (transport_config.uses_sts && policy_follows_domain(job) &&
+		   job->domain.ptr[0] != '[') {
+		walk->domain.sts_failure = sts_find(op, transport->sts, transport->resolver,
+			&transport->is_cancelled, job->domain, &walk->domain.sts);
+	}
+}
+
+static void run(struct transport *transport, struct job *job)
+{
+	struct walk walk = {.transport = transport, .job = job};
+	job_prepare(job);
+	if (goes_on(&walk))
+		find_hosts(&walk);
+	for (size_t i = 0; i < walk.domain.hosts.count && goes_on(&walk); i++) {
+		walk.host = &walk.domain.hosts.items[i];
+		try_host(&walk);
+	}
+	job_move(job, RECIPIENT_POSTPONED, RECIPIENT_WAITING);
+	if (is_stopped(&walk))
+		return;
+	if (walk.has_permanent_fault && !walk.has_temporary_fault) {
+		job->peer = walk.permanent_peer;
+		job_record_all(job, RECIPIENT_WAITING, &walk.permanent_fault);
+	}
+	job->attempt->is_destination_down |= walk.has_temporary_fault && !walk.was_greeted;
+}
+
+void transport_send(struct op *op, struct transport *transport, struct transport_attempt *attempt)
+{
+	size_t count = attempt->recipient_count;
+	struct job_recipient *recipients = ARENA_ARRAY(&op->arena, struct job_recipient, count);
+	attempt->is_destination_down = false;
+	attempt->tls = SLICE("none");
+	for (size_t i = 0; i < count; i++) {
+		struct transport_recipient *to = &attempt->recipients[i];
+		*to = (struct transport_recipient){.address = to->address,
+			.notify = to->notify,
+			.orcpt = to->orcpt,
+			.outcome = TRANSPORT_DEFERRED,
+			.status = "4.3.2",
+			.reply = SLICE("The attempt was stopped before it reached a server"),
+			.peer = SLICE("")};
+		recipients[i].result = to;
+	}
+	/* Mail that a rule has routed must never leave another way. */
+	const struct route *named = routes_named(&transport->routes, attempt->route);
+	if (attempt->route.len && !named) {
+		for (size_t i = 0; i < count; i++) {
+			memcpy(attempt->recipients[i].status, "4.3.5", sizeof("4.3.5"));
+			attempt->recipients[i].reply = slice_from_cstr(arena_printf(&op->arena,
+				"The route " SLICE_FMT " is not in outbound.routes_file",
+				SLICE_ARG(attempt->route)));
+		}
+		return;
+	}
+	/* Recipients normally share a destination, but the routes may have changed since they were
+	 * grouped. Each run of recipients with one destination is a job. */
+	struct slice sender_domain = job_domain_of(&op->arena, attempt->sender);
+	struct job job = {0};
+	for (size_t i = 0; i < count; i++) {
+		struct slice domain = job_domain_of(&op->arena, attempt->recipients[i].address);
+		const struct route *route =
+			named ? named : routes_find(&transport->routes, sender_domain, domain);
+		if (!job.route || route != job.route ||
+			(!route->relay_count && !slice_equal(domain, job.domain))) {
+			if (job.count)
+				run(transport, &job);
+			job = (struct job){.op = op,
+				.attempt = attempt,
+				.route = route,
+				.domain = domain,
+				.recipients = &recipients[i],
+				.peer = SLICE("")};
+		}
+		job.count++;
+	}
+	if (job.count)
+		run(transport, &job);
+}

@@ -1,0 +1,140 @@
+/* Chooses the scripts for one message, and answers the interpreter's questions. */
+
+#include "base/clock.h"
+#include "sieve/scripts/internal.h"
+#include "sieve/scripts/memory.h"
+#include "sieve/scripts/out_of_office.h"
+#include "sieve/scripts/settings.h"
+#include "mail/store/special_use.h"
+
+struct asking {
+	struct mail_store *store;
+	struct account_id account;
+	const struct compiled *site, *user; /* `user` may be NULL */
+	bool forgets;
+};
+
+static struct slice special_use_text(struct arena *arena, uint32_t use)
+{
+	struct buf text = buf_in(arena);
+	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)
+		if (use & special_use_names[i].use)
+			buf_printf(&text, "%s" SLICE_FMT, text.len ? " " : "",
+				SLICE_ARG(special_use_names[i].name));
+	return buf_as_slice(&text);
+}
+
+static struct error *list_folders(
+	struct op *op, void *context, const struct sieve_folder **ret_all, size_t *ret_count)
+{
+	const struct asking *asking = context;
+	struct arena *arena = &op->arena;
+	struct mailbox_list list;
+	TRY(mailbox_list(op, asking->store, asking->account, &list));
+	struct sieve_folder *all = ARENA_ARRAY(arena, struct sieve_folder, list.count + 1);
+	for (size_t i = 0; i < list.count; i++)
+		all[i] = (struct sieve_folder){.path = list.items[i].path,
+			.id = slice_from_cstr(arena_printf(
+				arena, "F%s", uuid_text(arena, list.items[i].id.uuid))),
+			.special_use = special_use_text(arena, list.items[i].special_use)};
+	*ret_all = all;
+	*ret_count = list.count;
+	return NULL;
+}
+
+static struct error *find_include(struct op *op, void *context, struct slice name, bool is_global,
+	const struct sieve_program **ret_program)
+{
+	(void)op;
+	const struct asking *asking = context;
+	const struct compiled *scripts = is_global ? asking->site : asking->user;
+	*ret_program = NULL;
+	for (size_t i = 0; scripts && i < scripts->includes.count; i++)
+		if (slice_equal(scripts->includes.items[i].name, name))
+			*ret_program = scripts->includes.items[i].program;
+	return NULL;
+}
+
+static struct error *remembers(struct op *op, void *context, struct slice key, bool *ret_does)
+{
+	const struct asking *asking = context;
+	*ret_does = false;
+	return asking->forgets
+		       ? NULL
+		       : sieve_memory_has(op, asking->store, asking->account, key, ret_does);
+}
+
+/* False if one of them does not compile any more, which *ret_result then says. */
+static bool add_scripts(struct op *op, struct buf *scripts, const struct compiled_script *items,
+	size_t count, bool is_beside, struct sieve_result *ret_result)
+{
+	for (const struct compiled_script *one = items; one && one < items + count; one++) {
+		const struct sieve_script script = {
+			arena_dup(&op->arena, one->name), one->program, is_beside};
+		if (!one->program) {
+			ret_result->problem = one->problem;
+			ret_result->problem.text =
+				arena_cstr(&op->arena, slice_from_cstr(one->problem.text));
+			ret_result->problem_script = script.name;
+			return false;
+		}
+		buf_append(scripts, slice_of(&script, sizeof(script)));
+	}
+	return true;
+}
+
+/* A user's script that is unusable must not keep the administrator's from running before it. */
+static void choose_scripts(struct op *op, const struct asking *asking, const struct filter_run *run,
+	struct sieve_input *input, struct sieve_result *failure)
+{
+	const struct compiled *site = asking->site, *user = asking->user;
+	struct buf scripts = buf_in(&op->arena);
+	if (run->only) {
+		const struct sieve_script only = {.name = SLICE("script"), .program = run->only};
+		buf_append(&scripts, slice_of(&only, sizeof(only)));
+	} else {
+		add_scripts(op, &scripts, site->before.items, site->before.count, false, failure);
+		if (user)
+			add_scripts(op, &scripts, user->active, 1, false, failure);
+		if (!failure->problem.text)
+			add_scripts(
+				op, &scripts, site->after.items, site->after.count, false, failure);
+		if (user && !run->is_junk && input->may_send &&
+			out_of_office_applies(&user->dates, input->now_us))
+			add_scripts(op, &scripts, user->out_of_office.items, 1, true, failure);
+	}
+	input->scripts = (const struct sieve_script *)(void *)scripts.ptr;
+	input->script_count = scripts.len / sizeof(struct sieve_script);
+}
+
+struct error *filters_run(struct op *op, struct filters *filters, const struct filter_run *run,
+	struct sieve_result *ret_result)
+{
+	struct compiled *user = NULL;
+	struct sieve_result failure = {0};
+	struct error *err = ID_IS_NIL(run->version)
+				    ? NULL
+				    : filters_user_scripts(op, filters, run->version, &user);
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	if (err)
+		failure.problem.text = arena_printf(&op->arena,
+			"the user's scripts cannot be read: %s", error_chain(&op->arena, err));
+	struct compiled *site = filters_site_scripts(filters);
+	struct asking asking = {
+		filters_store(filters), run->account, site, user, run->only != NULL};
+	const struct sieve_host host = {list_folders, find_include, remembers, &asking};
+	struct sieve_input input = run->input;
+	input.host = &host;
+	input.now_us = clock_realtime_us();
+	input.max_redirects = (unsigned)sieve_config.max_redirects;
+	choose_scripts(op, &asking, run, &input, &failure);
+	err = sieve_run(op, &input, ret_result);
+	compiled_unref(site);
+	compiled_unref(user);
+	if (!err && failure.problem.text && !ret_result->problem.text) {
+		ret_result->problem = failure.problem;
+		ret_result->problem_script = failure.problem_script;
+	}
+	return err;
+}
