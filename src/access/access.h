@@ -3,7 +3,7 @@
 /* Finds and opens mailboxes for a logged-in user, and decides what that user may do with them
  * (RFC 4314). Results live in the operation's arena. */
 
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 
 struct accounts;
 

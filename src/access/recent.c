@@ -2,7 +2,7 @@
 
 #include "access/recent.h"
 
-#include "mail/store/recent.h"
+#include "mail/store/messages/recent.h"
 
 struct error *access_load_recent(struct op *op, struct principal who,
 	const struct access_mailbox *mailbox, uint32_t uidnext, bool rereads)

@@ -13,7 +13,7 @@
 #include "base/digest.h"
 #include "base/random.h"
 #include "base/sync.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "session/session.h"
 
 /* What one step may bring; the longest is an OAuth token in base64. */

@@ -7,7 +7,7 @@
 #include "auth/auth.h"
 #include "auth/local_backend.h"
 #include "auth/password.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 
 static struct password_record stored;
 static const uint8_t binding[32] = "the same on both ends of lines.";

@@ -7,7 +7,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 
 /* A check takes a second or so at the most, and a quarter of a gibibyte. */
 #define ROUNDS_MOST 2000000

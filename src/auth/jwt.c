@@ -8,7 +8,7 @@
 #include <openssl/err.h>
 
 #include "auth/settings.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 
 #define KEYS_MAX 64
 /* 2048 and 16384 bits, in base64. */

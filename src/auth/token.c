@@ -11,7 +11,7 @@
 #include "base/random.h"
 #include "directory/accounts.h"
 #include "engine/engine.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 
 #define TOKENS_MAX 100
 #define PREFIX "hfu_"

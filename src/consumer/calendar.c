@@ -5,7 +5,7 @@
 #include <libical/ical.h>
 
 #include "base/sync.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "sieve/language/message.h"
 
 /* libical recurses over nested components. */

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/log.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/date.h"
 #include "mail/store/store.h"
 #include "schema/quota_warning.h"

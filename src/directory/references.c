@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "engine/reserve.h"
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 
 #define ALIASES_PER_PAGE 200
 

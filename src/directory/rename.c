@@ -5,8 +5,8 @@
 
 #include "base/log.h"
 #include "directory/targets.h"
-#include "mail/store/acl.h"
-#include "mail/store/address.h"
+#include "mail/store/folders/acl.h"
+#include "mail/store/account/address.h"
 
 #define PAGE 200
 

@@ -1,6 +1,6 @@
 #include "format/attachments.h"
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "format/mime.h"
 
 bool media_type_is_listed(const char *list, struct slice type, struct slice subtype)

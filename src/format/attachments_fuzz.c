@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "format/attachments.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/mime.h"
-#include "format/search_words.h"
+#include "format/search/search_words.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 

@@ -3,7 +3,7 @@
 /* The header fields that mail clients request for a message list, which the summary stores. Pure.
  */
 
-#include "format/section.h"
+#include "format/imap/section.h"
 
 #define LIST_FIELDS_MAX_BYTES KIB(16)
 #define REFERENCES_MAX 32

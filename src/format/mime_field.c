@@ -1,7 +1,7 @@
 #include "format/mime_field.h"
 
 #include "base/buf.h"
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "format/header.h"
 
 static bool is_space(char c)

@@ -4,12 +4,12 @@
 
 #include "base/buf.h"
 #include "format/attachments.h"
-#include "format/bodystructure.h"
+#include "format/imap/bodystructure.h"
 #include "format/date.h"
-#include "format/envelope.h"
+#include "format/imap/envelope.h"
 #include "format/header.h"
 #include "format/list_fields.h"
-#include "format/preview.h"
+#include "format/text/preview.h"
 
 uint64_t message_id_hash(struct slice value)
 {

@@ -1,10 +1,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "format/charset.h"
-#include "format/envelope_texts.h"
+#include "format/text/charset.h"
+#include "format/search/envelope_texts.h"
 #include "format/mime.h"
-#include "format/preview.h"
+#include "format/text/preview.h"
 #include "format/summary.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);

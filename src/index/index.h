@@ -9,7 +9,7 @@
  * thrown away. Any thread may call. */
 
 #include "base/op.h"
-#include "format/search_words.h"
+#include "format/search/search_words.h"
 #include "schema/ids.h"
 
 struct index;

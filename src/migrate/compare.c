@@ -1,7 +1,7 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "migrate/import_private.h"
-#include "mail/store/keywords.h"
+#include "mail/store/messages/keywords.h"
 
 /* Holds what the source has against what is here. */
 

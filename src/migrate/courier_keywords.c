@@ -2,7 +2,7 @@
 
 #include "migrate/courier_keywords.h"
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "migrate/files.h"
 #include "migrate/flag_list.h"
 

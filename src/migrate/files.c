@@ -12,7 +12,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 struct error *file_error(struct op *op, const char *verb, const char *path)
 {

@@ -2,7 +2,7 @@
 
 #include "migrate/flag_list.h"
 
-#include "format/utf7.h"
+#include "format/text/utf7.h"
 #include "mail/model/flags.h"
 
 bool flag_list_next(struct slice *rest, struct slice *ret_name)

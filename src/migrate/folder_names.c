@@ -5,8 +5,8 @@
 #include <limits.h>
 
 #include "base/digest.h"
-#include "format/charset.h"
-#include "format/utf7.h"
+#include "format/text/charset.h"
+#include "format/text/utf7.h"
 
 #define HASH_DIGITS 16
 

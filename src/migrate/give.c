@@ -2,10 +2,10 @@
 
 #include "base/clock.h"
 #include "base/digest.h"
-#include "format/utf7.h"
+#include "format/text/utf7.h"
 #include "migrate/import_private.h"
-#include "mail/store/keywords.h"
-#include "mail/store/uidvalidity.h"
+#include "mail/store/messages/keywords.h"
+#include "mail/store/folders/uidvalidity.h"
 
 /* Messages there that are asked for at once, of those that have no record. */
 #define LOOKED_AT 500

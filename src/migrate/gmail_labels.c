@@ -2,7 +2,7 @@
 
 #include "migrate/gmail_labels.h"
 
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "format/header.h"
 #include "migrate/flag_list.h"
 #include "migrate/folder_names.h"

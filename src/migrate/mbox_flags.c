@@ -2,7 +2,7 @@
 
 #include "migrate/mbox_flags.h"
 
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "format/header.h"
 #include "mail/model/flags.h"
 #include "migrate/flag_list.h"

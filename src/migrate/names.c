@@ -1,6 +1,6 @@
-#include "format/charset.h"
-#include "format/imap_list_match.h"
-#include "format/utf7.h"
+#include "format/text/charset.h"
+#include "format/imap/imap_list_match.h"
+#include "format/text/utf7.h"
 #include "migrate/import_private.h"
 
 /* Where a level of ours would begin and the source has none: U+2215, which looks alike. */

@@ -1,5 +1,5 @@
 #include "base/buf.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "migrate/import_private.h"
 
 /* Bytes of a task's row: later forms get another number. */

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/date.h"
 #include "migrate/import_private.h"
 #include "migrate/nul_bytes.h"

@@ -2,7 +2,7 @@
  * move, so a move is a new message with the content of one whose UID has vanished. */
 
 #include "base/digest.h"
-#include "format/utf7.h"
+#include "format/text/utf7.h"
 #include "migrate/flag_list.h"
 #include "migrate/import_private.h"
 #include "migrate/message_change.h"

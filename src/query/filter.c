@@ -3,7 +3,7 @@
 #include "query/filter.h"
 
 #include "base/clock.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 static enum search_cost cost_of(enum search_kind kind)
 {

@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/metric.h"
 #include "format/date.h"
-#include "format/envelope.h"
+#include "format/imap/envelope.h"
 #include "format/list_fields.h"
 #include "query/texts.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "query/match.h"
 
 #define PAGE_SIZE 200

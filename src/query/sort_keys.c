@@ -6,11 +6,11 @@
 
 #include "base/byte_cache.h"
 #include "base/clock.h"
-#include "format/base_subject.h"
-#include "format/casemap.h"
-#include "format/envelope_texts.h"
+#include "format/imap/base_subject.h"
+#include "format/text/casemap.h"
+#include "format/search/envelope_texts.h"
 #include "format/header.h"
-#include "format/thread.h"
+#include "format/imap/thread.h"
 
 /* Of one message; the last ones are the nearest. */
 #define REFERENCES_MOST 100

@@ -2,8 +2,8 @@
 
 #include "query/texts.h"
 
-#include "format/charset.h"
-#include "format/find_text.h"
+#include "format/text/charset.h"
+#include "format/search/find_text.h"
 
 /* Ends each kept text. It is not UTF-8, so no needle reaches across it. */
 #define SEPARATOR ((char)0xff)

@@ -4,8 +4,8 @@
 
 #include "base/op.h"
 #include "base/random.h"
-#include "format/base_subject.h"
-#include "format/thread.h"
+#include "format/imap/base_subject.h"
+#include "format/imap/thread.h"
 #include "front/imap/imap_thread_print.h"
 #include "query/thread.h"
 

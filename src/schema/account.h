@@ -18,14 +18,15 @@ struct account_static {
 	uint64_t used_bytes;
 	uint32_t used_count;
 	uint32_t uidvalidity_last;
-	uint32_t segment;          /* of account_log, where the next trim writes */
-	uint32_t segment_entries;  /* so many it holds */
-	struct slice address;      /* whose account it is */
-	uint64_t oldest_change;    /* changes up to here are no longer listed one by one */
-	struct slice home;         /* the data centre that decides its changes; empty: any */
-	uint8_t is_given_nothing;  /* no list of another's mailbox has ever named it */
-	struct slice date_periods; /* the partitions of message_date: mail/store/by_date.h */
-	uint8_t data_version;      /* 0: the upgrade task has yet to finish this account */
+	uint32_t segment;         /* of account_log, where the next trim writes */
+	uint32_t segment_entries; /* so many it holds */
+	struct slice address;     /* whose account it is */
+	uint64_t oldest_change;   /* changes up to here are no longer listed one by one */
+	struct slice home;        /* the data centre that decides its changes; empty: any */
+	uint8_t is_given_nothing; /* no list of another's mailbox has ever named it */
+	struct slice
+		date_periods; /* the partitions of message_date: mail/store/messages/by_date.h */
+	uint8_t data_version; /* 0: the upgrade task has yet to finish this account */
 	/* The rest is for several data centres: docs/design/data-centres.md. */
 	uint64_t checkpoint; /* account_copy holds the account as of this MODSEQ */
 	uint64_t orders;     /* digest of the orders that the last commit's node knew */
@@ -56,8 +57,8 @@ struct account_mailbox {
 	uint32_t special_use;
 	uint64_t created_modseq;
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
-	struct slice acl;                  /* what others may do: mail/store/acl.h */
-	struct slice former_uidvalidities; /* mail/store/uidvalidity.h */
+	struct slice acl;                  /* what others may do: mail/store/folders/acl.h */
+	struct slice former_uidvalidities; /* mail/store/folders/uidvalidity.h */
 };
 
 struct account_log {

@@ -11,8 +11,8 @@ struct thread_pointer {
 
 extern const struct row_type thread_pointer_row;
 
-/* The thread that a key (mail/store/threads.h) leads to. Partition: account, and the key modulo the
- * number of shards. */
+/* The thread that a key (mail/store/messages/threads.h) leads to. Partition: account, and the key
+ * modulo the number of shards. */
 #define THREAD_SHARDS 64
 extern const struct table thread_key_table;
 

@@ -31,7 +31,8 @@ struct queue_envelope {
 	uint32_t shard;
 	struct slice datacenter;
 	uint8_t spam_level, virus_level; /* as in struct delivery_mail */
-	/* The record that follows this mail (mta/tracking/records.h), and its account. Nil: none. */
+	/* The record that follows this mail (mta/tracking/records.h), and its account. Nil: none.
+	 */
 	struct uuid submission, submitter;
 };
 

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 METRIC_COUNTER(messages_read, "attachments_read_total", "Messages whose attachments were indexed");
 METRIC_COUNTER(messages_failed, "attachments_failed_total",

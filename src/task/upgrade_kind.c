@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "mail/repair/repair.h"
-#include "mail/store/backfill.h"
+#include "mail/store/messages/backfill.h"
 #include "schema/homes.h"
 #include "schema/upgrade.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "base/random.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 struct world {
 	struct op op;

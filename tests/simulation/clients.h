@@ -5,7 +5,7 @@
 
 #include "consistency/ledger.h"
 #include "blob/blob.h"
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 #include "mail/store/store.h"
 
 #define NODES 2

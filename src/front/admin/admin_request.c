@@ -1,8 +1,8 @@
 #include <assert.h>
 
 #include "base/log.h"
-#include "format/encoding.h"
-#include "front/admin/admin_pop3_profile.h"
+#include "format/text/encoding.h"
+#include "front/admin/system/admin_pop3_profile.h"
 #include "front/admin/admin_private.h"
 #include "front/admin/admin_self_service.h"
 

@@ -1,12 +1,12 @@
-#include "front/admin/admin_dkim.h"
-#include "front/admin/admin_extensions.h"
-#include "front/admin/admin_maintenance.h"
+#include "front/admin/mail/admin_dkim.h"
+#include "front/admin/mail/admin_extensions.h"
+#include "front/admin/system/admin_maintenance.h"
 #include "front/admin/admin_private.h"
-#include "front/admin/admin_queue.h"
-#include "front/admin/admin_repositories.h"
-#include "front/admin/admin_rules.h"
-#include "front/admin/admin_sieve.h"
-#include "front/admin/admin_user_tokens.h"
+#include "front/admin/mail/admin_queue.h"
+#include "front/admin/mail/admin_repositories.h"
+#include "front/admin/mail/admin_rules.h"
+#include "front/admin/users/admin_sieve.h"
+#include "front/admin/users/admin_user_tokens.h"
 
 static const struct admin_routes *const tables[] = {&admin_status_routes, &admin_account_routes,
 	&admin_alias_routes, &admin_vault_routes, &admin_index_routes, &admin_session_routes,

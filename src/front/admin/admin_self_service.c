@@ -6,7 +6,7 @@
 #include "auth/login_name.h"
 #include "auth/token.h"
 #include "directory/ldap_users.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "session/handover.h"
 
 /* Every request carries the password, so that no node has to keep a session. */

@@ -1,5 +1,5 @@
 #include "testing/test.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "front/admin/admin_private.h"
 
 static void percent_encoding_is_undone_or_refused(void **state)

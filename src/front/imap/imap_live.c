@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "query/match.h"

@@ -1,5 +1,5 @@
-#include "format/imap_string.h"
-#include "format/utf7.h"
+#include "format/imap/imap_string.h"
+#include "format/text/utf7.h"
 #include "front/imap/imap_private.h"
 
 void imap_write_name(struct op *op, struct imap_session *session, struct slice path)

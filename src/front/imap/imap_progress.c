@@ -1,5 +1,5 @@
 #include "base/clock.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
 
 uint64_t imap_progress_interval_ms;

@@ -1,9 +1,9 @@
 #include "base/log.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_live.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "mail/store/keywords.h"
+#include "mail/store/messages/keywords.h"
 
 static const struct {
 	uint16_t flag;

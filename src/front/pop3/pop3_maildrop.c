@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "front/pop3/pop3_private.h"
-#include "mail/store/uidvalidity.h"
+#include "mail/store/folders/uidvalidity.h"
 
 /* UIDs asked for at a time. */
 #define PAGE 500

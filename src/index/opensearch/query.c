@@ -1,6 +1,6 @@
 #include "index/opensearch/opensearch_private.h"
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 const char *const opensearch_fields[TEXT_FIELD_COUNT + 1] = {[TEXT_SUBJECT] = "subject",
 	[TEXT_FROM] = "from",

@@ -7,7 +7,7 @@
 #include "blob/blob_owner.h"
 #include "commit/unread.h"
 #include "mail/store/follow.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/candidates.h"

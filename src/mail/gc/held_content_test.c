@@ -1,6 +1,6 @@
 /* Garbage collection spares content for as long as its hold lasts. */
 
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 
 #include "base/clock.h"
 #include "mail/gc/gc.h"

@@ -4,7 +4,7 @@
  * submission checks its addresses again. Any thread. */
 
 #include "directory/account.h"
-#include "mail/store/collection.h"
+#include "mail/store/documents/collection.h"
 
 #define IDENTITIES_DOCUMENT SLICE("identities")
 #define IDENTITIES_MAX 200

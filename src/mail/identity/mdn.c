@@ -2,9 +2,9 @@
 
 #include "mail/identity/mdn.h"
 
-#include "format/charset.h"
-#include "format/encoded_word.h"
-#include "format/encoding.h"
+#include "format/text/charset.h"
+#include "format/text/encoded_word.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/mime.h"
 #include "sieve/language/compose.h"

@@ -5,7 +5,7 @@
 #include "base/metric.h"
 #include "engine/buckets.h"
 #include "engine/sites.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 
 METRIC_COUNTER(released, "maildrop_deletes_replicated_total",
 	"Deleted maildrop messages whose delete has reached every data centre");

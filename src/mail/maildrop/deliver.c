@@ -5,7 +5,7 @@
 #include "mail/maildrop/internal.h"
 
 #include "base/log.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "schema/account.h"
 
 /* A damaged key counts as missing, because a duplicate is better than a loss. */

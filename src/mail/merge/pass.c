@@ -11,9 +11,9 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/world.h"
-#include "mail/store/by_date.h"
-#include "mail/store/keywords.h"
-#include "mail/store/uidvalidity.h"
+#include "mail/store/messages/by_date.h"
+#include "mail/store/messages/keywords.h"
+#include "mail/store/folders/uidvalidity.h"
 
 #define PAGE_UIDS 500
 

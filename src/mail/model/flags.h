@@ -29,7 +29,7 @@ bool keyword_is_valid(struct slice name);
 #define KEYWORDS_MAX 256
 #define KEYWORD_LENGTH_MAX 128
 
-/* Bit n: the n-th keyword of the mailbox. See mail/store/keywords.h. */
+/* Bit n: the n-th keyword of the mailbox. See mail/store/messages/keywords.h. */
 struct keyword_set {
 	uint64_t bits[KEYWORDS_MAX / 64];
 };

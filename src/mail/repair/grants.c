@@ -1,6 +1,6 @@
 /* Verifies the index of shared mailboxes against the ACLs, and repairs it. */
 
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 
 #include <stdlib.h>
 

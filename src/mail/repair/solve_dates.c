@@ -3,7 +3,7 @@
 #include "mail/repair/solve_dates.h"
 
 #include "mail/repair/internal.h"
-#include "mail/store/by_date.h"
+#include "mail/store/messages/by_date.h"
 
 #define PAGE 500
 

@@ -1,4 +1,4 @@
-#include "mail/store/message_rows.h"
+#include "mail/store/messages/message_rows.h"
 #include "mail/repair/internal.h"
 
 /* Places of messages whose beginning the log does not tell any more: the mailboxes are their truth.

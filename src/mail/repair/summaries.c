@@ -1,7 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
-#include "mail/store/message_rows.h"
+#include "mail/store/messages/message_rows.h"
 #include "mail/repair/internal.h"
 
 /* Fill-in of summaries: a message whose summary is missing is served from its content, which costs

@@ -4,11 +4,11 @@
 
 #include "base/random.h"
 #include "mail/catalog/changes.h"
-#include "mail/store/account_rows.h"
-#include "mail/store/acl.h"
-#include "mail/store/by_date.h"
+#include "mail/store/account/account_rows.h"
+#include "mail/store/folders/acl.h"
+#include "mail/store/messages/by_date.h"
 #include "mail/store/transaction.h"
-#include "mail/store/uidvalidity.h"
+#include "mail/store/folders/uidvalidity.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 

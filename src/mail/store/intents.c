@@ -6,7 +6,7 @@
 #include "engine/reserve.h"
 
 #include "base/random.h"
-#include "mail/store/recent.h"
+#include "mail/store/messages/recent.h"
 
 /* Deleted mailboxes that one commit forgets. */
 #define FORGET_BATCH 100

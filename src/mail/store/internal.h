@@ -8,7 +8,7 @@
 #include "base/sync.h"
 #include "blob/blob.h"
 #include "mail/snapshot/internal.h"
-#include "mail/store/documents.h"
+#include "mail/store/documents/documents.h"
 #include "mail/store/outbox.h"
 #include "mail/store/store.h"
 

@@ -2,7 +2,7 @@
 
 #include "mail/store/outbox.h"
 
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mail/store/steps.h"
 
 static void put_entry(struct op *op, const struct mail_store *store, struct commit_plan *plan,

@@ -6,9 +6,9 @@
 #include "base/byte_cache.h"
 #include "base/metric.h"
 #include "mail/model/projections.h"
-#include "mail/store/account_rows.h"
-#include "mail/store/recent.h"
-#include "mail/store/resend.h"
+#include "mail/store/account/account_rows.h"
+#include "mail/store/messages/recent.h"
+#include "mail/store/content/resend.h"
 
 METRIC_GAUGE(summary_bytes, "summary_cache_bytes",
 	"Bytes of summaries and message rows cached in memory");

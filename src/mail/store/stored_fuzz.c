@@ -1,7 +1,7 @@
 /* Stored bytes may be damaged: whatever they are, decoding them ends in a value or an error. The
  * first byte chooses the decoder. */
 
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 #include "mail/snapshot/map.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

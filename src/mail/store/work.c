@@ -11,7 +11,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "commit/sweep.h"
-#include "mail/store/recent.h"
+#include "mail/store/messages/recent.h"
 
 METRIC_COUNTER(work_failures, "background_failures_total", "Steps of background work that failed");
 

@@ -3,7 +3,7 @@
 #include "blob/blob.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
-#include "mail/store/named.h"
+#include "mail/store/messages/named.h"
 #include "mail/vault/vault.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"

@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "mta/intake/dsn_request.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/date.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
 
 /* A larger message is returned only if the sender has asked for it, and never above the maximum. */

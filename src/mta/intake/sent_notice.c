@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "format/address.h"
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "format/header.h"
 #include "mail/model/log_entry.h"
 

@@ -10,7 +10,7 @@
 #include "sieve/scripts/memory.h"
 #include "sieve/scripts/script_set.h"
 #include "sieve/scripts/steps.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 
 METRIC_COUNTER(runs, "sieve_runs_total", "Deliveries for which Sieve scripts ran");
 METRIC_COUNTER(failures, "sieve_errors_total", "Messages kept because of a Sieve runtime error");

@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "mta/intake/accept.h"
 #include "sieve/scripts/memory.h"
-#include "mail/store/documents.h"
-#include "mail/store/held_content.h"
+#include "mail/store/documents/documents.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/manage.h"
 
 #define FORMAT 1

@@ -3,7 +3,7 @@
 #include "mta/mailauth/dkim_verify.h"
 
 #include "directory/account.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "mta/mailauth/signature.h"
 
 /* 8 characters of base64 (RFC 6008 4). */

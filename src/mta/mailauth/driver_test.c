@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/keys.h"
 #include "mta/mailauth/spf.h"

@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "mta/mailauth/signer_private.h"
 #include "schema/directory.h"
 

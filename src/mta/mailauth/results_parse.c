@@ -3,7 +3,7 @@
 #include "mta/mailauth/results_parse.h"
 
 #include "directory/account.h"
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "mta/mailauth/authors.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/lexer.h"

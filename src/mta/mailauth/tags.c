@@ -2,7 +2,7 @@
 
 #include "mta/mailauth/tags.h"
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 
 static bool is_tag_name(struct slice name)
 {

@@ -9,7 +9,7 @@
 #include "blob/blob_sealed.h"
 #include "engine/sites.h"
 #include "format/header.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
 
 METRIC_COUNTER(accepted, "queue_accepted_total", "Recipients added to the queue");

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "engine/sites.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
 
 METRIC_COUNTER(taken_over, "queue_taken_over_total",

@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "engine/reserve.h"
 #include "engine/sites.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
 
 HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "blob/blob.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "mta/repository/internal.h"
 
 #define BUCKETS_AT_ONCE 1000

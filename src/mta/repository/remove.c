@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "engine/reserve.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
 
 METRIC_COUNTER(expired, "repository_expired_total", "Messages deleted by repository.retention");

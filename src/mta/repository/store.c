@@ -3,9 +3,9 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "blob/blob.h"
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 #include "format/header.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
 
 METRIC_COUNTER(stored, "repository_stored_total", "Messages stored in a mail repository");

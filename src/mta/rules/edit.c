@@ -2,8 +2,8 @@
 
 #include "mta/rules/edit.h"
 
-#include "format/encoded_word.h"
-#include "format/encoding.h"
+#include "format/text/encoded_word.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
 #include "mta/rules/edit_parts.h"
 

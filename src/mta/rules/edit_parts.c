@@ -2,7 +2,7 @@
 
 #include "mta/rules/edit_parts.h"
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
 
 #define QUOTED_LINE_MAX 75 /* before the '=' of a soft line break */

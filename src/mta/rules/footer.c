@@ -4,9 +4,9 @@
 
 #include <unicode/utf8.h>
 
-#include "format/charset.h"
-#include "format/encoding.h"
-#include "format/html_text.h"
+#include "format/text/charset.h"
+#include "format/text/encoding.h"
+#include "format/text/html_text.h"
 #include "mta/rules/edit_parts.h"
 
 #define LINE_MAX_BYTES 998

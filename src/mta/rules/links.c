@@ -2,7 +2,7 @@
 
 #include "mta/rules/links.h"
 
-#include "format/html_text.h"
+#include "format/text/html_text.h"
 #include "mta/mailauth/spf.h"
 #include "mta/transport/names.h"
 

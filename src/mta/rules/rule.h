@@ -1,7 +1,7 @@
 #pragma once
 
-/* Within src/mta/rules: parsed rules, and the tables of conditions and actions. To add a condition or
- * an action, write its two functions and add a row to a table. */
+/* Within src/mta/rules: parsed rules, and the tables of conditions and actions. To add a condition
+ * or an action, write its two functions and add a row to a table. */
 
 #include <stdatomic.h>
 #include <yaml.h>

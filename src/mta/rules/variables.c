@@ -1,7 +1,7 @@
 /* Expands ${variables} in replies and header values. What a client or a message supplies loses its
  * control characters here, so it cannot start a new line. */
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "mta/rules/rule.h"
 
 #define TEMPLATE_MAX 300

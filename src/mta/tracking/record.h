@@ -2,7 +2,7 @@
 
 /* What is remembered of one submitted mail, and its stored form. Pure. */
 
-#include "mail/store/collection.h"
+#include "mail/store/documents/collection.h"
 #include "mta/queue/queue.h"
 
 /* These numbers are stored. */

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "sieve/language/sieve.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);

@@ -2,8 +2,8 @@
 
 #include "sieve/language/compose.h"
 
-#include "format/charset.h"
-#include "format/encoding.h"
+#include "format/text/charset.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/mime_field.h"
 

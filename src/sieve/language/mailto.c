@@ -2,7 +2,7 @@
 
 #include "sieve/language/mailto.h"
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "sieve/language/values.h"
 
 #define URI_MAX KIB(64)

@@ -2,7 +2,7 @@
 
 #include "sieve/language/match.h"
 
-#include "format/casemap.h"
+#include "format/text/casemap.h"
 #include "sieve/language/match_regex.h"
 
 #define KEY_COST 8

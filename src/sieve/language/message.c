@@ -3,11 +3,11 @@
 #include "sieve/language/message.h"
 
 #include "format/address.h"
-#include "format/charset.h"
-#include "format/encoded_word.h"
-#include "format/encoding.h"
+#include "format/text/charset.h"
+#include "format/text/encoded_word.h"
+#include "format/text/encoding.h"
 #include "format/header.h"
-#include "format/html_text.h"
+#include "format/text/html_text.h"
 #include "format/mime_field.h"
 
 #define FIRST_FIELDS 32

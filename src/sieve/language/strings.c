@@ -4,7 +4,7 @@
 #include <unicode/utf8.h>
 
 #include "base/buf.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "sieve/language/compiler.h"
 #include "sieve/language/values.h"
 

@@ -3,7 +3,7 @@
 #include "sieve/language/values.h"
 
 #include "base/escape.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "sieve/language/mailto.h"
 
 #define SHOWN_MAX 100

@@ -3,7 +3,7 @@
 /* Runs the administrator's and the user's Sieve scripts on a message, from a cache of compiled
  * scripts. It changes no mail. Any thread. */
 
-#include "mail/store/documents.h"
+#include "mail/store/documents/documents.h"
 #include "sieve/language/sieve.h"
 
 struct filters;

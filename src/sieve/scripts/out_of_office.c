@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 #include "sieve/scripts/script_edits.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 #define BOUNDARY "=_out-of-office"
 

@@ -5,7 +5,7 @@
 #include "sieve/scripts/memory.h"
 #include "sieve/scripts/out_of_office.h"
 #include "sieve/scripts/settings.h"
-#include "mail/store/special_use.h"
+#include "mail/store/folders/special_use.h"
 
 struct asking {
 	struct mail_store *store;

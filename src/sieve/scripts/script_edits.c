@@ -4,7 +4,7 @@
 
 #include "sieve/scripts/out_of_office.h"
 #include "sieve/scripts/settings.h"
-#include "mail/store/documents.h"
+#include "mail/store/documents/documents.h"
 #include "sieve/language/sieve.h"
 
 #define ATTEMPTS_MAX 10

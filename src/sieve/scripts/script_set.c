@@ -3,7 +3,7 @@
 #include "sieve/scripts/script_set.h"
 
 #include "base/buf.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 #define FORMAT 1
 

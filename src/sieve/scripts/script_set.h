@@ -2,7 +2,7 @@
 
 /* A user's Sieve scripts and out-of-office reply, and their stored form. Pure. */
 
-#include "mail/store/journal.h"
+#include "mail/store/documents/journal.h"
 
 #define SCRIPTS_MAX 1000
 #define SCRIPT_NAME_MAX 512 /* octets: 128 characters must fit (RFC 5804 1.6) */

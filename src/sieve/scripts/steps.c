@@ -3,8 +3,8 @@
 #include "sieve/scripts/steps.h"
 
 #include "sieve/scripts/settings.h"
-#include "format/charset.h"
-#include "mail/store/special_use.h"
+#include "format/text/charset.h"
+#include "mail/store/folders/special_use.h"
 
 struct slice sieve_store_path(struct arena *arena, const struct sieve_action *action)
 {

@@ -2,7 +2,7 @@
 
 #include "base/quantity.h"
 #include "base/sync.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "front/admin/james/call.h"
 
 static const struct james_route *const tables[] = {james_address_routes, james_dead_letter_routes,

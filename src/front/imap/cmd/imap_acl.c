@@ -1,7 +1,7 @@
 #include "front/imap/cmd/imap_acl.h"
 
 #include "access/sharing.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
 
 /* Who may do what (RFC 4314), and LIST's MYRIGHTS (RFC 8440). */

@@ -3,7 +3,7 @@
 /* Arguments of the commands about rights (RFC 4314). Included only inside front/imap. */
 
 #include "front/imap/parse/imap_parser.h"
-#include "mail/store/acl.h"
+#include "mail/store/folders/acl.h"
 
 /* In the order in which they are told; the last two are what some were once (RFC 4314 2.1.1). */
 #define RIGHT_LETTERS 13

@@ -2,7 +2,7 @@
 #include "access/sharing.h"
 #include "directory/account.h"
 #include "base/clock.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_limit.h"
 
 /* What a client can count on, in the state it is in. */

@@ -1,6 +1,6 @@
 #include "front/imap/cmd/imap_append.h"
 
-#include "format/imap_url.h"
+#include "format/imap/imap_url.h"
 #include "front/imap/cmd/imap_fetch.h"
 #include "front/imap/imap_private.h"
 

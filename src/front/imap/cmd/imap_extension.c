@@ -1,7 +1,7 @@
 /* The X commands that Lua scripts register. */
 
 #include "extension/extension.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
 
 #define ARGUMENTS_MAX 100

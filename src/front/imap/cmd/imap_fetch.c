@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "front/imap/imap_limit.h"
 #include "format/list_fields.h"
-#include "mail/store/details.h"
+#include "mail/store/messages/details.h"
 
 /* Rows are read by the page; the output is looked at behind each message. */
 #define PAGE_SIZE 64

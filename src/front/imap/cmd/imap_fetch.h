@@ -2,7 +2,7 @@
 
 /* What FETCH was asked for (RFC 9051 6.4.5). Included only inside front/imap. */
 
-#include "format/section.h"
+#include "format/imap/section.h"
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/mailbox.h"
 

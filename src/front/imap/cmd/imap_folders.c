@@ -1,6 +1,6 @@
 #include "access/folders.h"
 #include "front/imap/imap_private.h"
-#include "mail/store/special_use.h"
+#include "mail/store/folders/special_use.h"
 #include "mail/store/mailbox.h"
 
 static struct error *parse_one(struct op *op, struct imap_args *args, struct slice *ret_path)

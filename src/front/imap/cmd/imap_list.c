@@ -2,10 +2,10 @@
 
 #include "access/sharing.h"
 #include "base/hash_map.h"
-#include "format/imap_list_match.h"
+#include "format/imap/imap_list_match.h"
 #include "front/imap/cmd/imap_metadata.h"
 #include "front/imap/imap_private.h"
-#include "mail/store/special_use.h"
+#include "mail/store/folders/special_use.h"
 #include "mail/store/mailbox.h"
 
 static_assert(MAILBOX_PATH_MAX <= IMAP_LIST_NAME_MAX, "every name can match");

@@ -1,9 +1,9 @@
 #include "front/imap/cmd/imap_metadata.h"
 
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
-#include "mail/store/special_use.h"
+#include "mail/store/folders/special_use.h"
 
 const char *imap_server_admin = "";
 const char *imap_server_comment = "";

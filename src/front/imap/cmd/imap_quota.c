@@ -1,6 +1,6 @@
 #include "access/quota.h"
 #include "base/log.h"
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
 #include "mail/store/mailbox.h"
 

@@ -1,6 +1,6 @@
 #include "front/imap/cmd/imap_search.h"
 
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_limit.h"
 #include "front/imap/imap_live.h"
 

@@ -6,7 +6,7 @@
 #include "front/imap/imap_private.h"
 #include "mail/store/mailbox.h"
 #include "session/watch.h"
-#include "mail/store/keywords.h"
+#include "mail/store/messages/keywords.h"
 
 struct qresync {
 	bool wanted;

@@ -1,6 +1,6 @@
 #include "front/imap/cmd/imap_sort.h"
 
-#include "format/imap_string.h"
+#include "format/imap/imap_string.h"
 #include "front/imap/imap_limit.h"
 #include "front/imap/imap_thread_print.h"
 #include "query/sort.h"

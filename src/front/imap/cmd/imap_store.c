@@ -3,7 +3,7 @@
 #include "front/imap/imap_limit.h"
 #include "mail/model/log_entry.h"
 #include "mail/store/mailbox.h"
-#include "mail/store/keywords.h"
+#include "mail/store/messages/keywords.h"
 
 struct store_request {
 	struct imap_sequence messages;

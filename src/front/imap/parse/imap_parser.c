@@ -1,7 +1,7 @@
 #include "front/imap/parse/imap_parser.h"
 
-#include "format/charset.h"
-#include "format/utf7.h"
+#include "format/text/charset.h"
+#include "format/text/utf7.h"
 #include "mail/store/mailbox.h"
 #include "session/session.h"
 

@@ -1,6 +1,6 @@
 #include <assert.h>
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/date.h"
 #include "front/imap/cmd/imap_fetch.h"
 #include "front/imap/cmd/imap_search.h"

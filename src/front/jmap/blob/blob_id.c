@@ -2,7 +2,7 @@
 
 #include "front/jmap/blob/blob_id.h"
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 
 static bool is_name(struct slice name)
 {

@@ -7,7 +7,7 @@
 #include "base/metric.h"
 #include "blob/blob.h"
 #include "front/jmap/blob/blob.h"
-#include "mail/store/held_content.h"
+#include "mail/store/content/held_content.h"
 #include "schema/upload.h"
 
 #define UPLOADS_MAX 1000 /* of one user */

@@ -1,7 +1,7 @@
 /* Reads and evaluates the filter and the sort order of a query (RFC 8620 section 5.5). */
 
-#include "format/casemap.h"
-#include "format/charset.h"
+#include "format/text/casemap.h"
+#include "format/text/charset.h"
 #include "front/jmap/core/query.h"
 
 #define FILTER_NODES_MAX 2000

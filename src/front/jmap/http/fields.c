@@ -2,8 +2,8 @@
 
 #include "front/jmap/http/fields.h"
 
-#include "format/base64url.h"
-#include "format/encoding.h"
+#include "format/text/base64url.h"
+#include "format/text/encoding.h"
 
 #define CREDENTIALS_MAX KIB(17)
 #define MEDIA_TYPE_MAX 255

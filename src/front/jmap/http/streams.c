@@ -3,7 +3,7 @@
 
 #include <openssl/sha.h>
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "front/jmap/core/json.h"
 #include "front/jmap/http/exchange.h"
 #include "front/jmap/push/states.h"

@@ -4,7 +4,7 @@
 #include "access/folders.h"
 #include "access/metadata.h"
 #include "access/sharing.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "front/jmap/core/set.h"
 #include "front/jmap/mail/mailboxes.h"
 #include "front/jmap/mail/methods.h"

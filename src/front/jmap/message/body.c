@@ -2,8 +2,8 @@
 
 #include "front/jmap/message/body.h"
 
-#include "format/charset.h"
-#include "format/encoded_word.h"
+#include "format/text/charset.h"
+#include "format/text/encoded_word.h"
 #include "format/mime_field.h"
 
 struct slice lower_case(struct arena *arena, struct slice text)

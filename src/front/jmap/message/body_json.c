@@ -2,10 +2,10 @@
 
 #include "front/jmap/message/body_json.h"
 
-#include "format/charset.h"
-#include "format/charset_label.h"
-#include "format/encoding.h"
-#include "format/find_text.h"
+#include "format/text/charset.h"
+#include "format/text/charset_label.h"
+#include "format/text/encoding.h"
+#include "format/search/find_text.h"
 #include "format/mime_field.h"
 #include "front/jmap/blob/blob_id.h"
 

@@ -1,6 +1,6 @@
 /* Checks and writes the body parts of a draft. */
 
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "format/mbox.h"
 #include "front/jmap/message/draft_private.h"
 #include "front/jmap/message/methods.h"

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/header.h"
 #include "front/jmap/message/body.h"
 #include "front/jmap/message/email_json.h"

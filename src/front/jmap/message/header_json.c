@@ -3,9 +3,9 @@
 #include "front/jmap/message/header_json.h"
 
 #include "format/address.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 #include "format/date.h"
-#include "format/encoded_word.h"
+#include "format/text/encoded_word.h"
 
 #define PARSED_BYTES_MAX MIB(1) /* of one field; the Raw form has the rest */
 

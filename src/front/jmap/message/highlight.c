@@ -3,7 +3,7 @@
 #include "front/jmap/message/highlight.h"
 
 #include "base/buf.h"
-#include "format/charset.h"
+#include "format/text/charset.h"
 
 /* Long text is searched in windows that overlap by half. */
 #define WINDOW_BYTES KIB(4)

@@ -1,6 +1,6 @@
 /* SearchSnippet/get (RFC 8621 section 5.1). */
 
-#include "format/find_text.h"
+#include "format/search/find_text.h"
 #include "front/jmap/core/get.h"
 #include "front/jmap/core/query.h"
 #include "front/jmap/mail/terms.h"

@@ -3,7 +3,7 @@
 /* Finds the Emails that a call names, and reads as little of them as it needs. */
 
 #include "front/jmap/message/email_json.h"
-#include "mail/store/details.h"
+#include "mail/store/messages/details.h"
 
 struct stored_emails {
 	const struct jmap_email **items;

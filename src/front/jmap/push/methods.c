@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 #include "front/jmap/core/get.h"
 #include "front/jmap/core/set.h"
 #include "front/jmap/http/fields.h"

@@ -9,7 +9,7 @@
 #include "base/due_queue.h"
 #include "base/hash_map.h"
 #include "base/log.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 #include "front/jmap/http/settings.h"
 #include "front/jmap/push/notify.h"
 #include "front/jmap/push/webpush.h"

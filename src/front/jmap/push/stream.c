@@ -8,7 +8,7 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 #include "front/jmap/push/delivery.h"
 #include "front/jmap/push/states.h"
 #include "net/connection.h"

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/digest.h"
 #include "base/random.h"
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 #include "front/jmap/push/states.h"
 
 #define RECORD_BYTES 4096

@@ -2,7 +2,7 @@
 
 #include "testing/test.h"
 
-#include "format/base64url.h"
+#include "format/text/base64url.h"
 #include "front/jmap/push/webpush.h"
 
 static struct slice decoded(struct op *op, const char *text)

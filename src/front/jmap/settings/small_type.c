@@ -3,7 +3,7 @@
 #include "front/jmap/settings/small_type.h"
 
 #include "front/jmap/core/get.h"
-#include "mail/store/documents.h"
+#include "mail/store/documents/documents.h"
 
 /* ---- States: GENERATION-VERSION, and -OFFSET between two versions ---- */
 

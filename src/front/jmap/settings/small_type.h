@@ -3,7 +3,7 @@
 /* The standard methods for a data type whose objects are few enough to be read all at once. */
 
 #include "front/jmap/core/query.h"
-#include "mail/store/journal.h"
+#include "mail/store/documents/journal.h"
 
 struct jmap_listing {
 	json_t *objects; /* an array, which the request owns */

@@ -1,7 +1,7 @@
 /* Converts between an Envelope object and SMTP's form, and derives one from a message. */
 
 #include "mta/envelope/smtp_path.h"
-#include "format/encoding.h"
+#include "format/text/encoding.h"
 #include "front/jmap/submission/internal.h"
 
 /* JSON has these values without their xtext encoding (RFC 3461 4). */

@@ -1,0 +1,53 @@
+/* Builds the keys of i;unicode-casemap with ICU: see casemap.h. */
+
+#include "format/text/casemap.h"
+
+#include <unicode/uchar.h>
+#include <unicode/unorm2.h>
+#include <unicode/utf16.h>
+#include <unicode/utf8.h>
+
+#include "base/buf.h"
+
+/* The longest decomposition, of U+FDFA, has 18 units. */
+#define DECOMPOSITION_MAX 32
+
+static void append_character(struct buf *out, UChar32 c)
+{
+	char bytes[U8_MAX_LENGTH];
+	int32_t len = 0;
+	U8_APPEND_UNSAFE(bytes, len, c);
+	buf_append(out, slice_of(bytes, (size_t)len));
+}
+
+/* RFC 5051 2: the decomposition is not titlecased again. */
+static void append_decomposed(struct buf *out, UChar32 c)
+{
+	UChar units[DECOMPOSITION_MAX];
+	UErrorCode status = U_ZERO_ERROR;
+	const UNormalizer2 *form = unorm2_getNFKDInstance(&status);
+	int32_t count = unorm2_getDecomposition(form, c, units, DECOMPOSITION_MAX, &status);
+	if (U_FAILURE(status) || count < 0) {
+		append_character(out, c);
+		return;
+	}
+	for (int32_t at = 0; at < count;) {
+		U16_NEXT(units, at, count, c);
+		append_character(out, c);
+	}
+}
+
+struct slice casemap_key(struct arena *arena, struct slice text)
+{
+	struct buf key = buf_in(arena);
+	int32_t len = (int32_t)MIN_OF(text.len, INT32_MAX);
+	for (int32_t at = 0; at < len;) {
+		UChar32 c;
+		U8_NEXT_OR_FFFD(text.ptr, at, len, c);
+		if (c < 0x80)
+			buf_append_char(&key, ascii_upper((char)c));
+		else
+			append_decomposed(&key, u_totitle(c));
+	}
+	return buf_as_slice(&key);
+}

@@ -1,0 +1,305 @@
+#include "format/text/charset.h"
+
+#include <unicode/ucnv.h>
+#include <unicode/ucnv_cb.h>
+#include <unicode/unorm2.h>
+#include <unicode/ustring.h>
+
+#include "base/buf.h"
+#include "format/text/charset_label.h"
+
+#define PIECE_SIZE KIB(64)
+
+bool charset_is_known(struct slice charset)
+{
+	return charset_find(charset) != NULL;
+}
+
+/* The length of the ASCII text at the start, found eight bytes at a time. */
+static size_t ascii_length(struct slice text)
+{
+	size_t at = 0;
+	for (uint64_t eight; at + sizeof(eight) <= text.len; at += sizeof(eight)) {
+		memcpy(&eight, text.ptr + at, sizeof(eight));
+		if (eight & 0x8080808080808080U)
+			break;
+	}
+	while (at < text.len && (unsigned char)text.ptr[at] < 0x80)
+		at++;
+	return at;
+}
+
+static bool is_ascii(struct slice text)
+{
+	return ascii_length(text) == text.len;
+}
+
+/* Whether some byte sequence is a UTF-8 character beyond ASCII. */
+static bool has_utf8_character(struct slice text)
+{
+	for (int32_t at = 0; at < (int32_t)text.len;) {
+		UChar32 c;
+		U8_NEXT(text.ptr, at, (int32_t)text.len, c);
+		if (c >= 0x80)
+			return true;
+	}
+	return false;
+}
+
+/* Text that declares no charset. In UTF-8 that is damaged or cut off, few bytes are invalid. */
+static const struct charset *detect(struct slice bytes)
+{
+	if (slice_find(bytes, SLICE("\x1b$B")) < bytes.len && is_ascii(bytes))
+		return charset_find(SLICE("iso-2022-jp"));
+	if (slice_starts_with(bytes, SLICE("\xff\xfe")) ||
+		slice_starts_with(bytes, SLICE("\xfe\xff")))
+		return charset_find(SLICE("utf-16"));
+	return charset_find(is_ascii(bytes) || has_utf8_character(bytes) ? SLICE("utf-8")
+									 : SLICE("windows-1252"));
+}
+
+static struct slice from_latin10(struct arena *arena, struct slice bytes)
+{
+	static const uint16_t from_a0[0x100 - 0xa0] = {0xa0, 0x104, 0x105, 0x141, 0x20ac, 0x201e,
+		0x160, 0xa7, 0x161, 0xa9, 0x218, 0xab, 0x179, 0xad, 0x17a, 0x17b, 0xb0, 0xb1, 0x10c,
+		0x142, 0x17d, 0x201d, 0xb6, 0xb7, 0x17e, 0x10d, 0x219, 0xbb, 0x152, 0x153, 0x178,
+		0x17c, 0xc0, 0xc1, 0xc2, 0x102, 0xc4, 0x106, 0xc6, 0xc7, 0xc8, 0xc9, 0xca, 0xcb,
+		0xcc, 0xcd, 0xce, 0xcf, 0x110, 0x143, 0xd2, 0xd3, 0xd4, 0x150, 0xd6, 0x15a, 0x170,
+		0xd9, 0xda, 0xdb, 0xdc, 0x118, 0x21a, 0xdf, 0xe0, 0xe1, 0xe2, 0x103, 0xe4, 0x107,
+		0xe6, 0xe7, 0xe8, 0xe9, 0xea, 0xeb, 0xec, 0xed, 0xee, 0xef, 0x111, 0x144, 0xf2,
+		0xf3, 0xf4, 0x151, 0xf6, 0x15b, 0x171, 0xf9, 0xfa, 0xfb, 0xfc, 0x119, 0x21b, 0xff};
+	char *utf8 = arena_alloc_raw(arena, bytes.len * 3);
+	int32_t len = 0;
+	for (size_t i = 0; i < bytes.len; i++) {
+		unsigned char c = (unsigned char)bytes.ptr[i];
+		UChar32 code = c < 0xa0 ? c : from_a0[c - 0xa0];
+		U8_APPEND_UNSAFE(utf8, len, code);
+	}
+	return slice_of(utf8, (size_t)len);
+}
+
+/* Writes U+FFFD where ICU would write a control character for some charsets. ICU also reports two
+ * adjacent escape sequences, which are normal where encoded words were joined. */
+static void substitute(const void *context, UConverterToUnicodeArgs *args, const char *bytes,
+	int32_t length, UConverterCallbackReason reason, UErrorCode *status)
+{
+	static const UChar replacement = 0xfffd;
+	const struct charset *charset = context;
+	(void)bytes;
+	(void)length;
+	if (reason > UCNV_IRREGULAR)
+		return;
+	*status = U_ZERO_ERROR;
+	if (reason != UCNV_IRREGULAR || charset->kind != CHARSET_SHIFTING)
+		ucnv_cbToUWriteUChars(args, &replacement, 1, 0, status);
+}
+
+bool charset_to_utf8(
+	struct arena *arena, struct slice label, struct slice bytes, struct slice *ret_utf8)
+{
+	const struct charset *charset = charset_find(label);
+	/* ICU counts in int32_t, and a byte may become four. */
+	if (!charset || bytes.len > INT32_MAX / 8)
+		return false;
+	if (charset->kind == CHARSET_UNDECLARED)
+		charset = detect(bytes);
+	if (bytes.len == 0 || (charset->kind == CHARSET_UTF8 && utf8_is_valid(bytes)) ||
+		(charset->kind == CHARSET_PLAIN && is_ascii(bytes))) {
+		*ret_utf8 = bytes;
+		return true;
+	}
+	if (charset->kind == CHARSET_LATIN10) {
+		*ret_utf8 = from_latin10(arena, bytes);
+		return true;
+	}
+	UErrorCode status = U_ZERO_ERROR;
+	UConverter *converter = ucnv_open(charset->converter, &status);
+	if (U_FAILURE(status))
+		return false;
+	ucnv_setToUCallBack(converter, substitute, charset, NULL, NULL, &status);
+	size_t capacity = bytes.len * 3 + 16;
+	char *utf8 = arena_alloc_raw(arena, capacity);
+	int32_t len = ucnv_toAlgorithmic(UCNV_UTF8, converter, utf8, (int32_t)capacity, bytes.ptr,
+		(int32_t)bytes.len, &status);
+	if (status == U_BUFFER_OVERFLOW_ERROR) {
+		status = U_ZERO_ERROR;
+		utf8 = arena_alloc_raw(arena, (size_t)len + 1);
+		len = ucnv_toAlgorithmic(UCNV_UTF8, converter, utf8, len + 1, bytes.ptr,
+			(int32_t)bytes.len, &status);
+	}
+	ucnv_close(converter);
+	if (U_FAILURE(status))
+		return false;
+	*ret_utf8 = slice_of(utf8, (size_t)len);
+	return true;
+}
+
+struct slice charset_decode(struct arena *arena, struct slice label, struct slice bytes)
+{
+	struct slice utf8;
+	if (charset_to_utf8(arena, label, bytes, &utf8) ||
+		charset_to_utf8(arena, SLICE_NONE, bytes, &utf8))
+		return utf8;
+	return bytes;
+}
+
+bool utf8_is_valid(struct slice text)
+{
+	size_t i = 0;
+	while (i < text.len) {
+		unsigned char c = (unsigned char)text.ptr[i];
+		if (c < 0x80) {
+			i += ascii_length(slice_from(text, i));
+			continue;
+		}
+		size_t left = text.len - i;
+		UChar32 code = 0;
+		int32_t at = 0;
+		U8_NEXT(text.ptr + i, at, (int32_t)MIN_OF(left, 4), code);
+		if (code < 0)
+			return false;
+		i += (size_t)at;
+	}
+	return true;
+}
+
+/* UTF-16 in the arena, U+FFFD for what is no UTF-8; text.len < 2^30. */
+static UChar *to_utf16(struct arena *arena, struct slice text, int32_t *ret_len)
+{
+	UErrorCode status = U_ZERO_ERROR;
+	UChar *wide = arena_alloc_raw(arena, (text.len + 1) * sizeof(*wide));
+	u_strFromUTF8WithSub(wide, (int32_t)text.len + 1, ret_len, text.ptr, (int32_t)text.len,
+		0xfffd, NULL, &status);
+	return U_FAILURE(status) ? NULL : wide;
+}
+
+/* One UTF-16 unit becomes this many at the very worst (U+FDFA in NFKC). */
+#define GROWTH 18
+
+static UChar *normalise_wide(
+	struct arena *arena, const UNormalizer2 *form, const UChar *wide, int32_t *inout_len)
+{
+	UErrorCode status = U_ZERO_ERROR;
+	int32_t capacity = *inout_len * GROWTH + 16;
+	UChar *normal = arena_alloc_raw(arena, (size_t)capacity * sizeof(*normal));
+	*inout_len = unorm2_normalize(form, wide, *inout_len, normal, capacity, &status);
+	return U_FAILURE(status) ? NULL : normal;
+}
+
+/* `then` NULL: the one form is all. */
+static bool normalise(struct arena *arena, const UNormalizer2 *form, const UNormalizer2 *then,
+	struct slice text, struct slice *ret_text)
+{
+	int32_t len;
+	if (text.len > PIECE_SIZE * 8)
+		return false;
+	UChar *wide = to_utf16(arena, text, &len);
+	if (wide)
+		wide = normalise_wide(arena, form, wide, &len);
+	if (wide && then)
+		wide = normalise_wide(arena, then, wide, &len);
+	if (!wide)
+		return false;
+	UErrorCode status = U_ZERO_ERROR;
+	char *utf8 = arena_alloc_raw(arena, (size_t)len * 3 + 1);
+	int32_t utf8_len;
+	u_strToUTF8WithSub(utf8, len * 3 + 1, &utf8_len, wide, len, 0xfffd, NULL, &status);
+	if (U_FAILURE(status))
+		return false;
+	*ret_text = slice_of(utf8, (size_t)utf8_len);
+	return true;
+}
+
+bool utf8_to_nfc(struct arena *arena, struct slice text, struct slice *ret_nfc)
+{
+	if (is_ascii(text)) {
+		*ret_nfc = text;
+		return true;
+	}
+	UErrorCode status = U_ZERO_ERROR;
+	const UNormalizer2 *form = unorm2_getNFCInstance(&status);
+	return U_SUCCESS(status) && utf8_is_valid(text) &&
+	       normalise(arena, form, NULL, text, ret_nfc);
+}
+
+static struct slice fold_ascii(struct arena *arena, struct slice text)
+{
+	char *folded = arena_alloc_raw(arena, text.len + 1);
+	for (size_t i = 0; i < text.len; i++)
+		folded[i] = ascii_lower(text.ptr[i]);
+	return slice_of(folded, text.len);
+}
+
+/* At most a piece. */
+static struct slice fold_piece(struct arena *arena, struct slice text)
+{
+	if (is_ascii(text))
+		return fold_ascii(arena, text);
+	UErrorCode status = U_ZERO_ERROR;
+	const UNormalizer2 *form = unorm2_getNFKCCasefoldInstance(&status);
+	const UNormalizer2 *decomposed = unorm2_getNFDInstance(&status);
+	struct slice folded;
+	if (U_FAILURE(status) || !normalise(arena, form, decomposed, text, &folded))
+		return fold_ascii(arena, text);
+	return folded;
+}
+
+/* Where the text may be cut: after a line break if one is near, since no character combines with
+ * it; else before a byte that begins a character. */
+static size_t piece_length(struct slice text)
+{
+	if (text.len <= PIECE_SIZE)
+		return text.len;
+	const char *line = memrchr(text.ptr, '\n', PIECE_SIZE);
+	if (line)
+		return (size_t)(line - text.ptr) + 1;
+	size_t end = PIECE_SIZE;
+	while (end > PIECE_SIZE - 4 && ((unsigned char)text.ptr[end] & 0xc0) == 0x80)
+		end--;
+	return end;
+}
+
+struct slice utf8_fold(struct arena *arena, struct slice text)
+{
+	if (text.len <= PIECE_SIZE)
+		return fold_piece(arena, text);
+	struct buf all = buf_heap();
+	while (text.len) {
+		struct arena_mark mark = arena_mark(arena);
+		size_t length = piece_length(text);
+		buf_append(&all, fold_piece(arena, slice_range(text, 0, length)));
+		arena_release(arena, mark);
+		text = slice_from(text, length);
+	}
+	struct slice folded = arena_dup(arena, buf_as_slice(&all));
+	buf_done(&all);
+	return folded;
+}
+
+bool utf8_contains(struct arena *arena, struct slice text, struct slice folded_needle)
+{
+	if (folded_needle.len == 0)
+		return true;
+	struct arena_mark mark = arena_mark(arena);
+	size_t overlap = folded_needle.len - 1;
+	char *tail = arena_alloc_raw(arena, overlap + 1);
+	size_t tail_len = 0;
+	bool found = false;
+	while (text.len && !found) {
+		struct arena_mark round = arena_mark(arena);
+		size_t length = piece_length(text);
+		struct slice piece = fold_piece(arena, slice_range(text, 0, length));
+		char *joined = arena_alloc_raw(arena, tail_len + piece.len + 1);
+		memcpy(joined, tail, tail_len);
+		if (piece.len)
+			memcpy(joined + tail_len, piece.ptr, piece.len);
+		struct slice window = slice_of(joined, tail_len + piece.len);
+		found = slice_find(window, folded_needle) < window.len;
+		tail_len = MIN_OF(overlap, window.len);
+		memcpy(tail, window.ptr + window.len - tail_len, tail_len);
+		arena_release(arena, round);
+		text = slice_from(text, length);
+	}
+	arena_release(arena, mark);
+	return found;
+}

@@ -1,0 +1,190 @@
+/* Finds which messages the user still has by date, size and SHA-256, and sends the others. */
+
+#include "holdfastctl/storage/missing_mail.h"
+
+#include <stdio.h>
+
+#include "base/digest.h"
+#include "base/hash_map.h"
+#include "format/text/encoding.h"
+#include "holdfastctl/ctl_client.h"
+#include "mail/store/messages/keywords.h"
+
+/* A message on the server. Those with the same date and size are chained. */
+struct live_message {
+	const char *mailbox; /* percent-encoded */
+	json_int_t uid;
+	struct live_message *next;
+};
+
+struct copying {
+	struct missing_mail *copy;
+	struct mail_store *store;
+	struct account_id account;
+	const char *user;     /* the path of the user's routes */
+	const char *mailbox;  /* that is being listed */
+	struct arena arena;   /* of the live messages */
+	struct hash_map live; /* date and size -> struct live_message */
+};
+
+struct error *missing_mail_ask(struct op *op, const struct missing_mail *copy, const char *method,
+	const char *path, json_t *body, json_t **ret_answer)
+{
+	struct ctl_reply reply = {0};
+	TRY(ctl_request(op, copy->socket_path, method, path, body, &reply));
+	const char *fault = ctl_fault(&reply);
+	*ret_answer = reply.json;
+	return fault ? op_fail(op, reply.status == 409 ? ERR_EXISTS : ERR_INVALID, "%s", fault)
+		     : NULL;
+}
+
+static json_int_t number_of(const json_t *object, const char *name)
+{
+	return json_integer_value(json_object_get(object, name));
+}
+
+static struct error *note_page(struct op *op, json_t *page, void *context)
+{
+	struct copying *c = context;
+	const json_t *messages = json_object_get(page, "messages");
+	for (size_t i = 0; i < json_array_size(messages); i++) {
+		const json_t *message = json_array_get(messages, i);
+		const uint64_t key[] = {(uint64_t)number_of(message, "received_us"),
+			(uint64_t)number_of(message, "bytes")};
+		struct live_message *live = ARENA_NEW(&c->arena, struct live_message);
+		live->mailbox = c->mailbox;
+		live->uid = number_of(message, "uid");
+		live->next = hash_map_put(&c->live, slice_of(key, sizeof(key)), live);
+	}
+	return NULL;
+}
+
+static struct error *list_live(struct op *op, struct copying *c)
+{
+	json_auto_t *answer = NULL;
+	TRY(missing_mail_ask(op, c->copy, "GET", arena_printf(&op->arena, "%s/folders", c->user),
+		NULL, &answer));
+	const json_t *folders = json_object_get(answer, "folders");
+	for (size_t i = 0; i < json_array_size(folders); i++) {
+		c->mailbox = ctl_encode(&c->arena,
+			json_string_value(json_object_get(json_array_get(folders, i), "path")));
+		TRY(ctl_each_page(op, c->copy->socket_path, "GET",
+			arena_printf(&op->arena, "%s/messages?mailbox=%s&", c->user, c->mailbox),
+			NULL, note_page, c));
+	}
+	return NULL;
+}
+
+/* A candidate that the server cannot read does not count: the backup's copy is then wanted. */
+static bool is_present(
+	struct op *op, const struct copying *c, const struct message *message, struct slice content)
+{
+	const uint64_t key[] = {message->internal_date_us, message->size};
+	uint8_t digest[SHA256_SIZE];
+	char hex[SHA256_HEX_SIZE + 1];
+	sha256_of(content, digest);
+	sha256_hex(digest, hex);
+	for (const struct live_message *live = hash_map_find(&c->live, slice_of(key, sizeof(key)));
+		live; live = live->next) {
+		json_auto_t *answer = NULL;
+		const char *path = arena_printf(&op->arena, "%s/messages/%lld?mailbox=%s", c->user,
+			(long long)live->uid, live->mailbox);
+		if (!missing_mail_ask(op, c->copy, "GET", path, NULL, &answer) &&
+			slice_equal(slice_from_cstr(
+					    json_string_value(json_object_get(answer, "sha256"))),
+				slice_from_cstr(hex)))
+			return true;
+	}
+	return false;
+}
+
+static json_t *flags_json(
+	struct op *op, const struct snapshot *snapshot, const struct message *message)
+{
+	struct keyword_names keywords = message_keywords(&op->arena, snapshot, message);
+	json_t *names = json_array();
+	for (const struct message_flag_name *flag = message_flag_names;
+		flag < message_flag_names + MESSAGE_FLAG_COUNT; flag++)
+		if (message->flags & flag->flag & ~FLAG_DELETED)
+			json_array_append_new(names, json_stringn(flag->name.ptr, flag->name.len));
+	for (size_t i = 0; i < keywords.count; i++)
+		json_array_append_new(
+			names, json_stringn(keywords.names[i].ptr, keywords.names[i].len));
+	return names;
+}
+
+static struct error *copy_message(struct op *op, struct copying *c, const struct snapshot *snapshot,
+	uint32_t uid, const char *path)
+{
+	struct uid_set uids = {.arena = &op->arena};
+	struct buf encoded = buf_in(&op->arena);
+	struct message *message;
+	struct slice content;
+	size_t count;
+	uid_set_add(&uids, uid);
+	TRY(mailbox_messages(
+		op, c->store, c->account, snapshot_mailbox(snapshot), &uids, &message, &count));
+	if (!count)
+		return op_fail(op, ERR_CORRUPT, "the backup has no row for the message");
+	TRY(message_content(op, c->store, message, 0, UINT64_MAX, &content));
+	if (is_present(op, c, message, content)) {
+		c->copy->present++;
+		return NULL;
+	}
+	base64_encode(&encoded, content);
+	json_auto_t *answer = NULL;
+	json_auto_t *body = json_pack("{s:s, s:s%, s:o, s:I}", "mailbox", path, "content",
+		encoded.ptr, encoded.len, "flags", flags_json(op, snapshot, message), "received_us",
+		(json_int_t)message->internal_date_us);
+	TRY(missing_mail_ask(op, c->copy, "POST", arena_printf(&op->arena, "%s/messages", c->user),
+		body, &answer));
+	c->copy->restored++;
+	return NULL;
+}
+
+static struct error *copy_folder(
+	struct op *op, struct copying *c, const struct mailbox_status *folder)
+{
+	const char *into = c->copy->into;
+	const char *path = arena_printf(&op->arena, "%s%s" SLICE_FMT, into ? into : "",
+		into ? "/" : "", SLICE_ARG(folder->path));
+	json_auto_t *answer = NULL;
+	json_auto_t *body = json_pack("{s:s}", "path", path);
+	struct snapshot *snapshot;
+	struct error *err = missing_mail_ask(op, c->copy, "POST",
+		arena_printf(&op->arena, "%s/folders", c->user), body, &answer);
+	if (err && err->kind != ERR_EXISTS)
+		return op_wrap(op, err, "cannot create %s", path);
+	TRY(mailbox_snapshot(op, c->store, c->account, folder->id, &snapshot));
+	for (uint32_t at = 0; at < snapshot_count(snapshot); at++) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		uint32_t uid = snapshot_at(snapshot, at).uid;
+		err = copy_message(op, c, snapshot, uid, path);
+		if (err)
+			fprintf(stderr, "holdfastctl: %s, UID %u: %s\n", path, uid,
+				error_chain(&op->arena, err));
+		c->copy->failed += err != NULL;
+		arena_release(&op->arena, mark);
+	}
+	snapshot_unref(snapshot);
+	return NULL;
+}
+
+struct error *missing_mail_copy(struct op *op, struct missing_mail *copy, struct mail_store *store,
+	struct account_id account)
+{
+	struct copying c = {.copy = copy,
+		.store = store,
+		.account = account,
+		.user = arena_printf(&op->arena, "v1/users/%s", ctl_encode(&op->arena, copy->to))};
+	struct mailbox_list folders;
+	TRY(mailbox_list(op, store, account, &folders));
+	arena_init(&c.arena);
+	hash_map_init(&c.live);
+	struct error *err = list_live(op, &c);
+	for (size_t i = 0; !err && i < folders.count; i++)
+		err = copy_folder(op, &c, &folders.items[i]);
+	hash_map_done(&c.live);
+	arena_done(&c.arena);
+	return err;
+}

@@ -1,0 +1,72 @@
+/* Stores and releases content that no mailbox message owns. */
+
+#include "mail/store/content/held_content.h"
+
+#include "base/clock.h"
+#include "engine/reserve.h"
+#include "mail/store/internal.h"
+#include "schema/content.h"
+
+struct error *held_content_put(struct op *op, struct mail_store *store, struct slice content,
+	uint64_t until_us, struct mutations *rows, struct blob_id *ret_id)
+{
+	const struct content_hold hold = {.until_us = until_us};
+	const struct blob_id id = {uuid_v7()};
+	uint8_t digest[SHA256_SIZE];
+	sha256_of(content, digest);
+	TRY(blob_put(store->blobs, op, id, content, slice_of(digest, sizeof(digest)), NULL));
+	mutations_put(rows, &message_table, key_id(rows->arena, id.uuid),
+		key_kind_row(rows->arena, MESSAGE_HOLD),
+		row_encode_in(rows->arena, &content_hold_row, &hold), blob_put_us(id));
+	*ret_id = id;
+	return NULL;
+}
+
+struct error *held_contents_release(
+	struct op *op, struct mail_store *store, const struct blob_id *ids, size_t count)
+{
+	USE_DISK_RESERVE(op);
+	struct mutations rows;
+	uint64_t now_us = clock_realtime_us();
+	mutations_init(&rows, &op->arena);
+	for (const struct blob_id *id = ids; id < ids + count; id++) {
+		const struct blob_candidate candidate = {.blob_id = id->uuid};
+		mutations_put(&rows, &blob_candidate_table,
+			key_candidates(&op->arena, (struct message_id){id->uuid}, now_us),
+			key_id_row(&op->arena, 0, id->uuid),
+			row_encode_in(&op->arena, &blob_candidate_row, &candidate), now_us);
+		mutations_delete(&rows, &message_table, key_id(&op->arena, id->uuid),
+			key_kind_row(&op->arena, MESSAGE_HOLD), MAX_OF(now_us, blob_put_us(*id)));
+	}
+	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
+}
+
+struct error *held_content_release(struct op *op, struct mail_store *store, struct blob_id id)
+{
+	return held_contents_release(op, store, &id, 1);
+}
+
+static struct error *read_hold(struct op *op, struct engine *engine, struct blob_id id,
+	enum read_level level, bool *ret_is_held)
+{
+	struct engine_row row;
+	struct content_hold hold;
+	TRY(engine_get(engine, op, &message_table, key_id(&op->arena, id.uuid),
+		key_kind_row(&op->arena, MESSAGE_HOLD), level, ret_is_held, &row));
+	if (*ret_is_held && !row.is_damaged && !row_decode(op, &content_hold_row, row.value, &hold))
+		*ret_is_held = !hold.until_us || clock_realtime_us() < hold.until_us;
+	return NULL;
+}
+
+struct error *content_is_held(
+	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held)
+{
+	return read_hold(op, engine, id, READ_NORMAL, ret_is_held);
+}
+
+struct error *content_is_held_anywhere(
+	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held)
+{
+	return read_hold(op, engine, id,
+		engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL, ret_is_held);
+}

@@ -1,0 +1,49 @@
+#pragma once
+
+/* A small set of records in one document of an account, with a journal of their changes. Each edit
+ * is one commit. Any thread. */
+
+#include "mail/store/documents/documents.h"
+#include "mail/store/documents/journal.h"
+
+struct collection_item {
+	struct uuid id;
+	struct slice value;
+	bool is_hidden; /* for the journal it does not exist */
+};
+
+struct collection {
+	struct blob_id version;
+	struct collection_item *items; /* in the order of their addition */
+	size_t count;
+	struct journal journal;
+};
+
+struct collection_name {
+	struct mail_store *store;
+	struct account_id account;
+	struct slice document;
+};
+
+MUST_CHECK struct error *collection_read(struct op *op, struct collection_name name,
+	enum document_view view, struct collection *ret_collection);
+
+/* It runs again if another writer was faster. */
+typedef struct error *(*collection_editor)(
+	struct op *op, struct collection *collection, void *context);
+
+/* Needs the account's home. Writes nothing if the editor fails or changes nothing. */
+MUST_CHECK struct error *collection_edit(
+	struct op *op, struct collection_name name, collection_editor edit, void *context);
+
+/* NULL if there is none. */
+struct collection_item *collection_find(const struct collection *collection, struct uuid id);
+
+/* Adds the item, or replaces the one with its id. Both functions invalidate pointers to items. */
+void collection_put(
+	struct arena *arena, struct collection *collection, struct collection_item item);
+void collection_remove(struct collection *collection, struct uuid id);
+
+/* The result borrows from `bytes`. ERR_CORRUPT. */
+MUST_CHECK struct error *collection_decode(
+	struct op *op, struct slice bytes, struct collection *ret_collection);

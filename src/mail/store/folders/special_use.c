@@ -1,0 +1,23 @@
+#include "mail/store/folders/special_use.h"
+
+#include "mail/store/mailbox.h"
+
+const struct special_use_name special_use_names[SPECIAL_USE_COUNT] = {
+	{SPECIAL_ALL, SLICE_INIT("\\All")},
+	{SPECIAL_ARCHIVE, SLICE_INIT("\\Archive")},
+	{SPECIAL_DRAFTS, SLICE_INIT("\\Drafts")},
+	{SPECIAL_FLAGGED, SLICE_INIT("\\Flagged")},
+	{SPECIAL_JUNK, SLICE_INIT("\\Junk")},
+	{SPECIAL_SENT, SLICE_INIT("\\Sent")},
+	{SPECIAL_TRASH, SLICE_INIT("\\Trash")},
+};
+
+/* No mailbox here shows all messages (RFC 6154 2), so none is called \All by a client. */
+uint32_t special_use_find(struct slice name)
+{
+	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)
+		if (special_use_names[i].use != SPECIAL_ALL &&
+			slice_equal_nocase(name, slice_from(special_use_names[i].name, 1)))
+			return special_use_names[i].use;
+	return 0;
+}

@@ -1,0 +1,788 @@
+#include "mail/store/internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/random.h"
+#include "base/steps.h"
+#include "base/world.h"
+#include "blob/blob_by_size.h"
+#include "mail/store/messages/by_date.h"
+#include "mail/store/messages/keywords.h"
+#include "mail/store/messages/threads.h"
+#include "schema/content.h"
+#include "mail/store/steps.h"
+
+METRIC_COUNTER(appended, "messages_appended_total", "Messages added to a mailbox");
+METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppressed");
+
+METRIC_COUNTER(left_behind, "content_left_behind_total",
+	"Uncommitted content objects that could not be marked for garbage collection");
+
+/* One message of those that are appended together. */
+struct part {
+	const struct append_request *request;
+	const struct message_summary *summary;
+	struct message message;
+	bool is_put; /* something is stored already, whatever becomes of the commit */
+};
+
+struct append {
+	struct mail_store *store;
+	const struct append_request *request; /* the first: where to */
+	struct append_result *result;         /* of the first */
+	struct part *parts;
+	size_t part_count;
+	uint64_t begun_ns;             /* by clock_boottime_ns(): no content is older */
+	const struct append_plan *own; /* NULL: all go to one mailbox */
+	struct append_batch *batch;    /* NULL: one message, in place of none */
+	struct once once;              /* as read before the commit */
+	bool has_once;
+	struct thread_lookup threads; /* one candidate for each part */
+	struct op_sent sent;          /* how the content's rows went out */
+	uint64_t once_applied; /* what was applied when the row was read: it tells of the log up to
+				  there */
+};
+
+static struct error *read_once(struct op *op, struct append *append);
+
+/* *ret_row: the log row that says so, if it is not the once row. */
+static struct error *look_for_earlier(struct op *op, struct append *append,
+	struct commit_plan *plan, bool *ret_is_done, const struct log_row **ret_row)
+{
+	const struct slice key = append->request->once_key;
+	*ret_row = NULL;
+	*ret_is_done = false;
+	if (!key.len)
+		return NULL;
+	/* Between what was applied when the row was read and the log in memory, neither tells: read
+	 * it again. */
+	const struct head *head = plan_head(plan);
+	if (head_log_floor(head) > append->once_applied) {
+		TRY(read_once(op, append));
+		append->once_applied = head->state.applied;
+	}
+	/* Of what is applied the once row tells, and for as long as it is to count. */
+	TRY(plan_find_once(op, plan, key, append->once_applied, ret_row));
+	/* The log is newer than the row. A released key counts for nothing, and so does the log row
+	 * that it was made by. */
+	bool is_released = append->has_once && append->once.released;
+	if (*ret_row && is_released &&
+		uuid_equal((*ret_row)->row.operation_id, append->once.operation_id))
+		*ret_row = NULL;
+	*ret_is_done = *ret_row || (append->has_once && !is_released);
+	return NULL;
+}
+
+static struct error *result_of_log(
+	struct op *op, const struct log_row *row, struct append_result *result)
+{
+	struct log_reader log = log_entry_read(op, row->row.entry);
+	struct log_item item;
+	while (log_reader_next(&log, &item))
+		if (item.kind == LOG_APPEND) {
+			*result = (struct append_result){.mailbox = item.mailbox,
+				.message.uuid = item.row.message_id,
+				.blob.uuid = item.row.blob_id,
+				.uid = item.uid,
+				.uidvalidity = item.uidvalidity,
+				.modseq = row->modseq,
+				.was_done_before = true};
+			return NULL;
+		}
+	return log.err ? log.err
+		       : op_fail(op, ERR_CORRUPT, "an idempotency key has no matching append");
+}
+
+static struct error *done_before(struct op *op, const struct append *append,
+	const struct commit_plan *plan, const struct log_row *row)
+{
+	metric_add(&duplicates, 1);
+	if (row) {
+		TRY(plan_spread(op, plan, row));
+		append->result->was_done_before = true;
+		return append->own ? NULL : result_of_log(op, row, append->result);
+	}
+	*append->result = (struct append_result){.mailbox.uuid = append->once.mailbox_id,
+		.message.uuid = append->once.message_id,
+		.uid = append->once.uid,
+		.uidvalidity = append->once.uidvalidity,
+		.modseq = append->once.modseq,
+		.was_done_before = true};
+	return NULL;
+}
+
+static struct error *target_of(struct op *op, const struct append_request *request,
+	struct commit_plan *plan, struct mailbox_id *ret_mailbox)
+{
+	if (!ID_IS_NIL(request->mailbox)) {
+		*ret_mailbox = request->mailbox;
+		return NULL;
+	}
+	if (!plan_find_path(plan, request->path, ret_mailbox))
+		return op_fail(
+			op, ERR_NOT_FOUND, "no mailbox " SLICE_FMT, SLICE_ARG(request->path));
+	return NULL;
+}
+
+/* One message takes its UID. */
+static struct error *plan_part(struct op *op, const struct append *append, struct commit_plan *plan,
+	struct mailbox_id mailbox, const struct keyword_names *slots, size_t index,
+	struct buf *entry)
+{
+	const struct part *part = &append->parts[index];
+	const struct append_request *request = part->request;
+	if (request->ignores_quota) {
+		plan_state(plan)->used_bytes += request->content.len;
+		plan_state(plan)->used_count++;
+	} else {
+		TRY(plan_take_quota(op, append->store, plan, request->content.len, 1));
+	}
+	struct account_mailbox *row = plan_change_mailbox(plan, mailbox);
+	struct message message = part->message;
+	const struct thread_candidate *thread = &append->threads.candidates[index];
+	message.thread_id = thread->thread_id;
+	TRY(plan_date_period(op, plan, message.internal_date_us));
+	message.keywords = keyword_set_of(slots, request->keywords, request->keyword_count);
+	message.uid = row->uidnext++;
+	if (is_planted(BUG_DOUBLED_UID) && random_below(8) == 0)
+		row->uidnext--;
+	message.modseq = plan_modseq(plan);
+	row->highest_modseq = message.modseq;
+	count_message(row, message.flags, message.size, +1);
+
+	struct mailbox_message stored;
+	message_to_row(&op->arena, &message, &stored);
+	log_entry_append(entry, mailbox, message.uid, row->uidvalidity, &stored, thread->new_keys);
+	append->result[index] = (struct append_result){.mailbox = mailbox,
+		.thread_id = message.thread_id,
+		.message = message.id,
+		.blob = message.blob_id,
+		.uidvalidity = row->uidvalidity,
+		.uid = message.uid,
+		.modseq = message.modseq};
+	return NULL;
+}
+
+/* What the new message stands in place of goes in the same commit. */
+static struct error *plan_replaced(
+	struct op *op, const struct append *append, struct commit_plan *plan, struct buf *entry)
+{
+	struct append_batch *batch = append->batch;
+	struct snapshot *snapshot;
+	struct snapshot_message message;
+	struct uid_set uids;
+	const struct account_mailbox *row;
+	uint32_t position;
+	TRY(plan_live_mailbox(op, plan, batch->replaced_mailbox, &row));
+	TRY(plan_snapshot(op, append->store, plan, batch->replaced_mailbox, &snapshot));
+	batch->replaced_is_gone =
+		!snapshot_find(snapshot, batch->replaced_uid, &position, &message);
+	uid_set_init(&uids, &op->arena);
+	uid_set_add(&uids, batch->replaced_uid);
+	struct error *err =
+		batch->replaced_is_gone
+			? op_fail(op, ERR_NOT_FOUND, "the message to be replaced no longer exists")
+			: plan_deletion(op, append->store, plan, snapshot, &uids, entry);
+	snapshot_unref(snapshot);
+	return err;
+}
+
+static struct keyword_names all_keywords(struct op *op, const struct part *parts, size_t part_count)
+{
+	struct keyword_names all = {0};
+	size_t count = 0;
+	for (size_t i = 0; i < part_count; i++)
+		count += parts[i].request->keyword_count;
+	if (!count)
+		return all;
+	all.names = ARENA_ARRAY(&op->arena, struct slice, count);
+	for (size_t i = 0; i < part_count; i++)
+		for (size_t k = 0; k < parts[i].request->keyword_count; k++)
+			all.names[all.count++] = parts[i].request->keywords[k];
+	return all;
+}
+
+/* `count` messages from `first` on go to the mailbox that the first one names. */
+static struct error *plan_parts(
+	struct op *op, struct commit_plan *plan, struct append *append, size_t first, size_t count)
+{
+	struct mailbox_id mailbox;
+	const struct account_mailbox *before;
+	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
+	TRY(plan_live_mailbox(op, plan, mailbox, &before));
+	if (UINT32_MAX - before->uidnext < count)
+		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
+	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
+	if (pieces)
+		TRY(check_pieces(op, plan, pieces));
+	uint32_t first_uid = before->uidnext;
+	const struct keyword_names wanted = all_keywords(op, append->parts + first, count);
+	struct keyword_names slots;
+	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
+	struct buf entry = log_entry_begin(&op->arena);
+	/* First, so that what goes makes room for what comes. */
+	if (append->batch && append->batch->replaced_uid)
+		TRY(plan_replaced(op, append, plan, &entry));
+	for (size_t i = first; i < first + count; i++)
+		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
+	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
+	if (pieces)
+		plan_pieces(op, append->store, plan, pieces, mailbox, first_uid, count);
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+struct error *plan_append_step(struct op *op, struct commit_plan *plan, struct append *append,
+	size_t index, struct append_result *ret_result)
+{
+	TRY(plan_parts(op, plan, append, index, 1));
+	*ret_result = append->result[index];
+	return NULL;
+}
+
+static struct error *plan_append(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct append *append = context;
+	const struct log_row *done;
+	bool is_done;
+	TRY(look_for_earlier(op, append, plan, &is_done, &done));
+	if (is_done)
+		return done_before(op, append, plan, done);
+	append->result->was_done_before = false;
+	if (append->request->guard)
+		TRY(plan_check_document(op, plan, append->request->guard));
+	TRY(plan_threads(op, append->store->engine, plan, &append->threads));
+	return append->own ? append->own->plan(op, plan, append, append->own->context)
+			   : plan_parts(op, plan, append, 0, append->part_count);
+}
+
+/* Reads the once row together with the `count` rows of `reads`, which has room for one more. */
+static struct error *read_once_with(
+	struct op *op, struct append *append, struct engine_read *reads, size_t count)
+{
+	const struct append_request *request = append->request;
+	struct engine *engine = append->store->engine;
+	if (!request->once_key.len)
+		return count ? engine_get_many(engine, op, reads, count, READ_NORMAL) : NULL;
+	reads[count] = (struct engine_read){.table = &once_table,
+		.partition = key_once(&op->arena, request->account, request->once_key),
+		.key = key_kind_row(&op->arena, 0)};
+	TRY(engine_get_many(engine, op, reads, count + 1, READ_NORMAL));
+	append->has_once = reads[count].found;
+	if (!append->has_once)
+		return NULL;
+	struct error *err = row_decode(op, &once_row, reads[count].row.value, &append->once);
+	/* A damaged one is as good as none: the mail comes, and at the worst twice. */
+	append->has_once = !err;
+	return err && err->kind == ERR_CORRUPT ? NULL : err;
+}
+
+static struct error *read_once(struct op *op, struct append *append)
+{
+	struct engine_read read;
+	return read_once_with(op, append, &read, 0);
+}
+
+static struct error *copy_applied(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	*(uint64_t *)context = head_applied(head);
+	return NULL;
+}
+
+/* An open ledger entry with this key: find out first what became of it. */
+static struct error *settle_earlier(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
+	struct ledger_entry entry;
+	struct commit *commit = append->store->commit;
+	bool applied;
+	while (request->once_key.len && ledger_find_once(op, commit_ledger(commit),
+						request->account, request->once_key, &entry))
+		TRY(commit_resolve(op, commit, &entry, &applied));
+	return NULL;
+}
+
+/* What refers to the content, and the summary: nothing of it is visible before the commit. */
+static struct error *stage_rows(struct op *op, struct mail_store *store, const struct part *part,
+	struct slice sha256, struct mutations *staged)
+{
+	const struct append_request *request = part->request;
+	struct arena *arena = &op->arena;
+	uint64_t now_us = clock_realtime_us();
+	struct message_summary_columns columns = {.account_id = request->account.uuid,
+		.size = request->content.len,
+		.sha256 = sha256,
+		.smtp_envelope = request->smtp_envelope};
+	TRY(summary_to_columns(op, store, &part->message, part->summary, &columns));
+	mutations_put(staged, &message_table, key_id(arena, part->message.id.uuid),
+		key_kind_row(arena, MESSAGE_SUMMARY),
+		row_encode_in(arena, &message_summary_row, &columns), now_us);
+	put_message_name(
+		staged, request->account, part->message.id, columns.name_hash, op->id, now_us);
+	return NULL;
+}
+
+static struct slice digest_of(struct op *op, struct slice bytes)
+{
+	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+	sha256_of(bytes, digest);
+	return slice_of(digest, SHA256_SIZE);
+}
+
+/* What the message has for itself, under its own id, and a note that it shares the rest. Others may
+ * share only what was put by the same delivery, and no commit is sent an hour after that: reclaim,
+ * which waits for two at the least, cannot have removed it. Whoever lets older content be shared
+ * has to see to that. */
+static struct error *stage_own_part(struct op *op, const struct append *append,
+	const struct part *part, struct mutations *staged)
+{
+	const struct append_request *request = part->request;
+	struct slice own = slice_range(request->content, 0, request->own_length);
+	put_sharer(staged, request->account, part->message.id, part->message.blob_id,
+		clock_realtime_us());
+	return blob_put(append->store->blobs, op, (struct blob_id){part->message.id.uuid}, own,
+		digest_of(op, own), staged);
+}
+
+void shared_content_renew(struct shared_content *shared)
+{
+	uint64_t now_ns = clock_boottime_ns();
+	uint64_t lasts_ns = commit_settings.content_age_ms * NS_PER_MS / 2;
+	if (uuid_is_nil(shared->blob.uuid) || now_ns - shared->made_ns > lasts_ns)
+		*shared = (struct shared_content){.blob.uuid = uuid_v7(), .made_ns = now_ns};
+}
+
+static bool is_stored(const struct append_request *request)
+{
+	return request->shared && request->shared->is_stored;
+}
+
+/* `staged` NULL: all of it is to be durable when this returns, as it has to be before others share
+ * it. */
+static struct error *put_content(struct op *op, const struct append *append, struct part *part,
+	struct slice sha256, struct mutations *staged)
+{
+	const struct append_request *request = part->request;
+	struct shared_content *shared = request->shared;
+	struct slice content = request->content;
+	if (is_stored(request))
+		return NULL;
+	if (shared) {
+		staged = NULL;
+		content = slice_from(content, request->own_length);
+		sha256 = digest_of(op, content);
+	}
+	size_t before = staged ? staged->count : 0;
+	struct error *err =
+		blob_put(append->store->blobs, op, part->message.blob_id, content, sha256, staged);
+	part->is_put |= err ? !error_nothing_written(err) : !staged || staged->count == before;
+	if (shared && !err)
+		shared->is_stored = true;
+	return err;
+}
+
+/* Of all messages, or of those of which something is stored. */
+#define UNDO_DETAIL_SIZE (3 * sizeof(struct uuid)) /* of each content */
+
+static struct slice undo_detail(struct op *op, const struct append *append, bool only_put)
+{
+	struct buf detail = buf_in(&op->arena);
+	for (size_t i = 0; i < append->part_count; i++) {
+		const struct part *part = &append->parts[i];
+		if (only_put && !part->is_put)
+			continue;
+		buf_append(&detail, ID_SLICE(part->message.id));
+		buf_append(&detail, ID_SLICE(part->message.blob_id));
+		buf_append(&detail, ID_SLICE(append->request->account));
+	}
+	return buf_as_slice(&detail);
+}
+
+/* Content that no commit took is left to reclaim, which looks once more before it removes anything.
+ */
+struct error *undo_append(struct op *op, struct engine *engine, struct slice detail)
+{
+	struct reader reader = reader_of(detail);
+	struct arena *arena = &op->arena;
+	uint64_t now_us = clock_realtime_us();
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	do {
+		struct message_id message;
+		struct blob_candidate candidate;
+		bool ids = uuid_from_slice(
+				   reader_bytes(&reader, sizeof(struct uuid)), &message.uuid) &&
+			   uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
+				   &candidate.blob_id) &&
+			   uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
+				   &candidate.account_id);
+		if (!ids)
+			return op_fail(
+				op, ERR_CORRUPT, "the ledger entry does not describe what to undo");
+		mutations_put(&rows, &blob_candidate_table, key_candidates(arena, message, now_us),
+			key_id_row(arena, 0, message.uuid),
+			row_encode_in(arena, &blob_candidate_row, &candidate), now_us);
+	} while (reader.rest.len);
+	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+}
+
+static struct error *write_rows(struct op *op, struct append *append, const struct mutations *rows)
+{
+	struct error *err =
+		engine_write(append->store->engine, op, rows->items, rows->count, DURABLE);
+	append->sent = op->sent;
+	return err;
+}
+
+/* Content that is put while the rows are on their way. */
+struct put {
+	const struct append *append;
+	struct part *part;
+	struct slice sha256;
+	struct error *err;
+};
+
+static void put_meanwhile(struct op *op, void *context)
+{
+	struct put *put = context;
+	put->err = put_content(op, put->append, put->part, put->sha256, NULL);
+}
+
+static struct error *put_beside_rows(struct op *op, struct append *append, struct part *part,
+	struct slice sha256, const struct mutations *rows)
+{
+	struct put put = {.append = append, .part = part, .sha256 = sha256};
+	struct op_errand errand = {.run = put_meanwhile, .context = &put};
+	op_give_errand(op, &errand);
+	struct error *err = write_rows(op, append, rows);
+	part->is_put |= !err || !error_nothing_written(err);
+	if (!err)
+		op_run_errand(op);
+	op->errand = NULL; /* without its rows content is not put */
+	return put.err ? put.err : err;
+}
+
+/* Puts the content, and what refers to it, unless all of it goes with the commit. */
+static struct error *store_content(
+	struct op *op, struct append *append, struct part *part, struct mutations *staged)
+{
+	const struct mail_store *store = append->store;
+	const struct append_request *request = part->request;
+	struct slice sha256 = digest_of(op, request->content);
+	struct error *err;
+	bool waits_elsewhere =
+		!is_stored(request) && blob_is_apart(store->blobs, part->message.blob_id);
+	TRY(stage_rows(op, append->store, part, sha256, staged));
+	if (request->shared)
+		TRY(stage_own_part(op, append, part, staged));
+	if (!engine_is_atomic(store->engine) && waits_elsewhere) {
+		err = put_beside_rows(op, append, part, sha256, staged);
+	} else {
+		err = put_content(op, append, part, sha256, staged);
+		if (!err && !engine_is_atomic(store->engine)) {
+			err = write_rows(op, append, staged);
+			part->is_put |= !err || !error_nothing_written(err);
+		}
+	}
+	/* Whatever became of it, no commit was sent that could make it anybody's mail. */
+	if (err && err->kind == ERR_UNCERTAIN)
+		err->kind = ERR_UNAVAILABLE;
+	return err;
+}
+
+/* `staged`: what goes with the commit, where it can. */
+static struct error *store_parts(struct op *op, struct append *append, struct mutations *staged)
+{
+	struct error *err = NULL;
+	for (size_t i = 0; i < append->part_count && !err; i++) {
+		struct mutations rows;
+		mutations_init(&rows, &op->arena);
+		err = store_content(op, append, &append->parts[i],
+			engine_is_atomic(append->store->engine) ? staged : &rows);
+	}
+	return err;
+}
+
+struct storing {
+	struct append *append;
+	struct mutations *staged;
+	struct error *err;
+};
+
+static void store_meanwhile(struct op *op, void *context)
+{
+	struct storing *storing = context;
+	storing->err = store_parts(op, storing->append, storing->staged);
+}
+
+/* Content is stored while it is asked whether the mail came before, which is seldom so. */
+static struct error *read_once_and_store(
+	struct op *op, struct append *append, struct mutations *staged)
+{
+	struct storing storing = {.append = append, .staged = staged};
+	struct op_errand errand = {.run = store_meanwhile,
+		.context = &storing,
+		.asks_soon = !engine_is_atomic(append->store->engine)};
+	op_give_errand(op, &errand);
+	struct error *err =
+		read_once_with(op, append, append->threads.reads, append->threads.read_count);
+	if (!err)
+		op_run_errand(op);
+	op->errand = NULL;
+	return err ? err : storing.err;
+}
+
+/* The client waits for this, mostly behind a request that has timed out already. */
+#define LEAVE_NS (500 * NS_PER_MS)
+
+static void leave_to_reclaim(struct op *op, struct mail_store *store, struct slice detail)
+{
+	uint64_t deadline_ns = op->deadline_ns;
+	op->deadline_ns = clock_monotonic_ns() + LEAVE_NS;
+	struct error *err = undo_append(op, store->engine, detail);
+	op->deadline_ns = deadline_ns;
+	if (!err)
+		return;
+	/* Tried again in the background; what a crash then forgets is found by the audit. */
+	metric_add(&left_behind, (int64_t)(detail.len / UNDO_DETAIL_SIZE));
+	log_debug(op, "content-left-behind", FIELD_ERROR(op, err));
+	owe_undo(store, detail);
+}
+
+uint64_t content_left_behind_count(void)
+{
+	return (uint64_t)metric_value(&left_behind);
+}
+
+/* The latest delivery with the key. One that is not applied yet is later than the row, and the row
+ * that comes of it must not win. What is applied is asked before the row is read, so that nothing
+ * falls between. */
+static struct error *find_latest(struct op *op, struct append *append)
+{
+	struct commit *commit = append->store->commit;
+	struct account_id account = append->request->account;
+	uint64_t applied;
+	struct log_row *rows;
+	size_t count;
+	bool complete;
+	TRY(commit_read_known(op, commit, account, copy_applied, &applied));
+	TRY(commit_log_known_since(op, commit, account, applied, &rows, &count, &complete));
+	for (size_t i = count; i-- > 0;) {
+		if (!slice_equal(rows[i].row.once_key, append->request->once_key))
+			continue;
+		append->has_once = true;
+		append->once = (struct once){
+			.operation_id = rows[i].row.operation_id, .modseq = rows[i].modseq};
+		return NULL;
+	}
+	if (!complete)
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	return read_once(op, append);
+}
+
+/* What decides is the commit. But whoever sends much to a full mailbox again and again is not to
+ * have it written each time. A mail that came before is answered as such, however full it is by
+ * now. */
+static struct error *refuse_early(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
+	uint64_t size = 0;
+	bool has_room;
+	for (size_t i = 0; i < append->part_count; i++)
+		size += request[i].content.len;
+	/* What is replaced makes room. */
+	if (size < BLOB_LARGE || append->own || (append->batch && append->batch->replaced_uid))
+		return NULL;
+	TRY(mailbox_has_room(op, append->store, request->account, size, &has_room));
+	if (!has_room && request->once_key.len)
+		TRY(find_latest(op, append));
+	return has_room || append->has_once
+		       ? NULL
+		       : op_fail(op, ERR_LIMIT, "over quota: the message does not fit");
+}
+
+static struct error *commit_append(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
+	struct mutations staged;
+	mutations_init(&staged, &op->arena);
+	struct commit_change change = {.plan = plan_append,
+		.context = append,
+		.is_promised = append->own != NULL,
+		.once_key = request->once_key,
+		.ledger_detail = undo_detail(op, append, false),
+		.content_put_ns = request->shared ? request->shared->made_ns : append->begun_ns};
+	if (engine_is_atomic(append->store->engine))
+		change.content = &staged;
+	bool is_unused = true;
+	struct error *err = read_once_and_store(op, append, &staged);
+	if (!err) {
+		err = append->own
+			      ? commit_healed(op, append->store, request->account, &change,
+					append->own->rows_are_behind)
+			      : commit_run(op, append->store->commit, request->account, &change);
+		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
+	}
+	struct slice put = undo_detail(op, append, true);
+	if (is_unused && put.len)
+		leave_to_reclaim(op, append->store, put);
+	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
+	if (!err && pieces && uuid_is_nil(pieces->intent))
+		pieces->intent = change.operation.uuid;
+	return err;
+}
+
+static struct error *begin_part(struct op *op, const struct mail_store *store,
+	const struct append_request *request, struct part *ret_part)
+{
+	uint64_t now_us = clock_realtime_us();
+	struct part part = {.request = request,
+		.summary = request->summary,
+		.message = {.flags = request->flags & FLAGS_ALL,
+			/* One id for both, unless the content is shared. */
+			.blob_id = request->shared
+					   ? request->shared->blob
+					   : blob_new_id(store->blobs, request->content.len),
+			.internal_date_us =
+				request->internal_date_us ? request->internal_date_us : now_us,
+			.save_date_us = now_us,
+			.size = request->content.len}};
+	part.message.id.uuid =
+		request->shared ? blob_new_inline_id().uuid : part.message.blob_id.uuid;
+	if (!part.summary) {
+		struct message_summary *summary = ARENA_NEW(&op->arena, struct message_summary);
+		TRY(mime_summarise(op, request->content, summary));
+		part.summary = summary;
+	}
+	part.message.header_length = part.summary->header_length;
+	*ret_part = part;
+	return NULL;
+}
+
+static struct error *begin_threads(struct op *op, struct append *append)
+{
+	struct thread_candidate *candidates =
+		ARENA_ARRAY(&op->arena, struct thread_candidate, append->part_count + 1);
+	for (size_t i = 0; i < append->part_count; i++)
+		thread_candidate_init(&op->arena, append->parts[i].message.id,
+			append->parts[i].summary, &candidates[i]);
+	return thread_lookup_begin(op, append->store->commit, append->request->account, candidates,
+		append->part_count, &append->threads);
+}
+
+static struct error *refuse_copy(struct op *op, const struct head *head, void *context)
+{
+	(void)context;
+	return head->is_copy ? op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer")
+			     : NULL;
+}
+
+static struct error *append_messages(struct op *op, struct append *append)
+{
+	const struct append_request *request = append->request;
+	append->begun_ns = clock_boottime_ns();
+	for (size_t i = 0; i < append->part_count; i++)
+		TRY(begin_part(op, append->store, &request[i], &append->parts[i]));
+	/* Before content is stored in vain. */
+	if (append->store->engine->has_remote_datacenters)
+		TRY(commit_read_known(
+			op, append->store->commit, request->account, refuse_copy, NULL));
+	TRY(settle_earlier(op, append));
+	if (request->once_key.len)
+		TRY(commit_read_known(op, append->store->commit, request->account, copy_applied,
+			&append->once_applied));
+	TRY(refuse_early(op, append));
+	TRY(begin_threads(op, append));
+	TRY(commit_append(op, append));
+	if (!append->result->was_done_before)
+		metric_add(&appended, append->part_count);
+	return NULL;
+}
+
+static void note(struct op *op, const struct append *append, const struct error *err)
+{
+	for (size_t i = 0; i < append->part_count; i++) {
+		const struct part *part = &append->parts[i];
+		const struct append_result *result = &append->result[i];
+		struct step_note note = {.op = op->id,
+			.account = append->request->account.uuid,
+			.step = "append",
+			.outcome = err                       ? error_kind_name(err->kind)
+				   : result->was_done_before ? "done before"
+							     : "done",
+			.name_hash = part->summary ? part->summary->message_id_hash : 0,
+			.sent = append->sent};
+		if (!err) {
+			note.uid = result->uid;
+			note.modseq = result->modseq;
+		}
+		steps_note(&note);
+	}
+}
+
+struct error *mailbox_append(struct op *op, struct mail_store *store,
+	const struct append_request *request, struct append_result *ret_result)
+{
+	struct part part = {0};
+	struct append append = {.store = store,
+		.request = request,
+		.result = ret_result,
+		.parts = &part,
+		.part_count = 1};
+	struct error *err = append_messages(op, &append);
+	note(op, &append, err);
+	return err;
+}
+
+struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
+	struct append_batch *batch, struct append_result *ret_results)
+{
+	struct append append = {.store = store,
+		.request = batch->requests,
+		.result = ret_results,
+		.parts = ARENA_ARRAY(&op->arena, struct part, batch->count),
+		.part_count = batch->count,
+		.batch = batch};
+	if (batch->count == 0 || batch->count > APPEND_BATCH_MAX)
+		return op_fail(op, ERR_LIMIT, "at most %d messages are appended at once",
+			APPEND_BATCH_MAX);
+	batch->replaced_is_gone = false;
+	struct error *err = append_messages(op, &append);
+	note(op, &append, err);
+	return err;
+}
+
+struct error *append_with_plan(struct op *op, struct mail_store *store,
+	const struct append_plan *own, bool *ret_was_done_before)
+{
+	struct append append = {.store = store,
+		.request = own->requests,
+		.result = ARENA_ARRAY(&op->arena, struct append_result, own->count + 1),
+		.parts = ARENA_ARRAY(&op->arena, struct part, own->count + 1),
+		.part_count = own->count,
+		.own = own};
+	struct error *err = append_messages(op, &append);
+	note(op, &append, err);
+	*ret_was_done_before = !err && append.result->was_done_before;
+	return err;
+}
+
+struct error *mailbox_once_release(
+	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key)
+{
+	struct arena *arena = &op->arena;
+	struct append_request request = {.account = account, .once_key = once_key};
+	struct append append = {.store = store, .request = &request};
+	TRY(find_latest(op, &append));
+	if (!append.has_once || append.once.released)
+		return NULL;
+	append.once.released = 1;
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &once_table, key_once(arena, account, once_key),
+		key_kind_row(arena, 0), row_encode_in(arena, &once_row, &append.once),
+		append.once.modseq + 1);
+	return engine_write(store->engine, op, rows.items, rows.count, RELAXED);
+}

@@ -1,0 +1,188 @@
+/* Reads the date listing, and overlays the part of the log that is not applied to it yet. */
+
+#include "mail/store/messages/by_date.h"
+
+#include <stdlib.h>
+
+#include "mail/model/projections.h"
+#include "mail/store/internal.h"
+
+static struct error *decode_periods(
+	struct op *op, const struct account_static *state, struct uid_set *ret_periods)
+{
+	struct reader reader = reader_of(state->date_periods);
+	uid_set_init(ret_periods, &op->arena);
+	if (state->date_periods.len && !uid_set_decode(&op->arena, &reader, ret_periods))
+		return op_fail(
+			op, ERR_CORRUPT, "the periods of the date listing cannot be decoded");
+	return NULL;
+}
+
+struct error *plan_date_period(struct op *op, struct commit_plan *plan, uint64_t date_us)
+{
+	struct uid_set periods;
+	struct buf encoded = buf_in(&op->arena);
+	TRY(decode_periods(op, plan_state(plan), &periods));
+	if (uid_set_contains(&periods, date_period(date_us)))
+		return NULL;
+	uid_set_add(&periods, date_period(date_us));
+	uid_set_encode(&periods, &encoded);
+	plan_state(plan)->date_periods = buf_as_slice(&encoded);
+	return NULL;
+}
+
+/* A stored row, or a change from the log. */
+struct version {
+	struct slice key;
+	struct slice value; /* empty: deleted or damaged */
+	uint64_t modseq;    /* 0: the stored row */
+};
+
+/* Reads up to query->limit stored rows, and merges the log into that range of keys. */
+struct round {
+	struct mail_store *store;
+	struct account_id account;
+	const struct date_query *query;
+	struct slice after; /* empty: from the start */
+	struct slice last;  /* where the range ends, inclusive; empty: at the end of the listing */
+	uint64_t applied;
+	struct uid_set periods;
+	struct version *versions;
+	size_t count;
+	struct date_page *page;
+};
+
+static struct error *read_start(struct op *op, const struct head *head, void *context)
+{
+	struct round *r = context;
+	r->applied = head_applied(head);
+	r->page->is_complete &= head->state.data_version >= ACCOUNT_DATA_VERSION;
+	return decode_periods(op, &head->state, &r->periods);
+}
+
+static struct error *scan_period(struct op *op, struct round *r, uint32_t period)
+{
+	struct engine_rows rows;
+	struct buf from = buf_in(&op->arena);
+	bool is_ascending = r->query->is_ascending;
+	if (is_ascending && r->after.len) {
+		buf_append(&from, r->after);
+		buf_u8(&from, 0);
+	}
+	TRY(engine_scan(r->store->engine, op, &message_date_table,
+		key_date_period(&op->arena, r->account, period), buf_as_slice(&from),
+		is_ascending ? SLICE_NONE : r->after, r->query->limit - r->count, !is_ascending,
+		READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++)
+		r->versions[r->count++] = (struct version){rows.rows[i].key, rows.rows[i].value, 0};
+	if (r->count == r->query->limit)
+		r->last = r->versions[r->count - 1].key;
+	return NULL;
+}
+
+static struct error *read_stored(struct op *op, struct round *r)
+{
+	int step = r->query->is_ascending ? 1 : -1;
+	uint32_t highest = date_period(UINT64_MAX);
+	uint32_t period = step > 0 ? 1 : highest;
+	struct reader after = reader_of(slice_from(r->after, 1));
+	if (r->after.len)
+		period = date_period(reader_u64(&after));
+	r->versions = ARENA_ARRAY(&op->arena, struct version, r->query->limit);
+	r->count = 0;
+	r->last = SLICE_NONE;
+	for (; period && period <= highest && !r->last.len; period += (uint32_t)step)
+		if (uid_set_contains(&r->periods, period))
+			TRY(scan_period(op, r, period));
+	return NULL;
+}
+
+static bool is_in_range(const struct round *r, struct slice key)
+{
+	int sign = r->query->is_ascending ? 1 : -1;
+	return (!r->after.len || sign * slice_compare(key, r->after) > 0) &&
+	       (!r->last.len || sign * slice_compare(key, r->last) <= 0);
+}
+
+static struct error *add_unapplied(struct op *op, struct round *r)
+{
+	struct row_changes changes;
+	struct log_row *rows;
+	size_t count;
+	bool is_complete;
+	/* The log must be at least as new as the rows. */
+	op_look_again(op);
+	TRY(commit_log_since(
+		op, r->store->commit, r->account, r->applied, &rows, &count, &is_complete));
+	if (!is_complete)
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	row_changes_init(&changes, &op->arena);
+	for (size_t i = 0; i < count; i++)
+		TRY(derive_projections(op, r->account, &rows[i], &changes));
+	r->versions = arena_grow(&op->arena, r->versions, r->query->limit * sizeof(struct version),
+		(r->query->limit + changes.count) * sizeof(struct version));
+	for (size_t i = 0; i < changes.count; i++) {
+		const struct row_change *change = &changes.items[i];
+		if (change->table == &message_date_table && is_in_range(r, change->key))
+			r->versions[r->count++] =
+				(struct version){change->key, change->value, change->modseq};
+	}
+	return NULL;
+}
+
+/* By key, and the deciding version of a key first: the latest, and a deletion before a put. */
+static int compare_versions(const void *left, const void *right, void *context)
+{
+	const struct version *a = left, *b = right;
+	const struct round *r = context;
+	int order = slice_compare(a->key, b->key);
+	if (order)
+		return r->query->is_ascending ? order : -order;
+	if (a->modseq != b->modseq)
+		return a->modseq > b->modseq ? -1 : 1;
+	return (a->value.len != 0) - (b->value.len != 0);
+}
+
+/* The rows of a deleted folder stay until its messages are expunged in the background. */
+static struct error *take_live(struct op *op, const struct head *head, void *context)
+{
+	struct round *r = context;
+	for (size_t i = 0; i < r->count && r->page->count < r->query->limit; i++) {
+		const struct version *version = &r->versions[i];
+		struct dated_message *item = &r->page->items[r->page->count];
+		struct thread_pointer row;
+		if (i && slice_equal(version->key, r->versions[i - 1].key))
+			continue;
+		/* A damaged row is skipped like a missing one, until the repair task rewrites it.
+		 */
+		if (!version->value.len || !key_date_read(version->key, &item->key))
+			continue;
+		const struct head_mailbox *mailbox = head_mailbox(head, item->key.mailbox);
+		if (!mailbox || mailbox->row.deleted_modseq)
+			continue;
+		TRY(row_decode(op, &thread_pointer_row, version->value, &row));
+		item->thread_id = row.thread_id;
+		r->page->count++;
+	}
+	return NULL;
+}
+
+struct error *messages_by_date(struct op *op, struct mail_store *store, struct account_id account,
+	const struct date_query *query, struct date_page *ret_page)
+{
+	struct round r = {.store = store, .account = account, .query = query, .page = ret_page};
+	*ret_page = (struct date_page){
+		.items = ARENA_ARRAY(&op->arena, struct dated_message, query->limit),
+		.is_complete = true};
+	if (query->after)
+		r.last = key_date(&op->arena, query->after);
+	do {
+		r.after = r.last;
+		TRY(commit_read(op, store->commit, account, read_start, &r));
+		TRY(read_stored(op, &r));
+		TRY(add_unapplied(op, &r));
+		qsort_r(r.versions, r.count, sizeof(*r.versions), compare_versions, &r);
+		TRY(commit_read_known(op, store->commit, account, take_live, &r));
+	} while (r.last.len && ret_page->count < query->limit);
+	return NULL;
+}

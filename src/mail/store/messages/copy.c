@@ -1,0 +1,426 @@
+#include "mail/store/internal.h"
+
+#include "base/clock.h"
+#include "mail/store/messages/keywords.h"
+#include "engine/reserve.h"
+#include "mail/store/folders/uidvalidity.h"
+#include "mail/store/steps.h"
+
+/* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
+ * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
+ * says what has been copied so far, and is removed by the last one; what is left of it is expunged.
+ */
+
+struct copying {
+	struct mail_store *store;
+	struct mailbox_id from;
+	struct mailbox_id to;
+	struct uid_set wanted; /* what is still to be done */
+	bool is_move;
+	bool needs_all;
+	struct copy_result *result;
+	size_t result_capacity;
+
+	struct copy_pieces pieces; /* of a COPY */
+
+	/* Of the commit being planned. */
+	struct message *messages;
+	size_t count;
+	uint32_t first_uid;
+	uint64_t modseq;
+	uint32_t uidvalidity;
+	bool rows_are_behind;
+};
+
+struct error *refuse_incomplete(struct op *op, const struct snapshot *snapshot,
+	const struct uid_set *wanted, bool *ret_refused)
+{
+	uint64_t there = 0;
+	for (size_t i = 0; i < wanted->count; i++) {
+		const struct uid_range *range = &wanted->ranges[i];
+		uint32_t end = range->last == UINT32_MAX
+				       ? snapshot_count(snapshot)
+				       : snapshot_lower_bound(snapshot, range->last + 1);
+		there += end - snapshot_lower_bound(snapshot, range->first);
+	}
+	*ret_refused = there < uid_set_size(wanted);
+	return *ret_refused ? op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist")
+			    : NULL;
+}
+
+/* The first messages of `wanted` that are there. */
+static struct error *choose(struct op *op, struct copying *c, struct commit_plan *plan)
+{
+	struct snapshot *snapshot;
+	struct uid_set chosen;
+	uint64_t count = 0;
+	uid_set_init(&chosen, &op->arena);
+	TRY(plan_snapshot(op, c->store, plan, c->from, &snapshot));
+	/* The first chunk checks all messages. Later ones check at least their own. */
+	struct uid_set checked = c->wanted;
+	if (c->result->count)
+		checked.count = MIN_OF(checked.count, (size_t)CHUNK_OF_MESSAGES + 1);
+	struct error *refusal =
+		c->needs_all ? refuse_incomplete(op, snapshot, &checked, &c->result->is_refused)
+			     : NULL;
+	if (refusal) {
+		snapshot_unref(snapshot);
+		return refusal;
+	}
+	c->pieces.is_last = true;
+	for (size_t i = 0; i < c->wanted.count && c->pieces.is_last; i++) {
+		struct uid_range range = c->wanted.ranges[i];
+		uint32_t at = snapshot_lower_bound(snapshot, range.first);
+		for (; at < snapshot_count(snapshot); at++) {
+			uint32_t uid = snapshot_at(snapshot, at).uid;
+			if (uid > range.last)
+				break;
+			if (count == CHUNK_OF_MESSAGES) {
+				c->pieces.is_last = false;
+				break;
+			}
+			uid_set_add(&chosen, uid);
+			count++;
+		}
+	}
+	struct error *err = read_known(op, c->store, plan, snapshot, &chosen, &c->messages,
+		&c->count, &c->rows_are_behind);
+	snapshot_unref(snapshot);
+	return err;
+}
+
+static struct keyword_names all_keywords(
+	struct op *op, const struct copying *c, const struct keyword_names *slots)
+{
+	struct keyword_set all = {0};
+	for (size_t i = 0; i < c->count; i++)
+		for (size_t k = 0; k < ARRAY_SIZE(all.bits); k++)
+			all.bits[k] |= c->messages[i].keywords.bits[k];
+	return keyword_names_in(&op->arena, slots, &all);
+}
+
+static struct error *put_in_target(
+	struct op *op, struct copying *c, struct commit_plan *plan, struct buf *entry)
+{
+	const struct account_mailbox *source = plan_mailbox(plan, c->from);
+	struct keyword_names names, slots;
+	TRY(mailbox_keyword_slots(op, source, &names));
+	const struct keyword_names wanted = all_keywords(op, c, &names);
+	TRY(plan_incoming_keywords(op, c->store, plan, c->to, &wanted, &slots));
+	struct account_mailbox *row = plan_change_mailbox(plan, c->to);
+	keyword_slots_store(&op->arena, &slots, row);
+	if (UINT32_MAX - row->uidnext < c->count)
+		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
+	c->first_uid = row->uidnext;
+	c->uidvalidity = row->uidvalidity;
+	for (size_t i = 0; i < c->count; i++) {
+		struct message message = c->messages[i];
+		if (!message.first_uid) {
+			message.first_uidvalidity = uidvalidity_at_arrival(
+				(struct uidvalidity_history){
+					source->uidvalidity, source->former_uidvalidities},
+				message.uid);
+			message.first_uid = message.uid;
+		}
+		message.uid = row->uidnext++;
+		message.modseq = plan_modseq(plan);
+		message.save_date_us = clock_realtime_us();
+		message.keywords = keyword_set_translate(&message.keywords, &names, &slots);
+		count_message(row, message.flags, message.size, +1);
+		struct mailbox_message stored;
+		message_to_row(&op->arena, &message, &stored);
+		log_entry_append(entry, c->to, message.uid, row->uidvalidity, &stored, SLICE_NONE);
+	}
+	row->highest_modseq = plan_modseq(plan);
+	return NULL;
+}
+
+static void take_from_source(
+	struct op *op, struct copying *c, struct commit_plan *plan, struct buf *entry)
+{
+	struct account_mailbox *row = plan_change_mailbox(plan, c->from);
+	struct expunged_message *gone = ARENA_ARRAY(&op->arena, struct expunged_message, c->count);
+	for (size_t i = 0; i < c->count; i++) {
+		gone[i] = (struct expunged_message){.uid = c->messages[i].uid,
+			.message = c->messages[i].id,
+			.blob = c->messages[i].blob_id,
+			.thread_id = c->messages[i].thread_id,
+			.internal_date_us = c->messages[i].internal_date_us};
+		count_message(row, c->messages[i].flags, c->messages[i].size, -1);
+	}
+	row->highest_modseq = plan_modseq(plan);
+	log_entry_expunge(entry, c->from, gone, c->count);
+}
+
+struct error *check_pieces(
+	struct op *op, struct commit_plan *plan, const struct copy_pieces *pieces)
+{
+	if (!uuid_is_nil(pieces->intent) && !plan_has_intent(plan, pieces->intent))
+		return op_fail(op, ERR_UNAVAILABLE, "the copy was abandoned and undone");
+	return NULL;
+}
+
+void plan_pieces(struct op *op, const struct mail_store *store, struct commit_plan *plan,
+	const struct copy_pieces *pieces, struct mailbox_id to, uint32_t first_uid, size_t count)
+{
+	bool is_open = !uuid_is_nil(pieces->intent);
+	if (pieces->is_last) {
+		if (is_open)
+			plan_remove_intent(plan, pieces->intent);
+		return;
+	}
+	struct uuid id = is_open ? pieces->intent : plan_operation(plan).uuid;
+	struct uid_set all = {.arena = &op->arena};
+	uid_set_add_all(&all, &pieces->copied);
+	uid_set_add_range(&all, first_uid, first_uid + (uint32_t)count - 1);
+	struct buf detail = buf_in(&op->arena);
+	buf_append(&detail, ID_SLICE(to));
+	buf_append(&detail, uuid_as_slice(&store->instance));
+	buf_u64(&detail, pieces->begun_us);
+	uid_set_encode(&all, &detail);
+	struct account_intent intent = {.kind = INTENT_UNDO_COPY, .detail = buf_as_slice(&detail)};
+	plan_put_intent(plan, id, &intent);
+}
+
+static uint64_t total_size(const struct copying *c)
+{
+	uint64_t bytes = 0;
+	for (size_t i = 0; i < c->count; i++)
+		bytes += c->messages[i].size;
+	return bytes;
+}
+
+static struct error *plan_chunk(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct copying *c = context;
+	const struct account_mailbox *row;
+	c->modseq = 0;
+	TRY(plan_live_mailbox(op, plan, c->from, &row));
+	TRY(plan_live_mailbox(op, plan, c->to, &row));
+	if (!c->is_move)
+		TRY(check_pieces(op, plan, &c->pieces));
+	TRY(choose(op, c, plan));
+	if (!c->count && uuid_is_nil(c->pieces.intent))
+		return NULL;
+	struct buf entry = log_entry_begin(&op->arena);
+	if (c->count && !c->is_move)
+		TRY(plan_take_quota(op, c->store, plan, total_size(c), c->count));
+	if (c->count)
+		TRY(put_in_target(op, c, plan, &entry));
+	if (c->is_move)
+		take_from_source(op, c, plan, &entry);
+	else
+		plan_pieces(op, c->store, plan, &c->pieces, c->to, c->first_uid, c->count);
+	c->modseq = plan_modseq(plan);
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+static void list_sources(const struct copying *c, uint32_t uids[CHUNK_OF_MESSAGES])
+{
+	for (size_t i = 0; i < c->count; i++)
+		uids[i] = c->messages[i].uid;
+}
+
+static void add_result(struct op *op, struct copying *c, const uint32_t *sources)
+{
+	struct copy_result *result = c->result;
+	size_t all = result->count + c->count;
+	if (all >= c->result_capacity) {
+		size_t used = result->count * sizeof(uint32_t);
+		c->result_capacity = all + result->count + 1;
+		result->from = arena_grow(
+			&op->arena, result->from, used, c->result_capacity * sizeof(uint32_t));
+		result->to = arena_grow(
+			&op->arena, result->to, used, c->result_capacity * sizeof(uint32_t));
+	}
+	for (size_t i = 0; i < c->count; i++) {
+		result->from[result->count + i] = sources[i];
+		result->to[result->count + i] = c->first_uid + (uint32_t)i;
+	}
+	result->count = all;
+	result->modseq = c->modseq;
+	result->uidvalidity = c->uidvalidity;
+}
+
+/* Removes the UIDs up to `done`. */
+static void drop_done(struct uid_set *wanted, uint32_t done)
+{
+	for (; wanted->count && wanted->ranges->last <= done; wanted->count--)
+		wanted->ranges++;
+	if (wanted->count)
+		wanted->ranges->first = MAX_OF(wanted->ranges->first, done + 1);
+}
+
+static struct error *copy_chunks(struct op *op, struct copying *c, struct account_id account)
+{
+	const struct uid_set given = c->wanted;
+	uid_set_init(&c->wanted, &op->arena);
+	uid_set_add_all(&c->wanted, &given);
+	do {
+		struct commit_change change = {.plan = plan_chunk, .context = c};
+		struct arena_mark mark = arena_mark(&op->arena);
+		uint32_t sources[CHUNK_OF_MESSAGES];
+		TRY(commit_healed(op, c->store, account, &change, &c->rows_are_behind));
+		if (!c->modseq)
+			return NULL;
+		list_sources(c, sources);
+		arena_release(&op->arena, mark);
+		if (c->count) {
+			add_result(op, c, sources);
+			drop_done(&c->wanted, sources[c->count - 1]);
+			uid_set_add_range(&c->pieces.copied, c->first_uid,
+				c->first_uid + (uint32_t)c->count - 1);
+		}
+		if (uuid_is_nil(c->pieces.intent))
+			c->pieces.intent = change.operation.uuid;
+		if (!c->pieces.is_last)
+			op_tell_part(op, c->result->count);
+	} while (!c->pieces.is_last);
+	return NULL;
+}
+
+static struct error *copy_whole(struct op *op, struct copying *c, struct account_id account)
+{
+	note_copying(c->store, account, +1);
+	struct error *err = copy_chunks(op, c, account);
+	note_copying(c->store, account, -1);
+	if (err) {
+		/* If anything was copied, or may turn out to be, its intent says so. */
+		owe_intents(c->store, account);
+		*c->result = (struct copy_result){.is_refused = c->result->is_refused};
+	}
+	return err;
+}
+
+static struct copying copying_of(struct op *op, struct mail_store *store, struct mailbox_id from,
+	const struct uid_set *uids, struct mailbox_id to, struct copy_result *ret_result)
+{
+	*ret_result = (struct copy_result){0};
+	return (struct copying){.store = store,
+		.from = from,
+		.to = to,
+		.wanted = *uids,
+		.result = ret_result,
+		.pieces = {.begun_us = clock_realtime_us(), .copied = {.arena = &op->arena}}};
+}
+
+struct error *plan_copy_step(struct op *op, const struct step_scope *scope, struct mail_step *step)
+{
+	struct copying c =
+		copying_of(op, scope->store, scope->mailbox, scope->uids, step->to, &step->copied);
+	c.is_move = step->kind == MAIL_MOVE;
+	struct error *err = plan_chunk(op, scope->plan, &c);
+	*scope->rows_are_behind = c.rows_are_behind;
+	if (err || !c.modseq)
+		return err;
+	uint32_t sources[CHUNK_OF_MESSAGES];
+	list_sources(&c, sources);
+	add_result(op, &c, sources);
+	return NULL;
+}
+
+struct error *mailbox_copy(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id from, const struct uid_set *uids, struct mailbox_id to,
+	struct copy_result *ret_result)
+{
+	struct copying c = copying_of(op, store, from, uids, to, ret_result);
+	return copy_whole(op, &c, account);
+}
+
+struct error *mailbox_copy_all(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id from, const struct uid_set *uids, struct mailbox_id to,
+	struct copy_result *ret_result)
+{
+	struct copying c = copying_of(op, store, from, uids, to, ret_result);
+	c.needs_all = true;
+	return copy_whole(op, &c, account);
+}
+
+struct error *mailbox_move(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id from, const struct uid_set *uids, struct mailbox_id to,
+	struct copy_result *ret_result)
+{
+	USE_DISK_RESERVE(op);
+	struct copying c = copying_of(op, store, from, uids, to, ret_result);
+	c.is_move = true;
+	return copy_chunks(op, &c, account);
+}
+
+/* ---- Undoing a COPY ---- */
+
+/* A COPY begun by another node so long ago is not under way any more. */
+#define ABANDONED_US (2 * 3600 * US_PER_S)
+
+struct undoing {
+	struct uuid intent;
+};
+
+static struct error *plan_undone(struct op *op, struct commit_plan *plan, void *context)
+{
+	(void)op;
+	struct undoing *undoing = context;
+	if (!plan_has_intent(plan, undoing->intent))
+		return NULL;
+	plan_remove_intent(plan, undoing->intent);
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+struct taking {
+	struct uuid intent;
+	struct uid_set copied; /* by the time that it was taken */
+};
+
+/* Gives it another name: whoever is still copying finds his own gone, before anything of it is. */
+static struct error *plan_taken(struct op *op, struct commit_plan *plan, void *context)
+{
+	static const struct uuid nobody;
+	struct taking *taking = context;
+	const struct head_intent *now =
+		hash_map_find(&plan_head(plan)->intents, uuid_as_slice(&taking->intent));
+	if (!now || !plan_has_intent(plan, taking->intent))
+		return NULL;
+	struct reader reader = reader_of(now->row.detail);
+	struct slice target = reader_bytes(&reader, sizeof(struct uuid));
+	reader_bytes(&reader, sizeof(struct uuid) + sizeof(uint64_t));
+	if (!uid_set_decode(&op->arena, &reader, &taking->copied))
+		return op_fail(op, ERR_CORRUPT, "an intent does not list the copied messages");
+	struct buf detail = buf_in(&op->arena);
+	buf_append(&detail, target);
+	buf_append(&detail, uuid_as_slice(&nobody));
+	buf_u64(&detail, 0);
+	uid_set_encode(&taking->copied, &detail);
+	struct account_intent intent = {.kind = INTENT_UNDO_COPY, .detail = buf_as_slice(&detail)};
+	plan_remove_intent(plan, taking->intent);
+	plan_put_intent(plan, plan_operation(plan).uuid, &intent);
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+struct error *undo_copy(struct op *op, struct mail_store *store, struct account_id account,
+	struct uuid intent, struct mailbox_id target, struct reader *rest)
+{
+	struct taking taking = {.intent = intent};
+	struct commit_change take = {.plan = plan_taken, .context = &taking};
+	struct uuid instance;
+	bool has_instance = uuid_from_slice(reader_bytes(rest, sizeof(instance)), &instance);
+	uint64_t begun_us = reader_u64(rest);
+	bool is_ours = has_instance && uuid_equal(instance, store->instance);
+	if (is_ours ? is_copying(store, account)
+		    : store->engine->is_shared && clock_realtime_us() < begun_us + ABANDONED_US)
+		return NULL;
+	if (!has_instance)
+		return op_fail(
+			op, ERR_CORRUPT, "an intent does not identify the copying operation");
+	TRY(commit_run(op, store->commit, account, &take));
+	if (!take.modseq)
+		return NULL;
+	struct undoing undoing = {.intent = take.operation.uuid};
+	struct commit_change change = {.plan = plan_undone, .context = &undoing};
+	struct error *err =
+		expunge_for_intent(op, store, account, target, &taking.copied, undoing.intent);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	return commit_run(op, store->commit, account, &change);
+}

@@ -1,0 +1,237 @@
+#include "mail/store/internal.h"
+
+#include "engine/reserve.h"
+#include "mail/store/messages/keywords.h"
+#include "mail/store/steps.h"
+
+struct expunging {
+	struct mail_store *store;
+	struct mailbox_id mailbox;
+	const struct uid_set *uids; /* NULL: all */
+	bool only_deleted;
+	bool of_removed_mailbox; /* whose counts are settled already */
+	bool without_lost_rows;  /* of it: messages whose rows are lost go too */
+	struct uuid intent;      /* not nil: only as long as it stands */
+	uint32_t done_uid;       /* earlier commits have examined the messages up to this one */
+	struct uid_set gone;     /* by this commit */
+	uint64_t modseq;
+	bool is_complete; /* nothing is left to do */
+	bool rows_are_behind;
+};
+
+static bool is_wanted(const struct expunging *e, const struct snapshot_message *message)
+{
+	return (!e->only_deleted || message->flags & FLAG_DELETED) &&
+	       (!e->uids || uid_set_contains(e->uids, message->uid));
+}
+
+/* The next so many messages to go. */
+static void choose(struct op *op, struct expunging *e, const struct snapshot *snapshot)
+{
+	uid_set_init(&e->gone, &op->arena);
+	uint64_t count = 0;
+	uint32_t first = e->done_uid, last = UINT32_MAX;
+	if (e->uids && e->uids->count) {
+		first = MAX_OF(first, e->uids->ranges[0].first);
+		last = e->uids->ranges[e->uids->count - 1].last;
+	}
+	for (uint32_t at = snapshot_lower_bound(snapshot, first);
+		at < snapshot_count(snapshot) && count < CHUNK_OF_MESSAGES; at++) {
+		struct snapshot_message message = snapshot_at(snapshot, at);
+		if (message.uid > last)
+			break;
+		if (!is_wanted(e, &message))
+			continue;
+		uid_set_add(&e->gone, message.uid);
+		count++;
+	}
+	e->is_complete = count < CHUNK_OF_MESSAGES;
+}
+
+static struct expunged_message expunged_of(const struct message *message)
+{
+	return (struct expunged_message){.uid = message->uid,
+		.message = message->id,
+		.blob = message->blob_id,
+		.internal_date_us = message->internal_date_us,
+		.thread_id = message->thread_id,
+		.flags = message->flags,
+		.keywords = message->keywords};
+}
+
+static struct error *log_deletion(struct op *op, struct buf *entry, struct mailbox_id mailbox,
+	const struct account_mailbox *row, const struct expunged_message *expunged, size_t count)
+{
+	struct keyword_names slots;
+	TRY(mailbox_keyword_slots(op, row, &slots));
+	log_entry_deletion(
+		entry, mailbox, row->path, &slots, mail_settings.keeps_vault, expunged, count);
+	return NULL;
+}
+
+/* What a removed mailbox has; it is counted nowhere any more. Of a message whose row is lost
+ * nothing but the UID is known. */
+static struct error *delete_removed(struct op *op, struct expunging *e, struct commit_plan *plan,
+	const struct snapshot *snapshot, struct buf *entry)
+{
+	struct message *messages;
+	size_t count;
+	size_t at = 0;
+	size_t gone = 0;
+	struct account_mailbox *row = plan_change_mailbox(plan, e->mailbox);
+	TRY(e->without_lost_rows ? read_messages(op, e->store, plan_account(plan), plan, e->mailbox,
+					   &e->gone, &messages, &count)
+				 : read_known(op, e->store, plan, snapshot, &e->gone, &messages,
+					   &count, &e->rows_are_behind));
+	struct expunged_message *expunged =
+		ARENA_ARRAY(&op->arena, struct expunged_message, uid_set_size(&e->gone));
+	for (size_t i = 0; i < e->gone.count; i++)
+		for (uint64_t uid = e->gone.ranges[i].first; uid <= e->gone.ranges[i].last; uid++) {
+			bool is_there = at < count && messages[at].uid == uid;
+			expunged[gone++] =
+				is_there ? expunged_of(&messages[at])
+					 : (struct expunged_message){.uid = (uint32_t)uid};
+			at += is_there;
+		}
+	row->highest_modseq = plan_modseq(plan);
+	return log_deletion(op, entry, e->mailbox, row, expunged, gone);
+}
+
+static struct error *delete_messages(struct op *op, struct mail_store *store,
+	struct commit_plan *plan, const struct snapshot *snapshot, const struct uid_set *uids,
+	struct buf *entry, bool *ret_behind)
+{
+	struct message *messages;
+	size_t count;
+	struct mailbox_id mailbox = snapshot_mailbox(snapshot);
+	TRY(read_known(op, store, plan, snapshot, uids, &messages, &count, ret_behind));
+	struct account_mailbox *row = plan_change_mailbox(plan, mailbox);
+	struct account_static *state = plan_state(plan);
+	struct expunged_message *expunged = ARENA_ARRAY(&op->arena, struct expunged_message, count);
+	for (size_t i = 0; i < count; i++) {
+		expunged[i] = expunged_of(&messages[i]);
+		count_message(row, messages[i].flags, messages[i].size, -1);
+		state->used_bytes -= messages[i].size;
+		state->used_count--;
+	}
+	row->highest_modseq = plan_modseq(plan);
+	return log_deletion(op, entry, mailbox, row, expunged, count);
+}
+
+struct error *plan_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,
+	const struct snapshot *snapshot, const struct uid_set *uids, struct buf *entry)
+{
+	bool is_behind;
+	return delete_messages(op, store, plan, snapshot, uids, entry, &is_behind);
+}
+
+static struct error *plan_gone(struct op *op, struct expunging *e, struct commit_plan *plan,
+	const struct snapshot *snapshot)
+{
+	struct buf entry = log_entry_begin(&op->arena);
+	TRY(e->of_removed_mailbox ? delete_removed(op, e, plan, snapshot, &entry)
+				  : delete_messages(op, e->store, plan, snapshot, &e->gone, &entry,
+					    &e->rows_are_behind));
+	e->modseq = plan_modseq(plan);
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct expunging *e = context;
+	const struct account_mailbox *row = plan_mailbox(plan, e->mailbox);
+	struct snapshot *snapshot;
+	e->modseq = 0;
+	if (!row || (row->deleted_modseq != 0) != e->of_removed_mailbox)
+		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
+	/* What the intent was to undo has been finished after all. */
+	if (!uuid_is_nil(e->intent) && !plan_has_intent(plan, e->intent))
+		return NULL;
+	TRY(plan_snapshot(op, e->store, plan, e->mailbox, &snapshot));
+	choose(op, e, snapshot);
+	struct error *err = uid_set_is_empty(&e->gone) ? NULL : plan_gone(op, e, plan, snapshot);
+	snapshot_unref(snapshot);
+	return err;
+}
+
+struct error *plan_expunge_step(
+	struct op *op, const struct step_scope *scope, struct mail_step *step)
+{
+	struct expunging e = {
+		.store = scope->store, .mailbox = scope->mailbox, .uids = scope->uids};
+	struct error *err = plan_expunge(op, scope->plan, &e);
+	*scope->rows_are_behind = e.rows_are_behind;
+	step->expunged = (struct expunge_result){e.gone, e.modseq};
+	return err;
+}
+
+/* Also releases what the commit has taken from the arena. */
+static void add_result(
+	struct op *op, struct expunging *e, struct arena_mark mark, struct expunge_result *result)
+{
+	struct uid_range gone[CHUNK_OF_MESSAGES];
+	const size_t count = e->gone.count;
+	memcpy(gone, e->gone.ranges, count * sizeof(*gone));
+	arena_release(&op->arena, mark);
+	for (size_t i = 0; i < count; i++) {
+		uid_set_add_range(&result->expunged, gone[i].first, gone[i].last);
+		e->done_uid = gone[i].last;
+	}
+	result->modseq = e->modseq;
+}
+
+static struct error *expunge_all(struct op *op, struct expunging *e, struct account_id account,
+	struct expunge_result *result)
+{
+	do {
+		/* An intent makes the next start go on with it. */
+		if (e->store->is_stopping && (e->of_removed_mailbox || !uuid_is_nil(e->intent)))
+			return op_fail(op, ERR_CANCELLED, "the node is stopping");
+		struct commit_change change = {.plan = plan_expunge, .context = e};
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err =
+			commit_healed(op, e->store, account, &change, &e->rows_are_behind);
+		/* What healing did not bring back must not keep the rest of it for ever. */
+		if (err && err->kind == ERR_CORRUPT && e->rows_are_behind &&
+			e->of_removed_mailbox && !e->without_lost_rows) {
+			e->without_lost_rows = true;
+			err = commit_run(op, e->store->commit, account, &change);
+		}
+		TRY(err);
+		if (!e->modseq)
+			break;
+		add_result(op, e, mark, result);
+	} while (!e->is_complete);
+	return NULL;
+}
+
+struct error *mailbox_expunge(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox, const struct uid_set *uids, bool only_deleted,
+	struct expunge_result *ret_result)
+{
+	USE_DISK_RESERVE(op);
+	struct expunging e = {
+		.store = store, .mailbox = mailbox, .uids = uids, .only_deleted = only_deleted};
+	*ret_result = (struct expunge_result){0};
+	uid_set_init(&ret_result->expunged, &op->arena);
+	return expunge_all(op, &e, account, ret_result);
+}
+
+struct error *expunge_for_intent(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox, const struct uid_set *uids, struct uuid intent)
+{
+	struct expunging e = {.store = store, .mailbox = mailbox, .uids = uids, .intent = intent};
+	struct expunge_result result = {0};
+	uid_set_init(&result.expunged, &op->arena);
+	return expunge_all(op, &e, account, &result);
+}
+
+struct error *expunge_removed(struct op *op, struct mail_store *store, struct account_id account,
+	struct mailbox_id mailbox)
+{
+	struct expunging e = {.store = store, .mailbox = mailbox, .of_removed_mailbox = true};
+	struct expunge_result result = {0};
+	uid_set_init(&result.expunged, &op->arena);
+	return expunge_all(op, &e, account, &result);
+}

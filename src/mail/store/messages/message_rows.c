@@ -1,0 +1,151 @@
+#include "mail/store/messages/message_rows.h"
+#include "engine/sites.h"
+#include "mail/model/projections.h"
+
+/* ---- What is not applied yet ---- */
+
+struct error *owed_find(struct op *op, struct mail_store *store, struct account_id account,
+	const struct account_static *state, struct owed *owed)
+{
+	struct log_row *rows;
+	size_t count;
+	bool complete;
+	owed->account = account;
+	row_changes_init(&owed->changes, &op->arena);
+	TRY(commit_log_since(op, store->commit, account, state->applied, &rows, &count, &complete));
+	if (!complete)
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	owed->modseq = count ? MAX_OF(state->modseq, rows[count - 1].modseq) : state->modseq;
+	for (size_t i = 0; i < count; i++)
+		TRY(derive_projections(op, account, &rows[i], &owed->changes));
+	owed->next = ARENA_ARRAY(&op->arena, size_t, owed->changes.count + 1);
+	for (size_t i = 0; i < owed->changes.count; i++) {
+		const struct row_change *change = &owed->changes.items[i];
+		if (change->table != &message_table)
+			continue;
+		owed->next[i] = (size_t)hash_map_find(&owed->last, change->partition);
+		hash_map_put(&owed->last, change->partition, (void *)(i + 1));
+	}
+	return NULL;
+}
+
+/* The changes of one message's rows, in order. */
+static struct row_changes owed_by(struct op *op, const struct owed *owed, struct message_id id)
+{
+	struct row_changes changes;
+	size_t count = 0;
+	row_changes_init(&changes, &op->arena);
+	size_t last = (size_t)hash_map_find(&owed->last, ID_SLICE(id));
+	for (size_t at = last; at; at = owed->next[at - 1])
+		count++;
+	if (!count)
+		return changes;
+	changes.items = ARENA_ARRAY(&op->arena, struct row_change, count);
+	changes.count = changes.capacity = count;
+	for (size_t at = last; at; at = owed->next[at - 1])
+		changes.items[--count] = owed->changes.items[at - 1];
+	return changes;
+}
+
+/* ---- One message ---- */
+
+/* A damaged row tells nothing, and hides nothing else. */
+static struct error *take_if_whole(struct error *err, bool *ret_has)
+{
+	*ret_has = !err;
+	return err && err->kind == ERR_CORRUPT ? NULL : err;
+}
+
+static struct error *take_row(
+	struct op *op, const struct engine_row *row, struct message_rows *rows)
+{
+	switch (row->key.ptr[0]) {
+	case MESSAGE_SUMMARY:
+		rows->has_summary = true;
+		return take_if_whole(
+			row_decode(op, &message_summary_row, row->value, &rows->summary),
+			&rows->has_summary);
+	case MESSAGE_PLACE:
+		buf_append(&rows->places, slice_from(row->key, 1));
+		return NULL;
+	case MESSAGE_GONE:
+		rows->has_gone = true;
+		rows->gone_version = row->version;
+		return take_if_whole(row_decode(op, &message_gone_row, row->value, &rows->gone),
+			&rows->has_gone);
+	default:
+		return NULL;
+	}
+}
+
+static bool is_stored(const struct engine_rows *rows, struct slice key)
+{
+	for (size_t i = 0; i < rows->count; i++)
+		if (slice_equal(rows->rows[i].key, key))
+			return true;
+	return false;
+}
+
+/* A message keeps its places in an older generation until that is merged and deleted. */
+static struct error *drop_old_places(struct op *op, const struct head *head, void *context)
+{
+	struct buf *places = context, kept = buf_in(&op->arena);
+	if (!head->epoch.generation)
+		return NULL;
+	for (struct reader all = reader_of(buf_as_slice(places)); all.rest.len && !all.failed;) {
+		struct slice place = reader_bytes(&all, sizeof(struct uuid) + sizeof(uint32_t));
+		if (hash_map_find(&head->mailboxes, slice_range(place, 0, sizeof(struct uuid))))
+			buf_append(&kept, place);
+	}
+	*places = kept;
+	return NULL;
+}
+
+struct error *message_rows_read(struct op *op, struct mail_store *store, const struct owed *owed,
+	struct message_id id, struct message_rows *ret_rows)
+{
+	struct arena *arena = &op->arena;
+	struct engine_rows rows;
+	struct slice partition = key_id(arena, id.uuid);
+	*ret_rows = (struct message_rows){.places = buf_in(arena)};
+	TRY(engine_scan(store->engine, op, &message_table, partition,
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE + 1),
+		SIZE_MAX, false, READ_NORMAL, &rows));
+	struct row_changes changes = owed_by(op, owed, id);
+	for (size_t i = 0; i < rows.count; i++) {
+		bool found = true;
+		TRY(projection_overlay(op, &changes, &message_table, partition, rows.rows[i].key,
+			&found, &rows.rows[i]));
+		if (found)
+			TRY(take_row(op, &rows.rows[i], ret_rows));
+	}
+	for (size_t i = 0; i < changes.count; i++) {
+		struct engine_row row;
+		bool found = false;
+		if (is_stored(&rows, changes.items[i].key))
+			continue;
+		TRY(projection_overlay(op, &changes, &message_table, partition,
+			changes.items[i].key, &found, &row));
+		if (found)
+			TRY(take_row(op, &row, ret_rows));
+	}
+	if (!ret_rows->places.len || !sites_digest(store->engine->sites))
+		return NULL;
+	return commit_read_known(
+		op, store->commit, owed->account, drop_old_places, &ret_rows->places);
+}
+
+struct error *message_rows_now(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct message_rows *ret_rows)
+{
+	struct account_static state;
+	struct owed owed = {0};
+	TRY(commit_read_state(op, store->commit, account, &state));
+	hash_map_init(&owed.last);
+	struct error *err = owed_find(op, store, account, &state, &owed);
+	if (!err)
+		err = message_rows_read(op, store, &owed, id, ret_rows);
+	ret_rows->modseq = owed.modseq;
+	hash_map_done(&owed.last);
+	return err;
+}

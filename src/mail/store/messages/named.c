@@ -1,0 +1,91 @@
+#include "mail/store/messages/named.h"
+
+#include "mail/store/messages/message_rows.h"
+
+void put_message_name(struct mutations *out, struct account_id account, struct message_id message,
+	uint64_t name_hash, struct uuid operation, uint64_t version)
+{
+	struct arena *arena = out->arena;
+	struct message_name row = {.operation_id = operation};
+	if (name_hash)
+		mutations_put(out, &message_name_table, key_message_names(arena, name_hash),
+			key_message_name(arena, account, message),
+			row_encode_in(arena, &message_name_row, &row), version);
+}
+
+static struct error *take_name(
+	struct op *op, const struct engine_row *row, struct named_message *ret_message)
+{
+	struct message_name name;
+	struct reader key = reader_of(slice_from(row->key, 1));
+	TRY(row_decode(op, &message_name_row, row->value, &name));
+	ret_message->operation = name.operation_id;
+	if (uuid_from_slice(reader_bytes(&key, sizeof(struct uuid)), &ret_message->account.uuid) &&
+		uuid_from_slice(key.rest, &ret_message->id.uuid))
+		return NULL;
+	return op_fail(
+		op, ERR_CORRUPT, "a row of message_name has a key of %zu bytes", row->key.len);
+}
+
+struct error *messages_named(struct op *op, struct mail_store *store, uint64_t name_hash,
+	const struct account_id *account, size_t most, struct named_message **ret_messages,
+	size_t *ret_count)
+{
+	struct message_id highest;
+	struct engine_rows rows;
+	struct slice from = SLICE_NONE, to = SLICE_NONE;
+	memset(&highest, 0xff, sizeof(highest)); /* no UUID is that */
+	if (account) {
+		from = key_message_name(&op->arena, *account, (struct message_id){0});
+		to = key_message_name(&op->arena, *account, highest);
+	}
+	TRY(engine_scan(store->engine, op, &message_name_table,
+		key_message_names(&op->arena, name_hash), from, to, most, true, READ_NORMAL,
+		&rows));
+	*ret_messages = ARENA_ARRAY(&op->arena, struct named_message, rows.count + 1);
+	*ret_count = 0;
+	for (size_t i = 0; i < rows.count; i++) {
+		struct error *err = take_name(op, &rows.rows[i], &(*ret_messages)[*ret_count]);
+		if (err && !engine_passes_over(op, &message_name_table, err))
+			return err;
+		*ret_count += !err;
+	}
+	return NULL;
+}
+
+static struct error *read_place(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct reader *places, struct placed_message *ret_place,
+	bool *ret_found)
+{
+	struct message *messages;
+	size_t count = 0;
+	struct uid_set uid = {.arena = &op->arena};
+	uuid_from_slice(reader_bytes(places, sizeof(struct uuid)), &ret_place->mailbox.uuid);
+	uid_set_add(&uid, reader_u32(places));
+	struct error *err = read_messages(
+		op, store, account, NULL, ret_place->mailbox, &uid, &messages, &count);
+	*ret_found = !err && count && ID_EQUAL(messages[0].id, id);
+	if (*ret_found)
+		ret_place->message = messages[0];
+	/* The mailbox was deleted. */
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+struct error *message_places(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, size_t most, struct placed_message **ret_places, size_t *ret_count)
+{
+	struct message_rows rows = {0};
+	*ret_places = ARENA_ARRAY(&op->arena, struct placed_message, most + 1);
+	*ret_count = 0;
+	struct error *err = message_rows_now(op, store, account, id, &rows);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	struct reader places = reader_of(buf_as_slice(&rows.places));
+	while (places.rest.len && !places.failed && *ret_count < most) {
+		bool found;
+		TRY(read_place(
+			op, store, account, id, &places, &(*ret_places)[*ret_count], &found));
+		*ret_count += found;
+	}
+	return NULL;
+}

@@ -1,0 +1,165 @@
+/* Assigns thread ids: see threads.h. */
+
+#include "mail/store/messages/threads.h"
+
+#include <xxhash.h>
+
+#include "format/imap/base_subject.h"
+#include "format/search/envelope_texts.h"
+#include "mail/model/log_entry.h"
+#include "schema/listing.h"
+
+/* Keys are stored: neither hash may ever change. White space and ASCII case are ignored. */
+static uint64_t subject_hash(struct arena *arena, struct slice envelope)
+{
+	bool is_reply;
+	struct slice base = base_subject(arena, envelope_subject(arena, envelope), &is_reply);
+	char *folded = arena_alloc(arena, base.len + 1);
+	size_t length = 0;
+	for (size_t i = 0; i < base.len; i++) {
+		char c = base.ptr[i];
+		if (c != ' ' && c != '\t')
+			folded[length++] = c >= 'A' && c <= 'Z' ? (char)(c - 'A' + 'a') : c;
+	}
+	return XXH64(folded, length, 0);
+}
+
+static void add_key(struct thread_candidate *candidate, uint64_t id_hash, uint64_t subject)
+{
+	/* The subject alone chooses the shard, so one request reads all keys of a message. */
+	uint64_t key = (id_hash - id_hash % THREAD_SHARDS) ^ subject;
+	for (size_t i = 0; i < candidate->key_count; i++)
+		if (candidate->keys[i] == key)
+			return;
+	if (id_hash)
+		candidate->keys[candidate->key_count++] = key;
+}
+
+void thread_candidate_init(struct arena *arena, struct message_id message,
+	const struct message_summary *summary, struct thread_candidate *ret_candidate)
+{
+	struct slice rest = summary->references;
+	struct slice id;
+	*ret_candidate = (struct thread_candidate){.message = message};
+	if (!summary->message_id_hash && !rest.len)
+		return;
+	uint64_t subject = subject_hash(arena, summary->envelope);
+	add_key(ret_candidate, summary->message_id_hash, subject);
+	while (ret_candidate->key_count < THREAD_KEYS_MAX && slice_split(&rest, ' ', &id))
+		add_key(ret_candidate, message_id_hash(id), subject);
+}
+
+static struct error *copy_applied(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	*(uint64_t *)context = head_applied(head);
+	return NULL;
+}
+
+struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct account_id account,
+	struct thread_candidate *candidates, size_t count, struct thread_lookup *ret_lookup)
+{
+	struct arena *arena = &op->arena;
+	size_t keys = 0;
+	for (size_t i = 0; i < count; i++)
+		keys += candidates[i].key_count;
+	*ret_lookup = (struct thread_lookup){.candidates = candidates,
+		.count = count,
+		.reads = ARENA_ARRAY(arena, struct engine_read, keys + 1)};
+	for (size_t i = 0; i < count; i++)
+		for (size_t k = 0; k < candidates[i].key_count; k++)
+			ret_lookup->reads[ret_lookup->read_count++] =
+				(struct engine_read){.table = &thread_key_table,
+					.partition = key_thread_shard(
+						arena, account, candidates[i].keys[k]),
+					.key = key_u64_row(arena, candidates[i].keys[k])};
+	/* Read before the rows are, so that no commit falls between the rows and the log. */
+	return keys ? commit_read_known(op, commit, account, copy_applied, &ret_lookup->applied)
+		    : NULL;
+}
+
+/* One for each read. */
+struct known_key {
+	struct slice key;      /* as the log has it */
+	struct uuid thread_id; /* nil: none */
+};
+
+static void learn(struct known_key *known, size_t count, struct slice key, struct uuid thread_id)
+{
+	for (size_t i = 0; i < count; i++)
+		if (slice_equal(known[i].key, key))
+			known[i].thread_id = thread_id;
+}
+
+static struct error *learn_from_entry(
+	struct op *op, struct known_key *known, size_t count, struct slice entry)
+{
+	/* Searching the bytes is cheaper than decoding them, unless there are many keys. */
+	bool may_match = count > THREAD_KEYS_MAX;
+	for (size_t i = 0; i < count && !may_match; i++)
+		may_match = slice_find(entry, known[i].key) < entry.len;
+	if (!may_match || !entry.len)
+		return NULL;
+	struct log_reader log = log_entry_read(op, entry);
+	struct log_item item;
+	while (log_reader_next(&log, &item))
+		for (struct reader keys = reader_of(item.thread_keys); keys.rest.len;)
+			learn(known, count, reader_bytes(&keys, sizeof(uint64_t)),
+				item.row.thread_id);
+	return log.err;
+}
+
+static struct error *find_known(struct op *op, struct engine *engine, struct commit_plan *plan,
+	struct thread_lookup *lookup, struct known_key *known)
+{
+	const struct head *head = plan_head(plan);
+	struct log_row *rows;
+	size_t count;
+	bool is_complete;
+	/* Reading the rows again is cheaper than reading the log that was trimmed since. */
+	if (head_log_floor(head) > lookup->applied && head->state.applied > lookup->applied) {
+		TRY(engine_get_many(engine, op, lookup->reads, lookup->read_count, READ_NORMAL));
+		lookup->applied = head->state.applied;
+	}
+	for (size_t i = 0; i < lookup->read_count; i++) {
+		const struct engine_read *read = &lookup->reads[i];
+		struct thread_pointer row = {0};
+		/* A damaged row splits a thread at worst, and must not stop the delivery. */
+		if (read->found && !read->row.is_damaged)
+			TRY(row_decode(op, &thread_pointer_row, read->row.value, &row));
+		known[i] = (struct known_key){slice_from(read->key, 1), row.thread_id};
+	}
+	TRY(plan_log_since(op, plan, lookup->applied, &rows, &count, &is_complete));
+	if (!is_complete)
+		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	for (size_t i = 0; i < count; i++)
+		TRY(learn_from_entry(op, known, lookup->read_count, rows[i].row.entry));
+	return NULL;
+}
+
+struct error *plan_threads(struct op *op, struct engine *engine, struct commit_plan *plan,
+	struct thread_lookup *lookup)
+{
+	struct known_key *known = ARENA_ARRAY(&op->arena, struct known_key, lookup->read_count + 1);
+	const struct known_key *own = known;
+	if (lookup->read_count)
+		TRY(find_known(op, engine, plan, lookup, known));
+	for (size_t i = 0; i < lookup->count; i++) {
+		struct thread_candidate *candidate = &lookup->candidates[i];
+		struct buf new_keys = buf_in(&op->arena);
+		/* Afterwards the first key leads to the result. So another copy of an old message
+		 * gets the same id whenever the upgrade task reaches it. */
+		candidate->thread_id = candidate->message.uuid;
+		for (size_t k = candidate->key_count; k-- > 0;)
+			if (!uuid_is_nil(own[k].thread_id))
+				candidate->thread_id = own[k].thread_id;
+		for (size_t k = 0; k < candidate->key_count; k++)
+			if (uuid_is_nil(own[k].thread_id)) {
+				buf_append(&new_keys, own[k].key);
+				learn(known, lookup->read_count, own[k].key, candidate->thread_id);
+			}
+		candidate->new_keys = buf_as_slice(&new_keys);
+		own += candidate->key_count;
+	}
+	return NULL;
+}
