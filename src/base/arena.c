@@ -173,3 +173,14 @@ char *arena_printf(struct arena *arena, const char *format, ...)
 	va_end(args);
 	return text;
 }
+
+void *arena_make_room(struct arena *arena, void *array, size_t count, size_t element_size)
+{
+	if (!count)
+		return arena_alloc(arena, element_size);
+	if (count & (count - 1))
+		return array;
+	char *grown = arena_grow(arena, array, count * element_size, 2 * count * element_size);
+	memset(grown + count * element_size, 0, count * element_size);
+	return grown;
+}

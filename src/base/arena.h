@@ -48,6 +48,15 @@ char *arena_vprintf(struct arena *arena, const char *format, va_list args) PRINT
 #define ARENA_ARRAY(arena, type, count) \
 	((type *)arena_alloc((arena), sizeof(type) * (size_t)(count)))
 
+/* Returns `array`, moved if necessary, with room for one more element. The capacity is implied by
+ * `count`, so the array must start as NULL and grow only through this function. */
+void *arena_make_room(struct arena *arena, void *array, size_t count, size_t element_size);
+
+/* Appends an element to such an array, and yields its address. */
+#define ARENA_PUSH(arena, array, count)                                          \
+	((array) = arena_make_room((arena), (array), (count), sizeof(*(array))), \
+		&(array)[(count)++])
+
 /* malloc and friends that abort instead of returning NULL; for what lives longer than an operation.
  */
 void *heap_alloc(size_t size);

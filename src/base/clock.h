@@ -22,3 +22,12 @@ void clock_set_skew_us(int64_t skew_us);
 
 /* Sleeps; in a simulation, yields until the virtual clock has passed. */
 void clock_sleep_ns(uint64_t duration_ns);
+
+/* The pause after `failures` failures in a row: `first`, doubled each further time, up to `most`.
+ */
+static inline uint64_t backoff(uint64_t first, uint64_t most, unsigned failures)
+{
+	while (failures-- > 1 && first < most)
+		first *= 2;
+	return first < most ? first : most;
+}

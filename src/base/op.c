@@ -151,3 +151,9 @@ struct error *op_release(struct op *op, struct arena_mark mark, const struct err
 	arena_release(&op->arena, mark);
 	return op_error_copy(op, err);
 }
+
+bool error_is_temporary(const struct error *err)
+{
+	return err && err->kind != ERR_INVALID && err->kind != ERR_DENIED &&
+	       err->kind != ERR_NOT_FOUND && err->kind != ERR_EXISTS && err->kind != ERR_LIMIT;
+}

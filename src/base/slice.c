@@ -100,3 +100,11 @@ bool slice_parse_u32(struct slice s, uint32_t *ret_value)
 	*ret_value = (uint32_t)value;
 	return true;
 }
+
+bool slice_is_ascii(struct slice s)
+{
+	for (size_t i = 0; i < s.len; i++)
+		if ((unsigned char)s.ptr[i] >= 0x80)
+			return false;
+	return true;
+}

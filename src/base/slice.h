@@ -64,6 +64,8 @@ bool slice_starts_with(struct slice s, struct slice prefix);
 bool slice_starts_with_nocase(struct slice s, struct slice prefix);
 bool slice_ends_with(struct slice s, struct slice suffix);
 
+bool slice_is_ascii(struct slice s);
+
 /* Order of memcmp, shorter first. */
 int slice_compare(struct slice a, struct slice b);
 

@@ -10,14 +10,6 @@
 #define DOMAIN_MAX 255
 #define LABEL_MAX 63
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] >= 0x80)
-			return false;
-	return true;
-}
-
 struct slice lower_ascii(struct op *op, struct slice text)
 {
 	struct slice copy = arena_dup(&op->arena, text);
@@ -67,7 +59,7 @@ static struct error *normalise_local(struct op *op, struct slice text, struct sl
 		if (!is_local_char((unsigned char)text.ptr[i]))
 			return op_fail(
 				op, ERR_INVALID, "the local part contains an invalid character");
-	if (!is_ascii(text))
+	if (!slice_is_ascii(text))
 		return fold_unicode(op, text, ret_local);
 	*ret_local = lower_ascii(op, text);
 	return NULL;

@@ -6,18 +6,10 @@
 /* Where a level of ours would begin and the source has none: U+2215, which looks alike. */
 #define SLASH_LIKE "\xe2\x88\x95"
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if ((uint8_t)text.ptr[i] >= 0x80)
-			return false;
-	return true;
-}
-
 /* Modified UTF-7 (RFC 3501 5.1.3), or UTF-8 of who does not write that. */
 static bool decode_name(struct arena *arena, struct slice raw, struct slice *ret_name)
 {
-	if (is_ascii(raw)) {
+	if (slice_is_ascii(raw)) {
 		if (!utf7_to_utf8(arena, raw, ret_name))
 			*ret_name = raw;
 		return true;

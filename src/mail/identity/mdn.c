@@ -150,14 +150,6 @@ bool mdn_parse(struct arena *arena, struct slice message, struct mdn *ret_mdn)
 
 /* ---- Composing ---- */
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if ((unsigned char)text.ptr[i] >= 0x80)
-			return false;
-	return true;
-}
-
 static void put_field(struct buf *out, struct slice name, struct slice value)
 {
 	if (value.len)
@@ -202,7 +194,7 @@ static void put_notification(struct buf *out, const struct mdn *mdn)
 	for (size_t i = 0; i < mdn->extension_count; i++)
 		put_field(&fields, mdn->extensions[i].name, mdn->extensions[i].value);
 	/* RFC 6533 has the type for fields in UTF-8. */
-	buf_append(out, is_ascii(buf_as_slice(&fields))
+	buf_append(out, slice_is_ascii(buf_as_slice(&fields))
 				? SLICE("Content-Type: message/disposition-notification\r\n\r\n")
 				: SLICE("Content-Type: "
 					"message/"
@@ -242,7 +234,7 @@ struct slice mdn_compose(
 	put_notification(&out, mdn);
 	if (mdn->includes_original) {
 		buf_printf(&out, "\r\n--%s\r\nContent-Type: message/rfc822\r\n%s\r\n", boundary,
-			is_ascii(original) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
+			slice_is_ascii(original) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
 		buf_append(&out, original);
 	}
 	buf_printf(&out, "\r\n--%s--\r\n", boundary);

@@ -28,14 +28,6 @@ struct report {
 		recipient++)                                                              \
 		if (recipient->owes_report)
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] & 0x80)
-			return false;
-	return true;
-}
-
 /* Other people's text cannot end a line or a field. */
 static struct slice printable(const struct report *report, struct slice text)
 {
@@ -193,7 +185,8 @@ static struct slice xtext_decode(struct arena *arena, struct slice text)
 static void put_address(struct report *report, const char *name, struct slice address)
 {
 	buf_printf(&report->out, "%s: %s; " SLICE_FMT "\r\n", name,
-		is_ascii(address) ? "rfc822" : "utf-8", SLICE_ARG(printable(report, address)));
+		slice_is_ascii(address) ? "rfc822" : "utf-8",
+		SLICE_ARG(printable(report, address)));
 }
 
 static const char *action_of(const struct queue_recipient *recipient)
@@ -272,12 +265,12 @@ static void put_message(struct report *report, struct slice message)
 {
 	struct slice header = slice_range(message, 0, header_length(message));
 	bool is_whole = returns_body(report, message);
-	bool is_global = report->item->envelope.flags & QUEUE_IS_UTF8 && !is_ascii(header);
+	bool is_global = report->item->envelope.flags & QUEUE_IS_UTF8 && !slice_is_ascii(header);
 	struct slice returned = is_whole ? message : header;
 	buf_printf(&report->out, "Content-Type: %s\r\n%s\r\n",
 		is_whole ? (is_global ? "message/global" : "message/rfc822")
 			 : (is_global ? "message/global-headers" : "text/rfc822-headers"),
-		is_ascii(returned) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
+		slice_is_ascii(returned) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
 	buf_append(&report->out, returned);
 }
 
@@ -302,7 +295,7 @@ static void put_header(
 		"Auto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n"
 		"Content-Type: multipart/report; report-type=%s;\r\n boundary=\"%s\"\r\n",
 		report->is_utf8 ? "global-delivery-status" : "delivery-status", id);
-	if (report->is_utf8 || !is_ascii(message))
+	if (report->is_utf8 || !slice_is_ascii(message))
 		buf_append(&report->out, SLICE("Content-Transfer-Encoding: 8bit\r\n"));
 }
 
@@ -312,12 +305,12 @@ struct dsn dsn_compose(struct arena *arena, const struct queue_item *item, struc
 	struct report report = {.arena = arena,
 		.item = item,
 		.server_name = server_name,
-		.is_utf8 = !is_ascii(item->envelope.sender),
+		.is_utf8 = !slice_is_ascii(item->envelope.sender),
 		.out = buf_in(arena)};
 	EACH_REPORTED(&report, recipient)
 	{
-		report.is_utf8 |=
-			!is_ascii(shown_address(recipient)) || !is_ascii(recipient->original);
+		report.is_utf8 |= !slice_is_ascii(shown_address(recipient)) ||
+				  !slice_is_ascii(recipient->original);
 		report.has_failure |= recipient->state == QUEUE_FAILED;
 		report.has_delay |= recipient->state == QUEUE_PENDING;
 	}

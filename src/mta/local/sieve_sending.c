@@ -63,14 +63,6 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] & 0x80)
-			return false;
-	return true;
-}
-
 /* A script can name any author. We vouch, by DKIM and SPF, only for the user's own addresses. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
@@ -100,7 +92,7 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		.cause = op->id,
 		.memory_key = is_vacation ? action->key : SLICE_NONE,
 		.memory_seconds = action->seconds};
-	if (!is_ascii(slice_range(action->content, 0, header_length(action->content))))
+	if (!slice_is_ascii(slice_range(action->content, 0, header_length(action->content))))
 		outgoing.flags |= QUEUE_IS_UTF8;
 	if (outgoing.recipient_count)
 		add(list, &outgoing);
@@ -115,11 +107,11 @@ static struct error *plan_reject(struct op *op, const struct filing *filing,
 	struct slice reason = slice_trim(action->reason);
 	struct buf text = buf_in(&op->arena);
 	if (!action->is_ereject && action->content.len && filing->service->queue &&
-		(!is_ascii(reason) || reason.len > REASON_MAX))
+		(!slice_is_ascii(reason) || reason.len > REASON_MAX))
 		return plan_message(op, filing, action, list);
 	if (filing->mail->cannot_be_refused)
 		return op_fail(op, ERR_INVALID, "rejecting queued mail needs outbound.enabled");
-	if (!reason.len || !is_ascii(reason))
+	if (!reason.len || !slice_is_ascii(reason))
 		reason = SLICE("Rejected by the recipient's mail filter");
 	for (size_t i = 0; i < MIN_OF(reason.len, REASON_MAX); i++)
 		if (reason.ptr[i] != '\r')

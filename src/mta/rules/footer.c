@@ -17,14 +17,6 @@ struct footing {
 	struct rewrite rewrite;
 };
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] & 0x80)
-			return false;
-	return true;
-}
-
 static bool contains(struct slice text, struct slice needle)
 {
 	return slice_find(text, needle) < text.len;
@@ -109,7 +101,7 @@ static bool extends_ascii(struct arena *arena, struct slice charset, struct slic
 static bool convert(struct arena *arena, struct slice charset, struct slice *inout_body)
 {
 	const struct slice replacement = SLICE("\xef\xbf\xbd");
-	if (!charset_is_known(charset) && !is_ascii(*inout_body))
+	if (!charset_is_known(charset) && !slice_is_ascii(*inout_body))
 		return false;
 	struct slice converted = charset_decode(arena, charset, *inout_body);
 	if (!slice_equal(converted, *inout_body) && contains(converted, replacement))
@@ -135,7 +127,7 @@ static bool fits_unencoded(const struct mime_part *part, struct slice before, st
 	while (start && before.ptr[start - 1] != '\n')
 		start--;
 	bool fits = !may_be_boundary(part, slice_from(before, start)) &&
-		    (is_ascii(footer) || slice_equal_nocase(part->encoding, SLICE("8bit")) ||
+		    (slice_is_ascii(footer) || slice_equal_nocase(part->encoding, SLICE("8bit")) ||
 			    slice_equal_nocase(part->encoding, SLICE("binary")));
 	for (struct slice line; fits && slice_split(&footer, '\n', &line);)
 		fits = line.len <= LINE_MAX_BYTES && !may_be_boundary(part, line);
@@ -200,7 +192,7 @@ static void add_to_text(struct footing *f, const struct mime_part *part, bool is
 	if (is_html && !charset.len)
 		charset = html_declared_charset(body);
 	if (!slice_equal_nocase(charset, SLICE("utf-8")) &&
-		!(is_ascii(footer) && extends_ascii(f->arena, charset, body))) {
+		!(slice_is_ascii(footer) && extends_ascii(f->arena, charset, body))) {
 		if (!convert(f->arena, charset, &body))
 			return;
 		new_type = arena_printf(f->arena, "text/%s; charset=utf-8%s%s",

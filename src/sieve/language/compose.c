@@ -27,14 +27,6 @@ static struct slice one_line(struct arena *arena, struct slice text)
 	return slice_trim(buf_as_slice(&line));
 }
 
-static bool is_ascii(struct slice text)
-{
-	for (size_t i = 0; i < text.len; i++)
-		if (text.ptr[i] & 0x80)
-			return false;
-	return true;
-}
-
 struct field {
 	struct buf *out;
 	size_t line_start;
@@ -97,7 +89,7 @@ static void put_encoded(struct field *field, struct slice text)
 
 static bool needs_encoding(struct slice word)
 {
-	return !is_ascii(word) || word.len > WORD_BYTES_MAX ||
+	return !slice_is_ascii(word) || word.len > WORD_BYTES_MAX ||
 	       slice_find(word, SLICE("=?")) < word.len;
 }
 
@@ -235,7 +227,7 @@ static void put_quoted_printable(struct buf *out, struct slice line)
 
 void compose_body(struct buf *out, struct slice text)
 {
-	bool is_plain = is_ascii(text) && has_proper_lines(text);
+	bool is_plain = slice_is_ascii(text) && has_proper_lines(text);
 	buf_printf(out, "Content-Transfer-Encoding: %s\r\n\r\n",
 		is_plain ? "7bit" : "quoted-printable");
 	if (is_plain)
@@ -263,7 +255,7 @@ const char *compose_entity(struct buf *out, struct slice entity)
 	while (header_next(&rest, &field)) {
 		if (!field.name.len)
 			return "it must begin with MIME header fields and an empty line";
-		if (!is_ascii(field.raw) || field.raw.len > WORD_BYTES_MAX)
+		if (!slice_is_ascii(field.raw) || field.raw.len > WORD_BYTES_MAX)
 			return "its header fields must be ASCII and at most 700 bytes long";
 		if (!slice_starts_with_nocase(field.name, SLICE("Content-")) ||
 			(!is_encoded &&
@@ -282,7 +274,7 @@ const char *compose_entity(struct buf *out, struct slice entity)
 	}
 	if (!has_proper_lines(body))
 		return "it has a NUL byte or a line of more than 998 bytes";
-	if (!is_encoded && !is_ascii(body))
+	if (!is_encoded && !slice_is_ascii(body))
 		buf_append(out, SLICE("Content-Transfer-Encoding: 8bit\r\n"));
 	buf_append(out, SLICE("\r\n"));
 	put_lines(out, body);

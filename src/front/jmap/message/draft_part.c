@@ -98,14 +98,6 @@ static struct error *write_property(
 
 /* ---- Content ---- */
 
-static bool is_ascii(struct slice bytes)
-{
-	for (size_t i = 0; i < bytes.len; i++)
-		if (bytes.ptr[i] & 0x80)
-			return false;
-	return true;
-}
-
 static bool is_fit_for_smtp(struct slice bytes)
 {
 	for (size_t i = 0; i < bytes.len; i++)
@@ -120,10 +112,10 @@ static void write_bytes(
 {
 	const bool is_message = slice_starts_with(type, SLICE("message/"));
 	const struct slice lines = is_message ? lines_with_crlf(scratch, bytes) : bytes;
-	if ((is_message || (slice_starts_with(type, SLICE("text/")) && is_ascii(lines))) &&
+	if ((is_message || (slice_starts_with(type, SLICE("text/")) && slice_is_ascii(lines))) &&
 		is_fit_for_smtp(lines)) {
 		buf_printf(out, "Content-Transfer-Encoding: %cbit\r\n\r\n",
-			is_ascii(lines) ? '7' : '8');
+			slice_is_ascii(lines) ? '7' : '8');
 		buf_append(out, lines);
 		return;
 	}
@@ -208,7 +200,7 @@ static struct error *write_children(struct draft *draft, const struct draft_head
 		buf_append(out, SLICE("\r\n"));
 	}
 	buf_printf(out, "--%s--\r\n", boundary);
-	if (!is_ascii(slice_from(buf_as_slice(out), start)))
+	if (!slice_is_ascii(slice_from(buf_as_slice(out), start)))
 		out->ptr[start] = '8';
 	return NULL;
 }
