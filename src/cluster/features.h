@@ -8,7 +8,8 @@
 
 enum feature_level {
 	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_BASE,
+	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_2,
 };
 
 /* A node that has not registered for this long no longer holds a level back. */

@@ -23,17 +23,19 @@ def enabled(server):
 def test_a_level_is_enabled_after_the_last_node_is_upgraded(cluster, tmp_path):
     with cluster.keyspace() as keyspace, nodes_over(tmp_path, cluster, keyspace, **PATIENT_CASSANDRA) as nodes:
         first, second = nodes.servers
-        assert (enabled(first), enabled(second)) == (1, 1)
-        upgrade(first, 2)
-        assert (first.metric("feature_level_supported"), enabled(first)) == (2, 1)
-        upgrade(second, 2)
-        assert enabled(second) == 2
-        until(lambda: enabled(first) == 2)
+        now = int(first.metric("feature_level_supported"))
+        later = now + 1
+        assert (enabled(first), enabled(second)) == (now, now)
+        upgrade(first, later)
+        assert (first.metric("feature_level_supported"), enabled(first)) == (later, now)
+        upgrade(second, later)
+        assert enabled(second) == later
+        until(lambda: enabled(first) == later)
 
         second.stop()
-        second.settings["tests.feature_level"] = 1
+        second.settings["tests.feature_level"] = now
         second.start(wait=False)
         assert second.process.wait(60) != 0
-        assert "the data uses feature level 2" in second.log_text()
-        second.settings["tests.feature_level"] = 2
+        assert f"the data uses feature level {later}" in second.log_text()
+        second.settings["tests.feature_level"] = later
         second.start()
