@@ -26,6 +26,8 @@ struct setting {
 	const char *const *choices; /* NULL-ended */
 	bool reloadable;            /* takes effect at SIGHUP */
 	const char *help;           /* one sentence */
+	/* Replaces the default from compatibility level 2 on. NULL: the default is the same. */
+	const char *level_2_default;
 };
 
 struct setting_text {

@@ -26,6 +26,12 @@ struct entry {
 	bool is_from_environment;
 };
 
+static uint64_t level;
+
+static const struct setting level_row = {"compatibility_level", SETTING_NUMBER, &level, "1", 1,
+	COMPATIBILITY_LEVEL_LATEST, NULL, false,
+	"Chooses the defaults of other settings. Level 1 has those of the first releases."};
+
 struct config {
 	struct entry *entries;
 	size_t count;
@@ -37,17 +43,17 @@ struct config *config_new(const struct setting_group *groups, size_t group_count
 {
 	struct config *config = HEAP_NEW(struct config);
 	hash_map_init(&config->by_name);
+	config->count = 1;
 	for (size_t i = 0; i < group_count; i++)
 		config->count += *groups[i].count;
 	config->entries = heap_alloc(config->count * sizeof(struct entry));
-	size_t at = 0;
-	for (size_t i = 0; i < group_count; i++) {
-		for (size_t j = 0; j < *groups[i].count; j++) {
-			struct entry *entry = &config->entries[at++];
-			entry->row = &groups[i].rows[j];
-			hash_map_put(&config->by_name, slice_from_cstr(entry->row->name), entry);
-		}
-	}
+	config->entries[0].row = &level_row;
+	size_t at = 1;
+	for (size_t i = 0; i < group_count; i++)
+		for (size_t j = 0; j < *groups[i].count; j++)
+			config->entries[at++].row = &groups[i].rows[j];
+	for (struct entry *entry = config->entries; entry < config->entries + at; entry++)
+		hash_map_put(&config->by_name, slice_from_cstr(entry->row->name), entry);
 	return config;
 }
 
@@ -187,9 +193,15 @@ static struct error *read_values(struct op *op, struct config *config, const cha
 	return environment_read(op, take_variable, config);
 }
 
+/* The level is the first row, so it is stored before any other default is needed. */
+static const char *default_of(const struct setting *row)
+{
+	return level >= 2 && row->level_2_default ? row->level_2_default : row->default_value;
+}
+
 static struct slice effective(const struct setting *row, const char *value)
 {
-	return slice_from_cstr(value ? value : row->default_value);
+	return slice_from_cstr(value ? value : default_of(row));
 }
 
 static void keep_value(struct entry *entry)
@@ -272,7 +284,7 @@ const char *config_value(const struct config *config, const char *setting_name)
 {
 	const struct entry *entry = hash_map_find(&config->by_name, slice_from_cstr(setting_name));
 	assert(entry);
-	return entry->value ? entry->value : entry->row->default_value;
+	return entry->value ? entry->value : default_of(entry->row);
 }
 
 bool config_is_set(const struct config *config, const char *setting_name)
@@ -295,4 +307,19 @@ struct error *config_fault(
 			environment_name(&op->arena, setting_name), what);
 	return op_fail(op, ERR_INVALID, "%s:%zu: %s: %s", config->path ? config->path : "defaults",
 		entry && entry->line ? entry->line : 1, setting_name, what);
+}
+
+void config_print_level_changes(const struct config *config, FILE *out)
+{
+	bool is_first = true;
+	for (size_t i = 0; level < COMPATIBILITY_LEVEL_LATEST && i < config->count; i++) {
+		const struct setting *row = config->entries[i].row;
+		if (!row->level_2_default || config->entries[i].value)
+			continue;
+		if (is_first)
+			fputs("\"compatibility_level: 2\" would change these defaults:\n", out);
+		is_first = false;
+		fprintf(out, "  %s: \"%s\" to \"%s\"\n", row->name, row->default_value,
+			row->level_2_default);
+	}
 }

@@ -4,7 +4,11 @@
  * known of a setting but its row, so an unknown key, a bad value and a default are all found here.
  * One thread. */
 
+#include <stdio.h>
+
 #include "base/setting.h"
+
+#define COMPATIBILITY_LEVEL_LATEST 2
 
 struct setting_group {
 	const struct setting *rows;
@@ -13,7 +17,7 @@ struct setting_group {
 
 struct config;
 
-/* `groups` outlive the config. */
+/* `groups` outlive the config. The setting compatibility_level is added to them. */
 struct config *config_new(const struct setting_group *groups, size_t group_count);
 void config_free(struct config *config);
 
@@ -51,3 +55,6 @@ MUST_CHECK struct error *config_fault(
 /* Calls `visit` with each row, in the order of the groups. */
 void config_each(const struct config *config,
 	void (*visit)(void *context, const struct setting *row), void *context);
+
+/* Lists the settings whose value would change at the latest compatibility level. */
+void config_print_level_changes(const struct config *config, FILE *out);

@@ -89,7 +89,11 @@ static void print_sample_row(void *context, const struct setting *row)
 	const char *indent = printer->section.len ? "  " : "";
 	if (is_new && printer->section.len)
 		fprintf(printer->out, "\n" SLICE_FMT ":\n", SLICE_ARG(printer->section));
-	fprintf(printer->out, "%s# %s\n%s#%s: ", indent, row->help, indent, key_of(row));
+	fprintf(printer->out, "%s# %s\n", indent, row->help);
+	if (row->level_2_default)
+		fprintf(printer->out, "%s# At compatibility level 2 the default is \"%s\".\n",
+			indent, row->level_2_default);
+	fprintf(printer->out, "%s#%s: ", indent, key_of(row));
 	print_default(printer->out, row);
 	fputc('\n', printer->out);
 }
@@ -161,6 +165,10 @@ static void print_manual_row(void *context, const struct setting *row)
 	print_limits(printer->out, row);
 	fputs("; default ", printer->out);
 	print_plain(printer->out, *row->default_value ? row->default_value : "empty");
+	if (row->level_2_default) {
+		fputs("; at level 2 ", printer->out);
+		print_plain(printer->out, *row->level_2_default ? row->level_2_default : "empty");
+	}
 	fputs(row->reloadable ? "; reloaded)\n\t" : ")\n\t", printer->out);
 	print_plain(printer->out, row->help);
 	fputs("\n\n", printer->out);

@@ -109,6 +109,7 @@ static const char *config_text(
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
+		"compatibility_level: 2\n"
 		"user: %s\ndata: %s\n"
 		"server:\n  name: " SLICE_FMT "\n"
 		"tls:\n  certificate: %s\n  key: %s\n"
