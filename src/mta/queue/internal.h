@@ -12,6 +12,8 @@
  * longer is rescheduled. */
 #define HORIZON_US (4 * 3600 * UINT64_C(1000000))
 #define SHARDS_MAX 1024
+/* Workers for local recipients, in addition to outbound.concurrency. */
+#define LOCAL_CONCURRENCY 16
 /* Ends the owner's name in the shards of a node with a local-only carrier. */
 #define LOCAL_ONLY_SUFFIX " (local mail only)"
 

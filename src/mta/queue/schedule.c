@@ -20,7 +20,6 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define FIRST_WINDOW 2
 #define FAILURES_UNTIL_DOWN 5
 #define DOWN_MAX_MS 60000
-#define LOCAL_CONCURRENCY 16
 #define DEFERRING_CONCURRENCY 16
 
 /* A rank sorts fresh mail first, then by priority, then by turn. */
@@ -44,7 +43,7 @@ struct queue_route schedule_route(struct op *op, struct queue *queue, struct sli
 	struct slice recipient, struct slice name)
 {
 	if (!recipient.len)
-		return (struct queue_route){.concurrency = LOCAL_CONCURRENCY};
+		return (struct queue_route){SLICE(""), LOCAL_CONCURRENCY};
 	struct queue_route route =
 		queue->carrier.route(op, queue->carrier.context, sender, recipient, name);
 	if (!route.concurrency)
@@ -188,18 +187,31 @@ bool schedule_is_full(const struct queue *queue)
 	       queue->job_count > JOBS_MAX + OVERFLOW_JOBS_MAX;
 }
 
+/* Local mail has workers of its own, so servers that hang cannot delay it. */
+static struct destination *next_line(struct queue *queue)
+{
+	struct destination *local = hash_map_find(&queue->destinations, SLICE(""));
+	if (local && local->among == &queue->ready)
+		return local;
+	struct due_entry *first = first_of(&queue->ready);
+	uint64_t limit = queue_config.concurrency;
+	/* A quarter of the workers is kept for fresh mail. */
+	if (first && first->at & RANK_RETRY)
+		limit -= limit / 4;
+	return queue->active_count - (local ? local->active : 0) < limit
+		       ? (struct destination *)first
+		       : NULL;
+}
+
 static struct queue_job *take_ready(struct queue *queue)
 {
 	uint64_t now_ns = clock_monotonic_ns();
 	struct due_entry *first;
 	while ((first = first_of(&queue->throttled)) && first->at <= now_ns)
 		place(queue, (struct destination *)first);
-	first = first_of(&queue->ready);
-	/* A quarter of the workers is kept for fresh mail. */
-	uint64_t retries_max = queue_config.concurrency - queue_config.concurrency / 4;
-	if (!first || (first->at & RANK_RETRY && queue->active_count >= retries_max))
+	struct destination *line = next_line(queue);
+	if (!line)
 		return NULL;
-	struct destination *line = (struct destination *)first;
 	struct queue_job *job = (struct queue_job *)first_of(&line->waiting);
 	due_queue_remove(&line->waiting, &job->rank);
 	due_queue_remove(&queue->ready, &line->turn);

@@ -36,7 +36,7 @@ struct queue_workers {
 	struct condition stopping;
 	bool is_stopping;
 	pthread_t *threads;
-	size_t count, idle;
+	size_t count, idle, limit;
 	uint64_t warned_ns;
 };
 
@@ -109,7 +109,7 @@ static void change_idle(struct queue_workers *workers, int change)
 {
 	AUTO_LOCK(&workers->lock);
 	workers->idle += (size_t)change;
-	if (workers->idle || workers->is_stopping || workers->count == queue_config.concurrency)
+	if (workers->idle || workers->is_stopping || workers->count == workers->limit)
 		return;
 	workers->idle++;
 	thread_start(&workers->threads[workers->count++], "outbound", work, workers);
@@ -139,7 +139,8 @@ struct queue_workers *queue_workers_start(
 	*workers = (struct queue_workers){.queue = queue,
 		.tick = tick,
 		.context = context,
-		.threads = heap_alloc(queue_config.concurrency * sizeof(pthread_t))};
+		.limit = queue_config.concurrency + LOCAL_CONCURRENCY};
+	workers->threads = heap_alloc(workers->limit * sizeof(pthread_t));
 	mutex_init(&workers->lock);
 	condition_init(&workers->stopping);
 	thread_start(&workers->keeper, "queue-lease", keep_leases, workers);
