@@ -42,6 +42,9 @@ struct op {
 	bool has_to_wait;     /* and something did */
 	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
 	bool defers_takeover; /* it does not wait while an account is taken over by another home */
+	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
+	bool reads_all_replicas; /* a read fails unless every replica answers */
+	bool has_unsent_change;  /* result: a change has not reached every data centre */
 	/* The data centre whose coordinators must take its requests; NULL: the engine chooses. */
 	const char *via;
 	struct op_errand *errand;   /* NULL: none, or it is run */

@@ -1,7 +1,5 @@
 #include "cluster/features.h"
 
-#include <stdatomic.h>
-
 #include "base/clock.h"
 #include "base/random.h"
 #include "schema/admin.h"
@@ -10,8 +8,6 @@
 #define ATTEMPTS 10
 #define CONFLICT_PAUSE_NS (50 * NS_PER_MS)
 #define REGISTER_AGAIN_US (3600 * US_PER_S)
-
-static _Atomic uint32_t level_in_use = FEATURE_LEVEL_BASE;
 
 /* One read of the gate's partition, and the changes that follow from it. */
 struct round {
@@ -138,14 +134,4 @@ struct error *features_negotiate(struct op *op, struct engine *engine, struct uu
 			return op_wrap(op, err, "register the node's feature level");
 		clock_sleep_ns(random_below(CONFLICT_PAUSE_NS) + 1);
 	}
-}
-
-void features_use(uint32_t level)
-{
-	level_in_use = level;
-}
-
-bool features_allow(enum feature_level level)
-{
-	return (uint32_t)level <= level_in_use;
 }

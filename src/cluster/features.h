@@ -5,12 +5,7 @@
  * new log item, table or column before its level is enabled. Any thread. */
 
 #include "engine/engine.h"
-
-enum feature_level {
-	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
-	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_2,
-};
+#include "schema/feature_level.h"
 
 /* A node that has not registered for this long no longer holds a level back. */
 #define FEATURE_NODE_EXPIRY_US (86400 * UINT64_C(1000000))
@@ -20,7 +15,3 @@ enum feature_level {
  * Call it at start-up and periodically; most calls only read. */
 MUST_CHECK struct error *features_negotiate(struct op *op, struct engine *engine, struct uuid node,
 	uint32_t supported, uint32_t *ret_enabled);
-
-/* Sets the level that this process may use. */
-void features_use(uint32_t level);
-bool features_allow(enum feature_level level);

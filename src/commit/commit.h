@@ -5,6 +5,7 @@
  * one; each is planned in order against the head as the ones before it leave it, and has a MODSEQ,
  * a log row and an outcome of its own. Any thread. */
 
+#include "base/buf.h"
 #include "base/sync.h"
 #include "commit/head.h"
 #include "consistency/ledger.h"
@@ -54,9 +55,9 @@ struct commit_rules {
 	 * rows, and its static row is the first. ERR_INVALID: the log does not tell enough. */
 	struct error *(*replay)(struct op *op, struct engine_rows *inout_rows,
 		const struct log_row *log, size_t count);
-	/* Writes the content of a log row's new messages to every data centre. */
+	/* Writes the new content of the rows that have `has_local_content` to every data centre. */
 	struct error *(*resend)(struct op *op, struct engine *engine, struct account_id account,
-		const struct log_row *log);
+		const struct log_row *log, size_t count);
 	size_t (*count_arrivals)(struct op *op, const struct log_row *log);
 };
 
@@ -314,6 +315,20 @@ MUST_CHECK struct error *plan_log_since(struct op *op, struct commit_plan *plan,
  * none, and for changes of this group. */
 MUST_CHECK struct error *plan_spread(
 	struct op *op, const struct commit_plan *plan, const struct log_row *row);
+
+/* Adds the keys under which a row is indexed to `keys`, each after its length as a varint. */
+typedef struct error *(*log_key_lister)(struct op *op, const struct log_row *row, struct buf *keys);
+
+/* As plan_log_since, but of the rows that have left the head only the latest with each of these
+ * keys. So its cost does not grow while the log cannot be applied. ERR_CORRUPT: a gap. */
+MUST_CHECK struct error *plan_log_with_keys(struct op *op, struct commit_plan *plan,
+	uint64_t modseq, log_key_lister list_keys, const struct slice *keys, size_t key_count,
+	struct log_row **ret_rows, size_t *ret_count);
+
+/* As plan_find_once, up to the head as this node knows it. */
+MUST_CHECK struct error *commit_find_once(struct op *op, struct commit *commit,
+	struct account_id account, struct slice once_key, uint64_t modseq,
+	const struct log_row **ret_row);
 
 /* The latest log row above `modseq` with this once-key, those of earlier changes included; NULL:
  * none. It lasts as long as the plan. Below head_log_floor() account_log is read; ERR_CORRUPT when

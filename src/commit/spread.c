@@ -76,7 +76,7 @@ struct error *plan_spread(struct op *op, const struct commit_plan *plan, const s
 	/* The retry is acknowledged at the level that is in force now, content included. */
 	if (!err && row->row.has_local_content &&
 		!sites_wrote_locally_since(commit->engine->sites, begun_ns))
-		err = commit->rules.resend(op, commit->engine, plan->account->owner, row);
+		err = commit->rules.resend(op, commit->engine, plan->account->owner, row, 1);
 	if (err)
 		err->kind = ERR_UNAVAILABLE; /* of who asks nothing was written */
 	return err;
@@ -114,7 +114,7 @@ struct error *spread_unapplied(struct op *op, struct commit *commit, struct acco
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (row->row.has_local_content && !is_planted(BUG_CONTENT_UNSENT))
 			TRY(op_release(
-				op, mark, commit->rules.resend(op, commit->engine, owner, row)));
+				op, mark, commit->rules.resend(op, commit->engine, owner, row, 1)));
 		if (row->modseq > log->state.trimmed)
 			spread_put_row(out, log->place.generation, log->state.segment, row);
 	}

@@ -130,6 +130,8 @@ struct engine_ops {
 	/* NULL: the store compacts by itself. */
 	struct error *(*compact)(
 		struct engine *engine, struct op *op, const struct engine_compaction *request);
+	/* When the replicas were last repaired in full; 0: never. NULL: it has no replicas. */
+	struct error *(*last_repair)(struct engine *engine, struct op *op, uint64_t *ret_us);
 	void (*close)(struct engine *engine);
 };
 

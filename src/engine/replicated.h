@@ -35,6 +35,7 @@ struct replicated_ops {
 	struct error *(*partitions)(struct replicated *store, struct op *op,
 		const struct table *table, struct slice after, size_t limit, enum level level,
 		struct failure *ret_failure, struct slice **ret_partitions, size_t *ret_count);
+	struct error *(*last_repair)(struct replicated *store, struct op *op, uint64_t *ret_us);
 	void (*close)(struct replicated *store);
 };
 

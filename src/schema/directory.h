@@ -19,10 +19,19 @@ struct user {
 	uint64_t quota_count;
 	uint64_t created_us;
 	uint8_t may_forward; /* a forward has been set: the alias "forward:ADDRESS" may exist */
+	/* The rows of user_override up to these versions are part of this row already. */
+	uint64_t password_override_us;
+	uint64_t disabling_override_us;
 };
 
 extern const struct table user_table;
 extern const struct row_type user_row;
+
+/* What a failover's survivor has changed without a majority. Partition: the address; key: the
+ * kind. Each row is a user_row, of which the account id and that kind's columns count. */
+enum override_kind { OVERRIDE_PASSWORD, OVERRIDE_DISABLING, OVERRIDE_KINDS };
+
+extern const struct table user_override_table;
 
 struct domain {
 	uint32_t revision;

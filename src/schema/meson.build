@@ -9,6 +9,7 @@ sources += files(
   'directory.c',
   'dirty.c',
   'dkim.c',
+  'feature_level.c',
   'homes.c',
   'import.c',
   'keys.c',

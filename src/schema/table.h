@@ -49,6 +49,12 @@ struct table {
 	/* Rows are gone soon after they were written, and one that came back would do no harm: what
 	 * marks them as gone need not be kept long. */
 	bool short_lived;
+	/* It has no home, and its changes must reach every data centre: engine/unsent.h. A CAS
+	 * table may then have only static rows. */
+	bool is_global;
+	/* A scan may cross any number of deleted rows. Cassandra then stores a delete as an
+	 * expiring row, which does not count towards its tombstone limit. Plain tables only. */
+	bool has_many_deletes;
 };
 
 /* A row's key within its partition: a kind byte, then the parts, big-endian, so that keys sort as

@@ -77,6 +77,7 @@ struct admin_request {
 	const char *content_type;
 	unsigned status;       /* 0: what the route says */
 	const char *location;  /* of what was made; NULL: says nothing */
+	const char *warning;   /* about a request that succeeded; NULL: none */
 	const char *challenge; /* of 401 */
 	const char *allow;     /* of 405 */
 	const char *origin;    /* of the page that may read the answer; NULL: none */

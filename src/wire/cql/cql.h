@@ -71,12 +71,13 @@ enum cql_write_type {
  * one, but `may_have_been_sent` and `is_uncertain` cover all of them. */
 struct cql_failure {
 	enum cql_error_code code;
-	bool may_have_been_sent;    /* a byte of it may have reached a server */
-	bool is_uncertain;          /* an attempt was sent and was not refused */
-	enum cql_level level;       /* that the server names, where it names one */
-	int32_t received, required; /* unavailable: alive, required; timeouts and failures */
-	int32_t failures;           /* read and write failures: replicas that said no */
-	bool data_present;          /* read timeouts and failures */
+	bool may_have_been_sent;      /* a byte of it may have reached a server */
+	bool is_uncertain;            /* an attempt was sent and was not refused */
+	enum cql_level level;         /* that the server names, where it names one */
+	int32_t received, required;   /* unavailable: alive, required; timeouts and failures */
+	int32_t failures;             /* read and write failures: replicas that said no */
+	bool has_too_many_tombstones; /* v5, read failures: a replica gave this reason */
+	bool data_present;            /* read timeouts and failures */
 	enum cql_write_type write_type;
 	int32_t contentions; /* v5, write timeouts of a CAS; else 0 */
 	uint32_t attempts;

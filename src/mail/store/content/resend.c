@@ -103,11 +103,9 @@ static bool is_arrival(const struct log_item *item)
 	return item->kind == LOG_APPEND && !item->row.first_uid;
 }
 
-struct error *resend_content(
+static struct error *resend_row(
 	struct op *op, struct engine *engine, struct account_id account, const struct log_row *log)
 {
-	if (!log->row.entry.len)
-		return NULL;
 	struct log_reader reader = log_entry_read(op, log->row.entry);
 	struct log_item item;
 	while (log_reader_next(&reader, &item)) {
@@ -116,6 +114,15 @@ struct error *resend_content(
 			TRY(op_release(op, mark, resend_message(op, engine, account, &item.row)));
 	}
 	return reader.err;
+}
+
+struct error *resend_content(struct op *op, struct engine *engine, struct account_id account,
+	const struct log_row *log, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (log[i].row.has_local_content && log[i].row.entry.len)
+			TRY(resend_row(op, engine, account, &log[i]));
+	return NULL;
 }
 
 size_t count_arrivals(struct op *op, const struct log_row *log)

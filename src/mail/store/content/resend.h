@@ -5,8 +5,8 @@
 #include "commit/commit.h"
 
 /* commit_rules.resend. Content in an object store is the store's to replicate. */
-MUST_CHECK struct error *resend_content(
-	struct op *op, struct engine *engine, struct account_id account, const struct log_row *log);
+MUST_CHECK struct error *resend_content(struct op *op, struct engine *engine,
+	struct account_id account, const struct log_row *log, size_t count);
 
 /* commit_rules.count_arrivals: the messages that are new to the account. */
 size_t count_arrivals(struct op *op, const struct log_row *log);

@@ -1,0 +1,15 @@
+#pragma once
+
+/* The feature level that this process may write. cluster/features.h negotiates it. Any thread. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum feature_level {
+	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
+	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_2,
+};
+
+void features_use(uint32_t level);
+bool features_allow(enum feature_level level);
