@@ -112,7 +112,8 @@ struct error *run_match_file_names(
 	size_t count;
 	TRY(run_parts(run, &parts, &count));
 	for (size_t i = 0; i < count && !name.len; i++)
-		TRY(patterns_match_file_name(run->op, patterns, &parts[i], &run->steps, &name));
+		TRY(patterns_match_file_name(
+			run->op, patterns, &run->view, &parts[i], &run->steps, &name));
 	run->match = name;
 	*ret_holds = name.len;
 	return NULL;

@@ -195,6 +195,16 @@ static void fail(struct rule_run *run, const struct rule *rule, struct error *er
 		FIELD_SLICE("sender", run->facts->sender), FIELD_ERROR(op, err));
 }
 
+/* Its condition is then not tested either, because a failed lookup would defer the mail. */
+static bool is_pointless(const struct rule_run *run, const struct rule *rule)
+{
+	if (run->facts->is_released &&
+		rule->actions[rule->action_count - 1].kind->flags & ACTION_STORES)
+		return true;
+	return rule->action_count == 1 && rule->actions->kind->flags & ACTION_IS_FOR_STRANGERS &&
+	       !client_is_stranger(&run->facts->client);
+}
+
 struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipient *recipient)
 {
 	struct rule_decision decision = {0};
@@ -204,9 +214,7 @@ struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipi
 	for (size_t i = 0; i < run->set->count && !decision.rule; i++) {
 		struct rule *rule = &run->set->rules[i];
 		bool is_released = run->facts->is_released;
-		if (rule->stage != run->stage ||
-			(is_released &&
-				rule->actions[rule->action_count - 1].kind->flags & ACTION_STORES))
+		if (rule->stage != run->stage || is_pointless(run, rule))
 			continue;
 		struct error *err = run_rule(run, rule, &decision);
 		if (err && !(is_released && err->kind == ERR_LIMIT))

@@ -41,8 +41,7 @@ static struct error *apply_greylist(
 	struct op *op = run->op;
 	struct engine *engine = mail_store_engine(run->rules->options.store);
 	struct ip_address address;
-	if (client->is_trusted || !slice_equal(client->listener, SLICE("smtp")) ||
-		!ip_address_parse(client->address, &address))
+	if (!client_is_stranger(client) || !ip_address_parse(client->address, &address))
 		return NULL;
 	struct mutation put = {.table = &greylist_table,
 		.partition = triplet_of(run, &address),
@@ -78,6 +77,7 @@ static struct error *apply_greylist(
 }
 
 const struct action_kind greylist_actions[] = {
-	{"greylist", AT(STAGE_RCPT), ACTION_WAITS | ACTION_IS_BARE, parse_greylist, apply_greylist},
+	{"greylist", AT(STAGE_RCPT), ACTION_WAITS | ACTION_IS_BARE | ACTION_IS_FOR_STRANGERS,
+		parse_greylist, apply_greylist},
 	{0},
 };

@@ -10,6 +10,7 @@ sources += files(
   'decide.c',
   'edit.c',
   'edit_parts.c',
+  'file_names.c',
   'footer.c',
   'greylist.c',
   'limiter.c',

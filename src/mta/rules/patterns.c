@@ -50,26 +50,6 @@ bool part_is_attachment(struct message_view *view, const struct view_part *part)
 	       (!view_part_is_text(part) && !slice_equal_nocase(mime->type, SLICE("message")));
 }
 
-struct error *patterns_match_file_name(struct op *op, const struct patterns *patterns,
-	const struct view_part *part, uint64_t *steps, struct slice *ret_name)
-{
-	const struct slice names[] = {
-		view_parameter(&op->arena, part->mime->disposition_parameters, SLICE("filename")),
-		view_parameter(&op->arena, part->mime->parameters, SLICE("name"))};
-	bool matches = false;
-	for (size_t i = 0; i < ARRAY_SIZE(names) && !matches; i++) {
-		/* Windows saves "a.exe. " as "a.exe". */
-		struct slice name = names[i];
-		while (name.len && (name.ptr[name.len - 1] == '.' ||
-					   (unsigned char)name.ptr[name.len - 1] <= ' '))
-			name.len--;
-		if (name.len)
-			TRY(patterns_match(op, patterns, name, steps, &matches));
-		*ret_name = matches ? name : SLICE_NONE;
-	}
-	return NULL;
-}
-
 struct slice part_media_type(struct arena *arena, const struct mime_part *part)
 {
 	return slice_from_cstr(arena_printf(

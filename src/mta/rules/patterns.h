@@ -32,9 +32,10 @@ MUST_CHECK struct error *all_parts(
 /* It has a file name, is marked as an attachment, or is neither text nor a container. */
 bool part_is_attachment(struct message_view *view, const struct view_part *part);
 
-/* Tests both places where a part can have a name. *ret_name is the one that matches, or empty. */
+/* Tests every plausible reading of the part's name. *ret_name is the one that matches, or empty. */
 MUST_CHECK struct error *patterns_match_file_name(struct op *op, const struct patterns *patterns,
-	const struct view_part *part, uint64_t *steps, struct slice *ret_name);
+	const struct message_view *view, const struct view_part *part, uint64_t *steps,
+	struct slice *ret_name);
 
 /* "type/subtype". */
 struct slice part_media_type(struct arena *arena, const struct mime_part *part);

@@ -63,10 +63,11 @@ extern const struct condition_kind logic_conditions[], envelope_conditions[], co
 
 enum action_flag {
 	ACTION_WAITS = 1,
-	ACTION_IS_FINAL = 2, /* it always ends the stage */
-	ACTION_SENDS = 4,    /* it requires outbound.enabled */
-	ACTION_IS_BARE = 8,  /* it may be written without a value */
-	ACTION_STORES = 16,  /* instead of delivery */
+	ACTION_IS_FINAL = 2,          /* it always ends the stage */
+	ACTION_SENDS = 4,             /* it requires outbound.enabled */
+	ACTION_IS_BARE = 8,           /* it may be written without a value */
+	ACTION_STORES = 16,           /* instead of delivery */
+	ACTION_IS_FOR_STRANGERS = 32, /* it does nothing unless client_is_stranger() */
 };
 
 struct action_kind {

@@ -82,6 +82,11 @@ struct rule_client {
 	bool is_trusted; /* authenticated, or from outbound.networks */
 };
 
+static inline bool client_is_stranger(const struct rule_client *client)
+{
+	return !client->is_trusted && slice_equal(client->listener, SLICE("smtp"));
+}
+
 /* What a stage does not know yet is left empty. */
 struct rule_facts {
 	struct uuid id; /* that a trace finds the mail by */

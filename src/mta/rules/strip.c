@@ -25,7 +25,7 @@ static struct error *is_stripped(struct op *op, struct message_view *view,
 			!(parent && slice_equal_nocase(parent->subtype, SLICE("encrypted")));
 		return NULL;
 	}
-	TRY(patterns_match_file_name(op, &filter->names, part, steps, &name));
+	TRY(patterns_match_file_name(op, &filter->names, view, part, steps, &name));
 	*ret_is_stripped = name.len;
 	if (name.len || !is_attachment)
 		return NULL;
