@@ -3,6 +3,7 @@ sources += files(
   'folders.c',
   'messages.c',
   'metadata.c',
+  'names.c',
   'quota.c',
   'recent.c',
   'sharing.c',

@@ -7,8 +7,6 @@
 /* Sharing needs no consent, so the work that others can cause for one user is limited. */
 #define SHARERS_MAX 1000
 
-struct sharing_config sharing_config = {.shared_root = "Shared", .other_users_root = "Other Users"};
-
 static const struct slice anyone = SLICE_INIT("anyone");
 
 struct error *access_find_user(
@@ -46,34 +44,6 @@ struct error *access_sharers(
 		op, who.store, user, sharing_config.allows_anyone, ret_owners, ret_count));
 	*ret_count = MIN_OF(*ret_count, SHARERS_MAX);
 	return NULL;
-}
-
-struct error *access_name_prefix(
-	struct op *op, struct principal who, struct account_id owner, struct slice *ret_prefix)
-{
-	const struct sharing_config *config = &sharing_config;
-	struct buf prefix = buf_in(&op->arena);
-	struct slice address;
-	*ret_prefix = SLICE_NONE;
-	if (principal_owns(who, owner))
-		return NULL;
-	TRY(account_address(op, who.accounts, owner, &address));
-	if (config->shared_root &&
-		slice_equal_nocase(address, slice_from_cstr(config->shared_account)))
-		buf_printf(&prefix, "%s/", config->shared_root);
-	else
-		buf_printf(&prefix, "%s/" SLICE_FMT "/",
-			config->other_users_root ? config->other_users_root : "",
-			SLICE_ARG(address));
-	*ret_prefix = buf_as_slice(&prefix);
-	return NULL;
-}
-
-bool access_is_reserved_name(struct slice name)
-{
-	const struct sharing_config *config = &sharing_config;
-	return slice_equal(name, slice_from_cstr(config->other_users_root)) ||
-	       (config->shared_account && slice_equal(name, slice_from_cstr(config->shared_root)));
 }
 
 static struct error *may_name_anyone(

@@ -3,16 +3,7 @@
 /* Reads and changes access control lists on behalf of a principal, and finds the users involved. */
 
 #include "access/access.h"
-
-struct sharing_config {
-	bool allows_anyone;         /* every user may grant rights to "anyone" */
-	bool is_within_domain;      /* only users of the owner's domain get rights */
-	const char *shared_account; /* this one may do so regardless; NULL: none */
-	/* Where its mailboxes, and those of other users, appear in a user's hierarchy. NULL:
-	 * nowhere. */
-	const char *shared_root, *other_users_root;
-};
-extern struct sharing_config sharing_config;
+#include "mail/store/folders/namespaces.h"
 
 struct access_user {
 	struct account_id account;
@@ -36,8 +27,20 @@ MUST_CHECK struct error *access_sharers(
 MUST_CHECK struct error *access_name_prefix(
 	struct op *op, struct principal who, struct account_id owner, struct slice *ret_prefix);
 
-/* Would a mailbox at the top with this name be hidden by other users' mailboxes? */
-bool access_is_reserved_name(struct slice name);
+/* Finds the account and path behind a name in the principal's hierarchy, and its prefix as above.
+ * ERR_NOT_FOUND: it is in a namespace, but names no other user. */
+MUST_CHECK struct error *access_resolve_name(struct op *op, struct principal who, struct slice name,
+	struct access_name *ret_name, struct slice *ret_prefix);
+
+/* Renames the principal's own folders that a namespace hides, as path_unreserved says. `list` is a
+ * current list of them. */
+MUST_CHECK struct error *access_reveal_hidden(struct op *op, struct principal who,
+	const struct mailbox_list *list, bool *ret_has_renamed);
+
+/* Files a message for the principal into the shared folder with this name, which takes the right
+ * `p` or `i`. The request's idempotency key counts for that folder alone. */
+MUST_CHECK struct error *access_file_shared(struct op *op, struct principal who, struct slice name,
+	bool creates, struct append_request request);
 
 struct access_grantee {
 	struct slice name; /* a user, "$" and a group, or "anyone" */

@@ -1,6 +1,7 @@
 #include "format/text/charset.h"
 #include "format/imap/imap_list_match.h"
 #include "format/text/utf7.h"
+#include "mail/store/folders/namespaces.h"
 #include "migrate/import_private.h"
 
 /* Where a level of ours would begin and the source has none: U+2215, which looks alike. */
@@ -86,6 +87,7 @@ void source_name(struct arena *arena, const struct import_request *request,
 	else if (request->into.len)
 		mailbox->path = slice_from_cstr(arena_printf(arena, SLICE_FMT "/" SLICE_FMT,
 			SLICE_ARG(request->into), SLICE_ARG(mailbox->own)));
+	mailbox->path = path_unreserved(arena, mailbox->path);
 	if (mailbox->path.len > MAILBOX_PATH_MAX)
 		mailbox->fault = "its name is too long";
 }

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "access/sharing.h"
 #include "base/digest.h"
 #include "sieve/scripts/filters.h"
 #include "sieve/scripts/script_edits.h"
@@ -95,7 +96,7 @@ static struct slice sender_of(struct slice content)
 
 /* The flags of every action are added to the message first, so all its copies have them. */
 static void plan_steps(struct op *op, const struct task_run *run, const struct sieve_result *result,
-	struct mail_step on_message, struct mail_transaction *transaction)
+	bool has_shared_copy, struct mail_step on_message, struct mail_transaction *transaction)
 {
 	const struct applying *own = run->own;
 	struct slice folder = task_subject_parse(run->task->subject).path;
@@ -119,6 +120,8 @@ static void plan_steps(struct op *op, const struct task_run *run, const struct s
 		if (one->kind != SIEVE_STORE)
 			continue;
 		struct slice path = sieve_store_path(&op->arena, one);
+		if (path_is_reserved(path))
+			continue;
 		if (!path.len || slice_equal(path, folder)) {
 			stays = true;
 			continue;
@@ -131,22 +134,28 @@ static void plan_steps(struct op *op, const struct task_run *run, const struct s
 	}
 	if (!stays && last_copy) {
 		last_copy->kind = MAIL_MOVE;
-	} else if (!stays && own->discards) {
+	} else if (!stays && (own->discards || has_shared_copy)) {
 		*next = on_message;
 		next++->kind = MAIL_EXPUNGE;
 	}
 	transaction->count = (size_t)(next - transaction->steps);
 }
 
-static void count_steps(struct task_run *run, const struct mail_transaction *transaction)
+static void count_steps(
+	struct task_run *run, const struct mail_transaction *transaction, size_t shared_copies)
 {
 	bool is_flagged = false;
+	run->counts[COPIED] += shared_copies;
 	for (size_t i = 0; i < transaction->count; i++) {
 		const struct mail_step *step = &transaction->steps[i];
 		is_flagged |= step->flagged.modseq != 0;
 		run->counts[MOVED] += step->kind == MAIL_MOVE;
 		run->counts[COPIED] += step->kind == MAIL_COPY;
-		run->counts[DISCARDED] += step->kind == MAIL_EXPUNGE;
+		if (step->kind != MAIL_EXPUNGE)
+			continue;
+		/* A move to a shared folder is a copy and an expunge. */
+		run->counts[shared_copies ? MOVED : DISCARDED]++;
+		run->counts[COPIED] -= shared_copies != 0;
 	}
 	run->counts[FLAGGED] += is_flagged;
 }
@@ -162,6 +171,38 @@ static struct slice once_key_of(
 	buf_u64(&name, run->task->created_us);
 	sha256_of(buf_as_slice(&name), key);
 	return slice_of(key, ONCE_KEY_SIZE);
+}
+
+/* Appends the message to the shared folders that the script names. An action whose folder refuses
+ * it is changed to INBOX. */
+static struct error *file_shared(struct op *op, struct task_run *run, struct append_request request,
+	struct sieve_result *result, size_t *ret_copies)
+{
+	const struct applying *own = run->own;
+	const struct principal user = {own->account, run->store, run->accounts};
+	uint16_t flags = request.flags;
+	bool has_inbox = false;
+	*ret_copies = 0;
+	for (size_t i = 0; i < result->count; i++)
+		has_inbox |= slice_equal(result->actions[i].folder, SLICE("INBOX"));
+	for (struct sieve_action *one = result->actions; one < result->actions + result->count;
+		one++) {
+		struct slice path = sieve_store_path(&op->arena, one);
+		struct mail_step creation;
+		if (one->kind != SIEVE_STORE || !path_is_reserved(path))
+			continue;
+		sieve_store_flags(&op->arena, one, &request);
+		request.flags |= flags;
+		struct error *err = access_file_shared(op, user, path,
+			sieve_store_folder_step(&op->arena, one, &creation), request);
+		if (error_is_temporary(err))
+			return err;
+		*ret_copies += !err;
+		if (err && !has_inbox)
+			one->folder = SLICE("INBOX");
+		has_inbox |= err != NULL;
+	}
+	return NULL;
 }
 
 static struct error *apply(struct op *op, struct task_run *run, const struct place *place)
@@ -193,11 +234,17 @@ static struct error *apply(struct op *op, struct task_run *run, const struct pla
 	struct mail_transaction transaction = {.account = own->account,
 		.once_key = once_key_of(op, run, place),
 		.steps = ARENA_ARRAY(&op->arena, struct mail_step, 3 * result.count + 1)};
-	plan_steps(op, run, &result, (struct mail_step){.mailbox = place->folder, .uids = &uids},
-		&transaction);
+	const struct append_request copy = {.content = filter.input.content,
+		.flags = message->flags,
+		.internal_date_us = message->internal_date_us,
+		.once_key = transaction.once_key};
+	size_t shared_copies;
+	TRY(file_shared(op, run, copy, &result, &shared_copies));
+	plan_steps(op, run, &result, shared_copies,
+		(struct mail_step){.mailbox = place->folder, .uids = &uids}, &transaction);
 	if (transaction.count)
 		TRY(mailbox_transact(op, run->store, &transaction));
-	count_steps(run, &transaction);
+	count_steps(run, &transaction, shared_copies);
 	return NULL;
 }
 

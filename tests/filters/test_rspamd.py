@@ -156,6 +156,16 @@ def test_copies_teach_and_repeats_and_short_mail_do_not_block(scanned):
     assert lessons(scanned, user) == ["spam", "spam", "ham", "spam"]
 
 
+def test_a_clients_own_trash_folder_teaches_nothing(scanned):
+    user = scanned.user()
+    with scanned.imap(user) as client:
+        for own in ('"Deleted Items"', "INBOX/Papierkorb"):
+            client.create(own)
+            scanned.send(user, mail("Test-Score: 7\r\n", new_text()))
+            move(client, "Junk", own)
+    assert lessons(scanned, user) == []
+
+
 def test_a_wrong_password_is_reported_and_learning_catches_up(scanned):
     user = scanned.user()
     (scanned.folder / "password").write_text("wrong")

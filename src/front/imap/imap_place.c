@@ -2,18 +2,6 @@
 #include "directory/account.h"
 #include "front/imap/imap_private.h"
 
-/* Takes "root" or "root/" off the front. */
-static bool take_root(struct slice *name, const char *root)
-{
-	struct slice text = slice_from_cstr(root);
-	if (!text.len || !slice_starts_with(*name, text))
-		return false;
-	if (name->len > text.len && name->ptr[text.len] != '/')
-		return false;
-	*name = slice_from(*name, text.len + 1);
-	return true;
-}
-
 static struct slice join_prefix(struct op *op, const char *root, struct slice address)
 {
 	struct buf prefix = buf_in(&op->arena);
@@ -23,43 +11,14 @@ static struct slice join_prefix(struct op *op, const char *root, struct slice ad
 	return buf_as_slice(&prefix);
 }
 
-static struct error *find_account(struct op *op, struct imap_session *session, struct slice name,
-	struct slice user, struct access_user *ret_user)
-{
-	struct error *err = access_find_user(op, imap_principal(session), user, ret_user);
-	if (err && err->kind == ERR_NOT_FOUND)
-		return access_no_mailbox(op, name);
-	TRY(err);
-	/* One's own mailboxes have one name. */
-	return imap_is_own(session, ret_user->account) ? access_no_mailbox(op, name) : NULL;
-}
-
 struct error *imap_place_of(struct op *op, struct imap_session *session, struct slice name,
 	struct imap_place *ret_place)
 {
-	struct slice rest = name;
-	struct access_user owner;
-	if (sharing_config.shared_account && take_root(&rest, sharing_config.shared_root)) {
-		TRY(find_account(
-			op, session, name, slice_from_cstr(sharing_config.shared_account), &owner));
-		*ret_place = (struct imap_place){.account = owner.account,
-			.prefix = join_prefix(op, sharing_config.shared_root, SLICE_NONE),
-			.path = rest,
-			.name = name};
-		return NULL;
-	}
-	if (take_root(&rest, sharing_config.other_users_root)) {
-		struct slice user;
-		if (!rest.len || !slice_split(&rest, '/', &user))
-			return access_no_mailbox(op, name);
-		TRY(find_account(op, session, name, user, &owner));
-		*ret_place = (struct imap_place){.account = owner.account,
-			.prefix = join_prefix(op, sharing_config.other_users_root, owner.address),
-			.path = rest,
-			.name = name};
-		return NULL;
-	}
-	*ret_place = (struct imap_place){.account = session->account, .path = name, .name = name};
+	struct access_name found;
+	struct slice prefix;
+	TRY(access_resolve_name(op, imap_principal(session), name, &found, &prefix));
+	*ret_place = (struct imap_place){
+		.account = found.owner, .prefix = prefix, .path = found.path, .name = name};
 	return NULL;
 }
 

@@ -11,6 +11,7 @@
 #include "format/search/envelope_texts.h"
 #include "format/search/find_text.h"
 #include "format/header.h"
+#include "mail/store/folders/namespaces.h"
 #include "mail/store/messages/message_rows.h"
 #include "engine/reserve.h"
 #include "engine/sites.h"
@@ -514,6 +515,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	struct keyword_names keywords;
 	if (!keyword_names_decode(&op->arena, rows.gone.keywords, &keywords))
 		return op_fail(op, ERR_CORRUPT, "the keywords of a deleted message cannot be read");
+	path = path_unreserved(&op->arena, path);
 	TRY(make_mailbox(op, store, target, path));
 	struct append_request request = {.account = target,
 		.path = path,

@@ -10,6 +10,7 @@
 #include "base/metric.h"
 #include "base/secret_file.h"
 #include "mail/model/log_entry.h"
+#include "mail/store/folders/folder_role.h"
 #include "mail/store/store.h"
 #include "mta/scan/internal.h"
 
@@ -46,11 +47,8 @@ static enum folder_role role_of(const struct lesson *lesson, struct uuid mailbox
 		const struct mailbox_status *one = &lesson->mailboxes.items[i];
 		if (!uuid_equal(one->id.uuid, mailbox))
 			continue;
-		if (one->special_use & SPECIAL_JUNK || slice_equal(one->path, SLICE("Junk")))
-			return ROLE_JUNK;
-		bool is_trash =
-			one->special_use & SPECIAL_TRASH || slice_equal(one->path, SLICE("Trash"));
-		return is_trash ? ROLE_TRASH : ROLE_OTHER;
+		uint32_t role = folder_role(one->path, one->special_use);
+		return role == SPECIAL_JUNK ? ROLE_JUNK : role ? ROLE_TRASH : ROLE_OTHER;
 	}
 	return ROLE_GONE;
 }

@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "access/sharing.h"
+#include "base/log.h"
 #include "base/hash_map.h"
 #include "format/imap/imap_list_match.h"
 #include "front/imap/cmd/imap_metadata.h"
@@ -374,12 +375,25 @@ static struct error *add_lost_subscriptions(struct op *op, struct collecting *c)
 	return NULL;
 }
 
+/* The listing is still of use if hidden folders cannot be renamed now. */
+static struct error *list_own(struct op *op, struct principal who, struct mailbox_list *ret_list,
+	struct access_mailbox **ret_access)
+{
+	bool has_renamed;
+	TRY(access_list(op, who, who.account, ret_list, ret_access));
+	struct error *err = access_reveal_hidden(op, who, ret_list, &has_renamed);
+	if (err)
+		log_warn(op, "hidden-folder-not-renamed", FIELD_ID("account", op, who.account.uuid),
+			FIELD_ERROR(op, err));
+	return has_renamed || err ? access_list(op, who, who.account, ret_list, ret_access) : NULL;
+}
+
 static struct error *collect_all(struct op *op, struct collecting *c)
 {
 	struct imap_session *session = c->session;
 	struct mailbox_list list;
 	struct access_mailbox *access;
-	TRY(access_list(op, imap_principal(session), session->account, &list, &access));
+	TRY(list_own(op, imap_principal(session), &list, &access));
 	if (c->request->options & LIST_RETURN_METADATA)
 		TRY(access_metadata_read(op, imap_principal(session), &c->request->metadata));
 	for (size_t i = 0; i < list.count; i++) {

@@ -83,7 +83,7 @@ static struct error *read_path(struct edit *e)
 	if (!parent && !principal_owns(e->call->user->who, e->call->account))
 		return jmap_fail(
 			e->call, "forbidden", "Only the owner can have a Mailbox at the top");
-	if (!parent && access_is_reserved_name(name))
+	if (!parent && path_is_reserved(name))
 		return jmap_fail_property(
 			e->call, "name", "This name is reserved for shared Mailboxes");
 	if (e->old && e->old->access.is_inbox)

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "engine/reserve.h"
+#include "mail/store/folders/namespaces.h"
 #include "mail/store/steps.h"
 
 static const struct slice inbox = SLICE_INIT("INBOX");
@@ -56,6 +57,13 @@ struct error *check_path(struct op *op, struct slice path)
 				"a mailbox name must not contain control characters");
 	}
 	return NULL;
+}
+
+static struct error *check_new_path(struct op *op, struct slice path)
+{
+	if (path_is_reserved(path))
+		return op_fail(op, ERR_INVALID, "the name is reserved for shared mailboxes");
+	return check_path(op, path);
 }
 
 struct listing {
@@ -250,7 +258,7 @@ struct error *plan_folder_step(
 	struct mailbox_id existing;
 	if (plan_find_path(plan, creation.path, &existing))
 		return NULL;
-	TRY(check_path(op, creation.path));
+	TRY(check_new_path(op, creation.path));
 	TRY(plan_create(op, plan, &creation));
 	plan_subscribe(plan, creation.path, true);
 	return NULL;
@@ -261,7 +269,7 @@ struct error *mailbox_create(struct op *op, struct mail_store *store, struct acc
 {
 	struct creation creation = {
 		.path = canonical_path(op, path), .special_use = special_use, .id.uuid = uuid_v7()};
-	TRY(check_path(op, creation.path));
+	TRY(check_new_path(op, creation.path));
 	struct commit_change change = {.plan = plan_create, .context = &creation};
 	TRY(commit_run(op, store->commit, account, &change));
 	if (ret_id)
@@ -416,7 +424,7 @@ struct error *mailbox_rename(struct op *op, struct mail_store *store, struct acc
 		.expected = expected,
 		.to = canonical_path(op, to)};
 	struct commit_change change = {.plan = plan_rename, .context = &renaming};
-	TRY(check_path(op, renaming.to));
+	TRY(check_new_path(op, renaming.to));
 	if (path_is_below(renaming.to, renaming.from))
 		return op_fail(op, ERR_INVALID, "a mailbox cannot be moved below itself");
 	if (is_inbox(renaming.from))
