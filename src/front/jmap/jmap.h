@@ -52,6 +52,10 @@ struct jmap_reply jmap_problem(const char *type, const char *limit, const char *
 /* Parses I-JSON within the limits of size and depth. A status of 200 comes with the value. */
 struct jmap_reply jmap_parse(struct slice text);
 
+/* Does the parsed Request object send mail? Filters may make that wait, so it must run in
+ * LANE_DELIVER, where it cannot hold up reading. */
+bool jmap_sends_mail(const json_t *request);
+
 /* Runs the calls of a parsed Request object. */
 struct jmap_reply jmap_run(struct op *op, const struct jmap_service *service,
 	const struct jmap_user *user, json_t *request);

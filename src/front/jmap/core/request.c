@@ -235,3 +235,15 @@ struct jmap_reply jmap_run(struct op *op, const struct jmap_service *service,
 	jmap_call_end(&call);
 	return reply;
 }
+
+bool jmap_sends_mail(const json_t *request)
+{
+	const json_t *list = json_object_get(request, "methodCalls");
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		const char *name = json_string_value(json_array_get(json_array_get(list, i), 0));
+		if (name &&
+			(strcmp(name, "EmailSubmission/set") == 0 || strcmp(name, "MDN/send") == 0))
+			return true;
+	}
+	return false;
+}

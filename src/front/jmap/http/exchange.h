@@ -60,6 +60,7 @@ struct exchange {
 	bool has_slot;
 	struct spool *body; /* NULL: it is not being read */
 	uint64_t body_bytes;
+	bool sends_mail; /* the route sets it to be run again, in LANE_DELIVER */
 
 	/* The response */
 	unsigned status; /* 0: none yet */

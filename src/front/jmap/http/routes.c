@@ -27,9 +27,12 @@ static struct error *serve_api(struct op *op, struct exchange *exchange)
 	TRY(spool_view(op, exchange->body, &text));
 	struct jmap_reply reply = jmap_parse(text);
 	if (reply.status == MHD_HTTP_OK) {
-		json_t *request = reply.body;
+		json_auto_t *request = reply.body;
+		if (!exchange->sends_mail && jmap_sends_mail(request)) {
+			exchange->sends_mail = true;
+			return NULL;
+		}
 		reply = jmap_run(op, exchange->server->service, &exchange->user, request);
-		json_decref(request);
 	}
 	exchange_reply(exchange, reply);
 	return NULL;

@@ -49,7 +49,12 @@ static void run_route(struct lane_task *task)
 	struct exchange *exchange = EXCHANGE_OF(task, task);
 	AUTO_OP(op, "jmap");
 	op.deadline_ns = command_deadline_ns();
+	bool has_moved = exchange->sends_mail;
 	struct error *err = exchange->route->run(&op, exchange);
+	if (exchange->sends_mail && !has_moved) {
+		submit(exchange, LANE_DELIVER, run_route);
+		return;
+	}
 	if (err)
 		exchange_fail(&op, exchange, err);
 	metric_observe_ns(&work_time, clock_monotonic_ns() - op.begun_ns);

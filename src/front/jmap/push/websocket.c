@@ -210,6 +210,12 @@ static enum step greet(struct op *op, struct session *session)
 	return flush(session);
 }
 
+static bool sends_mail(const json_t *text)
+{
+	json_auto_t *message = json_is_string(text) ? jmap_parse(jmap_slice(text)).body : NULL;
+	return jmap_sends_mail(message);
+}
+
 /* A command is a piece of the byte stream. Each step serves one message of it, so that a client
  * that does not read gets no more responses. */
 static enum step execute(struct op *op, struct session *session, struct command *command)
@@ -223,7 +229,12 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	if (push_stream_has_expired(session_context(session)) || session_is_gone(session))
 		close_with(socket, WSLAY_CODE_GOING_AWAY);
 	if (json_array_size(socket->waiting) && !socket->is_closing) {
-		serve_message(session, json_array_get(socket->waiting, 0));
+		const json_t *text = json_array_get(socket->waiting, 0);
+		if (command->lane != LANE_DELIVER && sends_mail(text)) {
+			command->lane = LANE_DELIVER;
+			return STEP_MORE;
+		}
+		serve_message(session, text);
 		json_array_remove(socket->waiting, 0);
 	}
 	enum step step = flush(session);
