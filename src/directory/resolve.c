@@ -1,6 +1,7 @@
 /* Follows a recipient through users, forwards, aliases, LDAP, patterns and domain aliases. */
 
 #include "directory/ldap_search.h"
+#include "directory/own_address.h"
 #include "directory/srs.h"
 #include "directory/targets.h"
 
@@ -18,6 +19,7 @@ struct walk {
 	struct domain rules;
 	const struct loop_check *check;
 	bool has_looped;
+	bool counts_disabled; /* FOR_SENDER leaves disabled users out otherwise */
 
 	struct hash_map seen; /* each name is followed once, so a stored loop ends */
 	struct slice *names;
@@ -103,7 +105,8 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	struct accounts *accounts = walk->accounts;
 	/* A disabled user still receives mail, but may not send. */
 	if (user->state == USER_LEAVING ||
-		(user->state == USER_DISABLED && walk->purpose == FOR_SENDER)) {
+		(user->state == USER_DISABLED && walk->purpose == FOR_SENDER &&
+			!walk->counts_disabled)) {
 		add_step(walk, name, "unknown", SLICE("the user is being removed"));
 		return NULL;
 	}
@@ -199,7 +202,7 @@ static struct error *follow_ldap_user(
 		add_step(walk, name, "ldap user", SLICE(""));
 		return NULL;
 	}
-	if (walk->purpose == FOR_SENDER)
+	if (walk->purpose == FOR_SENDER && !walk->counts_disabled)
 		TRY(ldap_user_is_disabled(walk->op, walk->accounts, record, &is_disabled));
 	return is_disabled ? NULL : follow_user(walk, name, user);
 }
@@ -312,6 +315,17 @@ struct error *account_may_send_as(struct op *op, struct accounts *accounts,
 		*ret_may |= walk.targets[i].kind == TARGET_ACCOUNT &&
 			    ID_EQUAL(walk.targets[i].account, account);
 	return NULL;
+}
+
+struct error *account_owns_address(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice address, bool *ret_owns)
+{
+	struct walk walk = {
+		.op = op, .accounts = accounts, .purpose = FOR_SENDER, .counts_disabled = true};
+	struct error *err = resolve(&walk, address);
+	*ret_owns = !err && walk.count == 1 && walk.targets->kind == TARGET_ACCOUNT &&
+		    ID_EQUAL(walk.targets->account, account);
+	return error_is_temporary(err) ? err : NULL;
 }
 
 struct error *account_explain(struct op *op, struct accounts *accounts, struct slice recipient,

@@ -1,10 +1,12 @@
 /* The list of actions, and the commands that deliver: keep, discard, fileinto and redirect. */
 
 #include "base/digest.h"
+#include "format/header.h"
 #include "sieve/language/run.h"
 
 #define FILEINTO_MAX 31 /* the keep is one more */
 #define ACTION_COST 500
+#define REDIRECT_MEMORY_S (12 * 3600)
 
 struct sieve_action *action_add(struct run *run, enum sieve_action_kind kind)
 {
@@ -191,27 +193,67 @@ static bool was_redirected_by_user(struct run *run)
 	return false;
 }
 
+/* Names the message and the address. Each hop adds header fields, so a message without a Message-ID
+ * is known by its body. */
+static struct slice redirect_key(struct run *run, struct slice address)
+{
+	struct slice content = run->input->content;
+	const struct view_field *id = run_find_field(run, SLICE("Message-ID"), NULL);
+	const struct view_field *subject = run_find_field(run, SLICE("Subject"), NULL);
+	uint8_t body[SHA256_SIZE] = {0};
+	char *to = arena_cstr(&run->scratch, address);
+	for (char *c = to; *c; c++)
+		*c = ascii_lower(*c);
+	struct slice name = id ? slice_trim(id->value) : SLICE_NONE;
+	if (!name.len) {
+		sha256_of(slice_from(content, header_length(content)), body);
+		name = subject ? subject->value : SLICE_NONE;
+	}
+	const struct slice parts[] = {
+		SLICE("redirect"), slice_from_cstr(to), name, slice_of(body, sizeof(body))};
+	return action_key(run->arena, parts, ARRAY_SIZE(parts));
+}
+
+/* A user redirects a message to an address once, which ends loops through groups (RFC 5228 4.2).
+ * Different messages can share a Message-ID, so the implicit keep then stays in force. */
 void do_redirect(struct run *run, const struct node *node)
 {
 	const struct sieve_input *input = run->input;
+	const struct sieve_host *host = input->host;
 	struct mailbox to;
+	bool was_sent = false;
 	if (!mailbox_parse(&run->scratch, run_string(run, node->at[0]), &to) ||
 		!may_deliver(run, "redirect"))
 		return;
-	run->script.is_keep_cancelled |= !node_has(node, TAG_COPY);
-	if (action_is_sent_to(run, SIEVE_REDIRECT, to.address))
+	if (action_is_sent_to(run, SIEVE_REDIRECT, to.address)) {
+		run->script.is_keep_cancelled |= !node_has(node, TAG_COPY);
 		return;
+	}
 	if (!input->may_send)
 		run_fail(run, "redirect is not available, because sending mail is disabled");
-	else if (action_recipient_count(run, SIEVE_REDIRECT) >= input->max_redirects)
+	else if (action_recipient_count(run, SIEVE_REDIRECT) + run->script.suppressed_redirects >=
+		 input->max_redirects)
 		run_fail(run, "the script redirects to more than %u addresses",
 			input->max_redirects);
 	else if (was_redirected_by_user(run))
 		run_fail(run, "mail loop: this user has already redirected the message");
 	if (run->has_failed)
 		return;
+	struct slice key = redirect_key(run, to.address);
+	if (host && host->remembers)
+		run_check_host(run, host->remembers(run->op, host->context, key, &was_sent));
+	if (was_sent) {
+		run->script.suppressed_redirects++;
+		run->result->note = arena_printf(run->arena,
+			"no redirect: the message has been sent to %s before",
+			shown(run->arena, to.address));
+		return;
+	}
+	run->script.is_keep_cancelled |= !node_has(node, TAG_COPY);
 	struct sieve_action *action = action_add(run, SIEVE_REDIRECT);
 	action->sender = input->sender;
 	action->content = content_to_deliver(run);
+	action->key = key;
+	action->seconds = REDIRECT_MEMORY_S;
 	action_add_recipient(run, action, to.address);
 }

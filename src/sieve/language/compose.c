@@ -3,6 +3,7 @@
 #include "sieve/language/compose.h"
 
 #include "format/text/charset.h"
+#include "format/text/encoded_word.h"
 #include "format/text/encoding.h"
 #include "format/header.h"
 #include "format/mime_field.h"
@@ -110,6 +111,21 @@ void compose_field(struct buf *out, struct slice name, struct slice text)
 	put_words(&field, slice_range(text, 0, start));
 	put_encoded(&field, slice_range(text, start, end));
 	put_words(&field, slice_from(text, end + 1));
+	buf_append(out, SLICE("\r\n"));
+}
+
+void compose_script_field(struct buf *out, struct slice name, struct slice text)
+{
+	struct slice line = one_line(out->arena, text);
+	bool is_ready = slice_is_ascii(line);
+	for (struct slice rest = line; rest.len && is_ready;)
+		is_ready = take_word(&rest).len <= WORD_BYTES_MAX;
+	if (!is_ready) {
+		compose_field(out, name, encoded_words_decode(out->arena, line));
+		return;
+	}
+	struct field field = begin_field(out, name);
+	put_words(&field, line);
 	buf_append(out, SLICE("\r\n"));
 }
 

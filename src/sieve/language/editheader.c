@@ -43,7 +43,7 @@ void do_addheader(struct run *run, const struct node *node)
 	if (header->count == run->script.header_room)
 		run_fail(run, "the script adds more than %d header fields", ADDED_FIELDS_MAX);
 	struct buf text = buf_in(&run->scratch);
-	compose_field(&text, name, value);
+	compose_script_field(&text, name, value);
 	if (!run_use_memory(run, 2 * text.len) ||
 		!run_spend(run, (header->count + text.len) * FIELD_COST))
 		return;

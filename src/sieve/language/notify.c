@@ -1,6 +1,7 @@
 /* The enotify extension (RFC 5435) with the mailto method (RFC 5436). */
 
 #include "base/escape.h"
+#include "format/text/encoded_word.h"
 #include "sieve/language/compose.h"
 #include "sieve/language/mailto.h"
 #include "sieve/language/run.h"
@@ -73,7 +74,9 @@ static struct buf compose_notification(
 	put_recipients(&out, "Cc:", mailto, MAILTO_CC);
 	struct slice subject = run_string(run, node_value(node, TAG_MESSAGE));
 	if (!subject.ptr)
-		subject = mailto->subject.ptr ? mailto->subject : outgoing_subject(run);
+		subject = mailto->subject;
+	subject =
+		subject.ptr ? encoded_words_decode(&run->scratch, subject) : outgoing_subject(run);
 	compose_field(&out, SLICE("Subject"),
 		subject.len ? first_bytes(subject, KIB(1)) : SLICE("Notification of new message"));
 	if (mailto->keywords.len)

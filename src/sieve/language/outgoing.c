@@ -5,6 +5,7 @@
 #include "format/date.h"
 #include "format/header.h"
 #include "format/mime_field.h"
+#include "format/text/encoded_word.h"
 #include "sieve/language/compose.h"
 #include "sieve/language/run.h"
 
@@ -37,8 +38,10 @@ struct buf outgoing_begin(struct run *run, struct mailbox from, const char *auto
 struct mailbox outgoing_from(struct run *run, const struct node *node, struct slice otherwise)
 {
 	struct mailbox from;
-	if (mailbox_parse(&run->scratch, run_string(run, node_value(node, TAG_FROM)), &from))
+	if (mailbox_parse(&run->scratch, run_string(run, node_value(node, TAG_FROM)), &from)) {
+		from.name = encoded_words_decode(&run->scratch, from.name);
 		return from;
+	}
 	if (!address_is_valid(otherwise))
 		run_fail(run, "cannot send mail from %s; give an address with :from",
 			shown(&run->scratch, otherwise));

@@ -318,12 +318,16 @@ struct error *sieve_run(
 		.result = ret_result,
 		.view = message_view_of(&op->arena, input->content),
 		.outcome = {.content = input->content, .size = input->content.len}};
-	bool keeps = true;
+	bool keeps = true, reaches_user = true;
 	for (size_t i = 0; i < input->script_count && !run.has_failed; i++) {
-		if (input->scripts[i].is_beside)
-			run_script(&run, &input->scripts[i]);
-		else if (keeps)
-			keeps = run_script(&run, &input->scripts[i]);
+		const struct sieve_script *script = &input->scripts[i];
+		if (script->is_beside && reaches_user) {
+			run_script(&run, script);
+		} else if (!script->is_beside && keeps) {
+			keeps = run_script(&run, script);
+			reaches_user = keeps || i >= input->leading_count;
+			ret_result->final_script = keeps ? SLICE_NONE : script->name;
+		}
 	}
 	if (run.error)
 		return run.error;

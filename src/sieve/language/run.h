@@ -48,6 +48,7 @@ struct outcome {
 struct script_state {
 	size_t first_action;
 	bool is_beside, is_keep_cancelled, is_keep_explicit, has_vacation, has_reject;
+	unsigned suppressed_redirects;
 	size_t header_room; /* 0: the header has not been copied for editing yet */
 	struct global_variable *globals;
 	struct inclusion *inclusions;

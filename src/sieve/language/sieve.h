@@ -42,13 +42,15 @@ struct sieve_host {
 	/* Has a SIEVE_REMEMBER action with this key been carried out, and not expired? */
 	struct error *(*remembers)(struct op *op, void *context, struct slice key, bool *ret_does);
 	void *context;
+	/* Is the envelope recipient an address of this user alone? NULL: it is. */
+	struct error *(*owns_recipient)(struct op *op, void *context, bool *ret_does);
 };
 
 struct sieve_script {
 	struct slice name; /* for error messages */
 	const struct sieve_program *program;
-	/* It runs whether or not an earlier script has cancelled the keep, and its own keep means
-	 * nothing. The out-of-office reply runs so. */
+	/* It runs even if a script after the leading ones has cancelled the keep, and its own keep
+	 * means nothing. The out-of-office reply runs so. */
 	bool is_beside;
 };
 
@@ -56,6 +58,7 @@ struct sieve_input {
 	/* In order. Each next one runs only while the keep, explicit or implicit, is in effect. */
 	const struct sieve_script *scripts;
 	size_t script_count;
+	size_t leading_count;     /* the administrator's scripts that run first */
 	struct slice content;     /* the whole message */
 	struct slice sender;      /* empty for <> */
 	struct slice recipient;   /* as given in RCPT, with its +detail */
@@ -75,7 +78,7 @@ struct sieve_input {
 
 enum sieve_action_kind {
 	SIEVE_STORE,    /* keep or fileinto; at most one for each folder, and 32 in all */
-	SIEVE_REDIRECT, /* at most one for each address */
+	SIEVE_REDIRECT, /* one for each address; remember `key` for `seconds` once it is sent */
 	SIEVE_REJECT,   /* `reason`; `content` is an MDN for `recipient`, unless the sender is <> */
 	SIEVE_VACATION, /* send `content` unless a reply with `key` was sent in the last `seconds`
 			 */
@@ -119,7 +122,8 @@ struct sieve_result {
 	 * do not run, and the message is kept. `problem.text` is NULL without one. */
 	struct sieve_problem problem;
 	struct slice problem_script;
-	const char *note; /* why a vacation reply or a notification is not sent; or NULL */
+	const char *note; /* why a redirect, vacation reply or notification is not sent; or NULL */
+	struct slice final_script; /* that has cancelled the keep; empty: none has */
 };
 
 /* The result is in the operation's arena and may borrow from the input's slices, but not from the

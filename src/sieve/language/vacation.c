@@ -47,7 +47,8 @@ static bool has_list_field(struct run *run)
 	return false;
 }
 
-/* The user's addresses: the envelope recipient, the account's, and those of :addresses. */
+/* The user's addresses: the account's, those of :addresses, and the envelope recipient unless that
+ * is a group's or comes through a catch-all. */
 struct own_addresses {
 	struct slice *all;
 	size_t count;
@@ -58,7 +59,12 @@ static struct own_addresses own_addresses(struct run *run, const struct node *no
 	const struct argument *list = node_value(node, TAG_ADDRESSES);
 	struct own_addresses own = {
 		ARENA_ARRAY(&run->scratch, struct slice, 2 + (list ? list->count : 0))};
-	own.all[own.count++] = run->input->recipient;
+	const struct sieve_host *host = run->input->host;
+	bool owns_recipient = true;
+	if (host && host->owns_recipient)
+		run_check_host(run, host->owns_recipient(run->op, host->context, &owns_recipient));
+	if (owns_recipient)
+		own.all[own.count++] = run->input->recipient;
 	own.all[own.count++] = run->input->user;
 	for (const struct string *one = list ? list->strings : NULL; one; one = one->next) {
 		struct mailbox mailbox;
@@ -158,8 +164,14 @@ static void write_into_entity(struct buf *out, struct slice value)
 
 static void put_subject(struct run *run, const struct node *node, struct buf *out)
 {
+	struct slice given = first_bytes(run_string(run, node_value(node, TAG_SUBJECT)), KIB(1));
+	/* The subject of an out-of-office reply is plain text, not a script's. */
+	if (given.len && !run->script.is_beside) {
+		compose_script_field(out, SLICE("Subject"), given);
+		return;
+	}
 	struct buf subject = buf_in(&run->scratch);
-	buf_append(&subject, first_bytes(run_string(run, node_value(node, TAG_SUBJECT)), KIB(1)));
+	buf_append(&subject, given);
 	if (!subject.len) {
 		bool has_subject = run_find_field(run, SLICE("Subject"), NULL) != NULL;
 		buf_append(&subject, has_subject ? SLICE("Auto: ") : SLICE("Automated reply"));

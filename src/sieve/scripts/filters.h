@@ -6,6 +6,7 @@
 #include "mail/store/documents/documents.h"
 #include "sieve/language/sieve.h"
 
+struct accounts;
 struct filters;
 
 /* Reads the administrator's scripts. ERR_INVALID: *ret_setting names the one at fault. */
@@ -26,7 +27,8 @@ struct filter_run {
 	struct blob_id version; /* of the user's scripts; nil: none */
 	/* Not NULL: only this runs, on mail that was delivered earlier and so is no duplicate. */
 	const struct sieve_program *only;
-	bool is_junk;             /* it gets no out-of-office reply */
+	bool is_junk;              /* it gets no automatic reply */
+	struct accounts *accounts; /* NULL: the envelope recipient counts as the user's own */
 	struct sieve_input input; /* the scripts, the host, the time and the limits are filled in */
 };
 

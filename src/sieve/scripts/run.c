@@ -1,6 +1,8 @@
 /* Chooses the scripts for one message, and answers the interpreter's questions. */
 
 #include "base/clock.h"
+#include "directory/own_address.h"
+#include "mail/store/folders/folder_role.h"
 #include "sieve/scripts/internal.h"
 #include "sieve/scripts/memory.h"
 #include "sieve/scripts/out_of_office.h"
@@ -11,7 +13,7 @@ struct asking {
 	struct mail_store *store;
 	struct account_id account;
 	const struct compiled *site, *user; /* `user` may be NULL */
-	bool forgets;
+	const struct filter_run *run;
 };
 
 static struct slice special_use_text(struct arena *arena, uint32_t use)
@@ -59,9 +61,54 @@ static struct error *remembers(struct op *op, void *context, struct slice key, b
 {
 	const struct asking *asking = context;
 	*ret_does = false;
-	return asking->forgets
+	return asking->run->only
 		       ? NULL
 		       : sieve_memory_has(op, asking->store, asking->account, key, ret_does);
+}
+
+static struct error *owns_recipient(struct op *op, void *context, bool *ret_does)
+{
+	const struct filter_run *run = ((const struct asking *)context)->run;
+	*ret_does = !run->accounts || slice_equal_nocase(run->input.recipient, run->input.user);
+	return *ret_does ? NULL
+			 : account_owns_address(
+				   op, run->accounts, run->account, run->input.recipient, ret_does);
+}
+
+static struct error *is_filed_as_junk(
+	struct op *op, const struct asking *asking, const struct sieve_result *result, bool *ret_is)
+{
+	struct mailbox_list list;
+	TRY(mailbox_list(op, asking->store, asking->account, &list));
+	for (size_t i = 0; i < result->count && !*ret_is; i++) {
+		const struct sieve_action *action = &result->actions[i];
+		uint32_t use = special_use_find(slice_from(action->special_use, 1));
+		for (size_t k = 0; k < list.count; k++)
+			if (slice_equal(list.items[k].path, action->folder))
+				use = list.items[k].special_use;
+		*ret_is = action->kind == SIEVE_STORE &&
+			  folder_role(action->folder, use) == SPECIAL_JUNK;
+	}
+	return NULL;
+}
+
+/* The sender of spam is usually forged. A later script may be the one that files it as junk. */
+static struct error *withhold_reply_to_junk(
+	struct op *op, const struct asking *asking, struct sieve_result *result)
+{
+	bool is_junk = asking->run->is_junk;
+	size_t at = 0;
+	while (at < result->count && result->actions[at].kind != SIEVE_VACATION)
+		at++;
+	if (at < result->count && !is_junk)
+		TRY(is_filed_as_junk(op, asking, result, &is_junk));
+	if (at == result->count || !is_junk)
+		return NULL;
+	result->count--;
+	memmove(&result->actions[at], &result->actions[at + 1],
+		(result->count - at) * sizeof(*result->actions));
+	result->note = "no vacation reply: the message is junk";
+	return NULL;
 }
 
 /* False if one of them does not compile any more, which *ret_result then says. */
@@ -94,13 +141,13 @@ static void choose_scripts(struct op *op, const struct asking *asking, const str
 		buf_append(&scripts, slice_of(&only, sizeof(only)));
 	} else {
 		add_scripts(op, &scripts, site->before.items, site->before.count, false, failure);
+		input->leading_count = scripts.len / sizeof(struct sieve_script);
 		if (user)
 			add_scripts(op, &scripts, user->active, 1, false, failure);
 		if (!failure->problem.text)
 			add_scripts(
 				op, &scripts, site->after.items, site->after.count, false, failure);
-		if (user && !run->is_junk && input->may_send &&
-			out_of_office_applies(&user->dates, input->now_us))
+		if (user && input->may_send && out_of_office_applies(&user->dates, input->now_us))
 			add_scripts(op, &scripts, user->out_of_office.items, 1, true, failure);
 	}
 	input->scripts = (const struct sieve_script *)(void *)scripts.ptr;
@@ -121,15 +168,17 @@ struct error *filters_run(struct op *op, struct filters *filters, const struct f
 		failure.problem.text = arena_printf(&op->arena,
 			"the user's scripts cannot be read: %s", error_chain(&op->arena, err));
 	struct compiled *site = filters_site_scripts(filters);
-	struct asking asking = {
-		filters_store(filters), run->account, site, user, run->only != NULL};
-	const struct sieve_host host = {list_folders, find_include, remembers, &asking};
+	struct asking asking = {filters_store(filters), run->account, site, user, run};
+	const struct sieve_host host = {
+		list_folders, find_include, remembers, &asking, owns_recipient};
 	struct sieve_input input = run->input;
 	input.host = &host;
 	input.now_us = clock_realtime_us();
 	input.max_redirects = (unsigned)sieve_config.max_redirects;
 	choose_scripts(op, &asking, run, &input, &failure);
 	err = sieve_run(op, &input, ret_result);
+	if (!err)
+		err = withhold_reply_to_junk(op, &asking, ret_result);
 	compiled_unref(site);
 	compiled_unref(user);
 	if (!err && failure.problem.text && !ret_result->problem.text) {
