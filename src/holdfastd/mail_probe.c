@@ -34,8 +34,7 @@ static struct error *find_recipient(
 	*ret_recipient = (struct delivery_recipient){.address = slice_from_cstr(mail_probe_address),
 		.folder = slice_from_cstr(arena_printf(
 			&op->arena, "Health check/%s", uuid_text(&op->arena, probe->node)))};
-	TRY(delivery_resolve(op, &probe->service, ret_recipient->address, &ret_recipient->targets,
-		&ret_recipient->target_count));
+	TRY(delivery_resolve(op, &probe->service, false, ret_recipient));
 	if (ret_recipient->target_count != 1 || ret_recipient->targets[0].kind != TARGET_ACCOUNT)
 		return op_fail(op, ERR_INVALID, "the address must lead to one local user");
 	return NULL;
@@ -64,7 +63,7 @@ static struct error *probe_once(struct op *op, const struct mail_probe *probe)
 	struct delivery_recipient recipient;
 	struct mailbox_status folder;
 	struct expunge_result expunged;
-	bool is_retry;
+	struct delivery_result result;
 	TRY(find_recipient(op, probe, &recipient));
 	struct account_id account = recipient.targets[0].account;
 	struct delivery_mail mail = {.protocol = "probe",
@@ -73,7 +72,7 @@ static struct error *probe_once(struct op *op, const struct mail_probe *probe)
 			arena_printf(&op->arena, "Subject: Holdfast health check\r\n\r\n%s\r\n",
 				uuid_text(&op->arena, uuid_v7())))};
 	delivery_prepare(&mail, 1);
-	TRY(deliver_message(op, &probe->service, &mail, &recipient, &is_retry));
+	TRY(deliver_to_account(op, &probe->service, &mail, &recipient, SLICE_NONE, &result));
 	TRY(mailbox_find(op, store, account, recipient.folder, &folder));
 	TRY(read_back(op, store, account, &folder, mail.content));
 	return mailbox_expunge(op, store, account, folder.id, NULL, false, &expunged);

@@ -4,7 +4,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "consumer/webhook.h"
-#include "mta/local/outgoing.h"
+#include "mta/intake/outbox.h"
 #include "sieve/scripts/filters.h"
 #include "front/smtp/smtp.h"
 #include "mta/queue/manage.h"
@@ -86,6 +86,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.local_queue = sending->keeps_local_mail ? queue : NULL,
 		.filters = sending->filters,
 		.server_name = server_name,
+		.send_outgoing = outgoing_queue,
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	if (sending_is_enabled)
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);

@@ -44,6 +44,7 @@
 #include "mta/mailauth/inbound.h"
 #include "mta/queue/queue.h"
 #include "mta/repository/manage.h"
+#include "mta/repository/undeliverable.h"
 #include "mta/rules/rules.h"
 #include "mta/scan/scan.h"
 #include "mta/transport/transport.h"
@@ -64,6 +65,7 @@ static const struct setting_group groups[] = {
 	{queue_settings, &queue_setting_count},
 	{transport_settings, &transport_setting_count},
 	{repository_settings, &repository_setting_count},
+	{undeliverable_settings, &undeliverable_setting_count},
 	{dns_settings, &dns_setting_count},
 	{mailauth_settings, &mailauth_setting_count},
 	{scan_settings, &scan_setting_count},

@@ -55,7 +55,8 @@ ROW(queue_group_row, queue_group,
 
 ROW(queue_control_row, queue_control,
 	COLUMN(queue_control, order, COLUMN_U8),
-	COLUMN(queue_control, is_restored, COLUMN_U8));
+	COLUMN(queue_control, is_restored, COLUMN_U8),
+	COLUMN(queue_control, exceptions, COLUMN_BYTES));
 
 ROW(queue_entry_row, queue_entry,
 	COLUMN(queue_entry, sender, COLUMN_BYTES),

@@ -95,6 +95,8 @@ enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };
 struct queue_control {
 	uint8_t order; /* enum queue_order */
 	uint8_t is_restored;
+	/* Recipients with another order: for each, the address as a slice and one byte. */
+	struct slice exceptions;
 };
 
 extern const struct table queue_mail_table;

@@ -18,10 +18,13 @@ extern const struct row_type repository_day_row;
 
 /* A list of these is stored in the envelope. */
 struct repository_recipient {
-	struct slice address;    /* as given in RCPT */
+	struct slice address;    /* as given in RCPT, unless `original` is set */
 	struct slice parameters; /* of RCPT, as given */
 	uint8_t is_relayed;      /* it was accepted as an address in another domain */
 	struct slice route;      /* as in struct delivery_recipient */
+	/* Not empty: this was given in RCPT, and `address` is one of its final targets. A node that
+	 * does not know the column expands `address` again, so it needs no feature level. */
+	struct slice original;
 };
 
 struct repository_envelope {

@@ -17,7 +17,6 @@ sources += files(
   'mail/admin_queue.c',
   'mail/admin_queue_trace.c',
   'mail/admin_repositories.c',
-  'mail/admin_repository_release.c',
   'mail/admin_rule_lists.c',
   'mail/admin_rules.c',
   'mail/admin_test_mail.c',

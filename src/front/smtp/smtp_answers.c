@@ -28,11 +28,6 @@ static const struct answer answers[] = {
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "every kind has an answer");
 
-bool smtp_error_is_temporary(const struct error *err)
-{
-	return answers[err->kind].is_temporary;
-}
-
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about)
 {

@@ -70,7 +70,8 @@ struct error *smtp_prepare_mail(struct op *op, struct smtp *smtp, struct slice c
 		.release_us = envelope->given.release_us};
 	if (mailauth_config.mx_checks && smtp->kind == SMTP_MX && !is_trusted)
 		return check_as_mx(op, smtp, ret_mail, ret_refusal);
-	if (is_trusted && smtp_sends(smtp))
+	bool is_checked = smtp->kind == SMTP_SUBMISSION && smtp_config.always_checks_header;
+	if (is_checked || (is_trusted && smtp_sends(smtp)))
 		TRY(submission_prepare(op, &smtp->service->delivery, smtp->account,
 			smtp->kind == SMTP_SUBMISSION, ret_mail));
 	if (mailauth_config.mx_checks && smtp->kind == SMTP_SUBMISSION)

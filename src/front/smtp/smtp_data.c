@@ -5,7 +5,8 @@
 #include "base/log.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
-#include "mta/intake/process.h"
+#include "mta/intake/admission.h"
+#include "mta/intake/intake.h"
 
 /* ---- Answers: one for each recipient in LMTP, one for all in SMTP ---- */
 
@@ -23,132 +24,72 @@ static void reply_error_to_all(struct op *op, struct smtp *smtp, const struct er
 		smtp_answer_error(op, smtp, err, SLICE_NONE);
 }
 
-static void reply_delivered(struct op *op, struct smtp *smtp, size_t retries, size_t recipients)
+static void send_reply(struct op *op, struct smtp *smtp, const struct intake_reply *reply)
 {
-	const char *remark = !retries                ? ""
-			     : retries == recipients ? "duplicate suppressed, already "
-						     : "duplicate suppressed for some recipients, ";
-	smtp_reply(smtp, "250 2.0.0 %sdelivered as %s", remark, uuid_text(&op->arena, op->id));
-}
-
-static void reply_result(
-	struct op *op, struct smtp *smtp, const struct delivery_result *result, size_t recipients)
-{
-	const struct delivery_outcome *outcome = &result->outcome;
-	if (result->err)
-		smtp_answer_error(op, smtp, result->err, outcome->about);
-	else if (outcome->refusal.len)
-		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(outcome->refusal));
-	else if (result->is_withheld)
-		smtp_reply(smtp, "250 2.0.0 accepted as %s", uuid_text(&op->arena, op->id));
-	else if (uuid_is_nil(outcome->queue_id))
-		reply_delivered(op, smtp, outcome->retries, recipients);
-	else
+	static const char *const remarks[] = {[RETRIES_NONE] = "",
+		[RETRIES_SOME] = "duplicate suppressed for some recipients, ",
+		[RETRIES_ALL] = "duplicate suppressed, already "};
+	if (reply->err)
+		smtp_answer_error(op, smtp, reply->err, reply->about);
+	else if (reply->refusal.len)
+		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(reply->refusal));
+	else if (!uuid_is_nil(reply->queue_id))
 		smtp_reply(smtp, "250 2.0.0 %squeued as %s",
-			outcome->has_direct ? "delivered to some recipients, " : "",
-			uuid_text(&op->arena, outcome->queue_id));
-}
-
-/* The index of the first recipient that equals this one. */
-static size_t first_mention(const struct envelope *envelope, size_t index)
-{
-	const struct delivery_recipient *recipients = envelope->recipients;
-	size_t first = 0;
-	while (!slice_equal(recipients[first].address, recipients[index].address) ||
-		!slice_equal(recipients[first].parameters, recipients[index].parameters))
-		first++;
-	return first;
-}
-
-/* A recipient that is named twice gets two replies and one copy. */
-static void deliver_lmtp(struct op *op, struct smtp *smtp, struct delivery_mail *mail)
-{
-	const struct envelope *envelope = smtp->envelope;
-	struct delivery_result *results =
-		ARENA_ARRAY(&op->arena, struct delivery_result, envelope->recipient_count);
-	for (size_t i = 0; i < envelope->recipient_count; i++) {
-		size_t first = first_mention(envelope, i);
-		if (first < i) {
-			results[i] = results[first];
-			results[i].outcome.retries = 1;
-		} else {
-			results[i] = delivery_hand_over(
-				op, &smtp->service->delivery, mail, &envelope->recipients[i], 1);
-		}
-		reply_result(op, smtp, &results[i], 1);
-	}
-}
-
-static void deliver_smtp(struct op *op, struct smtp *smtp, struct delivery_mail *mail)
-{
-	const struct envelope *envelope = smtp->envelope;
-	struct delivery_result result = delivery_hand_over(op, &smtp->service->delivery, mail,
-		envelope->recipients, envelope->recipient_count);
-	reply_result(op, smtp, &result, envelope->recipient_count);
-}
-
-static void deliver_by_rules(
-	struct op *op, struct smtp *smtp, struct delivery_mail *mail, struct slice as_received)
-{
-	const struct envelope *envelope = smtp->envelope;
-	struct processed_mail request = {.auth = envelope->auth,
-		.signed_content = as_received,
-		.mail = mail,
-		.recipients = envelope->recipients,
-		.recipient_count = envelope->recipient_count,
-		.has_own_replies = smtp->kind == SMTP_LMTP};
-	struct error *err = smtp_describe_client(op, smtp, &request.client);
-	if (err) {
-		reply_error_to_all(op, smtp, err);
-		return;
-	}
-	size_t replies = request.has_own_replies ? envelope->recipient_count : 1;
-	struct delivery_result *results = ARENA_ARRAY(&op->arena, struct delivery_result, replies);
-	rules_process(op, smtp->service->rules, &smtp->service->delivery, &request, results);
-	for (size_t i = 0; i < replies; i++)
-		reply_result(op, smtp, &results[i], envelope->recipient_count / replies);
+			reply->has_direct ? "delivered to some recipients, " : "",
+			uuid_text(&op->arena, reply->queue_id));
+	else if (reply->has_direct)
+		smtp_reply(smtp, "250 2.0.0 %sdelivered as %s", remarks[reply->retries],
+			uuid_text(&op->arena, op->id));
+	else
+		smtp_reply(smtp, "250 2.0.0 accepted as %s", uuid_text(&op->arena, op->id));
 }
 
 /* ---- The whole mail is here ---- */
 
-static size_t count_copies(const struct envelope *envelope)
+/* Without an error, the replies have been sent. */
+static struct error *take_in(
+	struct op *op, struct smtp *smtp, struct spool *spool, bool has_bare_ends)
 {
-	size_t copies = 0;
-	for (size_t i = 0; i < envelope->recipient_count; i++)
-		copies += envelope->recipients[i].target_count;
-	return copies;
+	const struct envelope *envelope = smtp->envelope;
+	struct delivery_mail mail;
+	struct intake_request request = {.mail = &mail,
+		.recipients = envelope->recipients,
+		.recipient_count = envelope->recipient_count,
+		.has_own_replies = smtp->kind == SMTP_LMTP,
+		.rules = smtp->service->rules};
+	struct slice content = SLICE("");
+	const char *refusal;
+	if (spool)
+		TRY(spool_view(op, spool, &content));
+	if (has_bare_ends)
+		content = submission_fix_line_ends(&op->arena, content, true);
+	TRY(smtp_prepare_mail(op, smtp, content, &mail, &refusal));
+	if (refusal) {
+		log_info(op, "mail-refused", FIELD_TEXT("peer", session_peer(smtp->session)),
+			FIELD_SLICE("sender", envelope->sender), FIELD_TEXT("answer", refusal));
+		smtp->errors++;
+		reply_to_all(smtp, refusal);
+		return NULL;
+	}
+	TRY(smtp_describe_client(op, smtp, &request.client));
+	request.auth = envelope->auth;
+	request.signed_content = content;
+	smtp_trace_firings(op, smtp);
+	const struct intake_result result = intake(op, &smtp->service->delivery, &request);
+	for (size_t i = 0; i < (request.has_own_replies ? request.recipient_count : 1); i++)
+		send_reply(op, smtp, &result.replies[i]);
+	return NULL;
 }
 
 static void deliver(struct op *op, struct smtp *smtp, struct spool *spool, bool has_bare_ends)
 {
-	struct slice content = SLICE("");
-	struct delivery_mail mail;
-	const char *refusal = NULL;
-	struct error *err = spool ? spool_view(op, spool, &content) : NULL;
-	if (!err && has_bare_ends)
-		content = submission_fix_line_ends(&op->arena, content, true);
+	struct memory_reservation memory;
+	struct error *err = admission_reserve_memory(op, spool ? spool_size(spool) : 0, &memory);
 	if (!err)
-		err = smtp_prepare_mail(op, smtp, content, &mail, &refusal);
-	if (err) {
+		err = take_in(op, smtp, spool, has_bare_ends);
+	memory_release(&memory);
+	if (err)
 		reply_error_to_all(op, smtp, err);
-		return;
-	}
-	if (refusal) {
-		log_info(op, "mail-refused", FIELD_TEXT("peer", session_peer(smtp->session)),
-			FIELD_SLICE("sender", smtp->envelope->sender),
-			FIELD_TEXT("answer", refusal));
-		smtp->errors++;
-		reply_to_all(smtp, refusal);
-		return;
-	}
-	delivery_prepare(&mail, count_copies(smtp->envelope));
-	smtp_trace_firings(op, smtp);
-	if (rules_must_process(smtp->service->rules, slice_from_cstr(mail.protocol)))
-		deliver_by_rules(op, smtp, &mail, content);
-	else if (smtp->kind == SMTP_LMTP)
-		deliver_lmtp(op, smtp, &mail);
-	else
-		deliver_smtp(op, smtp, &mail);
 }
 
 static const char *refusal_of(unsigned flags)

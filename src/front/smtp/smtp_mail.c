@@ -2,7 +2,6 @@
 
 #include <stdlib.h>
 
-#include "mta/intake/accept.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
@@ -72,45 +71,6 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 
 /* ---- RCPT ---- */
 
-/* Mostly the first domain has one. */
-#define POSTMASTER_PAGE 16
-
-/* "<Postmaster>" alone is to be accepted everywhere (RFC 5321 4.5.1): it is the first domain's that
- * has one. */
-static struct error *resolve_postmaster(
-	struct op *op, struct smtp *smtp, struct delivery_target **ret_targets, size_t *ret_count)
-{
-	const struct delivery_service *delivery = &smtp->service->delivery;
-	struct list_part part = {.limit = POSTMASTER_PAGE};
-	do {
-		struct domain_info *domains;
-		size_t count;
-		part.after = part.last;
-		TRY(domain_list(op, delivery->accounts, &part, &domains, &count));
-		for (size_t i = 0; i < count; i++) {
-			struct slice address = slice_from_cstr(arena_printf(
-				&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(domains[i].name)));
-			struct error *err =
-				delivery_resolve(op, delivery, address, ret_targets, ret_count);
-			/* Denied: the domain has gone meanwhile. */
-			if (!err || (err->kind != ERR_NOT_FOUND && err->kind != ERR_DENIED))
-				return err;
-		}
-	} while (part.has_more);
-	return op_fail(op, ERR_NOT_FOUND, "No domain has a postmaster address");
-}
-
-static struct error *resolve(struct op *op, struct smtp *smtp, struct delivery_recipient *recipient)
-{
-	const struct delivery_service *delivery = &smtp->service->delivery;
-	if (slice_equal_nocase(recipient->address, SLICE("postmaster")))
-		return resolve_postmaster(op, smtp, &recipient->targets, &recipient->target_count);
-	if (smtp_sends(smtp) && smtp_is_trusted(smtp))
-		return delivery_resolve_any(op, delivery, recipient);
-	return delivery_resolve(
-		op, delivery, recipient->address, &recipient->targets, &recipient->target_count);
-}
-
 /* What is put before a mail's own header, and was not in the size that its sender knows. */
 #define TRACE_BYTES_MOST KIB(2)
 
@@ -151,14 +111,8 @@ static void add_recipient(struct envelope *envelope, const struct smtp_path *pat
 	const struct delivery_target *targets = resolved->targets;
 	size_t count = resolved->target_count;
 	struct arena *arena = &envelope->arena;
-	if (envelope->recipient_count == envelope->recipient_capacity) {
-		size_t old = envelope->recipient_capacity, capacity = old ? old * 2 : 4;
-		envelope->recipients =
-			arena_grow(arena, envelope->recipients, old * sizeof(*envelope->recipients),
-				capacity * sizeof(*envelope->recipients));
-		envelope->recipient_capacity = capacity;
-	}
-	struct delivery_recipient *recipient = &envelope->recipients[envelope->recipient_count++];
+	struct delivery_recipient *recipient =
+		ARENA_PUSH(arena, envelope->recipients, envelope->recipient_count);
 	*recipient = (struct delivery_recipient){.address = arena_dup(arena, path->address),
 		.parameters = arena_dup(arena, path->parameters),
 		.targets = ARENA_ARRAY(arena, struct delivery_target, count),
@@ -182,18 +136,10 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	*ret_refusal = SLICE_NONE;
 	if (is_named_already(smtp, path))
 		return NULL;
-	struct error *err = resolve(op, smtp, &recipient);
-	if (err && err->kind == ERR_DENIED)
-		return op_fail(op, ERR_DENIED, "Relay access denied");
-	if (err && err->kind == ERR_NOT_FOUND)
-		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
-	if (err)
-		return err;
-	*ret_refusal = admission_mapped_refusal(&recipient);
+	TRY(admission_check_recipient(op, &smtp->service->delivery,
+		smtp_sends(smtp) && smtp_is_trusted(smtp), &recipient, ret_refusal));
 	if (ret_refusal->len)
 		return NULL;
-	TRY(admission_check_quota(
-		op, &smtp->service->delivery, recipient.targets, recipient.target_count));
 	TRY(needs_own_answer(op, smtp, recipient.targets, recipient.target_count, &is_alone));
 	*ret_waits = envelope->recipient_count && (is_alone || envelope->is_for_one);
 	if (*ret_waits)

@@ -17,7 +17,7 @@ struct envelope {
 	struct slice sender_parameters;
 	struct mail_parameters given;
 	struct delivery_recipient *recipients;
-	size_t recipient_count, recipient_capacity;
+	size_t recipient_count;
 	bool is_for_one;      /* who may be too full for it: the answer is to be his alone */
 	struct spool *chunks; /* BDAT so far */
 	bool is_broken;       /* a chunk was refused: the rest is, too */
@@ -54,7 +54,6 @@ enum step smtp_refuse(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2,
 /* Answers with the row of the error's kind, and logs it. */
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about);
-bool smtp_error_is_temporary(const struct error *err);
 
 void smtp_forget_envelope(struct smtp *smtp);
 

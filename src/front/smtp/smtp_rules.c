@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "front/smtp/smtp_private.h"
+#include "mta/intake/admission.h"
 
 #define FIRINGS_KEPT 16
 
@@ -93,7 +94,6 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 		return SLICE_NONE;
 	struct envelope *envelope = stage >= STAGE_MAIL ? smtp->envelope : NULL;
 	struct rule_facts facts = {.id = op->id};
-	struct rule_recipient subject = {0};
 	struct error *err = smtp_describe_client(op, smtp, &facts.client);
 	if (err) {
 		log_warn(op, "mail-refused", FIELD_TEXT("peer", session_peer(smtp->session)),
@@ -106,15 +106,10 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 		facts.size = envelope->given.declared_size;
 		facts.recipient_count = envelope->recipient_count + 1;
 	}
-	if (recipient)
-		subject = (struct rule_recipient){recipient->address,
-			recipient->target_count == 1 ? recipient->targets : NULL,
-			recipient->is_relayed};
-	struct rule_run *run = rules_begin(op, smtp->service->rules, stage, &facts);
-	struct rule_decision decision = rules_decide(run, recipient ? &subject : NULL);
-	keep_firings(
-		envelope ? &envelope->firings : &smtp->firings, decision.fired, subject.address);
-	rules_end(run, decision.verdict == VERDICT_DEFER);
+	const struct rule_decision decision =
+		admission_ask_rules(op, smtp->service->rules, stage, &facts, recipient);
+	keep_firings(envelope ? &envelope->firings : &smtp->firings, decision.fired,
+		recipient ? recipient->address : SLICE_NONE);
 	/* An id would tell a refused login from a wrong password. */
 	if (!decision.reply.len || stage == STAGE_AUTH)
 		return decision.reply;

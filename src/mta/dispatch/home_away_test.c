@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "mta/intake/accept.h"
+#include "mta/intake/intake.h"
 #include "directory/accounts.h"
 #include "mta/dispatch/outbound.h"
 #include "mta/queue/internal.h"
@@ -81,15 +81,15 @@ static bool when_accepted(struct world *w)
 		.sender = SLICE("sender@example.net"),
 		.content = SLICE("Subject: x\r\n\r\nbody\r\n")};
 	struct delivery_recipient recipient = {.address = ALICE};
-	struct delivery_outcome outcome;
+	const struct intake_request request = {
+		.mail = &mail, .recipients = &recipient, .recipient_count = 1};
 	bool has_room;
-	assert_null(delivery_resolve(
-		&op, &w->service, ALICE, &recipient.targets, &recipient.target_count));
+	assert_null(delivery_resolve(&op, &w->service, false, &recipient));
 	assert_null(delivery_has_room(&op, &w->service, w->alice, 0, &has_room));
 	assert_true(has_room);
-	delivery_prepare(&mail, 1);
-	assert_null(delivery_accept(&op, &w->service, &mail, &recipient, 1, &outcome));
-	return !uuid_is_nil(outcome.queue_id);
+	const struct intake_reply *reply = intake(&op, &w->service, &request).replies;
+	assert_true(intake_is_accepted(reply));
+	return !uuid_is_nil(reply->queue_id);
 }
 
 /* Returns the number of jobs. */

@@ -4,14 +4,16 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "mta/intake/accept.h"
 #include "mta/intake/dsn_request.h"
+#include "mta/intake/intake.h"
+#include "mta/intake/outbox.h"
 #include "engine/sites.h"
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
 #include "mta/dispatch/send_rules.h"
 #include "mta/queue/steps.h"
 #include "mta/queue/workers.h"
+#include "mta/repository/undeliverable.h"
 #include "mta/tracking/records.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
@@ -25,23 +27,13 @@ struct outbound {
 	struct queue_workers *workers;
 };
 
-static void set_result(struct queue_recipient *recipient, enum queue_state state,
-	const char *status, const char *reply)
-{
-	recipient->state = state;
-	recipient->status = slice_from_cstr(status);
-	recipient->reply = slice_from_cstr(reply);
-	recipient->peer = SLICE_NONE;
-	recipient->is_peer_reply = false;
-}
-
 /* The sender may read the reply, so the error's own words go to the log. */
 static void defer_after(struct op *op, const struct queue_item *item,
 	struct queue_recipient *recipient, const struct error *err)
 {
 	log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
 		FIELD_SLICE("recipient", recipient->address), FIELD_ERROR(op, err));
-	set_result(recipient, QUEUE_PENDING, "4.3.0",
+	queue_set_result(recipient, QUEUE_PENDING, "4.3.0",
 		arena_printf(&op->arena, "Temporary failure in the mail store (%s)",
 			uuid_text(&op->arena, op->id)));
 }
@@ -54,7 +46,7 @@ static bool is_home_away(
 {
 	struct engine *engine = mail_store_engine(store);
 	struct account_facts facts;
-	if (!sites_are_several(engine->sites) || delivery_retry_rank(err) <= 1)
+	if (!sites_are_several(engine->sites) || !error_is_temporary(err))
 		return false;
 	op->defers_takeover = true;
 	const struct error *unread = account_facts_get(op, store, account, &facts);
@@ -77,10 +69,10 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 		.target_count = 1,
 		.folder = recipient->folder};
 	struct slice address;
-	bool is_retry;
+	struct delivery_result result;
 	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
-	struct error *err = deliver_to_target(
-		op, &outbound->delivery, mail, &as_given, 0, recipient->once_key, &is_retry);
+	struct error *err = deliver_to_account(
+		op, &outbound->delivery, mail, &as_given, recipient->once_key, &result);
 	struct error *lookup =
 		err ? account_address(op, outbound->options.accounts, target.account, &address)
 		    : NULL;
@@ -89,20 +81,21 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 	bool may_fail = !outbound->options.is_local_only;
 	op->deadline_ns = 0;
 	if (!err)
-		set_result(recipient, QUEUE_DELIVERED, "2.0.0", "Delivered to the mailbox");
+		queue_set_result(recipient, QUEUE_DELIVERED, "2.0.0", "Delivered to the mailbox");
 	else if (is_unknown && may_fail)
-		set_result(recipient, QUEUE_FAILED, "5.1.1", "Unknown recipient");
+		queue_set_result(recipient, QUEUE_FAILED, "5.1.1", "Unknown recipient");
 	else if (is_unknown)
-		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_UNKNOWN, "Unknown recipient");
+		queue_set_result(
+			recipient, QUEUE_PENDING, QUEUE_STATUS_UNKNOWN, "Unknown recipient");
 	else if (is_away)
-		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_HOME_AWAY,
+		queue_set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_HOME_AWAY,
 			"The mailbox's data centre is unreachable");
 	else if (err->kind == ERR_DENIED && may_fail)
-		set_result(recipient, QUEUE_FAILED, "5.7.1", err->message);
+		queue_set_result(recipient, QUEUE_FAILED, "5.7.1", err->message);
 	else if (err->kind == ERR_LIMIT && item->envelope.sender.len && may_fail)
-		set_result(recipient, QUEUE_FAILED, "5.2.2", "Mailbox full");
+		queue_set_result(recipient, QUEUE_FAILED, "5.2.2", "Mailbox full");
 	else if (err->kind == ERR_LIMIT) /* a report cannot be returned, so it waits for room */
-		set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_FULL, "Mailbox full");
+		queue_set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_FULL, "Mailbox full");
 	else
 		defer_after(op, item, recipient, err);
 }
@@ -234,7 +227,8 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 	if (queue_item_is_local(attempt->item))
 		send_local(op, outbound, attempt);
 	else
-		send_by_rules(op, outbound->options.rules, attempt, send_remote, outbound);
+		send_by_rules(op, outbound->options.rules, outbound->options.store, attempt,
+			send_remote, outbound);
 }
 
 /* ---- Reports ---- */
@@ -267,31 +261,57 @@ static struct slice report_name(struct arena *arena, const struct queue_item *it
 	return buf_as_slice(&name);
 }
 
+/* Nobody can be told of the failure, so an administrator gets the chance to see the mail. */
+static struct error *keep_unreturnable(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, struct slice content)
+{
+	struct repository_recipient *failed = NULL;
+	struct repository_mail mail = {.envelope = {.sender = item->envelope.sender,
+					       .parameters = item->envelope.parameters,
+					       .flags = item->envelope.flags,
+					       .protocol = SLICE("queue")},
+		.received_by_us = item->group.header,
+		.content = content};
+	bool is_kept = false;
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		const struct queue_recipient *one = &item->recipients[i];
+		if (!one->owes_report)
+			continue;
+		*ARENA_PUSH(&op->arena, failed, mail.recipient_count) =
+			(struct repository_recipient){
+				.address = one->address, .is_relayed = uuid_is_nil(one->account)};
+		mail.envelope.reason = one->reply;
+	}
+	mail.recipients = failed;
+	if (content.len)
+		TRY(repository_keep_undeliverable(op, outbound->options.store, &mail, &is_kept));
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (item->recipients[i].owes_report)
+			log_warn(op, "queue-unreturnable", FIELD_ID("mail", op, item->id),
+				FIELD_SLICE("recipient", item->recipients[i].address),
+				FIELD_SLICE("reply", item->recipients[i].reply),
+				FIELD_U64("kept", is_kept));
+	return NULL;
+}
+
 static struct error *report(
 	struct op *op, void *context, const struct queue_item *item, struct slice content)
 {
 	struct outbound *outbound = context;
 	struct delivery_recipient sender = {.address = item->envelope.sender};
-	struct delivery_outcome outcome = {0};
-	struct error *err = delivery_resolve_any(op, &outbound->delivery, &sender);
-	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_INVALID)
-		return err;
-	if (!err) {
-		struct dsn dsn = dsn_compose(&op->arena, item, content,
-			outbound->options.server_name, reporting_domain(op, outbound, item));
-		struct delivery_mail mail = {.content = dsn.content,
-			.flags = QUEUE_MAY_SIGN | (dsn.is_utf8 ? QUEUE_IS_UTF8 : 0) |
-				 (item->envelope.flags & QUEUE_REQUIRES_TLS),
-			.name = report_name(&op->arena, item),
-			.cause = item->id};
-		TRY(delivery_accept(op, &outbound->delivery, &mail, &sender, 1, &outcome));
-	}
-	if (err || outcome.refusal.len)
-		log_warn(op, "queue-unreturnable", FIELD_ID("mail", op, item->id),
-			FIELD_SLICE("recipient", sender.address),
-			FIELD_SLICE(
-				"reply", err ? slice_from_cstr(err->message) : outcome.refusal));
-	return NULL;
+	if (!sender.address.len)
+		return keep_unreturnable(op, outbound, item, content);
+	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
+	struct dsn dsn = dsn_compose(&op->arena, item, content, outbound->options.server_name,
+		reporting_domain(op, outbound, item));
+	struct delivery_mail mail = {.content = dsn.content,
+		.flags = QUEUE_MAY_SIGN | (dsn.is_utf8 ? QUEUE_IS_UTF8 : 0) |
+			 (item->envelope.flags & QUEUE_REQUIRES_TLS),
+		.name = report_name(&op->arena, item),
+		.cause = item->id};
+	const struct intake_request request = {
+		.mail = &mail, .recipients = &sender, .recipient_count = 1, .must_report = true};
+	return intake(op, &outbound->delivery, &request).replies->err;
 }
 
 /* ---- Submissions ---- */
@@ -331,6 +351,7 @@ struct error *outbound_open(
 			.store = options->store,
 			.filters = options->filters,
 			.server_name = options->server_name,
+			.send_outgoing = outgoing_queue,
 			.queue = queue_new(options->store, options->server_name, &carrier)},
 		.transport = transport};
 	*ret_outbound = outbound;

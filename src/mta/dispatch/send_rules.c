@@ -6,13 +6,13 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mta/repository/repository.h"
-#include "mta/intake/store.h"
+#include "mta/intake/keep.h"
 
 #define RULES_DEADLINE_NS (120 * NS_PER_S)
 
 struct sending {
 	struct op *op;
-	struct rules *rules;
+	struct mail_store *store;
 	struct queue_attempt *attempt;
 	struct rule_facts facts;
 	struct rule_decision *decisions; /* one for each recipient */
@@ -36,7 +36,7 @@ static void set_all(const struct send_batch *batch, enum queue_state state, stru
 		set_result(batch->recipients[i], state, status, reply);
 }
 
-static void store(struct sending *s, const struct send_batch *batch, struct slice repository,
+static void keep(struct sending *s, const struct send_batch *batch, struct slice repository,
 	struct slice reason)
 {
 	struct op *op = s->op;
@@ -58,8 +58,9 @@ static void store(struct sending *s, const struct send_batch *batch, struct slic
 				.parameters = batch->recipients[i]->parameters,
 				.is_relayed = true,
 				.route = batch->route};
-	struct error *err = rules_store(op, s->rules, repository, reason, &s->facts.client, &mail,
-		recipients, batch->count);
+	struct error *err =
+		keep_in_repository(op, s->store, (struct rule_storing){repository, reason},
+			&s->facts.client, &mail, recipients, batch->count);
 	if (err) {
 		log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
 			FIELD_SLICE("recipient", recipients->address), FIELD_ERROR(op, err));
@@ -75,7 +76,7 @@ static void store(struct sending *s, const struct send_batch *batch, struct slic
 static void store_as_failed(
 	struct sending *s, const struct send_batch *batch, const struct error *err)
 {
-	store(s, batch, SLICE(REPOSITORY_ERRORS), slice_from_cstr(error_chain(&s->op->arena, err)));
+	keep(s, batch, SLICE(REPOSITORY_ERRORS), slice_from_cstr(error_chain(&s->op->arena, err)));
 }
 
 static bool are_alike(const struct rule_decision *a, const struct rule_decision *b)
@@ -112,7 +113,7 @@ static bool carry_out(
 	if (decision->err && decision->err->kind == ERR_LIMIT)
 		store_as_failed(s, batch, decision->err);
 	else if (decision->verdict == VERDICT_STORE)
-		store(s, batch, decision->stored.repository, decision->stored.reason);
+		keep(s, batch, decision->stored.repository, decision->stored.reason);
 	else if (decision->verdict == VERDICT_DISCARD)
 		set_all(batch, QUEUE_DELETED, SLICE("5.7.1"),
 			slice_from_cstr(arena_printf(
@@ -123,13 +124,13 @@ static bool carry_out(
 	return decision->verdict == VERDICT_ACCEPT;
 }
 
-void send_by_rules(struct op *op, struct rules *rules, struct queue_attempt *attempt,
-	batch_sender send, void *context)
+void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
+	struct queue_attempt *attempt, batch_sender send, void *context)
 {
 	struct queue_item *item = attempt->item;
 	size_t count = item->recipient_count;
 	uint64_t deadline_ns = op->deadline_ns;
-	struct sending s = {op, rules, attempt,
+	struct sending s = {op, store, attempt,
 		{.id = item->id,
 			.client.is_trusted = item->envelope.flags & QUEUE_MAY_SIGN,
 			.sender = item->envelope.sender,

@@ -18,5 +18,5 @@ typedef void (*batch_sender)(struct op *op, void *context, struct queue_attempt 
 
 /* Every pending recipient either gets its result from a rule, or is passed to `send`. `rules` may
  * be NULL. */
-void send_by_rules(struct op *op, struct rules *rules, struct queue_attempt *attempt,
-	batch_sender send, void *context);
+void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
+	struct queue_attempt *attempt, batch_sender send, void *context);

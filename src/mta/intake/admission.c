@@ -2,11 +2,43 @@
 
 #include "mta/intake/admission.h"
 
-#include "mta/intake/accept.h"
+#include "base/clock.h"
 #include "mta/envelope/smtp_config.h"
 #include "format/header.h"
 
-struct smtp_config smtp_config;
+struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
+	const struct rule_facts *facts, const struct delivery_recipient *recipient)
+{
+	struct arena *arena = &op->arena;
+	struct rule_recipient subject = {0};
+	if (recipient)
+		subject = (struct rule_recipient){recipient->address,
+			recipient->target_count == 1 ? recipient->targets : NULL,
+			recipient->is_relayed};
+	struct rule_run *run = rules_begin(op, rules, stage, facts);
+	const struct rule_decision made = rules_decide(run, recipient ? &subject : NULL);
+	const struct rule_decision decision = {.verdict = made.verdict,
+		.reply = arena_dup(arena, made.reply),
+		.err = made.err,
+		.fired = made.fired};
+	/* A reload may free the names once the run has ended. */
+	for (struct rule_firing *fired = decision.fired; fired; fired = fired->next)
+		fired->rule = arena_printf(arena, "%s", fired->rule);
+	rules_end(run, decision.verdict == VERDICT_DEFER);
+	return decision;
+}
+
+struct error *admission_reserve_memory(
+	struct op *op, uint64_t message_size, struct memory_reservation *ret_reservation)
+{
+	uint64_t began_ns = clock_monotonic_ns();
+	if (!memory_reserve(ret_reservation, MEMORY_INCOMING, message_size, MEMORY_CLIENT_WAIT_NS))
+		return op_fail(op, ERR_UNAVAILABLE,
+			"too much large mail is being processed; see smtp.memory_budget");
+	if (op->deadline_ns)
+		op->deadline_ns += clock_monotonic_ns() - began_ns;
+	return NULL;
+}
 
 static bool is_going_round(struct slice header)
 {
@@ -33,7 +65,7 @@ const char *admission_content_refusal(struct slice content)
  * the mail is appended; so is whether it fits, since it may be there already from an earlier try.
  * As long as one behind an alias has room the mail is taken: those who have none are told of then,
  * by the answer that they would have had here. */
-struct error *admission_check_quota(struct op *op, const struct delivery_service *service,
+static struct error *check_quota(struct op *op, const struct delivery_service *service,
 	const struct delivery_target *targets, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
@@ -46,10 +78,55 @@ struct error *admission_check_quota(struct op *op, const struct delivery_service
 	return op_fail(op, ERR_LIMIT, "Mailbox full");
 }
 
-struct slice admission_mapped_refusal(const struct delivery_recipient *recipient)
+static struct slice mapped_refusal(const struct delivery_recipient *recipient)
 {
 	for (size_t i = 0; i < recipient->target_count; i++)
 		if (recipient->targets[i].kind != TARGET_ERROR)
 			return SLICE_NONE;
 	return recipient->target_count ? recipient->targets[0].reply : SLICE_NONE;
+}
+
+/* Mostly the first domain has one. */
+#define POSTMASTER_PAGE 16
+
+/* "<Postmaster>" alone is to be accepted everywhere (RFC 5321 4.5.1): it is the first domain's that
+ * has one. */
+static struct error *resolve_postmaster(
+	struct op *op, const struct delivery_service *service, struct delivery_recipient *recipient)
+{
+	struct list_part part = {.limit = POSTMASTER_PAGE};
+	do {
+		struct domain_info *domains;
+		size_t count;
+		part.after = part.last;
+		TRY(domain_list(op, service->accounts, &part, &domains, &count));
+		for (size_t i = 0; i < count; i++) {
+			struct slice address = slice_from_cstr(arena_printf(
+				&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(domains[i].name)));
+			struct error *err = account_resolve(op, service->accounts, address,
+				&recipient->targets, &recipient->target_count);
+			/* Denied: the domain has gone meanwhile. */
+			if (!err || (err->kind != ERR_NOT_FOUND && err->kind != ERR_DENIED))
+				return err;
+		}
+	} while (part.has_more);
+	return op_fail(op, ERR_NOT_FOUND, "No domain has a postmaster address");
+}
+
+struct error *admission_check_recipient(struct op *op, const struct delivery_service *service,
+	bool may_relay, struct delivery_recipient *recipient, struct slice *ret_refusal)
+{
+	*ret_refusal = SLICE_NONE;
+	struct error *err = slice_equal_nocase(recipient->address, SLICE("postmaster"))
+				    ? resolve_postmaster(op, service, recipient)
+				    : delivery_resolve(op, service, may_relay, recipient);
+	if (err && err->kind == ERR_DENIED)
+		return op_fail(op, ERR_DENIED, "Relay access denied");
+	if (err && err->kind == ERR_NOT_FOUND)
+		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
+	TRY(err);
+	*ret_refusal = mapped_refusal(recipient);
+	return ret_refusal->len
+		       ? NULL
+		       : check_quota(op, service, recipient->targets, recipient->target_count);
 }

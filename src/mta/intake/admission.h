@@ -1,16 +1,26 @@
 #pragma once
 
-/* Checks of recipients and content that every way of entering mail shares. */
+/* The checks before a message is complete, which SMTP, JMAP and the trial of rules share. */
 
+#include "mta/envelope/memory_budget.h"
 #include "mta/local/deliver.h"
+#include "mta/rules/rules.h"
+
+/* Asks the rules of a stage before DATA; `recipient` is for STAGE_RCPT. The decision has only its
+ * verdict, reply, error and firings, which are in the operation's arena. */
+struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
+	const struct rule_facts *facts, const struct delivery_recipient *recipient);
+
+/* Resolves a recipient, and checks that one of its targets has room. A permanent error has words
+ * for the client. *ret_refusal is the reply of an error mapping, or empty. */
+MUST_CHECK struct error *admission_check_recipient(struct op *op,
+	const struct delivery_service *service, bool may_relay,
+	struct delivery_recipient *recipient, struct slice *ret_refusal);
 
 /* NULL, or the SMTP reply that refuses the message. */
 const char *admission_content_refusal(struct slice content);
 
-/* ERR_LIMIT if none of a recipient's targets has room. */
-MUST_CHECK struct error *admission_check_quota(struct op *op,
-	const struct delivery_service *service, const struct delivery_target *targets,
-	size_t count);
-
-/* The reply of an error mapping, if the address leads to nothing else; empty otherwise. */
-struct slice admission_mapped_refusal(const struct delivery_recipient *recipient);
+/* Waits for room in the memory budget; the wait does not count against the operation's deadline.
+ * ERR_UNAVAILABLE. */
+MUST_CHECK struct error *admission_reserve_memory(
+	struct op *op, uint64_t message_size, struct memory_reservation *ret_reservation);

@@ -24,7 +24,7 @@ bool dsn_asks_for(struct slice recipient_parameters, struct slice condition)
 bool dsn_is_wanted(struct slice sender, const struct queue_recipient *recipient)
 {
 	if (!sender.len)
-		return false;
+		return recipient->state == QUEUE_FAILED;
 	switch ((enum queue_state)recipient->state) {
 	case QUEUE_PENDING:
 		return dsn_asks_for(recipient->parameters, SLICE("DELAY"));

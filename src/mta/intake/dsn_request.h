@@ -10,5 +10,6 @@ struct slice smtp_parameter_value(struct slice parameters, struct slice name);
 /* Is SUCCESS, FAILURE or DELAY asked for? Without NOTIFY, the last two are. */
 bool dsn_asks_for(struct slice recipient_parameters, struct slice condition);
 
-/* Is the sender to be told of the recipient's state? Pending means delayed. */
+/* Is the sender to be told of the recipient's state? Pending means delayed. For mail without a
+ * sender, the report of a failure is to keep the mail in a repository. */
 bool dsn_is_wanted(struct slice sender, const struct queue_recipient *recipient);

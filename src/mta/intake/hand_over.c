@@ -1,26 +1,69 @@
-/* Chooses between delivery with a queue and direct delivery. */
+/* Chooses between direct delivery and the queue, so that one reply is right for every recipient. */
 
-#include "mta/intake/hand_over.h"
+#include "mta/intake/dsn_request.h"
+#include "mta/intake/enqueue.h"
 
-struct delivery_result delivery_hand_over(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipients, size_t count)
+static bool needs_queue(
+	const struct delivery_mail *mail, struct addressee *const *group, size_t count)
 {
-	struct delivery_result result = {0};
-	if (service->queue || service->local_queue) {
-		result.err = delivery_accept(op, service, mail, recipients, count, &result.outcome);
-		return result;
-	}
+	if (mail->release_us || mail->name.len || mail->tracker)
+		return true;
 	for (size_t i = 0; i < count; i++) {
-		bool is_retry;
-		struct error *err = deliver_message(op, service, mail, &recipients[i], &is_retry);
-		if (!err) {
-			result.outcome.has_direct = true;
-			result.outcome.retries += is_retry;
-		} else if (!result.err ||
-			   (delivery_retry_rank(err) > 1 && delivery_retry_rank(result.err) == 1)) {
-			result.err = err;
-			result.outcome.about = recipients[i].address;
-		}
+		const struct delivery_recipient *recipient = &group[i]->recipient;
+		if (recipient->targets->kind != TARGET_ACCOUNT ||
+			(mail->sender.len && dsn_asks_for(recipient->parameters, SLICE("SUCCESS"))))
+			return true;
 	}
-	return result;
+	return false;
+}
+
+/* The client does not wait for a takeover: the queue's attempt does that. */
+static void deliver_directly(struct op *op, const struct delivery_service *service,
+	struct delivery_mail *mail, struct addressee *addressee, bool needs_key)
+{
+	static const enum outcome_kind kinds[] = {[DELIVERY_STORED] = OUTCOME_STORED,
+		[DELIVERY_REDIRECTED] = OUTCOME_QUEUED,
+		[DELIVERY_DISCARDED] = OUTCOME_DISCARDED};
+	const struct delivery_recipient *recipient = &addressee->recipient;
+	struct intake_outcome *outcome = &addressee->outcome;
+	struct slice once_key = needs_key ? once_key_of(op, mail, recipient) : SLICE_NONE;
+	struct delivery_result result = {0};
+	bool defers_takeover = op->defers_takeover;
+	op->defers_takeover |= service->local_queue != NULL;
+	outcome->err =
+		recipient->targets->kind == TARGET_ACCOUNT
+			? deliver_to_account(op, service, mail, recipient, once_key, &result)
+			: op_fail(op, ERR_NOT_FOUND, "A member of this group does not accept mail");
+	op->defers_takeover = defers_takeover;
+	outcome->kind = outcome->err ? OUTCOME_REFUSED : kinds[result.kind];
+	outcome->is_direct = true;
+	outcome->is_retry = result.is_retry;
+	if (outcome->kind == OUTCOME_DISCARDED)
+		outcome->name = arena_dup(&op->arena, slice_from_cstr(result.script));
+}
+
+void hand_over(struct op *op, const struct delivery_service *service, struct delivery_mail *mail,
+	struct addressee *const *group, size_t count, bool must_report)
+{
+	if (service->queue && needs_queue(mail, group, count)) {
+		enqueue(op, service, mail, group, count, must_report);
+		return;
+	}
+	/* A delivery that the queue may repeat needs a key, because a failure can be uncertain. */
+	bool may_queue = service->local_queue || (service->queue && (count > 1 || must_report));
+	struct addressee **failed = ARENA_ARRAY(&op->arena, struct addressee *, count);
+	size_t failed_count = 0;
+	/* If nobody gets the mail the client is told, which spares a bounce to a forged sender. */
+	bool is_accepted = must_report;
+	for (size_t i = 0; i < count; i++) {
+		deliver_directly(op, service, mail, group[i], may_queue || mail->has_received_id);
+		const struct error *err = group[i]->outcome.err;
+		bool waits = service->local_queue && error_is_temporary(err);
+		is_accepted |= !err || waits;
+		/* Without sending there are no bounces, so permanent failures stay refused. */
+		if (err && (waits || service->queue))
+			failed[failed_count++] = group[i];
+	}
+	if (failed_count && is_accepted)
+		enqueue(op, service, mail, failed, failed_count, true);
 }

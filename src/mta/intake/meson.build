@@ -1,16 +1,23 @@
 sources += files(
-  'accept.c',
   'admission.c',
   'dsn_request.c',
+  'enqueue.c',
   'hand_over.c',
+  'intake.c',
+  'keep.c',
+  'outbox.c',
   'plan.c',
-  'process.c',
+  'release.c',
+  'reply.c',
   'sent_notice.c',
-  'store.c',
   'submission_checks.c',
   'submit.c',
   'trial.c',
 )
+
+unit_tests += {
+  'intake': files('intake_test.c'),
+}
 
 fuzz_targets += {
   'submission': files('submission_checks_fuzz.c'),

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "mta/mailauth/spf.h"
+#include "mta/repository/repository.h"
 #include "mta/rules/rule.h"
 #include "mta/rules/settings.h"
 #include "mta/scan/scan.h"
@@ -15,30 +16,9 @@ static bool is_scanned(const struct rules *rules, struct slice listener)
 	       (rules_config.scans_lmtp || !slice_equal(listener, SLICE("lmtp")));
 }
 
-bool rules_must_process(const struct rules *rules, struct slice listener)
-{
-	return rules_exist(rules, STAGE_DATA) || is_scanned(rules, listener);
-}
-
-size_t plan_first_mention(const struct processed_mail *request, size_t index)
-{
-	const struct delivery_recipient *all = request->recipients;
-	size_t first = 0;
-	while (!slice_equal(all[first].address, all[index].address) ||
-		!slice_equal(all[first].parameters, all[index].parameters))
-		first++;
-	return first;
-}
-
 static void add(struct plan *plan, const struct addressee *addressee)
 {
-	if (plan->count == plan->capacity) {
-		size_t capacity = plan->capacity ? 2 * plan->capacity : 4;
-		plan->addressees = arena_grow(&plan->op->arena, plan->addressees,
-			plan->capacity * sizeof(*addressee), capacity * sizeof(*addressee));
-		plan->capacity = capacity;
-	}
-	plan->addressees[plan->count++] = *addressee;
+	*ARENA_PUSH(&plan->op->arena, plan->addressees, plan->count) = *addressee;
 }
 
 /* The address comes from the administrator, so a fault in it is never the sender's. */
@@ -47,14 +27,12 @@ static struct error *resolve(
 {
 	struct op *op = plan->op;
 	*ret_recipient = (struct delivery_recipient){.address = address};
-	struct error *err = delivery_resolve_any(op, plan->delivery, ret_recipient);
-	for (size_t i = 0; !err && i < ret_recipient->target_count; i++) {
-		enum target_kind kind = ret_recipient->targets[i].kind;
-		if (kind == TARGET_ERROR)
+	struct error *err = delivery_resolve(op, plan->service, true, ret_recipient);
+	if (err && err->kind == ERR_DENIED)
+		err = op_fail(op, ERR_DENIED, "other domains require outbound.enabled");
+	for (size_t i = 0; !err && i < ret_recipient->target_count; i++)
+		if (ret_recipient->targets[i].kind == TARGET_ERROR)
 			err = op_fail(op, ERR_NOT_FOUND, "the address is mapped to an error");
-		else if (kind == TARGET_OUTSIDE && !plan->delivery->queue)
-			err = op_fail(op, ERR_DENIED, "other domains require outbound.enabled");
-	}
 	if (err)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot send to " SLICE_FMT ": %s",
 			SLICE_ARG(address), error_chain(&op->arena, err));
@@ -64,9 +42,10 @@ static struct error *resolve(
 /* The members of a group often have the same copy or redirect. */
 static bool is_added(const struct plan *plan, const struct addressee *wanted)
 {
-	for (size_t i = plan->count; i-- && plan->addressees[i].given == wanted->given;) {
+	for (size_t i = plan->count;
+		i-- && plan->addressees[i].outcome.given == wanted->outcome.given;) {
 		const struct addressee *other = &plan->addressees[i];
-		if (other->is_copy == wanted->is_copy &&
+		if (other->outcome.is_copy == wanted->outcome.is_copy &&
 			other->decision.verdict == VERDICT_REDIRECT &&
 			slice_equal(other->recipient.targets->address,
 				wanted->recipient.targets->address))
@@ -84,7 +63,8 @@ static struct error *add_others(struct plan *plan, const struct addressee *origi
 		struct delivery_recipient resolved;
 		struct addressee other = *original;
 		TRY(resolve(plan, addresses->address, &resolved));
-		other.is_copy = is_copy;
+		other.outcome.is_copy |= is_copy;
+		other.decision.rule = NULL;
 		other.decision.verdict = VERDICT_REDIRECT;
 		other.decision.stored = other.decision.stored_copy = (struct rule_storing){0};
 		other.decision.fired = NULL;
@@ -128,8 +108,10 @@ static void decide(struct plan *plan, struct addressee addressee)
 	recipient->route = decision->route;
 	add(plan, &addressee);
 	/* What is redirected is not delivered to this target. */
-	if (decision->verdict == VERDICT_REDIRECT)
+	if (decision->verdict == VERDICT_REDIRECT) {
 		plan->addressees[index].decision.verdict = VERDICT_DISCARD;
+		plan->addressees[index].is_replaced = true;
+	}
 	struct error *err = add_others(plan, &addressee, decision->redirects, false);
 	if (!err && decision->verdict != VERDICT_DEFER)
 		err = add_others(plan, &addressee, decision->copies, true);
@@ -141,12 +123,12 @@ static void decide(struct plan *plan, struct addressee addressee)
 static struct scan_verdict scan(struct plan *plan)
 {
 	struct op *op = plan->op;
-	const struct processed_mail *request = plan->request;
+	const struct intake_request *request = plan->request;
 	const struct rule_client *client = &request->client;
 	struct delivery_mail *mail = request->mail;
 	struct scan_verdict verdict = {0};
 	struct ip_address address;
-	if (plan->facts.is_dry_run || !is_scanned(plan->rules, client->listener))
+	if (plan->facts.is_dry_run || !is_scanned(request->rules, client->listener))
 		return verdict;
 	struct slice *recipients = ARENA_ARRAY(&op->arena, struct slice, request->recipient_count);
 	for (size_t i = 0; i < request->recipient_count; i++)
@@ -164,7 +146,7 @@ static struct scan_verdict scan(struct plan *plan)
 		.content = mail->content,
 		.is_trusted = client->is_trusted,
 		.tls_version = client->tls_version};
-	scan_message(op, plan->rules->options.scanners, &question, &verdict);
+	scan_message(op, request->rules->options.scanners, &question, &verdict);
 	if (verdict.action >= SCAN_DISCARD)
 		return verdict;
 	mail->content = verdict.content;
@@ -191,7 +173,8 @@ static struct rule_decision decision_of(const struct scan_verdict *verdict, stru
 	for (size_t i = 0; i < verdict->removed_count; i++)
 		is_discarded |= slice_equal(verdict->removed[i], address);
 	if (is_discarded)
-		return (struct rule_decision){.verdict = VERDICT_DISCARD};
+		return (struct rule_decision){
+			.verdict = VERDICT_DISCARD, .rule = "spam or virus filter"};
 	if (verdict->action == SCAN_QUARANTINE)
 		return (struct rule_decision){.verdict = VERDICT_STORE,
 			.stored = {SLICE(REPOSITORY_QUARANTINE), verdict->reply}};
@@ -202,20 +185,40 @@ static void decide_targets(struct plan *plan, struct addressee addressee)
 {
 	const struct delivery_recipient given = addressee.recipient;
 	addressee.recipient.target_count = 1;
+	addressee.recipient.is_partial |= given.target_count > 1;
 	for (size_t i = 0; i < given.target_count; i++) {
 		addressee.recipient.targets = &given.targets[i];
 		decide(plan, addressee);
 	}
 }
 
-/* They share the reply of the last recipient. */
+/* Marks the recipients that a filter has removed, and returns the first. NULL: there is none. */
+static const struct addressee *mark_replaced(struct plan *plan, const struct scan_verdict *verdict)
+{
+	const struct addressee *first = NULL;
+	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++) {
+		if (decision_of(verdict, one->recipient.address).verdict != VERDICT_DISCARD)
+			continue;
+		one->is_replaced = true;
+		first = first ? first : one;
+	}
+	return first;
+}
+
+/* If a filter has removed recipients, those that it adds take their place, and the sender hears of
+ * a failure. Otherwise they are copies, which share the reply of the last recipient. */
 static void add_from_filters(struct plan *plan, const struct scan_verdict *verdict)
 {
-	for (size_t i = 0; i < verdict->added_count && verdict->action < SCAN_DISCARD; i++) {
-		struct addressee added = plan->addressees[plan->count - 1];
+	if (!verdict->added_count || verdict->action >= SCAN_DISCARD || !plan->count)
+		return;
+	const struct addressee *replaced = mark_replaced(plan, verdict);
+	const struct addressee model = replaced ? *replaced : plan->addressees[plan->count - 1];
+	for (size_t i = 0; i < verdict->added_count; i++) {
+		struct addressee added = {.recipient = model.recipient,
+			.decision = decision_of(verdict, SLICE_NONE),
+			.outcome = {.given = model.outcome.given, .is_copy = !replaced}};
 		struct delivery_recipient resolved;
-		added.is_copy = true;
-		added.decision = decision_of(verdict, SLICE_NONE);
 		struct error *err = resolve(plan, verdict->added[i], &resolved);
 		if (err) {
 			defer(plan, &added, err);
@@ -223,13 +226,15 @@ static void add_from_filters(struct plan *plan, const struct scan_verdict *verdi
 			return;
 		}
 		added.recipient = resolved;
+		if (replaced)
+			added.recipient.parameters = model.recipient.parameters;
 		decide_targets(plan, added);
 	}
 }
 
 void plan_make(struct plan *plan)
 {
-	const struct processed_mail *request = plan->request;
+	const struct intake_request *request = plan->request;
 	const struct delivery_mail *mail = request->mail;
 	struct rule_facts *facts = &plan->facts;
 	facts->signed_content =
@@ -243,13 +248,13 @@ void plan_make(struct plan *plan)
 	facts->auth = request->auth;
 	facts->received_by_us = mail->received_by_us;
 	facts->content = mail->content;
-	plan->run = rules_begin(plan->op, plan->rules, STAGE_DATA, facts);
+	plan->run = rules_begin(plan->op, request->rules, STAGE_DATA, facts);
 	for (size_t i = 0; i < request->recipient_count; i++) {
 		const struct delivery_recipient *given = &request->recipients[i];
-		if (plan_first_mention(request, i) == i)
+		if (intake_first_mention(request, i) == i)
 			decide_targets(
 				plan, (struct addressee){.recipient = *given,
-					      .given = i,
+					      .outcome.given = i,
 					      .decision = decision_of(&verdict, given->address)});
 	}
 	add_from_filters(plan, &verdict);

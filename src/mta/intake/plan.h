@@ -1,31 +1,44 @@
 #pragma once
 
 /* Within src/mta/intake: what is to happen to each final recipient of a mail. plan.c makes the plan
- * without changing anything, and process.c carries it out. */
+ * without changing anything, intake.c carries it out, and reply.c sums it up for the client. */
 
-#include "mta/intake/process.h"
+#include "mta/intake/intake.h"
 
 /* One target of one recipient, so that a rule can treat the members of a group differently. */
 struct addressee {
 	struct delivery_recipient recipient; /* with one target */
-	size_t given;                        /* the index of the envelope recipient */
-	bool is_copy;                        /* added by a rule or a filter */
 	struct rule_decision decision;
+	bool is_replaced; /* it is discarded because other addressees get the mail instead */
+	struct intake_outcome outcome;
 };
 
 struct plan {
 	struct op *op;
-	struct rules *rules;
-	const struct delivery_service *delivery;
-	const struct processed_mail *request;
+	const struct delivery_service *service;
+	const struct intake_request *request;
 	struct rule_facts facts;
 	struct rule_run *run;
-	struct addressee *addressees; /* in the order of the envelope */
-	size_t count, capacity;
+	struct addressee *addressees;
+	size_t count;
 };
 
 /* The caller ends plan->run. An addressee whose rules fail is deferred. */
 void plan_make(struct plan *plan);
 
-/* The index of the first envelope recipient that equals this one. */
-size_t plan_first_mention(const struct processed_mail *request, size_t index);
+/* The index of the reply that covers the addressee. */
+static inline size_t plan_reply_of(const struct plan *plan, const struct addressee *addressee)
+{
+	return plan->request->has_own_replies ? addressee->outcome.given : 0;
+}
+
+/* hand_over.c: delivers or queues one message for addressees that share a reply, and gives each its
+ * outcome. */
+void hand_over(struct op *op, const struct delivery_service *service, struct delivery_mail *mail,
+	struct addressee *const *group, size_t count, bool must_report);
+
+/* reply.c: `all` are the addressees of one reply, each with its outcome. */
+struct intake_reply reply_make(struct op *op, struct addressee *const *all, size_t count);
+
+/* Adds the operation's id to a rule's reply, so that the administrator can trace it. */
+struct slice reply_with_id(struct op *op, struct slice reply);

@@ -1,11 +1,8 @@
 #include "mta/intake/submission_checks.h"
 
 #include "base/clock.h"
-#include "format/address.h"
 #include "format/date.h"
 #include "format/header.h"
-
-#define AUTHORS_MAX 16
 
 static struct slice header_of(struct slice content)
 {
@@ -15,90 +12,6 @@ static struct slice header_of(struct slice content)
 static bool is_named(const struct header_field *field, const char *name)
 {
 	return slice_equal_nocase(field->name, slice_from_cstr(name));
-}
-
-struct author_check {
-	struct op *op;
-	struct accounts *accounts;
-	struct account_id account;
-	bool is_resent;
-};
-
-static struct error *is_allowed(
-	const struct author_check *check, const struct header_address *author, bool *ret_is)
-{
-	struct op *op = check->op;
-	struct domain_info domain;
-	struct slice address = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
-		SLICE_ARG(author->local), SLICE_ARG(author->host)));
-	TRY(account_may_send_as(op, check->accounts, check->account, address, ret_is));
-	if (*ret_is || !check->is_resent)
-		return NULL;
-	struct error *err = domain_get(op, check->accounts, author->host, &domain);
-	*ret_is = err && err->kind == ERR_NOT_FOUND;
-	return *ret_is || (err && err->kind == ERR_INVALID) ? NULL : err;
-}
-
-/* The parser is lenient, so an "@" that it did not take for part of an address or of a quoted name
- * could be another author to the recipient's mail program. */
-static bool has_hidden_address(struct slice value, const struct address_list *list)
-{
-	size_t seen = 0, written = 0;
-	bool is_quoted = false;
-	for (size_t i = 0; i < value.len; i++) {
-		if (value.ptr[i] == '\\' && is_quoted)
-			i++;
-		else if (value.ptr[i] == '"')
-			is_quoted = !is_quoted;
-		else
-			written += !is_quoted && value.ptr[i] == '<';
-	}
-	for (size_t i = 0; i < list->count; i++)
-		seen += list->items[i].kind == ADDRESS_MAILBOX;
-	return written > seen || memchr(value.ptr, '\0', value.len);
-}
-
-static struct error *check_field(const struct author_check *check, const struct header_field *field)
-{
-	struct op *op = check->op;
-	struct address_list list;
-	struct slice value = header_unfold(&op->arena, field->value);
-	size_t authors = 0;
-	address_list_parse(&op->arena, value, &list);
-	bool is_good = list.count <= AUTHORS_MAX && value.len && !has_hidden_address(value, &list);
-	for (size_t i = 0; is_good && i < list.count; i++) {
-		/* "Doe, Ann <ann@example.org>" reads as a word and an address. */
-		if (list.items[i].kind != ADDRESS_MAILBOX || !list.items[i].host.len)
-			continue;
-		authors++;
-		TRY(is_allowed(check, &list.items[i], &is_good));
-	}
-	if (is_good && authors)
-		return NULL;
-	return op_fail(op, ERR_DENIED,
-		"The " SLICE_FMT " header must be your own address or one of your aliases",
-		SLICE_ARG(field->name));
-}
-
-struct error *submission_check_author(
-	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
-{
-	struct author_check check = {op, accounts, account, false};
-	struct header_field field;
-	struct slice header = header_of(content);
-	size_t from_fields = 0;
-	if (header_find(header, SLICE("Resent-From"), &field)) {
-		TRY(check_field(&check, &field));
-		check.is_resent = true;
-	}
-	while (header_next(&header, &field)) {
-		from_fields += is_named(&field, "From");
-		if (from_fields > 1)
-			return op_fail(op, ERR_DENIED, "The message has more than one From header");
-		if (is_named(&field, "From") || is_named(&field, "Sender"))
-			TRY(check_field(&check, &field));
-	}
-	return NULL;
 }
 
 struct slice submission_missing_fields(
@@ -182,21 +95,6 @@ struct slice submission_fix_line_ends(struct arena *arena, struct slice content,
 		buf_append(&out, SLICE("\r\n"));
 	}
 	return buf_as_slice(&out);
-}
-
-struct error *submission_check_sender(
-	struct op *op, struct accounts *accounts, struct account_id account, struct slice sender)
-{
-	bool may = false;
-	struct error *err = sender.len ? NULL : account_address(op, accounts, account, &sender);
-	if (!err)
-		err = account_may_send_as(op, accounts, account, sender, &may);
-	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID))
-		err = NULL;
-	if (err || may)
-		return err;
-	return op_fail(
-		op, ERR_DENIED, "The sender must be your own address or one of your aliases");
 }
 
 struct error *submission_prepare(struct op *op, const struct delivery_service *service,

@@ -13,7 +13,7 @@
 #include "format/date.h"
 #include "format/header.h"
 #include "mta/mailauth/inbound.h"
-#include "mta/intake/process.h"
+#include "mta/intake/intake.h"
 #include "sieve/language/compose.h"
 #include "mta/tracking/records.h"
 
@@ -28,7 +28,7 @@ struct submitting {
 	struct rule_client client;
 	struct mail_parameters given;
 	struct delivery_recipient *recipients;
-	size_t count, copies;
+	size_t count;
 	struct delivery_mail mail;
 	/* For what the tracker learns: delivery releases parts of the operation's arena. */
 	struct arena tracked;
@@ -52,25 +52,16 @@ static struct slice ask_rules(
 	struct submitting *s, enum rule_stage stage, const struct delivery_recipient *recipient)
 {
 	struct rule_facts facts = {.id = s->op->id, .client = s->client};
-	struct rule_recipient subject = {0};
-	if (!rules_exist(s->service->rules, stage))
-		return SLICE_NONE;
 	if (stage >= STAGE_MAIL) {
 		facts.sender = s->request->record.sender.address;
 		facts.size = s->request->content.len;
 		facts.recipient_count = s->count + 1;
 	}
-	if (recipient)
-		subject = (struct rule_recipient){recipient->address,
-			recipient->target_count == 1 ? recipient->targets : NULL,
-			recipient->is_relayed};
-	struct rule_run *run = rules_begin(s->op, s->service->rules, stage, &facts);
-	struct rule_decision decision = rules_decide(run, recipient ? &subject : NULL);
+	const struct rule_decision decision =
+		admission_ask_rules(s->op, s->service->rules, stage, &facts, recipient);
 	for (const struct rule_firing *fired = decision.fired; fired; fired = fired->next)
-		rules_trace(s->op->id, 0, fired, subject.address);
-	struct slice reply = arena_dup(&s->op->arena, decision.reply);
-	rules_end(run, decision.verdict == VERDICT_DEFER);
-	return reply;
+		rules_trace(s->op->id, 0, fired, recipient ? recipient->address : SLICE_NONE);
+	return decision.reply;
 }
 
 /* ---- The envelope ---- */
@@ -125,24 +116,18 @@ static struct error *check_sizes(struct submitting *s)
 	return NULL;
 }
 
-/* An error of rank 1 is about this recipient. */
+/* A permanent error is about this recipient. */
 static struct error *resolve(struct submitting *s, struct delivery_recipient *recipient)
 {
-	const struct delivery_service *delivery = s->service->delivery;
 	struct op *op = s->op;
+	struct slice refusal;
 	if (!recipient->address.len || !take_address(s, recipient->address))
 		return op_fail(op, ERR_INVALID, "Invalid address");
-	struct error *err = delivery->queue
-				    ? delivery_resolve_any(op, delivery, recipient)
-				    : delivery_resolve(op, delivery, recipient->address,
-					      &recipient->targets, &recipient->target_count);
+	struct error *err =
+		admission_check_recipient(op, s->service->delivery, true, recipient, &refusal);
 	if (err && err->kind == ERR_DENIED)
 		return op_fail(op, ERR_DENIED, "This server does not send mail to other domains");
-	TRY(err);
-	struct slice reply = admission_mapped_refusal(recipient);
-	if (reply.len)
-		return op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(reply));
-	return admission_check_quota(op, delivery, recipient->targets, recipient->target_count);
+	return refusal.len ? op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(refusal)) : err;
 }
 
 static struct error *check_recipients(struct submitting *s)
@@ -157,7 +142,7 @@ static struct error *check_recipients(struct submitting *s)
 		struct delivery_recipient recipient = {
 			.address = given->address, .parameters = given->parameters};
 		struct error *err = resolve(s, &recipient);
-		if (delivery_retry_rank(err) > 1)
+		if (error_is_temporary(err))
 			return err;
 		struct slice reason =
 			err ? slice_from_cstr(err->message) : ask_rules(s, STAGE_RCPT, &recipient);
@@ -165,7 +150,6 @@ static struct error *check_recipients(struct submitting *s)
 			return refuse_by_rule(s, reason);
 		if (!err && !reason.len) {
 			s->recipients[s->count++] = recipient;
-			s->copies += recipient.target_count;
 			continue;
 		}
 		if (!request->bad_recipient_count)
@@ -226,13 +210,12 @@ static struct error *prepare_mail(struct submitting *s)
 		.release_us = s->given.release_us,
 		.tracker = request->is_tracked ? &s->tracker : NULL};
 	struct error *err = submission_prepare(s->op, delivery, request->account, true, &s->mail);
-	if (delivery_retry_rank(err) == 1)
+	if (err && !error_is_temporary(err))
 		request->fault = err->kind == ERR_DENIED ? SUBMIT_BAD_AUTHOR : SUBMIT_BAD_CONTENT;
 	TRY(err);
 	if (mailauth_config.mx_checks)
 		s->mail.content = auth_results_remove(
 			s->op, slice_from_cstr(delivery->server_name), s->mail.content);
-	delivery_prepare(&s->mail, s->copies);
 	return NULL;
 }
 
@@ -269,33 +252,48 @@ static struct error *begin_record(struct submitting *s)
 		   : NULL;
 }
 
-/* Recipients that were not queued have it in their mailboxes, or a rule has taken it elsewhere. */
-static void settle_unqueued(struct submitting *s, const struct delivery_result *result)
+/* Records what became of a recipient that the queue does not follow. The sender learns nothing of
+ * a rule that has kept or discarded the mail, or of the single members of a group. */
+static void settle(struct submitting *s, struct submission_recipient *recipient,
+	const struct intake_result *result, size_t given)
+{
+	const struct intake_outcome *refused = NULL;
+	size_t count = 0, direct = 0;
+	for (size_t i = 0; i < result->outcome_count; i++) {
+		const struct intake_outcome *one = &result->outcomes[i];
+		if (one->given != given || one->is_copy)
+			continue;
+		count++;
+		direct += one->is_direct;
+		refused = one->kind == OUTCOME_REFUSED ? one : refused;
+	}
+	struct submission_target target = {.outcome = SUBMISSION_IN_MAILBOX};
+	struct slice reply = SLICE("250 2.0.0 Delivered to the mailbox");
+	if (refused && count > 1) {
+		target.outcome = SUBMISSION_UNKNOWN;
+		reply = SLICE("250 2.0.0 Not every recipient has accepted the message");
+	} else if (refused) {
+		const struct error *err = refused->err;
+		target.outcome = SUBMISSION_FAILED;
+		reply = !err ? refused->reply
+			     : slice_from_cstr(arena_printf(&s->op->arena, "550 5.0.0 %s",
+				       err->kind == ERR_LIMIT ? "Mailbox full" : err->message));
+	} else if (direct < count) {
+		return;
+	}
+	submission_set_target(&s->tracked, recipient, target, reply);
+}
+
+static void settle_unqueued(struct submitting *s, const struct intake_request *request,
+	const struct intake_result *result)
 {
 	struct submission_record *record = &s->request->record;
-	bool is_direct = !s->service->delivery->queue && !result->is_withheld;
 	for (size_t i = 0; i < record->recipient_count; i++) {
-		struct submission_recipient *recipient = &record->recipients[i];
-		struct submission_target target = {.outcome = SUBMISSION_IN_MAILBOX};
-		struct slice reply = SLICE("250 2.0.0 Delivered to the mailbox");
-		if (recipient->target_count)
+		if (record->recipients[i].target_count)
 			continue;
 		/* A cancellation could not stop a copy in a repository. */
 		record->undo = UNDO_FINAL;
-		if (result->err && slice_equal(result->outcome.about, recipient->given.address)) {
-			target.outcome = s->recipients[i].target_count == 1 ? SUBMISSION_FAILED
-									    : SUBMISSION_UNKNOWN;
-			reply = slice_from_cstr(
-				arena_printf(&s->op->arena, "550 5.0.0 %s", result->err->message));
-		} else if (result->err || result->outcome.refusal.len) {
-			target.outcome = SUBMISSION_UNKNOWN;
-			reply = result->err ? SLICE("250 2.0.0 Not every recipient has accepted "
-						    "the message")
-					    : result->outcome.refusal;
-		} else if (!is_direct || rules_must_process(s->service->rules, SLICE(LISTENER))) {
-			continue;
-		}
-		submission_set_target(&s->tracked, recipient, target, reply);
+		settle(s, &record->recipients[i], result, intake_first_mention(request, i));
 	}
 }
 
@@ -315,55 +313,50 @@ static void end_record(struct submitting *s, bool is_accepted)
 
 /* ---- Handing over ---- */
 
-static struct delivery_result hand_over(struct submitting *s)
+/* NULL also if only some recipients have refused it for good: sending it again would not help. */
+static struct error *judge(struct submitting *s, const struct intake_reply *reply)
 {
-	const struct submit_service *service = s->service;
-	const struct processed_mail request = {.client = s->client,
-		.signed_content = s->request->content,
-		.mail = &s->mail,
-		.recipients = s->recipients,
-		.recipient_count = s->count};
-	struct delivery_result result;
-	if (!rules_must_process(service->rules, SLICE(LISTENER)))
-		return delivery_hand_over(
-			s->op, service->delivery, &s->mail, s->recipients, s->count);
-	rules_process(s->op, service->rules, service->delivery, &request, &result);
-	return result;
+	bool has_reached_some = reply->has_direct || !uuid_is_nil(reply->queue_id);
+	if (error_is_temporary(reply->err))
+		return op_fail(s->op,
+			has_reached_some || s->has_queued || !error_nothing_written(reply->err)
+				? ERR_UNCERTAIN
+				: ERR_UNAVAILABLE,
+			"submit the message: %s", error_chain(&s->op->arena, reply->err));
+	if (has_reached_some || intake_is_accepted(reply))
+		return NULL;
+	return reply->err ? refuse(s, SUBMIT_REFUSED, slice_from_cstr(reply->err->message))
+			  : refuse_by_rule(s, reply->refusal);
 }
 
-/* NULL also if only some recipients have refused it for good: sending it again would not help. */
-static struct error *judge(struct submitting *s, const struct delivery_result *result)
+static struct error *take_in(struct submitting *s)
 {
-	struct slice refusal = result->outcome.refusal;
-	bool has_reached_some = s->has_queued || result->outcome.has_direct;
-	/* A group can fail after some of its members have got the mail. */
-	bool may_be_partial =
-		has_reached_some || (!s->service->delivery->queue && s->copies > s->count);
-	if (delivery_retry_rank(result->err) > 1)
-		return op_fail(s->op,
-			may_be_partial || !error_nothing_written(result->err) ? ERR_UNCERTAIN
-									      : ERR_UNAVAILABLE,
-			"submit the message: %s", error_chain(&s->op->arena, result->err));
-	if (result->err)
-		return may_be_partial
-			       ? NULL
-			       : refuse(s, SUBMIT_REFUSED, slice_from_cstr(result->err->message));
-	return refusal.len && !has_reached_some ? refuse_by_rule(s, refusal) : NULL;
+	TRY(prepare_mail(s));
+	if (s->request->is_tracked)
+		TRY(begin_record(s));
+	const struct intake_request request = {.mail = &s->mail,
+		.recipients = s->recipients,
+		.recipient_count = s->count,
+		.rules = s->service->rules,
+		.client = s->client,
+		.signed_content = s->request->content};
+	const struct intake_result result = intake(s->op, s->service->delivery, &request);
+	struct error *err = judge(s, result.replies);
+	if (!s->request->is_tracked || (err && err->kind == ERR_UNCERTAIN))
+		return err;
+	if (!err)
+		settle_unqueued(s, &request, &result);
+	end_record(s, !err);
+	return err;
 }
 
 static struct error *run(struct submitting *s)
 {
+	struct memory_reservation memory;
 	TRY(check_envelope(s));
-	TRY(prepare_mail(s));
-	if (s->request->is_tracked)
-		TRY(begin_record(s));
-	const struct delivery_result result = hand_over(s);
-	struct error *err = judge(s, &result);
-	if (!s->request->is_tracked || (err && err->kind == ERR_UNCERTAIN))
-		return err;
-	if (!err)
-		settle_unqueued(s, &result);
-	end_record(s, !err);
+	TRY(admission_reserve_memory(s->op, s->request->content.len, &memory));
+	struct error *err = take_in(s);
+	memory_release(&memory);
 	return err;
 }
 

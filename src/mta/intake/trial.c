@@ -2,6 +2,7 @@
 
 #include "mta/intake/trial.h"
 
+#include "mta/intake/admission.h"
 #include "mta/intake/plan.h"
 
 struct trying {
@@ -53,7 +54,7 @@ static bool add_verdict(struct trying *t, struct slice recipient, enum rule_stag
 
 /* False if the stage refuses the recipient or, without one, the whole mail. */
 static bool try_envelope(struct trying *t, enum rule_stage stage,
-	const struct rule_recipient *recipient, size_t recipient_count)
+	const struct delivery_recipient *recipient, size_t recipient_count)
 {
 	const struct trial_request *request = t->request;
 	const struct rule_facts facts = {.client = request->client,
@@ -61,33 +62,25 @@ static bool try_envelope(struct trying *t, enum rule_stage stage,
 		.recipient_count = recipient_count,
 		.size = request->content.len,
 		.is_dry_run = true};
-	struct rule_run *run = rules_begin(t->op, t->rules, stage, &facts);
-	struct rule_decision decision = rules_decide(run, recipient);
+	const struct rule_decision decision =
+		admission_ask_rules(t->op, t->rules, stage, &facts, recipient);
 	add_steps(t, &decision, recipient ? recipient->address : SLICE_NONE);
 	for (size_t i = 0; i < (recipient ? 1 : request->recipient_count); i++)
 		add_verdict(t, recipient ? recipient->address : request->recipients[i], stage,
 			&decision);
-	rules_end(run, false);
 	return decision.verdict == VERDICT_ACCEPT;
 }
 
 static bool try_recipient(struct trying *t, struct delivery_recipient *recipient, size_t count)
 {
-	struct error *err = t->delivery->queue && t->request->client.is_trusted
-				    ? delivery_resolve_any(t->op, t->delivery, recipient)
-				    : delivery_resolve(t->op, t->delivery, recipient->address,
-					      &recipient->targets, &recipient->target_count);
-	if (err) {
-		add_outcome(t, recipient->address, STAGE_RCPT,
-			delivery_retry_rank(err) > 1 ? "defer" : "reject",
-			slice_from_cstr(err->kind == ERR_DENIED      ? "Relay access denied"
-					: err->kind == ERR_NOT_FOUND ? "Unknown recipient"
-								     : err->message));
-		return false;
-	}
-	const struct rule_recipient subject = {recipient->address,
-		recipient->target_count == 1 ? recipient->targets : NULL, recipient->is_relayed};
-	return try_envelope(t, STAGE_RCPT, &subject, count + 1);
+	struct slice refusal;
+	struct error *err = admission_check_recipient(
+		t->op, t->delivery, t->request->client.is_trusted, recipient, &refusal);
+	if (!err && !refusal.len)
+		return try_envelope(t, STAGE_RCPT, recipient, count + 1);
+	add_outcome(t, recipient->address, STAGE_RCPT, error_is_temporary(err) ? "defer" : "reject",
+		err ? slice_from_cstr(err->message) : refusal);
+	return false;
 }
 
 static void try_sending(struct trying *t, const struct addressee *addressee, const char *result)
@@ -117,13 +110,12 @@ static void try_addressee(struct trying *t, const struct addressee *addressee)
 {
 	const struct rule_decision *decision = &addressee->decision;
 	const struct delivery_target *target = addressee->recipient.targets;
-	const char *result = addressee->is_copy                      ? "copy"
+	const char *result = addressee->outcome.is_copy              ? "copy"
 			     : decision->verdict == VERDICT_REDIRECT ? "redirect"
 								     : NULL;
 	struct slice folder = addressee->recipient.folder;
 	add_steps(t, decision, target->address);
-	if ((decision->verdict == VERDICT_DISCARD && decision->redirects) ||
-		add_verdict(t, target->address, STAGE_DATA, decision))
+	if (addressee->is_replaced || add_verdict(t, target->address, STAGE_DATA, decision))
 		return;
 	if (target->kind == TARGET_OUTSIDE)
 		try_sending(t, addressee, result);
@@ -142,14 +134,16 @@ static void try_mail(struct trying *t)
 	struct delivery_recipient *recipients =
 		ARENA_ARRAY(&t->op->arena, struct delivery_recipient, request->recipient_count);
 	struct delivery_mail mail = {.sender = request->sender, .content = request->content};
-	struct processed_mail processed = {
-		.client = request->client, .mail = &mail, .recipients = recipients};
+	struct intake_request processed = {.rules = t->rules,
+		.client = request->client,
+		.mail = &mail,
+		.recipients = recipients};
 	for (size_t i = 0; i < request->recipient_count; i++) {
 		size_t count = processed.recipient_count;
 		recipients[count] = (struct delivery_recipient){.address = request->recipients[i]};
 		processed.recipient_count += try_recipient(t, &recipients[count], count);
 	}
-	struct plan plan = {t->op, t->rules, t->delivery, &processed,
+	struct plan plan = {t->op, t->delivery, &processed,
 		{.is_spam_tested = request->is_spam_tested,
 			.spam_score = request->spam_score,
 			.is_dry_run = true}};

@@ -9,6 +9,7 @@
 #include "mta/local/same_delivery.h"
 #include "mta/envelope/smtp_envelope.h"
 #include "mail/maildrop/maildrop.h"
+#include "mail/store/follow.h"
 #include "mail/store/store.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
@@ -18,16 +19,49 @@ METRIC_COUNTER(failed, "deliveries_failed_total", "Deliveries that failed or sta
 void delivery_prepare(struct delivery_mail *mail, size_t copies)
 {
 	uint64_t share_min = mail_settings.share_min_bytes;
-	mail->has_received_id = content_has_received_id(mail->content);
+	bool was_stored = !uuid_is_nil(mail->stored_id);
+	/* Mail that the server makes is recognised by its name. */
+	mail->has_received_id =
+		was_stored || (!mail->name.len && content_has_received_id(mail->content));
 	if (mail->has_received_id)
-		sha256_of(mail->content, mail->digest);
+		sha256_of(
+			was_stored ? uuid_as_slice(&mail->stored_id) : mail->content, mail->digest);
 	mail->is_shared = copies > 1 && share_min && mail->content.len >= share_min;
 }
 
 struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
-	struct slice address, struct delivery_target **ret_targets, size_t *ret_count)
+	bool may_relay, struct delivery_recipient *recipient)
 {
-	return account_resolve(op, service->accounts, address, ret_targets, ret_count);
+	struct error *err = account_resolve(op, service->accounts, recipient->address,
+		&recipient->targets, &recipient->target_count);
+	if (!err || err->kind != ERR_DENIED || !may_relay || !service->queue)
+		return err;
+	recipient->targets = ARENA_NEW(&op->arena, struct delivery_target);
+	*recipient->targets =
+		(struct delivery_target){.address = recipient->address, .kind = TARGET_OUTSIDE};
+	recipient->target_count = 1;
+	recipient->is_relayed = true;
+	return NULL;
+}
+
+struct error *delivery_has_room(struct op *op, const struct delivery_service *service,
+	struct account_id account, uint64_t size, bool *ret_has_room)
+{
+	if (!service->local_queue)
+		return mailbox_has_room(op, service->store, account, size, ret_has_room);
+	struct account_facts facts = {0};
+	bool defers_takeover = op->defers_takeover;
+	op->defers_takeover = true;
+	struct error *err = mailbox_has_room(op, service->store, account, size, ret_has_room);
+	if (!err && !*ret_has_room)
+		err = account_facts_get(op, service->store, account, &facts);
+	op->defers_takeover = defers_takeover;
+	if (err && (op->has_to_wait || !error_is_passing(err)))
+		return err;
+	/* A copy may be out of date, and a refusal is final. */
+	if (err || facts.is_read_only)
+		*ret_has_room = true;
+	return NULL;
 }
 
 /* The bytes below our trace fields are the bytes received, to the last bit. */
@@ -57,10 +91,10 @@ static void log_delivered(struct op *op, const struct delivery_mail *mail,
 }
 
 static struct error *put_into_mailbox(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient, size_t index,
-	struct slice once_key, bool *ret_is_retry)
+	struct delivery_mail *mail, const struct delivery_recipient *recipient,
+	struct slice once_key, struct delivery_result *ret_result)
 {
-	const struct delivery_target *target = &recipient->targets[index];
+	const struct delivery_target *target = recipient->targets;
 	const struct smtp_envelope envelope = {.sender = mail->sender,
 		.sender_parameters = mail->sender_parameters,
 		.recipient = recipient->address,
@@ -75,6 +109,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.smtp_envelope = smtp_envelope_encode(&op->arena, &envelope),
 		.once_key = once_key};
 	struct append_result result;
+	*ret_result = (struct delivery_result){0};
 	steps_note(&(struct step_note){.op = op->id,
 		.account = target->account.uuid,
 		.step = "accepted",
@@ -82,7 +117,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	struct maildrops *drops = mail_store_maildrops(service->store);
 	const struct filing filing = {service, mail, recipient, target, request};
 	struct error *err = drops ? maildrop_deliver(op, drops, &request, &result)
-				  : filing_run(op, &filing, &result);
+				  : filing_run(op, &filing, &result, ret_result);
 	/* The sender is to read the script's own words. */
 	if (err && err->kind == ERR_DENIED)
 		return err;
@@ -96,89 +131,22 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	}
 	metric_add(result.was_done_before ? &delivered_before : &delivered, 1);
 	log_delivered(op, mail, recipient, target->account, &result);
-	*ret_is_retry = result.was_done_before;
+	ret_result->is_retry = result.was_done_before;
 	return NULL;
 }
 
 /* However many there are, and whatever becomes of them: the content is copied for one at a time. */
-struct error *deliver_to_target(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient, size_t index,
-	struct slice once_key, bool *ret_is_retry)
+struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
+	struct delivery_mail *mail, const struct delivery_recipient *recipient,
+	struct slice once_key, struct delivery_result *ret_result)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	uint64_t began_ns = clock_monotonic_ns();
-	struct error *err = op_release(op, mark,
-		put_into_mailbox(op, service, mail, recipient, index, once_key, ret_is_retry));
+	struct error *err = op_release(
+		op, mark, put_into_mailbox(op, service, mail, recipient, once_key, ret_result));
 	/* The deadline is for who does not answer. Many who do may take longer: tried again
 	 * from the first on, the mail would never come to the last. */
 	if (!err && op->deadline_ns)
 		op->deadline_ns += clock_monotonic_ns() - began_ns;
 	return err;
-}
-
-/* Uncertain beats temporary beats permanent: the sender must try again if that can help. */
-int delivery_retry_rank(const struct error *err)
-{
-	if (!err)
-		return 0;
-	switch (err->kind) {
-	case ERR_UNCERTAIN:
-		return 3;
-	case ERR_INVALID:
-	case ERR_DENIED:
-	case ERR_NOT_FOUND:
-	case ERR_EXISTS:
-	case ERR_LIMIT:
-		return 1;
-	case ERR_CONFLICT:
-	case ERR_UNAVAILABLE:
-	case ERR_TIMEOUT:
-	case ERR_CORRUPT:
-	case ERR_CANCELLED:
-	case ERR_INTERNAL:
-	case ERR_KIND_COUNT:
-		break;
-	}
-	return 2;
-}
-
-/* The sender reads this: who is behind the address, and how much they have, is not for him. A full
- * mailbox ends as it does for one recipient alone, for good: his server or mail program tells him
- * at once, and not after days of trying. */
-static struct error *in_words_for_sender(struct op *op, struct error *err, size_t done)
-{
-	if (err->kind != ERR_LIMIT)
-		return err;
-	return op_wrap(op, err,
-		done ? "Delivered to some recipients; another recipient's mailbox is full"
-		     : "Mailbox full");
-}
-
-struct error *deliver_message(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient, bool *ret_is_retry)
-{
-	uint8_t key[ONCE_KEY_SIZE];
-	struct slice once_key = SLICE_NONE;
-	if (mail->has_received_id) {
-		delivery_once_key(mail, recipient, key);
-		once_key = slice_of(key, sizeof(key));
-	}
-	*ret_is_retry = true;
-	struct error *worst = NULL;
-	size_t done = 0;
-	for (size_t i = 0; i < recipient->target_count; i++) {
-		bool is_retry = false;
-		const struct delivery_target *target = &recipient->targets[i];
-		struct error *err =
-			target->kind == TARGET_ACCOUNT
-				? deliver_to_target(
-					  op, service, mail, recipient, i, once_key, &is_retry)
-				: op_fail(op, ERR_NOT_FOUND,
-					  "A member of this group does not accept mail");
-		*ret_is_retry &= is_retry;
-		if (delivery_retry_rank(err) > delivery_retry_rank(worst))
-			worst = err;
-		done += !err;
-	}
-	return worst ? in_words_for_sender(op, worst, done) : NULL;
 }

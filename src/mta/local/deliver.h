@@ -1,12 +1,15 @@
 #pragma once
 
-/* Delivers one message to its recipients, each with its own outcome. A retry of a mail whose
- * topmost Received field has an id is recognised by its idempotency key and gives one copy. Other
- * mail has no key: equal bytes may be two intended mails. */
+/* Delivers one message to one mailbox. A retry of a mail whose topmost Received field has an id is
+ * recognised by its idempotency key and gives one copy. Other mail has no key: equal bytes may be
+ * two intended mails. */
 
 #include "directory/account.h"
 #include "mail/store/mailbox.h"
 #include "mta/queue/queue.h"
+
+struct outbox_entry;
+struct outgoing;
 
 struct delivery_service {
 	struct accounts *accounts;
@@ -18,6 +21,10 @@ struct delivery_service {
 	struct filters *filters; /* sieve/scripts/filters.h; NULL: no scripts run */
 	const char *server_name;
 	bool records_sent; /* a webhook wants the event `sent` */
+	/* Queues what a script sends, once its outbox entry is committed. Set with `queue`. */
+	struct error *(*send_outgoing)(struct op *op, const struct delivery_service *service,
+		struct account_id account, const struct outbox_entry *entry,
+		const struct outgoing *outgoing);
 };
 
 /* Lets a submission follow its mail. With sending on, such mail always goes through the queue. */
@@ -35,7 +42,6 @@ struct delivery_mail {
 	const char *protocol, *peer;    /* for the log */
 	uint8_t flags;                  /* enum queue_mail_flag */
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
-	bool must_report; /* with sending on: every failure is bounced, and none refused */
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
 	uint8_t virus_level; /* 0 (not tested) to 5 */
@@ -43,13 +49,14 @@ struct delivery_mail {
 	/* For the queue. */
 	int priority;
 	uint64_t release_us;
-	struct slice name; /* of mail that the server makes: equal names are one mail */
-	struct uuid cause; /* as in struct queue_request */
-	/* Not nil: it is queued under this id, even if all that is left to do is a bounce. */
-	struct uuid queue_id;
-	struct slice forwarder;           /* of a redirect: the user's address */
-	bool cannot_be_refused;           /* nobody could be told, so a script's reject keeps it */
+	struct slice name;      /* of mail that the server makes: equal names are one mail */
+	struct uuid cause;      /* as in struct queue_request */
+	struct uuid queue_id;   /* not nil: it is queued under this id */
+	struct slice forwarder; /* of a redirect: the user's address */
+	bool cannot_be_refused; /* nobody could be told, so a script's reject keeps it */
 	struct delivery_tracker *tracker; /* may be NULL */
+
+	struct uuid stored_id; /* of mail from a repository: it stands in for a Received id */
 
 	/* By delivery_prepare(). */
 	bool has_received_id;
@@ -64,6 +71,7 @@ struct delivery_recipient {
 	struct delivery_target *targets;
 	size_t target_count;
 	bool is_relayed; /* the address itself is in another domain */
+	bool is_partial; /* the address leads to other targets too */
 	/* Where mail goes that no script files elsewhere; created if missing. Empty: INBOX or Junk.
 	 */
 	struct slice folder;
@@ -73,20 +81,23 @@ struct delivery_recipient {
 /* `copies`: how many mailboxes the mail goes to. */
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 
-/* Who gets mail for this address. ERR_NOT_FOUND: nobody. ERR_DENIED: not our domain. */
+/* Sets the targets of recipient->address. ERR_NOT_FOUND: there are none. An address in another
+ * domain is its own target if `may_relay` is set and sending is on, and ERR_DENIED otherwise. */
 MUST_CHECK struct error *delivery_resolve(struct op *op, const struct delivery_service *service,
-	struct slice address, struct delivery_target **ret_targets, size_t *ret_count);
+	bool may_relay, struct delivery_recipient *recipient);
 
-/* Delivers to one recipient. NULL: the mail is in every target's mailbox; *ret_is_retry: an earlier
- * attempt had already put it into all of them. After ERR_UNCERTAIN and the temporary errors the
- * sender must retry. */
-MUST_CHECK struct error *deliver_message(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient, bool *ret_is_retry);
+/* As mailbox_has_room. With a local queue, an account whose home cannot be asked has room. */
+MUST_CHECK struct error *delivery_has_room(struct op *op, const struct delivery_service *service,
+	struct account_id account, uint64_t size, bool *ret_has_room);
 
-/* Delivers to one target, which must be an account. `once_key` may be empty. */
-MUST_CHECK struct error *deliver_to_target(struct op *op, const struct delivery_service *service,
-	struct delivery_mail *mail, const struct delivery_recipient *recipient, size_t index,
-	struct slice once_key, bool *ret_is_retry);
+struct delivery_result {
+	enum { DELIVERY_STORED, DELIVERY_REDIRECTED, DELIVERY_DISCARDED } kind;
+	bool is_retry;   /* an earlier attempt had done it already */
+	char script[64]; /* that discarded the mail */
+};
 
-/* Of several errors, the sender must hear the one with the highest rank. NULL has rank 0. */
-int delivery_retry_rank(const struct error *err);
+/* The recipient has one target, which is an account. `once_key` may be empty. ERR_DENIED: a script
+ * has rejected the mail. After ERR_UNCERTAIN and the temporary errors, it must be tried again. */
+MUST_CHECK struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
+	struct delivery_mail *mail, const struct delivery_recipient *recipient,
+	struct slice once_key, struct delivery_result *ret_result);

@@ -2,6 +2,9 @@
 
 #include "mta/local/filing.h"
 
+#include <stdio.h>
+
+#include "access/sharing.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/steps.h"
@@ -11,6 +14,7 @@
 #include "sieve/scripts/script_set.h"
 #include "sieve/scripts/steps.h"
 #include "mail/store/content/held_content.h"
+#include "mail/store/folders/folder_role.h"
 
 METRIC_COUNTER(runs, "sieve_runs_total", "Deliveries for which Sieve scripts ran");
 METRIC_COUNTER(failures, "sieve_errors_total", "Messages kept because of a Sieve runtime error");
@@ -24,6 +28,7 @@ struct work {
 	struct account_id account;
 	struct document_guard guard;
 	struct append_result *result;
+	struct delivery_result *outcome;
 	struct mail_transaction transaction;
 };
 
@@ -48,6 +53,16 @@ static void report_leftover(const struct work *w, const struct error *err)
 			FIELD_SLICE("user", w->filing->target->address), FIELD_ERROR(w->op, err));
 }
 
+/* Without a commit, a read has to show that the scripts were current. */
+static struct error *confirm_scripts(struct work *w)
+{
+	struct blob_id version;
+	TRY(document_find(w->op, w->store, w->account, w->guard.name, DOCUMENT_CERTAIN, &version));
+	w->guard.is_stale = !ID_EQUAL(version, w->guard.version);
+	*w->result = (struct append_result){0};
+	return w->guard.is_stale ? op_fail(w->op, ERR_EXISTS, "the scripts have changed") : NULL;
+}
+
 /* ---- The steps of the commit ---- */
 
 static void begin(struct work *w, size_t action_count)
@@ -64,15 +79,10 @@ static struct mail_step *add_step(struct work *w, struct mail_step step)
 	return &w->transaction.steps[w->transaction.count++];
 }
 
-/* The folder of mail that no script files elsewhere. */
-static struct error *plan_usual_folder(struct work *w, struct slice *ret_path)
+/* INBOX, or for junk the folder that is meant for it. */
+static struct error *find_default_folder(struct work *w, struct slice *ret_path)
 {
 	struct mailbox_list list;
-	*ret_path = w->filing->recipient->folder;
-	if (ret_path->len) {
-		add_step(w, (struct mail_step){.kind = MAIL_ENSURE_FOLDER, .path = *ret_path});
-		return NULL;
-	}
 	*ret_path = SLICE("INBOX");
 	if (!(w->filing->mail->flags & QUEUE_IS_JUNK))
 		return NULL;
@@ -118,6 +128,49 @@ static void plan_message(struct work *w, struct append_request request)
 			     : (struct mail_step){.kind = MAIL_APPEND, .append = request});
 }
 
+/* A shared folder is in another account, so it takes a commit of its own, which comes first. If it
+ * refuses the mail for good, the user's default folder gets it. */
+static struct error *file_shared(struct work *w, struct append_request request, bool creates)
+{
+	const struct delivery_service *service = w->filing->service;
+	const struct principal user = {w->account, w->store, service->accounts};
+	if (service->filters)
+		TRY(confirm_scripts(w));
+	struct error *err = access_file_shared(w->op, user, request.path, creates, request);
+	if (!err || error_is_temporary(err))
+		return err;
+	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
+	log_info(w->op, "shared-folder-refused", FIELD_SLICE("user", w->filing->target->address),
+		FIELD_SLICE("folder", request.path), FIELD_ERROR(w->op, err));
+	TRY(find_default_folder(w, &request.path));
+	plan_message(w, request);
+	return NULL;
+}
+
+/* `creation` is NULL if a missing folder is not to be created. */
+static struct error *plan_filing(
+	struct work *w, struct append_request request, const struct mail_step *creation)
+{
+	if (path_is_reserved(request.path))
+		return file_shared(w, request, creation != NULL);
+	if (creation)
+		add_step(w, *creation);
+	plan_message(w, request);
+	return NULL;
+}
+
+/* For mail that no script files elsewhere. A rule may have chosen the folder. */
+static struct error *plan_keep(struct work *w, struct append_request request)
+{
+	request.path = w->filing->recipient->folder;
+	if (request.path.len)
+		return plan_filing(w, request,
+			&(struct mail_step){.kind = MAIL_ENSURE_FOLDER, .path = request.path});
+	TRY(find_default_folder(w, &request.path));
+	plan_message(w, request);
+	return NULL;
+}
+
 static struct error *plan_store(struct work *w, const struct sieve_action *action)
 {
 	struct arena *arena = &w->op->arena;
@@ -125,14 +178,11 @@ static struct error *plan_store(struct work *w, const struct sieve_action *actio
 	struct mail_step folder;
 	request.content = action->content;
 	sieve_store_flags(arena, action, &request);
-	if (action->folder.len)
-		request.path = sieve_store_path(arena, action);
-	else
-		TRY(plan_usual_folder(w, &request.path));
-	if (sieve_store_folder_step(arena, action, &folder))
-		add_step(w, folder);
-	plan_message(w, request);
-	return NULL;
+	if (!action->folder.len)
+		return plan_keep(w, request);
+	request.path = sieve_store_path(arena, action);
+	return plan_filing(
+		w, request, sieve_store_folder_step(arena, action, &folder) ? &folder : NULL);
 }
 
 /* ---- Committing ---- */
@@ -157,18 +207,20 @@ static struct error *commit(struct work *w)
 /* Is it the folder's, the flags' or an address's fault, so that INBOX may still take the mail? */
 static bool may_fall_back(const struct work *w, const struct error *err)
 {
-	return err && !w->guard.is_stale && err->kind != ERR_DENIED &&
-	       delivery_retry_rank(err) == 1;
+	return err && !w->guard.is_stale && err->kind != ERR_DENIED && !error_is_temporary(err);
 }
 
 static struct error *keep(struct work *w)
 {
 	struct append_request request = w->filing->request;
 	begin(w, 1);
-	TRY(plan_usual_folder(w, &request.path));
-	plan_message(w, request);
+	*w->result = (struct append_result){0};
+	TRY(plan_keep(w, request));
+	if (!w->transaction.count)
+		return NULL;
 	struct error *err = commit(w);
-	if (!may_fall_back(w, err) || slice_equal(request.path, SLICE("INBOX")))
+	const struct mail_step *append = &w->transaction.steps[w->transaction.count - 1];
+	if (!may_fall_back(w, err) || slice_equal(append->append.path, SLICE("INBOX")))
 		return err;
 	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
 	request.path = SLICE("INBOX");
@@ -199,7 +251,7 @@ static struct error *empty_outbox(
 	for (size_t i = 0; i < count && !w->result->was_done_before; i++) {
 		if (!sends[i].is_in_outbox)
 			continue;
-		struct error *err = outgoing_queue(
+		struct error *err = w->filing->service->send_outgoing(
 			w->op, w->filing->service, w->account, &sends[i].send, &mails[i]);
 		report_leftover(w, err);
 		if (!err)
@@ -236,16 +288,6 @@ static struct error *commit_and_send(struct work *w, const struct outgoing *mail
 	return err || !count ? err : empty_outbox(w, sends, mails, count);
 }
 
-/* Without a commit, a read has to show that the scripts were current. */
-static struct error *confirm_scripts(struct work *w)
-{
-	struct blob_id version;
-	TRY(document_find(w->op, w->store, w->account, w->guard.name, DOCUMENT_CERTAIN, &version));
-	w->guard.is_stale = !ID_EQUAL(version, w->guard.version);
-	*w->result = (struct append_result){0};
-	return w->guard.is_stale ? op_fail(w->op, ERR_EXISTS, "the scripts have changed") : NULL;
-}
-
 static struct error *carry_out(struct work *w, const struct sieve_result *actions)
 {
 	struct buf mails = buf_in(&w->op->arena);
@@ -266,24 +308,29 @@ static struct error *carry_out(struct work *w, const struct sieve_result *action
 /* An id is remembered only after the delivery, so a failed one is no duplicate (RFC 7352 3). */
 static void conclude(struct work *w, const struct sieve_result *actions)
 {
-	bool is_discarded = true;
+	bool is_stored = sieve_result_stores(actions), is_sent = false;
 	for (const struct sieve_action *one = actions->actions;
 		one < actions->actions + actions->count; one++) {
-		is_discarded &= one->kind != SIEVE_STORE && one->kind != SIEVE_REDIRECT &&
-				one->kind != SIEVE_REJECT;
-		if (one->kind == SIEVE_REMEMBER)
+		is_sent |= one->kind == SIEVE_REDIRECT || one->kind == SIEVE_REJECT;
+		if (one->kind == SIEVE_REMEMBER || (one->kind == SIEVE_REDIRECT && !is_stored))
 			report_leftover(w, sieve_memory_add(w->op, w->store, w->account, one->key,
 						   one->seconds));
-		else if (!one->is_implicit)
+		if (one->kind != SIEVE_REMEMBER && !one->is_implicit)
 			note(w, "action", sieve_action_text(&w->op->arena, one));
 	}
 	if (actions->note)
 		note(w, "not sent", slice_from_cstr(actions->note));
-	if (!is_discarded)
+	if (is_stored || is_sent) {
+		w->outcome->kind = is_stored ? DELIVERY_STORED : DELIVERY_REDIRECTED;
 		return;
+	}
+	w->outcome->kind = DELIVERY_DISCARDED;
+	struct slice script = slice_range(actions->final_script, 0, sizeof(w->outcome->script) - 1);
+	snprintf(w->outcome->script, sizeof(w->outcome->script), SLICE_FMT, SLICE_ARG(script));
 	note(w, "action", SLICE("discard"));
 	log_info(w->op, "sieve-discarded", FIELD_SLICE("user", w->filing->target->address),
-		FIELD_SLICE("sender", w->filing->mail->sender));
+		FIELD_SLICE("sender", w->filing->mail->sender),
+		FIELD_SLICE("script", actions->final_script));
 }
 
 static struct error *run_scripts(struct work *w)
@@ -293,7 +340,9 @@ static struct error *run_scripts(struct work *w)
 	struct sieve_result actions;
 	const struct filter_run run = {.account = w->account,
 		.version = w->guard.version,
-		.is_junk = mail->flags & QUEUE_IS_JUNK,
+		.is_junk = mail->flags & QUEUE_IS_JUNK ||
+			   folder_role(filing->recipient->folder, 0) == SPECIAL_JUNK,
+		.accounts = filing->service->accounts,
 		.input = {.content = filing->request.content,
 			.sender = mail->sender,
 			.recipient = filing->recipient->address,
@@ -324,8 +373,8 @@ static struct error *run_scripts(struct work *w)
 }
 
 /* The scripts are chosen by the cached head, and the commit checks that they are still current. */
-struct error *filing_run(
-	struct op *op, const struct filing *filing, struct append_result *ret_result)
+struct error *filing_run(struct op *op, const struct filing *filing,
+	struct append_result *ret_result, struct delivery_result *ret_outcome)
 {
 	struct filters *filters = filing->service->filters;
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -334,7 +383,8 @@ struct error *filing_run(
 			.store = filing->service->store,
 			.account = filing->target->account,
 			.guard.name = SCRIPT_SET_DOCUMENT,
-			.result = ret_result};
+			.result = ret_result,
+			.outcome = ret_outcome};
 		if (filters)
 			TRY(document_find(op, w.store, w.account, w.guard.name,
 				attempt ? DOCUMENT_CURRENT : DOCUMENT_KNOWN, &w.guard.version));

@@ -14,5 +14,5 @@ struct filing {
 
 /* ERR_DENIED: a script has rejected the message, and the error has its reason. ERR_NOT_FOUND: the
  * account is gone. The result is that of the first copy; its UID is 0 if there is none. */
-MUST_CHECK struct error *filing_run(
-	struct op *op, const struct filing *filing, struct append_result *ret_result);
+MUST_CHECK struct error *filing_run(struct op *op, const struct filing *filing,
+	struct append_result *ret_result, struct delivery_result *ret_outcome);

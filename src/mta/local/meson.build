@@ -7,7 +7,6 @@ sources += files(
 )
 
 unit_tests += {
-  'deliver': files('deliver_test.c'),
   'same_delivery': files('same_delivery_test.c'),
 }
 

@@ -14,7 +14,7 @@ struct outgoing {
 	struct slice content;
 	uint8_t flags, spam_level, virus_level;
 	struct uuid cause;
-	/* Of a vacation reply: it is sent only if Sieve does not remember this key. */
+	/* Not empty: it is sent only if Sieve does not remember this key, and then remembered. */
 	struct slice memory_key;
 	uint64_t memory_seconds;
 };
@@ -22,15 +22,6 @@ struct outgoing {
 /* Stores it, and makes the entry for a MAIL_SEND step. */
 MUST_CHECK struct error *outgoing_store(struct op *op, const struct delivery_service *service,
 	const struct outgoing *outgoing, struct outbox_entry *ret_entry);
-
-/* Queues the mail of an entry that this operation has committed or claimed. */
-MUST_CHECK struct error *outgoing_queue(struct op *op, const struct delivery_service *service,
-	struct account_id account, const struct outbox_entry *entry,
-	const struct outgoing *outgoing);
-
-/* The outbox_finisher; `service` is a delivery_service with a queue. */
-MUST_CHECK struct error *outgoing_finish(
-	struct op *op, void *service, struct account_id account, const struct outbox_entry *entry);
 
 /* The result borrows from `bytes`. ERR_CORRUPT. */
 MUST_CHECK struct error *outgoing_decode(

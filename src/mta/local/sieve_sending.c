@@ -3,8 +3,7 @@
 #include "mta/local/sieve_sending.h"
 
 #include "base/steps.h"
-#include "mta/intake/accept.h"
-#include "mta/intake/submission_checks.h"
+#include "mta/envelope/sender_check.h"
 #include "sieve/scripts/memory.h"
 #include "format/header.h"
 
@@ -30,36 +29,48 @@ static struct slice redirected_content(
 	struct header_field first;
 	if (header_next(&rest, &first) && slice_equal_nocase(first.name, SLICE("Return-Path")))
 		content = rest;
+	buf_reserve(&out, content.len + filing->target->address.len + 64);
 	buf_printf(&out, "X-Sieve-Redirected-From: " SLICE_FMT "\r\n",
 		SLICE_ARG(filing->target->address));
 	buf_append(&out, content);
 	return buf_as_slice(&out);
 }
 
+/* The redirects of one script usually have the same content, which is then built once. */
+struct redirected {
+	const char *source;
+	struct slice content;
+};
+
 static struct error *plan_redirect(struct op *op, const struct filing *filing,
-	const struct sieve_action *action, struct buf *list)
+	const struct sieve_action *action, bool is_kept, struct redirected *last, struct buf *list)
 {
 	const struct delivery_mail *mail = filing->mail;
 	for (size_t i = 0; i < action->recipient_count; i++) {
 		struct delivery_recipient recipient = {.address = action->recipients[i]};
-		struct error *err = delivery_resolve_any(op, filing->service, &recipient);
-		if (err && delivery_retry_rank(err) > 1)
+		struct error *err = delivery_resolve(op, filing->service, true, &recipient);
+		if (error_is_temporary(err))
 			return err;
 		if (err)
 			return op_fail(op, ERR_INVALID, "cannot redirect to " SLICE_FMT ": %s",
 				SLICE_ARG(recipient.address), err->message);
 	}
+	if (last->source != action->content.ptr)
+		*last = (struct redirected){
+			action->content.ptr, redirected_content(op, filing, action->content)};
 	/* After editheader, a signature would vouch for fields that the author did not write. */
 	bool is_edited = action->content.ptr != filing->request.content.ptr;
 	add(list, &(struct outgoing){.sender = action->sender,
 			  .forwarder = filing->target->address,
 			  .recipients = action->recipients,
 			  .recipient_count = action->recipient_count,
-			  .content = redirected_content(op, filing, action->content),
+			  .content = last->content,
 			  .flags = mail->flags & (uint8_t) ~(is_edited ? QUEUE_MAY_SIGN : 0),
 			  .spam_level = mail->spam_level,
 			  .virus_level = mail->virus_level,
-			  .cause = op->id});
+			  .cause = op->id,
+			  .memory_key = is_kept ? action->key : SLICE_NONE,
+			  .memory_seconds = action->seconds});
 	return NULL;
 }
 
@@ -82,7 +93,7 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 	}
 	struct error *foreign =
 		submission_check_author(op, filing->service->accounts, account, action->content);
-	if (delivery_retry_rank(foreign) > 1)
+	if (error_is_temporary(foreign))
 		return foreign;
 	struct outgoing outgoing = {.sender = foreign ? SLICE_NONE : action->sender,
 		.recipients = action->recipients,
@@ -119,13 +130,23 @@ static struct error *plan_reject(struct op *op, const struct filing *filing,
 	return op_fail(op, ERR_DENIED, SLICE_FMT, SLICE_ARG(buf_as_slice(&text)));
 }
 
+bool sieve_result_stores(const struct sieve_result *result)
+{
+	for (size_t i = 0; i < result->count; i++)
+		if (result->actions[i].kind == SIEVE_STORE)
+			return true;
+	return false;
+}
+
 struct error *sieve_sending_plan(struct op *op, const struct filing *filing,
 	const struct sieve_result *result, struct buf *list)
 {
+	struct redirected last = {0};
 	for (size_t i = 0; i < result->count; i++) {
 		const struct sieve_action *action = &result->actions[i];
 		if (action->kind == SIEVE_REDIRECT)
-			TRY(plan_redirect(op, filing, action, list));
+			TRY(plan_redirect(
+				op, filing, action, sieve_result_stores(result), &last, list));
 		else if (action->kind == SIEVE_REJECT)
 			TRY(plan_reject(op, filing, action, list));
 		else if (action->kind == SIEVE_VACATION || action->kind == SIEVE_NOTIFY)

@@ -6,6 +6,10 @@
 #include "mta/local/outgoing.h"
 #include "sieve/language/sieve.h"
 
+/* Does a mailbox get the message? Only then may the outbox drop a redirect that a simultaneous
+ * delivery has sent. Otherwise the caller remembers the redirects after the commit. */
+bool sieve_result_stores(const struct sieve_result *result);
+
 /* Appends a struct outgoing to `list` for each mail to send. ERR_DENIED: the message is rejected in
  * the SMTP session or by a bounce. ERR_INVALID: an action cannot be carried out. */
 MUST_CHECK struct error *sieve_sending_plan(struct op *op, const struct filing *filing,

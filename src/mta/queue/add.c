@@ -161,7 +161,8 @@ static struct error *write_rows(struct op *op, struct addition *add, struct muta
 	for (uint32_t i = 0; i < add->count; i++) {
 		entry_put(rows, engine, &add->items[i], add->lease->epoch, 0);
 		item_put_group(rows, &add->items[i]);
-		if (request->control.order || request->control.is_restored)
+		if (request->control.order || request->control.is_restored ||
+			request->control.exceptions.len)
 			mutations_put(rows, &queue_mail_table, key_id(&op->arena, request->id),
 				key_queue_group(&op->arena, QUEUE_CONTROL, i),
 				row_encode_in(&op->arena, &queue_control_row, &request->control),

@@ -5,11 +5,28 @@
 
 const char *const queue_phase_names[] = {"new", "deferred", "held", "scheduled", "damaged", NULL};
 
-enum queue_phase queue_item_phase(const struct queue_item *item)
+enum queue_order recipient_order(
+	const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	struct reader exceptions = reader_of(item->control.exceptions);
+	while (exceptions.rest.len) {
+		struct slice address = reader_slice(&exceptions);
+		uint8_t order = reader_u8(&exceptions);
+		/* A damaged order is not guessed. */
+		if (exceptions.failed || order > ORDER_BOUNCE)
+			return ORDER_HOLD;
+		if (slice_equal(address, recipient->address))
+			return order;
+	}
+	return item->control.order;
+}
+
+enum queue_phase queue_recipient_phase(
+	const struct queue_item *item, const struct queue_recipient *recipient)
 {
 	if (item->is_damaged)
 		return PHASE_DAMAGED;
-	if (item->control.order == ORDER_HOLD ||
+	if (recipient_order(item, recipient) == ORDER_HOLD ||
 		(queue_config.holds_outbound && !queue_item_is_local(item)))
 		return PHASE_HELD;
 	if (item->envelope.release_us > clock_realtime_us())
@@ -30,20 +47,28 @@ static bool address_matches(struct slice pattern, struct slice address)
 	       slice_equal_nocase(pattern, slice_from(address, address.len - pattern.len));
 }
 
-static bool recipient_matches(
-	const struct queue_filter *filter, const struct queue_recipient *recipient)
+static bool recipient_matches(const struct queue_filter *filter, const struct queue_item *item,
+	const struct queue_recipient *recipient)
 {
 	return recipient->state == QUEUE_PENDING &&
+	       (!filter->phase || filter->phase == queue_recipient_phase(item, recipient)) &&
 	       (!filter->recipient.len || address_matches(filter->recipient, recipient->address));
+}
+
+bool queue_filter_selects(const struct queue_filter *filter, const struct queue_item *item,
+	const struct queue_recipient *recipient)
+{
+	return recipient_matches(filter, item, recipient) &&
+	       !order_is_final(recipient_order(item, recipient));
 }
 
 bool filter_matches(const struct queue_filter *filter, const struct queue_item *item)
 {
-	if ((!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id)) ||
-		(filter->phase && filter->phase != queue_item_phase(item)))
+	if (!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id))
 		return false;
 	if (item->is_damaged)
-		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms;
+		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
+		       (!filter->phase || filter->phase == PHASE_DAMAGED);
 	if (filter->sender.len && !address_matches(filter->sender, item->envelope.sender))
 		return false;
 	if (filter->older_than_ms &&
@@ -51,7 +76,7 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 			item->envelope.accepted_us / 1000 + filter->older_than_ms)
 		return false;
 	for (size_t i = 0; i < item->recipient_count; i++)
-		if (recipient_matches(filter, &item->recipients[i]))
+		if (recipient_matches(filter, item, &item->recipients[i]))
 			return true;
 	return false;
 }

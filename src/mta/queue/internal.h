@@ -251,6 +251,15 @@ void history_put_event(struct mutations *out, const struct queue *queue, struct 
 
 /* ---- filter.c ---- */
 
+/* What an administrator has ordered for this recipient of the group. */
+enum queue_order recipient_order(
+	const struct queue_item *item, const struct queue_recipient *recipient);
+
+static inline bool order_is_final(enum queue_order order)
+{
+	return order == ORDER_DELETE || order == ORDER_BOUNCE;
+}
+
 bool filter_matches(const struct queue_filter *filter, const struct queue_item *item);
 
 /* A command asks a shard's owner to look at the matching groups now. */

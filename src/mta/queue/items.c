@@ -161,9 +161,12 @@ bool item_owes_report(const struct queue_item *item)
 
 bool item_needs_sending(const struct queue *queue, const struct queue_item *item)
 {
-	return queue->carrier.is_local_only &&
-	       (!queue_item_is_local(item) || item_owes_report(item) ||
-		       item->control.order == ORDER_BOUNCE);
+	if (!queue->carrier.is_local_only)
+		return false;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (recipient_order(item, &item->recipients[i]) == ORDER_BOUNCE)
+			return true;
+	return !queue_item_is_local(item) || item_owes_report(item);
 }
 
 void mail_put_deletes(

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "engine/reserve.h"
 #include "mta/queue/internal.h"
+#include "schema/feature_level.h"
 
 #define PAGE_NS (2 * NS_PER_S)
 
@@ -44,9 +45,12 @@ static struct error *parse_cursor(
 	return op_fail(op, ERR_INVALID, "`after` must be the `next` of the previous response");
 }
 
-static bool is_leaving(const struct queue_item *item)
+static bool is_selected(const struct queue_filter *filter, const struct queue_item *item)
 {
-	return item->control.order == ORDER_DELETE || item->control.order == ORDER_BOUNCE;
+	bool has_some = item->is_damaged && !order_is_final(item->control.order);
+	for (size_t i = 0; i < item->recipient_count && !has_some; i++)
+		has_some = queue_filter_selects(filter, item, &item->recipients[i]);
+	return has_some && filter_matches(filter, item);
 }
 
 /* The entries of a page from the one being visited on, and the due time at which the page ends. */
@@ -77,9 +81,9 @@ static struct error *visit_entry(struct walk *walk, const struct page_rest *rest
 	struct queue_item item;
 	enum item_presence presence;
 	TRY(item_read(walk->op, walk->queue->engine, at.mail, at.group, false, &item, &presence));
-	bool matches = presence == ITEM_PRESENT && !is_leaving(&item) &&
+	bool matches = presence == ITEM_PRESENT &&
 		       (item.is_damaged || stands_for_group(rest, item.group.due_us)) &&
-		       filter_matches(walk->filter, &item);
+		       is_selected(walk->filter, &item);
 	if (matches) {
 		walk->room--;
 		TRY(walk->visit(walk, &item));
@@ -124,7 +128,7 @@ static struct error *walk_mail(struct walk *walk)
 	size_t count = 0;
 	TRY(queue_show(walk->op, walk->queue, walk->filter->id, &items, &count));
 	for (size_t i = 0; i < count; i++)
-		if (!is_leaving(&items[i]) && filter_matches(walk->filter, &items[i]))
+		if (is_selected(walk->filter, &items[i]))
 			TRY(walk->visit(walk, &items[i]));
 	return NULL;
 }
@@ -208,45 +212,77 @@ struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
 
 /* ---- Changing ---- */
 
-/* False if the action changes nothing for this group. */
-static bool plan_order(const struct walk *walk, struct queue_item *item)
+/* Changes *order as the action says. False if the action does not apply to this recipient. */
+static bool apply_action(const struct walk *walk, enum queue_phase phase, enum queue_order *order)
 {
-	struct queue_control *control = &item->control;
-	bool is_held = control->order == ORDER_HOLD;
-	control->is_restored |= walk->is_restore;
+	bool is_held = *order == ORDER_HOLD;
 	switch (walk->action) {
 	case QUEUE_FLUSH:
-		return queue_item_phase(item) == PHASE_NEW ||
-		       queue_item_phase(item) == PHASE_DEFERRED;
+		return phase == PHASE_NEW || phase == PHASE_DEFERRED;
 	case QUEUE_HOLD:
-		control->order = ORDER_HOLD;
+		*order = ORDER_HOLD;
 		return !is_held || walk->is_restore;
 	case QUEUE_RELEASE:
-		control->order = ORDER_NONE;
+		*order = ORDER_NONE;
 		return is_held;
 	case QUEUE_DELETE:
-		control->order = ORDER_DELETE;
+		*order = ORDER_DELETE;
 		return true;
 	case QUEUE_BOUNCE:
-		control->order = ORDER_BOUNCE;
-		return !item->is_damaged;
+		*order = ORDER_BOUNCE;
+		return phase != PHASE_DAMAGED;
 	}
 	return false;
+}
+
+/* The group gets the order of its first pending recipient, and the others are exceptions. Returns
+ * the number of recipients that the action applies to. */
+static size_t plan_control(
+	const struct walk *walk, const struct queue_item *item, struct queue_control *ret_control)
+{
+	struct buf exceptions = buf_in(&walk->op->arena);
+	enum queue_order common = item->control.order;
+	size_t applied = item->is_damaged && apply_action(walk, PHASE_DAMAGED, &common);
+	bool is_first = true;
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		const struct queue_recipient *one = &item->recipients[i];
+		if (one->state != QUEUE_PENDING)
+			continue;
+		enum queue_order order = recipient_order(item, one);
+		if (queue_filter_selects(walk->filter, item, one))
+			applied += apply_action(walk, queue_recipient_phase(item, one), &order);
+		if (is_first)
+			common = order;
+		is_first = false;
+		if (order != common) {
+			buf_slice(&exceptions, one->address);
+			buf_u8(&exceptions, order);
+		}
+	}
+	*ret_control = (struct queue_control){.order = common,
+		.is_restored = item->control.is_restored || walk->is_restore,
+		.exceptions = buf_as_slice(&exceptions)};
+	return applied;
 }
 
 static struct error *give_order(struct walk *walk, struct queue_item *item)
 {
 	struct arena *arena = walk->orders.arena;
-	if (!plan_order(walk, item))
+	struct queue_control control;
+	size_t applied = plan_control(walk, item, &control);
+	walk->recipients += applied;
+	if (!applied || walk->action == QUEUE_FLUSH)
 		return NULL;
-	walk->recipients += item->is_damaged;
-	for (size_t i = 0; i < item->recipient_count; i++)
-		walk->recipients += item->recipients[i].state == QUEUE_PENDING;
-	if (walk->action != QUEUE_FLUSH)
-		mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
-			key_queue_group(arena, QUEUE_CONTROL, item->number),
-			row_encode_in(arena, &queue_control_row, &item->control),
-			MAX_OF(item->control_version, uuid_made_at_us(item->id)) + 1);
+	/* An older node would apply the group's order to all of them. */
+	if (control.exceptions.len && !walk->is_restore && !features_allow(FEATURE_LEVEL_2))
+		return op_fail(walk->op, ERR_INVALID,
+			"mail %s has other recipients in that domain; one of them can be changed "
+			"alone only when every node is upgraded",
+			uuid_text(&walk->op->arena, item->id));
+	mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
+		key_queue_group(arena, QUEUE_CONTROL, item->number),
+		row_encode_in(arena, &queue_control_row, &control),
+		MAX_OF(item->control_version, uuid_made_at_us(item->id)) + 1);
 	return NULL;
 }
 

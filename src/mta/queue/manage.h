@@ -16,9 +16,10 @@ enum queue_phase {
 /* By enum queue_phase, from PHASE_NEW on; ends with NULL. */
 extern const char *const queue_phase_names[];
 
-enum queue_phase queue_item_phase(const struct queue_item *item);
+enum queue_phase queue_recipient_phase(
+	const struct queue_item *item, const struct queue_recipient *recipient);
 
-/* Selects groups. Every part that is set must match; ASCII case is ignored. */
+/* Selects recipients. Every part that is set must match; ASCII case is ignored. */
 struct queue_filter {
 	struct uuid id;
 	struct slice sender;    /* an address, a domain, or "<>" */
@@ -26,6 +27,10 @@ struct queue_filter {
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
 };
+
+/* Of a group that queue_list has returned for this filter, is the recipient one that it means? */
+bool queue_filter_selects(const struct queue_filter *filter, const struct queue_item *item,
+	const struct queue_recipient *recipient);
 
 /* One call covers part of the queue. Pass `next` as `after` to continue. */
 struct queue_page {
@@ -46,7 +51,7 @@ MUST_CHECK struct error *queue_show(struct op *op, struct queue *queue, struct u
 
 enum queue_action { QUEUE_FLUSH, QUEUE_HOLD, QUEUE_RELEASE, QUEUE_DELETE, QUEUE_BOUNCE };
 
-/* Applies the action to the matching groups, and counts their pending recipients. It cannot stop
+/* Applies the action to the matching recipients, and counts them. It cannot stop
  * an attempt that is under way. ERR_NOT_FOUND: the filter's id is not in the queue. */
 MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);

@@ -72,10 +72,6 @@ void outcome_announce(struct op *op, const struct queue_item *item,
 				FIELD_SLICE("recipient", one->address),
 				FIELD_TEXT("cause", queue_doubt_text(one->doubt)));
 		}
-		if (one->state == QUEUE_FAILED && !item->envelope.sender.len)
-			log_warn(op, "queue-unreturnable", FIELD_ID("mail", op, item->id),
-				FIELD_SLICE("recipient", one->address),
-				FIELD_SLICE("reply", one->reply));
 	}
 }
 

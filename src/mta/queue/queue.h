@@ -51,6 +51,17 @@ static inline bool queue_item_is_tracked(const struct queue_item *item)
 	return !uuid_is_nil(item->envelope.submission);
 }
 
+/* Sets a result that comes from this server, not from a peer. */
+static inline void queue_set_result(struct queue_recipient *recipient, enum queue_state state,
+	const char *status, const char *reply)
+{
+	recipient->state = state;
+	recipient->status = slice_from_cstr(status);
+	recipient->reply = slice_from_cstr(reply);
+	recipient->peer = SLICE_NONE;
+	recipient->is_peer_reply = false;
+}
+
 /* Statuses of a pending local recipient that the queue acts on. */
 #define QUEUE_STATUS_HOME_AWAY "4.4.1"
 #define QUEUE_STATUS_FULL "4.2.2"

@@ -72,8 +72,8 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 	if (!command->is_flush && item.control_version == item.group.control_version)
 		return NULL;
 	/* What needs no connection does not wait for the destination. */
-	bool is_remote =
-		!item.is_damaged && !queue_item_is_local(&item) && item.control.order == ORDER_NONE;
+	bool is_remote = !item.is_damaged && !queue_item_is_local(&item) &&
+			 (item.control.order == ORDER_NONE || item.control.exceptions.len);
 	const struct entry entry = {.at = {UINT64_MAX, at.mail, at.group},
 		.row = {.sender = item.group.sender,
 			.recipient = is_remote ? item.recipients[0].address : SLICE_NONE,

@@ -10,6 +10,7 @@
 #include "engine/reserve.h"
 #include "engine/sites.h"
 #include "mail/store/content/held_content.h"
+#include "mta/envelope/memory_budget.h"
 #include "mta/queue/internal.h"
 
 HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,
@@ -18,6 +19,7 @@ HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,
 
 #define LOCAL_RETRY_MIN_MS 2000
 #define TAKEOVER_RETRY_MS 5000
+#define MEMORY_WAIT_S 30
 #define WRITE_PAUSE_NS (250 * NS_PER_MS)
 
 struct work {
@@ -31,7 +33,10 @@ struct work {
 	struct slice content;
 	struct slice tls;
 	struct queue_recipient *before; /* the recipients before the attempt */
+	uint64_t wait_ms;               /* not 0: the group must wait so long without an attempt */
 	uint64_t next_due_us;
+	struct memory_reservation memory;
+	bool has_memory;
 };
 
 static bool owns_shard(struct work *w)
@@ -140,19 +145,21 @@ static struct error *delete_if_finished(struct work *w)
 
 /* ---- The attempt ---- */
 
-static void set_pending(
-	struct work *w, enum queue_state state, const char *status, const char *reply)
+static bool is_held(const struct queue_item *item, const struct queue_recipient *recipient)
 {
-	for (size_t i = 0; i < w->item.recipient_count; i++) {
-		struct queue_recipient *recipient = &w->item.recipients[i];
-		if (recipient->state != QUEUE_PENDING)
-			continue;
-		recipient->state = state;
-		recipient->status = slice_from_cstr(status);
-		recipient->reply = slice_from_cstr(reply);
-		recipient->peer = SLICE_NONE;
-		recipient->is_peer_reply = false;
-	}
+	return recipient->state == QUEUE_PENDING && recipient_order(item, recipient) == ORDER_HOLD;
+}
+
+static bool is_sendable(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return recipient->state == QUEUE_PENDING && !is_held(item, recipient);
+}
+
+static void defer_all(struct work *w, const char *status, const char *reply)
+{
+	for (size_t i = 0; i < w->item.recipient_count; i++)
+		if (is_sendable(&w->item, &w->item.recipients[i]))
+			queue_set_result(&w->item.recipients[i], QUEUE_PENDING, status, reply);
 }
 
 /* The marker lets the next attempt know that this one may have delivered the mail. */
@@ -189,22 +196,54 @@ static void note_doubts(struct queue_item *item)
 			item->recipients[i].doubt = doubt;
 }
 
+/* The carrier does not see recipients that are on hold. */
+static void send_unheld(struct work *w, struct queue_attempt *attempt)
+{
+	struct queue_item *item = &w->item, part = *item;
+	size_t *origins = ARENA_ARRAY(&w->op->arena, size_t, item->recipient_count);
+	part.recipients = ARENA_ARRAY(&w->op->arena, struct queue_recipient, item->recipient_count);
+	part.recipient_count = 0;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (!is_held(item, &item->recipients[i])) {
+			origins[part.recipient_count] = i;
+			part.recipients[part.recipient_count++] = item->recipients[i];
+		}
+	attempt->item = &part;
+	w->queue->carrier.send(w->op, w->queue->carrier.context, attempt);
+	attempt->item = NULL;
+	for (size_t i = 0; i < part.recipient_count; i++)
+		item->recipients[origins[i]] = part.recipients[i];
+}
+
+/* Local mail counts as incoming, so servers that hang cannot take its memory. */
+static bool reserve_memory(struct work *w)
+{
+	enum memory_pool pool = queue_item_is_local(&w->item) ? MEMORY_INCOMING : MEMORY_OUTGOING;
+	for (unsigned i = 0; i < MEMORY_WAIT_S && !w->has_memory && !is_stopping(w); i++)
+		w->has_memory = memory_reserve(&w->memory, pool, w->item.envelope.size, NS_PER_S);
+	return w->has_memory;
+}
+
 static void attempt(struct work *w)
 {
 	struct queue_item *item = &w->item;
-	struct queue_carrier *carrier = &w->queue->carrier;
+	if (!reserve_memory(w)) {
+		w->excuse = "Waiting for memory (smtp.memory_budget)";
+		defer_all(w, "4.3.1", w->excuse);
+		return;
+	}
 	item->group.attempts++;
 	struct error *err = item_content(w->op, w->queue, item, &w->content);
 	if (err) {
 		w->content = SLICE_NONE;
 		log_warn(w->op, "queue-content-unreadable", FIELD_ID("mail", w->op, item->id),
 			FIELD_ERROR(w->op, err));
-		set_pending(w, QUEUE_PENDING, "4.3.0", "The queued message cannot be read");
+		defer_all(w, "4.3.0", "The queued message cannot be read");
 		return;
 	}
 	struct queue_attempt attempt = {
-		.item = item, .content = w->content, .may_finish = may_finish, .context = w};
-	carrier->send(w->op, carrier->context, &attempt);
+		.content = w->content, .may_finish = may_finish, .context = w};
+	send_unheld(w, &attempt);
 	w->tls = attempt.tls;
 	/* Waiting for a home does not lengthen the delays that follow it. */
 	if (item_waits_for_home(item))
@@ -214,7 +253,7 @@ static void attempt(struct work *w)
 	item->group.is_sending = false;
 	struct slice failure = SLICE_NONE;
 	for (size_t i = 0; attempt.is_destination_down && i < item->recipient_count; i++)
-		if (item->recipients[i].state == QUEUE_PENDING)
+		if (is_sendable(item, &item->recipients[i]))
 			failure = item->recipients[i].reply;
 	AUTO_LOCK(&w->queue->lock);
 	schedule_learn(w->job, failure);
@@ -240,8 +279,8 @@ static uint64_t backoff_ms(struct work *w)
 	}
 	if (queue_item_is_local(item))
 		delay_ms = MIN_OF(delay_ms, LOCAL_RETRY_MIN_MS);
-	for (uint32_t i = 1; i < item->group.attempts && delay_ms < queue_config.retry_max_ms; i++)
-		delay_ms *= 2;
+	delay_ms = backoff(
+		delay_ms, MAX_OF(queue_config.retry_max_ms, delay_ms), item->group.attempts);
 	delay_ms = MIN_OF(delay_ms + random_below(delay_ms / 10 + 1),
 		MAX_OF(queue_config.retry_max_ms, queue_config.retry_min_ms));
 	return age_ms < queue_config.lifetime_ms
@@ -292,7 +331,8 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 	size_t count = 0;
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *recipient = &item->recipients[i];
-		if (w->before[i].state != QUEUE_PENDING)
+		bool has_waited = recipient->state == QUEUE_PENDING && w->wait_ms;
+		if (w->before[i].state != QUEUE_PENDING || has_waited || is_held(item, recipient))
 			continue;
 		if (recipient->state == QUEUE_PENDING)
 			apply_age(w, &w->before[i], recipient);
@@ -307,7 +347,7 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 		mail_put_deletes(&rows, w->queue->engine, item->id, 1);
 		TRY(write_until_done(w, rows.items, rows.count));
 	} else {
-		uint64_t delay_ms = backoff_ms(w);
+		uint64_t delay_ms = w->wait_ms ? w->wait_ms : backoff_ms(w);
 		TRY(save(w, &rows, item_has_pending(item) ? &delay_ms : NULL));
 	}
 	outcome_announce(w->op, item, changed, count, w->tls);
@@ -322,6 +362,9 @@ static struct error *send_report(struct work *w)
 	if (w->queue->carrier.is_local_only)
 		return op_fail(w->op, ERR_UNAVAILABLE,
 			"a report cannot be sent, because outbound.enabled is off");
+	if (!reserve_memory(w))
+		return op_fail(
+			w->op, ERR_UNAVAILABLE, "smtp.memory_budget leaves no room for a report");
 	struct error *err =
 		w->content.ptr ? NULL : item_content(w->op, w->queue, item, &w->content);
 	/* The sender must hear of the failure even if the message cannot be returned. */
@@ -342,7 +385,10 @@ static struct error *send_report(struct work *w)
 static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item)
 {
 	uint64_t now_us = clock_realtime_us();
-	if (item->control.order == ORDER_HOLD || item_needs_sending(queue, item))
+	bool has_sendable = false;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		has_sendable |= is_sendable(item, &item->recipients[i]);
+	if (!has_sendable || item_needs_sending(queue, item))
 		return HORIZON_US / 1000;
 	if (item->envelope.release_us > now_us)
 		return (item->envelope.release_us - now_us) / 1000 + 1;
@@ -360,6 +406,28 @@ static struct error *check_cancelled(struct work *w, bool is_due, bool *ret_is_c
 		w->op, carrier->context, &w->item, is_due, ret_is_cancelled);
 }
 
+/* Returns whether any recipient was deleted, cancelled or bounced. */
+static bool end_stopped(struct work *w, bool is_cancelled)
+{
+	bool has_ended = false;
+	for (size_t i = 0; i < w->item.recipient_count; i++) {
+		struct queue_recipient *one = &w->item.recipients[i];
+		enum queue_order order = recipient_order(&w->item, one);
+		if (one->state != QUEUE_PENDING)
+			continue;
+		if (order == ORDER_DELETE)
+			queue_set_result(
+				one, QUEUE_DELETED, "5.0.0", "Deleted by the administrator");
+		else if (is_cancelled)
+			queue_set_result(one, QUEUE_DELETED, "5.0.0", "Cancelled by the sender");
+		else if (order == ORDER_BOUNCE && !w->queue->carrier.is_local_only)
+			queue_set_result(one, QUEUE_FAILED, "5.0.0",
+				"Delivery was stopped by the administrator");
+		has_ended |= one->state != QUEUE_PENDING;
+	}
+	return has_ended;
+}
+
 static struct error *advance(struct work *w, bool *ret_is_deleted)
 {
 	struct queue_item *item = &w->item;
@@ -369,27 +437,25 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 	note_doubts(item);
 	w->before = ARENA_ARRAY(&w->op->arena, struct queue_recipient, item->recipient_count);
 	memcpy(w->before, item->recipients, item->recipient_count * sizeof(*w->before));
-	uint64_t delay_ms = wait_ms(w->queue, item);
 	bool is_cancelled;
-	struct error *unchecked = check_cancelled(w, !delay_ms, &is_cancelled);
+	struct error *unchecked = check_cancelled(w, !wait_ms(w->queue, item), &is_cancelled);
 	if (unchecked)
 		log_warn(w->op, "submission-not-updated", FIELD_ID("mail", w->op, item->id),
 			FIELD_ERROR(w->op, unchecked));
-	if (item->control.order == ORDER_DELETE) {
-		set_pending(w, QUEUE_DELETED, "5.0.0", "Deleted by the administrator");
-	} else if (is_cancelled) {
-		set_pending(w, QUEUE_DELETED, "5.0.0", "Cancelled by the sender");
-	} else if (item->control.order == ORDER_BOUNCE && !w->queue->carrier.is_local_only) {
-		set_pending(w, QUEUE_FAILED, "5.0.0", "Delivery was stopped by the administrator");
-	} else if (delay_ms) {
+	bool has_ended = end_stopped(w, is_cancelled);
+	w->wait_ms = wait_ms(w->queue, item);
+	if (w->wait_ms && has_ended)
+		return record(w, ret_is_deleted);
+	if (w->wait_ms) {
 		outcome_track_age(w->queue, item, item_needs_sending(w->queue, item));
-		return reschedule(w, delay_ms);
-	} else if (unchecked) {
+		return reschedule(w, w->wait_ms);
+	}
+	if (unchecked) {
 		item->group.attempts++;
-		set_pending(w, QUEUE_PENDING, "4.3.0", "The sender's account cannot be read");
+		defer_all(w, "4.3.0", "The sender's account cannot be read");
 	} else if (w->excuse) {
 		item->group.attempts += w->is_down;
-		set_pending(w, QUEUE_PENDING, w->is_down ? "4.4.1" : "4.4.5", w->excuse);
+		defer_all(w, w->is_down ? "4.4.1" : "4.4.5", w->excuse);
 	} else {
 		attempt(w);
 	}
@@ -467,6 +533,7 @@ struct error *queue_work(struct op *op, struct queue *queue, struct queue_job *j
 	w.excuse = schedule_excuse(&op->arena, queue, job, &w.is_down);
 	mutex_unlock(&queue->lock);
 	struct error *err = do_job(&w);
+	memory_release(&w.memory);
 	AUTO_LOCK(&queue->lock);
 	if (!err && queue->view)
 		cut_track(job->lease, &w.item, false);

@@ -1,2 +1,2 @@
-sources += files('read.c', 'remove.c', 'store.c')
+sources += files('read.c', 'remove.c', 'store.c', 'undeliverable.c')
 unit_tests += {'repository': files('repository_test.c')}

@@ -6,6 +6,7 @@
 #include "engine/reserve.h"
 #include "mail/store/content/held_content.h"
 #include "mta/repository/internal.h"
+#include "mta/repository/undeliverable.h"
 
 METRIC_COUNTER(expired, "repository_expired_total", "Messages deleted by repository.retention");
 
@@ -107,7 +108,8 @@ static struct error *expire_bucket(
 	struct op *op, struct expiry *e, const struct repository_bucket *bucket)
 {
 	uint64_t now_us = clock_realtime_us(), end_us = (bucket->day + UINT64_C(1)) * US_PER_DAY;
-	uint64_t keep_us = retention_ms * 1000;
+	bool is_undeliverable = slice_equal(bucket->name, SLICE(REPOSITORY_UNDELIVERABLE));
+	uint64_t keep_us = (is_undeliverable ? undeliverable_retention_ms : retention_ms) * 1000;
 	bool is_closed = end_us + US_PER_DAY <= now_us;
 	struct repository_mail *mails;
 	size_t count = 0;

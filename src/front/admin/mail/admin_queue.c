@@ -7,18 +7,16 @@
 #define CHANGE_PAGE 5000
 #define AGE_MAX_S UINT64_C(315360000)
 
-#define FILTER_FIELDS                                                                             \
-	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",           \
-		ADMIN_OPTIONAL, 1, 320},                                                          \
-		{"recipient", ADMIN_TEXT,                                                         \
-			"Only mail to this address or domain, with its other recipients in that " \
-			"domain",                                                                 \
-			ADMIN_OPTIONAL, 1, 320},                                                  \
-		{"state", ADMIN_TEXT, "Only mail in this state", ADMIN_OPTIONAL,                  \
-			.choices = queue_phase_names},                                            \
-	{                                                                                         \
-		"older_than_s", ADMIN_NUMBER, "Only mail accepted at least so many seconds ago",  \
-			ADMIN_OPTIONAL, 0, AGE_MAX_S                                              \
+#define FILTER_FIELDS                                                                            \
+	{"sender", ADMIN_TEXT, "Only mail from this address or domain; <> for bounces",          \
+		ADMIN_OPTIONAL, 1, 320},                                                         \
+		{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL, \
+			1, 320},                                                                 \
+		{"state", ADMIN_TEXT, "Only mail in this state", ADMIN_OPTIONAL,                 \
+			.choices = queue_phase_names},                                           \
+	{                                                                                        \
+		"older_than_s", ADMIN_NUMBER, "Only mail accepted at least so many seconds ago", \
+			ADMIN_OPTIONAL, 0, AGE_MAX_S                                             \
 	}
 
 static const struct admin_field list_query[] = {FILTER_FIELDS, {0}};
@@ -85,7 +83,7 @@ static json_t *next_attempt_json(const struct queue_item *item, enum queue_phase
 static json_t *recipient_json(
 	struct op *op, const struct queue_item *item, const struct queue_recipient *recipient)
 {
-	enum queue_phase phase = queue_item_phase(item);
+	enum queue_phase phase = queue_recipient_phase(item, recipient);
 	bool is_pending = recipient->state == QUEUE_PENDING;
 	return json_pack("{s:s, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?}", "id",
 		uuid_text(&op->arena, item->id), "sender", admin_json_text(item->envelope.sender),
@@ -103,8 +101,9 @@ static json_t *recipient_json(
 					 : recipient->doubt));
 }
 
-static json_t *items_json(
-	struct op *op, const struct queue_item *items, size_t count, bool only_pending)
+/* `filter` NULL: finished recipients too. */
+static json_t *items_json(struct op *op, const struct queue_item *items, size_t count,
+	const struct queue_filter *filter)
 {
 	json_t *list = json_array();
 	for (const struct queue_item *item = items; item < items + count; item++) {
@@ -112,7 +111,7 @@ static json_t *items_json(
 			json_array_append_new(
 				list, recipient_json(op, item, &(struct queue_recipient){0}));
 		for (size_t i = 0; i < item->recipient_count; i++)
-			if (!only_pending || item->recipients[i].state == QUEUE_PENDING)
+			if (!filter || queue_filter_selects(filter, item, &item->recipients[i]))
 				json_array_append_new(
 					list, recipient_json(op, item, &item->recipients[i]));
 	}
@@ -137,7 +136,7 @@ static struct error *list(struct admin_request *request)
 	json_decref(asked.items);
 	TRY(queue_list(&request->op, request->context->queue, &filter, &page, &items, &count));
 	request->answer = json_pack("{s:o, s:o}", "recipients",
-		count ? items_json(&request->op, items, count, true) : json_array(), "next",
+		count ? items_json(&request->op, items, count, &filter) : json_array(), "next",
 		next_json(&page));
 	return NULL;
 }
@@ -151,7 +150,7 @@ static struct error *show(struct admin_request *request)
 		return op_fail(&request->op, ERR_NOT_FOUND, "this is not a queue id");
 	TRY(queue_show(&request->op, request->context->queue, id, &items, &count));
 	request->answer =
-		json_pack("{s:o}", "recipients", items_json(&request->op, items, count, false));
+		json_pack("{s:o}", "recipients", items_json(&request->op, items, count, NULL));
 	return NULL;
 }
 

@@ -48,8 +48,8 @@ static struct error *add_pending(struct admin_request *request, struct uuid id, 
 				continue;
 			buf_printf(&detail, SLICE_FMT "; see holdfastctl queue show %s",
 				SLICE_ARG(item->recipients[i].address), uuid_text(arena, id));
-			add_step(steps, 0, "queue",
-				queue_phase_names[queue_item_phase(item) - PHASE_NEW], &detail);
+			enum queue_phase phase = queue_recipient_phase(item, &item->recipients[i]);
+			add_step(steps, 0, "queue", queue_phase_names[phase - PHASE_NEW], &detail);
 		}
 	return NULL;
 }

@@ -2,7 +2,8 @@
 
 #include "front/admin/mail/admin_repositories.h"
 
-#include "mta/intake/process.h"
+#include "mta/intake/admission.h"
+#include "mta/intake/release.h"
 
 #define EXPIRE_PAGE 1000
 #define AGE_MAX_S UINT64_C(315360000)
@@ -180,35 +181,34 @@ static struct error *discard(struct admin_request *request)
 	return repository_delete(&request->op, request->context->store, &mail, 1);
 }
 
-static struct error *find_deliverable(
-	struct admin_request *request, struct repository_mail *ret_mail)
+/* `rules` NULL: the mail is released. */
+static struct error *take_out(struct admin_request *request, struct rules *rules)
 {
-	TRY(find(request, ret_mail));
-	if (!ret_mail->recipient_count)
-		return op_fail(&request->op, ERR_EXISTS,
-			"the mail %s; it can only be downloaded or deleted",
-			ret_mail->is_damaged ? "has a damaged envelope" : "has no recipients");
-	return repository_read_content(&request->op, request->context->store, ret_mail);
+	const struct delivery_service *service = request->context->delivery;
+	struct op *op = &request->op;
+	struct repository_mail mail;
+	struct memory_reservation memory;
+	TRY(find(request, &mail));
+	if (!mail.recipient_count)
+		return op_fail(op, ERR_EXISTS, "the mail %s; it can only be downloaded or deleted",
+			mail.is_damaged ? "has a damaged envelope" : "has no recipients");
+	TRY(admission_reserve_memory(op, mail.envelope.size, &memory));
+	struct error *err = repository_read_content(op, service->store, &mail);
+	if (!err)
+		err = rules ? reprocess_mail(op, service, rules, &mail)
+			    : release_mail(op, service, &mail);
+	memory_release(&memory);
+	return err;
 }
 
 static struct error *release(struct admin_request *request)
 {
-	struct repository_mail mail;
-	TRY(find_deliverable(request, &mail));
-	return admin_release_mail(&request->op, request->context->delivery, &mail);
+	return take_out(request, NULL);
 }
 
 static struct error *reprocess(struct admin_request *request)
 {
-	const struct admin_context *context = request->context;
-	struct op *op = &request->op;
-	struct repository_mail mail;
-	TRY(find_deliverable(request, &mail));
-	struct error *err = rules_reprocess(op, context->rules, context->delivery, &mail);
-	if (!err)
-		return repository_delete(op, context->store, &mail, 1);
-	return op_fail(op, ERR_EXISTS, "the mail stays in the repository: %s",
-		error_chain(&op->arena, err));
+	return take_out(request, request->context->rules);
 }
 
 /* clang-format off */

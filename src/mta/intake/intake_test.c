@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "directory/accounts.h"
-#include "mta/intake/accept.h"
+#include "mta/intake/intake.h"
 #include "mta/envelope/smtp_envelope.h"
 #include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
@@ -54,6 +54,19 @@ static int tear_down(void **state)
 }
 
 static bool is_retry;
+static struct intake_result result;
+
+static struct error *when_taken_in(
+	struct world *w, struct delivery_mail *mail, struct delivery_recipient *recipient)
+{
+	const struct intake_request request = {
+		.mail = mail, .recipients = recipient, .recipient_count = 1};
+	TRY(delivery_resolve(&w->mail.op, &w->service, false, recipient));
+	result = intake(&w->mail.op, &w->service, &request);
+	assert_int_equal(result.outcome_count, recipient->target_count);
+	is_retry = result.replies->retries == RETRIES_ALL;
+	return result.replies->err;
+}
 
 static struct error *when_delivered(struct world *w, const char *content, const char *address)
 {
@@ -63,10 +76,7 @@ static struct error *when_delivered(struct world *w, const char *content, const 
 		.received_by_us = SLICE("Received: by us\r\n"),
 		.content = slice_from_cstr(content)};
 	struct delivery_recipient recipient = {.address = slice_from_cstr(address)};
-	delivery_prepare(&mail, 1);
-	TRY(delivery_resolve(&w->mail.op, &w->service, recipient.address, &recipient.targets,
-		&recipient.target_count));
-	return deliver_message(&w->mail.op, &w->service, &mail, &recipient, &is_retry);
+	return when_taken_in(w, &mail, &recipient);
 }
 
 static void then_inbox_holds(struct world *w, const char *address, uint32_t count)
@@ -125,10 +135,7 @@ static void the_envelope_is_kept_with_its_dsn_parameters(void **state)
 		.content = slice_from_cstr(plain)};
 	struct delivery_recipient recipient = {.address = SLICE("both@example.org"),
 		.parameters = SLICE("NOTIFY=SUCCESS ORCPT=rfc822;both@example.com")};
-	delivery_prepare(&mail, 1);
-	assert_null(delivery_resolve(&w->mail.op, &w->service, recipient.address,
-		&recipient.targets, &recipient.target_count));
-	assert_null(deliver_message(&w->mail.op, &w->service, &mail, &recipient, &is_retry));
+	assert_null(when_taken_in(w, &mail, &recipient));
 
 	struct smtp_envelope envelope;
 	read_envelope(w, "bob@example.org", &envelope);
@@ -224,22 +231,22 @@ static void an_uncertain_delivery_is_queued_with_its_key(void **state)
 	struct delivery_mail mail = {
 		.protocol = "smtp", .peer = "", .content = slice_from_cstr(plain)};
 	struct delivery_recipient recipient = {.address = SLICE("alice@example.org")};
-	struct delivery_outcome outcome;
+	struct delivery_result delivered;
 	struct queue_item *items;
 	size_t count;
 	uint64_t budget_ms = commit_settings.resolve_budget_ms;
 	w->service.local_queue = queue_new(w->mail.store, "node", &(struct queue_carrier){0});
 	assert_null(queue_keep_leases(op, w->service.local_queue));
-	assert_null(delivery_resolve(
-		op, &w->service, recipient.address, &recipient.targets, &recipient.target_count));
 	commit_settings.resolve_budget_ms = 0;
 	fault_on_call(w->mail.engine, FAULT_CAS, 1, FAULT_UNCERTAIN_APPLIED);
-	assert_null(delivery_accept(op, &w->service, &mail, &recipient, 1, &outcome));
+	assert_null(when_taken_in(w, &mail, &recipient));
+	assert_int_equal(result.outcomes->kind, OUTCOME_QUEUED);
 	commit_settings.resolve_budget_ms = budget_ms;
-	assert_null(queue_show(op, w->service.local_queue, outcome.queue_id, &items, &count));
-	assert_null(deliver_to_target(
-		op, &w->service, &mail, &recipient, 0, items->recipients->once_key, &is_retry));
-	assert_true(is_retry);
+	assert_null(
+		queue_show(op, w->service.local_queue, result.outcomes->queue_id, &items, &count));
+	assert_null(deliver_to_account(
+		op, &w->service, &mail, &recipient, items->recipients->once_key, &delivered));
+	assert_true(delivered.is_retry);
 	then_inbox_holds(w, "alice@example.org", 1);
 	queue_free(w->service.local_queue);
 }

@@ -1,0 +1,65 @@
+/* Counts the bytes that each pool has handed out. */
+
+#include "mta/envelope/memory_budget.h"
+
+#include "base/clock.h"
+#include "base/metric.h"
+#include "base/sync.h"
+#include "mta/envelope/smtp_config.h"
+
+METRIC_GAUGE(
+	reserved, "mail_memory_reserved_bytes", "The part of smtp.memory_budget that is in use");
+
+/* Smaller messages are limited by the number of threads alone, so they never wait. */
+#define SMALL_MESSAGE KIB(256)
+/* Half of the threads for incoming mail, by default. The others stay free for small messages. */
+#define WAITERS_MAX 32
+
+/* How many copies of a message exist at once: as received, with trace fields, edited or
+ * redirected, compressed, and in the store's write. */
+static const uint64_t copies[MEMORY_POOL_COUNT] = {[MEMORY_INCOMING] = 5, [MEMORY_OUTGOING] = 3};
+
+static struct mutex lock = MUTEX_INIT;
+static struct condition has_room;
+static bool is_ready;
+static uint64_t used[MEMORY_POOL_COUNT];
+static unsigned waiters[MEMORY_POOL_COUNT];
+
+static bool fits(enum memory_pool pool, uint64_t bytes)
+{
+	return !used[pool] || used[pool] + bytes <= smtp_config.memory_budget / MEMORY_POOL_COUNT;
+}
+
+bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool pool,
+	uint64_t message_size, uint64_t wait_ns)
+{
+	*ret_reservation = (struct memory_reservation){.pool = pool};
+	if (message_size <= SMALL_MESSAGE || !smtp_config.memory_budget)
+		return true;
+	uint64_t bytes = message_size * copies[pool], until_ns = clock_monotonic_ns() + wait_ns;
+	AUTO_LOCK(&lock);
+	if (!is_ready)
+		condition_init(&has_room);
+	is_ready = true;
+	bool may_wait = waiters[pool]++ < WAITERS_MAX;
+	while (may_wait && !fits(pool, bytes))
+		may_wait = condition_wait_until(&has_room, &lock, until_ns);
+	waiters[pool]--;
+	if (!fits(pool, bytes))
+		return false;
+	used[pool] += bytes;
+	ret_reservation->bytes = bytes;
+	metric_add(&reserved, (int64_t)bytes);
+	return true;
+}
+
+void memory_release(struct memory_reservation *reservation)
+{
+	if (!reservation->bytes)
+		return;
+	AUTO_LOCK(&lock);
+	used[reservation->pool] -= reservation->bytes;
+	metric_add(&reserved, -(int64_t)reservation->bytes);
+	reservation->bytes = 0;
+	condition_broadcast(&has_room);
+}

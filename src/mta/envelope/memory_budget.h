@@ -1,0 +1,25 @@
+#pragma once
+
+/* Limits the memory that large messages take on this node while they are processed
+ * (smtp.memory_budget). Any thread. A thread must hold one reservation at most. */
+
+#include "base/macros.h"
+
+/* Each has half of the budget, so mail that hangs at other servers cannot stop incoming mail. */
+enum memory_pool { MEMORY_INCOMING, MEMORY_OUTGOING, MEMORY_POOL_COUNT };
+
+struct memory_reservation {
+	enum memory_pool pool;
+	uint64_t bytes;
+};
+
+/* How long a client may wait for room before it gets a temporary failure. */
+#define MEMORY_CLIENT_WAIT_NS (60 * UINT64_C(1000000000))
+
+/* Reserves room for the working copies of a message of this size. False: there was none within
+ * `wait_ns`, or too many are waiting. A message that exceeds the pool runs alone. */
+MUST_CHECK bool memory_reserve(struct memory_reservation *ret_reservation, enum memory_pool pool,
+	uint64_t message_size, uint64_t wait_ns);
+
+/* It may be zeroed, or the result of a failed call. */
+void memory_release(struct memory_reservation *reservation);

@@ -1,0 +1,15 @@
+#pragma once
+
+/* Decides whether an account may use a sender address. */
+
+#include "directory/account.h"
+
+/* Every address in From and Sender must be the account's to use. A message that the account passes
+ * on with Resent-From may keep an author from another domain. ERR_DENIED says what is wrong. */
+MUST_CHECK struct error *submission_check_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
+
+/* ERR_DENIED unless the account may use this envelope sender. An account that may send as itself
+ * may also use the empty one, as read receipts do (RFC 8098 3). */
+MUST_CHECK struct error *submission_check_sender(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice sender);

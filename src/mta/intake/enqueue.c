@@ -1,0 +1,184 @@
+/* Builds the queue's request, with sender rewriting and loop detection for forwarded mail. */
+
+#include "mta/intake/enqueue.h"
+
+#include "base/clock.h"
+#include "base/digest.h"
+#include "directory/srs.h"
+#include "format/header.h"
+#include "mta/intake/dsn_request.h"
+#include "mta/local/same_delivery.h"
+
+#define LOOP_REPLY "554 5.4.6 Mail forwarding loop"
+#define ENQUEUE_MIN_NS (10 * NS_PER_S)
+
+struct acceptance {
+	struct op *op;
+	const struct delivery_service *service;
+	struct delivery_mail *mail;
+	struct queue_target *queued;
+	size_t count;
+};
+
+/* A sender's retry has the same key if the mail has a Received id. Otherwise the key only joins our
+ * own attempts. */
+struct slice once_key_of(
+	struct op *op, const struct delivery_mail *mail, const struct delivery_recipient *recipient)
+{
+	uint8_t *key = arena_alloc(&op->arena, ONCE_KEY_SIZE);
+	struct delivery_mail named = *mail;
+	if (!named.has_received_id)
+		sha256_of(named.name.len ? named.name : uuid_as_slice(&op->id), named.digest);
+	delivery_once_key(&named, recipient, key);
+	return slice_of(key, ONCE_KEY_SIZE);
+}
+
+/* `reply` is an SMTP reply; one with a temporary code cannot be retried either. */
+static void fail(struct queue_target *target, struct slice reply)
+{
+	struct slice rest = slice_from(reply, 4), status;
+	bool has_status =
+		slice_split(&rest, ' ', &status) && slice_starts_with(status, SLICE("5."));
+	target->recipient.state = QUEUE_FAILED;
+	target->recipient.status = has_status ? status : SLICE("5.0.0");
+	target->recipient.reply = reply;
+}
+
+static bool has_passed(struct slice content, struct slice address)
+{
+	struct header_field field;
+	struct slice header = slice_range(content, 0, header_length(content));
+	while (header_next(&header, &field))
+		if (slice_equal_nocase(field.name, SLICE("Delivered-To")) &&
+			slice_equal_nocase(slice_trim(field.value), address))
+			return true;
+	return false;
+}
+
+/* The next server checks SPF against us, so the sender must be in one of our domains. */
+static struct error *rewrite_sender(
+	struct acceptance *a, struct slice address, struct queue_target *target)
+{
+	struct address forwarder;
+	struct accounts *accounts = a->service->accounts;
+	if (!a->mail->sender.len || slice_equal_nocase(address, SLICE("postmaster")))
+		return NULL;
+	TRY(address_normalise(a->op, accounts, address, &forwarder));
+	struct error *err =
+		srs_forward(a->op, accounts, a->mail->sender, forwarder.domain, &target->sender);
+	/* A sender that is no address, such as <root>, stays as it is. */
+	if (err && err->kind == ERR_INVALID)
+		target->sender = a->mail->sender;
+	return err && err->kind != ERR_INVALID ? err : NULL;
+}
+
+/* A forwarded mail names the address that it has passed, which shows a loop when it comes back. */
+static struct error *prepare_forward(struct acceptance *a,
+	const struct delivery_recipient *recipient, struct queue_target *target)
+{
+	if (has_passed(a->mail->content, recipient->address)) {
+		fail(target, SLICE(LOOP_REPLY));
+		return NULL;
+	}
+	target->header = slice_from_cstr(arena_printf(
+		&a->op->arena, "Delivered-To: " SLICE_FMT "\r\n", SLICE_ARG(recipient->address)));
+	return rewrite_sender(a, recipient->address, target);
+}
+
+static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
+{
+	const struct delivery_target *from = recipient->targets;
+	struct queue_target *target = &a->queued[a->count++];
+	*target = (struct queue_target){.sender = a->mail->sender,
+		.route = recipient->route,
+		.recipient = {.address = from->address,
+			.original = recipient->address,
+			.parameters = recipient->parameters}};
+	switch (from->kind) {
+	case TARGET_ACCOUNT:
+		target->recipient.account = from->account.uuid;
+		target->recipient.once_key = once_key_of(a->op, a->mail, recipient);
+		target->recipient.folder = recipient->folder;
+		break;
+	case TARGET_OUTSIDE:
+		if (!recipient->is_relayed)
+			TRY(prepare_forward(a, recipient, target));
+		else if (a->mail->forwarder.len)
+			TRY(rewrite_sender(a, a->mail->forwarder, target));
+		break;
+	case TARGET_ERROR:
+		fail(target, from->reply);
+		break;
+	}
+	target->recipient.owes_report = target->recipient.state == QUEUE_FAILED &&
+					dsn_is_wanted(a->mail->sender, &target->recipient);
+	return NULL;
+}
+
+static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
+{
+	struct delivery_mail *mail = a->mail;
+	struct buf content = buf_in(&a->op->arena);
+	buf_reserve(&content, mail->received_by_us.len + mail->content.len);
+	buf_append(&content, mail->received_by_us);
+	buf_append(&content, mail->content);
+	/* The id in the Received field names the first queued mail, and leads to any other. */
+	bool is_first = uuid_is_nil(mail->cause);
+	struct queue_request request = {.id = is_first ? a->op->id : uuid_v7(),
+		.cause = mail->cause,
+		.envelope = {.sender = mail->sender,
+			.parameters = mail->sender_parameters,
+			.flags = mail->flags,
+			.spam_level = mail->spam_level,
+			.virus_level = mail->virus_level,
+			.priority = (uint8_t)(mail->priority + QUEUE_PRIORITY_NORMAL),
+			.release_us = mail->release_us},
+		.content = buf_as_slice(&content),
+		.targets = a->queued,
+		.target_count = a->count};
+	if (!uuid_is_nil(mail->queue_id))
+		request.id = mail->queue_id;
+	if (mail->tracker) {
+		request.envelope.submission = mail->tracker->submission;
+		request.envelope.submitter = mail->submitter.uuid;
+	}
+	if (is_first)
+		mail->cause = a->op->id;
+	struct queue *local_queue = a->service->local_queue;
+	/* A home that does not answer may have used up the operation's time. */
+	if (local_queue && op_time_left_ns(a->op) < ENQUEUE_MIN_NS)
+		a->op->deadline_ns = clock_monotonic_ns() + ENQUEUE_MIN_NS;
+	TRY(queue_add(a->op, local_queue ? local_queue : a->service->queue, &request));
+	*ret_id = request.id;
+	if (mail->tracker)
+		mail->tracker->queued(mail->tracker, &request);
+	return NULL;
+}
+
+void enqueue(struct op *op, const struct delivery_service *service, struct delivery_mail *mail,
+	struct addressee *const *group, size_t count, bool must_report)
+{
+	struct acceptance a = {.op = op,
+		.service = service,
+		.mail = mail,
+		.queued = ARENA_ARRAY(&op->arena, struct queue_target, count)};
+	struct error *err = NULL;
+	struct uuid id = {0};
+	bool is_needed = must_report;
+	for (size_t i = 0; i < count && !err; i++) {
+		err = add_target(&a, &group[i]->recipient);
+		is_needed |= a.queued[i].recipient.state == QUEUE_PENDING;
+	}
+	if (!err && is_needed) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		err = op_release(op, mark, write_mail(&a, &id));
+	}
+	for (size_t i = 0; i < count; i++) {
+		struct intake_outcome *outcome = &group[i]->outcome;
+		outcome->kind = !err && is_needed ? OUTCOME_QUEUED : OUTCOME_REFUSED;
+		outcome->is_direct = false;
+		outcome->queue_id = id;
+		outcome->err = err;
+		outcome->reply = err || is_needed ? SLICE_NONE : a.queued[i].recipient.reply;
+	}
+}

@@ -1,0 +1,399 @@
+/* Carries out the plan for a mail. Nothing happens for a reply that will be a deferral, and what a
+ * rule wants kept is stored before anything is delivered. */
+
+#include "mta/intake/intake.h"
+
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "mta/intake/keep.h"
+#include "mta/intake/plan.h"
+#include "mta/intake/sent_notice.h"
+
+struct processing {
+	struct plan plan;
+	/* By reply. Within one: copies first, then those that get the same message together. */
+	struct addressee **sorted;
+	size_t *starts; /* of each reply in `sorted`, and the end of the last */
+	/* The last edited form of the mail; consecutive recipients usually share it. */
+	struct op memory;
+	const struct edits *edits;
+	struct delivery_mail edited;
+};
+
+static bool is_open(const struct addressee *addressee)
+{
+	return addressee->outcome.kind == OUTCOME_NONE;
+}
+
+static bool is_delivered(const struct addressee *addressee)
+{
+	enum rule_verdict verdict = addressee->decision.verdict;
+	return verdict == VERDICT_ACCEPT || verdict == VERDICT_REDIRECT;
+}
+
+static bool is_rejected(const struct addressee *addressee)
+{
+	enum rule_verdict verdict = addressee->decision.verdict;
+	return verdict == VERDICT_REJECT || verdict == VERDICT_BOUNCE;
+}
+
+/* ---- Order ---- */
+
+static int compare_messages(const struct addressee *a, const struct addressee *b)
+{
+	if (is_rejected(a) || is_rejected(b))
+		return is_rejected(a) - is_rejected(b);
+	int order = edits_compare(&a->decision.edits, &b->decision.edits);
+	return order ? order : a->decision.is_junk - b->decision.is_junk;
+}
+
+static int compare_addressees(const void *left, const void *right, void *plan)
+{
+	const struct addressee *a = *(struct addressee *const *)left;
+	const struct addressee *b = *(struct addressee *const *)right;
+	if (plan_reply_of(plan, a) != plan_reply_of(plan, b))
+		return plan_reply_of(plan, a) < plan_reply_of(plan, b) ? -1 : 1;
+	int order = b->outcome.is_copy - a->outcome.is_copy;
+	order = order ? order : compare_messages(a, b);
+	return order ? order : (a > b) - (a < b);
+}
+
+static void sort_by_reply(struct processing *p, size_t reply_count)
+{
+	struct plan *plan = &p->plan;
+	p->sorted = ARENA_ARRAY(&plan->op->arena, struct addressee *, plan->count + 1);
+	p->starts = ARENA_ARRAY(&plan->op->arena, size_t, reply_count + 1);
+	for (size_t i = 0; i < plan->count; i++) {
+		p->sorted[i] = &plan->addressees[i];
+		p->starts[plan_reply_of(plan, p->sorted[i]) + 1]++;
+	}
+	for (size_t i = 0; i < reply_count; i++)
+		p->starts[i + 1] += p->starts[i];
+	qsort_r(p->sorted, plan->count, sizeof(struct addressee *), compare_addressees, plan);
+}
+
+/* ---- Deferring ---- */
+
+/* The client will send the mail again for everyone who shares this addressee's reply, so nothing
+ * more is done for them. */
+static void defer_reply(
+	struct processing *p, const struct addressee *cause, struct error *err, struct slice reply)
+{
+	size_t index = plan_reply_of(&p->plan, cause);
+	for (size_t i = p->starts[index]; i < p->starts[index + 1]; i++) {
+		struct intake_outcome *outcome = &p->sorted[i]->outcome;
+		if (outcome->kind != OUTCOME_NONE && p->sorted[i] != cause)
+			continue;
+		outcome->kind = OUTCOME_REFUSED;
+		outcome->err = err;
+		outcome->reply = reply;
+	}
+}
+
+static void defer_after(
+	struct processing *p, const struct addressee *cause, struct error *err, const char *what)
+{
+	struct op *op = p->plan.op;
+	defer_reply(p, cause,
+		op_fail(op, ERR_UNAVAILABLE, "%s: %s", what, error_chain(&op->arena, err)),
+		SLICE_NONE);
+}
+
+/* ---- Repositories ---- */
+
+static struct rule_storing storing_of(const struct addressee *addressee, bool is_extra)
+{
+	const struct rule_decision *decision = &addressee->decision;
+	if (!is_extra)
+		return decision->stored;
+	bool is_there = slice_equal(decision->stored_copy.repository, decision->stored.repository);
+	return is_there ? (struct rule_storing){0} : decision->stored_copy;
+}
+
+/* Stores the mail once for all addressees from `first` on that have its repository and reason. */
+static void keep_group(struct processing *p, size_t first, bool is_extra, bool *is_done)
+{
+	struct plan *plan = &p->plan;
+	struct arena *arena = &plan->op->arena;
+	const struct rule_storing model = storing_of(&plan->addressees[first], is_extra);
+	struct delivery_recipient *recipients =
+		ARENA_ARRAY(arena, struct delivery_recipient, plan->count);
+	struct addressee **members = ARENA_ARRAY(arena, struct addressee *, plan->count);
+	size_t count = 0;
+	for (size_t i = first; i < plan->count; i++) {
+		struct addressee *one = &plan->addressees[i];
+		if (!is_open(one) ||
+			!slice_equal(storing_of(one, is_extra).repository, model.repository) ||
+			!slice_equal(storing_of(one, is_extra).reason, model.reason))
+			continue;
+		is_done[i] = true;
+		members[count] = one;
+		recipients[count++] = one->recipient;
+	}
+	struct error *err = keep_in_repository(plan->op, plan->service->store, model,
+		&plan->facts.client, plan->request->mail, recipients, count);
+	for (size_t i = 0; i < count; i++) {
+		if (err && is_open(members[i])) {
+			defer_after(p, members[i], err, "store the message in a repository");
+		} else if (!err && !is_extra) {
+			members[i]->outcome.kind = OUTCOME_KEPT;
+			members[i]->outcome.name = arena_dup(arena, model.repository);
+		}
+	}
+}
+
+/* `is_extra`: the copies that are kept in addition to whatever else happens. */
+static void keep_all(struct processing *p, bool is_extra)
+{
+	struct plan *plan = &p->plan;
+	bool *is_done = ARENA_ARRAY(&plan->op->arena, bool, plan->count + 1);
+	for (size_t i = 0; i < plan->count; i++)
+		if (!is_done[i] && is_open(&plan->addressees[i]) &&
+			storing_of(&plan->addressees[i], is_extra).repository.len)
+			keep_group(p, i, is_extra, is_done);
+}
+
+/* ---- Delivery ---- */
+
+static struct error *edited_mail(
+	struct processing *p, const struct edits *edits, struct delivery_mail **ret_mail)
+{
+	struct delivery_mail *mail = p->plan.request->mail;
+	*ret_mail = edits->count ? &p->edited : mail;
+	if (!edits->count || (p->edits && edits_compare(p->edits, edits) == 0))
+		return NULL;
+	p->edits = NULL;
+	op_done(&p->memory);
+	op_init(&p->memory, "edit");
+	p->edited = *mail;
+	p->edited.shared = (struct shared_content){0};
+	TRY(edits_apply(&p->memory, edits, mail->content, &p->edited.content));
+	p->edits = edits;
+	return NULL;
+}
+
+/* The addressees get the same message. For those that a rule rejects, that is a bounce. */
+static void deliver_group(
+	struct processing *p, struct addressee *const *group, size_t count, bool must_report)
+{
+	struct op *op = p->plan.op;
+	struct delivery_mail *original = p->plan.request->mail, *mail = original;
+	struct error *err =
+		is_rejected(group[0]) ? NULL : edited_mail(p, &group[0]->decision.edits, &mail);
+	if (err) {
+		defer_after(p, group[0], err, "edit the message");
+		return;
+	}
+	for (size_t i = 0; i < count && is_rejected(group[i]); i++) {
+		struct delivery_target *failure = ARENA_NEW(&op->arena, struct delivery_target);
+		*failure = (struct delivery_target){.kind = TARGET_ERROR,
+			.address = group[i]->recipient.targets->address,
+			.reply = group[i]->decision.reply};
+		group[i]->recipient.targets = failure;
+	}
+	struct delivery_mail variant = *mail;
+	variant.flags |= group[0]->decision.is_junk ? QUEUE_IS_JUNK : 0;
+	variant.cause = original->cause;
+	hand_over(op, p->plan.service, &variant, group, count, must_report);
+	mail->shared = variant.shared;
+	original->cause = variant.cause;
+	for (size_t i = 0; i < count; i++)
+		if (error_is_temporary(group[i]->outcome.err)) {
+			defer_reply(p, group[i], group[i]->outcome.err, SLICE_NONE);
+			break;
+		}
+}
+
+static void discard(struct op *op, struct addressee *addressee, const char *name)
+{
+	addressee->outcome.kind = OUTCOME_DISCARDED;
+	addressee->outcome.name = arena_dup(&op->arena, slice_from_cstr(name));
+}
+
+/* Does this copy's target get the mail anyway, or has it got it as an earlier copy? */
+static bool is_redundant(struct processing *p, const struct addressee *copy)
+{
+	const struct addressee *all = p->plan.addressees;
+	for (const struct addressee *other = all; other < all + p->plan.count; other++)
+		if ((!other->outcome.is_copy || !is_open(other)) && is_delivered(other) &&
+			other->outcome.kind != OUTCOME_REFUSED &&
+			slice_equal(other->recipient.targets->address,
+				copy->recipient.targets->address))
+			return true;
+	return false;
+}
+
+/* A copy that fails defers the mail, because nobody else would learn of the failure. Only a
+ * forwarding loop, which is refused, does not. */
+static void deliver_copy(struct processing *p, struct addressee *copy)
+{
+	struct op *op = p->plan.op;
+	if (!is_delivered(copy) || is_redundant(p, copy)) {
+		discard(op, copy, copy->decision.rule ? copy->decision.rule : "duplicate copy");
+		return;
+	}
+	deliver_group(p, &copy, 1, false);
+	if (copy->outcome.err)
+		defer_after(p, copy, copy->outcome.err, "deliver a copy");
+	else if (copy->outcome.kind == OUTCOME_REFUSED)
+		log_warn(op, "rule-copy-refused",
+			FIELD_SLICE("recipient", copy->recipient.targets->address),
+			FIELD_SLICE("reply", copy->outcome.reply));
+}
+
+/* Can one reply be right for all of them, whether the delivery succeeds or fails? */
+static bool are_alike(struct addressee *const *all, size_t count)
+{
+	const struct addressee *first = NULL;
+	for (size_t i = 0; i < count; i++) {
+		if (all[i]->is_replaced)
+			continue;
+		first = first ? first : all[i];
+		enum rule_verdict verdict = all[i]->decision.verdict;
+		if ((!is_delivered(all[i]) && verdict != VERDICT_REJECT) ||
+			compare_messages(first, all[i]) != 0)
+			return false;
+	}
+	return true;
+}
+
+/* If the recipients of one reply are treated differently, the reply accepts the mail and every
+ * failure is bounced. Without sending there are no bounces, so the reply tells of the failure. */
+static void deliver_recipients(struct processing *p, struct addressee *const *all, size_t total)
+{
+	struct op *op = p->plan.op;
+	bool must_report =
+		p->plan.service->queue && (p->plan.request->must_report || !are_alike(all, total));
+	struct addressee **list = ARENA_ARRAY(&op->arena, struct addressee *, total + 1);
+	size_t count = 0;
+	for (size_t i = 0; i < total; i++) {
+		if (!is_open(all[i]))
+			continue;
+		if (is_rejected(all[i]) && !must_report) {
+			all[i]->outcome.kind = OUTCOME_REFUSED;
+			all[i]->outcome.reply = all[i]->decision.reply;
+		} else if (is_rejected(all[i]) || is_delivered(all[i])) {
+			list[count++] = all[i];
+		}
+	}
+	for (size_t from = 0, to; from < count && is_open(list[from]); from = to) {
+		for (to = from + 1; to < count && compare_messages(list[from], list[to]) == 0; to++)
+			;
+		deliver_group(p, list + from, to - from, must_report);
+	}
+	for (size_t i = 0; i < total; i++)
+		if (is_open(all[i]) && all[i]->decision.verdict == VERDICT_DISCARD)
+			discard(op, all[i], all[i]->decision.rule);
+}
+
+static void deliver_reply(struct processing *p, struct addressee *const *all, size_t count)
+{
+	for (; count && (*all)->outcome.is_copy; all++, count--)
+		if (is_open(*all))
+			deliver_copy(p, *all);
+	deliver_recipients(p, all, count);
+}
+
+/* ---- The whole mail ---- */
+
+/* The only exit. An addressee without an outcome is a bug, and the client keeps the mail. */
+static struct intake_outcome conclude(struct plan *plan, struct addressee *addressee)
+{
+	struct intake_outcome *outcome = &addressee->outcome;
+	if (is_open(addressee)) {
+		outcome->kind = OUTCOME_REFUSED;
+		outcome->err = op_fail(plan->op, ERR_INTERNAL, "a recipient has no outcome");
+	}
+	if (outcome->kind == OUTCOME_DISCARDED && !is_delivered(addressee) &&
+		!addressee->is_replaced)
+		log_info(plan->op, "mail-discarded", FIELD_SLICE("by", outcome->name),
+			FIELD_SLICE("sender", plan->request->mail->sender),
+			FIELD_SLICE("recipient", addressee->recipient.targets->address));
+	return *outcome;
+}
+
+static const struct intake_reply *make_replies(struct processing *p, size_t count)
+{
+	struct op *op = p->plan.op;
+	struct intake_reply *replies = ARENA_ARRAY(&op->arena, struct intake_reply, count);
+	for (size_t i = 0; i < count; i++) {
+		size_t first = intake_first_mention(p->plan.request, i);
+		if (first == i) {
+			replies[i] = reply_make(
+				op, p->sorted + p->starts[i], p->starts[i + 1] - p->starts[i]);
+		} else {
+			replies[i] = replies[first];
+			replies[i].retries = RETRIES_ALL;
+		}
+	}
+	return replies;
+}
+
+static bool are_all_deferred(const struct intake_reply *replies, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (!error_is_temporary(replies[i].err) &&
+			!slice_starts_with(replies[i].refusal, SLICE("4")))
+			return false;
+	return true;
+}
+
+struct intake_result intake(
+	struct op *op, const struct delivery_service *service, const struct intake_request *request)
+{
+	struct processing p = {.plan = {.op = op, .service = service, .request = request}};
+	struct plan *plan = &p.plan;
+	size_t reply_count = request->has_own_replies ? request->recipient_count : 1, copies = 0;
+	for (size_t i = 0; i < request->recipient_count; i++)
+		copies += request->recipients[i].target_count;
+	delivery_prepare(request->mail, copies);
+	op_init(&p.memory, "edit");
+	plan_make(plan);
+	sort_by_reply(&p, reply_count);
+
+	for (struct addressee *one = plan->addressees; one < plan->addressees + plan->count; one++)
+		if (is_open(one) && one->decision.verdict == VERDICT_DEFER)
+			defer_reply(&p, one, NULL, one->decision.reply);
+	keep_all(&p, true);
+	keep_all(&p, false);
+	for (size_t i = 0; i < reply_count; i++)
+		deliver_reply(&p, p.sorted + p.starts[i], p.starts[i + 1] - p.starts[i]);
+
+	struct intake_outcome *outcomes =
+		ARENA_ARRAY(&op->arena, struct intake_outcome, plan->count + 1);
+	for (size_t i = 0; i < plan->count; i++)
+		outcomes[i] = conclude(plan, &plan->addressees[i]);
+	const struct intake_reply *replies = make_replies(&p, reply_count);
+	if (intake_is_accepted(replies) && (replies->has_direct || !uuid_is_nil(replies->queue_id)))
+		sent_notice_record(
+			op, service, request->mail, request->recipients, request->recipient_count);
+	rules_end(plan->run, are_all_deferred(replies, reply_count));
+	op_done(&p.memory);
+	return (struct intake_result){outcomes, plan->count, replies};
+}
+
+size_t intake_first_mention(const struct intake_request *request, size_t index)
+{
+	const struct delivery_recipient *all = request->recipients;
+	size_t first = 0;
+	while (first < index && (all[index].is_partial || all[first].is_partial ||
+					!slice_equal(all[first].address, all[index].address) ||
+					!slice_equal(all[first].parameters, all[index].parameters)))
+		first++;
+	return first;
+}
+
+struct error *intake_resolve_own(
+	struct op *op, const struct delivery_service *service, struct delivery_recipient *recipient)
+{
+	struct error *err = delivery_resolve(op, service, true, recipient);
+	if (!err || error_is_temporary(err))
+		return err;
+	recipient->targets = ARENA_NEW(&op->arena, struct delivery_target);
+	*recipient->targets = (struct delivery_target){.address = recipient->address,
+		.kind = TARGET_ERROR,
+		.reply = SLICE("550 5.1.1 Unknown recipient")};
+	recipient->target_count = 1;
+	return NULL;
+}

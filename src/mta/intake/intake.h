@@ -1,0 +1,76 @@
+#pragma once
+
+/* The one entry for a complete message, whether it comes from SMTP, LMTP, JMAP, a Sieve script, a
+ * report or a repository. Every final recipient leaves it with an outcome. Any thread. */
+
+#include "mta/local/deliver.h"
+#include "mta/rules/rules.h"
+
+struct intake_request {
+	struct delivery_mail *mail;                  /* filters may change it */
+	const struct delivery_recipient *recipients; /* resolved */
+	size_t recipient_count;
+	bool has_own_replies; /* each recipient gets one, as in LMTP */
+	bool must_report;     /* no client waits for a reply, so every failure is bounced */
+
+	/* For the spam and virus filters and the data stage. */
+	struct rules *rules; /* NULL: they are skipped */
+	struct rule_client client;
+	const struct auth_results *auth; /* NULL: not checked yet */
+	struct slice signed_content;     /* as received, for DKIM; empty: mail->content */
+};
+
+enum outcome_kind {
+	OUTCOME_NONE,      /* only while the mail is being processed */
+	OUTCOME_STORED,    /* in a mailbox */
+	OUTCOME_QUEUED,    /* it will be delivered, or reported to the sender */
+	OUTCOME_KEPT,      /* in the repository `name` */
+	OUTCOME_DISCARDED, /* by the rule, filter or script `name` */
+	OUTCOME_REFUSED,   /* the client remains responsible */
+};
+
+/* What became of the mail for one target of one recipient. */
+struct intake_outcome {
+	enum outcome_kind kind;
+	size_t given; /* the index of the recipient in the request */
+	bool is_copy; /* a rule or a filter added it, and the sender must not learn of it */
+	struct slice name;
+	struct error *err;    /* a refusal has this, */
+	struct slice reply;   /* or else this SMTP reply */
+	struct uuid queue_id; /* nil for mail that a script has redirected */
+	bool is_direct;       /* the account has processed the mail during this call */
+	bool is_retry;        /* it had the mail from an earlier attempt */
+};
+
+/* What the client is told. Without `err` and `refusal`, the server is responsible for the mail. */
+struct intake_reply {
+	struct error *err;
+	struct slice about;   /* the recipient that `err` is about, if any */
+	struct slice refusal; /* an SMTP reply */
+	struct uuid queue_id; /* nil: nothing was queued */
+	bool has_direct;      /* some account has the mail already */
+	enum { RETRIES_NONE, RETRIES_SOME, RETRIES_ALL } retries;
+};
+
+struct intake_result {
+	const struct intake_outcome *outcomes;
+	size_t outcome_count;
+	const struct intake_reply *replies; /* one, or one for each recipient */
+};
+
+/* The result is in the operation's arena. */
+struct intake_result intake(struct op *op, const struct delivery_service *service,
+	const struct intake_request *request);
+
+static inline bool intake_is_accepted(const struct intake_reply *reply)
+{
+	return !reply->err && !reply->refusal.len;
+}
+
+/* The index of the first recipient that equals this one. Only that has outcomes. */
+size_t intake_first_mention(const struct intake_request *request, size_t index);
+
+/* Resolves a recipient of mail that the server itself sends. An address that does not exist gets a
+ * target that fails, so the only errors are temporary. */
+MUST_CHECK struct error *intake_resolve_own(struct op *op, const struct delivery_service *service,
+	struct delivery_recipient *recipient);

@@ -1,0 +1,43 @@
+#include "mta/intake/keep.h"
+
+#include "mta/repository/repository.h"
+
+/* Of a group or a forward, only the target that was held back is kept. */
+static struct repository_recipient kept_form(const struct delivery_recipient *recipient)
+{
+	struct repository_recipient kept = {.address = recipient->address,
+		.parameters = recipient->parameters,
+		.is_relayed = recipient->is_relayed,
+		.route = recipient->route};
+	if (recipient->is_partial) {
+		kept.address = recipient->targets->address;
+		kept.is_relayed = recipient->targets->kind == TARGET_OUTSIDE;
+		kept.original = recipient->address;
+	}
+	return kept;
+}
+
+struct error *keep_in_repository(struct op *op, struct mail_store *store, struct rule_storing where,
+	const struct rule_client *client, const struct delivery_mail *mail,
+	const struct delivery_recipient *recipients, size_t count)
+{
+	struct repository_recipient *kept =
+		ARENA_ARRAY(&op->arena, struct repository_recipient, count);
+	for (size_t i = 0; i < count; i++)
+		kept[i] = kept_form(&recipients[i]);
+	const struct repository_mail stored = {.envelope = {.sender = mail->sender,
+						       .parameters = mail->sender_parameters,
+						       .flags = mail->flags,
+						       .spam_level = mail->spam_level,
+						       .virus_level = mail->virus_level,
+						       .protocol = slice_from_cstr(mail->protocol),
+						       .client_address = client->address,
+						       .helo = client->helo,
+						       .login = client->login,
+						       .reason = where.reason},
+		.recipients = kept,
+		.recipient_count = count,
+		.received_by_us = mail->received_by_us,
+		.content = mail->content};
+	return repository_store(op, store, where.repository, &stored, NULL);
+}

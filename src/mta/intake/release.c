@@ -1,0 +1,152 @@
+/* Rebuilds the request for a mail in a repository, and removes the mail once it is accepted. */
+
+#include "mta/intake/release.h"
+
+#include "base/hash_map.h"
+#include "mta/repository/manage.h"
+
+/* The idempotency key comes from the mail's id, so a repeated call gives a mailbox no second copy.
+ * The operation may handle many mails, so its id cannot name this one. */
+static struct delivery_mail mail_of(struct op *op, const struct repository_mail *stored)
+{
+	const struct repository_envelope *envelope = &stored->envelope;
+	return (struct delivery_mail){.sender = envelope->sender,
+		.sender_parameters = envelope->parameters,
+		.received_by_us = stored->received_by_us,
+		.content = stored->content,
+		.protocol = arena_cstr(&op->arena, envelope->protocol),
+		.peer = arena_cstr(&op->arena, envelope->client_address),
+		.flags = envelope->flags & ~QUEUE_IS_RELEASED,
+		.spam_level = envelope->spam_level,
+		.virus_level = envelope->virus_level,
+		.cause = stored->id,
+		.stored_id = stored->id};
+}
+
+/* A final target is not expanded again, unless its address has stopped being one. An address that
+ * was local stays so, even if its domain has been removed since. */
+static struct error *resolve(struct op *op, const struct delivery_service *service,
+	const struct repository_recipient *kept, struct delivery_recipient *ret_recipient)
+{
+	struct delivery_recipient *recipient = ret_recipient;
+	*recipient = (struct delivery_recipient){
+		.address = kept->address, .parameters = kept->parameters, .route = kept->route};
+	struct error *err = delivery_resolve(op, service, kept->is_relayed, recipient);
+	if (err || !kept->original.len)
+		return err ? op_wrap(op, err, "resolve " SLICE_FMT, SLICE_ARG(kept->address))
+			   : NULL;
+	for (size_t i = 0; i < recipient->target_count; i++)
+		if (slice_equal(recipient->targets[i].address, kept->address)) {
+			recipient->targets += i;
+			recipient->target_count = 1;
+		}
+	recipient->address = kept->original;
+	recipient->is_relayed = false;
+	recipient->is_partial = true;
+	return NULL;
+}
+
+/* Leaves out the targets that an earlier recipient has. */
+static void drop_repeats(struct hash_map *seen, struct delivery_recipient *recipient)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < recipient->target_count; i++) {
+		if (hash_map_find(seen, recipient->targets[i].address))
+			continue;
+		hash_map_put(seen, recipient->targets[i].address, seen);
+		recipient->targets[count++] = recipient->targets[i];
+	}
+	recipient->is_partial |= count < recipient->target_count;
+	recipient->target_count = count;
+}
+
+/* A recipient that cannot be resolved has no targets, and its error in `errors`. */
+static struct delivery_recipient *resolve_all(struct op *op, const struct delivery_service *service,
+	const struct repository_mail *stored, struct error **errors)
+{
+	struct delivery_recipient *all =
+		ARENA_ARRAY(&op->arena, struct delivery_recipient, stored->recipient_count);
+	struct hash_map seen;
+	hash_map_init(&seen);
+	for (size_t i = 0; i < stored->recipient_count; i++) {
+		errors[i] = resolve(op, service, &stored->recipients[i], &all[i]);
+		if (errors[i])
+			all[i].target_count = 0;
+		drop_repeats(&seen, &all[i]);
+	}
+	hash_map_done(&seen);
+	return all;
+}
+
+static struct error *failure_of(struct op *op, const struct intake_reply *reply)
+{
+	return reply->refusal.len ? op_fail(op, ERR_DENIED, "the mail is refused: " SLICE_FMT,
+					    SLICE_ARG(reply->refusal))
+				  : reply->err;
+}
+
+struct error *release_mail(
+	struct op *op, const struct delivery_service *service, const struct repository_mail *stored)
+{
+	size_t count = stored->recipient_count;
+	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
+	struct delivery_mail mail = mail_of(op, stored);
+	/* The administrator has overruled the spam filter, so its result is dropped. */
+	mail.flags = (uint8_t)((mail.flags & ~QUEUE_IS_JUNK) | QUEUE_IS_RELEASED);
+	mail.spam_level = 0;
+	mail.protocol = "release";
+	mail.peer = "administrator";
+	mail.cannot_be_refused = true;
+	const struct intake_request request = {.mail = &mail,
+		.recipients = resolve_all(op, service, stored, errors),
+		.recipient_count = count,
+		.has_own_replies = true};
+	const struct intake_result result = intake(op, service, &request);
+
+	struct repository_recipient *pending =
+		ARENA_ARRAY(&op->arena, struct repository_recipient, count);
+	struct repository_mail rest = *stored;
+	rest.recipients = pending;
+	rest.recipient_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct error *err = errors[i] ? errors[i] : failure_of(op, &result.replies[i]);
+		if (err)
+			pending[rest.recipient_count++] = stored->recipients[i];
+		first = first ? first : err;
+	}
+	if (!first)
+		return repository_delete(op, service->store, stored, 1);
+	if (rest.recipient_count < count)
+		TRY(repository_save_recipients(op, service->store, &rest));
+	return op_fail(op, ERR_EXISTS,
+		"the mail stays in the repository for %zu of %zu recipients; " SLICE_FMT ": %s",
+		rest.recipient_count, count, SLICE_ARG(pending[0].address),
+		error_chain(&op->arena, first));
+}
+
+struct error *reprocess_mail(struct op *op, const struct delivery_service *service,
+	struct rules *rules, const struct repository_mail *stored)
+{
+	const struct repository_envelope *envelope = &stored->envelope;
+	size_t count = stored->recipient_count;
+	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *err = NULL;
+	struct delivery_mail mail = mail_of(op, stored);
+	const struct intake_request request = {.mail = &mail,
+		.recipients = resolve_all(op, service, stored, errors),
+		.recipient_count = count,
+		/* What comes from the queue is already past the data stage. */
+		.rules = slice_equal(envelope->protocol, SLICE("queue")) ? NULL : rules,
+		.client = {.listener = envelope->protocol,
+			.address = envelope->client_address,
+			.helo = envelope->helo,
+			.login = envelope->login,
+			.is_trusted = envelope->login.len || envelope->flags & QUEUE_MAY_SIGN}};
+	for (size_t i = 0; i < count && !err; i++)
+		err = errors[i];
+	if (!err)
+		err = failure_of(op, intake(op, service, &request).replies);
+	if (!err)
+		return repository_delete(op, service->store, stored, 1);
+	return op_fail(op, ERR_EXISTS, "the mail stays in the repository: %s",
+		error_chain(&op->arena, err));
+}

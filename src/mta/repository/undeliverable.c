@@ -1,0 +1,58 @@
+/* Limits what is added each day. Dropping old mail instead would let a flood fill the day's
+ * partition with tombstones. */
+
+#include "mta/repository/undeliverable.h"
+
+#include <stdatomic.h>
+
+#include "mta/repository/internal.h"
+
+/* Every mail counts as at least this, which limits their number too. */
+#define CHARGE_MIN KIB(64)
+#define FULL_FOR_NS (60 * NS_PER_S)
+
+uint64_t undeliverable_retention_ms;
+static uint64_t bytes_per_day;
+/* During a flood, the day's rows are not read for each mail. */
+static _Atomic uint64_t full_until_ns;
+
+/* clang-format off */
+const struct setting undeliverable_settings[] = {
+	{"repository.undeliverable_retention", SETTING_DURATION, &undeliverable_retention_ms, "7 d", 1, UINT64_C(365) * 86400000, NULL, true,
+		"How long the repository undeliverable keeps failed mail that cannot be returned, rounded up to the end of a day (UTC)."},
+	{"repository.undeliverable_per_day", SETTING_BYTES, &bytes_per_day, "64 MiB", 0, MIB(512), NULL, true,
+		"How much the repository undeliverable takes in a day; further mail is dropped. A mail counts as at least 64 KiB."},
+};
+const size_t undeliverable_setting_count = ARRAY_SIZE(undeliverable_settings);
+/* clang-format on */
+
+static struct error *measure_today(struct op *op, struct mail_store *store, uint64_t *ret_bytes)
+{
+	const struct repository_bucket today = {.name = SLICE(REPOSITORY_UNDELIVERABLE),
+		.day = repository_day_of(clock_realtime_us())};
+	struct repository_mail *mails;
+	size_t count;
+	*ret_bytes = 0;
+	TRY(repository_bucket_read(op, mail_store_engine(store), &today, (struct uuid){0},
+		bytes_per_day / CHARGE_MIN + 1, READ_NORMAL, &mails, &count));
+	for (size_t i = 0; i < count; i++)
+		*ret_bytes += MAX_OF(mails[i].envelope.size, CHARGE_MIN);
+	return NULL;
+}
+
+struct error *repository_keep_undeliverable(struct op *op, struct mail_store *store,
+	const struct repository_mail *mail, bool *ret_is_kept)
+{
+	struct arena_mark mark = arena_mark(&op->arena);
+	uint64_t used;
+	*ret_is_kept = false;
+	if (clock_monotonic_ns() < full_until_ns)
+		return NULL;
+	TRY(op_release(op, mark, measure_today(op, store, &used)));
+	if (used + CHARGE_MIN > bytes_per_day)
+		full_until_ns = clock_monotonic_ns() + FULL_FOR_NS;
+	*ret_is_kept = used + MAX_OF(mail->content.len, CHARGE_MIN) <= bytes_per_day;
+	return *ret_is_kept
+		       ? repository_store(op, store, SLICE(REPOSITORY_UNDELIVERABLE), mail, NULL)
+		       : NULL;
+}
