@@ -208,15 +208,24 @@ foreach name, file : engine_tests
   )
 endforeach
 
-if get_option('fuzz')
-  foreach name, file : fuzz_targets
-    executable(
-      'fuzz_' + name,
-      file,
-      include_directories: includes,
-      link_with: [testing, holdfast],
-      dependencies: dependencies + [cmocka],
-      link_args: '-fsanitize=fuzzer',
-    )
-  endforeach
-endif
+# Without libFuzzer, a target only replays its seeds. `./test quick` leaves these out.
+fs = import('fs')
+replay = static_library('fuzz_replay', 'testing/fuzz_replay.c', build_by_default: false)
+fuzz_programs = []
+foreach name, file : fuzz_targets
+  program = executable(
+    'fuzz_' + name,
+    file,
+    include_directories: includes,
+    link_with: [testing, holdfast] + (get_option('fuzz') ? [] : [replay]),
+    dependencies: dependencies + [cmocka],
+    link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
+    build_by_default: get_option('fuzz'),
+  )
+  fuzz_programs += program
+  seeds = meson.project_source_root() / 'tests/corpora/fuzz' / name
+  if not get_option('fuzz')
+    test('seeds_' + name, program, args: fs.is_dir(seeds) ? [seeds] : [], suite: 'seeds', timeout: 900)
+  endif
+endforeach
+alias_target('fuzz-targets', fuzz_programs)

@@ -118,6 +118,11 @@ part_unit() {
 	step "ASan build" build_asan && meson_suite unit build-asan --suite unit
 }
 
+part_seeds() {
+	step "ASan build" build_asan && step "fuzz targets" compile build-asan fuzz-targets &&
+		meson_suite seeds build-asan --suite seeds
+}
+
 part_transcripts() {
 	step "ASan build" build_asan && python_tests transcripts build-asan 10000 "" tests/sessions/test_transcripts.py
 }
@@ -151,7 +156,7 @@ prepare_server_tests() {
 
 # The server tests are two parts, so that they can run side by side.
 transfer_folders() {
-	printf '%s\n' "$1"tests/{filtering,filters,mailauth,migration,repositories,rules,sending,sieve,transport}
+	printf '%s\n' "$1"tests/{filtering,filters,mailauth,migration,path,repositories,rules,sending,sieve,transport}
 }
 
 part_server() {

@@ -31,8 +31,8 @@ def keeps_the_contract(cluster):
     assert passed and int(passed.group(1)) >= 10, output
 
 
-def test_the_contract_of_all_engines_is_kept(cassandra):
-    keeps_the_contract(cassandra)
+def test_the_contract_of_all_engines_is_kept(cassandra_3):
+    keeps_the_contract(cassandra_3)
 
 
 def test_the_contract_is_kept_with_the_older_paxos(cassandra_v1):

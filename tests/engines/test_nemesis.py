@@ -50,3 +50,4 @@ def test_what_is_promised_holds_under_faults(cassandra_3, s3, servers, remote, t
     world = HastyWorld(cassandra_3, s3, servers, tmp_path, seed, *senders)
     violations = world.run(SECONDS)
     assert not violations, f"seed {seed}, history {world.path}\n{report(violations)}"
+    assert "kill -9 Cassandra" in world.path.read_text()

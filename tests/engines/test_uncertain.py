@@ -180,6 +180,12 @@ def test_lost_answers_lose_nothing(lossy):
     lose_answers(*lossy, LOSSES)
 
 
+@pytest.mark.timeout(600)
+def test_lost_answers_lose_nothing_on_three_nodes(cassandra_3, keyspace, tmp_path):
+    with lossy_server(cassandra_3, keyspace, tmp_path) as lossy:
+        lose_answers(*lossy, 100)
+
+
 @pytest.mark.timeout(300 + LOSSES // 4)
 def test_lost_answers_lose_nothing_with_the_older_paxos(lossy_v1):
     lose_answers(*lossy_v1, LOSSES // 4)

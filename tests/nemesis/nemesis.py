@@ -55,9 +55,11 @@ class Track(threading.Thread):
 class StoreTrack(Track):
     """Cassandra's nodes."""
 
+    least = 4  # up to the kill
+
     def faults(self):
-        """A node takes its time to start: what needs that comes last, so that a short run has the others."""
-        return [*self.shuffled(self.pause, self.cut_off, self.pause_two), self.random.choice((self.kill, self.restart))]
+        """A node takes its time to start: what needs that comes last."""
+        return [*self.shuffled(self.pause, self.cut_off, self.pause_two), self.kill, self.restart]
 
     def node(self):
         return self.random.randint(1, self.world.cluster.total)

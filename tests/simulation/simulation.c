@@ -358,6 +358,18 @@ static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
+/* The scenarios that ./test runs with fixed seeds and without a planted bug. */
+#define TIER_SCENARIOS 150
+
+static const char *how_found(unsigned skipped, unsigned tried)
+{
+	if (skipped + tried > TIER_SCENARIOS)
+		return skipped ? ", from a chosen seed; the default tier's own scenarios would "
+				 "miss it"
+			       : "; the default tier's own scenarios would miss it";
+	return skipped ? ", from a chosen seed within the default tier's scenarios" : "";
+}
+
 static int show_planted(uint64_t seed, unsigned scenarios)
 {
 #ifndef HOLDFAST_PLANTED_BUGS
@@ -393,7 +405,8 @@ static int show_planted(uint64_t seed, unsigned scenarios)
 		while (!found && tried < scenarios)
 			found = !scenario_is_right(seed + bugs[bug].before + tried++, bug, true);
 		if (found)
-			printf("planted %s: found in scenario %u\n", bugs[bug].name, tried);
+			printf("planted %s: found in scenario %u%s\n", bugs[bug].name,
+				bugs[bug].before + tried, how_found(bugs[bug].before, tried));
 		else
 			printf("planted %s: NOT FOUND in %u scenarios\n", bugs[bug].name,
 				scenarios);
