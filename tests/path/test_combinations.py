@@ -143,7 +143,8 @@ class Sent:
         self.protocol = chosen.choice(["smtp", "smtp", "lmtp", "submission", "jmap"])
         self.is_submitted = self.protocol in ("submission", "jmap")
         self.sender = setup.sender if self.is_submitted else f"stranger@far.{setup.domain}"
-        self.recipients = chosen.sample(setup.addresses + setup.outside * self.is_submitted, chosen.choice([1, 1, 2, 3]))
+        reachable = setup.addresses + setup.outside * self.is_submitted
+        self.recipients = chosen.sample(reachable, chosen.choice([1, 1, 2, 3]))
         fields = f"To: {self.recipients[0]}\r\n" + f"Message-ID: <{self.subject}@a>\r\n" * setup.chance(0.8)
         self.content = message(self.subject, self.sender, "text\r\n" * (1000 if setup.chance(0.25) else 1), fields)
         self.replacement = chosen.choice(setup.users) if self.protocol != "lmtp" and setup.chance(0.4) else None
