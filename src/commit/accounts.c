@@ -32,6 +32,7 @@ static void link_newest(struct account_shard *shard, struct commit_account *acco
 
 static void free_account(struct commit_account *account)
 {
+	log_indexes_drop(account);
 	head_done(&account->head);
 	mutex_done(&account->lock);
 	condition_done(&account->led_no_more);

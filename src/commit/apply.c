@@ -41,6 +41,7 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 /* Of several accounts that owe something at the same time so much goes together. */
 #define TOGETHER_ACCOUNTS 32
 #define TOGETHER_ROWS 512
+#define COUNTED_ROWS 1000
 
 /* What log rows mean for the projections. *ret_editing: how many of them edit stored rows. */
 static struct error *derive_rows(struct op *op, struct commit *commit, struct account_id account,
@@ -121,6 +122,10 @@ static struct error *prepare_checkpoint(struct op *op, const struct head *head, 
 	const struct commit_account *account = turn->account;
 	if (head->is_copy)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
+	if (sites_are_cut(turn->commit->engine->sites) &&
+		turn->commit->engine->has_remote_datacenters &&
+		head_applied(head) < head->state.modseq)
+		return op_fail(op, ERR_UNAVAILABLE, "a data centre does not answer");
 	uint64_t last = MAX_OF(head->state.checkpoint, account->checkpoint_pending);
 	bool is_due = turn->wants_checkpoint || !last || head->state.trimmed > last ||
 		      clock_monotonic_ns() > account->last_commit_ns + quiet_ns(turn->commit);
@@ -139,6 +144,9 @@ static struct error *gather(
 	TRY(log_read_unapplied(op, commit, turn->account, prepare_checkpoint, turn, &turn->log));
 	const struct log_row *rows = turn->log.rows;
 	size_t count = turn->log.count;
+	/* The image says that the whole log is applied. */
+	if (turn->log.has_more)
+		turn->checkpoint = SLICE_NONE;
 	if (commit->engine->has_remote_datacenters && count)
 		TRY(spread_unapplied(op, commit, id, &turn->log, &batch->log));
 	TRY(copy_behind_commit(op, commit, turn->account));
@@ -197,9 +205,17 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 	/* The quiet account's commit must not put off a checkpoint that has just become due. */
 	bool awaits_checkpoint =
 		owes_checkpoint && head_has_changes_after(head, account->checkpoint_pending);
+	if (!turn->log.has_more)
+		log_indexes_drop(account);
 	mutex_unlock(&account->lock);
 	if (!is_same_epoch || is_closed)
 		return NULL;
+	/* A commit saves the progress, and the next page follows at once. */
+	if (turn->log.has_more) {
+		turn->is_quiet = true;
+		turn->again_ns = clock_monotonic_ns();
+		return NULL;
+	}
 	bool owes_map;
 	TRY(map_behind_commit(op, commit, account, is_quiet, &owes_map));
 	/* Rows without content, such as the quiet account's own commit, owe nothing. */
@@ -214,6 +230,13 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 	return NULL;
 }
 
+/* The commits of an account that have not been sent to every data centre. */
+struct backlog {
+	uint64_t oldest;  /* the first one; 0: there is none */
+	size_t arrivals;  /* their messages */
+	uint64_t counted; /* the log has been counted up to here */
+};
+
 /* An account whose log is not applied yet. */
 struct owed {
 	struct due_entry entry; /* first: the queue's entries are these */
@@ -221,10 +244,9 @@ struct owed {
 	uint64_t due_ns;
 	uint64_t rested_ns; /* news waits until then */
 	unsigned failures;  /* since the last success */
-	uint64_t oldest;    /* the first commit that it has failed to send everywhere; 0: none */
-	size_t arrivals;    /* messages from that commit on */
-	bool is_taken;      /* somebody works on it */
-	bool is_renewed;    /* meanwhile it has come to owe more */
+	struct backlog backlog;
+	bool is_taken;   /* somebody works on it */
+	bool is_renewed; /* meanwhile it has come to owe more */
 };
 
 void owe_projections(struct commit *commit, struct account_id account)
@@ -313,21 +335,59 @@ static void count_failure(
 	}
 }
 
-/* With owed_lock held. A turn that could not read the log tells nothing new. */
-static void note_backlog(struct op *op, struct commit *commit, struct owed *owed,
-	const struct turn *turn, bool has_failed)
+struct counting {
+	const struct commit *commit;
+	struct backlog backlog;
+};
+
+static struct error *count_page(struct op *op, void *context, const struct log_walk *page)
 {
-	if (!commit->engine->has_remote_datacenters || (has_failed && !turn->log.rows))
-		return;
-	commit->unreplicated -= owed->oldest != 0;
-	owed->oldest = owed->arrivals = 0;
-	for (size_t i = 0; has_failed && i < turn->log.count; i++) {
-		const struct log_row *row = &turn->log.rows[i];
-		if (!owed->oldest && row->row.entry.len)
-			owed->oldest = row->modseq;
-		owed->arrivals += commit->rules.count_arrivals(op, row);
+	struct counting *counting = context;
+	struct backlog *backlog = &counting->backlog;
+	for (const struct log_row *row = page->rows; row < page->rows + page->count; row++) {
+		if (!backlog->oldest && row->row.entry.len)
+			backlog->oldest = row->modseq;
+		backlog->arrivals += counting->commit->rules.count_arrivals(op, row);
+		backlog->counted = row->modseq;
 	}
-	commit->unreplicated += owed->oldest != 0;
+	return NULL;
+}
+
+static struct backlog backlog_of(struct commit *commit, struct account_id account)
+{
+	AUTO_LOCK(&commit->owed_lock);
+	return ((const struct owed *)hash_map_find(&commit->owed, ID_SLICE(account)))->backlog;
+}
+
+/* Reads only the rows that are new since the last turn. Pages that another node has sent are
+ * counted until the whole log is applied. */
+static struct backlog backlog_after(
+	struct op *op, struct commit *commit, struct account_id account, const struct turn *turn)
+{
+	const struct unapplied *log = &turn->log;
+	if (!commit->engine->has_remote_datacenters || (!turn->err && !log->has_more))
+		return (struct backlog){0};
+	struct counting counting = {commit, backlog_of(commit, account)};
+	struct backlog *backlog = &counting.backlog;
+	uint64_t sent = turn->err ? log->applied : log->rows[log->count - 1].modseq;
+	if (!log->state.modseq) /* the head could not be read */
+		return *backlog;
+	if (backlog->counted <= sent)
+		*backlog = (struct backlog){.counted = sent};
+	for (size_t i = 0; !turn->err && i < log->count; i++)
+		backlog->arrivals -=
+			MIN_OF(backlog->arrivals, commit->rules.count_arrivals(op, &log->rows[i]));
+	if (backlog->oldest)
+		backlog->oldest = MAX_OF(backlog->oldest, sent);
+	const struct log_taker counter = {COUNTED_ROWS, count_page, &counting, .needs_home = true};
+	struct error *err =
+		backlog->counted < log->state.modseq
+			? commit_log_each(op, commit, account, backlog->counted, &counter)
+			: NULL;
+	if (err)
+		log_debug(op, "projection-owed", FIELD_ID("account", op, account.uuid),
+			FIELD_ERROR(op, err));
+	return *backlog;
 }
 
 struct replication_backlog commit_backlog(struct commit *commit)
@@ -340,11 +400,11 @@ struct replication_backlog commit_backlog(struct commit *commit)
 	if (sites_are_settled(commit->engine->sites))
 		commit->left_out_since_us = commit->left_out_messages = 0;
 	uint64_t oldest_us = commit->left_out_since_us ? commit->left_out_since_us : UINT64_MAX;
-	backlog.messages = commit->left_out_messages;
+	backlog.messages = commit->left_out_messages + sites_unsent_messages(commit->engine->sites);
 	while (commit->unreplicated && hash_map_next(&commit->owed, &cursor, NULL, &value)) {
-		const struct owed *owed = value;
-		oldest_us = owed->oldest ? MIN_OF(oldest_us, owed->oldest) : oldest_us;
-		backlog.messages += owed->arrivals;
+		const struct backlog *one = &((const struct owed *)value)->backlog;
+		oldest_us = one->oldest ? MIN_OF(oldest_us, one->oldest) : oldest_us;
+		backlog.messages += one->arrivals;
 	}
 	backlog.lag_us = oldest_us == UINT64_MAX ? 0 : now_us - MIN_OF(now_us - 1, oldest_us);
 	metric_set(&lag_seconds, (int64_t)(backlog.lag_us / US_PER_S));
@@ -355,11 +415,15 @@ struct replication_backlog commit_backlog(struct commit *commit)
 static void give_back(struct op *op, struct commit *commit, struct account_id account,
 	bool is_clean, bool has_failed, const struct turn *turn)
 {
+	const struct backlog backlog =
+		is_clean ? (struct backlog){0} : backlog_after(op, commit, account, turn);
 	AUTO_LOCK(&commit->owed_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	owed->is_taken = false;
 	count_failure(op, commit, owed, has_failed ? turn->err : NULL);
-	note_backlog(op, commit, owed, turn, has_failed);
+	commit->unreplicated -= owed->backlog.oldest != 0;
+	commit->unreplicated += backlog.oldest != 0;
+	owed->backlog = backlog;
 	if (has_failed)
 		owed->due_ns = clock_monotonic_ns() + retry_pause_ns(owed->failures);
 	else if (!owed->is_renewed)
@@ -530,10 +594,15 @@ struct error *commit_apply_now(struct op *op, struct commit *commit, struct acco
 	if (!urgency.has_work || !may_apply)
 		return NULL;
 	struct arena_mark mark = arena_mark(&op->arena);
-	struct batch rows = batch_in(&op->arena);
-	begin_turn(op, commit, id, true, &turn, &rows);
-	write_turns(op, commit, &turn, 1, &rows);
-	struct error *err = turn.err ? turn.err : note_applied(op, commit, &turn);
-	account_put(commit, turn.account);
-	return op_release(op, mark, err);
+	do {
+		struct batch rows = batch_in(&op->arena);
+		begin_turn(op, commit, id, true, &turn, &rows);
+		write_turns(op, commit, &turn, 1, &rows);
+		struct error *err = turn.err ? turn.err : note_applied(op, commit, &turn);
+		account_put(commit, turn.account);
+		TRY(op_release(op, mark, err));
+		if (turn.log.has_more)
+			TRY(check_running(op, commit));
+	} while (turn.log.has_more);
+	return NULL;
 }

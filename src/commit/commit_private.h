@@ -12,6 +12,16 @@
 #include "commit/sweep.h"
 #include "engine/sites.h"
 
+/* Finds rows of the trimmed log by a key: log_index.c. */
+struct log_index {
+	log_key_lister list_keys; /* NULL: unused */
+	struct account_id generation;
+	uint64_t from, to;    /* it covers the rows above `from` and up to `to` */
+	struct hash_map rows; /* key -> MODSEQ of the latest row that has it */
+};
+
+#define LOG_INDEXES 2 /* idempotency keys and thread keys */
+
 struct commit_account {
 	struct account_id id;
 	struct account_id owner; /* the same, unless this is a pin */
@@ -46,6 +56,10 @@ struct commit_account {
 	uint64_t looking_ns; /* since when somebody asks whether anything is newer; 0: nobody */
 	struct condition looked;
 	uint32_t dirty_slice; /* last one this node noted */
+
+	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `looked`
+			   */
+	struct log_index indexes[LOG_INDEXES];
 
 	/* The cache's, under the shard's lock. */
 	size_t references;
@@ -177,7 +191,33 @@ MUST_CHECK struct error *log_read_trimmed(struct op *op, struct commit *commit,
 	const struct log_place *place, const struct account_static *state, uint64_t from,
 	struct log_walk *ret_walk);
 
-/* The log above `applied`, and the head that it is of. */
+/* The first of the trimmed rows above `after`: about `most`. is_complete: they follow it without
+ * a gap. */
+MUST_CHECK struct error *log_read_page(struct op *op, struct commit *commit,
+	const struct log_place *place, const struct account_static *state, uint64_t after,
+	size_t most, struct log_walk *ret_walk);
+
+/* The oldest segment that has a trimmed row above `after`. */
+MUST_CHECK struct error *log_find_segment(struct op *op, struct commit *commit,
+	const struct log_place *place, const struct account_static *state, uint64_t after,
+	uint32_t *ret_segment);
+
+/* The part of the log that has left the head. */
+struct trimmed_log {
+	struct log_place place;
+	struct account_static state;
+	uint64_t after; /* earlier rows are of no interest */
+};
+
+/* log_index.c: for each key, the latest row that has it. Ascending. */
+MUST_CHECK struct error *log_index_find(struct op *op, struct commit *commit,
+	struct commit_account *account, const struct trimmed_log *log, log_key_lister list_keys,
+	const struct slice *keys, size_t key_count, struct log_walk *ret_walk);
+
+/* With the lock held, or by the last owner. Does nothing while an index is in use. */
+void log_indexes_drop(struct commit_account *account);
+
+/* The log above `applied`, or its first page, and the head that it is of. */
 struct unapplied {
 	struct epoch epoch;
 	struct log_place place;
@@ -185,6 +225,7 @@ struct unapplied {
 	uint64_t applied;
 	struct log_row *rows;
 	size_t count;
+	bool has_more; /* the rows end before the head's */
 };
 
 /* `also` runs on the same head; it may fail the call. */

@@ -209,14 +209,11 @@ bool log_is_unbroken(const struct log_row *rows, size_t count)
 	return true;
 }
 
-/* Joins what was trimmed above `modseq` with the rows of the tail, and says whether the chain is
- * whole. */
-static struct error *join(struct op *op, struct commit *commit, const struct tail_request *tail,
-	struct log_walk *ret_walk)
+/* Adds the rows of the tail to those that were trimmed, and says whether the chain is whole. */
+static struct error *append_tail(
+	struct op *op, const struct tail_request *tail, struct log_walk *inout_walk)
 {
-	struct log_walk old = {0};
-	if (tail->state.trimmed > tail->after)
-		TRY(log_read_trimmed(op, commit, &tail->place, &tail->state, tail->after, &old));
+	const struct log_walk old = *inout_walk;
 	struct log_walk walk = old;
 	walk.rows = ARENA_ARRAY(&op->arena, struct log_row, old.count + tail->count + 1);
 	walk.count = old.count + tail->count;
@@ -230,8 +227,18 @@ static struct error *join(struct op *op, struct commit *commit, const struct tai
 	/* Only the home is sure to have rows that were trimmed before they were applied. */
 	if (!walk.is_complete && tail->is_copy && tail->state.trimmed > tail->state.applied)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
-	*ret_walk = walk;
+	*inout_walk = walk;
 	return NULL;
+}
+
+static struct error *join(struct op *op, struct commit *commit, const struct tail_request *tail,
+	struct log_walk *ret_walk)
+{
+	*ret_walk = (struct log_walk){0};
+	if (tail->state.trimmed > tail->after)
+		TRY(log_read_trimmed(
+			op, commit, &tail->place, &tail->state, tail->after, ret_walk));
+	return append_tail(op, tail, ret_walk);
 }
 
 struct error *commit_log_walk(struct op *op, struct commit *commit, struct account_id account,
@@ -251,13 +258,14 @@ struct paging {
 	uint64_t after;
 };
 
-static struct error *find_first_segment(struct op *op, struct paging *p)
+struct error *log_find_segment(struct op *op, struct commit *commit, const struct log_place *place,
+	const struct account_static *state, uint64_t after, uint32_t *ret_segment)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	for (p->segment = p->state->segment; p->segment; p->segment--) {
+	for (*ret_segment = state->segment; *ret_segment; --*ret_segment) {
 		struct engine_rows found;
-		TRY(read_segment(op, p->commit, p->place, p->segment - 1, p->after,
-			p->state->trimmed, 1, &found));
+		TRY(read_segment(
+			op, commit, place, *ret_segment - 1, after, state->trimmed, 1, &found));
 		arena_release(&op->arena, mark);
 		if (!found.count)
 			break;
@@ -304,6 +312,27 @@ static struct error *give_page(struct op *op, struct paging *p)
 	return p->taker->take(op, p->taker->context, &page);
 }
 
+static struct error *keep_page(struct op *op, void *context, const struct log_walk *page)
+{
+	(void)op;
+	*(struct log_walk *)context = *page;
+	return NULL;
+}
+
+struct error *log_read_page(struct op *op, struct commit *commit, const struct log_place *place,
+	const struct account_static *state, uint64_t after, size_t most, struct log_walk *ret_walk)
+{
+	const struct log_taker keeper = {most, keep_page, ret_walk};
+	struct paging p = {commit, place, state, &keeper, 0, after};
+	*ret_walk = (struct log_walk){0};
+	TRY(log_find_segment(op, commit, place, state, after, &p.segment));
+	while (p.after == after && p.segment <= state->segment)
+		TRY(give_page(op, &p));
+	ret_walk->is_complete = ret_walk->count && ret_walk->rows[0].row.previous <= after &&
+				log_is_unbroken(ret_walk->rows, ret_walk->count);
+	return NULL;
+}
+
 struct error *commit_log_each(struct op *op, struct commit *commit, struct account_id account,
 	uint64_t modseq, const struct log_taker *taker)
 {
@@ -313,7 +342,7 @@ struct error *commit_log_each(struct op *op, struct commit *commit, struct accou
 	struct paging p = {commit, &tail.place, &tail.state, taker, 0, modseq};
 	struct arena_mark mark = arena_mark(&op->arena);
 	if (modseq < tail.state.trimmed)
-		TRY(find_first_segment(op, &p));
+		TRY(log_find_segment(op, commit, p.place, p.state, modseq, &p.segment));
 	while (p.after < tail.state.trimmed && p.segment <= tail.state.segment)
 		TRY(op_release(op, mark, give_page(op, &p)));
 	const struct log_walk page = {.rows = tail.rows, .count = tail.count};
@@ -477,9 +506,17 @@ struct error *log_read_unapplied(struct op *op, struct commit *commit,
 	struct unapplied_request request = {
 		{.with_recent = true, .commit = commit, .owner = account->owner}, ret_log, also,
 		context};
-	struct log_walk walk;
+	struct log_walk walk = {0};
 	TRY(commit_read_known(op, commit, account->id, copy_unapplied, &request));
-	TRY(join(op, commit, &request.tail, &walk));
+	const struct tail_request *tail = &request.tail;
+	if (tail->state.trimmed > tail->after) {
+		TRY(log_read_page(op, commit, &tail->place, &tail->state, tail->after,
+			commit_settings.tail_entries, &walk));
+		ret_log->has_more =
+			walk.is_complete && walk.rows[walk.count - 1].modseq < tail->state.trimmed;
+	}
+	if (!ret_log->has_more)
+		TRY(append_tail(op, tail, &walk));
 	if (!walk.is_complete)
 		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
 	ret_log->place = request.tail.place;
@@ -488,8 +525,7 @@ struct error *log_read_unapplied(struct op *op, struct commit *commit,
 	return NULL;
 }
 
-struct error *plan_log_since(struct op *op, struct commit_plan *plan, uint64_t modseq,
-	struct log_row **ret_rows, size_t *ret_count, bool *ret_complete)
+static struct tail_request planned_tail(struct op *op, struct commit_plan *plan, uint64_t modseq)
 {
 	struct tail_request tail = {.after = modseq,
 		.with_recent = true,
@@ -500,8 +536,83 @@ struct error *plan_log_since(struct op *op, struct commit_plan *plan, uint64_t m
 	for (size_t i = 0; i < plan->log_count; i++)
 		if (plan->logs[i].modseq > modseq)
 			tail.rows[tail.count++] = plan->logs[i];
+	return tail;
+}
+
+struct error *plan_log_since(struct op *op, struct commit_plan *plan, uint64_t modseq,
+	struct log_row **ret_rows, size_t *ret_count, bool *ret_complete)
+{
+	const struct tail_request tail = planned_tail(op, plan, modseq);
 	struct log_walk walk;
 	TRY(join(op, plan->commit, &tail, &walk));
 	give_rows(&walk, ret_rows, ret_count, ret_complete);
 	return NULL;
+}
+
+/* ---- By key ---- */
+
+static struct error *join_by_keys(struct op *op, struct commit *commit,
+	struct commit_account *account, const struct tail_request *tail, log_key_lister list_keys,
+	const struct slice *keys, size_t key_count, struct log_walk *ret_walk)
+{
+	const struct trimmed_log log = {tail->place, tail->state, tail->after};
+	*ret_walk = (struct log_walk){.rows = tail->rows, .count = tail->count};
+	if (tail->state.trimmed <= tail->after)
+		return NULL;
+	if (tail->is_copy)
+		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
+	TRY(log_index_find(op, commit, account, &log, list_keys, keys, key_count, ret_walk));
+	return append_tail(op, tail, ret_walk);
+}
+
+struct error *plan_log_with_keys(struct op *op, struct commit_plan *plan, uint64_t modseq,
+	log_key_lister list_keys, const struct slice *keys, size_t key_count,
+	struct log_row **ret_rows, size_t *ret_count)
+{
+	const struct tail_request tail = planned_tail(op, plan, modseq);
+	struct log_walk walk;
+	TRY(join_by_keys(
+		op, plan->commit, plan->account, &tail, list_keys, keys, key_count, &walk));
+	*ret_rows = walk.rows;
+	*ret_count = walk.count;
+	return NULL;
+}
+
+static struct error *list_once_key(struct op *op, const struct log_row *row, struct buf *keys)
+{
+	(void)op;
+	if (row->row.once_key.len)
+		buf_slice(keys, row->row.once_key);
+	return NULL;
+}
+
+static struct error *find_once(struct op *op, struct commit *commit, struct commit_account *account,
+	const struct tail_request *tail, struct slice key, const struct log_row **ret_row)
+{
+	struct log_walk walk;
+	*ret_row = NULL;
+	TRY(join_by_keys(op, commit, account, tail, list_once_key, &key, 1, &walk));
+	for (size_t i = walk.count; i-- > 0 && !*ret_row;)
+		if (slice_equal(walk.rows[i].row.once_key, key))
+			*ret_row = &walk.rows[i];
+	return NULL;
+}
+
+struct error *plan_find_once(struct op *op, struct commit_plan *plan, struct slice once_key,
+	uint64_t modseq, const struct log_row **ret_row)
+{
+	const struct tail_request tail = planned_tail(op, plan, modseq);
+	return find_once(op, plan->commit, plan->account, &tail, once_key, ret_row);
+}
+
+struct error *commit_find_once(struct op *op, struct commit *commit, struct account_id id,
+	struct slice once_key, uint64_t modseq, const struct log_row **ret_row)
+{
+	struct tail_request tail = tail_after(commit, id, modseq);
+	tail.with_recent = true;
+	TRY(commit_read_known(op, commit, id, copy_tail, &tail));
+	struct commit_account *account = account_get(commit, id);
+	struct error *err = find_once(op, commit, account, &tail, once_key, ret_row);
+	account_put(commit, account);
+	return err;
 }

@@ -8,6 +8,7 @@ sources += files(
   'homes.c',
   'locate.c',
   'log.c',
+  'log_index.c',
   'pins.c',
   'plan.c',
   'poll.c',

@@ -500,35 +500,6 @@ void plan_earlier(
 	*ret_count = plan->log_count;
 }
 
-static const struct log_row *find_once(
-	const struct log_row *rows, size_t count, struct slice once_key, uint64_t modseq)
-{
-	for (size_t i = count; i-- > 0 && rows[i].modseq > modseq;)
-		if (slice_equal(rows[i].row.once_key, once_key))
-			return &rows[i];
-	return NULL;
-}
-
-struct error *plan_find_once(struct op *op, struct commit_plan *plan, struct slice once_key,
-	uint64_t modseq, const struct log_row **ret_row)
-{
-	const struct head *head = plan->head;
-	struct log_row *older = head->recent.rows;
-	size_t count = head->recent.count;
-	bool complete = true;
-	*ret_row = find_once(plan->logs, plan->log_count, once_key, modseq);
-	if (!*ret_row)
-		*ret_row = find_once(head->tail, head->tail_count, once_key, modseq);
-	if (*ret_row)
-		return NULL;
-	if (head_log_floor(head) > modseq)
-		TRY(plan_log_since(op, plan, modseq, &older, &count, &complete));
-	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
-	*ret_row = find_once(older, count, once_key, modseq);
-	return NULL;
-}
-
 /* Adds a row unless a later one of the same key is there already: rows come latest first. */
 static void add_latest(struct mutations *out, size_t from, const struct mutation *mutation)
 {

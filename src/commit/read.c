@@ -205,6 +205,9 @@ static struct error *read_head(struct op *op, struct commit *commit, struct comm
 			continue; /* forgotten meanwhile, by an uncertain commit */
 		if (!account->head.exists)
 			return op_fail(op, ERR_NOT_FOUND, "no such account");
+		if (op->refuses_copies && account->head.is_copy && !account->is_pinned &&
+			account->head.epoch.site != sites_local(commit->engine->sites))
+			return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
 		account->head.applied_here = epoch_equal(account->marked, account->head.epoch)
 						     ? account->applied_pending
 						     : 0;

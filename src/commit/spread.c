@@ -71,11 +71,12 @@ struct error *plan_spread(struct op *op, const struct commit_plan *plan, const s
 	struct commit *commit = plan->commit;
 	if (!commit->engine->has_remote_datacenters)
 		return NULL;
-	uint64_t begun_ns = clock_boottime_ns();
+	uint64_t now_ns = clock_boottime_ns();
 	struct error *err = spread_log(op, commit, plan->account, &row->row.operation_id, 1);
 	/* The retry is acknowledged at the level that is in force now, content included. */
 	if (!err && row->row.has_local_content &&
-		!sites_wrote_locally_since(commit->engine->sites, begun_ns))
+		!sites_wrote_locally_since(
+			commit->engine->sites, now_ns - MIN_OF(now_ns, FALLBACK_LASTS_NS)))
 		err = commit->rules.resend(op, commit->engine, plan->account->owner, row, 1);
 	if (err)
 		err->kind = ERR_UNAVAILABLE; /* of who asks nothing was written */
@@ -84,39 +85,39 @@ struct error *plan_spread(struct op *op, const struct commit_plan *plan, const s
 
 /* Each row goes to the segment that has it in the home, so that no segment stays empty elsewhere.
  */
-static struct error *spread_trimmed(struct op *op, struct commit *commit,
-	const struct log_place *place, const struct account_static *state, uint64_t after)
+static struct error *spread_trimmed(
+	struct op *op, struct commit *commit, const struct unapplied *log)
 {
-	for (uint32_t segment = state->segment;; segment--) {
+	uint64_t last = MIN_OF(log->state.trimmed, log->rows[log->count - 1].modseq);
+	uint32_t segment;
+	TRY(log_find_segment(op, commit, &log->place, &log->state, log->applied, &segment));
+	for (; segment <= log->state.segment; segment++) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct log_walk part;
 		struct mutations rows;
-		TRY(log_read_segment(op, commit, place, segment, after, state->trimmed, &part));
+		TRY(log_read_segment(op, commit, &log->place, segment, log->applied, last, &part));
 		mutations_init(&rows, &op->arena);
 		for (size_t i = 0; i < part.count; i++)
-			spread_put_row(&rows, place->generation, segment, &part.rows[i]);
+			spread_put_row(&rows, log->place.generation, segment, &part.rows[i]);
 		TRY(engine_write(commit->engine, op, rows.items, rows.count, DURABLE_EVERYWHERE));
 		arena_release(&op->arena, mark);
-		if (!segment || (!part.count && segment != state->segment))
-			return NULL;
 	}
+	return NULL;
 }
 
 struct error *spread_unapplied(struct op *op, struct commit *commit, struct account_id owner,
 	const struct unapplied *log, struct mutations *out)
 {
-	if (sites_are_cut(commit->engine->sites))
-		return op_fail(op, ERR_UNAVAILABLE, "a data centre does not answer");
+	/* Content first, so that a data centre that takes over finds what its log names. */
+	struct arena_mark mark = arena_mark(&op->arena);
+	if (!is_planted(BUG_CONTENT_UNSENT))
+		TRY(op_release(op, mark,
+			commit->rules.resend(op, commit->engine, owner, log->rows, log->count)));
 	if (log->state.trimmed > log->applied)
-		TRY(spread_trimmed(op, commit, &log->place, &log->state, log->applied));
-	for (size_t i = 0; i < log->count; i++) {
-		const struct log_row *row = &log->rows[i];
-		struct arena_mark mark = arena_mark(&op->arena);
-		if (row->row.has_local_content && !is_planted(BUG_CONTENT_UNSENT))
-			TRY(op_release(
-				op, mark, commit->rules.resend(op, commit->engine, owner, row, 1)));
-		if (row->modseq > log->state.trimmed)
-			spread_put_row(out, log->place.generation, log->state.segment, row);
-	}
+		TRY(spread_trimmed(op, commit, log));
+	for (size_t i = 0; i < log->count; i++)
+		if (log->rows[i].modseq > log->state.trimmed)
+			spread_put_row(
+				out, log->place.generation, log->state.segment, &log->rows[i]);
 	return NULL;
 }

@@ -218,3 +218,20 @@ bool sites_wrote_locally_since(struct sites *sites, uint64_t since_ns)
 {
 	return sites && sites->local_write_ns > since_ns;
 }
+
+void sites_count_unsent_message(struct sites *sites)
+{
+	if (sites)
+		sites->unsent_messages++;
+}
+
+void sites_forget_unsent_messages(struct sites *sites)
+{
+	if (sites)
+		sites->unsent_messages = 0;
+}
+
+uint64_t sites_unsent_messages(struct sites *sites)
+{
+	return sites ? sites->unsent_messages : 0;
+}

@@ -67,3 +67,8 @@ uint64_t sites_work_digest(struct sites *sites);
 /* A write has succeeded without reaching every data centre. Times are by clock_boottime_ns(). */
 void sites_note_local_write(struct sites *sites);
 bool sites_wrote_locally_since(struct sites *sites, uint64_t since_ns);
+
+/* The maildrop messages that this node has stored in only one data centre: engine/unsent.h. */
+void sites_count_unsent_message(struct sites *sites);
+void sites_forget_unsent_messages(struct sites *sites);
+uint64_t sites_unsent_messages(struct sites *sites);

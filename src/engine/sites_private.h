@@ -24,6 +24,7 @@ struct sites {
 	uint64_t verified[DIGESTS_KEPT]; /* digests of other nodes that this view covers */
 	size_t verified_count;
 	_Atomic uint64_t local_write_ns;
+	_Atomic uint64_t unsent_messages;
 };
 
 /* So many probes in a row must fail before a data centre counts as not answering. */

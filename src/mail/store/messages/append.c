@@ -564,22 +564,14 @@ static struct error *find_latest(struct op *op, struct append *append)
 	struct commit *commit = append->store->commit;
 	struct account_id account = append->request->account;
 	uint64_t applied;
-	struct log_row *rows;
-	size_t count;
-	bool complete;
+	const struct log_row *row;
 	TRY(commit_read_known(op, commit, account, copy_applied, &applied));
-	TRY(commit_log_known_since(op, commit, account, applied, &rows, &count, &complete));
-	for (size_t i = count; i-- > 0;) {
-		if (!slice_equal(rows[i].row.once_key, append->request->once_key))
-			continue;
-		append->has_once = true;
-		append->once = (struct once){
-			.operation_id = rows[i].row.operation_id, .modseq = rows[i].modseq};
-		return NULL;
-	}
-	if (!complete)
-		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
-	return read_once(op, append);
+	TRY(commit_find_once(op, commit, account, append->request->once_key, applied, &row));
+	if (!row)
+		return read_once(op, append);
+	append->has_once = true;
+	append->once = (struct once){.operation_id = row->row.operation_id, .modseq = row->modseq};
+	return NULL;
 }
 
 /* What decides is the commit. But whoever sends much to a full mailbox again and again is not to

@@ -109,13 +109,23 @@ static struct error *learn_from_entry(
 	return log.err;
 }
 
+static struct error *list_thread_keys(struct op *op, const struct log_row *row, struct buf *out)
+{
+	struct log_reader log = log_entry_read(op, row->row.entry);
+	struct log_item item;
+	while (row->row.entry.len && log_reader_next(&log, &item))
+		for (struct reader keys = reader_of(item.thread_keys); keys.rest.len;)
+			buf_slice(out, reader_bytes(&keys, sizeof(uint64_t)));
+	return row->row.entry.len ? log.err : NULL;
+}
+
 static struct error *find_known(struct op *op, struct engine *engine, struct commit_plan *plan,
 	struct thread_lookup *lookup, struct known_key *known)
 {
 	const struct head *head = plan_head(plan);
 	struct log_row *rows;
 	size_t count;
-	bool is_complete;
+	struct slice *keys = ARENA_ARRAY(&op->arena, struct slice, lookup->read_count);
 	/* Reading the rows again is cheaper than reading the log that was trimmed since. */
 	if (head_log_floor(head) > lookup->applied && head->state.applied > lookup->applied) {
 		TRY(engine_get_many(engine, op, lookup->reads, lookup->read_count, READ_NORMAL));
@@ -128,10 +138,10 @@ static struct error *find_known(struct op *op, struct engine *engine, struct com
 		if (read->found && !read->row.is_damaged)
 			TRY(row_decode(op, &thread_pointer_row, read->row.value, &row));
 		known[i] = (struct known_key){slice_from(read->key, 1), row.thread_id};
+		keys[i] = known[i].key;
 	}
-	TRY(plan_log_since(op, plan, lookup->applied, &rows, &count, &is_complete));
-	if (!is_complete)
-		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	TRY(plan_log_with_keys(op, plan, lookup->applied, list_thread_keys, keys,
+		lookup->read_count, &rows, &count));
 	for (size_t i = 0; i < count; i++)
 		TRY(learn_from_entry(op, known, lookup->read_count, rows[i].row.entry));
 	return NULL;
