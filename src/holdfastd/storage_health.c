@@ -8,6 +8,7 @@
 #include "base/health.h"
 #include "consistency/levels.h"
 #include "holdfastd/storage_work.h"
+#include "mail/store/content/held_content.h"
 
 /* The only store that is asked while the caller waits. */
 #define CASSANDRA_TIMEOUT_NS (3 * NS_PER_S)
@@ -92,6 +93,10 @@ void storage_find_faults(struct op *op, struct storage *storage, struct health_r
 		health_report_add(report, HEALTH_INDEX,
 			"search indexes cannot be written (index-behind in the log), "
 			"so searches scan the messages");
+	if (held_content_was_lost_lately())
+		health_report_add(report, HEALTH_STORAGE,
+			"in the last hour, the content of Sieve scripts, identities, or queued or "
+			"quarantined mail was found missing; run `holdfastctl check`");
 	find_consumers(op, storage, report);
 	if (storage->cluster) {
 		find_levels(op, storage, report);

@@ -517,6 +517,22 @@ static bool is_missed(const struct blob_part *part)
 	return part->err && (part->err->kind == ERR_NOT_FOUND || part->err->kind == ERR_CORRUPT);
 }
 
+/* Held content that is missing here may be in another data centre, or have been released there. */
+static struct error *is_held_and_lost(
+	struct op *op, struct audit *a, struct blob_id blob, bool *ret_is)
+{
+	struct engine *engine = a->store->engine;
+	struct slice byte;
+	TRY(content_is_held(op, engine, blob, ret_is));
+	if (!*ret_is || !engine->has_remote_datacenters)
+		return NULL;
+	struct error *err = content_is_held_anywhere(op, engine, blob, ret_is);
+	if (!err && *ret_is)
+		err = read_content(op, a->store, (struct message_id){blob.uuid}, blob, 0, 1, &byte);
+	*ret_is = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
+	return *ret_is || !err || error_is_passing(err) ? NULL : err;
+}
+
 /* Rows may be there before their content, a place never: so it is asked for once more. */
 static struct error *note_suspect(struct op *op, struct audit *a, struct message_id message,
 	struct blob_id blob, bool *ret_is)
@@ -526,6 +542,9 @@ static struct error *note_suspect(struct op *op, struct audit *a, struct message
 	bool found;
 	bool is_damaged;
 	TRY(has_place(op, a, ID_SLICE(message), ret_is));
+	bool is_placed = *ret_is;
+	if (!is_placed)
+		TRY(is_held_and_lost(op, a, blob, ret_is));
 	if (!*ret_is)
 		return NULL;
 	ask_store(op, a, &part, 1);
@@ -535,6 +554,8 @@ static struct error *note_suspect(struct op *op, struct audit *a, struct message
 	TRY(find_summary(op, a, ID_SLICE(message), &found, &is_damaged, &summary));
 	struct uuid account = found ? summary.account_id : (struct uuid){0};
 	a->report.suspect++;
+	if (!is_placed)
+		held_content_note_lost();
 	log_error(op, "content-suspect", FIELD_ID("account", op, account),
 		FIELD_ID("message", op, message.uuid), FIELD_ID("blob", op, blob.uuid),
 		FIELD_ERROR(op, part.err));

@@ -6,6 +6,8 @@
 #include "base/world.h"
 #include "commit/homes.h"
 #include "commit/unread.h"
+#include "mail/store/content/held_content.h"
+#include "mail/store/documents/shelf.h"
 #include "mail/store/follow.h"
 #include "mail/repair/internal.h"
 #include "engine/reserve.h"
@@ -211,6 +213,10 @@ static struct error *remove_message(
 		mutations_init(&rows, arena);
 	}
 	delete_sharer(&rows, c->message, c->blob, now_us);
+	/* A release that was made in a cut has not reached every data centre. */
+	if (!c->has_gone && store->engine->has_remote_datacenters)
+		mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
+			key_kind_row(arena, MESSAGE_HOLD), now_us);
 	if (c->name_hash)
 		mutations_delete(&rows, &message_name_table, key_message_names(arena, c->name_hash),
 			key_message_name(arena, c->account, c->message), now_us);
@@ -413,7 +419,14 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 	}
 	if (!c->has_gone && !c->has_place) {
 		struct solve_report report = {0};
-		bool lives;
+		bool lives = false;
+		/* The release of a document may come from a generation whose change was dropped. */
+		if (!ID_IS_NIL(c->account))
+			TRY(document_is_current(op, store, c->account, c->blob, &lives));
+		if (lives) {
+			metric_add(&candidates_kept, 1);
+			return held_content_keep(op, store, c->blob, c->version);
+		}
 		TRY(lives_by_log(op, store, c, &lives));
 		if (lives) {
 			metric_add(&candidates_kept, 1);

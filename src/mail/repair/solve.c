@@ -1,6 +1,8 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
+#include "mail/store/documents/shelf.h"
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
@@ -232,6 +234,20 @@ struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, si
 	return op_fail(op, ERR_CANCELLED, "the repair was stopped");
 }
 
+static struct error *verify_documents(struct op *op, struct mail_store *store,
+	struct account_id account, struct solve_report *report)
+{
+	struct shelved *lost;
+	size_t count;
+	TRY(documents_find_lost(op, store, account, &lost, &count));
+	for (size_t i = 0; i < count; i++)
+		log_error(op, "document-lost", FIELD_ID("account", op, account.uuid),
+			FIELD_SLICE("document", lost[i].name),
+			FIELD_ID("blob", op, lost[i].version.uuid));
+	report->content_lost += count;
+	return NULL;
+}
+
 struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	struct account_id account, const struct solve_scope *scope,
 	struct solve_report *inout_report)
@@ -250,6 +266,8 @@ struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
 	}
 	if (!(scope->parts & ~(unsigned)SOLVE_ROWS))
 		return NULL;
+	if (scope->parts & SOLVE_CONTENT)
+		TRY(verify_documents(op, store, account, inout_report));
 	TRY(mailbox_list(op, store, account, &list));
 	for (size_t i = 0; i < list.count; i++) {
 		struct error *err =

@@ -324,9 +324,6 @@ MUST_CHECK struct error *drive_send(struct op *op, struct mail_store *store,
 
 MUST_CHECK struct error *plan_check_document(
 	struct op *op, struct commit_plan *plan, struct document_guard *guard);
-/* The content of all the account's documents. */
-MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
-	struct account_id account, struct blob_id **ret_ids, size_t *ret_count);
 
 /* Entries of one commit: so many messages at the most. */
 #define CHUNK_OF_MESSAGES 1000

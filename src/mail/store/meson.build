@@ -17,6 +17,7 @@ sources += files(
   'content/held_content.c',
   'content/resend.c',
   'documents/collection.c',
+  'documents/collection_rows.c',
   'documents/documents.c',
   'documents/journal.c',
   'folders/acl.c',

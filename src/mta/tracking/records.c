@@ -10,13 +10,13 @@
 #define FINISHED_KEPT_US (7 * DAY_US)
 /* Longer than the largest queue.lifetime. */
 #define UNFINISHED_KEPT_US (101 * DAY_US)
-/* Every change rewrites all records. Above the first size, finished ones expire early. */
+/* The records are in the account's head. Above the first size, finished ones expire early. */
 #define USUAL_BYTES_MAX KIB(128)
 #define BYTES_MAX KIB(4096)
 
 static struct collection_name name_of(struct mail_store *store, struct account_id account)
 {
-	return (struct collection_name){store, account, SUBMISSIONS_DOCUMENT};
+	return (struct collection_name){store, account, SUBMISSIONS_DOCUMENT, .wants_rows = true};
 }
 
 static struct error *not_found(struct op *op)

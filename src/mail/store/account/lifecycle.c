@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "engine/reserve.h"
-#include "mail/store/content/held_content.h"
+#include "mail/store/documents/shelf.h"
 
 static struct error *plan_delete_all(struct op *op, struct commit_plan *plan, void *context)
 {
@@ -28,12 +28,14 @@ struct error *mail_store_empty_account(
 {
 	USE_DISK_RESERVE(op);
 	struct commit_change change = {.plan = plan_delete_all};
-	struct blob_id *documents;
+	struct shelved *documents;
 	size_t count;
 	TRY(documents_list(op, store, account, &documents, &count));
 	TRY(commit_run(op, store->commit, account, &change));
 	owe_intents(store, account);
-	return count ? held_contents_release(op, store, documents, count) : NULL;
+	for (size_t i = 0; i < count; i++)
+		TRY(document_release(op, store, account, documents[i].version));
+	return NULL;
 }
 
 static struct error *plan_account_made(struct op *op, struct commit_plan *plan, void *context)

@@ -19,6 +19,18 @@ MUST_CHECK struct error *held_content_release(
 MUST_CHECK struct error *held_contents_release(
 	struct op *op, struct mail_store *store, const struct blob_id *ids, size_t count);
 
+/* The same for content that an account's head names. Only the account's home collects it. */
+MUST_CHECK struct error *held_contents_release_for(struct op *op, struct mail_store *store,
+	struct account_id account, const struct blob_id *ids, size_t count);
+
+/* Undoes the release that was made at that time. */
+MUST_CHECK struct error *held_content_keep(
+	struct op *op, struct mail_store *store, struct blob_id id, uint64_t released_us);
+
+/* For the health check: a read has found held content missing or damaged, within the last hour. */
+void held_content_note_lost(void);
+bool held_content_was_lost_lately(void);
+
 /* A damaged hold counts as one without an end. */
 MUST_CHECK struct error *content_is_held(
 	struct op *op, struct engine *engine, struct blob_id id, bool *ret_is_held);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Sends the content of messages to the data centres that it may not have reached. */
+/* Sends the content of messages and documents to the data centres that it may not have reached. */
 
 #include "commit/commit.h"
 

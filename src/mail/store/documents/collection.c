@@ -4,6 +4,8 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "mail/store/documents/collection_rows.h"
+#include "schema/feature_level.h"
 
 #define FORMAT 1
 #define ATTEMPTS_MAX 30
@@ -47,11 +49,10 @@ struct error *collection_decode(
 struct error *collection_read(struct op *op, struct collection_name name, enum document_view view,
 	struct collection *ret_collection)
 {
-	struct blob_id version;
 	struct slice stored;
-	*ret_collection = (struct collection){0};
-	TRY(document_find(op, name.store, name.account, name.document, view, &version));
-	if (ID_IS_NIL(version))
+	TRY(collection_rows_read(op, name, view, ret_collection));
+	const struct blob_id version = ret_collection->version;
+	if (ret_collection->is_rows || ID_IS_NIL(version))
 		return NULL;
 	TRY(document_read(op, name.store, version, &stored));
 	TRY(collection_decode(op, stored, ret_collection));
@@ -131,6 +132,8 @@ static struct error *try_edit(struct op *op, struct collection_name name, collec
 	journal_record(arena, &after.journal, before.version, visible_objects(arena, &before),
 		visible_objects(arena, &after));
 	guard->version = before.version;
+	if (before.is_rows || (name.wants_rows && features_allow(FEATURE_LEVEL_2)))
+		return collection_rows_write(op, name, guard, &before, &after);
 	return document_replace(op, name.store, name.account, guard, encode(arena, &after));
 }
 

@@ -17,12 +17,17 @@ struct collection {
 	struct collection_item *items; /* in the order of their addition */
 	size_t count;
 	struct journal journal;
+	bool is_rows;         /* it is stored as rows of the head */
+	uint64_t first_entry; /* then: the number of the journal's first entry */
 };
 
 struct collection_name {
 	struct mail_store *store;
 	struct account_id account;
 	struct slice document;
+	/* It changes often, so from feature level 2 on each item and journal entry is a row of the
+	 * head. The items are then in the order of their ids. */
+	bool wants_rows;
 };
 
 MUST_CHECK struct error *collection_read(struct op *op, struct collection_name name,

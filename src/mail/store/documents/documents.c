@@ -2,20 +2,33 @@
 
 #include "mail/store/documents/documents.h"
 
-#include "blob/blob.h"
+#include "base/clock.h"
+#include "engine/sites.h"
 #include "mail/store/content/held_content.h"
+#include "mail/store/documents/shelf.h"
 #include "mail/store/internal.h"
 
-static const struct mailbox_id shelf = {{{[15] = 1}}};
+const struct mailbox_id document_shelf = {{{[15] = 1}}};
+const struct mailbox_id row_shelf = {{{[15] = 2}}};
 
-static struct blob_id version_of(struct slice value)
+struct blob_id shelf_version(struct slice value)
 {
 	struct blob_id version;
-	return uuid_from_slice(value, &version.uuid) ? version : (struct blob_id){0};
+	return uuid_from_slice(slice_range(value, 0, sizeof(version)), &version.uuid)
+		       ? version
+		       : (struct blob_id){0};
+}
+
+struct slice shelf_find(
+	struct op *op, const struct head *head, struct mailbox_id shelf, struct slice name)
+{
+	const struct head_annotation *found = hash_map_find(
+		&head->annotations, slice_from(key_annotation(&op->arena, shelf, name), 1));
+	return found ? found->row.value : SLICE_NONE;
 }
 
 struct finding {
-	struct slice key;
+	struct slice name;
 	bool needs_home;
 	struct blob_id version;
 };
@@ -25,16 +38,16 @@ static struct error *find_version(struct op *op, const struct head *head, void *
 	struct finding *finding = context;
 	if (finding->needs_home && head->is_copy)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
-	const struct head_annotation *found = hash_map_find(&head->annotations, finding->key);
-	finding->version = version_of(found ? found->row.value : SLICE_NONE);
+	struct slice value = shelf_find(op, head, document_shelf, finding->name);
+	finding->version =
+		shelf_version(value.len ? value : shelf_find(op, head, row_shelf, finding->name));
 	return NULL;
 }
 
 struct error *document_find(struct op *op, struct mail_store *store, struct account_id account,
 	struct slice name, enum document_view view, struct blob_id *ret_version)
 {
-	struct finding finding = {.key = slice_from(key_annotation(&op->arena, shelf, name), 1),
-		.needs_home = view == DOCUMENT_CERTAIN};
+	struct finding finding = {.name = name, .needs_home = view == DOCUMENT_CERTAIN};
 	if (view == DOCUMENT_KNOWN) {
 		TRY(commit_read_known(op, store->commit, account, find_version, &finding));
 	} else {
@@ -61,31 +74,115 @@ struct error *document_generation(struct op *op, struct mail_store *store,
 struct error *document_read(
 	struct op *op, struct mail_store *store, struct blob_id version, struct slice *ret_content)
 {
-	struct error *err = blob_read(store->blobs, op, version, 0, UINT64_MAX, ret_content);
+	struct error *err = read_content(
+		op, store, (struct message_id){version.uuid}, version, 0, UINT64_MAX, ret_content);
+	/* Waiting for a data centre that has been failed over would stop the user's mail. */
+	if (err && err->kind == ERR_UNAVAILABLE && sites_any_is_out(store->engine->sites))
+		err = blob_read(store->blobs, op, version, 0, UINT64_MAX, ret_content);
 	if (err && err->kind == ERR_NOT_FOUND)
 		err->kind = ERR_CORRUPT;
+	if (err && err->kind == ERR_CORRUPT)
+		held_content_note_lost();
 	return err;
 }
 
-struct error *documents_list(struct op *op, struct mail_store *store, struct account_id account,
-	struct blob_id **ret_ids, size_t *ret_count)
+struct error *document_in_log(
+	struct op *op, const struct log_item *item, struct shelved *ret_document)
 {
-	struct metadata_list all;
-	TRY(mailbox_metadata(op, store, account, &all));
-	const struct metadata_list own = metadata_of(&all, shelf);
-	*ret_ids = ARENA_ARRAY(&op->arena, struct blob_id, own.count + 1);
-	*ret_count = own.count;
-	for (size_t i = 0; i < own.count; i++)
-		(*ret_ids)[i] = version_of(own.items[i].value);
+	const struct log_account_row *change = &item->account_row;
+	struct account_annotation row = {0};
+	*ret_document = (struct shelved){0};
+	if (item->kind != LOG_ACCOUNT_ROW)
+		return NULL;
+	struct slice prefix = key_annotation(&op->arena, document_shelf, SLICE(""));
+	if (!slice_starts_with(change->key, prefix))
+		return NULL;
+	if (change->action == LOG_ROW_PUT)
+		TRY(row_decode(op, &account_annotation_row, change->value, &row));
+	*ret_document =
+		(struct shelved){slice_from(change->key, prefix.len), shelf_version(row.value)};
 	return NULL;
+}
+
+struct listing {
+	bool needs_home;
+	struct shelved *items;
+	size_t count;
+};
+
+static struct error *list_shelf(struct op *op, const struct head *head, void *context)
+{
+	struct listing *listing = context;
+	struct hash_cursor cursor = {0};
+	void *value;
+	if (listing->needs_home && head->is_copy)
+		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
+	while (hash_map_next(&head->annotations, &cursor, NULL, &value)) {
+		const struct head_annotation *one = value;
+		if (!slice_starts_with(one->key, ID_SLICE(document_shelf)))
+			continue;
+		*ARENA_PUSH(&op->arena, listing->items, listing->count) = (struct shelved){
+			arena_dup(&op->arena, slice_from(one->key, sizeof(document_shelf))),
+			shelf_version(one->row.value)};
+	}
+	return NULL;
+}
+
+struct error *documents_list(struct op *op, struct mail_store *store, struct account_id account,
+	struct shelved **ret_documents, size_t *ret_count)
+{
+	struct listing listing = {0};
+	TRY(commit_read(op, store->commit, account, list_shelf, &listing));
+	*ret_documents = listing.items;
+	*ret_count = listing.count;
+	return NULL;
+}
+
+struct error *document_is_current(struct op *op, struct mail_store *store,
+	struct account_id account, struct blob_id version, bool *ret_is)
+{
+	struct listing listing = {.needs_home = true};
+	*ret_is = false;
+	op_look_again(op);
+	struct error *err = commit_read(op, store->commit, account, list_shelf, &listing);
+	for (size_t i = 0; i < listing.count; i++)
+		*ret_is |= ID_EQUAL(listing.items[i].version, version);
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+struct error *documents_find_lost(struct op *op, struct mail_store *store,
+	struct account_id account, struct shelved **ret_documents, size_t *ret_count)
+{
+	size_t count;
+	TRY(documents_list(op, store, account, ret_documents, &count));
+	*ret_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct slice content;
+		op->asks_store = true;
+		struct error *err = document_read(op, store, (*ret_documents)[i].version, &content);
+		op->asks_store = false;
+		if (err && err->kind != ERR_CORRUPT)
+			return err;
+		if (err)
+			(*ret_documents)[(*ret_count)++] = (*ret_documents)[i];
+	}
+	return NULL;
+}
+
+struct error *document_release(
+	struct op *op, struct mail_store *store, struct account_id account, struct blob_id version)
+{
+	return held_contents_release_for(op, store, account, &version, 1);
 }
 
 struct error *plan_check_document(
 	struct op *op, struct commit_plan *plan, struct document_guard *guard)
 {
 	struct slice value;
-	TRY(plan_annotation(plan, shelf, guard->name, &value));
-	guard->is_stale = !ID_EQUAL(version_of(value), guard->version);
+	TRY(plan_annotation(plan, document_shelf, guard->name, &value));
+	if (!value.len)
+		TRY(plan_annotation(plan, row_shelf, guard->name, &value));
+	guard->is_stale = !ID_EQUAL(shelf_version(value), guard->version);
 	return guard->is_stale ? op_fail(op, ERR_EXISTS, "\"" SLICE_FMT "\" has just been changed",
 					 SLICE_ARG(guard->name))
 			       : NULL;
@@ -102,10 +199,10 @@ static struct error *plan_replacement(struct op *op, struct commit_plan *plan, v
 	const struct buf entry = log_entry_begin(&op->arena);
 	TRY(plan_check_document(op, plan, replacement->guard));
 	if (ID_IS_NIL(replacement->version))
-		plan_remove_annotation(plan, shelf, replacement->guard->name);
+		plan_remove_annotation(plan, document_shelf, replacement->guard->name);
 	else
-		plan_annotate(
-			plan, shelf, replacement->guard->name, ID_SLICE(replacement->version));
+		plan_annotate(plan, document_shelf, replacement->guard->name,
+			ID_SLICE(replacement->version));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }
@@ -119,12 +216,13 @@ struct error *document_replace(struct op *op, struct mail_store *store, struct a
 	if (content.len) {
 		struct mutations hold;
 		mutations_init(&hold, &op->arena);
+		change.content_put_ns = clock_boottime_ns();
 		TRY(held_content_put(op, store, content, 0, &hold, &replacement.version));
 		TRY(engine_write(store->engine, op, hold.items, hold.count, DURABLE));
 	}
 	struct error *err = commit_run(op, store->commit, account, &change);
 	struct blob_id unused = err ? replacement.version : guard->version;
 	if (!ID_IS_NIL(unused) && (!err || error_nothing_written(err)))
-		report_step(op, "release", held_content_release(op, store, unused));
+		report_step(op, "release", document_release(op, store, account, unused));
 	return err;
 }

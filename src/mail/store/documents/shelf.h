@@ -1,0 +1,44 @@
+#pragma once
+
+/* Where documents are in an account's head, for the code that replicates, verifies and collects
+ * them. They are annotations under two ids that no mailbox has. */
+
+#include "mail/model/log_entry.h"
+#include "mail/store/documents/documents.h"
+
+/* The value is the id of the document's content. */
+extern const struct mailbox_id document_shelf;
+/* Collections that are kept as rows: collection_rows.c. The value under a collection's own name
+ * starts with its version. */
+extern const struct mailbox_id row_shelf;
+
+struct shelved {
+	struct slice name;
+	struct blob_id version;
+};
+
+/* Empty if there is none. It borrows from the head. */
+struct slice shelf_find(
+	struct op *op, const struct head *head, struct mailbox_id shelf, struct slice name);
+struct blob_id shelf_version(struct slice value);
+
+/* The document that a log item changes. No name: none. A nil version: it was removed. */
+MUST_CHECK struct error *document_in_log(
+	struct op *op, const struct log_item *item, struct shelved *ret_document);
+
+/* The documents whose content is in the content store. */
+MUST_CHECK struct error *documents_list(struct op *op, struct mail_store *store,
+	struct account_id account, struct shelved **ret_documents, size_t *ret_count);
+
+/* Is this the current version of one of them? It needs the account's home. */
+MUST_CHECK struct error *document_is_current(struct op *op, struct mail_store *store,
+	struct account_id account, struct blob_id version, bool *ret_is);
+
+/* Leaves the content to the garbage collection of the account's home, which keeps it if the live
+ * generation still has it. */
+MUST_CHECK struct error *document_release(
+	struct op *op, struct mail_store *store, struct account_id account, struct blob_id version);
+
+/* Those whose content is missing or damaged. */
+MUST_CHECK struct error *documents_find_lost(struct op *op, struct mail_store *store,
+	struct account_id account, struct shelved **ret_documents, size_t *ret_count);
