@@ -22,6 +22,8 @@ struct source {
 	struct account_static state;
 	struct source_folder *folders; /* ascending by id; deleted ones too */
 	size_t folder_count;
+	struct head_intent *outbox; /* the mail that it has promised to send */
+	size_t outbox_count;
 };
 
 /* Fills in the state and the folders, in the arena. */
@@ -73,8 +75,25 @@ MUST_CHECK struct error *takeover_find_heir(struct op *op, struct engine *engine
 MUST_CHECK struct error *takeover_run(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t until_ns);
 
+/* ---- late_changes.c ---- */
+
+struct dropped {
+	uint64_t flags, removals, copies, folders;
+	uint64_t revoked; /* ACL entries that lost rights in the live generation */
+};
+
+/* Deals with what the source changed after `modseq`, apart from its new mail. It can be repeated.
+ */
+MUST_CHECK struct error *late_changes_merge(struct op *op, struct mail_store *store,
+	struct account_id account, const struct account_homes *homes, const struct source *source,
+	uint64_t modseq, struct dropped *ret_dropped);
+
+/* Adds the entries of the source's outbox that the account lacks. Returns how many. */
+size_t plan_outbox_of(struct commit_plan *plan, const struct source *source);
+
 /* ---- leftovers.c ---- */
 
-/* Deletes the rows of a merged generation's folders. Content is left to garbage collection. */
+/* Deletes the rows of a merged generation's folders. Its content and its documents are left to
+ * garbage collection. */
 MUST_CHECK struct error *delete_leftovers(struct op *op, struct mail_store *store,
 	struct account_id account, const struct source *source);

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "mail/model/projections.h"
+#include "mail/store/documents/shelf.h"
 
 /* A repeat finds the work by the message rows, so they go last. */
 static struct error *write_derived(struct op *op, struct engine *engine, struct account_id account,
@@ -50,6 +51,21 @@ static struct error *delete_page(struct op *op, struct mail_store *store, struct
 	return write_derived(op, store->engine, account, &entry, version);
 }
 
+static struct error *release_documents(struct op *op, struct mail_store *store,
+	struct account_id account, const struct source *source)
+{
+	struct shelved *documents;
+	size_t count;
+	TRY(documents_list(op, store, source->pin, &documents, &count));
+	for (size_t i = 0; i < count; i++) {
+		bool is_current;
+		TRY(document_is_current(op, store, account, documents[i].version, &is_current));
+		if (!is_current)
+			TRY(document_release(op, store, account, documents[i].version));
+	}
+	return NULL;
+}
+
 struct error *delete_leftovers(struct op *op, struct mail_store *store, struct account_id account,
 	const struct source *source)
 {
@@ -65,5 +81,5 @@ struct error *delete_leftovers(struct op *op, struct mail_store *store, struct a
 		TRY(write_derived(op, store->engine, account, &entry, version));
 		TRY(op_release(op, mark, remove_map(op, store, folder->id, version)));
 	}
-	return NULL;
+	return release_documents(op, store, account, source);
 }

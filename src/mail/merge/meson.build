@@ -1,4 +1,5 @@
 sources += files(
+  'late_changes.c',
   'leftovers.c',
   'move.c',
   'pass.c',

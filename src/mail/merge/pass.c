@@ -41,6 +41,16 @@ static struct error *copy_source(struct op *op, const struct head *head, void *c
 		TRY(row_decode(op, &account_mailbox_row,
 			row_encode_in(arena, &account_mailbox_row, &mailbox->row), &folder->row));
 	}
+	source->outbox = NULL;
+	source->outbox_count = 0;
+	for (cursor = (struct hash_cursor){0};
+		hash_map_next(&head->intents, &cursor, NULL, &value);) {
+		const struct head_intent *intent = value;
+		if (intent->row.kind == INTENT_SEND)
+			*ARENA_PUSH(arena, source->outbox, source->outbox_count) =
+				(struct head_intent){intent->operation_id,
+					{INTENT_SEND, arena_dup(arena, intent->row.detail)}};
+	}
 	qsort(source->folders, source->folder_count, sizeof(*source->folders), by_id);
 	return NULL;
 }

@@ -14,8 +14,6 @@ METRIC_COUNTER(changes_dropped, "merge_dropped_changes_total",
 	"Changes other than new mail that a data centre made while it was out, and that were "
 	"dropped");
 
-#define LOG_PAGE 1000
-
 struct merge {
 	struct mail_store *store;
 	struct account_id account;
@@ -26,44 +24,6 @@ struct merge {
 	bool is_settled; /* every data centre was in before the pass began */
 	struct reconcile_report *report;
 };
-
-/* ---- What is dropped ---- */
-
-struct dropped {
-	uint64_t flags, removals, copies, folders;
-};
-
-static struct error *count_row(struct op *op, const struct log_row *row, struct dropped *dropped)
-{
-	struct log_reader reader = log_entry_read(op, row->row.entry);
-	struct log_item item;
-	struct dropped has = {0};
-	reader.wants_taken = reader.wants_account_rows = true;
-	while (log_reader_next(&reader, &item)) {
-		if (item.kind == LOG_TAKEN)
-			return NULL;
-		has.flags |= item.kind == LOG_FLAGS;
-		has.removals |= item.kind == LOG_EXPUNGE && item.is_deletion;
-		has.copies |= item.kind == LOG_APPEND && item.row.first_uid;
-		has.folders |= item.kind == LOG_MAILBOX || item.kind == LOG_METADATA;
-		/* A changed document, such as the Sieve scripts, has no other item. */
-		has.folders |= item.account_row.key.len &&
-			       item.account_row.key.ptr[0] == ACCOUNT_ANNOTATION;
-	}
-	dropped->flags += has.flags;
-	dropped->removals += has.removals;
-	dropped->copies += has.copies;
-	dropped->folders += has.folders;
-	return reader.err;
-}
-
-static struct error *count_page(struct op *op, void *context, const struct log_walk *page)
-{
-	for (size_t i = 0; i < page->count; i++)
-		if (page->rows[i].row.entry.len)
-			TRY(count_row(op, &page->rows[i], context));
-	return NULL;
-}
 
 /* The MODSEQ up to which a later generation has taken over this one's state. */
 static uint64_t taken_up_to(const struct merge *m)
@@ -88,13 +48,13 @@ static struct error *record(struct op *op, const struct merge *m, enum generatio
 static struct error *report_merge(struct op *op, const struct merge *m, const struct pass *pass)
 {
 	struct dropped dropped = {0};
-	const struct log_taker counter = {LOG_PAGE, count_page, &dropped};
 	uint64_t counted = m->source.state.used_count;
 	/* After a salvage, rows are missing because they have been deleted. */
 	bool has_all_rows = !m->is_salvage && m->old->stage < STAGE_SALVAGED;
 	uint64_t unreadable = has_all_rows ? counted - MIN_OF(pass->seen, counted) : 0;
 	if (!m->old->is_reported)
-		TRY(commit_log_each(op, m->store->commit, m->source.pin, taken_up_to(m), &counter));
+		TRY(late_changes_merge(
+			op, m->store, m->account, m->homes, &m->source, taken_up_to(m), &dropped));
 	uint64_t changes = dropped.flags + dropped.removals + dropped.copies + dropped.folders;
 	TRY(record(op, m, STAGE_REPORTED,
 		(struct home_stage){.messages = pass->taken, .dropped_changes = changes}));
@@ -112,7 +72,8 @@ static struct error *report_merge(struct op *op, const struct merge *m, const st
 			FIELD_U64("dropped_flag_changes", dropped.flags),
 			FIELD_U64("dropped_expunges", dropped.removals),
 			FIELD_U64("dropped_copies_and_moves", dropped.copies),
-			FIELD_U64("dropped_folder_changes", dropped.folders));
+			FIELD_U64("dropped_folder_changes", dropped.folders),
+			FIELD_U64("revoked_acl_entries", dropped.revoked));
 	return NULL;
 }
 

@@ -84,6 +84,7 @@ static struct error *plan_generation(struct op *op, struct commit_plan *plan, vo
 		plan_annotate(
 			plan, plan_mailbox(plan, own) ? own : one->mailbox, one->name, one->value);
 	}
+	plan_outbox_of(plan, source);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }
