@@ -23,6 +23,7 @@ unit_tests += {
   'account_foreign_hash': files('foreign_hash_test.c'),
   'account_passwd_line': files('passwd_line_test.c'),
   'auth': files('auth_test.c'),
+  'credentials_across_sites': files('across_sites_test.c'),
 }
 
 fuzz_targets += {

@@ -1,4 +1,5 @@
 sources += files(
+  'catch_up.c',
   'data_centres.c',
   'features.c',
   'nodes.c',

@@ -8,6 +8,7 @@ sources += files(
   'ldap_search.c',
   'ldap_settings.c',
   'ldap_users.c',
+  'overrides.c',
   'patterns.c',
   'quota.c',
   'quota_policy.c',
@@ -18,6 +19,7 @@ sources += files(
   'resolve.c',
   'srs.c',
   'targets.c',
+  'unknown.c',
   'users.c',
 )
 

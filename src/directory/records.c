@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "directory/overrides.h"
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
 
@@ -41,7 +42,8 @@ static struct error *read_at(struct op *op, struct accounts *accounts, const str
 		return NULL;
 	}
 	*ret_encoded = row.value;
-	return row_decode(op, table->static_row, row.value, ret_row);
+	TRY(row_decode(op, table->static_row, row.value, ret_row));
+	return table == &user_table ? overrides_apply(op, accounts, name, ret_row) : NULL;
 }
 
 struct error *record_read(struct op *op, struct accounts *accounts, const struct table *table,
@@ -96,6 +98,20 @@ struct error *record_write(struct op *op, struct accounts *accounts, const struc
 	return err;
 }
 
+/* Which overrides a user's record has taken in belongs to the address, whatever replaces the user.
+ */
+static struct error *edit_record(struct op *op, const struct record_change *change, bool found)
+{
+	if (change->table != &user_table)
+		return change->change(op, change->row, found, change->context);
+	struct user *user = change->row;
+	const struct user before = *user;
+	TRY(change->change(op, user, found, change->context));
+	user->password_override_us = before.password_override_us;
+	user->disabling_override_us = before.disabling_override_us;
+	return NULL;
+}
+
 struct error *record_change(
 	struct op *op, struct accounts *accounts, const struct record_change *change)
 {
@@ -105,7 +121,7 @@ struct error *record_change(
 		bool found;
 		TRY(read_at(op, accounts, change->table, change->name, READ_SERIAL, change->row,
 			&encoded, &found));
-		TRY(change->change(op, change->row, found, change->context));
+		TRY(edit_record(op, change, found));
 		++*change->revision;
 		err = record_write(op, accounts, change->table, change->name, encoded, change->row,
 			*change->revision);

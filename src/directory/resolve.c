@@ -4,6 +4,7 @@
 #include "directory/own_address.h"
 #include "directory/srs.h"
 #include "directory/targets.h"
+#include "directory/unknown.h"
 
 #define RESOLVED_MAX 10000
 
@@ -295,6 +296,13 @@ struct error *account_resolve(struct op *op, struct accounts *accounts, struct s
 {
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_MAIL};
 	TRY(resolve(&walk, recipient));
+	if (!walk.count && walk.domain_name.len && directory_may_lag(accounts)) {
+		TRY(directory_confirm_unknown(
+			op, accounts, walk.domain_name, walk.names, walk.name_count));
+		/* A record may have arrived since the walk read it. */
+		walk = (struct walk){.op = op, .accounts = accounts, .purpose = FOR_MAIL};
+		TRY(resolve(&walk, recipient));
+	}
 	if (!walk.count)
 		return op_fail(op, ERR_NOT_FOUND, "no such user");
 	*ret_targets = walk.targets;

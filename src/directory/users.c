@@ -1,6 +1,7 @@
 #include "directory/account_private.h"
 #include "directory/ldap_search.h"
 #include "directory/ldap_users.h"
+#include "directory/overrides.h"
 #include "directory/rewriting.h"
 
 #include "base/clock.h"
@@ -212,6 +213,16 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 	return NULL;
 }
 
+static struct error *override_user(
+	struct op *op, struct accounts *accounts, struct slice name, struct editing *editing)
+{
+	struct user user;
+	TRY(user_read(op, accounts, name, &user));
+	TRY(edit_user(op, &user, true, editing));
+	return override_write(op, accounts, name,
+		editing->password ? OVERRIDE_PASSWORD : OVERRIDE_DISABLING, &user);
+}
+
 static struct error *change_user(
 	struct op *op, struct accounts *accounts, struct slice address, struct editing *editing)
 {
@@ -225,7 +236,12 @@ static struct error *change_user(
 		.revision = &row.revision,
 		.change = edit_user,
 		.context = editing};
-	TRY(record_change(op, accounts, &change));
+	struct error *err = record_change(op, accounts, &change);
+	bool ends_access = editing->password || (editing->enabled && !*editing->enabled);
+	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && ends_access &&
+		overrides_are_allowed(accounts))
+		err = override_user(op, accounts, parsed.text, editing);
+	TRY(err);
 	recent_forget(&accounts->quotas);
 	recent_forget(&accounts->recipients);
 	if (!editing->remove)
@@ -233,7 +249,8 @@ static struct error *change_user(
 	/* Whatever stops this on its way: the user is still there, leaving, and is removed again.
 	 */
 	TRY(remove_account(op, accounts, editing->account, parsed.text));
-	struct error *err = forward_delete(op, accounts, parsed.text);
+	TRY(overrides_delete(op, accounts, parsed.text, &row));
+	err = forward_delete(op, accounts, parsed.text);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	TRY(directory_note(op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));

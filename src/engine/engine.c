@@ -7,6 +7,7 @@
 #include "base/metric.h"
 #include "engine/seal.h"
 #include "engine/sites.h"
+#include "engine/unsent.h"
 
 METRIC_COUNTER(damaged, "rows_damaged_total", "Rows that failed their checksum when read");
 
@@ -152,8 +153,11 @@ struct error *engine_write(struct engine *engine, struct op *op, const struct mu
 	TRY(op_wait(op));
 	if (durability != RELAXED && !engine->has_remote_datacenters)
 		durability = DURABLE;
-	return engine->ops->write(
+	bool may_be_unsent = durability == DURABLE && engine->has_remote_datacenters;
+	uint64_t begun_ns = may_be_unsent ? clock_boottime_ns() : 0;
+	struct error *err = engine->ops->write(
 		engine, op, seal_all(&op->arena, mutations, count), count, durability);
+	return may_be_unsent ? unsent_follow(op, engine, mutations, count, begun_ns, err) : err;
 }
 
 struct error *engine_cas(
@@ -181,7 +185,9 @@ struct error *engine_cas(
 		take_off_seal(cas->table, cas->partition, &current);
 		*ret_current = current.is_damaged ? SLICE("") : current.value;
 	}
-	return err;
+	if (!engine->has_remote_datacenters)
+		return err;
+	return unsent_follow(op, engine, cas->mutations, cas->mutation_count, 0, err);
 }
 
 struct error *engine_partitions(struct engine *engine, struct op *op, const struct table *table,

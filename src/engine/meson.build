@@ -14,6 +14,7 @@ sources += files(
   'site_orders.c',
   'sites.c',
   'stored_key.c',
+  'unsent.c',
   'wal_scan.c',
 )
 

@@ -84,6 +84,10 @@ struct error *ctl_request(struct op *op, const char *socket_path, const char *me
 		code = curl_easy_perform(curl);
 	if (!code)
 		code = curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &ret_reply->status);
+	struct curl_header *warning;
+	if (!code && curl_easy_header(curl, "Holdfast-Warning", 0, CURLH_HEADER, -1, &warning) ==
+			     CURLHE_OK)
+		fprintf(stderr, "holdfastctl: warning: %s\n", warning->value);
 	curl_easy_cleanup(curl);
 	curl_slist_free_all(headers);
 	free(text);

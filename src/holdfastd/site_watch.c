@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/metric.h"
+#include "cluster/catch_up.h"
 #include "engine/site_orders.h"
 
 METRIC_GAUGE(silent, "data_centres_unreachable", "Data centres that do not answer this node");
@@ -20,8 +21,27 @@ HEALTH_SIGNAL(state_health, HEALTH_DATA_CENTRES, 1,
 	"a data centre is not in; see `holdfastctl dc status`");
 HEALTH_SIGNAL(lag_health, HEALTH_DATA_CENTRES, 1,
 	"changes are not reaching every data centre; see `holdfastctl dc status`");
+HEALTH_SIGNAL(unsent_health, HEALTH_DATA_CENTRES, 1,
+	"changed users or credentials, or maildrop mail, have not reached every data centre; they "
+	"are sent when all answer");
+HEALTH_SIGNAL(catch_up_health, HEALTH_DATA_CENTRES, 10,
+	"changed users and credentials cannot be exchanged with the other data centres");
 
 #define LAG_REPORTED_US (60 * US_PER_S)
+#define CATCH_UP_NS (5 * NS_PER_S)
+
+static void catch_up(struct engine *engine)
+{
+	AUTO_OP(op, "catch up");
+	bool is_pending;
+	op.deadline_ns = clock_monotonic_ns() + CATCH_UP_NS;
+	struct error *err = catch_up_once(&op, engine, &is_pending);
+	health_record(&catch_up_health, &op, err);
+	if (!err && is_pending)
+		health_raise(&unsent_health, "until then, revoked credentials may work there");
+	else if (!err)
+		health_clear(&unsent_health);
+}
 
 static struct error *describe_state(struct op *op, const struct site *site)
 {
@@ -51,6 +71,7 @@ void site_watch_once(struct mail_store *store)
 		return;
 	AUTO_OP(op, "watch data centres");
 	health_record(&view_health, &op, sites_refresh(&op, engine));
+	catch_up(engine);
 	for (unsigned i = 0; i < sites_count(engine->sites); i++) {
 		const struct site site = sites_get(engine->sites, i);
 		if (!site.is_configured)

@@ -79,6 +79,7 @@ const struct table admin_token_table = {
 	.partition = {{"shard", KEY_U8}, {"number", KEY_U32}},
 	.row_key = {{{"token_id", KEY_UUID}}, {{"token_id", KEY_UUID}}},
 	.rows = {&admin_token_row, &admin_token_use_row},
+	.is_global = true,
 };
 
 struct slice key_tasks(struct arena *arena, struct slice datacenter)

@@ -50,6 +50,7 @@ const struct table dead_letter_table = {
 		[DEAD_LETTER_MESSAGE] = {{"account_id", KEY_UUID}, {"mailbox_id", KEY_UUID},
 			{"uid", KEY_U32}}},
 	.rows = {[DEAD_LETTER_EVENT] = &dead_letter_row, [DEAD_LETTER_MESSAGE] = &dead_letter_row},
+	.has_many_deletes = true,
 };
 
 const struct table usage_table = {

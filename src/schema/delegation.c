@@ -14,4 +14,5 @@ const struct table delegation_table = {
 	.partition = {{"account_id", KEY_UUID}},
 	.row_key = {{{"delegate_id", KEY_UUID}}},
 	.rows = {&delegation_row},
+	.is_global = true,
 };

@@ -17,7 +17,9 @@ ROW(user_row, user,
 	COLUMN(user, quota_bytes, COLUMN_U64),
 	COLUMN(user, quota_count, COLUMN_U64),
 	COLUMN(user, created_us, COLUMN_U64),
-	COLUMN(user, may_forward, COLUMN_U8));
+	COLUMN(user, may_forward, COLUMN_U8),
+	COLUMN(user, password_override_us, COLUMN_U64),
+	COLUMN(user, disabling_override_us, COLUMN_U64));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),
@@ -48,6 +50,16 @@ const struct table user_table = {
 	.partition = {{"address", KEY_BYTES}},
 	.static_row = &user_row,
 	.condition_columns = 1,
+	.is_global = true,
+};
+
+const struct table user_override_table = {
+	.name = "user_override",
+	.id = 81,
+	.kind = TABLE_PLAIN,
+	.partition = {{"address", KEY_BYTES}},
+	.rows = {[OVERRIDE_PASSWORD] = &user_row, [OVERRIDE_DISABLING] = &user_row},
+	.is_global = true,
 };
 
 const struct table domain_table = {
@@ -57,6 +69,7 @@ const struct table domain_table = {
 	.partition = {{"name", KEY_BYTES}},
 	.static_row = &domain_row,
 	.condition_columns = 1,
+	.is_global = true,
 };
 
 const struct table alias_table = {
@@ -66,6 +79,7 @@ const struct table alias_table = {
 	.partition = {{"address", KEY_BYTES}},
 	.static_row = &alias_row,
 	.condition_columns = 1,
+	.is_global = true,
 };
 
 const struct table directory_table = {
@@ -75,6 +89,7 @@ const struct table directory_table = {
 	.partition = {{"kind", KEY_U8}, {"shard", KEY_U8}},
 	.row_key = {{{"name", KEY_BYTES}}},
 	.rows = {&directory_row},
+	.is_global = true,
 };
 
 struct slice key_directory_shard(struct arena *arena, enum directory_kind kind, uint8_t shard)

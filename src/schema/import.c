@@ -29,6 +29,7 @@ const struct table imported_table = {
 		[IMPORTED_MESSAGE] = {{"source_uidvalidity", KEY_U32}, {"source_uid", KEY_U32}}},
 	.rows = {[IMPORTED_SOURCE] = &imported_source_row,
 		[IMPORTED_MESSAGE] = &imported_message_row},
+	.has_many_deletes = true,
 };
 
 struct slice key_imported(struct arena *arena, struct account_id account, struct uuid source)

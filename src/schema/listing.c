@@ -23,6 +23,7 @@ const struct table message_date_table = {
 	.partition = {{"account_id", KEY_UUID}, {"period", KEY_U32}},
 	.row_key = {{{"date_us", KEY_U64}, {"message_id", KEY_UUID}, {"location", KEY_BYTES}}},
 	.rows = {&thread_pointer_row},
+	.has_many_deletes = true,
 };
 
 uint32_t date_period(uint64_t date_us)

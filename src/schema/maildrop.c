@@ -23,6 +23,7 @@ const struct table maildrop_message_table = {
 	.partition = {{"account_id", KEY_UUID}, {"week", KEY_U32}},
 	.row_key = {{{"message_id", KEY_UUID}}},
 	.rows = {&maildrop_message_row},
+	.has_many_deletes = true,
 };
 
 const struct table maildrop_deleted_table = {

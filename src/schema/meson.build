@@ -27,6 +27,7 @@ sources += files(
   'sieve.c',
   'sites.c',
   'tables.c',
+  'unsent.c',
   'upgrade.c',
   'upload.c',
   'user_token.c',

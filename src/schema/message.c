@@ -126,6 +126,7 @@ const struct table vault_table = {
 	.partition = {{"account_id", KEY_UUID}, {"period", KEY_U32}},
 	.row_key = {{{"message_id", KEY_UUID}}},
 	.rows = {&vault_row},
+	.has_many_deletes = true,
 };
 
 const struct table shared_to_table = {

@@ -12,4 +12,5 @@ const struct table quota_policy_table = {
 	.partition = {{"scope", KEY_BYTES}},
 	.static_row = &quota_policy_row,
 	.condition_columns = 1,
+	.is_global = true,
 };

@@ -46,6 +46,7 @@ const struct table repository_mail_table = {
 	.partition = {{"day", KEY_U32}, {"name", KEY_BYTES}},
 	.row_key = {{{"mail_id", KEY_UUID}}},
 	.rows = {&repository_envelope_row},
+	.has_many_deletes = true,
 };
 
 struct slice key_repository_days(void)

@@ -18,4 +18,5 @@ const struct table user_token_table = {
 	.partition = {{"account_id", KEY_UUID}},
 	.row_key = {{{"token_id", KEY_UUID}}},
 	.rows = {&user_token_row},
+	.is_global = true,
 };

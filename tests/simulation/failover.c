@@ -1,5 +1,6 @@
 /* Checks that no (UIDVALIDITY, UID) pair names two messages, that no acknowledged mail is lost or
- * has its content collected, and that only retried or moved mail appears twice. */
+ * has its content collected, and that only retried or moved mail appears twice. belongings.c checks
+ * what is not mail. */
 
 #include "simulation/failover.h"
 
@@ -11,11 +12,14 @@
 #include "base/metric.h"
 #include "base/world.h"
 #include "blob/blob_inline.h"
+#include "cluster/catch_up.h"
 #include "commit/homes.h"
 #include "engine/site_orders.h"
 #include "mail/gc/gc.h"
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
+#include "schema/feature_level.h"
+#include "simulation/belongings.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
 #include "testing/engine_model.h"
@@ -45,6 +49,7 @@ struct mail {
 static struct {
 	struct sim_world *world;
 	struct account_id accounts[ACCOUNTS];
+	struct accounts *directories[NODES];
 	struct mail mails[MAILS];
 	int mail_count;
 	struct hash_map uids; /* account, path, UIDVALIDITY, UID -> struct mail */
@@ -215,6 +220,20 @@ static void client_run_anywhere(void *argument)
 	sim.running--;
 }
 
+static void owner_run_anywhere(void *argument)
+{
+	(void)argument;
+	for (; sim.world->clients_left; clock_sleep_ns(sim_below(600) * NS_PER_MS)) {
+		AUTO_OP(op, "owner");
+		struct sim_node *node = enter_node();
+		if (!node)
+			continue;
+		belongings_use(sim.world, &op, sim.directories[node - sim.world->nodes]);
+		node->busy--;
+	}
+	sim.running--;
+}
+
 /* ---- Nodes ---- */
 
 static void start_node(int number)
@@ -225,6 +244,7 @@ static void start_node(int number)
 	node->store = mail_store_new(node->engine, node->ledger, sim.world->blobs[number]);
 	mail_repair_attach(node->store);
 	mail_merge_attach(node->store);
+	sim.directories[number] = accounts_new(node->store);
 	world_set_node_down(sim.world, number, false);
 	node->is_down = false;
 }
@@ -236,14 +256,19 @@ static void stop_node(int number)
 	world_set_node_down(sim.world, number, true);
 	while (node->busy)
 		clock_sleep_ns(5 * NS_PER_MS);
+	accounts_free(sim.directories[number]);
 	mail_store_free(node->store);
 	blob_store_close(sim.world->blobs[number]);
 }
 
 static void work_once(struct op *op, int number)
 {
+	struct sim_node *node = &sim.world->nodes[number];
+	bool is_pending;
 	world_work(sim.world, number);
-	mail_store_work(op, sim.world->nodes[number].store);
+	mail_store_work(op, node->store);
+	if (node->engine->has_remote_datacenters)
+		tries(op, "catching up", catch_up_once(op, node->engine, &is_pending));
 }
 
 /* What the task `reconcile`, an administrator and garbage collection do. */
@@ -445,6 +470,9 @@ static void check_node(struct sim_node *node)
 	}
 	works(&op, "reclaim", mail_store_reclaim(&op, node->store, GRACE_US, NULL, NULL, &removed));
 	check_mail(node->store);
+	if (!sim.is_one_lost)
+		belongings_check(
+			sim.world, sim.directories[node - sim.world->nodes], sim.has_failed_over);
 }
 
 static void direct_run(void *argument)
@@ -488,6 +516,7 @@ static void direct_run(void *argument)
 		stop_node(i);
 		start_node(i);
 		check_mail(w->nodes[i].store);
+		belongings_check(w, sim.directories[i], sim.has_failed_over);
 	}
 }
 
@@ -502,21 +531,20 @@ void failover_scenario(struct sim_world *w, uint64_t seed, int bug)
 	AUTO_OP(op, "set-up");
 	sim.world = w;
 	sim.is_settled = true;
-	sim.running = CLIENTS + 2 * NODES;
+	sim.running = CLIENTS + OWNERS + 2 * NODES;
+	features_use(FEATURE_LEVEL_2);
 	hash_map_init(&sim.uids);
 	commit_settings.tail_entries = 6 + sim_below(12);
 	commit_settings.content_age_ms = CONTENT_AGE_MS;
 	mail_settings.grace_ms = GRACE_US / 1000;
 	world_open_two_centres(w);
 	for (int i = 0; i < NODES; i++) {
-		sim.accounts[i].uuid = uuid_v7();
 		if (ledger_open(&op, NULL, &w->nodes[i].ledger))
 			abort();
 		fibers_set_skew(i, (int64_t)sim_below(2000000) - 1000000);
 		start_node(i);
-		works(&op, "a new account",
-			mail_store_make_account(
-				&op, w->nodes[i].store, sim.accounts[i], SLICE("a@example.org")));
+		sim.accounts[i] = belongings_create_owner(w, &op, sim.directories[i], i);
+		fiber_start(i, owner_run_anywhere, NULL);
 		fiber_start(i, work_run, NULL);
 		fiber_start(i, tend_run, NULL);
 	}

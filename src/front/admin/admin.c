@@ -128,6 +128,7 @@ static enum MHD_Result send_answer(
 		{"Cache-Control", "no-store"},
 		{"X-Content-Type-Options", "nosniff"},
 		{"Location", request->location},
+		{"Holdfast-Warning", request->warning},
 		{"WWW-Authenticate", request->challenge},
 		{"Allow", request->allow},
 		{"Connection", closes ? "close" : NULL},

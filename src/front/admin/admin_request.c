@@ -243,7 +243,12 @@ static struct error *run_route(struct admin_request *request)
 	TRY(self_service_check_body(request));
 	TRY(check_scope(request));
 	TRY(admin_check_pop3_profile(request));
-	return request->route->handler(request);
+	TRY(request->route->handler(request));
+	if (request->op.has_unsent_change)
+		request->warning =
+			"the change has not reached every data centre, so the old state still "
+			"applies there; `holdfastctl health` reports this until it has";
+	return NULL;
 }
 
 /* ---- answers ---- */

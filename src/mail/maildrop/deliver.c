@@ -5,8 +5,11 @@
 #include "mail/maildrop/internal.h"
 
 #include "base/log.h"
+#include "engine/sites.h"
+#include "engine/unsent.h"
 #include "mail/store/content/held_content.h"
 #include "schema/account.h"
+#include "schema/content.h"
 
 /* A damaged key counts as missing, because a duplicate is better than a loss. */
 static struct error *find_earlier(struct op *op, struct maildrops *drops,
@@ -62,9 +65,28 @@ static struct error *as_refusal(struct error *err)
 	return err;
 }
 
+/* Lists the content and the rows of a message that was written at the fallback level. */
+static struct error *send_later(struct op *op, struct maildrops *drops, struct message_id id,
+	struct mutations *rows, const struct mutation *message)
+{
+	struct slice partition = key_id(&op->arena, id.uuid);
+	mutations_put(rows, &blob_table, partition, SLICE_NONE, SLICE_NONE, 0);
+	mutations_put(rows, &message_table, partition, key_kind_row(&op->arena, MESSAGE_BLOCKS),
+		SLICE_NONE, 0);
+	mutations_put(rows, message->table, message->partition, message->key, SLICE_NONE, 0);
+	sites_count_unsent_message(drops->engine->sites);
+	struct error *err =
+		unsent_add(op, drops->engine, UNSENT_MAILDROP, rows->items, rows->count);
+	/* The message row is written. */
+	if (err)
+		err->kind = ERR_UNCERTAIN;
+	return err;
+}
+
 static struct error *store_message(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct message_id *ret_id)
 {
+	uint64_t begun_ns = clock_boottime_ns();
 	struct mutations rows;
 	mutations_init(&rows, &op->arena);
 	struct error *err = store_content(op, drops, request, &rows, ret_id);
@@ -84,7 +106,9 @@ static struct error *store_message(struct op *op, struct maildrops *drops,
 	err = engine_write(drops->engine, op, &row, 1, DURABLE);
 	if (err && error_nothing_written(err))
 		abandon(op, drops, *ret_id);
-	return err;
+	if (err || !sites_wrote_locally_since(drops->engine->sites, begun_ns))
+		return err;
+	return send_later(op, drops, *ret_id, &rows, &row);
 }
 
 static struct error *write_key(struct op *op, struct maildrops *drops,
