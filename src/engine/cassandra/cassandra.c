@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "schema/feature_level.h"
+
 /* One request carries so much of one partition at most. */
 #define BATCH_ROWS 200
 #define BATCH_BYTES KIB(64)
@@ -22,7 +24,9 @@ static struct cql_bound bind(const struct table_statements *statements, struct a
 {
 	struct cql_value *values = ARENA_ARRAY(arena, struct cql_value, 4);
 	struct cql_value version = cql_from_bigint(arena, (int64_t)mutation->version);
-	if (mutation->is_delete) {
+	bool is_marker = mutation->is_delete && statements->mark && mutation->key.len &&
+			 features_allow(FEATURE_LEVEL_2);
+	if (mutation->is_delete && !is_marker) {
 		values[0] = version;
 		values[1] = cql_from_bytes(mutation->partition);
 		if (!mutation->key.len)
@@ -32,9 +36,9 @@ static struct cql_bound bind(const struct table_statements *statements, struct a
 	}
 	values[0] = cql_from_bytes(mutation->partition);
 	values[1] = cql_from_bytes(mutation->key);
-	values[2] = cql_from_bytes(mutation->value);
+	values[2] = cql_from_bytes(is_marker ? SLICE("") : mutation->value);
 	values[3] = version;
-	return (struct cql_bound){statements->put, NULL, values, 4};
+	return (struct cql_bound){is_marker ? statements->mark : statements->put, NULL, values, 4};
 }
 
 /* Plain writes as requests: each an unlogged batch of rows of one partition, or of a few small ones
@@ -193,6 +197,7 @@ static const struct replicated_ops cassandra_ops = {
 	.write = write_rows,
 	.cas = cassandra_cas,
 	.partitions = cassandra_partitions,
+	.last_repair = cassandra_last_repair,
 	.close = close_store,
 };
 
@@ -202,6 +207,8 @@ struct replicated *cassandra_store_new(
 	struct cassandra *cassandra = HEAP_NEW(struct cassandra);
 	cassandra->store.ops = &cassandra_ops;
 	cassandra->cluster = cluster;
+	cassandra->keyspace = options->keyspace;
+	cassandra->replication = options->replication;
 	size_t count;
 	const struct table *const *tables = table_all(&count);
 	for (size_t i = 0; i < count; i++)

@@ -207,6 +207,19 @@ static const char *only_datacenter(struct health *health)
 		slice_trim(slice_range(replication, 0, slice_find_char(replication, '='))));
 }
 
+struct error *cassandra_last_repair(struct replicated *store, struct op *op, uint64_t *ret_us)
+{
+	const struct cassandra *cassandra = cassandra_of(store);
+	const struct cassandra_options options = {
+		.keyspace = cassandra->keyspace, .replication = cassandra->replication};
+	struct health health = {.op = op, .cluster = cassandra->cluster, .options = &options};
+	struct history history = {0};
+	TRY(read_history(&health, &history));
+	*ret_us = 1000 * (uint64_t)repairs_complete_since(
+				 &op->arena, history.runs, history.count, only_datacenter(&health));
+	return NULL;
+}
+
 static struct error *check_repair(struct health *health)
 {
 	struct history history = {0};

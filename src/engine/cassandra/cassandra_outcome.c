@@ -14,7 +14,8 @@ static enum failure_code code_of(const struct cql_failure *from)
 	case CQL_READ_TIMEOUT:
 		return FAILURE_READ_TIMEOUT;
 	case CQL_READ_FAILURE:
-		return FAILURE_READ_FAILURE;
+		/* Neither waiting nor another level helps. */
+		return from->has_too_many_tombstones ? FAILURE_REJECTED : FAILURE_READ_FAILURE;
 	case CQL_WRITE_TIMEOUT:
 		return FAILURE_WRITE_TIMEOUT;
 	case CQL_WRITE_FAILURE:
@@ -121,6 +122,10 @@ struct error *cassandra_fail(struct op *op, enum failure_request request,
 {
 	*ret_failure = cassandra_failure(why);
 	err->kind = failure_outcome(request, ret_failure);
+	if (why->code == CQL_READ_FAILURE && why->has_too_many_tombstones)
+		err = op_wrap(op, err,
+			"the read crosses more deleted rows than tombstone_failure_threshold "
+			"allows");
 	return op_wrap(op, err, "Cassandra, table %s, host %s", table->name,
 		why->host[0] ? why->host : "none");
 }

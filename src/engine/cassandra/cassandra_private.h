@@ -16,6 +16,7 @@ struct table_statements {
 	struct cql_statement *scan[SCAN_VARIANTS];
 	struct cql_statement *put;
 	struct cql_statement *remove;
+	struct cql_statement *mark;   /* a delete marker; NULL: the table has none */
 	struct cql_statement *drop;   /* a whole partition */
 	struct cql_statement *create; /* the CAS that there must be no static row for */
 	struct cql_statement *update; /* the CAS on the condition columns */
@@ -27,12 +28,19 @@ struct table_statements {
 struct cassandra {
 	struct replicated store;
 	struct cql_cluster *cluster;
+	const char *keyspace, *replication;
 	struct table_statements tables[UINT8_MAX + 1]; /* by the table's id */
 };
 
 /* In cassandra_statements.c: texts from the declaration alone. */
 void cassandra_make_statements(struct table_statements *out, struct cql_cluster *cluster,
 	const char *keyspace, const struct table *table);
+
+/* In cassandra_schema.c */
+uint32_t cassandra_gc_grace_s(const struct table *table);
+
+/* In cassandra_health.c */
+struct error *cassandra_last_repair(struct replicated *store, struct op *op, uint64_t *ret_us);
 
 /* In cassandra_outcome.c */
 struct failure cassandra_failure(const struct cql_failure *from);

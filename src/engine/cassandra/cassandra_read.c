@@ -39,6 +39,12 @@ static uint64_t number_of(struct cql_value value)
 	return cql_to_bigint(value, &number) ? (uint64_t)number : 0;
 }
 
+/* Not if the value is null, or a delete marker. */
+static bool is_row(const struct table *table, struct cql_value value)
+{
+	return value.length > 0 || (!value.length && !table->has_many_deletes);
+}
+
 static struct error *take_state(struct op *op, const struct cql_result *result,
 	const struct table *table, bool *ret_found, struct engine_row *ret_row)
 {
@@ -55,7 +61,7 @@ static struct error *take_keyed(struct op *op, const struct cql_result *result,
 {
 	bool has_version = table->kind == TABLE_PLAIN;
 	TRY(expect_columns(op, result, has_version ? 2 : 1, table));
-	*ret_found = result->row_count && cql_at(result, 0, 0).length >= 0;
+	*ret_found = result->row_count && is_row(table, cql_at(result, 0, 0));
 	if (*ret_found)
 		*ret_row = (struct engine_row){.key = key,
 			.value = cql_to_bytes(cql_at(result, 0, 0)),
@@ -164,7 +170,7 @@ static struct error *take_of_several(
 	while (at < result->row_count &&
 		!slice_equal(cql_to_bytes(cql_at(result, at, 0)), read->key))
 		at++;
-	read->found = at < result->row_count && cql_at(result, at, 1).length >= 0;
+	read->found = at < result->row_count && is_row(read->table, cql_at(result, at, 1));
 	if (read->found)
 		read->row = (struct engine_row){.key = read->key,
 			.value = cql_to_bytes(cql_at(result, at, 1)),
@@ -266,7 +272,7 @@ static void take_page(struct scan *scan, struct op *op, const struct cql_result 
 	}
 	for (size_t i = 0; i < result->row_count; i++) {
 		struct cql_value value = cql_at(result, i, 1);
-		if (value.length < 0)
+		if (!is_row(scan->table, value))
 			continue;
 		add_row(scan, &op->arena,
 			(struct engine_row){.key = cql_to_bytes(cql_at(result, i, 0)),
@@ -287,12 +293,18 @@ static struct error *read_page(
 	if (scan->to.ptr)
 		values[count++] = cql_from_bytes(scan->to);
 	int32_t limit = scan->limit < INT32_MAX ? (int32_t)scan->limit : INT32_MAX;
+	int32_t page_rows = scan->table->large_values ? PAGE_ROWS_LARGE : PAGE_ROWS;
+	/* Cassandra counts delete markers as rows, so only the first page has the wanted size. */
+	if (scan->table->has_many_deletes) {
+		page_rows = paging_state.len ? page_rows : MIN_OF(page_rows, limit);
+		limit = INT32_MAX;
+	}
 	values[count++] = cql_from_int(&op->arena, limit);
 	struct cql_bound bound = {
 		cassandra_statements(scan->store, scan->table)->scan[variant], NULL, values, count};
 	struct cql_request request = {.level = cassandra_level(scan->level),
 		.routing_key = scan->partition,
-		.page_rows = scan->table->large_values ? PAGE_ROWS_LARGE : PAGE_ROWS,
+		.page_rows = page_rows,
 		.paging_state = paging_state};
 	TRY(run(scan->store, op, scan->table, &bound, request, scan->ret_failure, ret_result));
 	size_t columns = scan->table->kind == TABLE_CAS ? scan->table->condition_columns + 3 : 3;
@@ -320,7 +332,7 @@ static struct error *read_pages(struct scan *scan, struct op *op, bool *ret_is_o
 		}
 		take_page(scan, op, &result);
 		paging_state = result.paging_state;
-	} while (paging_state.len && *ret_is_one_moment);
+	} while (paging_state.len && *ret_is_one_moment && scan->count < scan->limit);
 	return NULL;
 }
 

@@ -33,11 +33,16 @@ static bool has_rows(const struct table *table)
 	return false;
 }
 
+uint32_t cassandra_gc_grace_s(const struct table *table)
+{
+	return table->short_lived ? 3600 : 864000;
+}
+
 static struct table_options options_of(const struct table *table)
 {
 	struct table_options options = {.compaction = "LeveledCompactionStrategy",
 		.read_repair = "BLOCKING",
-		.gc_grace_s = 864000,
+		.gc_grace_s = cassandra_gc_grace_s(table),
 		.ttl_s = table->ttl_s,
 		.caching = "{'keys': 'ALL', 'rows_per_partition': 'NONE'}"};
 	if (table->large_values)
@@ -48,8 +53,6 @@ static struct table_options options_of(const struct table *table)
 	 * commit that wrote it. */
 	if (table->kind == TABLE_CAS && has_rows(table))
 		options.read_repair = "NONE";
-	if (table->short_lived)
-		options.gc_grace_s = 3600;
 	return options;
 }
 

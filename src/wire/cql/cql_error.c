@@ -72,14 +72,16 @@ static enum cql_write_type parse_write_type(struct slice word)
 	return CQL_WRITE_UNKNOWN;
 }
 
+#define REASON_TOO_MANY_TOMBSTONES 0x0001
+
 /* v5: <n> times an address and a reason. */
-static int32_t read_reasons(struct reader *body)
+static int32_t read_reasons(struct reader *body, struct cql_failure *failure)
 {
 	int32_t count = (int32_t)reader_u32(body);
 	for (int32_t i = 0; i < count && !body->failed; i++) {
 		uint8_t size = reader_u8(body);
 		reader_bytes(body, size);
-		reader_u16(body);
+		failure->has_too_many_tombstones |= reader_u16(body) == REASON_TOO_MANY_TOMBSTONES;
 	}
 	return count;
 }
@@ -101,7 +103,8 @@ static void read_field(struct reader *body, char field, uint8_t version,
 		failure->data_present = reader_u8(body) != 0;
 		break;
 	case 'f':
-		failure->failures = version >= 5 ? read_reasons(body) : (int32_t)reader_u32(body);
+		failure->failures =
+			version >= 5 ? read_reasons(body, failure) : (int32_t)reader_u32(body);
 		break;
 	case 'w':
 		failure->write_type = parse_write_type(cql_get_string(body));
@@ -140,7 +143,7 @@ bool cql_error_decode(struct reader *body, uint8_t version, struct cql_failure *
 		failure->code = CQL_AUTH_UNAVAILABLE;
 	failure->level = CQL_ANY;
 	failure->received = failure->required = failure->failures = failure->contentions = 0;
-	failure->data_present = false;
+	failure->data_present = failure->has_too_many_tombstones = false;
 	failure->write_type = CQL_WRITE_NONE;
 	for (const char *field = row_of(failure->code)->fields; *field && !body->failed; field++)
 		read_field(body, *field, version, failure, &error);
