@@ -206,9 +206,43 @@ struct error *data_centre_failover(
 
 /* ---- Rejoin ---- */
 
-struct error *data_centre_rejoin(struct op *op, struct engine *engine, struct slice name)
+static bool rejoin_requires_repair;
+
+/* clang-format off */
+const struct setting data_centre_settings[] = {
+	{"consistency.rejoin_requires_repair", SETTING_BOOL, &rejoin_requires_repair, "no", 0, 0, NULL, true,
+		"Refuse `holdfastctl dc rejoin` without --force unless Cassandra has recorded a repair of the whole keyspace since the data centre returned. With no, the command only warns.", "yes"},
+};
+const size_t data_centre_setting_count = ARRAY_SIZE(data_centre_settings);
+/* clang-format on */
+
+/* Until it is repaired, the data centre lacks whatever was written while it was out. */
+static struct error *require_repair(struct op *op, struct engine *engine, struct site site,
+	bool force, const char **ret_warning)
+{
+	uint64_t repaired_us = 0;
+	struct error *err = engine->ops->last_repair
+				    ? engine->ops->last_repair(engine, op, &repaired_us)
+				    : NULL;
+	if (!err && repaired_us >= site.since_us)
+		return NULL;
+	const char *risk = arena_printf(&op->arena,
+		"%s since %s returned, so its nodes may not show all mail; run `nodetool repair "
+		"--full` on each of its hosts",
+		err ? "Cassandra's history cannot be read to confirm a repair"
+		    : "Cassandra has recorded no repair of the whole keyspace",
+		site.name);
+	if (rejoin_requires_repair && !force)
+		return op_fail(op, ERR_INVALID, "%s first, or add --force", risk);
+	*ret_warning = risk;
+	return NULL;
+}
+
+struct error *data_centre_rejoin(struct op *op, struct engine *engine, struct slice name,
+	bool force, const char **ret_warning)
 {
 	unsigned number;
+	*ret_warning = NULL;
 	TRY(data_centre_find(op, engine, name, &number));
 	TRY(require_all(op, engine, "rejoin"));
 	const struct site site = sites_get(engine->sites, number);
@@ -219,6 +253,8 @@ struct error *data_centre_rejoin(struct op *op, struct engine *engine, struct sl
 			"the data centre %s is %s; wait until `holdfastctl dc status` shows it as "
 			"returned, then run a full Cassandra repair",
 			site.name, site_state_name(site.state));
+	if (site.state == SITE_RETURNED)
+		TRY(require_repair(op, engine, site, force, ret_warning));
 	TRY(sites_give_order(op, engine, ORDER_REJOINED, number, 0));
 	log_info(op, "data-centre-rejoin", FIELD_TEXT("data_centre", site.name));
 	return NULL;

@@ -331,6 +331,8 @@ static struct error *send_read(struct op *op, const struct request *request, enu
 	if (level == READ_SERIAL)
 		return send_at(
 			op, request, serial_level(op, request->levels, request->table), &failure);
+	if (op->reads_all_replicas)
+		return send_at(op, request, LEVEL_ALL, &failure);
 	if (level == READ_EVERYWHERE)
 		return send_at(op, request, LEVEL_EACH_QUORUM, &failure);
 	const char *via;
@@ -722,6 +724,13 @@ void levels_release(struct engine *engine, enum fallback_kind kind)
 
 /* ---- The engine ---- */
 
+static struct error *levels_last_repair(struct engine *engine, struct op *op, uint64_t *ret_us)
+{
+	struct replicated *store = self(engine)->store;
+	*ret_us = 0;
+	return store->ops->last_repair ? store->ops->last_repair(store, op, ret_us) : NULL;
+}
+
 static void levels_close(struct engine *engine)
 {
 	struct levels_engine *levels = self(engine);
@@ -738,6 +747,7 @@ static const struct engine_ops levels_ops = {
 	.write = levels_write,
 	.cas = levels_cas,
 	.partitions = levels_partitions,
+	.last_repair = levels_last_repair,
 	.close = levels_close,
 };
 

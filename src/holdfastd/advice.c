@@ -81,6 +81,37 @@ static const char *on_data_centres(const struct config *config, const struct lev
 	       "single-dc, so acknowledged mail may exist in only one of them; use multi-dc";
 }
 
+static const char *on_own_data_centre(struct op *op, const struct config *config)
+{
+	struct slice rest = slice_from_cstr(config_value(config, "cassandra.replication")), entry,
+		     name;
+	const char *own = config_value(config, "consistency.data_centre");
+	if (!rest.len || !*own)
+		return NULL;
+	while (slice_split(&rest, ',', &entry))
+		if (slice_split(&entry, '=', &name) &&
+			slice_equal(slice_trim(name), slice_from_cstr(own)))
+			return NULL;
+	return arena_printf(&op->arena,
+		"consistency.data_centre is %s, which cassandra.replication does not name, so the "
+		"node cannot start",
+		own);
+}
+
+static const char *on_stale_mailboxes(struct op *op, const struct config *config)
+{
+	bool is_allowed = false;
+	const struct setting row = {
+		.name = "imap.risk_stale_mailboxes", .type = SETTING_BOOL, .target = &is_allowed};
+	if (!strchr(config_value(config, "cassandra.replication"), ',') || levels_are_pop3_only() ||
+		setting_store(op, &row, slice_from_cstr(config_value(config, row.name))) ||
+		!is_allowed)
+		return NULL;
+	return "imap.risk_stale_mailboxes is on, so a client that changes data centres during a "
+	       "cut may "
+	       "see an older mailbox and delete its own copies of newer mail; set it to no";
+}
+
 static size_t on_levels(struct op *op, const struct config *config, const char **ret_lines)
 {
 	struct levels_config levels;
@@ -93,6 +124,10 @@ static size_t on_levels(struct op *op, const struct config *config, const char *
 	if ((line = on_overlap(op, &levels)))
 		ret_lines[count++] = line;
 	if ((line = on_data_centres(config, &levels)))
+		ret_lines[count++] = line;
+	if ((line = on_own_data_centre(op, config)))
+		ret_lines[count++] = line;
+	if ((line = on_stale_mailboxes(op, config)))
 		ret_lines[count++] = line;
 	return count;
 }

@@ -22,6 +22,7 @@
 #include "auth/settings.h"
 #include "blob/blob_s3.h"
 #include "bus/rabbitmq/rabbitmq.h"
+#include "cluster/data_centres.h"
 #include "consistency/levels.h"
 #include "consumer/quota_warning.h"
 #include "consumer/usage.h"
@@ -95,6 +96,7 @@ static const struct setting_group groups[] = {
 	{webhook_settings, &webhook_setting_count},
 	{rocksdb_settings, &rocksdb_setting_count},
 	{levels_settings, &levels_setting_count},
+	{data_centre_settings, &data_centre_setting_count},
 	{cassandra_settings, &cassandra_setting_count},
 	{blob_s3_settings, &blob_s3_setting_count},
 };

@@ -317,6 +317,7 @@ void model_drop_late(struct model *model)
 void model_repair(struct model *model)
 {
 	AUTO_LOCK(&model->lock);
+	model->repaired_us = clock_realtime_us();
 	/* The first replica gets everything, and then gives it to the others. */
 	for (unsigned turn = 1; turn < 2 * model->replica_count; turn++) {
 		struct model_replica *other = &model->replicas[turn % model->replica_count];
@@ -701,12 +702,21 @@ static void model_close(struct replicated *store)
 	free(store);
 }
 
+static struct error *model_last_repair(struct replicated *store, struct op *op, uint64_t *ret_us)
+{
+	(void)op;
+	AUTO_LOCK(&self(store)->model->lock);
+	*ret_us = self(store)->model->repaired_us;
+	return NULL;
+}
+
 static const struct replicated_ops model_ops = {.name = "model",
 	.get = model_get,
 	.scan = model_scan,
 	.write = model_write,
 	.cas = model_cas,
 	.partitions = model_partitions,
+	.last_repair = model_last_repair,
 	.close = model_close};
 
 struct replicated *model_store_new(struct model *model, unsigned centre)

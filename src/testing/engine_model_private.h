@@ -92,6 +92,7 @@ struct model {
 	unsigned centres;
 	unsigned replica_count;
 	struct model_replica replicas[MODEL_MOST];
+	uint64_t repaired_us;
 	bool is_cut;
 	struct model_rates rates;
 	uint64_t random;

@@ -12,6 +12,7 @@
 #include "front/imap/imap_private.h"
 #include "query/sort_keys.h"
 #include "session/watch.h"
+#include "front/imap/stale_copies.h"
 
 METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands executed");
 METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered with NO or BAD");
@@ -21,6 +22,7 @@ METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered wit
 
 static uint64_t idle_timeout_ms;
 static uint64_t unknown_idle_timeout_ms;
+static bool allows_stale_copies = true;
 
 const struct setting imap_settings[] = {
 	{
@@ -32,6 +34,19 @@ const struct setting imap_settings[] = {
 		.max = LINE_BYTES_MAX,
 		.reloadable = true,
 		.help = "Maximum length of an IMAP command, excluding the message of an APPEND.",
+	},
+	{
+		.name = "imap.risk_stale_mailboxes",
+		.type = SETTING_BOOL,
+		.target = &allows_stale_copies,
+		.default_value = "yes",
+		.reloadable = true,
+		.help = "Serve an account read-only from this data centre's copy while its home is "
+			"unreachable. The copy may be older than what a client has seen, and "
+			"clients "
+			"such as mbsync then delete their copies of the newer mail. With no, IMAP "
+			"answers [UNAVAILABLE].",
+		.level_2_default = "no",
 	},
 	{
 		.name = "imap.max_message",
@@ -212,6 +227,11 @@ static struct imap_session *begin_step(struct session *session)
 	return imap;
 }
 
+bool imap_refuses_copies(void)
+{
+	return !allows_stale_copies;
+}
+
 static enum step greet(struct op *op, struct session *session)
 {
 	(void)op;
@@ -302,6 +322,7 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 	args->wants_more = false;
 	op->only_shows = row->flags & IMAP_ONLY_SHOWS;
 	op->takes_known = false;
+	op->refuses_copies = imap_refuses_copies();
 	struct error *err = row->handler(op, imap, args);
 	if (!err && args->wants_more) {
 		command->cursor = args;
@@ -395,6 +416,7 @@ static enum step woken(struct op *op, struct session *session)
 	struct imap_session *imap = begin_step(session);
 	bool may_expunge;
 	struct error *err = NULL;
+	op->refuses_copies = imap_refuses_copies();
 	bool tells_selected = imap_notify_tells_selected(imap, &may_expunge) ||
 			      (imap->is_idle && !imap_notify_silences_idle(imap));
 	if (tells_selected && imap->state == IMAP_SELECTED)

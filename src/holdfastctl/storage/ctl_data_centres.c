@@ -71,7 +71,7 @@ static bool parse_order(int argc, char **argv, json_t *body)
 		return json_object_get(body, "to") != NULL;
 	if (strcmp(argv[0], "drain") == 0)
 		return json_object_get(body, "force") == NULL;
-	return strcmp(argv[0], "rejoin") == 0 && !json_object_size(body);
+	return strcmp(argv[0], "rejoin") == 0 && !json_object_get(body, "to");
 }
 
 int ctl_data_centres(struct op *op, const char *socket_path, bool wants_json, int argc, char **argv)
@@ -84,10 +84,11 @@ int ctl_data_centres(struct op *op, const char *socket_path, bool wants_json, in
 		return help_usage_error("dc", argc ? argv[0] : NULL);
 	}
 	struct ctl_reply reply = {0};
-	const char *path = arena_printf(
-		&op->arena, "v1/data-centers/%s/%s", ctl_encode(&op->arena, argv[optind]), argv[0]);
-	int code = ctl_ask(op, socket_path, "POST", path,
-		strcmp(argv[0], "rejoin") == 0 ? NULL : body, &reply);
+	bool is_rejoin = strcmp(argv[0], "rejoin") == 0;
+	const char *path = arena_printf(&op->arena, "v1/data-centers/%s/%s%s",
+		ctl_encode(&op->arena, argv[optind]), argv[0],
+		is_rejoin && json_object_size(body) ? "?force=true" : "");
+	int code = ctl_ask(op, socket_path, "POST", path, is_rejoin ? NULL : body, &reply);
 	json_decref(reply.json);
 	json_decref(body);
 	return code == EXIT_SUCCESS ? show_status(op, socket_path, wants_json) : code;

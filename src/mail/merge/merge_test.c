@@ -4,6 +4,7 @@
 #include "testing/test.h"
 
 #include "base/clock.h"
+#include "cluster/data_centres.h"
 #include "consistency/levels.h"
 #include "engine/site_orders.h"
 #include "mail/gc/candidates.h"
@@ -11,12 +12,15 @@
 #include "mail/merge/internal.h"
 #include "mail/repair/repair.h"
 #include "mail/catalog/changes.h"
+#include "mail/store/documents/collection.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/follow.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/messages/keywords.h"
+#include "mail/store/transaction.h"
 #include "mail/vault/vault.h"
 #include "schema/content.h"
+#include "schema/feature_level.h"
 #include "testing/engine_model.h"
 #include "testing/mail_world.h"
 
@@ -63,6 +67,7 @@ static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	commit_settings.tail_entries = 8;
+	features_use(FEATURE_LEVEL_2);
 	w->model = model_new(2, 3, 1);
 	open_node(w, A, false);
 	open_node(w, B, false);
@@ -669,6 +674,358 @@ static void cold_accounts_are_shown_at_the_read_fallback(void **state)
 	show_without_quorum(w, A, true);
 }
 
+/* ---- Documents, ACLs and the outbox ---- */
+
+static struct blob_id document_version(struct mail_world *node)
+{
+	struct blob_id version;
+	assert_null(document_find(FOR_OP(node), node->store, node->account, SLICE("sieve"),
+		DOCUMENT_CURRENT, &version));
+	return version;
+}
+
+static struct blob_id put_document(struct mail_world *node, const char *text)
+{
+	struct document_guard guard = {.name = SLICE("sieve"), .version = document_version(node)};
+	assert_null(document_replace(
+		&node->op, node->store, node->account, &guard, slice_from_cstr(text)));
+	return document_version(node);
+}
+
+static const char *document_text(struct mail_world *node, struct blob_id version)
+{
+	struct slice text;
+	struct error *err = document_read(&node->op, node->store, version, &text);
+	return err ? error_kind_name(err->kind) : arena_cstr(&node->op.arena, text);
+}
+
+static void catch_up(struct mail_world *home)
+{
+	do {
+		clock_sleep_ns(10 * NS_PER_MS);
+		commit_apply_owed(FOR_OP(home), home->store->commit, NULL);
+	} while (commit_backlog(home->store->commit).lag_us);
+}
+
+static void a_dropped_edit_does_not_destroy_the_surviving_document(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	struct audit_report audit;
+	const struct blob_id old = put_document(a, "old");
+	reconcile(a);
+	set_cut(w, true);
+	const struct blob_id late = put_document(a, "late");
+	order(b, ORDER_FAILOVER, A, B);
+	assert_string_equal(document_text(b, document_version(b)), "old");
+	set_cut(w, false);
+	repair_and_rejoin(w, A);
+	assert_int_equal(reclaim(a), 0);
+	assert_int_equal(reclaim(b), 1);
+	assert_true(ID_EQUAL(document_version(a), old));
+	assert_string_equal(document_text(a, old), "old");
+	assert_string_equal(document_text(a, late), error_kind_name(ERR_CORRUPT));
+	assert_null(mail_store_audit(FOR_OP(b), b->store, &audit));
+	assert_true(audit.live == 1 && !audit.orphaned && !audit.suspect);
+}
+
+static void a_document_written_during_a_cut_reaches_the_other_data_centre(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	set_cut(w, true);
+	const struct blob_id late = put_document(a, "late");
+	assert_string_equal(document_text(b, late), error_kind_name(ERR_UNAVAILABLE));
+	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	assert_true(commit_backlog(a->store->commit).lag_us > 0);
+	set_cut(w, false);
+	assert_string_equal(document_text(b, late), "late");
+	catch_up(a);
+	set_cut(w, true);
+	order(b, ORDER_FAILOVER, A, B);
+	assert_string_equal(document_text(b, document_version(b)), "late");
+}
+
+static struct error *add_item(struct op *op, struct collection *all, void *id)
+{
+	collection_put(
+		&op->arena, all, (struct collection_item){*(struct uuid *)id, SLICE("value")});
+	if (all->count > 3)
+		collection_remove(all, all->items[0].id);
+	return NULL;
+}
+
+static void a_collection_becomes_rows_and_keeps_its_journal_across_a_failover(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	struct collection_name name = {a->store, w->account, SLICE("list"), .wants_rows = true};
+	struct collection all;
+	struct journal_changes changes;
+	struct blob_id versions[300];
+	struct uuid id;
+	for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
+		AUTO_OP(op, "edit");
+		id = uuid_v7();
+		features_use(i == 100 ? FEATURE_LEVEL_2 : FEATURE_LEVEL_BASE);
+		assert_null(collection_edit(&op, name, add_item, &id));
+		assert_null(collection_read(&op, name, DOCUMENT_CURRENT, &all));
+		assert_int_equal(all.is_rows, i >= 100);
+		versions[i] = all.version;
+	}
+	set_cut(w, true);
+	order(b, ORDER_FAILOVER, A, B);
+	name.store = b->store;
+	assert_null(collection_read(FOR_OP(b), name, DOCUMENT_CERTAIN, &all));
+	assert_true(all.count == 3 && uuid_equal(all.items[2].id, id));
+	assert_int_equal(all.journal.count, JOURNAL_ENTRIES_MAX);
+	for (size_t i = 0; i < ARRAY_SIZE(versions); i++) {
+		size_t steps = ARRAY_SIZE(versions) - 1 - i;
+		bool is_known = journal_changes_since(&b->op.arena, &all.journal, all.version,
+			(struct journal_position){versions[i]}, 100, &changes);
+		assert_int_equal(is_known, 2 * steps <= JOURNAL_ENTRIES_MAX);
+		if (is_known)
+			assert_int_equal(changes.count, 2 * MIN_OF(steps, (size_t)3));
+	}
+}
+
+static void set_rights(struct mail_world *node, const char *path, struct acl_entry entry)
+{
+	entry.name = SLICE("guest");
+	assert_null(mailbox_change_acl(FOR_OP(node), node->store, node->account,
+		&(struct acl_change){
+			.by = node->account, .mailbox = status_of(node, path).id, .entry = entry}));
+}
+
+static unsigned rights_of(struct mail_world *node, const char *path, struct account_id guest)
+{
+	unsigned rights;
+	assert_null(mailbox_rights(&node->op, node->store, node->account, status_of(node, path).id,
+		(struct acl_user){.account = guest}, &rights));
+	return rights;
+}
+
+static void the_merge_applies_revocations_but_no_grants(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	const struct account_id guest = {uuid_v7()}, other = {uuid_v7()};
+	const struct acl_entry both = {.account = guest, .rights = RIGHT_LOOKUP | RIGHT_READ};
+	static const char *const paths[] = {"INBOX", "Sent", "Junk", "Archive", "Trash"};
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+		set_rights(a, paths[i], both);
+	set_cut(w, true);
+	order(b, ORDER_FAILOVER, A, B);
+	set_rights(b, "INBOX", (struct acl_entry){.account = other, .rights = RIGHT_READ});
+	assert_null(
+		mailbox_rename(FOR_OP(b), b->store, w->account, SLICE("Sent"), NULL, SLICE("Out")));
+	set_rights(a, "INBOX", (struct acl_entry){.account = guest});
+	set_rights(a, "Sent", (struct acl_entry){.account = guest, .rights = RIGHT_LOOKUP});
+	set_rights(a, "Junk",
+		(struct acl_entry){.account = guest, .is_negative = true, .rights = RIGHT_READ});
+	set_rights(a, "Drafts", both);
+	assert_null(mailbox_delete(FOR_OP(a), a->store, w->account, SLICE("Archive"), NULL));
+	set_cut(w, false);
+	reconcile(b);
+	assert_int_equal(rights_of(a, "INBOX", guest), 0);
+	assert_int_equal(rights_of(a, "INBOX", other), RIGHT_READ);
+	assert_int_equal(rights_of(a, "Out", guest), RIGHT_LOOKUP);
+	assert_int_equal(rights_of(a, "Junk", guest), RIGHT_LOOKUP);
+	assert_int_equal(rights_of(a, "Drafts", guest), 0);
+	assert_int_equal(rights_of(a, "Archive", guest), 0);
+	assert_int_equal(rights_of(a, "Trash", guest), both.rights);
+
+	set_rights(b, "INBOX", both);
+	repair_and_rejoin(w, A);
+	reconcile(b);
+	assert_int_equal(rights_of(a, "INBOX", guest), both.rights);
+}
+
+static struct outbox_entry promise(struct mail_world *node)
+{
+	struct mail_step step = {.kind = MAIL_SEND, .send = {uuid_v7(), {uuid_v7()}, uuid_v7()}};
+	assert_null(mailbox_transact(FOR_OP(node), node->store,
+		&(struct mail_transaction){.account = node->account, .steps = &step, .count = 1}));
+	return step.send;
+}
+
+static void the_outbox_survives_a_failover(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	reconcile(a);
+	struct outbox_entry early = promise(a);
+	set_cut(w, true);
+	order(b, ORDER_FAILOVER, A, B);
+	struct outbox_entry late = promise(a);
+	assert_null(outbox_claim(FOR_OP(b), b->store, w->account, &early));
+	assert_non_null(outbox_claim(FOR_OP(b), b->store, w->account, &late));
+	set_cut(w, false);
+	reconcile(b);
+	assert_null(outbox_claim(FOR_OP(b), b->store, w->account, &late));
+}
+
+/* ---- Cuts and returns ---- */
+
+static void a_copy_can_be_refused(void **state)
+{
+	struct world *w = *state;
+	struct mailbox_status status;
+	deliver(&w->nodes[A], "1");
+	set_cut(w, true);
+	assert_string_equal(texts(&w->nodes[B], "INBOX"), "1");
+	for (int i = 0; i < 2; i++) {
+		struct mail_world *node = &w->nodes[i];
+		node->op.refuses_copies = true;
+		struct error *err = mailbox_find(
+			FOR_OP(node), node->store, w->account, SLICE("INBOX"), &status);
+		assert_true(i == A ? !err : err && err->kind == ERR_UNAVAILABLE);
+	}
+	order(&w->nodes[B], ORDER_FAILOVER, A, B);
+	assert_string_equal(texts(&w->nodes[B], "INBOX"), "1");
+}
+
+static struct {
+	const struct engine_ops *real;
+	struct engine_ops ops;
+	size_t log_rows, requests;
+} meter;
+
+static struct error *metered_scan(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
+{
+	TRY(meter.real->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
+	meter.log_rows += table == &account_log_table ? ret_rows->count : 0;
+	meter.requests++;
+	return NULL;
+}
+
+static struct error *metered_write(struct engine *engine, struct op *op,
+	const struct mutation *mutations, size_t count, enum engine_durability durability)
+{
+	meter.requests++;
+	return meter.real->write(engine, op, mutations, count, durability);
+}
+
+static void start_meter(struct engine *engine)
+{
+	meter.real = engine->ops;
+	meter.ops = *engine->ops;
+	meter.ops.scan = metered_scan;
+	meter.ops.write = metered_write;
+	engine->ops = &meter.ops;
+}
+
+/* With an idempotency key. Every message is a reply to the first. */
+static struct append_result deliver_numbered(struct mail_world *node, int number)
+{
+	AUTO_OP(op, "deliver");
+	char key[ONCE_KEY_SIZE] = {0};
+	struct append_result result;
+	snprintf(key, sizeof(key), "%d", number);
+	const struct append_request request = {.account = node->account,
+		.path = SLICE("INBOX"),
+		.once_key = slice_of(key, sizeof(key)),
+		.content = slice_from_cstr(arena_printf(&op.arena,
+			"Message-ID: <%d@x>\r\nReferences: <0@x>\r\nSubject: s\r\n\r\n", number))};
+	struct error *err = mailbox_append(&op, node->store, &request, &result);
+	if (err)
+		fail_msg("%s", error_chain(&op.arena, err));
+	if (number % 10 == 5)
+		assert_null(
+			mailbox_once_release(&op, node->store, node->account, request.once_key));
+	commit_apply_owed(&op, node->store->commit, NULL);
+	return result;
+}
+
+static void a_delivery_reads_no_more_late_in_a_cut(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A];
+	size_t rows[4];
+	reconcile(a);
+	set_cut(w, true);
+	start_meter(a->engine);
+	const struct append_result first = deliver_numbered(a, 0);
+	for (int part = 0; part < 4; part++) {
+		meter.log_rows = 0;
+		for (int i = 1; i <= 100; i++)
+			assert_true(uuid_equal(
+				deliver_numbered(a, part * 100 + i).thread_id, first.thread_id));
+		rows[part] = meter.log_rows;
+	}
+	print_message("log rows read for each 100 deliveries: %zu %zu %zu %zu\n", rows[0], rows[1],
+		rows[2], rows[3]);
+	assert_true(rows[3] <= rows[1] + 50 && rows[3] < 600);
+	restart(w, A, false);
+	const struct append_result again = deliver_numbered(a, 7);
+	assert_true(again.was_done_before && again.uid == 8);
+	assert_false(deliver_numbered(a, 15).was_done_before);
+}
+
+static uint64_t applied_of(struct mail_world *node)
+{
+	struct account_static state;
+	assert_null(commit_read_state(FOR_OP(node), node->store->commit, node->account, &state));
+	return state.applied;
+}
+
+static void catching_up_is_batched_and_saves_its_progress(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
+	commit_settings.tail_entries = 32;
+	reconcile(a);
+	set_cut(w, true);
+	for (int i = 0; i < 300; i++)
+		deliver(a, "x");
+	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	assert_int_equal(commit_backlog(a->store->commit).messages, 300);
+	uint64_t before = applied_of(a);
+	set_cut(w, false);
+	start_meter(a->engine);
+	meter.requests = 0;
+	while (commit_backlog(a->store->commit).messages == 300) {
+		clock_sleep_ns(10 * NS_PER_MS);
+		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	}
+	assert_in_range(commit_backlog(a->store->commit).messages, 300 - 32, 300 - 30);
+	assert_true(meter.requests < 30);
+	restart(w, A, false);
+	assert_true(applied_of(a) > before);
+	reconcile(a);
+	set_cut(w, true);
+	order(b, ORDER_FAILOVER, A, B);
+	assert_int_equal(strlen(texts(b, "INBOX")), 300);
+}
+
+static void a_rejoin_requires_a_repair_since_the_return(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *b = &w->nodes[B];
+	const char *warning;
+	for (int round = 0; round < 4; round++) {
+		bool is_required = round > 0, is_forced = round == 2, is_repaired = round == 3;
+		assert_null(setting_store(
+			&b->op, data_centre_settings, is_required ? SLICE("yes") : SLICE("no")));
+		model_repair(w->model);
+		set_cut(w, true);
+		order(b, ORDER_FAILOVER, A, B);
+		clock_sleep_ns(NS_PER_MS);
+		set_cut(w, false);
+		if (is_repaired)
+			model_repair(w->model);
+		struct error *err =
+			data_centre_rejoin(&b->op, b->engine, names[A], is_forced, &warning);
+		assert_int_equal(err != NULL, round == 1);
+		assert_int_equal(warning != NULL, round == 0 || is_forced);
+		assert_int_equal(
+			sites_get(b->engine->sites, A).state, err ? SITE_RETURNED : SITE_IN);
+	}
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -692,6 +1049,15 @@ int main(void)
 		TEST(a_takeover_from_a_fragment_gets_the_inbox_back),
 		TEST(a_large_account_is_copied_in_pieces),
 		TEST(cold_accounts_are_shown_at_the_read_fallback),
+		TEST(a_dropped_edit_does_not_destroy_the_surviving_document),
+		TEST(a_document_written_during_a_cut_reaches_the_other_data_centre),
+		TEST(a_collection_becomes_rows_and_keeps_its_journal_across_a_failover),
+		TEST(the_merge_applies_revocations_but_no_grants),
+		TEST(the_outbox_survives_a_failover),
+		TEST(a_copy_can_be_refused),
+		TEST(a_delivery_reads_no_more_late_in_a_cut),
+		TEST(catching_up_is_batched_and_saves_its_progress),
+		TEST(a_rejoin_requires_a_repair_since_the_return),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,6 +63,11 @@ static const struct admin_field failover_fields[] = {
 	{"force", ADMIN_BOOL, "Accept an heir that has returned and not rejoined", ADMIN_OPTIONAL},
 	{0},
 };
+static const struct admin_field rejoin_query[] = {
+	{"force", ADMIN_BOOL, "Accept a data centre of which Cassandra has recorded no repair",
+		ADMIN_OPTIONAL},
+	{0},
+};
 static const struct admin_field move_fields[] = {
 	{"to", ADMIN_TEXT, "The new home", 0, 1, SITE_NAME_MAX}, {0}};
 
@@ -199,7 +204,8 @@ static struct error *post_failover(struct admin_request *request)
 
 static struct error *post_rejoin(struct admin_request *request)
 {
-	return data_centre_rejoin(&request->op, engine_of(request), request->parts[2]);
+	return data_centre_rejoin(&request->op, engine_of(request), request->parts[2],
+		slice_equal(admin_argument(request, "force"), SLICE("true")), &request->warning);
 }
 
 static struct error *post_move(struct admin_request *request)
@@ -217,7 +223,7 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/data-centers", ADMIN_READ, ADMIN_SERVER, 200, get_status, "Shows the data centres and their replication", NULL, NULL, status_fields},
 	{"POST", "v1/data-centers/{data_center}/drain", ADMIN_ADMIN, ADMIN_SERVER, 204, post_drain, "Starts moving every account out of a data centre", NULL, drain_fields},
 	{"POST", "v1/data-centers/{data_center}/failover", ADMIN_ADMIN, ADMIN_SERVER, 204, post_failover, "Has another data centre take over an unreachable one's accounts and queue", NULL, failover_fields},
-	{"POST", "v1/data-centers/{data_center}/rejoin", ADMIN_ADMIN, ADMIN_SERVER, 204, post_rejoin, "Declares a returned data centre repaired, or ends its drain"},
+	{"POST", "v1/data-centers/{data_center}/rejoin", ADMIN_ADMIN, ADMIN_SERVER, 204, post_rejoin, "Declares a returned data centre repaired, or ends its drain", rejoin_query},
 	{"POST", "v1/users/{address}/move", ADMIN_ADMIN, ADMIN_SERVER, 204, post_move, "Moves an account's home to another data centre", NULL, move_fields},
 };
 /* clang-format on */

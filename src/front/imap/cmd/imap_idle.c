@@ -1,6 +1,7 @@
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "session/watch.h"
+#include "front/imap/stale_copies.h"
 
 static void end_idle(struct imap_session *session)
 {
@@ -16,6 +17,7 @@ static enum step idle_done(struct op *op, struct session *session, struct comman
 	imap->out = session_output(session);
 	imap->next_step = STEP_DONE;
 	op->name = "imap IDLE";
+	op->refuses_copies = imap_refuses_copies();
 	end_idle(imap);
 	struct error *err = NULL;
 	if (imap->state == IMAP_SELECTED && !imap_notify_silences_idle(imap))

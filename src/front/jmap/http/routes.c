@@ -8,7 +8,10 @@ static struct error *serve_session(struct op *op, struct exchange *exchange)
 {
 	json_t *session;
 	struct jmap_user user = exchange->user;
-	TRY(jmap_pusher_key(op, exchange->server->service->pusher, &user.push_key));
+	/* Creating the key needs a majority of all replicas. Only Web Push has to wait for that. */
+	struct error *err = jmap_pusher_key(op, exchange->server->service->pusher, &user.push_key);
+	if (err && !error_is_temporary(err))
+		return err;
 	TRY(jmap_session(op, exchange->server->service, &user, &session));
 	exchange_reply(exchange, (struct jmap_reply){MHD_HTTP_OK, session});
 	return NULL;

@@ -5,6 +5,7 @@
 #include <openssl/ec.h>
 
 #include "base/clock.h"
+#include "engine/sites.h"
 #include "front/jmap/push/capabilities.h"
 #include "schema/push.h"
 
@@ -53,6 +54,8 @@ static struct error *load(struct op *op, struct engine *engine, EVP_PKEY **ret_k
 	bool found;
 	TRY(engine_get(
 		engine, op, &push_key_table, KEY_NAME, SLICE_NONE, READ_NORMAL, &found, &stored));
+	if (!found && sites_are_cut(engine->sites))
+		return op_fail(op, ERR_UNAVAILABLE, "a data centre does not answer");
 	if (!found)
 		TRY(create(op, engine, &stored.value));
 	TRY(row_decode(op, &push_key_row, stored.value, &row));
