@@ -158,6 +158,19 @@ static json_t *maintenance_body(struct ctl *ctl)
 	return new_task(ctl->noun, ctl->arguments, ctl->argument_count);
 }
 
+static json_t *repair_body(struct ctl *ctl)
+{
+	char **arguments = ctl->arguments;
+	int count = 0;
+	for (int i = 0; i < ctl->argument_count; i++)
+		if (strcmp(arguments[i], "--accept-loss") != 0)
+			arguments[count++] = arguments[i];
+	bool accepts_loss = count < ctl->argument_count;
+	if (count > 2 || (accepts_loss && (!count || strcmp(arguments[0], "all") == 0)))
+		exit(help_usage_error("repair", NULL));
+	return new_task(accepts_loss ? "accept-loss" : "repair", arguments, count);
+}
+
 static json_t *input_body(struct ctl *ctl)
 {
 	json_t *input =
@@ -329,7 +342,7 @@ static const struct ctl_command commands[] = {
 	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
 	{"check", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
-	{"repair", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
+	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, NULL, NULL},
 	{"gc", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"reindex", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"task", "kinds", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},

@@ -8,6 +8,7 @@
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 #include "schema/directory.h"
+#include "task/accept_loss_kind.h"
 #include "task/expire_kind.h"
 #include "task/reconcile_kind.h"
 #include "task/restore_kind.h"
@@ -84,14 +85,15 @@ static struct error *find_next(
 
 /* Tells without a request to its home. An account whose home is lost is taken over when it is read.
  */
-static struct error *is_elsewhere(
-	struct op *op, struct engine *engine, struct account_id account, bool *ret_is)
+static struct error *find_other_home(
+	struct op *op, struct engine *engine, struct account_id account, const char **ret_home)
 {
 	struct account_homes homes = {0};
 	if (sites_are_several(engine->sites))
 		TRY(homes_read(op, engine, account, READ_NORMAL, &homes));
-	*ret_is = homes.live && homes.live->last.site != sites_local(engine->sites) &&
-		  !sites_is_lost(engine->sites, homes.live->last.site);
+	bool is_elsewhere = homes.live && homes.live->last.site != sites_local(engine->sites) &&
+			    !sites_is_lost(engine->sites, homes.live->last.site);
+	*ret_home = is_elsewhere ? sites_get(engine->sites, homes.live->last.site).name : NULL;
 	return NULL;
 }
 
@@ -118,10 +120,14 @@ struct error *task_next_account(
 		TRY(find_next(op, run, after, ret_next));
 	if (!ret_next->found)
 		return NULL;
-	bool is_away = false;
+	const char *home = NULL;
 	struct error *err =
-		is_elsewhere(op, mail_store_engine(run->store), ret_next->account, &is_away);
-	if (!err && !is_away)
+		find_other_home(op, mail_store_engine(run->store), ret_next->account, &home);
+	/* Tasks with an input act as a client does, from any data centre. */
+	if (home && run->task->subject.len && !run->kind->takes_input)
+		return op_fail(op, ERR_INVALID,
+			"the account's home is %s; run the command on a node there", home);
+	if (!err && !home)
 		err = account_facts_get(op, run->store, ret_next->account, &facts);
 	/* The step meets the damage itself, tells it, and others go on. */
 	if (err && err->kind == ERR_CORRUPT) {
@@ -397,6 +403,12 @@ const struct task_kind task_kinds[] = {
 		.help = "Verifies and repairs rows, maps, summaries, the search index and the "
 			"lists of names.",
 		PHASES(repair_counts, repair_phases)},
+	{.name = "accept-loss",
+		.help = "Rebuilds one account from what still exists, and gives up the rest "
+			"(holdfastctl repair ADDRESS --accept-loss).",
+		.takes_account = true,
+		.counts = task_accept_loss_counts,
+		.step = task_accept_loss_step},
 	{.name = "gc",
 		.help = "Finds orphaned content, which is then removed after content.grace.",
 		AUDITS(tidied_counts, AUDIT_LEAVES)},

@@ -1,4 +1,5 @@
 sources += files(
+  'accept_loss_kind.c',
   'expire_kind.c',
   'import_kind.c',
   'index_kinds.c',

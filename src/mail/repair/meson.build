@@ -1,8 +1,10 @@
 sources += files(
+  'accept_loss.c',
   'grants.c',
   'heal.c',
   'log_share.c',
   'places.c',
+  'rebuild.c',
   'solve.c',
   'solve_dates.c',
   'solve_mailbox.c',
@@ -13,5 +15,6 @@ sources += files(
 )
 
 unit_tests += {
+  'accept_loss': files('accept_loss_test.c'),
   'mailbox_solve': files('solve_test.c'),
 }

@@ -1,0 +1,37 @@
+#pragma once
+
+/* Makes an account usable again after a part of its log or of its documents was lost, for example
+ * by a restore of tables from different moments. Unlike all other repair, it gives up what is
+ * missing, so only an administrator starts it. */
+
+#include "mail/repair/repair.h"
+
+struct loss_report {
+	uint64_t messages;        /* found in its folders */
+	uint64_t missing;         /* counted by its folders, and not found in them */
+	uint64_t recovered;       /* found without a folder */
+	uint64_t without_content; /* they stay listed */
+	uint64_t documents_reset;
+	const char **findings; /* in the arena */
+	size_t finding_count;
+};
+
+/* It must run in the account's home. A temporary error: not every replica has answered. Only the
+ * pace of `pace` is used. The report is valid after an error too. */
+MUST_CHECK struct error *account_accept_loss(struct op *op, struct mail_store *store,
+	struct account_id account, const struct solve_scope *pace, struct loss_report *ret_report);
+
+/* ---- rebuild.c ---- */
+
+struct rebuild {
+	struct mail_store *store;
+	struct account_id account;
+	const struct solve_scope *pace;
+	struct loss_report *report;
+	struct hash_map messages; /* result: message_id -> non-NULL, of those in its folders */
+	bool may_have_strays;     /* result: the folders had other messages than they counted */
+};
+
+/* Applies all that is left of the log, counts the folders by their rows, and starts the log again.
+ */
+MUST_CHECK struct error *rebuild_head(struct op *op, struct rebuild *rebuild);

@@ -1,0 +1,164 @@
+/* Accounts whose tables were restored from different moments, on the model engine. */
+
+#include "testing/test.h"
+
+#include "mail/repair/accept_loss.h"
+#include "testing/two_sites.h"
+
+static int set_up(void **state)
+{
+	struct two_sites *sites = *state = HEAP_NEW(struct two_sites);
+	commit_settings.tail_entries = 8;
+	two_sites_open(sites);
+	mail_world_make_account(sites->nodes, SLICE("a@example.org"));
+	sites->nodes[1].account = sites->nodes[0].account;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	two_sites_close(*state);
+	free(*state);
+	return 0;
+}
+
+static uint32_t deliver(struct mail_world *w, int count)
+{
+	struct append_result result = {0};
+	const struct append_request request = {.account = w->account,
+		.path = SLICE("INBOX"),
+		.content = SLICE("Subject: x\r\n\r\n")};
+	for (int i = 0; i < count; i++)
+		assert_null(mailbox_append(&w->op, w->store, &request, &result));
+	return result.uid;
+}
+
+static void apply(struct mail_world *w)
+{
+	assert_null(commit_apply_now(&w->op, w->store->commit, w->account));
+	mail_world_commit_nothing(w);
+}
+
+static struct engine_rows read_partition(
+	struct mail_world *w, const struct table *table, struct slice partition)
+{
+	struct engine_rows rows;
+	assert_null(engine_scan(w->engine, &w->op, table, partition, SLICE_NONE, SLICE_NONE,
+		SIZE_MAX, false, READ_NORMAL, &rows));
+	return rows;
+}
+
+static void lose_last_trimmed_rows(struct mail_world *w, size_t count)
+{
+	struct slice partition = key_log_segment(&w->op.arena, w->account, 0);
+	const struct engine_rows log = read_partition(w, &account_log_table, partition);
+	struct account_static state;
+	struct mutations gone;
+	assert_null(commit_read_state(&w->op, w->store->commit, w->account, &state));
+	mutations_init(&gone, &w->op.arena);
+	for (size_t i = log.count; i-- > 0 && gone.count < count;)
+		if (log.rows[i].version <= state.trimmed)
+			mutations_delete(&gone, &account_log_table, partition, log.rows[i].key,
+				log.rows[i].version);
+	assert_null(engine_write(w->engine, &w->op, gone.items, gone.count, DURABLE));
+	mail_world_restart(w);
+}
+
+static struct error *accept_loss(struct mail_world *w, struct loss_report *ret_report)
+{
+	op_look_again(&w->op);
+	return account_accept_loss(
+		&w->op, w->store, w->account, &(struct solve_scope){0}, ret_report);
+}
+
+static void assert_sound(struct mail_world *w)
+{
+	struct solve_report report;
+	op_look_again(&w->op);
+	assert_null(mail_store_solve(&w->op, w->store, w->account, true, &report));
+	assert_int_equal(report.counts_wrong + report.rows_lost + report.content_lost +
+				 report.maps_fixed + report.rows.fixed,
+		0);
+}
+
+static void a_gap_in_the_log_loses_no_message_that_is_stored(void **state)
+{
+	struct two_sites *sites = *state;
+	struct mail_world *w = sites->nodes;
+	struct solve_report solved;
+	struct loss_report report;
+	deliver(w, 5);
+	apply(w);
+	deliver(w, 25);
+	uint32_t uidvalidity = mail_world_status(w, "INBOX").uidvalidity;
+	lose_last_trimmed_rows(w, 3);
+	assert_int_equal(
+		mail_store_solve(&w->op, w->store, w->account, false, &solved)->kind, ERR_CORRUPT);
+
+	assert_int_equal(accept_loss(&sites->nodes[1], &report)->kind, ERR_INVALID);
+	model_set_health(sites->model, 1, 2, MODEL_DOWN);
+	assert_true(error_is_temporary(accept_loss(w, &report)));
+	model_set_health(sites->model, 1, 2, MODEL_UP);
+
+	assert_null(accept_loss(w, &report));
+	assert_true(report.messages == 27 && report.missing == 3 && report.recovered == 3);
+	assert_string_equal(report.findings[0], "INBOX had 30 messages, and now has 27");
+	assert_true(mail_world_status(w, "INBOX").uidvalidity > uidvalidity);
+	assert_int_equal(mail_world_status(w, "Recovered").messages, 3);
+	assert_int_equal(deliver(w, 1), 31);
+	assert_sound(w);
+	two_sites_copy(sites, 0, w->account);
+	two_sites_cut(sites, true);
+	two_sites_fail_over(sites, 1);
+	op_look_again(&sites->nodes[1].op);
+	assert_int_equal(mail_world_status(&sites->nodes[1], "INBOX").messages, 28);
+}
+
+static void put_head_back(
+	struct mail_world *w, struct slice partition, const struct engine_rows *old)
+{
+	const struct engine_rows now = read_partition(w, &account_table, partition);
+	struct mutations rows;
+	struct slice current;
+	mutations_init(&rows, &w->op.arena);
+	for (size_t i = 0; i < old->count; i++)
+		mutations_put(
+			&rows, &account_table, partition, old->rows[i].key, old->rows[i].value, 0);
+	for (size_t i = 0; i < now.count; i++) {
+		bool is_old = false;
+		for (size_t k = 0; k < old->count; k++)
+			is_old |= slice_equal(now.rows[i].key, old->rows[k].key);
+		if (!is_old)
+			mutations_delete(&rows, &account_table, partition, now.rows[i].key, 0);
+	}
+	const struct cas cas = {&account_table, partition, now.rows->value, rows.items, rows.count};
+	assert_null(engine_cas(w->engine, &w->op, &cas, &current));
+	mail_world_restart(w);
+}
+
+static void rows_that_are_newer_than_the_head_are_kept(void **state)
+{
+	struct mail_world *w = ((struct two_sites *)*state)->nodes;
+	struct slice partition = key_account(&w->op.arena, w->account, 0);
+	struct loss_report report;
+	deliver(w, 5);
+	apply(w);
+	const struct engine_rows old = read_partition(w, &account_table, partition);
+	deliver(w, 20);
+	apply(w);
+	put_head_back(w, partition, &old);
+	assert_null(accept_loss(w, &report));
+	assert_true(report.messages == 25 && !report.missing && !report.recovered);
+	assert_int_equal(deliver(w, 20), 45);
+	assert_sound(w);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+	const struct CMUnitTest tests[] = {
+		TEST(a_gap_in_the_log_loses_no_message_that_is_stored),
+		TEST(rows_that_are_newer_than_the_head_are_kept),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
