@@ -342,7 +342,7 @@ static const struct ctl_command commands[] = {
 	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
 	{"check", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
-	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, NULL, NULL},
+	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, .starts_task = true},
 	{"gc", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"reindex", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"task", "kinds", 0, 0, "GET", "v1/task-kinds", NULL, NULL, "kinds", kind_columns},
