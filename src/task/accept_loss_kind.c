@@ -23,7 +23,8 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 	for (size_t i = 0; i < report.finding_count; i++)
 		task_add_finding(run, slice_from_cstr(report.findings[i]));
 	/* It is not repeated unattended. */
-	if (err && error_is_temporary(err))
+	if (err && (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
+			   err->kind == ERR_UNCERTAIN))
 		return op_fail(op, ERR_INVALID,
 			"every replica must answer; run the command again when they do: %s",
 			error_chain(&op->arena, err));
