@@ -1,6 +1,6 @@
 /* A button that makes a request. It asks first if it has fields or a warning. */
 
-import { Problem, ask, may } from "./api.js";
+import { Problem, ask, may, takeWarning } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { make, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
@@ -35,7 +35,9 @@ async function perform(spec, values, dialog) {
 	const answer = await (run ? run(values) : ask(method, urlOf(spec, values), body ? body(values) : hasBody ? values : undefined));
 	dialog?.close();
 	dialog?.remove();
-	say((typeof done === "string" ? done : done(answer, values)) ?? "");
+	const outcome = (typeof done === "string" ? done : done(answer, values)) ?? "";
+	const warning = takeWarning();
+	say(warning ? `${outcome} Warning: ${warning}` : outcome, Boolean(warning));
 	await refresh();
 }
 

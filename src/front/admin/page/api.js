@@ -14,6 +14,7 @@ export class Problem extends Error {
 }
 
 let authorization = "";
+let warning = "";
 /** @type {Caller} */
 export let caller = { name: "", role: "", domain: null, routes: [] };
 
@@ -45,6 +46,7 @@ async function send(method, url, body, header = authorization) {
 	/* Without "omit", the browser would answer a Basic challenge with a prompt of its own. */
 	const response = await fetch(url, { method, headers, body: JSON.stringify(body), cache: "no-store", credentials: "omit" })
 		.catch(() => Promise.reject(new Problem(0, "The server is not responding.")));
+	warning = response.headers.get("Holdfast-Warning") ?? warning;
 	if (response.ok)
 		return response;
 	const isJson = response.headers.get("Content-Type")?.includes("json");
@@ -55,6 +57,13 @@ async function send(method, url, body, header = authorization) {
 export async function ask(method, url, body, header) {
 	const response = await send(method, url, body, header);
 	return response.status === 204 ? null : response.json();
+}
+
+/** Returns the server's warning about a recent change, once. */
+export function takeWarning() {
+	const taken = warning;
+	warning = "";
+	return taken;
 }
 
 /** @param {string} url */
