@@ -141,7 +141,8 @@ def on_cassandra(consistency="", rest=""):
     return f"user: root\nengine:\n  kind: cassandra\nconsistency: {{data_center: dc1, {consistency}}}\n{rest}"
 
 
-TWO_DATA_CENTRES = "cassandra:\n  replication: dc1=3, dc2=3\n"
+REPLICATED = "cassandra:\n  replication: dc1=3, dc2=3\n"
+TWO_DATA_CENTRES = f"compatibility_level: 2\n{REPLICATED}"
 
 
 @pytest.mark.parametrize(
@@ -152,6 +153,7 @@ TWO_DATA_CENTRES = "cassandra:\n  replication: dc1=3, dc2=3\n"
         on_cassandra(rest="content:\n  store: cassandra\ncassandra:\n  remote_data_centres: yes\n"),
         on_cassandra("preset: multi-dc", TWO_DATA_CENTRES),
         on_cassandra("write_consistency: each-quorum", TWO_DATA_CENTRES),
+        on_cassandra("preset: pop3-multi-dc", REPLICATED),
     ],
 )
 def test_the_spellings_of_dovecot_and_cassandra_are_accepted(tmp_path, text):
@@ -164,6 +166,8 @@ def test_the_spellings_of_dovecot_and_cassandra_are_accepted(tmp_path, text):
         (on_cassandra("read_consistency: one"), 0, "read_consistency (one) and consistency.write_consistency (local_"),
         (on_cassandra("delete_fallback_consistency: one"), 0, "delete_fallback_consistency (one) do not overlap"),
         (on_cassandra(rest=TWO_DATA_CENTRES), 0, "several data centres, but consistency.preset is single-dc"),
+        (on_cassandra("preset: multi-dc", REPLICATED), 0, "imap.risk_stale_mailboxes is on"),
+        (on_cassandra(rest="cassandra:\n  replication: dc10=3\n"), 0, "is dc1, which cassandra.replication does not name"),
         (on_cassandra("data_centre: dc2"), EX_CONFIG, '"consistency.data_centre" is set twice'),
         ("user: root\ncontent:\n  store: cassandra\n", EX_CONFIG, "FILE:3: content.store: cassandra requires engine"),
     ],

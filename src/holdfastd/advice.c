@@ -108,8 +108,7 @@ static const char *on_stale_mailboxes(struct op *op, const struct config *config
 		!is_allowed)
 		return NULL;
 	return "imap.risk_stale_mailboxes is on, so a client that changes data centres during a "
-	       "cut may "
-	       "see an older mailbox and delete its own copies of newer mail; set it to no";
+	       "cut may see an older mailbox and delete its own copies of newer mail; set it to no";
 }
 
 static size_t on_levels(struct op *op, const struct config *config, const char **ret_lines)
