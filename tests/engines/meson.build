@@ -14,6 +14,13 @@ executable(
   dependencies: dependencies + [cmocka],
 )
 executable(
+  'many_deletes',
+  'many_deletes.c',
+  include_directories: includes,
+  link_with: [testing, holdfast],
+  dependencies: dependencies + [cmocka],
+)
+executable(
   'bus_node',
   'bus_node.c',
   include_directories: includes,

@@ -199,8 +199,9 @@ def test_a_change_that_counts_by_damaged_rows_is_right(world):
 
 
 def test_every_kind_of_task_runs_over_cassandra(world):
-    kinds = [kind["kind"] for kind in world.one.ctl_json("task", "kinds")["kinds"]]
-    kinds = [kind for kind in kinds if not kind.startswith(("import", "export"))]  # these want another server, and have tests of their own
+    # The kinds that need an input or an address have tests of their own.
+    kinds = [kind["kind"] for kind in world.one.ctl_json("task", "kinds")["kinds"] if not kind["needs_input"]]
+    kinds.remove("accept-loss")
     assert len(kinds) >= 13
     # All at once: two nodes take two each, and none is in the way of another.
     for kind, task in [(kind, world.submit(kind)) for kind in kinds]:

@@ -460,6 +460,7 @@ def test_a_list_with_status_of_many_folders_is_one_read(session):
     client, counter = session
     for number in range(200):
         client.create(f"many/f{number}")
+    wait_until_applied(counter)
     with counter.counting():
         kind, _ = client._simple_command("LIST", '""', '"*"', "RETURN", "(STATUS (MESSAGES UNSEEN))")
     assert kind == "OK"
