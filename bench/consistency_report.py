@@ -12,7 +12,7 @@ import tempfile
 
 from fault_timeline import CENTRES, SERVICES, Summary, draw, summarise
 from nemesis.checker import report
-from nemesis.data_centres import SCENARIOS, TwoCentres
+from nemesis.data_centres import SCENARIOS, SETTINGS, TwoCentres
 from support.centres import Centres
 from support.engines import Cassandra
 from support.server import BUILD
@@ -33,8 +33,8 @@ Holdfast under faults in two data centres. This command, run as root on Debian 1
 {results}
 
 The longest outage is the longest time without a successful operation, for clients that stay in one data centre and
-share one account. It includes their pauses between operations. An account cannot be changed from the far side of a cut,
-so that outage lasts as long as the cut, or until a failover.
+share one account. It includes their pauses between operations. IMAP neither reads nor changes an account from the far
+side of a cut, so that outage lasts as long as the cut, or until a failover.
 
 | Scenario | {services} |
 |---|{rules}
@@ -44,8 +44,8 @@ so that outage lasts as long as the cut, or until a failover.
 
 ## Method
 
-Each data centre has three Cassandra nodes and one Holdfast node with the `multi-dc` preset. All run on one machine,
-with no added latency. Hinted handoff is off, and content is in Cassandra. A cut drops packets between the two data
+Each data centre has three Cassandra nodes and one Holdfast node with the `multi-dc` preset, at compatibility level 2.
+All run on one machine, with no added latency. Hinted handoff is off, and content is in Cassandra. A cut drops packets between the two data
 centres' Cassandra nodes, and between each Holdfast node and the other side's Cassandra nodes.
 
 Twelve IMAP, LMTP and POP3 clients use three accounts. They deliver, append, flag, copy, move, expunge, search and
@@ -53,11 +53,20 @@ synchronise with QRESYNC. Afterwards every mailbox is read on both nodes. A chec
 responses against [ten invariants](../tests/nemesis/README.md), with only the exceptions listed there. The seed fixes
 the order of faults but not their timing, so figures differ between runs.
 
-| Scenario | What happens |
-|---|---|
-| crashes | Single Cassandra and Holdfast nodes are killed and paused, while accounts move between the data centres. |
-| cuts | The link is cut for 20 to 35 s at a time, and accounts move between the cuts. |
-| failover | During a cut, dc1 is failed over while it keeps writing. It returns, merges, is repaired and rejoins. |
+| Scenario | What happens | What it checks besides messages and flags |
+|---|---|---|
+| crashes | Single Cassandra and Holdfast nodes are killed and paused, while accounts move between the data centres. | Counters, quota, search results, POP3 UIDLs and each account's home |
+| cuts | The link is cut for 20 to 35 s at a time, and accounts move between the cuts. | The same; that the queue empties; and that an IMAP client that changes sides never sees an older mailbox |
+| failover | During a cut, dc1 is failed over while it keeps writing. It returns, merges, is repaired and rejoins. | The same, with counters checked only at the end; and that UIDVALIDITY changes once |
+
+## What these runs do not cover
+
+No client in them changes a Sieve script, an ACL, a credential or a user, or uses JMAP. The simulation
+(`simulation --failover`) checks documents, records, app passwords, passwords and new users under random faults, and
+`tests/engines/data_centres/test_dc_stored.py` checks one cut and one failover with them on real Cassandra.
+
+No run destroys a data centre. Acknowledged mail is lost if one is destroyed while it alone has that mail. A moved message
+can also be lost then: see [When mail can be lost](guides/data-centres.md#when-mail-can-be-lost).
 """
 
 
@@ -101,7 +110,7 @@ def page(summaries: list[Summary], setup: str, options: argparse.Namespace) -> s
 def run_scenario(centres: Centres, name: str, options: argparse.Namespace) -> Summary:
     folder = centres.folder / name
     folder.mkdir()
-    centres.start_both(content__watch_rate=0)  # background repair would remove the evidence
+    centres.start_both(**SETTINGS)
     centres.restore()
     world = TwoCentres(centres, folder, options.seed, name)
     violations = world.run(options.seconds)

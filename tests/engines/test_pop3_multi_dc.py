@@ -174,6 +174,10 @@ def test_the_keyspace_keeps_its_profile(sites, tmp_path):
         assert_refused(nodes.new(**PROFILE), "created without consistency.preset")
 
 
+def unreplicated(server):
+    return sum(centre["unreplicated_messages"] for centre in server.ctl_json("dc", "status")["data_centers"])
+
+
 def test_both_data_centres_serve_during_a_cut_and_converge(sites):
     user, one, two = add_user(sites, "cut@example.org"), sites.one, sites.two
     one.deliver(mail("a"), user)
@@ -187,8 +191,20 @@ def test_both_data_centres_serve_during_a_cut_and_converge(sites):
         delete(one, user, before["a"])
         delete(two, user, before["b"])
         in_one, in_two = read_all(one, user), read_all(two, user)
+        until(lambda: unreplicated(one) >= 1)
     finally:
         sites.cluster.make_whole()
     assert (sorted(in_one), sorted(in_two)) == (["b", "c"], ["a", "d"])
     for server in (one, two):
         until(lambda server=server: read_all(server, user) == {"c": in_one["c"], "d": in_two["d"]})
+
+    # Only a second cut shows that each side has the content in its own replicas.
+    until(lambda: unreplicated(one) == unreplicated(two) == 0)
+    sites.cluster.partition("dc1", "dc2")
+    try:
+        for server in (one, two):
+            server.restart()
+            until(lambda server=server: server.ctl_json("dc", "status")["cut"])
+            assert sorted(read_all(server, user)) == ["c", "d"]
+    finally:
+        sites.cluster.make_whole()

@@ -2,7 +2,8 @@
 invariants of checker.py.
 
 1. Mail that was acknowledged as queued need not be in its mailbox before the end of the run.
-2. During a cut, a read outside the account's home may show any state since the cut began.
+2. During a cut, a POP3 listing outside the account's home may show any state since the cut began. So may an IMAP
+   read, but only with imap.risk_stale_mailboxes.
 3. A failover splits an account into two generations. Each is checked alone, and then both together.
 
     python -m nemesis.checker_across_centres FILE        checks the history of an earlier run again"""
@@ -59,10 +60,11 @@ def as_read_of_copy(read, since):
 def widen_reads_of_copies(operations, cuts):
     widened = {}
     for cut in cuts:
+        reads = READS if cut.arguments.get("stale_imap", True) else ("pop",)
         for account, home in cut.arguments["homes"].items():
             since = replicated_until(operations, cut, account)
             for o in operations:
-                if o.do in READS and o.arguments["account"] == account and o.node != home and overlaps(o, cut):
+                if o.do in reads and o.arguments["account"] == account and o.node != home and overlaps(o, cut):
                     widened.setdefault(o.id, as_read_of_copy(o, since))
     return [widened.get(operation.id, operation) for operation in operations]
 

@@ -11,6 +11,8 @@ from support.centres import eventually, home_of, status, wait_for_status
 from support.sending import queued
 
 CENTRES = ("dc1", "dc2")  # of nodes 1 and 2
+# Background repair would remove the evidence. Level 2 refuses stale IMAP mailboxes, which the checker verifies.
+SETTINGS = {"content__watch_rate": 0, "compatibility_level": 2}
 
 
 class CassandraTrack(StoreTrack):
@@ -67,7 +69,7 @@ class CutTrack(MoveTrack):
             self.world.centres.heal()
             eventually(self.world.assert_replicated)
 
-        self.record("cut", work, homes=dict(self.world.homes))
+        self.record("cut", work, homes=dict(self.world.homes), stale_imap=False)
 
 
 class FailoverTrack(CutTrack):

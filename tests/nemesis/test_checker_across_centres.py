@@ -13,8 +13,8 @@ def broken(story):
     return {violation.invariant for violation in check(story.operations)} - {"I10"}
 
 
-def cut(story, begin, end):
-    return story.add("cut", begin=begin, end=end, account="", homes={ALICE: 1})
+def cut(story, begin, end, **arguments):
+    return story.add("cut", begin=begin, end=end, account="", homes={ALICE: 1}, **arguments)
 
 
 @pytest.mark.parametrize(
@@ -23,6 +23,13 @@ def cut(story, begin, end):
 def test_only_a_copy_may_lack_mail_of_the_cut(node, begin, expected):
     story = cut(Story().append("a", 1), 10, 20).append("b", 2, begin=12)
     assert broken(story.list((1, "a"), uidnext=2, node=node, begin=begin)) == expected
+
+
+@pytest.mark.parametrize("stale_imap", [True, False])
+def test_a_client_that_changes_sides_sees_no_older_mailbox_unless_that_is_allowed(stale_imap):
+    story = cut(Story().append("a", 1), 10, 20, stale_imap=stale_imap).append("b", 2, begin=12)
+    story.list((1, "a"), (2, "b"), uidnext=3, node=1, begin=14).list((1, "a"), uidnext=2, node=2, begin=16)
+    assert bool(broken(story)) != stale_imap
 
 
 def test_a_copy_has_the_mail_from_before_the_cut():

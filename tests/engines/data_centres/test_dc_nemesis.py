@@ -6,7 +6,7 @@ import random
 import pytest
 
 from nemesis.checker import report
-from nemesis.data_centres import SCENARIOS, TwoCentres
+from nemesis.data_centres import SCENARIOS, SETTINGS, TwoCentres
 
 SECONDS = float(os.environ.get("HOLDFAST_NEMESIS_SECONDS", "60"))
 SEED = int(os.environ.get("HOLDFAST_NEMESIS_SEED", "0")) or random.randrange(1, 1 << 30)
@@ -16,7 +16,7 @@ SEED = int(os.environ.get("HOLDFAST_NEMESIS_SEED", "0")) or random.randrange(1, 
 @pytest.mark.timeout(SECONDS + 1500)
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_only_the_stated_exceptions_occur(centres, tmp_path, scenario):
-    centres.start_both(content__watch_rate=0)  # background repair would remove the evidence
+    centres.start_both(**SETTINGS)
     world = TwoCentres(centres, tmp_path, SEED, scenario)
     violations = world.run(SECONDS)
     assert not violations, f"seed {SEED}, history {world.path}\n{report(violations)}"
