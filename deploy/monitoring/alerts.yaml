@@ -20,7 +20,7 @@ groups:
         annotations:
           summary: The node refuses writes because its disk is full.
       - alert: HoldfastMailDamaged
-        expr: increase(holdfast_rows_lost_total[1h]) > 0 or increase(holdfast_contents_missing_total[1h]) > 0
+        expr: increase(holdfast_rows_lost_total[1h]) > 0 or increase(holdfast_contents_missing_total[1h]) > 0 or increase(holdfast_held_contents_missing_total[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: Stored mail is damaged or missing.
