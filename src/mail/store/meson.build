@@ -47,6 +47,7 @@ sources += files(
 )
 
 unit_tests += {
+  'collection': files('documents/collection_test.c'),
   'journal': files('documents/journal_test.c'),
   'mailbox': files('mailbox_test.c'),
   'mailbox_acl': files('folders/acl_test.c'),

@@ -17,8 +17,10 @@ struct collection {
 	struct collection_item *items; /* in the order of their addition */
 	size_t count;
 	struct journal journal;
-	bool is_rows;         /* it is stored as rows of the head */
-	uint64_t first_entry; /* then: the number of the journal's first entry */
+	bool is_rows;                /* it is stored as rows of the head */
+	uint64_t first_entry;        /* then: the number of the journal's first entry */
+	struct collection_row *rows; /* and the rows as they were read */
+	size_t row_count;
 };
 
 struct collection_name {

@@ -1,8 +1,11 @@
 /* The rows of a collection are annotations on the row shelf:
  *
- *   NAME               the version, and the number of the first journal entry
- *   NAME 0 'i' ID      whether the item is hidden, and its value
- *   NAME 0 'j' NUMBER  a journal of one entry */
+ *   NAME         the version
+ *   NAME 0 SLOT  'i', an item's id, whether it is hidden, and its value; or
+ *                'j', an entry's number, and a journal of that one entry
+ *
+ * A new row takes the lowest free slot. So a read of the head never crosses more tombstones than
+ * the collection once had rows. */
 
 #include "mail/store/documents/collection_rows.h"
 
@@ -13,33 +16,31 @@
 
 enum { ITEM = 'i', ENTRY = 'j' };
 
-static struct buf name_of_kind(struct arena *arena, struct slice document, uint8_t kind)
+struct collection_row {
+	struct slice value;
+	uint32_t slot;
+};
+
+static struct buf slot_prefix(struct arena *arena, struct slice document)
 {
 	struct buf name = buf_in(arena);
 	buf_append(&name, document);
 	buf_u8(&name, 0);
-	buf_u8(&name, kind);
 	return name;
 }
 
-static struct slice item_name(struct arena *arena, struct slice document, struct uuid id)
+static struct slice slot_name(struct arena *arena, struct slice document, uint32_t slot)
 {
-	struct buf name = name_of_kind(arena, document, ITEM);
-	buf_append(&name, uuid_as_slice(&id));
+	struct buf name = slot_prefix(arena, document);
+	buf_u32(&name, slot);
 	return buf_as_slice(&name);
 }
 
-static struct slice entry_name(struct arena *arena, struct slice document, uint64_t number)
+/* That is items by id, and then entries by number. */
+static int by_value(const void *left, const void *right)
 {
-	struct buf name = name_of_kind(arena, document, ENTRY);
-	buf_u64(&name, number);
-	return buf_as_slice(&name);
-}
-
-static int by_id(const void *left, const void *right)
-{
-	const struct collection_item *a = left, *b = right;
-	return uuid_compare(a->id, b->id);
+	const struct collection_row *a = left, *b = right;
+	return slice_compare(a->value, b->value);
 }
 
 /* ---- Reading ---- */
@@ -50,68 +51,68 @@ struct reading {
 	struct collection *collection;
 };
 
-static struct error *damaged(struct op *op)
-{
-	return op_fail(op, ERR_CORRUPT, "a stored collection is damaged");
-}
-
-static struct error *read_items(struct op *op, const struct head *head, const struct reading *r)
+static void find_rows(struct op *op, const struct head *head, const struct reading *r)
 {
 	struct collection *all = r->collection;
-	const struct buf name = name_of_kind(&op->arena, r->document, ITEM);
+	const struct buf name = slot_prefix(&op->arena, r->document);
 	struct slice prefix =
 		slice_from(key_annotation(&op->arena, row_shelf, buf_as_slice(&name)), 1);
 	struct hash_cursor cursor = {0};
 	void *value;
-	all->items = ARENA_ARRAY(&op->arena, struct collection_item, head->annotations.count);
+	all->rows = ARENA_ARRAY(&op->arena, struct collection_row, head->annotations.count);
 	while (hash_map_next(&head->annotations, &cursor, NULL, &value)) {
 		const struct head_annotation *row = value;
-		if (!slice_starts_with(row->key, prefix))
-			continue;
-		struct collection_item *item = &all->items[all->count++];
-		if (!row->row.value.len ||
-			!uuid_from_slice(slice_from(row->key, prefix.len), &item->id))
-			return damaged(op);
-		item->is_hidden = row->row.value.ptr[0];
-		item->value = arena_dup(&op->arena, slice_from(row->row.value, 1));
+		struct reader slot = reader_of(slice_from(row->key, prefix.len));
+		if (slice_starts_with(row->key, prefix))
+			all->rows[all->row_count++] = (struct collection_row){
+				arena_dup(&op->arena, row->row.value), reader_u32(&slot)};
 	}
-	qsort(all->items, all->count, sizeof(*all->items), by_id);
-	return NULL;
+	qsort(all->rows, all->row_count, sizeof(*all->rows), by_value);
 }
 
-static struct error *read_journal(struct op *op, const struct head *head, const struct reading *r)
+static bool decode_row(struct arena *arena, struct slice value, struct collection *all)
 {
-	struct journal *journal = &r->collection->journal;
-	journal->entries = ARENA_ARRAY(&op->arena, struct journal_entry, head->annotations.count);
-	for (;;) {
-		struct reader reader = reader_of(shelf_find(op, head, row_shelf,
-			entry_name(&op->arena, r->document,
-				r->collection->first_entry + journal->count)));
-		if (!reader.rest.len)
-			return NULL;
-		const struct journal one = journal_decode(&op->arena, &reader);
-		if (one.count != 1 || !reader_is_complete(&reader))
-			return damaged(op);
-		journal->entries[journal->count++] = one.entries[0];
+	struct reader reader = reader_of(value);
+	struct journal *journal = &all->journal;
+	uint8_t kind = reader_u8(&reader);
+	if (kind == ITEM) {
+		struct collection_item *item = &all->items[all->count++];
+		item->id = document_read_uuid(&reader);
+		item->is_hidden = reader_u8(&reader);
+		item->value = reader.rest;
+		return !reader.failed;
 	}
+	uint64_t number = reader_u64(&reader);
+	const struct journal one = journal_decode(arena, &reader);
+	if (!journal->count)
+		all->first_entry = number;
+	if (kind != ENTRY || one.count != 1 || !reader_is_complete(&reader) ||
+		number != all->first_entry + journal->count)
+		return false;
+	journal->entries[journal->count++] = one.entries[0];
+	return true;
 }
 
 static struct error *read_rows(struct op *op, const struct head *head, void *context)
 {
 	const struct reading *r = context;
+	struct collection *all = r->collection;
 	struct slice root = shelf_find(op, head, row_shelf, r->document);
-	struct reader reader = reader_of(slice_from(root, sizeof(struct uuid)));
 	if (r->needs_home && head->is_copy)
 		return op_fail(op, ERR_UNAVAILABLE, "the account's home does not answer");
-	*r->collection = (struct collection){
+	*all = (struct collection){
 		.version = shelf_version(
 			root.len ? root : shelf_find(op, head, document_shelf, r->document)),
-		.is_rows = root.len != 0,
-		.first_entry = reader_u64(&reader)};
+		.is_rows = root.len != 0};
 	if (!root.len)
 		return NULL;
-	TRY(read_items(op, head, r));
-	return read_journal(op, head, r);
+	find_rows(op, head, r);
+	all->items = ARENA_ARRAY(&op->arena, struct collection_item, all->row_count + 1);
+	all->journal.entries = ARENA_ARRAY(&op->arena, struct journal_entry, all->row_count + 1);
+	for (size_t i = 0; i < all->row_count; i++)
+		if (!decode_row(&op->arena, all->rows[i].value, all))
+			return op_fail(op, ERR_CORRUPT, "a stored collection is damaged");
+	return NULL;
 }
 
 struct error *collection_rows_read(struct op *op, struct collection_name name,
@@ -132,66 +133,83 @@ struct writing {
 	struct uuid version;
 };
 
-static void plan_items(struct op *op, struct commit_plan *plan, const struct writing *w)
+/* The journal has lost entries at its start, and gained those that name the replaced version. */
+static uint64_t first_entry_after(const struct writing *w)
 {
-	struct arena *arena = &op->arena;
-	size_t count = w->before->is_rows ? w->before->count : 0;
-	bool *stays = ARENA_ARRAY(arena, bool, count + 1);
-	for (size_t i = 0; i < w->after->count; i++) {
-		const struct collection_item *item = &w->after->items[i];
-		const struct collection_item *old =
-			count ? bsearch(item, w->before->items, count, sizeof(*item), by_id) : NULL;
-		if (old)
-			stays[old - w->before->items] = true;
-		if (old && old->is_hidden == item->is_hidden &&
-			slice_equal(old->value, item->value))
-			continue;
-		struct buf value = buf_in(arena);
-		buf_u8(&value, item->is_hidden);
-		buf_append(&value, item->value);
-		plan_annotate(plan, row_shelf, item_name(arena, w->guard->name, item->id),
-			buf_as_slice(&value));
-	}
-	for (size_t i = 0; i < count; i++)
-		if (!stays[i])
-			plan_remove_annotation(plan, row_shelf,
-				item_name(arena, w->guard->name, w->before->items[i].id));
-}
-
-/* The journal has lost entries at its start, and gained those that name the replaced version.
- * Returns the number of its first entry. */
-static uint64_t plan_journal(struct op *op, struct commit_plan *plan, const struct writing *w)
-{
-	struct arena *arena = &op->arena;
 	const struct journal *journal = &w->after->journal;
 	size_t stored = w->before->is_rows ? w->before->journal.count : 0, kept = 0;
 	while (stored && kept < journal->count &&
 		!ID_EQUAL(journal->entries[kept].before, w->before->version))
 		kept++;
-	uint64_t first = w->before->first_entry + stored - kept;
-	for (uint64_t number = w->before->first_entry; number < first; number++)
-		plan_remove_annotation(plan, row_shelf, entry_name(arena, w->guard->name, number));
-	for (size_t i = kept; i < journal->count; i++) {
+	return w->before->first_entry + stored - kept;
+}
+
+static struct collection_row *encode_rows(struct arena *arena, const struct writing *w)
+{
+	const struct collection *all = w->after;
+	struct collection_row *rows =
+		ARENA_ARRAY(arena, struct collection_row, all->count + all->journal.count);
+	uint64_t first = first_entry_after(w);
+	for (size_t i = 0; i < all->count; i++) {
 		struct buf value = buf_in(arena);
-		journal_encode(&value, &(struct journal){&journal->entries[i], 1});
-		plan_annotate(plan, row_shelf, entry_name(arena, w->guard->name, first + i),
-			buf_as_slice(&value));
+		buf_u8(&value, ITEM);
+		buf_append(&value, uuid_as_slice(&all->items[i].id));
+		buf_u8(&value, all->items[i].is_hidden);
+		buf_append(&value, all->items[i].value);
+		rows[i].value = buf_as_slice(&value);
 	}
-	return first;
+	for (size_t i = 0; i < all->journal.count; i++) {
+		struct buf value = buf_in(arena);
+		buf_u8(&value, ENTRY);
+		buf_u64(&value, first + i);
+		journal_encode(&value, &(struct journal){&all->journal.entries[i], 1});
+		rows[all->count + i].value = buf_as_slice(&value);
+	}
+	return rows;
+}
+
+/* Rows that have not changed keep their slots. No slot is both written and removed. */
+static void plan_slots(struct op *op, struct commit_plan *plan, const struct writing *w)
+{
+	struct arena *arena = &op->arena;
+	const struct collection_row *old = w->before->rows, *rows = encode_rows(arena, w);
+	size_t old_count = w->before->row_count, count = w->after->count + w->after->journal.count;
+	bool *stays = ARENA_ARRAY(arena, bool, old_count + 1);
+	bool *is_new = ARENA_ARRAY(arena, bool, count), *is_taken = ARENA_ARRAY(arena, bool, count);
+	for (size_t i = 0; i < count; i++) {
+		const struct collection_row *same =
+			old_count ? bsearch(&rows[i], old, old_count, sizeof(*old), by_value)
+				  : NULL;
+		is_new[i] = !same;
+		if (same)
+			stays[same - old] = true;
+		if (same && same->slot < count)
+			is_taken[same->slot] = true;
+	}
+	uint32_t next = 0;
+	for (size_t i = 0; i < count; i++) {
+		if (!is_new[i])
+			continue;
+		while (is_taken[next])
+			next++;
+		plan_annotate(
+			plan, row_shelf, slot_name(arena, w->guard->name, next++), rows[i].value);
+	}
+	for (size_t i = 0; i < old_count; i++)
+		if (!stays[i] && old[i].slot >= next)
+			plan_remove_annotation(
+				plan, row_shelf, slot_name(arena, w->guard->name, old[i].slot));
 }
 
 static struct error *plan_rows(struct op *op, struct commit_plan *plan, void *context)
 {
 	const struct writing *w = context;
 	const struct buf entry = log_entry_begin(&op->arena);
-	struct buf root = buf_in(&op->arena);
 	TRY(plan_check_document(op, plan, w->guard));
 	if (!w->before->is_rows && !ID_IS_NIL(w->before->version))
 		plan_remove_annotation(plan, document_shelf, w->guard->name);
-	plan_items(op, plan, w);
-	buf_append(&root, uuid_as_slice(&w->version));
-	buf_u64(&root, plan_journal(op, plan, w));
-	plan_annotate(plan, row_shelf, w->guard->name, buf_as_slice(&root));
+	plan_slots(op, plan, w);
+	plan_annotate(plan, row_shelf, w->guard->name, uuid_as_slice(&w->version));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }
