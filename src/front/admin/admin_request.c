@@ -5,6 +5,7 @@
 #include "front/admin/system/admin_pop3_profile.h"
 #include "front/admin/admin_private.h"
 #include "front/admin/admin_self_service.h"
+#include "schema/feature_level.h"
 
 static const struct {
 	unsigned status;
@@ -234,6 +235,8 @@ static struct error *check_form(struct admin_request *request)
 	return err;
 }
 
+#define UNSENT "the change has not reached every data centre, so the old state still applies there"
+
 static struct error *run_route(struct admin_request *request)
 {
 	const char *allow = NULL;
@@ -245,9 +248,11 @@ static struct error *run_route(struct admin_request *request)
 	TRY(admin_check_pop3_profile(request));
 	TRY(request->route->handler(request));
 	if (request->op.has_unsent_change)
-		request->warning =
-			"the change has not reached every data centre, so the old state still "
-			"applies there; `holdfastctl health` reports this until it has";
+		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT
+					   "; `holdfastctl health` reports this until it has"
+								   : UNSENT
+					   "; below feature level 2, only Cassandra's hints or "
+					   "`nodetool repair` deliver it";
 	return NULL;
 }
 
