@@ -3,6 +3,7 @@
 #include "directory/unknown.h"
 
 #include "base/clock.h"
+#include "directory/account_private.h"
 #include "engine/sites.h"
 
 /* A recipient that leads to more names, and to no user, is a broken alias. */
@@ -62,4 +63,17 @@ struct error *directory_confirm_unknown(struct op *op, struct accounts *accounts
 			return op_fail(op, ERR_UNAVAILABLE,
 				"the address has just been changed in another data centre");
 	return NULL;
+}
+
+struct error *directory_confirm_foreign(
+	struct op *op, struct accounts *accounts, struct slice recipient)
+{
+	struct address parsed;
+	bool is_local;
+	if (!directory_may_lag(accounts))
+		return NULL;
+	TRY(address_normalise(op, accounts, recipient, &parsed));
+	TRY(directory_confirm_unknown(op, accounts, parsed.domain, NULL, 0));
+	TRY(domain_is_ours(op, accounts, parsed.domain, &is_local));
+	return is_local ? op_fail(op, ERR_UNAVAILABLE, "the domain has just been added") : NULL;
 }

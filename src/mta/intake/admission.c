@@ -3,6 +3,7 @@
 #include "mta/intake/admission.h"
 
 #include "base/clock.h"
+#include "directory/unknown.h"
 #include "mta/envelope/smtp_config.h"
 #include "format/header.h"
 
@@ -120,8 +121,10 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 	struct error *err = slice_equal_nocase(recipient->address, SLICE("postmaster"))
 				    ? resolve_postmaster(op, service, recipient)
 				    : delivery_resolve(op, service, may_relay, recipient);
-	if (err && err->kind == ERR_DENIED)
+	if (err && err->kind == ERR_DENIED) {
+		TRY(directory_confirm_foreign(op, service->accounts, recipient->address));
 		return op_fail(op, ERR_DENIED, "Relay access denied");
+	}
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
 	TRY(err);

@@ -26,9 +26,14 @@ def may_log_in(server, user, password):
 
 
 def reply_to_unknown(server):
-    with pytest.raises(smtplib.SMTPRecipientsRefused) as refusal:
-        send_by_smtp(server, "nobody@example.org", "unknown")
-    return refusal.value.recipients["nobody@example.org"][0]
+    """The code for an unknown user, which an unknown domain must get too."""
+    codes = set()
+    for address in ("nobody@example.org", "nobody@new.example"):
+        with pytest.raises(smtplib.SMTPRecipientsRefused) as refusal:
+            send_by_smtp(server, address, "unknown")
+        codes.add(refusal.value.recipients[address][0])
+    [code] = codes
+    return code
 
 
 def set_acl(server, owner, guest, rights):
