@@ -42,6 +42,7 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 #define TOGETHER_ACCOUNTS 32
 #define TOGETHER_ROWS 512
 #define COUNTED_ROWS 1000
+#define PAGE_ROWS_MIN ((size_t)16)
 
 /* What log rows mean for the projections. *ret_editing: how many of them edit stored rows. */
 static struct error *derive_rows(struct op *op, struct commit *commit, struct account_id account,
@@ -463,10 +464,19 @@ static void begin_turn(struct op *op, struct commit *commit, struct account_id i
 	turn->written.count = batch->projections.count - turn->written.first;
 }
 
+/* A page that is too large for a slow store to write in time would fail for ever. */
+static void resize_page(const struct turn *turn)
+{
+	size_t most = commit_settings.tail_entries, rows = turn->account->page_rows;
+	rows = turn->err ? MAX_OF((rows ? rows : most) / 2, PAGE_ROWS_MIN) : rows + rows / 2;
+	turn->account->page_rows = rows < most && (turn->err || turn->log.has_more) ? rows : 0;
+}
+
 static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 {
 	struct account_id id = turn->account->id;
 	struct error *err = turn->err;
+	resize_page(turn);
 	account_put(commit, turn->account);
 	bool is_gone = err && err->kind == ERR_NOT_FOUND;
 	if (err && !is_gone) {

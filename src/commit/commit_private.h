@@ -44,6 +44,8 @@ struct commit_account {
 	uint64_t unmapped;        /* changes made here since mailbox_map was written */
 	uint64_t copied;          /* log rows up to here stand in this segment of account_log */
 	uint32_t copied_segment;
+	/* Since a failure, the applier takes only so many rows at once. 0: no such limit. */
+	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
 	/* The leader's to know. */
 	uint64_t spread; /* every data centre has the log up to here */

@@ -508,10 +508,11 @@ struct error *log_read_unapplied(struct op *op, struct commit *commit,
 		context};
 	struct log_walk walk = {0};
 	TRY(commit_read_known(op, commit, account->id, copy_unapplied, &request));
+	size_t most = account->page_rows;
 	const struct tail_request *tail = &request.tail;
 	if (tail->state.trimmed > tail->after) {
 		TRY(log_read_page(op, commit, &tail->place, &tail->state, tail->after,
-			commit_settings.tail_entries, &walk));
+			most ? most : commit_settings.tail_entries, &walk));
 		ret_log->has_more =
 			walk.is_complete && walk.rows[walk.count - 1].modseq < tail->state.trimmed;
 	}
@@ -519,6 +520,10 @@ struct error *log_read_unapplied(struct op *op, struct commit *commit,
 		TRY(append_tail(op, tail, &walk));
 	if (!walk.is_complete)
 		return op_fail(op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+	if (most && walk.count > most) {
+		walk.count = most;
+		ret_log->has_more = true;
+	}
 	ret_log->place = request.tail.place;
 	ret_log->rows = walk.rows;
 	ret_log->count = walk.count;

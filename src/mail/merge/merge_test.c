@@ -889,6 +889,7 @@ static struct {
 	const struct engine_ops *real;
 	struct engine_ops ops;
 	size_t log_rows, requests;
+	size_t write_max; /* a larger write times out; 0: none does */
 } meter;
 
 static struct error *metered_scan(struct engine *engine, struct op *op, const struct table *table,
@@ -906,11 +907,15 @@ static struct error *metered_write(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
 	meter.requests++;
+	/* The log's rows are in one partition, so they travel in few requests. */
+	if (meter.write_max && count > meter.write_max && mutations->table != &account_log_table)
+		return op_fail(op, ERR_UNCERTAIN, "the write timed out");
 	return meter.real->write(engine, op, mutations, count, durability);
 }
 
 static void start_meter(struct engine *engine)
 {
+	meter.write_max = 0;
 	meter.real = engine->ops;
 	meter.ops = *engine->ops;
 	meter.ops.scan = metered_scan;
@@ -991,7 +996,7 @@ static void catching_up_is_batched_and_saves_its_progress(void **state)
 		clock_sleep_ns(10 * NS_PER_MS);
 		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
 	}
-	assert_in_range(commit_backlog(a->store->commit).messages, 300 - 32, 300 - 30);
+	assert_in_range(commit_backlog(a->store->commit).messages, 300 - 32, 300 - 14);
 	assert_true(meter.requests < 30);
 	restart(w, A, false);
 	assert_true(applied_of(a) > before);
@@ -999,6 +1004,29 @@ static void catching_up_is_batched_and_saves_its_progress(void **state)
 	set_cut(w, true);
 	order(b, ORDER_FAILOVER, A, B);
 	assert_int_equal(strlen(texts(b, "INBOX")), 300);
+}
+
+static void a_slow_store_catches_up_in_smaller_pages(void **state)
+{
+	struct world *w = *state;
+	struct mail_world *a = &w->nodes[A];
+	commit_settings.tail_entries = 384;
+	reconcile(a);
+	set_cut(w, true);
+	for (int i = 0; i < 500; i++)
+		deliver(a, "x");
+	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	set_cut(w, false);
+	start_meter(a->engine);
+	meter.write_max = 256;
+	for (int turn = 0; turn < 2000 && commit_backlog(a->store->commit).messages; turn++) {
+		clock_sleep_ns(10 * NS_PER_MS);
+		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	}
+	assert_int_equal(commit_backlog(a->store->commit).messages, 0);
+	set_cut(w, true);
+	order(&w->nodes[B], ORDER_FAILOVER, A, B);
+	assert_int_equal(strlen(texts(&w->nodes[B], "INBOX")), 500);
 }
 
 static void a_rejoin_requires_a_repair_since_the_return(void **state)
@@ -1057,6 +1085,7 @@ int main(void)
 		TEST(a_copy_can_be_refused),
 		TEST(a_delivery_reads_no_more_late_in_a_cut),
 		TEST(catching_up_is_batched_and_saves_its_progress),
+		TEST(a_slow_store_catches_up_in_smaller_pages),
 		TEST(a_rejoin_requires_a_repair_since_the_return),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

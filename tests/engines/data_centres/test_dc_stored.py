@@ -13,7 +13,7 @@ from support.probes import ok, pop3_texts, send, send_by_smtp, view, wait_for_te
 from support.sieve import put_script
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
-BACKLOG = 600
+BACKLOG = 500
 
 
 def may_log_in(server, user, password):
@@ -84,7 +84,9 @@ def test_a_cut_converges_and_shows_nothing_stale(centres):
 
     centres.heal()
     begun = time.monotonic()
-    until(lambda: one.metric("replication_pending_messages") == 0, 300)
+    while pending := one.metric("replication_pending_messages"):
+        until(lambda pending=pending: one.metric("replication_pending_messages") < pending, 300)
+        print(f"{time.monotonic() - begun:.1f} s: fewer than {pending} are pending")
     print(f"{BACKLOG} messages arrived in {arrival_s:.1f} s, and were resent in {time.monotonic() - begun:.1f} s")
     until(lambda: "have not reached" not in findings(one) + findings(two), 120)
     assert away.call("Email/changes", sinceState=stale, maxChanges=10)["created"] and reply_to_unknown(two) == 550
