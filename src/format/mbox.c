@@ -94,9 +94,19 @@ static bool starts_with_field(struct slice text)
 	return at && at < text.len && text.ptr[at] == ':';
 }
 
+static bool starts_with_two_fields(struct slice text)
+{
+	if (!starts_with_field(text))
+		return false;
+	do
+		take_line(&text);
+	while (text.len && (text.ptr[0] == ' ' || text.ptr[0] == '\t'));
+	return starts_with_field(text);
+}
+
 /* Not every writer quotes "From " in a body, and not every writer puts an empty line before a
  * separator or a date in it. So a separator needs two of three signs: an empty line before it, a
- * date, and a header after it. */
+ * date, and a header after it. Thunderbird's bare separator needs only the header. */
 static bool starts_with_separator(struct slice text, bool follows_empty_line)
 {
 	if (!slice_starts_with(text, from_mark))
@@ -105,17 +115,16 @@ static bool starts_with_separator(struct slice text, bool follows_empty_line)
 	bool has_header = starts_with_field(text);
 	if (from_date(line))
 		return follows_empty_line || has_header;
-	if (!follows_empty_line || !has_header)
-		return false;
-	/* A sentence may be followed by one line such as "Note: ...", so it needs a second. */
 	struct slice sender = slice_trim(slice_from(line, from_mark.len));
-	if (slice_find_char(sender, ' ') == sender.len || slice_starts_with(sender, SLICE("- ")) ||
-		slice_find_char(sender, '@') < slice_find_char(sender, ' '))
-		return true;
-	do
-		take_line(&text);
-	while (text.len && (text.ptr[0] == ' ' || text.ptr[0] == '\t'));
-	return starts_with_field(text);
+	if (!follows_empty_line || !has_header)
+		return (!sender.len || slice_equal(sender, SLICE("-"))) &&
+		       (starts_with_two_fields(text) ||
+			       slice_starts_with(text, SLICE("X-Mozilla-")));
+	/* A sentence may be followed by one line such as "Note: ...", so it needs a second. */
+	return slice_find_char(sender, ' ') == sender.len ||
+	       slice_starts_with(sender, SLICE("- ")) ||
+	       slice_find_char(sender, '@') < slice_find_char(sender, ' ') ||
+	       starts_with_two_fields(text);
 }
 
 static uint64_t rfc5322_seconds(struct slice text)

@@ -147,6 +147,8 @@ static void state_fields_become_flags(void **state)
 		{"From a", "Status: RO\r\nx-status: AF\r\n\r\nStatus: D\r\n",
 			"\\Seen \\Answered \\Flagged"},
 		{"From a", "X-Status: D$$T\r\n", "\\Draft \\Deleted"},
+		{"From a", "Status: DELAYED\r\nStatus: DRAFT\r\nX-Status: DATA\r\n", ""},
+		{"From a", "Status: 5.0.0 D\r\nX-Status: FAILED\r\nStatus: RO\r\n", "\\Seen"},
 		{"From a", "X-Status: Delivered\r\nStatus", ""},
 		{"From a", "X-Keywords: Work $Junk\r\n work    \r\n", "Work $Junk"},
 		{"From a", "X-Keywords: to do, \\Seen\r\nX-Label: grün 1\r\n",

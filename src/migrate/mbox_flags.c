@@ -9,7 +9,6 @@
 
 /* More than the server accepts for one message, so reaching this limit is always reported. */
 #define FLAG_BYTES_MAX KIB(16)
-#define STATUS_LETTERS_MAX 8
 
 #define MOZILLA_EXPUNGED 0x0008
 #define MOZILLA_LABEL_SHIFT 25
@@ -34,13 +33,27 @@ static bool is_named(const struct header_field *field, const char *name)
 	return slice_equal_nocase(field->name, slice_from_cstr(name));
 }
 
-/* A value such as "Delivered" came from the sender, and its D does not mean \Deleted. */
+/* Mail programs write each letter once, and fill the field with spaces or "$". */
+static bool is_list_of(struct slice value, struct slice alphabet)
+{
+	for (size_t i = 0; i < value.len; i++) {
+		char c = value.ptr[i];
+		if (c != ' ' && c != '$' &&
+			(slice_find_char(alphabet, c) == alphabet.len ||
+				slice_find_char(value, c) < i))
+			return false;
+	}
+	return true;
+}
+
+/* A word such as "DELAYED" or "DRAFT" came from the sender, and its D does not mean \Deleted. So
+ * the letters must all be those of X-Status, of Status, or of KMail's X-Status. */
 static void add_letters(struct buf *flags, struct slice value)
 {
 	value = slice_trim(value);
-	for (size_t i = 0; i < value.len; i++)
-		if (i == STATUS_LETTERS_MAX || value.ptr[i] != ascii_upper(value.ptr[i]))
-			return;
+	if (!is_list_of(value, SLICE("ADFT")) && !is_list_of(value, SLICE("ROD")) &&
+		!is_list_of(value, SLICE("RONUAFCP")))
+		return;
 	for (size_t i = 0; i < ARRAY_SIZE(letters); i++)
 		if (slice_find_char(value, letters[i].letter) < value.len)
 			flag_list_add(flags, letters[i].name);
