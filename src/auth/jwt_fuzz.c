@@ -13,13 +13,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 static void read_claims(const json_t *claims, bool is_jwt)
 {
 	uint64_t expiry_us = oidc_claims_expiry_us(claims);
-	if (!oidc_claims_problem(claims, is_jwt, NOW_US))
+	if (!oidc_claims_problem(claims, OIDC_FOR_MAIL, is_jwt, NOW_US))
 		assert(json_object_get(claims, "aud") &&
 			(expiry_us ? expiry_us > NOW_US : !is_jwt));
 	struct slice user = oidc_claims_user(claims);
 	assert(slice_find_char(user, '\0') == user.len);
 	assert(oidc_claims_role(claims) == OIDC_NO_ROLE || json_object_size(claims));
-	assert(!oidc_claims_have_scope(claims) || json_object_size(claims));
+	assert(!oidc_claims_have_scope(claims, OIDC_FOR_MAIL) || json_object_size(claims));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
@@ -31,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 		.audience = "mail",
 		.scope = "mail",
 		.user_claim = "email",
+		.requires_verified_email = true,
 		.role_claim = "access.roles",
 		.admin_role = "admin"};
 	if (!slice_split(&rest, '\n', &token))

@@ -48,9 +48,12 @@ static bool decode_name(struct arena *arena, struct slice text, struct slice *re
 
 bool oauthbearer_parse(struct arena *arena, struct slice input, struct oauth_message *ret_message)
 {
-	struct slice binding, identity, unused;
-	if (!slice_split(&input, ',', &binding) || !slice_split(&input, ',', &identity) ||
-		!input.len || input.ptr[0] != SEPARATOR)
+	struct slice header, binding, identity, unused;
+	if (!slice_split(&input, SEPARATOR, &header) || !input.ptr ||
+		!slice_split(&header, ',', &binding) || !slice_split(&header, ',', &identity))
+		return false;
+	/* Net_SMTP before 1.12.2 omits the comma after the name. */
+	if (header.len || (!header.ptr && !identity.len))
 		return false;
 	/* The mechanism has no channel binding. */
 	if (!slice_equal(binding, SLICE("n")) && !slice_equal(binding, SLICE("y")))
@@ -58,7 +61,7 @@ bool oauthbearer_parse(struct arena *arena, struct slice input, struct oauth_mes
 	if (identity.len && !slice_starts_with(identity, SLICE("a=")))
 		return false;
 	return decode_name(arena, slice_from(identity, 2), &ret_message->user) &&
-	       parse_pairs(slice_from(input, 1), &unused, &ret_message->token);
+	       parse_pairs(input, &unused, &ret_message->token);
 }
 
 bool xoauth2_parse(struct arena *arena, struct slice input, struct oauth_message *ret_message)

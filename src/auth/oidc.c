@@ -9,45 +9,85 @@
 #include "auth/settings.h"
 #include "auth/token.h"
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 
 #define LOGGED_NAME_MAX 320
 
-static struct error *refuse(struct op *op, const char *reason, struct slice user)
+HEALTH_SIGNAL(tokens_health, HEALTH_LOGINS, 5,
+	"the last access tokens for mail were all refused; compare the oidc settings with the "
+	"provider's");
+
+struct check {
+	struct oidc *oidc;
+	struct slice token;
+	enum oidc_purpose purpose;
+	json_t *claims;
+	const char *problem; /* NULL: the token is valid so far */
+	bool is_routine;     /* the problem does not point to a wrong setting */
+	struct slice user;
+};
+
+static void check_done(struct check *check)
 {
-	log_info(op, "oidc-token-refused", FIELD_TEXT("reason", reason),
-		FIELD_SLICE("user", slice_range(user, 0, LOGGED_NAME_MAX)));
-	return NULL;
+	json_decref(check->claims);
 }
 
-static struct error *by_signature(
-	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims)
+#define AUTO_CHECK __attribute__((cleanup(check_done))) struct check
+
+static void check_claims(struct check *check, bool is_jwt)
+{
+	uint64_t now_us = clock_realtime_us(), expiry_us = oidc_claims_expiry_us(check->claims);
+	check->problem = oidc_claims_problem(check->claims, check->purpose, is_jwt, now_us);
+	check->is_routine = expiry_us && now_us >= expiry_us;
+}
+
+static struct error *by_signature(struct op *op, struct check *check)
 {
 	__attribute__((cleanup(jwt_done))) struct jwt jwt;
 	bool is_valid;
-	const char *problem = jwt_parse(&op->arena, token, oidc_config.algorithms, &jwt);
+	check->problem = jwt_parse(&op->arena, check->token, oidc_config.algorithms, &jwt);
+	if (check->problem)
+		return NULL;
 	/* The claims come first, so that a token for another service causes no request. */
-	if (!problem)
-		problem = oidc_claims_problem(jwt.claims, true, clock_realtime_us());
-	if (problem)
-		return refuse(op, problem, SLICE(""));
-	TRY(oidc_verify_signature(op, oidc, &jwt, &is_valid));
+	check->claims = json_incref(jwt.claims);
+	check_claims(check, true);
+	if (check->problem)
+		return NULL;
+	TRY(oidc_verify_signature(op, check->oidc, &jwt, &is_valid));
 	if (!is_valid)
-		return refuse(op, "no key of the provider verifies its signature", SLICE(""));
-	*ret_claims = json_incref(jwt.claims);
+		check->problem = "no key of the provider verifies its signature";
 	return NULL;
 }
 
-static struct error *by_introspection(
-	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims)
+static struct error *by_introspection(struct op *op, struct check *check)
 {
-	json_auto_t *claims = NULL;
-	TRY(oidc_introspect(op, oidc, token, &claims));
-	const char *problem = claims ? oidc_claims_problem(claims, false, clock_realtime_us())
-				     : "the provider says that it is not active";
-	if (problem)
-		return refuse(op, problem, SLICE(""));
-	*ret_claims = json_incref(claims);
+	TRY(oidc_introspect(op, check->oidc, check->token, &check->claims));
+	if (check->claims)
+		check_claims(check, false);
+	else
+		check->problem = "the provider says that it is not active, or oidc.client_id is "
+				 "not in its audience";
+	return NULL;
+}
+
+/* Userinfo names no audience, so it only completes the claims of a token that is valid. */
+static struct error *add_userinfo(struct op *op, struct check *check)
+{
+	json_auto_t *info = NULL;
+	struct slice subject = jwt_text(json_object_get(check->claims, "sub"));
+	TRY(oidc_userinfo(op, check->oidc, check->token, &info));
+	if (!info) {
+		check->problem = "the userinfo endpoint refuses it";
+	} else if (!subject.len || !slice_equal(subject, jwt_text(json_object_get(info, "sub")))) {
+		check->problem = "the userinfo endpoint names another subject";
+	} else {
+		/* The address and its email_verified must come from one source. */
+		if (!json_object_get(check->claims, "email"))
+			json_object_del(check->claims, "email_verified");
+		json_object_del(info, "exp");
+		json_object_update_missing(check->claims, info);
+	}
 	return NULL;
 }
 
@@ -58,17 +98,35 @@ static bool is_own_secret(struct slice token)
 	       slice_starts_with(token, SLICE(ADMIN_TOKEN_PREFIX));
 }
 
-/* *ret_claims stays NULL for a token that is refused. */
-static struct error *validate(
-	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims)
+static struct error *validate(struct op *op, struct check *check, bool *ret_lacks_scope)
 {
-	if (!token.len || token.len > OIDC_TOKEN_MAX)
-		return refuse(op, "it is empty or longer than 16 KiB", SLICE(""));
-	if (is_own_secret(token))
-		return refuse(op, "it is a token or app password of this server", SLICE(""));
-	return oidc_config.validation == OIDC_BY_JWKS
-		       ? by_signature(op, oidc, token, ret_claims)
-		       : by_introspection(op, oidc, token, ret_claims);
+	*ret_lacks_scope = false;
+	if (!check->token.len || check->token.len > OIDC_TOKEN_MAX)
+		check->problem = "it is empty or longer than 16 KiB";
+	else if (is_own_secret(check->token))
+		check->problem = "it is a token or app password of this server";
+	check->is_routine = check->problem != NULL;
+	if (!check->problem)
+		TRY(oidc_config.validation == OIDC_BY_JWKS ? by_signature(op, check)
+							   : by_introspection(op, check));
+	if (check->problem)
+		return NULL;
+	*ret_lacks_scope = !oidc_claims_have_scope(check->claims, check->purpose);
+	if (*ret_lacks_scope)
+		check->problem = check->purpose == OIDC_FOR_MAIL
+					 ? "it lacks a scope of oidc.scope"
+					 : "it lacks a scope of oidc.admin_scope";
+	else if (oidc_config.asks_userinfo &&
+		 !oidc_claims_are_complete(check->claims, check->purpose))
+		TRY(add_userinfo(op, check));
+	check->user = arena_dup(&op->arena, oidc_claims_user(check->claims));
+	return NULL;
+}
+
+static void log_refusal(struct op *op, const struct check *check)
+{
+	log_info(op, "oidc-token-refused", FIELD_TEXT("reason", check->problem),
+		FIELD_SLICE("user", slice_range(check->user, 0, LOGGED_NAME_MAX)));
 }
 
 static bool has_plus(struct slice address)
@@ -76,28 +134,43 @@ static bool has_plus(struct slice address)
 	return slice_find_char(address, '+') < address.len;
 }
 
+static struct error *find_user(struct op *op, const struct auth_backend *backend,
+	struct check *check, struct auth_identity *ret_identity)
+{
+	bool may_log_in;
+	if (!check->user.len) {
+		check->problem =
+			oidc_claims_are_complete(check->claims, OIDC_FOR_MAIL)
+				? "oidc.user_claim is empty or not verified (email_verified)"
+				: "it lacks oidc.user_claim";
+		return NULL;
+	}
+	check->user = login_name_qualify(op, check->user);
+	TRY(backend->find_identity(op, backend, check->user, ret_identity, &may_log_in));
+	/* To the provider, "ann+x" and "ann" are different people. */
+	if (!may_log_in || (has_plus(check->user) && !has_plus(ret_identity->address)))
+		check->problem = "its user is unknown or disabled";
+	return NULL;
+}
+
 struct error *oidc_log_in(struct op *op, const struct auth_backend *backend, struct slice token,
 	struct auth_identity *ret_identity, enum oidc_verdict *ret_verdict)
 {
-	json_auto_t *claims = NULL;
-	bool may_log_in;
+	AUTO_CHECK check = {backend->oidc, token, OIDC_FOR_MAIL};
+	bool lacks_scope;
 	*ret_verdict = OIDC_INVALID;
-	TRY(validate(op, backend->oidc, token, &claims));
-	if (!claims)
+	TRY(validate(op, &check, &lacks_scope));
+	if (!check.problem)
+		TRY(find_user(op, backend, &check, ret_identity));
+	if (!check.is_routine)
+		health_record(&tokens_health, op,
+			check.problem ? op_fail(op, ERR_DENIED, "%s", check.problem) : NULL);
+	if (check.problem) {
+		*ret_verdict = lacks_scope ? OIDC_LACKS_SCOPE : OIDC_INVALID;
+		log_refusal(op, &check);
 		return NULL;
-	struct slice user = oidc_claims_user(claims);
-	if (!user.len)
-		return refuse(op, "oidc.user_claim is missing or not verified", SLICE(""));
-	if (!oidc_claims_have_scope(claims)) {
-		*ret_verdict = OIDC_LACKS_SCOPE;
-		return refuse(op, "it lacks a scope of oidc.scope", user);
 	}
-	user = login_name_qualify(op, arena_dup(&op->arena, user));
-	TRY(backend->find_identity(op, backend, user, ret_identity, &may_log_in));
-	/* To the provider, "ann+x" and "ann" are different people. */
-	if (!may_log_in || (has_plus(user) && !has_plus(ret_identity->address)))
-		return refuse(op, "its user is unknown or disabled", user);
-	ret_identity->expires_us = oidc_claims_expiry_us(claims);
+	ret_identity->expires_us = oidc_claims_expiry_us(check.claims);
 	*ret_verdict = OIDC_VALID;
 	return NULL;
 }
@@ -105,19 +178,22 @@ struct error *oidc_log_in(struct op *op, const struct auth_backend *backend, str
 struct error *oidc_find_operator(
 	struct op *op, struct oidc *oidc, struct slice token, struct oidc_operator *ret_operator)
 {
-	json_auto_t *claims = NULL;
+	AUTO_CHECK check = {oidc, token, OIDC_FOR_ADMIN};
+	bool lacks_scope;
 	*ret_operator = (struct oidc_operator){0};
-	TRY(validate(op, oidc, token, &claims));
-	if (!claims)
+	TRY(validate(op, &check, &lacks_scope));
+	if (check.problem) {
+		log_refusal(op, &check);
 		return NULL;
-	struct slice name = oidc_claims_user(claims);
-	if (!name.len)
-		name = jwt_text(json_object_get(claims, "sub"));
+	}
+	struct slice name =
+		check.user.len ? check.user : jwt_text(json_object_get(check.claims, "sub"));
 	struct buf text = buf_in(&op->arena);
 	buf_append(&text, SLICE("oidc:"));
 	buf_append(&text, slice_range(name, 0, LOGGED_NAME_MAX));
-	*ret_operator = (struct oidc_operator){
-		.is_valid = true, .name = buf_as_slice(&text), .role = oidc_claims_role(claims)};
+	*ret_operator = (struct oidc_operator){.is_valid = true,
+		.name = buf_as_slice(&text),
+		.role = oidc_claims_role(check.claims)};
 	return NULL;
 }
 

@@ -43,9 +43,9 @@ static bool holds_word(const json_t *claim, struct slice wanted)
 	return holds(claim, wanted);
 }
 
-static bool has_audience(const json_t *claims)
+static bool has_audience(const json_t *claims, const char *audiences)
 {
-	struct slice rest = slice_from_cstr(oidc_config.audience), audience;
+	struct slice rest = slice_from_cstr(audiences), audience;
 	while (login_list_next(&rest, &audience))
 		if (holds(json_object_get(claims, "aud"), audience))
 			return true;
@@ -61,7 +61,8 @@ uint64_t oidc_claims_expiry_us(const json_t *claims)
 	return seconds > 0 ? ((uint64_t)MIN_OF(seconds, LATEST_S) + LEEWAY_S) * US_PER_S : 1;
 }
 
-const char *oidc_claims_problem(const json_t *claims, bool is_jwt, uint64_t now_us)
+const char *oidc_claims_problem(
+	const json_t *claims, enum oidc_purpose purpose, bool is_jwt, uint64_t now_us)
 {
 	const json_t *issuer = json_object_get(claims, "iss");
 	const json_t *start = json_object_get(claims, "nbf");
@@ -69,8 +70,10 @@ const char *oidc_claims_problem(const json_t *claims, bool is_jwt, uint64_t now_
 	if ((is_jwt || issuer) &&
 		!slice_equal(jwt_text(issuer), slice_from_cstr(oidc_config.issuer)))
 		return "its issuer is not oidc.issuer";
-	if (!has_audience(claims))
-		return "its audience is not in oidc.audience";
+	bool is_own = purpose == OIDC_FOR_ADMIN && oidc_config.admin_audience;
+	if (!has_audience(claims, is_own ? oidc_config.admin_audience : oidc_config.audience))
+		return is_own ? "its audience is not in oidc.admin_audience"
+			      : "its audience is not in oidc.audience";
 	if (is_jwt && !expiry_us)
 		return "it has no expiry time";
 	if (expiry_us && now_us >= expiry_us)
@@ -82,9 +85,11 @@ const char *oidc_claims_problem(const json_t *claims, bool is_jwt, uint64_t now_
 	return json_object_get(claims, "cnf") ? "it is bound to a key of the client" : NULL;
 }
 
-bool oidc_claims_have_scope(const json_t *claims)
+bool oidc_claims_have_scope(const json_t *claims, enum oidc_purpose purpose)
 {
-	struct slice rest = slice_from_cstr(oidc_config.scope), scope;
+	struct slice rest = slice_from_cstr(
+		purpose == OIDC_FOR_ADMIN ? oidc_config.admin_scope : oidc_config.scope);
+	struct slice scope;
 	while (slice_split(&rest, ' ', &scope))
 		if (scope.len && !holds_word(json_object_get(claims, "scope"), scope) &&
 			!holds_word(json_object_get(claims, "scp"), scope))
@@ -92,11 +97,18 @@ bool oidc_claims_have_scope(const json_t *claims)
 	return true;
 }
 
+bool oidc_claims_are_complete(const json_t *claims, enum oidc_purpose purpose)
+{
+	return find_claim(claims, oidc_config.user_claim) &&
+	       (purpose == OIDC_FOR_MAIL || find_claim(claims, oidc_config.role_claim));
+}
+
 struct slice oidc_claims_user(const json_t *claims)
 {
 	const json_t *verified = json_object_get(claims, "email_verified");
 	bool is_unverified = verified && !json_is_true(verified) && !holds(verified, SLICE("true"));
-	if (is_unverified && strcmp(oidc_config.user_claim, "email") == 0)
+	if (is_unverified && oidc_config.requires_verified_email &&
+		strcmp(oidc_config.user_claim, "email") == 0)
 		return SLICE_NONE;
 	return jwt_text(find_claim(claims, oidc_config.user_claim));
 }

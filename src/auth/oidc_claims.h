@@ -4,14 +4,20 @@
 
 #include "auth/jwt.h"
 
+enum oidc_purpose { OIDC_FOR_MAIL, OIDC_FOR_ADMIN };
+
 /* NULL, or why the token is refused. A JWT must have "iss" and "exp"; an introspection response
  * may omit them (RFC 7662 2.2). */
-const char *oidc_claims_problem(const json_t *claims, bool is_jwt, uint64_t now_us);
+const char *oidc_claims_problem(
+	const json_t *claims, enum oidc_purpose purpose, bool is_jwt, uint64_t now_us);
 
 /* When the token stops being accepted; 0: it does not say. */
 uint64_t oidc_claims_expiry_us(const json_t *claims);
 
-bool oidc_claims_have_scope(const json_t *claims);
+bool oidc_claims_have_scope(const json_t *claims, enum oidc_purpose purpose);
+
+/* Has it the claim that names the user, and for the admin API also that of the roles? */
+bool oidc_claims_are_complete(const json_t *claims, enum oidc_purpose purpose);
 
 /* Borrows from the claims. Empty: there is none, or it is an address that is marked unverified. */
 struct slice oidc_claims_user(const json_t *claims);

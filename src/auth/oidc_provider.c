@@ -28,10 +28,11 @@ struct oidc {
 	struct http_client *client; /* with oidc.client_id; NULL without introspection */
 	struct mutex lock;          /* for all below; never held during a request */
 	struct condition fetched;
-	char *introspection_url; /* once discovered */
+	char *introspection_url, *userinfo_url; /* once discovered */
 	struct jwt_keys *keys;
-	uint64_t keys_ns;  /* when they were fetched */
-	uint64_t retry_ns; /* the earliest time for the next request */
+	uint64_t keys_ns;         /* when they were fetched */
+	uint64_t retry_ns;        /* the earliest time for the next fetch of the keys */
+	uint64_t paused_until_ns; /* after a timeout */
 	bool is_fetching, has_failed;
 };
 
@@ -102,6 +103,7 @@ void oidc_close(struct oidc *oidc)
 		http_client_free(oidc->client);
 	jwt_keys_free(oidc->keys);
 	free(oidc->introspection_url);
+	free(oidc->userinfo_url);
 	condition_done(&oidc->fetched);
 	mutex_done(&oidc->lock);
 	free(oidc);
@@ -125,6 +127,7 @@ static struct error *send_request(struct op *op, struct oidc *oidc, struct http_
 	if (request->is_late) {
 		AUTO_LOCK(&oidc->lock);
 		pause_requests(oidc);
+		oidc->paused_until_ns = oidc->retry_ns;
 	}
 	if (!request->status)
 		return op_fail(op, ERR_UNAVAILABLE, "%s: %s", request->url, request->problem);
@@ -232,25 +235,26 @@ struct error *oidc_verify_signature(
 	return NULL;
 }
 
-/* ---- Introspection ---- */
+/* ---- Introspection and userinfo ---- */
 
-static struct error *find_endpoint(struct op *op, struct oidc *oidc, const char **ret_url)
+/* `known` is the field of `oidc` that keeps the URL. `given` is NULL unless a setting has it. */
+static struct error *find_endpoint(struct op *op, struct oidc *oidc, const char *name,
+	const char *given, char **known, const char **ret_url)
 {
 	{
 		AUTO_LOCK(&oidc->lock);
 		/* Otherwise a provider that hangs would occupy every thread of the lane. */
-		if (clock_monotonic_ns() < oidc->retry_ns)
+		if (clock_monotonic_ns() < oidc->paused_until_ns)
 			return op_fail(
 				op, ERR_UNAVAILABLE, "the OpenID provider has just timed out");
-		*ret_url = oidc_config.introspection_url ? oidc_config.introspection_url
-							 : oidc->introspection_url;
+		*ret_url = given ? given : *known;
 	}
 	if (*ret_url)
 		return NULL;
-	TRY(discover(op, oidc, "introspection_endpoint", ret_url));
+	TRY(discover(op, oidc, name, ret_url));
 	AUTO_LOCK(&oidc->lock);
-	if (!oidc->introspection_url)
-		oidc->introspection_url = heap_cstr(slice_from_cstr(*ret_url));
+	if (!*known)
+		*known = heap_cstr(slice_from_cstr(*ret_url));
 	return NULL;
 }
 
@@ -265,7 +269,8 @@ static struct error *introspect(
 		.header_count = ARRAY_SIZE(headers),
 		.body = slice_from_cstr(arena_printf(&op->arena,
 			"token_type_hint=access_token&token=%s", form_encode(op, token)))};
-	TRY(find_endpoint(op, oidc, &request.url));
+	TRY(find_endpoint(op, oidc, "introspection_endpoint", oidc_config.introspection_url,
+		&oidc->introspection_url, &request.url));
 	struct error *err = send_request(op, oidc, oidc->client, &request, &answer);
 	/* Some providers answer so for a JWT, which is the client's fault and no outage. */
 	if (slice_equal(
@@ -285,6 +290,43 @@ struct error *oidc_introspect(
 {
 	*ret_claims = NULL;
 	struct error *err = introspect(op, oidc, token, ret_claims);
+	health_record(&provider_health, op, err);
+	return err;
+}
+
+/* RFC 6750 2.1. Anything else could end the header field. */
+static bool is_bearer_token(struct slice token)
+{
+	for (size_t i = 0; i < token.len; i++)
+		if (token.ptr[i] <= ' ' || token.ptr[i] > '~')
+			return false;
+	return true;
+}
+
+static struct error *read_userinfo(
+	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims)
+{
+	const char *const headers[] = {"Accept: application/json",
+		arena_printf(&op->arena, "Authorization: Bearer " SLICE_FMT, SLICE_ARG(token))};
+	struct http_request request = {
+		.method = "GET", .headers = headers, .header_count = ARRAY_SIZE(headers)};
+	json_auto_t *answer = NULL;
+	TRY(find_endpoint(op, oidc, "userinfo_endpoint", NULL, &oidc->userinfo_url, &request.url));
+	struct error *err = send_request(op, oidc, oidc->anonymous, &request, &answer);
+	if (request.status == 400 || request.status == 401 || request.status == 403)
+		return NULL;
+	TRY(err);
+	*ret_claims = json_incref(answer);
+	return NULL;
+}
+
+struct error *oidc_userinfo(
+	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims)
+{
+	*ret_claims = NULL;
+	if (!is_bearer_token(token))
+		return NULL;
+	struct error *err = read_userinfo(op, oidc, token, ret_claims);
 	health_record(&provider_health, op, err);
 	return err;
 }

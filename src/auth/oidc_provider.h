@@ -23,3 +23,8 @@ MUST_CHECK struct error *oidc_verify_signature(
 /* The caller owns *ret_claims. NULL: the token is not active. */
 MUST_CHECK struct error *oidc_introspect(
 	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims);
+
+/* Reads the userinfo endpoint with the token. The caller owns *ret_claims. NULL: the provider
+ * refuses the token there. */
+MUST_CHECK struct error *oidc_userinfo(
+	struct op *op, struct oidc *oidc, struct slice token, json_t **ret_claims);

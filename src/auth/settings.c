@@ -30,6 +30,10 @@ const struct setting oidc_settings[] = {
 		"Scopes that a token needs for access to mail, separated by spaces. Empty requires none."},
 	{"oidc.user_claim", SETTING_TEXT, &oidc_config.user_claim, "email", 0, 0, NULL, false,
 		"The claim that holds the user's login name. Users must not be able to choose its value."},
+	{"oidc.require_verified_email", SETTING_BOOL, &oidc_config.requires_verified_email, "yes", 0, 0, NULL, false,
+		"Refuse the email claim of a token whose email_verified is false. Turn it off only if users cannot change their address at the provider."},
+	{"oidc.userinfo", SETTING_BOOL, &oidc_config.asks_userinfo, "no", 0, 0, NULL, false,
+		"Ask the provider's userinfo endpoint for the user and role claims that a valid token lacks."},
 	{"oidc.validation", SETTING_CHOICE, &oidc_config.validation, "jwks", 0, 0, validations, false,
 		"jwks verifies a token's signature with the provider's public keys. introspection asks the provider about each token."},
 	{"oidc.jwks_url", SETTING_TEXT, &oidc_config.jwks_url, "", 0, 0, NULL, false,
@@ -52,6 +56,12 @@ const struct setting oidc_settings[] = {
 		"Timeout of a request to the provider."},
 	{"oidc.role_claim", SETTING_TEXT, &oidc_config.role_claim, "", 0, 0, NULL, false,
 		"The claim that grants a role in the admin API, such as groups or realm_access.roles. Empty: the admin API accepts no token of the provider."},
+	{"oidc.admin_audience", SETTING_LIST, &oidc_config.admin_audience, "", 0, 0, NULL, false,
+		"The aud claim of a token for the admin API must contain one of these values, separated by commas. Empty uses oidc.audience."},
+	{"oidc.admin_scope", SETTING_WORDS, &oidc_config.admin_scope, "", 0, 0, NULL, false,
+		"Scopes that a token needs for the admin API, separated by spaces. Empty requires none."},
+	{"oidc.separate_admin_tokens", SETTING_BOOL, &oidc_config.separates_admin, "no", 0, 0, NULL, false,
+		"Require an oidc.admin_audience or oidc.admin_scope with oidc.role_claim, so that an administrator's webmail token does not open the admin API.", "yes"},
 	{"oidc.admin_role", SETTING_TEXT, &oidc_config.admin_role, "holdfast-admin", 0, 0, NULL, false,
 		"The value of oidc.role_claim that grants the role admin."},
 	{"oidc.operate_role", SETTING_TEXT, &oidc_config.operate_role, "holdfast-operate", 0, 0, NULL, false,
@@ -126,6 +136,29 @@ static struct error *check_client(struct op *op, const char **ret_setting)
 	return secret_file_read(op, oidc_config.client_secret_file, &secret);
 }
 
+static bool has_own_admin_audience(void)
+{
+	struct slice rest = slice_from_cstr(oidc_config.admin_audience), audience;
+	while (login_list_next(&rest, &audience))
+		if (login_list_has(oidc_config.audience, audience))
+			return false;
+	return oidc_config.admin_audience != NULL;
+}
+
+static bool has_own_admin_scope(void)
+{
+	struct slice rest = slice_from_cstr(oidc_config.admin_scope), scope, word;
+	while (slice_split(&rest, ' ', &scope)) {
+		struct slice for_mail = slice_from_cstr(oidc_config.scope);
+		bool is_shared = !scope.len;
+		while (slice_split(&for_mail, ' ', &word))
+			is_shared |= slice_equal(word, scope);
+		if (!is_shared)
+			return true;
+	}
+	return false;
+}
+
 struct error *login_check_settings(struct op *op, const char **ret_setting)
 {
 	*ret_setting = "auth.administrators";
@@ -141,6 +174,13 @@ struct error *login_check_settings(struct op *op, const char **ret_setting)
 	*ret_setting = "oidc.user_claim";
 	if (!oidc_config.user_claim)
 		return op_fail(op, ERR_INVALID, "must not be empty");
+	*ret_setting = "oidc.role_claim";
+	if (oidc_config.role_claim && oidc_config.separates_admin && !has_own_admin_audience() &&
+		!has_own_admin_scope())
+		return op_fail(op, ERR_INVALID,
+			"requires an oidc.admin_audience or oidc.admin_scope that differs from "
+			"those "
+			"for mail");
 	*ret_setting = "oidc.jwks_url";
 	TRY(check_url(op, oidc_config.jwks_url));
 	*ret_setting = "oidc.introspection_url";

@@ -19,6 +19,8 @@ struct oidc_config {
 	uint64_t key_refresh_ms, retry_ms, timeout_ms;
 	const char *introspection_url, *client_id, *client_secret_file, *ca_file;
 	const char *role_claim, *admin_role, *operate_role, *read_role;
+	const char *admin_audience, *admin_scope;
+	bool separates_admin, requires_verified_email, asks_userinfo;
 };
 
 extern struct login_config login_config;

@@ -231,6 +231,38 @@ def test_the_role_claim_decides_in_the_admin_api(node, provider):
     assert "by=oidc:operator@corp.example" in logged(node, "admin-change")[-1]
 
 
+@pytest.mark.parametrize(
+    ("settings", "options"),
+    [
+        ({"oidc.admin_audience": "console"}, {"audience": "console"}),
+        ({"oidc.admin_scope": "admin"}, {"scope": "admin"}),
+    ],
+)
+def test_a_webmail_token_does_not_open_the_admin_api(tmp_path, provider, settings, options):
+    with login_server(tmp_path, settings_for(provider) | settings | {"compatibility_level": 2}) as node:
+        user, roles = fresh_user(node), {"access": {"roles": ["holdfast-admin"]}}
+        webmail, console = provider.token(user, roles), provider.token(user, roles, **options)
+        assert (attempt(node, webmail), admin_status(node, webmail)) == ("ok", 401)
+        assert (attempt(node, console), admin_status(node, console)) == ("wrong", 200)
+
+
+def test_health_names_the_reason_while_every_token_is_refused(node, provider):
+    user = fresh_user(node)
+    assert attempt(node, provider.token(user)) == "ok"
+    for options, is_reported in (({"overrides": {"exp": 1000}}, False), ({"claims": {"email_verified": False}}, True)):
+        assert {attempt(node, provider.token(user, **options)) for _ in range(5)} == {"wrong"}
+        assert ("all refused" in str(node.ctl_json("health"))) == is_reported
+    assert "email_verified" in str(node.ctl_json("health"))
+    assert attempt(node, provider.token(user)) == "ok"
+    assert "all refused" not in str(node.ctl_json("health"))
+
+
+def test_oauthbearer_needs_no_comma_after_the_name(node, provider):
+    user = fresh_user(node)
+    with Client(node, "submission") as client:
+        assert client.authenticate("OAUTHBEARER", f"n,a={user}\1auth=Bearer {provider.token(user)}\1\1") == "ok"
+
+
 def test_keys_are_fetched_again_for_a_new_key_and_when_they_are_old(node, provider):
     user = fresh_user(node)
     first = provider.token(user, alg="ES256")
@@ -319,6 +351,8 @@ def test_the_servers_own_secrets_never_reach_the_provider(asking_node):
         ({"oidc.audience": ""}, "requires oidc.audience"),
         ({"oidc.algorithms": "RS256, HS256"}, '"HS256" is not a supported algorithm'),
         ({"oidc.validation": "introspection"}, "requires oidc.client_id"),
+        ({"oidc.role_claim": "roles", "compatibility_level": 2}, "requires an oidc.admin_audience"),
+        ({"oidc.role_claim": "roles", "compatibility_level": 2, "oidc.admin_audience": "a, holdfast"}, "that differs"),
         ({"auth.administrators": "root"}, '"root" is not an address'),
     ],
 )
