@@ -201,11 +201,12 @@ static struct error *visit_aliases_of(struct walk *walk, struct slice member)
 }
 
 /* An alias can have an LDAP group as a target, unless something local has the group's address. */
-static struct error *add_ldap_groups(struct walk *walk, struct slice address, struct buf *ids)
+static struct error *add_ldap_groups(
+	struct walk *walk, struct slice address, const struct user *member, struct buf *ids)
 {
 	struct ldap_group *groups;
 	size_t count;
-	TRY(ldap_groups_of(walk->op, walk->accounts, address, &groups, &count));
+	TRY(ldap_groups_of(walk->op, walk->accounts, address, member, &groups, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct account_id id = make_id("ldap ", groups[i].key);
 		struct user user;
@@ -234,7 +235,7 @@ static struct error *collect(
 		return NULL;
 	if (user_is_from_ldap(&user)) {
 		*inout_lifetime_ns = MIN_OF(*inout_lifetime_ns, ldap_config.cache_ms * NS_PER_MS);
-		TRY(add_ldap_groups(walk, address, ids));
+		TRY(add_ldap_groups(walk, address, &user, ids));
 	}
 	TRY(visit_aliases_of(walk, address));
 	for (size_t i = 0; i < walk->names.count; i++) {

@@ -11,7 +11,8 @@ struct search {
 	struct op *op;
 	struct accounts *accounts;
 	struct hash_map seen;
-	struct name_list pending; /* DNs */
+	struct name_list pending;  /* DNs */
+	struct slice address_base; /* if set, only the groups below it count with their address */
 };
 
 static struct error *visit_later(struct search *search, struct slice dn, bool *ret_is_new)
@@ -40,8 +41,8 @@ static struct ldap_query naming_query(
 	struct op *op, const struct accounts *accounts, const char *base)
 {
 	return group_query(accounts, base,
-		arena_printf(&op->arena, "%s entryUUID objectGUID",
-			accounts->ldap->layout.address_attribute));
+		arena_printf(
+			&op->arena, "%s entryUUID objectGUID", accounts->ldap->address_attributes));
 }
 
 static struct error *visit_results(struct search *search, struct slice result)
@@ -86,27 +87,34 @@ static struct error *add_member(
 	struct search *search, struct ldap_record record, struct name_list *members)
 {
 	struct op *op = search->op;
-	struct address parsed;
 	struct slice target;
 	TRY(ldap_primary_address(op, search->accounts, record, &target));
-	struct slice value = slice_trim(
-		ldap_record_value(record, search->accounts->ldap->layout.address_attribute));
-	if (!target.len && !address_normalise(op, search->accounts, value, &parsed)) {
-		struct slice local = slice_range(value, 0, slice_find_char(value, '@') + 1);
-		target = join_texts(op, OUTSIDE_PREFIX, join_texts(op, local, parsed.domain));
-	}
+	if (!target.len)
+		target = ldap_outside_target(op, search->accounts, record);
 	if (target.len)
 		name_list_add(op, members, target);
+	return NULL;
+}
+
+static struct error *add_primary_members(
+	struct search *search, struct ldap_record group, struct name_list *members)
+{
+	struct ldap_record *users;
+	size_t count;
+	TRY(ldap_primary_members(search->op, search->accounts, group, &users, &count));
+	for (size_t i = 0; i < count; i++)
+		TRY(add_member(search, users[i], members));
 	return NULL;
 }
 
 static struct error *expand(struct search *search, const char *base, struct name_list *members)
 {
 	const struct ldap_layout *layout = &search->accounts->ldap->layout;
-	const struct ldap_query as_group =
-		group_query(search->accounts, base, layout->member_attributes);
-	const struct ldap_query as_member = {
-		.filter = "(objectClass=*)", .attributes = layout->address_attribute};
+	const struct ldap_query as_group = group_query(search->accounts, base,
+		arena_printf(&search->op->arena, "objectSid %s",
+			layout->member_attributes ? layout->member_attributes : ""));
+	const struct ldap_query as_member = {.filter = "(objectClass=*)",
+		.attributes = search->accounts->ldap->address_attributes};
 	for (size_t i = 0; i < search->pending.count; i++) {
 		struct slice dn = search->pending.items[i];
 		struct ldap_record record;
@@ -114,6 +122,7 @@ static struct error *expand(struct search *search, const char *base, struct name
 		TRY(ldap_read_entry(search->op, search->accounts, dn, as_group, &record, &found));
 		if (found) {
 			TRY(visit_members(search, base, record));
+			TRY(add_primary_members(search, record, members));
 			continue;
 		}
 		TRY(ldap_read_entry(search->op, search->accounts, dn, as_member, &record, &found));
@@ -194,33 +203,55 @@ static struct buf member_alternatives(
 	return alternatives;
 }
 
+static bool is_below(struct slice dn, struct slice base)
+{
+	return dn.len >= base.len && slice_equal_nocase(slice_from(dn, dn.len - base.len), base);
+}
+
+static struct error *add_groups(struct search *search, struct slice result, struct buf *groups)
+{
+	struct ldap_record record;
+	while (ldap_record_take(&result, &record)) {
+		struct ldap_group group;
+		bool is_new;
+		TRY(visit_later(search, record.dn, &is_new));
+		TRY(describe(search->op, search->accounts, record, &group));
+		if (search->address_base.len && !is_below(record.dn, search->address_base))
+			group.address = SLICE_NONE;
+		if (is_new)
+			buf_append(groups, slice_of(&group, sizeof(group)));
+	}
+	return NULL;
+}
+
 /* Appends a struct ldap_group for each group above the user. */
 static struct error *climb(
 	struct search *search, const char *base, struct ldap_record user, struct buf *groups)
 {
 	struct op *op = search->op;
-	const struct ldap_query query = naming_query(op, search->accounts, base);
+	struct ldap_query query = naming_query(op, search->accounts, base);
+	const char *domain = ldap_domain_dn(op, user);
 	bool is_new;
+	struct slice result;
+	/* A group can contain Domain Users, which is usually outside the base. */
+	if (domain && is_below(slice_from_cstr(query.base), slice_from_cstr(domain))) {
+		search->address_base = slice_from_cstr(query.base);
+		query.base = domain;
+	}
 	TRY(visit_later(search, user.dn, &is_new));
+	TRY(ldap_primary_group(op, search->accounts, user, query, &result));
+	TRY(add_groups(search, result, groups));
 	for (size_t i = 0; i < search->pending.count; i++) {
 		struct buf alternatives = member_alternatives(search, search->pending.items[i],
 			i ? SLICE_NONE : ldap_record_value(user, "uid"));
-		struct slice result;
-		struct ldap_record record;
 		TRY(ldap_search_any(op, search->accounts, query, &alternatives, &result));
-		while (ldap_record_take(&result, &record)) {
-			struct ldap_group group;
-			TRY(visit_later(search, record.dn, &is_new));
-			TRY(describe(op, search->accounts, record, &group));
-			if (is_new)
-				buf_append(groups, slice_of(&group, sizeof(group)));
-		}
+		TRY(add_groups(search, result, groups));
 	}
 	return NULL;
 }
 
 struct error *ldap_groups_of(struct op *op, struct accounts *accounts, struct slice address,
-	struct ldap_group **ret_groups, size_t *ret_count)
+	const struct user *user, struct ldap_group **ret_groups, size_t *ret_count)
 {
 	struct search search = {.op = op, .accounts = accounts};
 	struct buf groups = buf_in(&op->arena);
@@ -229,6 +260,7 @@ struct error *ldap_groups_of(struct op *op, struct accounts *accounts, struct sl
 	TRY(ldap_match_address(op, accounts, address, &match));
 	if (!match.is_user)
 		return NULL;
+	TRY(ldap_binding_verify(op, accounts, address, &match, user));
 	hash_map_init(&search.seen);
 	struct error *err =
 		climb(&search, ldap_base_of(accounts, domain_of(address)), match.record, &groups);

@@ -30,8 +30,12 @@ struct error *accounts_open_ldap(struct op *op, struct accounts *accounts)
 	ldap->client = ldap_client_new(&ldap_config.client);
 	ldap->layout = ldap_settings_layout();
 	arena_init(&ldap->arena);
-	ldap->user_attributes = arena_printf(&ldap->arena, "%s %s uid pwdChangedTime pwdLastSet",
-		ldap->layout.address_attribute, or_empty(ldap->layout.quota_attribute));
+	ldap->address_attributes = arena_printf(&ldap->arena, "%s %s targetAddress",
+		ldap->layout.address_attribute, or_empty(ldap->layout.alias_attributes));
+	ldap->user_attributes = arena_printf(&ldap->arena,
+		"%s %s %s uid pwdChangedTime pwdLastSet objectSid primaryGroupID",
+		ldap->address_attributes, or_empty(ldap->layout.id_attribute),
+		or_empty(ldap->layout.quota_attribute));
 	hash_map_init(&ldap->bases);
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&ldap->bases, domains[i].name,
@@ -137,30 +141,52 @@ struct buf ldap_address_alternatives(
 	return alternatives;
 }
 
+struct slice ldap_proxy_address(struct ldap_record record)
+{
+	struct slice value;
+	while (ldap_record_take_value(&record, SLICE("proxyAddresses"), &value))
+		if (slice_starts_with(value, SLICE("SMTP:")))
+			return slice_from(value, strlen("SMTP:"));
+	return SLICE_NONE;
+}
+
+/* Sets *inout_address if it is still empty and the value can be a user's address. */
+static struct error *consider_address(
+	struct op *op, struct accounts *accounts, struct slice value, struct slice *inout_address)
+{
+	struct address parsed;
+	const char *base;
+	/* ann+x@ must not become the user ann@, nor *@ a catch-all. */
+	if (inout_address->len || address_normalise(op, accounts, slice_trim(value), &parsed) ||
+		parsed.detail.ptr || slice_equal(parsed.local, SLICE("*")))
+		return NULL;
+	TRY(ldap_base_of_local(op, accounts, parsed.domain, &base));
+	if (base)
+		*inout_address = parsed.text;
+	return NULL;
+}
+
 struct error *ldap_primary_address(struct op *op, struct accounts *accounts,
 	struct ldap_record record, struct slice *ret_address)
 {
-	struct slice attribute = slice_from_cstr(accounts->ldap->layout.address_attribute), value;
+	const char *attribute = accounts->ldap->layout.address_attribute;
+	struct slice value;
 	*ret_address = SLICE_NONE;
-	while (!ret_address->len && ldap_record_take_value(&record, attribute, &value)) {
-		struct address parsed;
-		const char *base;
-		/* ann+x@ must not become the user ann@, nor *@ a catch-all. */
-		if (address_normalise(op, accounts, slice_trim(value), &parsed) ||
-			parsed.detail.ptr || slice_equal(parsed.local, SLICE("*")))
-			continue;
-		TRY(ldap_base_of_local(op, accounts, parsed.domain, &base));
-		if (base)
-			*ret_address = parsed.text;
-	}
+	for (struct ldap_record left = record;
+		ldap_record_take_value(&left, slice_from_cstr(attribute), &value);)
+		TRY(consider_address(op, accounts, value, ret_address));
+	if (ldap_record_value(record, attribute).len ||
+		ldap_record_value(record, "targetAddress").len)
+		return NULL;
+	TRY(consider_address(op, accounts, ldap_proxy_address(record), ret_address));
+	while (ldap_record_take_value(&record, SLICE("proxyAddresses"), &value))
+		if (slice_starts_with_nocase(value, SLICE("smtp:")))
+			TRY(consider_address(
+				op, accounts, slice_from(value, strlen("smtp:")), ret_address));
 	return NULL;
 }
 
 void name_list_add(struct op *op, struct name_list *list, struct slice name)
 {
-	size_t count = list->count++;
-	if ((count & (count - 1)) == 0)
-		list->items = arena_grow(&op->arena, list->items, count * sizeof(name),
-			MAX_OF(2 * count, 1) * sizeof(name));
-	list->items[count] = name;
+	*ARENA_PUSH(&op->arena, list->items, list->count) = name;
 }

@@ -10,7 +10,7 @@ struct ldap_directory {
 	struct ldap_layout layout;
 	struct arena arena;
 	struct hash_map bases; /* domain -> DN */
-	const char *user_attributes;
+	const char *address_attributes, *user_attributes;
 	struct recent results;
 };
 
@@ -39,8 +39,11 @@ void ldap_add_alternatives(struct buf *alternatives, const char *attributes, str
 struct buf ldap_address_alternatives(
 	struct op *op, const struct accounts *accounts, struct slice address);
 
+/* The value of proxyAddresses that is marked as primary with "SMTP:", or an empty slice. */
+struct slice ldap_proxy_address(struct ldap_record record);
+
 /* The first of the entry's addresses that is in a local domain that LDAP serves, normalised. It is
- * empty if there is none. */
+ * empty if there is none. proxyAddresses counts if the entry has no other address. */
 MUST_CHECK struct error *ldap_primary_address(struct op *op, struct accounts *accounts,
 	struct ldap_record record, struct slice *ret_address);
 
@@ -56,7 +59,8 @@ void name_list_add(struct op *op, struct name_list *list, struct slice name);
 struct ldap_match {
 	bool is_user; /* the address is the primary one of `record` */
 	struct ldap_record record;
-	struct name_list owners; /* else the users who have it as an alias */
+	bool has_disabled_rivals; /* disabled entries have the same primary address */
+	struct name_list owners;  /* else the users who have it as an alias */
 };
 MUST_CHECK struct error *ldap_match_address(
 	struct op *op, struct accounts *accounts, struct slice name, struct ldap_match *ret_match);
@@ -72,9 +76,55 @@ MUST_CHECK struct error *ldap_read_unless_local(struct op *op, struct accounts *
 MUST_CHECK struct error *ldap_user_discover(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *inout_user);
 
-/* Creates the local user if *inout_user is RECORD_DELETED, and copies the quota to it. */
+/* If *inout_user is RECORD_DELETED, moves the entry's account to this name, or creates one. Then
+ * updates its binding and its quota. */
 MUST_CHECK struct error *ldap_user_store(struct op *op, struct accounts *accounts,
-	struct slice name, struct ldap_record record, struct user *inout_user);
+	struct slice name, const struct ldap_match *match, struct user *inout_user);
+
+/* ---- ldap_binding.c ---- */
+
+bool ldap_binds_accounts(const struct accounts *accounts);
+
+/* Binds the user's account to the entry, whatever it was bound to. */
+MUST_CHECK struct error *ldap_binding_set(struct op *op, struct accounts *accounts,
+	struct slice name, struct ldap_record record, const struct user *user);
+MUST_CHECK struct error *ldap_binding_remove(
+	struct op *op, struct accounts *accounts, struct account_id account);
+
+/* ERR_UNAVAILABLE if the user's account may be another entry's. */
+MUST_CHECK struct error *ldap_binding_verify(struct op *op, struct accounts *accounts,
+	struct slice name, const struct ldap_match *match, const struct user *user);
+/* The same, and an account without a binding adopts the entry's id. */
+MUST_CHECK struct error *ldap_binding_update(struct op *op, struct accounts *accounts,
+	struct slice name, const struct ldap_match *match, const struct user *user);
+
+/* For a name that has no user. If the entry has an account under another address, moves it here
+ * and sets *ret_user. */
+MUST_CHECK struct error *ldap_binding_follow(struct op *op, struct accounts *accounts,
+	struct slice name, struct ldap_record record, struct user *ret_user);
+
+/* ---- ldap_contacts.c ---- */
+
+/* The entry's address as a stored outside target (targets.h); empty if it has none. */
+struct slice ldap_outside_target(
+	struct op *op, struct accounts *accounts, struct ldap_record record);
+
+/* Adds the targets of the contacts that have this local address. */
+MUST_CHECK struct error *ldap_contact_targets(
+	struct op *op, struct accounts *accounts, struct slice address, struct name_list *targets);
+
+/* ---- ldap_primary_group.c ---- */
+
+/* The DC components at the end of the DN of an entry that has an objectSid; else NULL. */
+const char *ldap_domain_dn(struct op *op, struct ldap_record record);
+
+/* Finds the user's primary group with the filter and the attributes of `query`. */
+MUST_CHECK struct error *ldap_primary_group(struct op *op, struct accounts *accounts,
+	struct ldap_record user, struct ldap_query query, struct slice *ret_result);
+
+/* The users whose primary group this is. The group must have been read with its objectSid. */
+MUST_CHECK struct error *ldap_primary_members(struct op *op, struct accounts *accounts,
+	struct ldap_record group, struct ldap_record **ret_users, size_t *ret_count);
 
 /* ---- ldap_groups.c ---- */
 
@@ -93,4 +143,5 @@ MUST_CHECK struct error *ldap_group_find(struct op *op, struct accounts *account
 
 /* All groups that contain the user, also through other groups. */
 MUST_CHECK struct error *ldap_groups_of(struct op *op, struct accounts *accounts,
-	struct slice address, struct ldap_group **ret_groups, size_t *ret_count);
+	struct slice address, const struct user *user, struct ldap_group **ret_groups,
+	size_t *ret_count);

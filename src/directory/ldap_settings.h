@@ -7,9 +7,9 @@
 
 /* Filters and attribute names. Lists are separated by spaces. */
 struct ldap_layout {
-	const char *user_filter, *disabled_filter, *group_filter;
+	const char *user_filter, *disabled_filter, *group_filter, *contact_filter;
 	const char *address_attribute, *alias_attributes, *login_attributes, *member_attributes;
-	const char *quota_attribute;
+	const char *id_attribute, *quota_attribute;
 };
 
 struct ldap_config {

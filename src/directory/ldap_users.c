@@ -22,12 +22,31 @@ static struct error *ambiguous(
 	return op_fail(op, ERR_UNAVAILABLE, "several LDAP entries have this name");
 }
 
+/* A directory often keeps the disabled entry of an address's former user. */
+static struct error *choose_enabled(struct op *op, struct accounts *accounts, struct slice name,
+	const struct ldap_record *records, size_t count, struct ldap_match *match)
+{
+	size_t enabled = 0;
+	for (size_t i = 0; i < count && ldap_binds_accounts(accounts); i++) {
+		bool is_disabled;
+		TRY(ldap_user_is_disabled(op, accounts, records[i], &is_disabled));
+		if (is_disabled)
+			continue;
+		if (enabled++)
+			return ambiguous(op, name, match->record, records[i]);
+		match->record = records[i];
+	}
+	match->has_disabled_rivals = true;
+	return enabled ? NULL : ambiguous(op, name, records[0], records[1]);
+}
+
 struct error *ldap_match_address(
 	struct op *op, struct accounts *accounts, struct slice name, struct ldap_match *ret_match)
 {
 	const char *base;
 	struct slice result, primary;
-	struct ldap_record record;
+	struct ldap_record record, *users = NULL;
+	size_t count = 0;
 	*ret_match = (struct ldap_match){0};
 	TRY(ldap_base_of_local(op, accounts, domain_of(name), &base));
 	if (!base)
@@ -36,16 +55,15 @@ struct error *ldap_match_address(
 	TRY(ldap_search_any(op, accounts, user_query(accounts, base), &alternatives, &result));
 	while (ldap_record_take(&result, &record)) {
 		TRY(ldap_primary_address(op, accounts, record, &primary));
-		if (slice_equal(primary, name)) {
-			if (ret_match->is_user)
-				return ambiguous(op, name, ret_match->record, record);
-			ret_match->is_user = true;
-			ret_match->record = record;
-		} else if (primary.len) {
+		if (slice_equal(primary, name))
+			*ARENA_PUSH(&op->arena, users, count) = record;
+		else if (primary.len)
 			name_list_add(op, &ret_match->owners, primary);
-		}
 	}
-	return NULL;
+	ret_match->is_user = count > 0;
+	if (count == 1)
+		ret_match->record = users[0];
+	return count > 1 ? choose_enabled(op, accounts, name, users, count, ret_match) : NULL;
 }
 
 struct error *ldap_user_is_disabled(
@@ -58,8 +76,8 @@ struct error *ldap_user_is_disabled(
 }
 
 /* If another node creates the user at the same moment, both continue with the winner's account. */
-static struct error *create(
-	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user)
+static struct error *create(struct op *op, struct accounts *accounts, struct slice name,
+	struct ldap_record record, struct user *ret_user)
 {
 	const struct password_record password = {.password = LDAP_PASSWORD_MARK};
 	struct error *err = user_create(op, accounts, name, &password, NULL);
@@ -67,7 +85,7 @@ static struct error *create(
 		log_info(op, "ldap-user-created", FIELD_SLICE("user", name));
 	TRY(user_read(op, accounts, name, ret_user));
 	if (user_is_from_ldap(ret_user))
-		return NULL;
+		return err ? NULL : ldap_binding_set(op, accounts, name, record, ret_user);
 	return op_fail(op, ERR_UNAVAILABLE, "the account of an LDAP user could not be created: %s",
 		err ? error_chain(&op->arena, err) : "it was changed concurrently");
 }
@@ -87,14 +105,17 @@ static struct error *copy_quota(struct op *op, struct accounts *accounts, struct
 }
 
 struct error *ldap_user_store(struct op *op, struct accounts *accounts, struct slice name,
-	struct ldap_record record, struct user *inout_user)
+	const struct ldap_match *match, struct user *inout_user)
 {
 	if (inout_user->state == RECORD_DELETED)
-		TRY(create(op, accounts, name, inout_user));
+		TRY(ldap_binding_follow(op, accounts, name, match->record, inout_user));
+	if (!user_is_from_ldap(inout_user))
+		TRY(create(op, accounts, name, match->record, inout_user));
+	TRY(ldap_binding_update(op, accounts, name, match, inout_user));
 	if (!accounts->ldap->layout.quota_attribute)
 		return NULL;
 	/* A bad value must not stop logins and mail, so the previous quota stays. */
-	struct error *err = copy_quota(op, accounts, name, record, inout_user);
+	struct error *err = copy_quota(op, accounts, name, match->record, inout_user);
 	if (err)
 		log_warn(op, "ldap-quota-not-applied", FIELD_SLICE("user", name),
 			FIELD_ERROR(op, err));
@@ -123,7 +144,7 @@ struct error *ldap_user_discover(
 	TRY(ldap_read_unless_local(op, accounts, name, inout_user, &is_local));
 	if (!is_local)
 		TRY(ldap_match_address(op, accounts, name, &match));
-	return match.is_user ? ldap_user_store(op, accounts, name, match.record, inout_user) : NULL;
+	return match.is_user ? ldap_user_store(op, accounts, name, &match, inout_user) : NULL;
 }
 
 /* Finds the user who has `value` in a login attribute. `domain`, if given, must be the user's. */
@@ -176,7 +197,7 @@ static struct error *find_by_address(struct op *op, struct accounts *accounts,
 	if (!match.is_user || (login->dn.len && !slice_equal(login->dn, match.record.dn)))
 		return NULL;
 	TRY(ldap_user_is_disabled(op, accounts, match.record, &is_disabled));
-	TRY(ldap_user_store(op, accounts, login->address, match.record, &user));
+	TRY(ldap_user_store(op, accounts, login->address, &match, &user));
 	login->is_found = true;
 	login->is_enabled = !is_disabled && user.state == RECORD_LIVE;
 	login->account.uuid = user.account_id;

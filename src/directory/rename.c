@@ -15,6 +15,7 @@ struct renaming {
 	struct slice from, to;
 	struct user user; /* the old record */
 	struct account_id account;
+	bool keeps_alias;
 };
 
 static struct error *leads_only_to(struct op *op, struct accounts *accounts, struct slice alias,
@@ -223,6 +224,8 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 	TRY(update_targets(op, r));
 	TRY(update_acls(op, r));
 	TRY(unless_missing(forward_delete(op, accounts, r->from)));
+	if (!r->keeps_alias)
+		TRY(unless_missing(alias_delete(op, accounts, r->from)));
 	TRY(directory_note(op, accounts, DIRECTORY_USER, r->from, r->account, false));
 	return change(op, r, &user_table, r->from, retire_user);
 }
@@ -264,10 +267,11 @@ struct error *user_must_be_sole_name(
 	return other.len ? unfinished(op, other) : NULL;
 }
 
-struct error *user_rename(
-	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
+static struct error *rename_user(struct op *op, struct accounts *accounts, struct slice from,
+	struct slice to, bool keeps_alias)
 {
-	struct renaming r = {.accounts = accounts, .from = from, .to = to};
+	struct renaming r = {
+		.accounts = accounts, .from = from, .to = to, .keeps_alias = keeps_alias};
 	struct slice other;
 	TRY(check(op, &r));
 	TRY(find_other_name(op, accounts, from, r.account, &other));
@@ -280,4 +284,16 @@ struct error *user_rename(
 	log_info(op, "user-renamed", FIELD_SLICE("from", from), FIELD_SLICE("to", to),
 		FIELD_ID("account", op, r.account.uuid));
 	return NULL;
+}
+
+struct error *user_rename(
+	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
+{
+	return rename_user(op, accounts, from, to, true);
+}
+
+struct error *user_move(
+	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
+{
+	return rename_user(op, accounts, from, to, false);
 }

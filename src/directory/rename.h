@@ -10,6 +10,10 @@
 MUST_CHECK struct error *user_rename(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
+/* The same, but the old address becomes free. */
+MUST_CHECK struct error *user_move(
+	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
+
 /* ERR_INVALID if an unfinished rename has left the account with a second user. Removing either
  * would take the other's mail. */
 MUST_CHECK struct error *user_must_be_sole_name(

@@ -193,17 +193,19 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 }
 
 static struct error *follow_ldap_user(
-	struct walk *walk, struct slice name, struct ldap_record record, struct user *user)
+	struct walk *walk, struct slice name, const struct ldap_match *match, struct user *user)
 {
 	bool is_disabled = false;
 	if (walk->purpose == FOR_MAIL) {
-		TRY(ldap_user_store(walk->op, walk->accounts, name, record, user));
+		TRY(ldap_user_store(walk->op, walk->accounts, name, match, user));
 	} else if (user->state == RECORD_DELETED) {
 		add_step(walk, name, "ldap user", SLICE(""));
 		return NULL;
+	} else if (walk->purpose != FOR_LOOPS) {
+		TRY(ldap_binding_verify(walk->op, walk->accounts, name, match, user));
 	}
 	if (walk->purpose == FOR_SENDER && !walk->counts_disabled)
-		TRY(ldap_user_is_disabled(walk->op, walk->accounts, record, &is_disabled));
+		TRY(ldap_user_is_disabled(walk->op, walk->accounts, match->record, &is_disabled));
 	return is_disabled ? NULL : follow_user(walk, name, user);
 }
 
@@ -214,14 +216,16 @@ static struct error *follow_ldap(struct walk *walk, struct slice name, struct us
 	struct ldap_match match;
 	TRY(ldap_match_address(walk->op, walk->accounts, name, &match));
 	if (match.is_user)
-		return follow_ldap_user(walk, name, match.record, user);
+		return follow_ldap_user(walk, name, &match, user);
 	bool is_alias = match.owners.count > 0, is_group = false;
 	if (!is_alias && walk->purpose != FOR_SENDER)
 		TRY(ldap_group_members(walk->op, walk->accounts, name, &match.owners, &is_group));
+	if (!is_alias && !is_group && walk->purpose != FOR_SENDER)
+		TRY(ldap_contact_targets(walk->op, walk->accounts, name, &match.owners));
+	const char *rule = is_alias ? "ldap alias" : is_group ? "ldap group" : "ldap contact";
 	for (size_t i = 0; i < match.owners.count; i++)
-		TRY(lead(
-			walk, name, is_alias ? "ldap alias" : "ldap group", match.owners.items[i]));
-	return is_alias || is_group ? NULL : follow_unknown(walk, name);
+		TRY(lead(walk, name, rule, match.owners.items[i]));
+	return is_group || match.owners.count ? NULL : follow_unknown(walk, name);
 }
 
 static struct error *follow(struct walk *walk, struct slice name)

@@ -236,6 +236,7 @@ static struct error *change_user(
 	struct error *err = forward_delete(op, accounts, parsed.text);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
+	TRY(ldap_binding_remove(op, accounts, editing->account));
 	TRY(directory_note(op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));
 	editing->is_last_step = true;
 	return record_change(op, accounts, &change);
@@ -256,8 +257,9 @@ struct error *user_delete(
 }
 
 /* A local password would let a user log in after being disabled in LDAP. A user who is handed over
- * to LDAP without an entry there would lose all new mail. */
-static struct error *check_password_source(
+ * to LDAP without an entry there would lose all new mail. The handover also binds the account to
+ * that entry. */
+static struct error *switch_password_source(
 	struct op *op, struct accounts *accounts, struct slice address, bool wants_ldap)
 {
 	struct user user;
@@ -267,7 +269,8 @@ static struct error *check_password_source(
 	if (wants_ldap || user_is_from_ldap(&user))
 		TRY(ldap_match_address(op, accounts, name, &match));
 	if (wants_ldap == match.is_user)
-		return NULL;
+		return wants_ldap ? ldap_binding_set(op, accounts, name, match.record, &user)
+				  : NULL;
 	return op_fail(op, ERR_INVALID,
 		wants_ldap ? "LDAP has no user with this address"
 			   : "the user's password must be changed in LDAP");
@@ -279,7 +282,7 @@ struct error *user_set_password(struct op *op, struct accounts *accounts, struct
 	struct editing editing = {.password = password};
 	bool wants_ldap = slice_equal(password->password, LDAP_PASSWORD_MARK);
 	if (accounts->ldap || wants_ldap)
-		TRY(check_password_source(op, accounts, address, wants_ldap));
+		TRY(switch_password_source(op, accounts, address, wants_ldap));
 	return change_user(op, accounts, address, &editing);
 }
 

@@ -202,7 +202,7 @@ const struct help_command help_commands[] = {
 		"Verifies a password, and fails if the user cannot log in with it. The password is prompted for, or read from standard input.",
 		"alice@example.org"},
 	{"user", "use-ldap", "ADDRESS",
-		"Deletes a local user's password and ends the user's sessions. The user keeps the mail, and logs in through LDAP from now on.",
+		"Deletes a local user's password and ends the user's sessions. The user keeps the mail, and logs in through LDAP from now on. For an LDAP user, it binds the account to the entry that has the address now.",
 		"alice@example.org"},
 	{"user", "rename", "OLD NEW",
 		"Gives a user a new address and closes the user's sessions. The old address becomes an alias.",

@@ -13,6 +13,7 @@ sources += files(
   'homes.c',
   'import.c',
   'keys.c',
+  'ldap_binding.c',
   'listing.c',
   'maildrop.c',
   'message.c',

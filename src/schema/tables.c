@@ -12,6 +12,7 @@
 #include "schema/dkim.h"
 #include "schema/homes.h"
 #include "schema/import.h"
+#include "schema/ldap_binding.h"
 #include "schema/listing.h"
 #include "schema/maildrop.h"
 #include "schema/message.h"
@@ -31,16 +32,16 @@
 static const struct table *const all_tables[] = {&account_table, &account_log_table, &once_table,
 	&mailbox_message_table, &mailbox_map_table, &message_table, &blob_table, &blob_ref_table,
 	&blob_candidate_table, &dirty_table, &user_table, &domain_table, &alias_table,
-	&directory_table, &probe_table, &node_table, &vault_table, &task_table, &admin_token_table,
-	&user_token_table, &push_subscription_table, &push_key_table, &cursor_table,
-	&dead_letter_table, &usage_table, &shared_to_table, &imported_table, &message_name_table,
-	&bucket_mark_table, &thread_key_table, &message_date_table, &upgrade_table,
-	&queue_mail_table, &queue_slot_table, &queue_shard_table, &queue_event_table,
-	&dkim_key_table, &recent_table, &site_table, &site_order_table, &account_home_table,
-	&account_copy_table, &taken_table, &maildrop_table, &maildrop_message_table,
-	&maildrop_deleted_table, &sieve_memory_table, &quota_warning_table, &quota_policy_table,
-	&rule_list_table, &greylist_table, &repository_day_table, &repository_mail_table,
-	&upload_table, &delegation_table};
+	&ldap_binding_table, &ldap_account_table, &directory_table, &probe_table, &node_table,
+	&vault_table, &task_table, &admin_token_table, &user_token_table, &push_subscription_table,
+	&push_key_table, &cursor_table, &dead_letter_table, &usage_table, &shared_to_table,
+	&imported_table, &message_name_table, &bucket_mark_table, &thread_key_table,
+	&message_date_table, &upgrade_table, &queue_mail_table, &queue_slot_table,
+	&queue_shard_table, &queue_event_table, &dkim_key_table, &recent_table, &site_table,
+	&site_order_table, &account_home_table, &account_copy_table, &taken_table, &maildrop_table,
+	&maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table, &quota_warning_table,
+	&quota_policy_table, &rule_list_table, &greylist_table, &repository_day_table,
+	&repository_mail_table, &upload_table, &delegation_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

@@ -257,3 +257,59 @@ def test_an_outage_is_temporary_on_every_protocol_and_spares_local_users(mail, s
     until(lambda: login(mail, user) == "OK")
     assert [count(mail, user), jmap_status(mail, token)] == [1, 200]
     assert not any("LDAP" in finding for finding in findings(mail))
+
+
+def test_the_account_follows_its_entry_to_a_new_address(mail, slapd):
+    old, dn = slapd.user(uid="mover")
+    new = "new." + old
+    mail.deliver(MAIL, to=old)
+    api(mail, "PUT", f"/v1/aliases/team.{old}", {"targets": [old]})
+    with mail.imap() as imap:
+        imap.setacl("INBOX", old, "lr")
+    slapd.replace(dn, mail=new)
+    mail.deliver(MAIL, to=new)
+    mail.deliver(MAIL, to=f"team.{old}")
+    assert [count(mail, new), login(mail, old), rcpt(mail, old)] == [3, WRONG, 550]
+    with mail.imap(new) as imap:
+        assert imap.select('"Other Users/alice@example.org/INBOX"', readonly=True)[0] == "OK"
+    slapd.user(mail=old)
+    assert [login(mail, old), count(mail, old)] == ["OK", 0]
+
+
+def test_concurrent_deliveries_to_a_changed_address_end_in_the_old_account(mail, slapd):
+    old, dn = slapd.user()
+    mail.deliver(MAIL, to=old)
+    slapd.replace(dn, mail="new." + old)
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert set(pool.map(lambda _: rcpt(mail, "new." + old), range(8))) <= {250, 451}
+    assert [rcpt(mail, "new." + old), count(mail, "new." + old), rcpt(mail, old)] == [250, 1, 550]
+
+
+@pytest.mark.parametrize(
+    ("commands", "messages"),
+    [(["user use-ldap {}"], 1), (["user remove {}"], 0), (["user rename {0} old.{0}", "alias remove {}"], 0)],
+)
+def test_a_successor_gets_no_mail_until_the_administrator_has_decided(mail, slapd, commands, messages):
+    user, dn = slapd.user()
+    mail.deliver(MAIL, to=user)
+    slapd.replace(dn, nsAccountLock="TRUE")
+    slapd.user(mail=user)
+    assert [rcpt(mail, user) // 100, login(mail, user)] == [4, "UNAVAILABLE"]
+    assert f"ldap-entry-changed user={user}" in mail.log_text()
+    for command in commands:
+        mail.ctl(*command.format(user).split())
+    assert [rcpt(mail, user), login(mail, user), count(mail, user)] == [250, "OK", messages]
+
+
+def test_an_older_account_adopts_an_id_unless_two_entries_could_own_it(tmp_path, slapd):
+    (user, dn), (reused, predecessor) = slapd.user(), slapd.user()
+    with serving(tmp_path, slapd, {"ldap.id_attribute": "none"}) as server:
+        assert [rcpt(server, user), rcpt(server, reused)] == [250, 250]
+        del server.settings["ldap.id_attribute"]
+        server.restart()
+        slapd.replace(predecessor, nsAccountLock="TRUE")
+        slapd.user(mail=reused)
+        assert [login(server, user), login(server, reused)] == ["OK", "UNAVAILABLE"]
+        slapd.delete(dn)
+        slapd.user(mail=user)
+        assert login(server, user) == "UNAVAILABLE"

@@ -8,6 +8,9 @@
 
 #define SYSTEM_CA_FILE "/etc/ssl/certs/ca-certificates.crt"
 #define ENTRIES_MAX 10000
+/* Active Directory returns at most 1,000 entries to one request. */
+#define PAGE_ENTRIES 500
+#define RANGE_MARK SLICE(";range=")
 #define MESSAGE_BYTES_MAX MIB(16)
 
 struct ldap_link {
@@ -208,8 +211,39 @@ static struct slice slice_of_berval(struct berval value)
 	return slice_of(value.bv_val, value.bv_len);
 }
 
-static struct error *read_values(
-	struct op *op, struct ldap_link *link, LDAPMessage *entry, BerElement *ber, struct buf *out)
+/* Active Directory returns a long list in parts, named like "member;range=0-1499". The last part
+ * ends in "*". */
+struct range {
+	struct slice attribute;
+	uint32_t next; /* the index of the first value that is missing */
+};
+
+/* The values of one entry. */
+struct values {
+	struct buf pairs;
+	struct range *pending;
+	size_t pending_count;
+};
+
+static struct error *note_range(struct op *op, struct slice name, struct values *values)
+{
+	size_t mark = slice_find(name, RANGE_MARK);
+	struct slice bounds = slice_from(name, mark + RANGE_MARK.len);
+	uint32_t last;
+	if (mark == name.len || slice_ends_with(bounds, SLICE("-*")))
+		return NULL;
+	if (!slice_parse_u32(slice_from(bounds, slice_find_char(bounds, '-') + 1), &last) ||
+		last >= ENTRIES_MAX)
+		return op_fail(op, ERR_DENIED,
+			"the range " SLICE_FMT " is invalid or exceeds %d values", SLICE_ARG(name),
+			ENTRIES_MAX);
+	*ARENA_PUSH(&op->arena, values->pending, values->pending_count) =
+		(struct range){arena_dup(&op->arena, slice_range(name, 0, mark)), last + 1};
+	return NULL;
+}
+
+static struct error *read_values(struct op *op, struct ldap_link *link, LDAPMessage *entry,
+	BerElement *ber, struct values *out)
 {
 	for (;;) {
 		struct berval attribute, *values = NULL;
@@ -220,37 +254,94 @@ static struct error *read_values(
 			return NULL;
 		struct slice name = slice_of_berval(attribute);
 		for (size_t i = 0; values && values[i].bv_val; i++) {
-			buf_slice(out, name);
-			buf_slice(out, slice_of_berval(values[i]));
+			buf_slice(&out->pairs, slice_range(name, 0, slice_find(name, RANGE_MARK)));
+			buf_slice(&out->pairs, slice_of_berval(values[i]));
 		}
 		ber_memfree(values);
-		/* This is how Active Directory marks a truncated list. */
-		if (slice_find(name, SLICE(";range=")) < name.len)
-			return op_fail(op, ERR_DENIED,
-				"the server returned only a part of the values: " SLICE_FMT,
-				SLICE_ARG(name));
+		TRY(note_range(op, name, out));
 	}
 }
 
-static struct error *read_entries(
-	struct op *op, struct ldap_link *link, LDAPMessage *response, struct slice *ret_result)
+/* *ret_dn borrows from the entry. */
+static struct error *read_entry(struct op *op, struct ldap_link *link, LDAPMessage *entry,
+	struct slice *ret_dn, struct values *values)
 {
-	struct buf result = buf_in(&op->arena), values = buf_in(&op->arena);
+	BerElement *ber = NULL;
+	struct berval dn = {0};
+	int rc = ldap_get_dn_ber(link->native, entry, &ber, &dn);
+	struct error *err = rc == LDAP_SUCCESS ? read_values(op, link, entry, ber, values)
+					       : failure(op, link, rc, "read an entry");
+	ber_free(ber, 0);
+	*ret_dn = slice_of_berval(dn);
+	return err;
+}
+
+static struct error *read_range(struct op *op, struct ldap_link *link, struct slice dn,
+	struct range range, struct values *values)
+{
+	char *attributes[] = {arena_printf(&op->arena, SLICE_FMT ";range=%u-*",
+				      SLICE_ARG(range.attribute), range.next),
+		NULL};
+	LDAPMessage *response = NULL;
+	size_t before = values->pending_count;
+	int rc = ldap_search_ext_s(link->native, arena_cstr(&op->arena, dn), LDAP_SCOPE_BASE,
+		"(objectClass=*)", attributes, 0, NULL, NULL, &link->timeout, 1, &response);
+	LDAPMessage *entry = rc == LDAP_SUCCESS ? ldap_first_entry(link->native, response) : NULL;
+	struct error *err =
+		entry ? read_entry(op, link, entry, &dn, values)
+		      : failure(op, link, rc ? rc : LDAP_NO_SUCH_OBJECT, "read a range of values");
+	ldap_msgfree(response);
+	TRY(err);
+	if (values->pending_count > before &&
+		(values->pending_count > before + 1 || values->pending[before].next <= range.next))
+		return op_fail(op, ERR_DENIED, "the server did not return %s", attributes[0]);
+	return NULL;
+}
+
+struct paging {
+	struct buf result;
+	size_t count;
+	struct berval cookie; /* in the arena; empty before the first page and after the last */
+};
+
+static struct error *read_entries(
+	struct op *op, struct ldap_link *link, LDAPMessage *response, struct paging *paging)
+{
+	struct buf pairs = buf_in(&op->arena);
 	for (LDAPMessage *entry = ldap_first_entry(link->native, response); entry;
 		entry = ldap_next_entry(link->native, entry)) {
-		BerElement *ber = NULL;
-		struct berval dn = {0};
-		int rc = ldap_get_dn_ber(link->native, entry, &ber, &dn);
-		values.len = 0;
-		struct error *err = rc == LDAP_SUCCESS ? read_values(op, link, entry, ber, &values)
-						       : failure(op, link, rc, "read an entry");
-		ber_free(ber, 0);
-		TRY(err);
-		buf_slice(&result, slice_of_berval(dn));
-		buf_slice(&result, buf_as_slice(&values));
+		struct values values = {.pairs = pairs};
+		struct slice dn;
+		if (++paging->count > ENTRIES_MAX)
+			return op_fail(op, ERR_DENIED, "the search finds more than %d entries",
+				ENTRIES_MAX);
+		TRY(read_entry(op, link, entry, &dn, &values));
+		for (size_t i = 0; i < values.pending_count; i++)
+			TRY(read_range(op, link, dn, values.pending[i], &values));
+		buf_slice(&paging->result, dn);
+		buf_slice(&paging->result, buf_as_slice(&values.pairs));
+		pairs = values.pairs;
+		pairs.len = 0;
 	}
-	*ret_result = buf_as_slice(&result);
 	return NULL;
+}
+
+/* A server without paged results (RFC 2696) sends no control. */
+static struct error *read_cookie(
+	struct op *op, struct ldap_link *link, LDAPMessage *response, struct paging *paging)
+{
+	LDAPControl **controls = NULL;
+	struct berval cookie = {0};
+	ber_int_t estimate;
+	int rc = ldap_parse_result(link->native, response, NULL, NULL, NULL, NULL, &controls, 0);
+	LDAPControl *page = ldap_control_find(LDAP_CONTROL_PAGEDRESULTS, controls, NULL);
+	if (page)
+		rc = ldap_parse_pageresponse_control(link->native, page, &estimate, &cookie);
+	paging->cookie =
+		(struct berval){cookie.bv_len, arena_cstr(&op->arena, slice_of_berval(cookie))};
+	ber_memfree(cookie.bv_val);
+	ldap_controls_free(controls);
+	return rc == LDAP_SUCCESS ? NULL : failure(op, link, rc, "read a page of results");
 }
 
 static char **split_attributes(struct op *op, const char *text)
@@ -263,20 +354,41 @@ static char **split_attributes(struct op *op, const char *text)
 	return names;
 }
 
+static struct error *search_page(struct op *op, struct ldap_link *link,
+	const struct ldap_query *query, struct paging *paging)
+{
+	LDAPMessage *response = NULL;
+	LDAPControl *controls[2] = {0};
+	struct error *err = NULL;
+	int rc = query->is_large ? ldap_create_page_control(link->native, PAGE_ENTRIES,
+					   &paging->cookie, false, &controls[0])
+				 : LDAP_SUCCESS;
+	if (rc == LDAP_SUCCESS)
+		rc = ldap_search_ext_s(link->native, query->base,
+			query->is_one_entry ? LDAP_SCOPE_BASE : LDAP_SCOPE_SUBTREE, query->filter,
+			split_attributes(op, query->attributes), 0, controls[0] ? controls : NULL,
+			NULL, &link->timeout, ENTRIES_MAX, &response);
+	if (rc == LDAP_SUCCESS)
+		err = read_entries(op, link, response, paging);
+	else if (rc != LDAP_NO_SUCH_OBJECT || !query->is_one_entry)
+		err = failure(op, link, rc, arena_printf(&op->arena, "search in %s", query->base));
+	if (!err && query->is_large)
+		err = read_cookie(op, link, response, paging);
+	ldap_control_free(controls[0]);
+	ldap_msgfree(response);
+	return err;
+}
+
 struct error *ldap_link_search(struct op *op, struct ldap_link *link,
 	const struct ldap_query *query, struct slice *ret_result)
 {
-	LDAPMessage *response = NULL;
-	struct error *err = NULL;
-	int rc = ldap_search_ext_s(link->native, query->base,
-		query->is_one_entry ? LDAP_SCOPE_BASE : LDAP_SCOPE_SUBTREE, query->filter,
-		split_attributes(op, query->attributes), 0, NULL, NULL, &link->timeout, ENTRIES_MAX,
-		&response);
-	*ret_result = SLICE_NONE;
-	if (rc == LDAP_SUCCESS)
-		err = read_entries(op, link, response, ret_result);
-	else if (rc != LDAP_NO_SUCH_OBJECT || !query->is_one_entry)
-		err = failure(op, link, rc, arena_printf(&op->arena, "search in %s", query->base));
-	ldap_msgfree(response);
-	return err;
+	struct paging paging = {.result = buf_in(&op->arena)};
+	size_t pages = 0;
+	do {
+		if (++pages > ENTRIES_MAX)
+			return op_fail(op, ERR_DENIED, "the search has too many pages");
+		TRY(search_page(op, link, query, &paging));
+	} while (paging.cookie.bv_len);
+	*ret_result = buf_as_slice(&paging.result);
+	return NULL;
 }

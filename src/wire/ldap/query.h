@@ -11,6 +11,7 @@ struct ldap_query {
 	/* Reads only the entry `base`, which need not exist. Otherwise the subtree is searched, and
 	 * a missing base is an error. */
 	bool is_one_entry;
+	bool is_large; /* asks for the entries of the subtree in pages */
 };
 
 /* Appends "(attribute=PREFIXvalue)" with the value escaped (RFC 4515 section 3). */
