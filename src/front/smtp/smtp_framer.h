@@ -4,7 +4,7 @@
  *
  * The end of the mail behind DATA is CRLF "." CRLF and nothing else: another server may have
  * taken LF "." LF or CR "." CR for an end and passed on what follows as commands of its own
- * (SMTP smuggling), so mail with a lone CR or LF in it is refused as a whole. */
+ * (SMTP smuggling), so mail with a lone CR or LF in it is marked, to be refused or repaired. */
 
 #include "mta/envelope/smtp_config.h"
 #include "front/smtp/smtp_verb.h"

@@ -36,7 +36,7 @@ const struct setting smtp_settings[] = {
 	{"smtp.idle_timeout", SETTING_DURATION, &smtp_config.idle_timeout_ms, "5 min", 100, 3600000, NULL, true,
 		"Idle timeout."},
 	{"smtp.bare_lf", SETTING_CHOICE, &smtp_config.bare_lf, "trusted", 0, 0, bare_lf_names, true,
-		"Whose messages may contain a bare CR or LF, which is then repaired: nobody's, those of users and outbound.networks, or everybody's. Only CRLF . CRLF ever ends a message."},
+		"Whose messages may contain a bare CR or LF, which is then repaired: nobody's, those of users and outbound.networks, or everybody's. Only CRLF . CRLF ever ends a message.", "accept"},
 	{"outbound.networks", SETTING_LIST, &smtp_config.networks, "", 0, 0, NULL, true,
 		"Networks whose clients may send mail to other domains through smtp.listen without logging in, such as 192.0.2.0/24. Their mail is signed, and skips the MX checks."},
 	{"submission.max_hold", SETTING_DURATION, &smtp_config.max_hold_ms, "30 d", 1000, 31536000000, NULL, true,
