@@ -219,9 +219,10 @@ static struct error *parse_login(struct op *op, struct imap_args *args)
 	struct login_arguments *given = ARENA_NEW(&op->arena, struct login_arguments);
 	args->cursor = given;
 	TRY(imap_space(op, args));
-	TRY(imap_astring(op, args, &given->user));
-	TRY(imap_space(op, args));
-	TRY(imap_astring(op, args, &given->password));
+	TRY(imap_login_argument(op, args, &given->user));
+	if (!imap_next_is(args, '"'))
+		TRY(imap_space(op, args));
+	TRY(imap_login_argument(op, args, &given->password));
 	return imap_end(op, args);
 }
 

@@ -141,7 +141,8 @@ struct error *imap_atom(struct op *op, struct imap_args *args, struct slice *ret
 	return NULL;
 }
 
-static struct error *take_quoted(struct op *op, struct imap_args *args, struct slice *ret_text)
+static struct error *take_quoted(
+	struct op *op, struct imap_args *args, bool escapes_any, struct slice *ret_text)
 {
 	size_t end = 1;
 	bool escaped = false;
@@ -165,7 +166,8 @@ static struct error *take_quoted(struct op *op, struct imap_args *args, struct s
 	char *text = arena_alloc_raw(&op->arena, raw.len);
 	size_t len = 0;
 	for (size_t i = 0; i < raw.len; i++) {
-		if (raw.ptr[i] == '\\' && ++i < raw.len && raw.ptr[i] != '"' && raw.ptr[i] != '\\')
+		if (raw.ptr[i] == '\\' && ++i < raw.len && raw.ptr[i] != '"' &&
+			raw.ptr[i] != '\\' && !(escapes_any && raw.ptr[i] >= ' '))
 			return imap_bad(op, args, "Invalid escape in a quoted string");
 		text[len++] = raw.ptr[i];
 	}
@@ -222,7 +224,7 @@ static struct error *take_literal(
 struct error *imap_string(struct op *op, struct imap_args *args, struct slice *ret_text)
 {
 	if (imap_next_is(args, '"'))
-		return take_quoted(op, args, ret_text);
+		return take_quoted(op, args, false, ret_text);
 	if (slice_starts_with(args->rest, SLICE("~{")))
 		take(args, 1);
 	if (imap_next_is(args, '{'))
@@ -242,6 +244,20 @@ struct error *imap_astring(struct op *op, struct imap_args *args, struct slice *
 {
 	size_t len = 0;
 	while (len < args->rest.len && is_astring_char(args, args->rest.ptr[len]))
+		len++;
+	if (len == 0)
+		return imap_string(op, args, ret_text);
+	*ret_text = take(args, len);
+	return NULL;
+}
+
+struct error *imap_login_argument(struct op *op, struct imap_args *args, struct slice *ret_text)
+{
+	size_t len = 0;
+	if (imap_next_is(args, '"'))
+		return take_quoted(op, args, true, ret_text);
+	while (len < args->rest.len && (is_astring_char(args, args->rest.ptr[len]) ||
+					       memchr("%*\\", args->rest.ptr[len], 3)))
 		len++;
 	if (len == 0)
 		return imap_string(op, args, ret_text);
