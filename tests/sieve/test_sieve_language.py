@@ -181,6 +181,23 @@ def test_a_notification_is_a_complete_message(result):
     assert len(result(script, "Auto-Submitted: auto-notified\n" + MAIL)["actions"]) == 1
 
 
+def test_the_drafts_imapflags_and_notify(ctl):
+    script = """require ["imapflags", "notify", "fileinto"];
+        setflag "\\\\Seen"; mark; fileinto "Marked"; unmark; keep;
+        notify :method "mailto" :id "a" :options ["Pager <p@example.com>"] :high
+            :message "$5 for $from$: $subject$, $text[2]$ $other$";"""
+    result = json.loads(ctl(script, MAIL, "--json", "--folder", "Marked").stdout)
+    assert [action["flags"] for action in result["actions"] if "flags" in action] == [
+        ["\\Seen", "\\Flagged"],
+        ["\\Seen"],
+    ]
+    action, message = message_of(result, "notify")
+    assert (action["recipients"], message["Importance"]) == (["p@example.com"], "High")
+    assert message.get_content().strip() == "$5 for Ann <ann@example.net>: Hello, Te $other$"
+    assert 'only the method "mailto"' in ctl('require "notify"; notify :method "sms";').stderr
+    assert ctl('require "notify"; notify :options "no address";').returncode == 1
+
+
 def test_a_rejection_is_a_disposition_notification(result):
     action, message = message_of(result('reject "Nein, später";', MAIL.replace("Hello", "Größe")), "reject")
     assert (action["sender"], action["recipients"], action["reason"]) == ("", ["ann@example.net"], "Nein, später")

@@ -90,7 +90,8 @@ static bool bind_tag(struct compiler *c, struct node *node, struct argument **at
 		return compile_fail(c, argument->place, "%s requires a value", name);
 	value->tag = tag;
 	*at = value->next;
-	return bind_value(c, value, tag_rules[tag].value, name);
+	bool are_recipients = node->kind == DO_OLD_NOTIFY && tag == TAG_OPTIONS;
+	return bind_value(c, value, are_recipients ? VALUE_LIST : tag_rules[tag].value, name);
 }
 
 static bool bind_positions(struct compiler *c, struct node *node, struct argument *first)
@@ -177,6 +178,8 @@ static uint64_t with_implied(enum extension extension)
 {
 	if (extension == EXT_VACATION_SECONDS)
 		return BIT(extension) | BIT(EXT_VACATION);
+	if (extension == EXT_IMAPFLAGS)
+		return BIT(extension) | BIT(EXT_IMAP4FLAGS);
 	return BIT(extension) | (extension == EXT_SPAMTESTPLUS ? BIT(EXT_SPAMTEST) : 0);
 }
 
@@ -241,6 +244,9 @@ static bool check_combinations(struct compiler *c, const struct node *node)
 	if (node_has(node, TAG_LAST) && !node_has(node, TAG_INDEX) && node->kind != DO_ADDHEADER &&
 		node->kind != TEST_DUPLICATE)
 		return compile_fail(c, node->place, ":last requires :index");
+	const struct argument *method = node_value(node, TAG_METHOD);
+	if (method && !slice_equal_nocase(method->strings->text, SLICE("mailto")))
+		return compile_fail(c, method->place, "only the method \"mailto\" is supported");
 	if (node->kind == TEST_SIZE && !node->tags)
 		return compile_fail(c, node->place, "size requires :over or :under");
 	if (node->kind == DO_EXTRACTTEXT && !c->loop_count)
@@ -252,6 +258,8 @@ static bool check_combinations(struct compiler *c, const struct node *node)
 bool bind_node(struct compiler *c, struct node *node, struct slice name, bool is_test)
 {
 	node->kind = node_kind_named(name);
+	if (node->kind == DO_NOTIFY && compile_has(c, EXT_NOTIFY) && !compile_has(c, EXT_ENOTIFY))
+		node->kind = DO_OLD_NOTIFY;
 	c->is_past_requires |= node->kind != DO_REQUIRE;
 	if (node->kind == NODE_UNSUPPORTED)
 		return unknown(c, compile_fail(c, node->place, "unknown %s %s",

@@ -87,6 +87,16 @@ void do_change_flags(struct run *run, const struct node *node)
 		run->outcome.flags = keep_flags(run, join(run, &set));
 }
 
+/* mark and unmark, of the draft imapflags. */
+void do_mark(struct run *run, const struct node *node)
+{
+	struct flag_set set;
+	set.count = 0;
+	change(run, &set, run->outcome.flags, true);
+	change(run, &set, SLICE("\\Flagged"), node->kind == DO_MARK);
+	run->outcome.flags = keep_flags(run, join(run, &set));
+}
+
 static bool offer_flags(struct matcher *matcher, struct slice flags)
 {
 	struct flag_set set;

@@ -3,13 +3,15 @@
 #include "sieve/language/grammar.h"
 
 /* In the order of enum extension. */
-const char sieve_extensions[] =
-	"fileinto envelope encoded-character body variables relational comparator-i;ascii-numeric "
-	"comparator-i;unicode-casemap comparator-i;octet comparator-i;ascii-casemap subaddress "
-	"copy "
-	"imap4flags mailbox mailboxid special-use date index regex reject ereject vacation "
-	"vacation-seconds duplicate editheader include enotify spamtest spamtestplus virustest "
-	"environment ihave mime foreverypart extracttext";
+#define ADVERTISED                                                                                \
+	"fileinto envelope encoded-character body variables relational "                          \
+	"comparator-i;ascii-numeric "                                                             \
+	"comparator-i;unicode-casemap comparator-i;octet comparator-i;ascii-casemap subaddress "  \
+	"copy imap4flags mailbox mailboxid special-use date index regex reject ereject vacation " \
+	"vacation-seconds duplicate editheader include enotify spamtest spamtestplus virustest "  \
+	"environment ihave mime foreverypart extracttext"
+const char sieve_extensions[] = ADVERTISED;
+static const char all_extensions[] = ADVERTISED " imapflags notify";
 
 const struct tag_rule tag_rules[TAG_NONE] = {
 	[TAG_COMPARATOR] = {"comparator", EXT_BASE, VALUE_CONSTANT},
@@ -54,6 +56,11 @@ const struct tag_rule tag_rules[TAG_NONE] = {
 	[TAG_IMPORTANCE] = {"importance", EXT_BASE, VALUE_IMPORTANCE},
 	[TAG_OPTIONS] = {"options", EXT_BASE, VALUE_OPTIONS},
 	[TAG_MESSAGE] = {"message", EXT_BASE, VALUE_STRING},
+	[TAG_METHOD] = {"method", EXT_BASE, VALUE_CONSTANT},
+	[TAG_ID] = {"id", EXT_BASE, VALUE_STRING},
+	[TAG_LOW] = {"low"},
+	[TAG_NORMAL] = {"normal"},
+	[TAG_HIGH] = {"high"},
 	[TAG_PERCENT] = {"percent", EXT_SPAMTESTPLUS},
 	[TAG_ANYCHILD] = {"anychild", EXT_MIME},
 	[TAG_TYPE] = {"type", EXT_MIME},
@@ -114,6 +121,7 @@ const struct node_rule node_rules[NODE_KIND_COUNT] = {
 		TAGS(DAYS, HANDLE), ONE(MIME)},
 	[DO_NOTIFY] = {"notify", EXT_ENOTIFY, {VALUE_METHOD}, "a mailto URI",
 		ONE(FROM) | TAGS(IMPORTANCE, MESSAGE)},
+	[DO_OLD_NOTIFY] = {"notify", EXT_NOTIFY, .tags = TAGS(OPTIONS, HIGH)},
 	[DO_SET] = {"set", EXT_VARIABLES, {VALUE_VARIABLE, VALUE_STRING},
 		"a variable name and a value", MODIFIERS},
 	[DO_EXTRACTTEXT] = {"extracttext", EXT_EXTRACTTEXT, {VALUE_VARIABLE}, "a variable name",
@@ -121,6 +129,8 @@ const struct node_rule node_rules[NODE_KIND_COUNT] = {
 	[DO_SETFLAG] = FLAG_COMMAND("setflag"),
 	[DO_ADDFLAG] = FLAG_COMMAND("addflag"),
 	[DO_REMOVEFLAG] = FLAG_COMMAND("removeflag"),
+	[DO_MARK] = {"mark", EXT_IMAPFLAGS},
+	[DO_UNMARK] = {"unmark", EXT_IMAPFLAGS},
 	[DO_ADDHEADER] = {"addheader", EXT_EDITHEADER, {VALUE_FIELD_NAME, VALUE_STRING},
 		"a header name and a value", .own_tags = ONE(LAST)},
 	[DO_DELETEHEADER] = {"deleteheader", EXT_EDITHEADER, {VALUE_FIELD_NAME, VALUE_KEYS},
@@ -180,7 +190,7 @@ uint64_t tag_rivals(enum tag tag)
 		TAGS(MAILBOXID, SPECIALUSE), TAGS(RAW, TEXT), TAGS(ZONE, ORIGINALZONE),
 		TAGS(DAYS, SECONDS), TAGS(HEADER, UNIQUEID), TAGS(PERSONAL, GLOBAL),
 		TAGS(TYPE, PARAM), TAGS(LOWER, UPPER), TAGS(LOWERFIRST, UPPERFIRST),
-		TAGS(QUOTEWILDCARD, QUOTEREGEX)};
+		TAGS(QUOTEWILDCARD, QUOTEREGEX), TAGS(LOW, HIGH)};
 	for (size_t i = 0; i < ARRAY_SIZE(groups); i++)
 		if (groups[i] & BIT(tag))
 			return groups[i];
@@ -206,7 +216,7 @@ enum tag tag_named(struct slice name)
 
 enum extension extension_named(struct slice name)
 {
-	struct slice rest = slice_from_cstr(sieve_extensions), one;
+	struct slice rest = slice_from_cstr(all_extensions), one;
 	enum extension extension = EXT_BASE + 1;
 	while (slice_split(&rest, ' ', &one) && !slice_equal(one, name))
 		extension++;
@@ -215,7 +225,7 @@ enum extension extension_named(struct slice name)
 
 struct slice extension_name(enum extension extension)
 {
-	struct slice rest = slice_from_cstr(sieve_extensions), one = SLICE("");
+	struct slice rest = slice_from_cstr(all_extensions), one = SLICE("");
 	for (enum extension i = EXT_BASE; i < extension; i++)
 		slice_split(&rest, ' ', &one);
 	return one;

@@ -41,6 +41,9 @@ enum extension {
 	EXT_MIME,
 	EXT_FOREVERYPART,
 	EXT_EXTRACTTEXT,
+	/* Drafts from before the RFCs. They are not advertised. */
+	EXT_IMAPFLAGS,
+	EXT_NOTIFY,
 	EXT_COUNT,
 };
 

@@ -33,11 +33,14 @@ enum node_kind {
 	DO_EREJECT,
 	DO_VACATION,
 	DO_NOTIFY,
+	DO_OLD_NOTIFY,
 	DO_SET,
 	DO_EXTRACTTEXT,
 	DO_SETFLAG,
 	DO_ADDFLAG,
 	DO_REMOVEFLAG,
+	DO_MARK,
+	DO_UNMARK,
 	DO_ADDHEADER,
 	DO_DELETEHEADER,
 	/* Tests. */
@@ -114,6 +117,11 @@ enum tag {
 	TAG_IMPORTANCE,
 	TAG_OPTIONS,
 	TAG_MESSAGE,
+	TAG_METHOD,
+	TAG_ID,
+	TAG_LOW,
+	TAG_NORMAL,
+	TAG_HIGH,
 	TAG_PERCENT,
 	TAG_ANYCHILD,
 	TAG_TYPE,
@@ -134,6 +142,7 @@ enum tag {
 };
 
 #define BIT(n) (UINT64_C(1) << (n))
+_Static_assert(TAG_NONE < 64, "a set of tags has 64 bits");
 
 /* What an argument must be. */
 enum value_kind {

@@ -176,6 +176,7 @@ const struct sieve_folder *folder_by_use(struct run *run, struct slice use);
 
 /* flags.c. A set of flags is a text with single spaces between them. */
 void do_change_flags(struct run *run, const struct node *node);
+void do_mark(struct run *run, const struct node *node);
 bool test_hasflag(struct run *run, const struct node *node);
 struct slice flags_of_action(struct run *run, const struct node *node);
 void action_set_flags(struct run *run, struct sieve_action *action, struct slice flags);
@@ -210,5 +211,6 @@ bool message_is_automatic(struct run *run);
 void do_reject(struct run *run, const struct node *node);
 void do_vacation(struct run *run, const struct node *node);
 void do_notify(struct run *run, const struct node *node);
+void do_old_notify(struct run *run, const struct node *node);
 bool test_valid_notify_method(struct run *run, const struct node *node);
 bool test_notify_method_capability(struct run *run, const struct node *node);
