@@ -7,11 +7,14 @@ import re
 import shutil
 import signal
 import socket
+import ssl
 import struct
 import subprocess
 
 import pytest
 
+from support import certificates
+from support.patience import until
 from support.server import HOLDFASTD, Server
 
 
@@ -179,6 +182,37 @@ def test_a_load_balancer_says_who_the_client_is(server):
         assert b" 200 " in asks.recv(1000)
     with server.imap() as direct:
         assert direct.noop()[0] == "OK"
+
+
+def test_a_balancer_is_named_by_its_network_and_may_split_the_header(server):
+    server.settings = {"net.proxies": "127.0.0.2/31"}
+    server.restart()
+    binary = b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c" + socket.inet_aton("203.0.113.7") + bytes(8)
+    for header in (b"PROXY TCP4 203.0.113.7 198.51.100.1 4711 143\r\n", binary):
+        for cut in (3, 14, len(header) - 1):
+            with through_balancer(server, "imap", header[:cut]) as client, client.makefile("rb") as lines:
+                # A later connection is served only after the first part has been read.
+                server.imap(None).logout()
+                client.sendall(header[cut:] + b"a NOOP\r\n")
+                assert lines.readline().startswith(b"* OK") and lines.readline().startswith(b"a OK")
+                assert "203.0.113.7" in peers(server)
+
+
+@pytest.mark.alarms
+def test_a_renewed_certificate_is_served_without_a_signal(server, tmp_path):
+    server.settings = {"tls.check_interval": "50 ms"}
+    server.restart()
+    renewed = certificates.make(tmp_path / "renewed", "mail.example.org")
+
+    def served():
+        return ssl.get_server_certificate(("127.0.0.1", server.port("imap_tls")))
+
+    old = served()
+    os.replace(renewed / "key.pem", server.folder / "key.pem")
+    until(lambda: "certificate-not-renewed" in server.log_text())
+    assert served() == old
+    os.replace(renewed / "certificate.pem", server.folder / "certificate.pem")
+    until(lambda: served() == (server.folder / "certificate.pem").read_text())
 
 
 @pytest.mark.parametrize("user", [None, "nobody"])

@@ -18,6 +18,7 @@
 #include "base/hash_map.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "net/renewal.h"
 #include "runtime/all_settings.h"
 
 /* Debian 12's headers are older than the call. */
@@ -161,11 +162,17 @@ static void reload(struct config *config, struct server *server)
 static void run_until_told(const sigset_t *signals, struct config *config, struct server *server)
 {
 	for (;;) {
-		int signal = sigwaitinfo(signals, NULL);
+		uint64_t wait_ms = net_renewal_interval_ms();
+		const struct timespec wait = {
+			(time_t)(wait_ms / 1000), (long)(wait_ms % 1000 * 1000000)};
+		int signal =
+			wait_ms ? sigtimedwait(signals, NULL, &wait) : sigwaitinfo(signals, NULL);
 		if (signal == SIGHUP)
 			reload(config, server);
 		else if (signal > 0)
 			return;
+		else if (wait_ms)
+			server_renew_certificates(server);
 	}
 }
 

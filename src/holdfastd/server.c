@@ -10,6 +10,7 @@
 #include "holdfastd/listed_domains.h"
 #include "holdfastd/mail_probe.h"
 #include "holdfastd/sending.h"
+#include "net/renewal.h"
 #include "runtime/app_settings.h"
 #include "runtime/data_directory.h"
 #include "runtime/discovery.h"
@@ -434,6 +435,11 @@ struct error *server_reload(struct op *op, struct server *server)
 	TRY(sending_reload(op, &server->sending));
 	listed_domains_create(server->storage.accounts);
 	return NULL;
+}
+
+void server_renew_certificates(struct server *server)
+{
+	net_renew_certificates(server->net);
 }
 
 void server_reloaded(struct server *server, bool has_failed)

@@ -22,4 +22,7 @@ MUST_CHECK struct error *server_reload(struct op *op, struct server *server);
 /* Whether it could read its settings again, for whoever asks how it is. */
 void server_reloaded(struct server *server, bool has_failed);
 
+/* Loads the certificates if their files have changed. */
+void server_renew_certificates(struct server *server);
+
 void server_stop(struct server *server);

@@ -9,6 +9,7 @@ sources += files(
   'proxy.c',
   'reactor.c',
   'relay.c',
+  'renewal.c',
   'tls.c',
   'tls_policy.c',
   'unix_socket.c',

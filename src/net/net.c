@@ -15,6 +15,7 @@
 #include "base/sync.h"
 #include "net/endpoint.h"
 #include "net/net_private.h"
+#include "net/networks.h"
 #include "net/proxy.h"
 #include "net/unix_socket.h"
 
@@ -48,7 +49,7 @@ const struct setting net_settings[] = {
 	{"net.max_connections_per_address", SETTING_NUMBER, &net_config.max_connections_per_address, "200", 1, 10000000, NULL, true,
 		"Maximum concurrent connections from one address (for IPv6, one /64)."},
 	{"net.proxies", SETTING_LIST, &net_config.proxies, "", 0, 0, NULL, false,
-		"Addresses of load balancers, separated by commas. Their connections must begin with a PROXY header (version 1 or 2), except on admin.listen and admin.listen_tls."},
+		"Addresses or networks of load balancers, separated by commas. Their connections must begin with a PROXY header (version 1 or 2), except on admin.listen and admin.listen_tls."},
 	{"net.handshake_timeout", SETTING_DURATION, &net_config.handshake_timeout_ms, "30 s", 100, 600000, NULL, true,
 		"TLS handshake timeout."},
 	{"net.slow_reader_timeout", SETTING_DURATION, &net_config.slow_reader_timeout_ms, "2 min", 100, 3600000, NULL, true,
@@ -59,6 +60,8 @@ const struct setting net_settings[] = {
 		"File with the certificate's private key (PEM)."},
 	{"tls.more_certificates", SETTING_LIST, &net_config.tls_more_certificates, "", 0, 0, NULL, true,
 		"Additional certificate:key file pairs, separated by commas, selected by SNI."},
+	{"tls.check_interval", SETTING_DURATION, &net_config.tls_check_ms, "0", 0, 86400000, NULL, true,
+		"How often the certificate, key, client CA and revocation files are checked for a change, and then loaded again. 0 loads them only at a reload.", "1 min"},
 	{"tls.self_sign", SETTING_BOOL, &net_config.tls_self_sign, "no", 0, 0, NULL, false,
 		"Create a self-signed certificate if the file is missing."},
 	{"tls.min_version", SETTING_CHOICE, &net_config.tls_min_version, "1.2", 0, 0, tls_versions, true,
@@ -97,6 +100,9 @@ struct awaited {
 	struct listener *listener;
 	struct peer_address peer;
 	int fd;
+	uint64_t until_ns;
+	size_t len; /* of the part of the header that has been read */
+	char bytes[PROXY_HEADER_MOST];
 };
 
 struct net {
@@ -247,24 +253,40 @@ static void awaited_free(struct awaited *awaited)
 	free(awaited);
 }
 
-/* Balancers send the header at once, so it comes whole. What is behind it is left to the
- * connection, as it may be for TLS. */
+static void wait_for_bytes(struct awaited *awaited)
+{
+	uint64_t now_ns = clock_monotonic_ns();
+	uint64_t left_us = (MAX_OF(awaited->until_ns, now_ns) - now_ns) / 1000;
+	event_add(awaited->event, &(struct timeval){.tv_sec = (time_t)(left_us / US_PER_S),
+					  .tv_usec = (suseconds_t)(left_us % US_PER_S)});
+}
+
+/* What follows the header is left in the socket, because it may be for TLS. */
 static void on_header(evutil_socket_t fd, short what, void *argument)
 {
 	struct awaited *awaited = argument;
 	struct peer_address peer = awaited->peer;
 	const struct listener *listener = awaited->listener;
-	char bytes[PROXY_HEADER_MOST];
-	bool is_silent = what & EV_TIMEOUT;
-	ssize_t came = is_silent ? 0 : recv(fd, bytes, sizeof(bytes), MSG_PEEK);
-	size_t len = came > 0 ? proxy_header(slice_of(bytes, (size_t)came), &peer) : 0;
+	char *end = awaited->bytes + awaited->len;
+	bool is_silent = !(what & EV_READ);
+	ssize_t came = is_silent ? 0 : recv(fd, end, PROXY_HEADER_MOST - awaited->len, MSG_PEEK);
+	struct slice bytes = slice_of(awaited->bytes, awaited->len + (size_t)MAX_OF(came, 0));
+	size_t len = proxy_header(bytes, &peer);
+	if (!len && came > 0 && proxy_header_is_partial(bytes) &&
+		recv(fd, end, (size_t)came, 0) == came) {
+		awaited->len = bytes.len;
+		wait_for_bytes(awaited);
+		return;
+	}
+	bool is_whole =
+		len && recv(fd, end, len - awaited->len, 0) == (ssize_t)(len - awaited->len);
 	awaited_free(awaited);
-	if (len && recv(fd, bytes, len, 0) == (ssize_t)len) {
+	if (is_whole) {
 		admit(listener, fd, &peer);
 		return;
 	}
-	/* Who only looks whether the port is open goes at once. */
-	if (came > 0 || is_silent)
+	/* A check of whether the port is open sends nothing. */
+	if (bytes.len || is_silent)
 		log_warn(NULL, "proxy-header-missing", FIELD_TEXT("peer", peer.text));
 	close(fd);
 }
@@ -277,25 +299,15 @@ static void await_header(struct listener *listener, int fd, const struct peer_ad
 		.link = &net->awaited,
 		.listener = listener,
 		.peer = *peer,
-		.fd = fd};
+		.fd = fd,
+		.until_ns = clock_monotonic_ns() + HEADER_WAIT_S * NS_PER_S};
 	if (awaited->next)
 		awaited->next->link = &awaited->next;
 	net->awaited = awaited;
 	awaited->event = event_new(reactor_base(net->reactors[0]), fd, EV_READ, on_header, awaited);
 	if (!awaited->event)
 		abort();
-	event_add(awaited->event, &(struct timeval){.tv_sec = HEADER_WAIT_S});
-}
-
-static bool is_proxy(const struct peer_address *peer)
-{
-	struct slice rest = slice_from_cstr(net_config.proxies), text;
-	struct peer_address proxy;
-	while (slice_split(&rest, ',', &text))
-		if (peer_address_parse(slice_trim(text), &proxy) &&
-			strcmp(proxy.text, peer->text) == 0)
-			return true;
-	return false;
+	wait_for_bytes(awaited);
 }
 
 static void on_accept(struct evconnlistener *native, evutil_socket_t fd, struct sockaddr *address,
@@ -306,7 +318,8 @@ static void on_accept(struct evconnlistener *native, evutil_socket_t fd, struct 
 	struct peer_address peer;
 	peer_address_from(address, &peer);
 	struct listener *listener = argument;
-	if (!listener->events->is_asked_by_proxies && is_proxy(&peer))
+	if (!listener->events->is_asked_by_proxies &&
+		networks_contain(slice_from_cstr(net_config.proxies), peer.text))
 		await_header(listener, fd, &peer);
 	else
 		admit(listener, fd, &peer);
@@ -388,15 +401,7 @@ struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us)
 
 struct error *net_check_proxies(struct op *op, const char *proxies)
 {
-	struct slice rest = slice_from_cstr(proxies), text;
-	struct peer_address proxy;
-	while (slice_split(&rest, ',', &text)) {
-		text = slice_trim(text);
-		if (text.len && !peer_address_parse(text, &proxy))
-			return op_fail(op, ERR_INVALID, "\"" SLICE_FMT "\" is not an IP address",
-				SLICE_ARG(text));
-	}
-	return NULL;
+	return networks_check(op, slice_from_cstr(proxies));
 }
 
 bool net_reaches_out(struct op *op, const char *addresses)

@@ -18,6 +18,7 @@ struct net_config {
 	const char *tls_certificate, *tls_key, *tls_more_certificates;
 	const char *tls_ciphers, *tls_ciphersuites, *tls_groups;
 	const char *tls_client_ca, *tls_client_crl, *tls_client_ports;
+	uint64_t tls_check_ms;
 	bool tls_self_sign;
 	int tls_min_version; /* 0: 1.2, 1: 1.3 */
 };

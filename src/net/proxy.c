@@ -68,3 +68,19 @@ size_t proxy_header(struct slice bytes, struct peer_address *inout_peer)
 	line.len = (size_t)(end - line.ptr);
 	return read_line(line, inout_peer) ? line.len + 2 : 0;
 }
+
+static bool agree(struct slice bytes, struct slice start)
+{
+	return slice_starts_with(bytes, slice_range(start, 0, bytes.len));
+}
+
+bool proxy_header_is_partial(struct slice bytes)
+{
+	if (agree(bytes, SLICE("PROXY ")))
+		return bytes.len < LINE_MOST && slice_find_char(bytes, '\n') == bytes.len;
+	struct reader reader = reader_of(bytes);
+	reader_bytes(&reader, sizeof(signature) - 1 + 2);
+	reader_bytes(&reader, reader_u16(&reader));
+	return agree(bytes, slice_of(signature, sizeof(signature) - 1)) && reader.failed &&
+	       bytes.len < PROXY_HEADER_MOST;
+}

@@ -12,3 +12,6 @@
 /* How long the header at the beginning is; 0: there is none, or not all of it. *inout_peer becomes
  * the client, and stays who has connected where the balancer speaks for itself. */
 size_t proxy_header(struct slice bytes, struct peer_address *inout_peer);
+
+/* Can more bytes make these a header? */
+bool proxy_header_is_partial(struct slice bytes);

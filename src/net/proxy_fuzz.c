@@ -17,5 +17,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	assert(proxy_header(slice_range(all, 0, len), &again) == len);
 	assert(strcmp(peer.text, again.text) == 0 && peer.port == again.port);
 	assert(proxy_header(slice_range(all, 0, len - 1), &again) == 0);
+	assert(!proxy_header_is_partial(slice_range(all, 0, len)));
 	return 0;
 }

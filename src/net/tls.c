@@ -4,10 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -25,6 +27,7 @@ struct tls {
 	SSL_CTX *contexts[CERTIFICATES_MAX]; /* [0] answers those who ask for no name we have */
 	size_t count;
 	struct tls_policy policy;
+	uint64_t files_digest;
 	unsigned references;
 };
 
@@ -112,6 +115,35 @@ static struct error *tls_fill(struct op *op, struct tls *tls)
 	return tls_add_more(op, tls, net_config.tls_more_certificates);
 }
 
+static uint64_t digest_file(uint64_t digest, const char *path)
+{
+	struct stat status;
+	if (!path || stat(path, &status) != 0)
+		return digest;
+	const uint64_t facts[] = {status.st_ino, (uint64_t)status.st_size,
+		(uint64_t)status.st_mtim.tv_sec, (uint64_t)status.st_mtim.tv_nsec};
+	return XXH3_64bits_withSeed(facts, sizeof(facts), digest);
+}
+
+uint64_t tls_digest_files(struct arena *arena)
+{
+	const char *const paths[] = {net_config.tls_certificate, net_config.tls_key,
+		net_config.tls_client_ca, net_config.tls_client_crl};
+	struct slice rest = slice_from_cstr(net_config.tls_more_certificates), pair, path;
+	uint64_t digest = 0;
+	for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+		digest = digest_file(digest, paths[i]);
+	while (slice_split(&rest, ',', &pair))
+		while (slice_split(&pair, ':', &path))
+			digest = digest_file(digest, arena_cstr(arena, slice_trim(path)));
+	return digest;
+}
+
+uint64_t tls_files_digest(const struct tls *tls)
+{
+	return tls->files_digest;
+}
+
 struct error *tls_open(struct op *op, struct tls **ret_tls)
 {
 	if (!net_config.tls_certificate) {
@@ -125,7 +157,7 @@ struct error *tls_open(struct op *op, struct tls **ret_tls)
 		TRY(tls_self_sign(
 			op, net_config.tls_certificate, net_config.tls_key, net_server_name()));
 	struct tls *tls = HEAP_NEW(struct tls);
-	*tls = (struct tls){.references = 1};
+	*tls = (struct tls){.files_digest = tls_digest_files(&op->arena), .references = 1};
 	struct error *err = tls_fill(op, tls);
 	if (err) {
 		tls_unref(tls);

@@ -15,6 +15,10 @@ MUST_CHECK struct error *tls_open(struct op *op, struct tls **ret_tls);
 struct tls *tls_ref(struct tls *tls);
 void tls_unref(struct tls *tls);
 
+/* A value that changes when one of the files does: now, and as it was before `tls` read them. */
+uint64_t tls_digest_files(struct arena *arena);
+uint64_t tls_files_digest(const struct tls *tls);
+
 /* When the first of the certificates ends, in microseconds since 1970; 0 for NULL. */
 uint64_t tls_end_us(const struct tls *tls);
 

@@ -1,0 +1,29 @@
+/* Implements net/renewal.h. */
+
+#include "net/renewal.h"
+
+#include "base/log.h"
+#include "net/net_private.h"
+
+uint64_t net_renewal_interval_ms(void)
+{
+	return net_config.tls_check_ms;
+}
+
+void net_renew_certificates(struct net *net)
+{
+	static uint64_t failed_digest;
+	AUTO_OP(op, "certificates");
+	struct tls *current = net_tls(net);
+	uint64_t digest = tls_digest_files(&op.arena);
+	bool has_changed = current && digest != tls_files_digest(current);
+	tls_unref(current);
+	if (!has_changed)
+		return;
+	struct error *err = net_reload_certificates(&op, net);
+	if (!err)
+		log_info(&op, "certificate-renewed");
+	else if (digest != failed_digest)
+		log_warn(&op, "certificate-not-renewed", FIELD_ERROR(&op, err));
+	failed_digest = err ? digest : 0;
+}
