@@ -27,6 +27,8 @@ EVERYTHING = {
     "env": [{"name": "HOLDFAST__LOG__LEVEL", "value": "warning"}],
     "listeners": {"imap": None, "pop3s": {"section": "pop3", "key": "listen_tls", "port": 995, "container": 2995}},
     "service": {"type": "ClusterIP"},
+    "extraVolumes": [{"name": "ca", "configMap": {"name": "company-ca"}}],
+    "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
     "serviceAccountName": "mail",
     "podAnnotations": {"a": "b"},
     "persistence": {"storageClass": "fast"},
@@ -134,6 +136,33 @@ def test_mail_goes_to_listening_front_nodes_and_every_ledger_is_persistent():
     for nodes in (front, worker):
         mount = {"name": nodes["volumeClaimTemplates"][0]["metadata"]["name"], "mountPath": "/var/lib/holdfast"}
         assert mount in nodes["template"]["spec"]["containers"][0]["volumeMounts"]
+
+
+@pytest.mark.parametrize(
+    ("values", "url", "are_standard"),
+    [
+        ({}, "https://mail.example.org", True),
+        ({"listeners": {"jmap": {"port": 8444}}}, "https://mail.example.org:8444", True),
+        (
+            {"config": {"jmap": {"url": "https://j.example"}, "autoconfig": {"standard_ports": False}}},
+            "https://j.example",
+            False,
+        ),
+    ],
+)
+def test_clients_are_told_the_ports_of_the_service(values, url, are_standard):
+    config = yaml.safe_load(render(values)["ConfigMap", "mail-holdfast"]["data"]["holdfast.conf"])
+    assert (config["jmap"]["url"], config["autoconfig"]["standard_ports"]) == (url, are_standard)
+    assert config["tls"]["check_interval"] == "1 min"
+
+
+def test_a_changed_schema_job_has_a_new_name_and_every_pod_has_the_extra_volumes():
+    jobs = [of_kind(render(values), "Job")[0] for values in ({}, {}, {"image": {"tag": "9"}}, EVERYTHING)]
+    assert jobs[0] == jobs[1] and len({job["metadata"]["name"] for job in jobs}) == 3
+    for found in (jobs[-1], *of_kind(render(EVERYTHING), "StatefulSet")):
+        pod = found["spec"]["template"]["spec"]
+        assert EVERYTHING["extraVolumes"][0] in pod["volumes"]
+        assert EVERYTHING["extraVolumeMounts"][0] in pod["containers"][0]["volumeMounts"]
 
 
 def test_the_service_monitor_scrapes_the_admin_service():

@@ -53,12 +53,16 @@ secrets: {}
 # More environment variables, such as HOLDFAST__LOG__LEVEL, in the form of a container's `env`.
 env: []
 
+# More volumes for the nodes and the schema Job, such as for a CA bundle or Lua scripts. Mount them outside /etc/holdfast.
+extraVolumes: []
+extraVolumeMounts: []
+
 # The data directory of each node: its id, and the ledger of uncertain commits. It holds no mail.
 persistence:
   size: 2Gi
   storageClass: ""
 
-# On installation, a Job runs `holdfastctl schema create`.
+# A Job runs `holdfastctl schema create`, which adds the missing tables, whenever the image or the settings change.
 createSchema: true
 
 service:
@@ -68,6 +72,7 @@ service:
   externalTrafficPolicy: Local
 
 # The pods listen on `container`, because they may not bind ports below 1024. Set an entry to null to close it.
+# Autoconfiguration tells mail clients the standard ports; if you change a `port`, configure the clients by hand.
 listeners:
   smtp: {section: smtp, key: listen, port: 25, container: 2525}
   submission: {section: submission, key: listen, port: 587, container: 2587}

@@ -29,10 +29,17 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
-{{/* holdfast.conf: the values' settings, the certificate and the listeners. */}}
+{{/* holdfast.conf: the values' settings, the Service's ports for clients, the certificate and the listeners. */}}
 {{- define "holdfast.config" -}}
 {{- include "holdfast.checkValues" . }}
-{{- $config := mergeOverwrite (deepCopy .Values.config) (dict
+{{- $defaults := dict "tls" (dict "check_interval" "1 min") "autoconfig" (dict "standard_ports" true) }}
+{{- range .Values.listeners }}
+{{- if and (eq .section "jmap") (eq .key "listen_tls") }}
+{{- $port := ternary "" (printf ":%d" (int .port)) (eq (int .port) 443) }}
+{{- $_ := set $defaults "jmap" (dict "url" (printf "https://%s%s" $.Values.config.server.name $port)) }}
+{{- end }}
+{{- end }}
+{{- $config := mergeOverwrite $defaults (deepCopy .Values.config) (dict
       "tls" (dict "certificate" "/etc/holdfast/tls/fullchain.pem" "key" "/etc/holdfast/tls/privkey.pem")
       "admin" (dict "listen_tls" "0.0.0.0:8443")) }}
 {{- range .Values.listeners }}
@@ -80,6 +87,17 @@ volumes:
         - secret:
             name: {{ include "holdfast.name" . }}
         {{- end }}
+  {{- with .Values.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+
+{{- define "holdfast.mounts" -}}
+- {name: etc, mountPath: /etc/holdfast, readOnly: true}
+- {name: tmp, mountPath: /tmp}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}
 
 {{- define "holdfast.container" -}}

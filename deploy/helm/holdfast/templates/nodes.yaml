@@ -65,9 +65,8 @@ spec:
             timeoutSeconds: 5
           resources: {{ toJson ($group.resources | default dict) }}
           volumeMounts:
-            - {name: etc, mountPath: /etc/holdfast, readOnly: true}
             - {name: data, mountPath: /var/lib/holdfast}
-            - {name: tmp, mountPath: /tmp}
+            {{- include "holdfast.mounts" $ | nindent 12 }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,23 +1,24 @@
-{{- if and .Values.createSchema .Release.IsInstall }}
+{{- define "holdfast.schemaPod" -}}
+{{ include "holdfast.pod" . | trim }}
+restartPolicy: Never
+containers:
+  - name: schema
+    {{- include "holdfast.container" . | nindent 4 }}
+    command: [holdfastctl, schema, create]
+    env: {{ toJson .Values.env }}
+    volumeMounts: {{- include "holdfast.mounts" . | nindent 6 }}
+{{- end }}
+
+{{- if .Values.createSchema }}
 # Not a hook: one before the installation would lack the ConfigMap, and one after it would deadlock `helm install --wait`.
-# The nodes exit and restart until the tables exist.
+# The nodes exit and restart until the tables exist. A Job cannot be changed, so other values give it another name.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "holdfast.name" . }}-schema
+  name: {{ include "holdfast.name" . }}-schema-{{ cat (include "holdfast.schemaPod" .) (include "holdfast.config" .) | sha256sum | trunc 8 }}
   labels: {{- include "holdfast.labels" . | nindent 4 }}
 spec:
   backoffLimit: 10
   template:
-    spec:
-      {{- include "holdfast.pod" . | nindent 6 }}
-      restartPolicy: Never
-      containers:
-        - name: schema
-          {{- include "holdfast.container" . | nindent 10 }}
-          command: [holdfastctl, schema, create]
-          env: {{ toJson .Values.env }}
-          volumeMounts:
-            - {name: etc, mountPath: /etc/holdfast, readOnly: true}
-            - {name: tmp, mountPath: /tmp}
+    spec: {{- include "holdfast.schemaPod" . | nindent 6 }}
 {{- end }}
