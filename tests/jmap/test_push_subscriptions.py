@@ -192,3 +192,25 @@ def test_loopback_is_refused_unless_it_is_allowed(user, service):
     finally:
         user.server.settings["jmap.push_allow_private"] = "yes"
         user.server.reload()
+
+
+def test_a_folder_that_is_shared_with_a_group_wakes_only_its_members_and_only_for_its_own_mail(new_user, service):
+    owner, member, stranger = new_user(), new_user(), new_user()
+    server = owner.server
+    server.ctl("alias", "set", f"team.{owner.address}", member.address)
+    share(owner, "Archive", f"$team.{owner.address}")
+    for user in (owner, member, stranger, *(new_user() for _ in range(8))):
+        service.subscribe(user, types=["Email"])
+
+    def append(folder, pushes):
+        with server.imap(owner.address) as client:
+            client.append(folder, None, None, b"Subject: x\r\n\r\nx\r\n")
+        assert [list(service.message()["changed"]) for _ in range(pushes)] == [[owner.account]] * pushes
+
+    append("Archive", 2)
+    before = server.metric("jmap_push_rounds_total")
+    for _ in range(5):
+        append("INBOX", 1)
+        append("Archive", 2)
+    # There are 15 pushes. Waking every subscriber would take at least 110 rounds.
+    assert server.metric("jmap_push_rounds_total") - before < 55

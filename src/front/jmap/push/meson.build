@@ -1,4 +1,5 @@
 sources += files(
+  'audience.c',
   'delivery.c',
   'event_source.c',
   'methods.c',

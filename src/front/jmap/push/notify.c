@@ -22,6 +22,9 @@ METRIC_COUNTER(sent, "jmap_push_sent_total", "Messages that push services accept
 METRIC_COUNTER(failed, "jmap_push_failures_total",
 	"Messages that did not reach a push service or that it refused");
 
+METRIC_COUNTER(rounds, "jmap_push_rounds_total",
+	"Checks of whether a user's push subscriptions must be notified");
+
 #define CONNECT_MS 5000
 #define TIMEOUT_MS 10000
 #define THROTTLED_PAUSE_S 30
@@ -52,32 +55,6 @@ void notifier_done(struct notifier *notifier)
 {
 	vapid_done(&notifier->vapid);
 	http_client_free(notifier->client);
-}
-
-struct error *notifier_find_audience(
-	struct op *op, struct notifier *notifier, struct account_id owner, struct buf *users)
-{
-	struct mailbox_list list;
-	bool is_public = false;
-	/* This node made the change. Another node that changes the rights notifies by itself. */
-	op->takes_known = true;
-	struct error *err = mailbox_list(op, notifier->service->store, owner, &list);
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	buf_append(users, ID_SLICE(owner));
-	for (size_t i = 0; i < list.count; i++) {
-		struct acl acl;
-		TRY(acl_read(op, list.items[i].acl, &acl));
-		for (size_t k = 0; k < acl.count; k++) {
-			/* Each user's own states show whether the user is in the group. */
-			if (ID_IS_NIL(acl.entries[k].account) ||
-				acl_is_group(acl.entries[k].account))
-				is_public = true;
-			else
-				buf_append(users, ID_SLICE(acl.entries[k].account));
-		}
-	}
-	return is_public ? subscriptions_list_users(op, notifier->engine, users) : NULL;
 }
 
 struct error *notifier_subscriptions(struct op *op, struct notifier *notifier,
@@ -224,6 +201,7 @@ struct error *notifier_run(struct op *op, struct notifier *notifier, struct noti
 	const struct jmap_service *service = notifier->service;
 	struct jmap_user user = {.who = {round->user, service->store, service->accounts}};
 	json_auto_t *states = NULL;
+	metric_add(&rounds, 1);
 	TRY(notifier_subscriptions(op, notifier, round->user, &all, &count));
 	for (size_t i = 0; i < count && !notifier->is_stopping; i++) {
 		if (!all[i].row.is_verified) {

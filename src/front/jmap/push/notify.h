@@ -30,10 +30,6 @@ void notifier_init(struct notifier *notifier, const struct jmap_service *service
 	const struct auth_backend *auth);
 void notifier_done(struct notifier *notifier);
 
-/* Appends the struct account_id of each user who may see a change of the owner's account. */
-MUST_CHECK struct error *notifier_find_audience(
-	struct op *op, struct notifier *notifier, struct account_id owner, struct buf *users);
-
 /* As jmap_pusher_subscriptions. */
 MUST_CHECK struct error *notifier_subscriptions(struct op *op, struct notifier *notifier,
 	struct account_id user, struct subscription **ret_all, size_t *ret_count);

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "format/text/base64url.h"
 #include "front/jmap/http/settings.h"
+#include "front/jmap/push/audience.h"
 #include "front/jmap/push/notify.h"
 #include "front/jmap/push/webpush.h"
 
@@ -37,6 +38,7 @@ struct job {
 
 struct jmap_pusher {
 	struct notifier notifier;
+	struct audiences audiences;
 	bool follows_changes;
 	pthread_t threads[THREADS];
 	size_t thread_count;
@@ -128,7 +130,7 @@ static struct error *wake_audience(
 	struct op *op, struct jmap_pusher *pusher, struct account_id owner)
 {
 	struct buf users = buf_in(&op->arena);
-	TRY(notifier_find_audience(op, &pusher->notifier, owner, &users));
+	TRY(audiences_find(op, &pusher->audiences, pusher->notifier.service, owner, &users));
 	const struct account_id *all = (const void *)users.ptr;
 	AUTO_LOCK(&pusher->lock);
 	for (size_t i = 0; i < users.len / sizeof(*all); i++)
@@ -165,6 +167,7 @@ struct jmap_pusher *jmap_pusher_new(
 		.follows_changes = jmap_config.push == PUSH_YES ||
 				   (jmap_config.push == PUSH_AUTO && jmap_is_served())};
 	notifier_init(&pusher->notifier, service, auth);
+	audiences_init(&pusher->audiences);
 	mutex_init(&pusher->lock);
 	condition_init(&pusher->changed);
 	pusher->thread_count = pusher->follows_changes || jmap_is_served() ? THREADS : 0;
@@ -208,6 +211,7 @@ void jmap_pusher_free(struct jmap_pusher *pusher)
 	}
 	due_queue_done(&pusher->queue);
 	forget_creations(pusher);
+	audiences_done(&pusher->audiences);
 	notifier_done(&pusher->notifier);
 	condition_done(&pusher->changed);
 	mutex_done(&pusher->lock);

@@ -39,6 +39,7 @@ struct push_stream *push_stream_new(const struct protocol *protocol,
 			.base_url = copy(user->base_url),
 			.peer = copy(user->peer),
 			.is_tls = user->is_tls,
+			.auth = user->auth,
 			.credential = user->credential}};
 	metric_add(&streams, 1);
 	return stream;
