@@ -9,11 +9,52 @@
 #include "mail/model/log_entry.h"
 #include "schema/listing.h"
 
-/* Keys are stored: neither hash may ever change. White space and ASCII case are ignored. */
-static uint64_t subject_hash(struct arena *arena, struct slice envelope)
+#define LABEL_BYTES_MAX 24
+#define LABELS_MAX 16
+
+/* The length of a leading "AW:", "Automatic reply:", "(EXT)" or "***SPAM***"; 0 if there is none.
+ */
+static size_t leading_label(struct slice subject)
+{
+	static const struct slice wide_colon = SLICE_INIT("\xef\xbc\x9a");
+	struct slice start = slice_range(subject, 0, LABEL_BYTES_MAX);
+	size_t opener = slice_find_char(SLICE("*({<"), subject.ptr[0]), end = 0;
+	if (opener < 4) {
+		while (end < start.len && start.ptr[end] == subject.ptr[0])
+			end++;
+		end += slice_find_char(slice_from(start, end), "*)}>"[opener]);
+		if (end >= start.len)
+			return 0;
+		while (end < subject.len && subject.ptr[end] == "*)}>"[opener])
+			end++;
+		return end;
+	}
+	end = slice_find(start, wide_colon);
+	if (end < slice_find_char(start, ':'))
+		return end + wide_colon.len;
+	end = slice_find_char(start, ':');
+	/* Not the colon of a time of day. */
+	return end && end < start.len && !ascii_is_digit(start.ptr[end - 1]) ? end + 1 : 0;
+}
+
+/* RFC 5256 knows only English prefixes. Messages join only if they also share an id, so any short
+ * label may go. A base subject is returned unchanged if it has none, or nothing else. */
+static struct slice without_label(struct arena *arena, struct slice base)
 {
 	bool is_reply;
-	struct slice base = base_subject(arena, envelope_subject(arena, envelope), &is_reply);
+	if (!base.len)
+		return base;
+	struct slice rest = slice_from(base, leading_label(base));
+	const char *tag = memrchr(base.ptr, '[', base.len);
+	if (rest.len == base.len && tag && slice_ends_with(base, SLICE("]")))
+		rest.len = (size_t)(tag - base.ptr);
+	rest = rest.len < base.len ? base_subject(arena, rest, &is_reply) : base;
+	return rest.len ? rest : base;
+}
+
+/* Keys are stored: neither hash may ever change. White space and ASCII case are ignored. */
+static uint64_t subject_hash(struct arena *arena, struct slice base)
+{
 	char *folded = arena_alloc(arena, base.len + 1);
 	size_t length = 0;
 	for (size_t i = 0; i < base.len; i++) {
@@ -26,12 +67,12 @@ static uint64_t subject_hash(struct arena *arena, struct slice envelope)
 
 static void add_key(struct thread_candidate *candidate, uint64_t id_hash, uint64_t subject)
 {
-	/* The subject alone chooses the shard, so one request reads all keys of a message. */
+	/* The subject alone chooses the shard, so one request reads the keys of a usual message. */
 	uint64_t key = (id_hash - id_hash % THREAD_SHARDS) ^ subject;
 	for (size_t i = 0; i < candidate->key_count; i++)
 		if (candidate->keys[i] == key)
 			return;
-	if (id_hash)
+	if (id_hash && candidate->key_count < THREAD_KEYS_MAX)
 		candidate->keys[candidate->key_count++] = key;
 }
 
@@ -43,10 +84,22 @@ void thread_candidate_init(struct arena *arena, struct message_id message,
 	*ret_candidate = (struct thread_candidate){.message = message};
 	if (!summary->message_id_hash && !rest.len)
 		return;
-	uint64_t subject = subject_hash(arena, summary->envelope);
-	add_key(ret_candidate, summary->message_id_hash, subject);
+	/* Earlier releases stored only the first form, which may be the second of a reply. */
+	bool is_reply;
+	struct slice whole =
+		base_subject(arena, envelope_subject(arena, summary->envelope), &is_reply);
+	struct slice shorter = without_label(arena, whole), bare = shorter;
+	for (size_t i = 0, before = whole.len; i < LABELS_MAX && bare.len < before; i++) {
+		before = bare.len;
+		bare = without_label(arena, bare);
+	}
+	const uint64_t subjects[] = {subject_hash(arena, whole), subject_hash(arena, shorter),
+		subject_hash(arena, bare)};
+	add_key(ret_candidate, summary->message_id_hash, subjects[0]);
+	add_key(ret_candidate, summary->message_id_hash, subjects[2]);
 	while (ret_candidate->key_count < THREAD_KEYS_MAX && slice_split(&rest, ' ', &id))
-		add_key(ret_candidate, message_id_hash(id), subject);
+		for (size_t i = 0; i < ARRAY_SIZE(subjects); i++)
+			add_key(ret_candidate, message_id_hash(id), subjects[i]);
 }
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
