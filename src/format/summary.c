@@ -24,19 +24,30 @@ uint64_t message_id_hash(struct slice value)
 	return hash ? hash : 1;
 }
 
+static bool has_parameter(const struct mime_parameter *first, struct slice starred)
+{
+	return mime_parameter_find(first, starred) ||
+	       mime_parameter_find(first, slice_range(starred, 0, starred.len - 1));
+}
+
 static bool is_attachment(const struct mime_part *part)
 {
 	if (part->kind == MIME_MULTIPART)
 		return false;
-	if (part->disposition.len)
-		return slice_equal_nocase(part->disposition, SLICE("attachment"));
-	/* Not said: what a reader neither shows in line nor processes itself. */
-	bool has_name = mime_parameter_find(part->parameters, SLICE("name")) ||
-			mime_parameter_find(part->parameters, SLICE("name*"));
+	if (slice_equal_nocase(part->disposition, SLICE("attachment")))
+		return true;
+	/* Otherwise it is what a reader neither shows in line nor processes itself. Apple Mail
+	 * marks its files as inline, and gives pictures a Content-ID that nothing refers to. */
+	bool has_name = has_parameter(part->parameters, SLICE("name*")) ||
+			has_parameter(part->disposition_parameters, SLICE("filename*"));
+	bool is_related =
+		part->parent && slice_equal_nocase(part->parent->subtype, SLICE("related"));
+	if (part->disposition.len && !has_name)
+		return false;
 	if (media_type_is_listed("text/plain text/html", part->type, part->subtype))
 		return has_name && part->parent && part != part->parent->first_child;
 	if (media_type_is_listed("image/* audio/* video/*", part->type, part->subtype))
-		return has_name && !part->id.ptr;
+		return has_name && (!part->id.ptr || (part->disposition.len && !is_related));
 	return !media_type_is_listed("application/pgp-signature application/pkcs7-signature "
 				     "application/x-pkcs7-signature",
 		part->type, part->subtype);

@@ -7,7 +7,7 @@
 
 /* To be raised when mime_summarise makes another summary of some message than before: the task
  * `summaries` then makes the stored ones anew, which are served as they are until then. */
-#define SUMMARY_FORMAT 5
+#define SUMMARY_FORMAT 6
 /* The preview, the references, the list fields and has_attachment of older ones are not used. */
 #define SUMMARY_FORMAT_DETAILS 5
 /* What clients are shown is the same since this one. 3: message_id_hash is stored. */
