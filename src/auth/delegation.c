@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "auth/delegation_index.h"
 #include "auth/login_name.h"
 #include "auth/settings.h"
 #include "base/clock.h"
@@ -90,7 +91,7 @@ struct error *delegation_grant(struct op *op, struct accounts *accounts, struct 
 		return op_fail(op, ERR_INVALID, "the delegate must be another user");
 	TRY(read_row(op, accounts, owner, delegate, &row, &exists));
 	if (exists)
-		return NULL;
+		return delegation_index_set(op, accounts, owner, delegate, true);
 	TRY(delegation_list(op, accounts, owner, &delegates, &count));
 	if (count >= DELEGATES_MAX)
 		return op_fail(op, ERR_LIMIT, "the user has %d delegates; revoke one first",
@@ -101,7 +102,8 @@ struct error *delegation_grant(struct op *op, struct accounts *accounts, struct 
 		.key = key_of(op, delegate),
 		.value = row_encode_in(&op->arena, &delegation_row, &delegation),
 		.version = delegation.created_us};
-	return engine_write(engine_of(accounts), op, &put, 1, DURABLE);
+	TRY(engine_write(engine_of(accounts), op, &put, 1, DURABLE));
+	return delegation_index_set(op, accounts, owner, delegate, true);
 }
 
 static struct error *delete_rows(struct op *op, struct accounts *accounts, struct account_id owner,
@@ -120,6 +122,7 @@ struct error *delegation_revoke(struct op *op, struct accounts *accounts, struct
 {
 	struct engine_row row;
 	bool found;
+	TRY(delegation_index_set(op, accounts, owner, delegate, false));
 	TRY(read_row(op, accounts, owner, delegate, &row, &found));
 	if (!found)
 		return op_fail(op, ERR_NOT_FOUND, "delegate not found");
@@ -132,6 +135,12 @@ struct error *delegation_revoke_all(
 {
 	struct engine_rows rows;
 	TRY(scan(op, accounts, owner, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct account_id delegate;
+		if (uuid_from_slice(slice_from(rows.rows[i].key, 1), &delegate.uuid))
+			TRY(delegation_index_set(op, accounts, owner, delegate, false));
+	}
+	TRY(delegation_index_clear(op, accounts, owner));
 	return delete_rows(op, accounts, owner, rows.rows, rows.count);
 }
 

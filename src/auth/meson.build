@@ -2,6 +2,7 @@ sources += files(
   'admission.c',
   'auth.c',
   'delegation.c',
+  'delegation_index.c',
   'foreign_hash.c',
   'jwt.c',
   'ldap_backend.c',

@@ -15,3 +15,12 @@ const struct table delegation_table = {
 	.row_key = {{{"delegate_id", KEY_UUID}}},
 	.rows = {&delegation_row},
 };
+
+const struct table delegated_to_table = {
+	.name = "delegated_to",
+	.id = 102,
+	.kind = TABLE_PLAIN,
+	.partition = {{"delegate_id", KEY_UUID}},
+	.row_key = {{{"account_id", KEY_UUID}}},
+	.rows = {&delegation_row},
+};

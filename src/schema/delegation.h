@@ -10,3 +10,7 @@ struct delegation {
 
 extern const struct table delegation_table;
 extern const struct row_type delegation_row;
+
+/* The reverse index, from feature level 2 on. It grants nothing. Partition: the delegate's account;
+ * row key: the user's. */
+extern const struct table delegated_to_table;

@@ -41,7 +41,7 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&site_order_table, &account_home_table, &account_copy_table, &taken_table, &maildrop_table,
 	&maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table, &quota_warning_table,
 	&quota_policy_table, &rule_list_table, &greylist_table, &repository_day_table,
-	&repository_mail_table, &upload_table, &delegation_table};
+	&repository_mail_table, &upload_table, &delegation_table, &delegated_to_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

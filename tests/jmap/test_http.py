@@ -26,6 +26,7 @@ def jmap_server(tmp_path_factory):
         "jmap.max_upload": "3 MiB",
         "jmap.max_concurrent_requests": 2,
         "jmap.max_concurrent_uploads": 2,
+        "jmap.upload_wait": "0",
         "net.proxies": "127.0.0.2",
         "auth.failure_delay": "1 ms",
     }

@@ -43,6 +43,7 @@ class Jmap:
     def __init__(self, server, user, password=PASSWORD, token=None):
         self.server = server
         self.address = user
+        self.extensions = []  # the other capabilities that requests use
         self.authorization = f"Bearer {token}" if token else basic(user, password)
         self.session = self.read_session()
         self.account = self.session["primaryAccounts"][MAIL]
@@ -65,7 +66,8 @@ class Jmap:
 
     def request(self, calls, using=None, **extra):
         """The whole Response. Each call is [name, arguments, id]."""
-        using = list(self.session["capabilities"]) if using is None else using
+        standard = [uri for uri in self.session["capabilities"] if uri.startswith("urn:ietf:")]
+        using = standard + self.extensions if using is None else using
         reply = self.post({"using": using, "methodCalls": calls, **extra})
         assert reply.status == 200, reply
         return reply.json()
@@ -88,7 +90,7 @@ class Jmap:
     def upload(self, data, type="application/octet-stream", account=None):
         """The upload's description: accountId, blobId, type and size."""
         reply = self.http("POST", f"/jmap/upload/{account or self.account}", data, {"Content-Type": type})
-        assert reply.status == 201, reply
+        assert reply.status in (200, 201), reply
         return reply.json()
 
     def try_download(self, blob_id, account=None, name="blob", type="application/octet-stream", headers=None):

@@ -41,6 +41,14 @@ class Both(Jmap):
         uid = re.search(rb"APPENDUID \d+ (\d+)", reply[0])[1].decode()
         return re.search(rb"EMAILID \((.*?)\)", ok(self.imap.uid("FETCH", uid, "(EMAILID)"))[0])[1].decode()
 
+    def append_many(self, count):
+        for first in range(0, count, 50):
+            mails = [message() for _ in range(min(50, count - first))]
+            self.imap.send(b"z APPEND INBOX" + b"".join(b" {%d+}\r\n" % len(one) + one for one in mails) + b"\r\n")
+            while (line := self.imap.readline()).startswith(b"* "):
+                pass
+            assert line.startswith(b"z OK"), line
+
     def copies(self, folder):
         """The flags of each EMAILID, as IMAP shows them."""
         if ok(self.imap.select(f'"{folder}"')) == [b"0"]:

@@ -2,6 +2,7 @@
 
 #include "front/jmap/core/query.h"
 #include "front/jmap/core/request_private.h"
+#include "front/jmap/james/capabilities.h"
 #include "front/jmap/mail/methods.h"
 #include "front/jmap/settings/capabilities.h"
 #include "front/jmap/submission/capabilities.h"
@@ -27,6 +28,12 @@ static json_t *describe_core(const struct jmap_user *user)
 		jmap_words(JMAP_COLLATIONS));
 }
 
+/* Twake Mail reads the limits from the account. */
+static json_t *describe_core_of_account(const struct jmap_user *user, bool is_own)
+{
+	return describe_core(user);
+}
+
 static const struct jmap_method core_methods[] = {
 	{"Core/echo", echo, .has_no_account = true},
 	{"Blob/copy", jmap_blob_copy, "fromAccountId blobIds"},
@@ -38,6 +45,7 @@ static const struct jmap_method core_methods[] = {
 static const struct jmap_capability core = {
 	.uri = "urn:ietf:params:jmap:core",
 	.describe = describe_core,
+	.describe_account = describe_core_of_account,
 	.methods = core_methods,
 };
 
@@ -51,5 +59,9 @@ const struct jmap_capability *const jmap_capabilities[] = {
 	&jmap_quota_capability,
 	&jmap_websocket_capability,
 	&jmap_vapid_capability,
+	&james_shares_capability,
+	&james_quota_capability,
+	&james_sort_order_capability,
+	&james_delegation_capability,
 };
 const size_t jmap_capability_count = ARRAY_SIZE(jmap_capabilities);

@@ -23,8 +23,9 @@ struct jmap_user {
 	struct slice base_url; /* the server as this client reaches it, without a final slash */
 	struct slice peer;     /* the client's IP address */
 	bool is_tls;
-	struct uuid credential; /* the password or token of the login: auth/backend.h */
-	const char *push_key;   /* the public VAPID key; only jmap_session() needs it */
+	struct uuid credential;          /* the password or token of the login: auth/backend.h */
+	const struct auth_backend *auth; /* NULL: the user cannot act as a delegate */
+	const char *push_key;            /* the public VAPID key; only jmap_session() needs it */
 };
 
 /* The limits that the session advertises. */
@@ -36,6 +37,7 @@ struct jmap_limits {
 	uint64_t calls;
 	uint64_t objects_in_get;
 	uint64_t objects_in_set;
+	uint64_t query_results; /* not advertised */
 };
 extern struct jmap_limits jmap_limits;
 

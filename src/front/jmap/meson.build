@@ -2,6 +2,7 @@ sources += files('capabilities.c')
 
 subdir('blob')
 subdir('core')
+subdir('james')
 subdir('mail')
 subdir('message')
 subdir('settings')

@@ -3,6 +3,7 @@
 #include "mail/identity/identities.h"
 
 #include "base/log.h"
+#include "cluster/features.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
 #define ALIASES_READ_MAX 1000
@@ -34,6 +35,12 @@ static struct error *put(struct op *op, struct collection *all, const struct ide
 	encode_addresses(&out, identity->bcc);
 	buf_slice(&out, identity->text_signature);
 	buf_slice(&out, identity->html_signature);
+	if (identity->has_sort_order) {
+		if (!features_allow(FEATURE_LEVEL_2))
+			return op_fail(op, ERR_DENIED,
+				"a sort order cannot be stored until all nodes are upgraded");
+		buf_u32(&out, identity->sort_order);
+	}
 	if (out.len > IDENTITY_BYTES_MAX)
 		return op_fail(op, ERR_INVALID, "an identity can have at most %zu octets",
 			(size_t)IDENTITY_BYTES_MAX);
@@ -69,6 +76,8 @@ struct error *identity_decode(
 	ret_identity->bcc = decode_addresses(&op->arena, &reader);
 	ret_identity->text_signature = reader_slice(&reader);
 	ret_identity->html_signature = reader_slice(&reader);
+	ret_identity->has_sort_order = reader.rest.len > 0;
+	ret_identity->sort_order = reader.rest.len ? reader_u32(&reader) : 0;
 	return reader_is_complete(&reader)
 		       ? NULL
 		       : op_fail(op, ERR_CORRUPT, "a stored identity is damaged");

@@ -26,6 +26,8 @@ struct identity {
 	struct slice email, name;
 	struct identity_addresses reply_to, bcc;
 	struct slice text_signature, html_signature;
+	bool has_sort_order;
+	uint32_t sort_order;
 };
 
 struct identities {

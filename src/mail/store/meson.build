@@ -34,6 +34,7 @@ sources += files(
   'messages/change_flags.c',
   'messages/copy.c',
   'messages/copy_across.c',
+  'messages/departed.c',
   'messages/expunge.c',
   'messages/expunged.c',
   'messages/keywords.c',

@@ -449,7 +449,7 @@ static bool is_selected(const struct list_request *request, const struct entry *
 	if ((request->options & LIST_SELECT_SUBSCRIBED) && !entry->is_subscribed)
 		return false;
 	if ((request->options & LIST_SELECT_SPECIAL_USE) &&
-		!(entry->mailbox && entry->mailbox->special_use))
+		!(entry->mailbox && (entry->mailbox->special_use & SPECIAL_USES_OF_IMAP)))
 		return false;
 	return true;
 }

@@ -2,10 +2,16 @@
 
 #include "front/jmap/blob/blob.h"
 
+#include "base/clock.h"
 #include "blob/blob.h"
 #include "front/jmap/blob/uploads.h"
+#include "front/jmap/james/delegation.h"
 #include "front/jmap/mail/emails.h"
 #include "front/jmap/settings/capabilities.h"
+#include "mail/store/messages/departed.h"
+
+/* Clients save a draft again with the blob ids of the version that they have destroyed. */
+#define DESTROYED_READABLE_US (3600 * US_PER_S)
 
 static struct error *no_blob(struct op *op)
 {
@@ -36,7 +42,14 @@ static struct error *find_message(
 		return no_blob(call->op);
 	TRY(jmap_emails_find(call, account, &id, 1, &email, NULL));
 	blob->message = &email->row;
-	return email->is_found ? NULL : no_blob(call->op);
+	if (email->is_found)
+		return NULL;
+	struct error *err =
+		principal_owns(call->user->who, account)
+			? message_find_departed(call->op, call->service->store, account, id,
+				  clock_realtime_us() - DESTROYED_READABLE_US, &email->row)
+			: no_blob(call->op);
+	return err && err->kind == ERR_NOT_FOUND ? no_blob(call->op) : err;
 }
 
 static struct error *find_script(
@@ -95,6 +108,7 @@ struct error *jmap_blob_read(struct op *op, const struct jmap_service *service,
 	struct slice *ret_bytes)
 {
 	struct jmap_call call;
+	TRY(jmap_act_in(op, account, &user));
 	TRY(jmap_has_account(op, user, account));
 	jmap_call_begin(op, service, user, account, &call);
 	struct error *err = jmap_blob_get(&call, account, blob_id, ret_bytes);
@@ -107,6 +121,7 @@ struct error *jmap_blob_upload(struct op *op, const struct jmap_service *service
 	const char **ret_blob_id)
 {
 	struct blob_id id;
+	TRY(jmap_act_in(op, account, &user));
 	TRY(jmap_has_account(op, user, account));
 	if (content.len > jmap_limits.upload_bytes)
 		return op_fail(op, ERR_LIMIT, "The blob exceeds maxSizeUpload");

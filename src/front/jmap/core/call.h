@@ -47,6 +47,7 @@ struct jmap_capability {
 	json_t *(*describe_account)(const struct jmap_user *user, bool is_own);
 	bool is_server_only;               /* no account has it */
 	bool is_personal;                  /* only the user's own account has it */
+	bool excludes_delegates;           /* a delegate does not get it with the account */
 	const struct jmap_method *methods; /* ends with an empty row; may be NULL */
 	/* For push: adds the state of each of its data types in call->account. May be NULL. */
 	struct error *(*add_states)(struct jmap_call *call, json_t *states);

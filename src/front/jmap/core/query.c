@@ -11,8 +11,8 @@ struct error *jmap_window_read(struct jmap_call *call, struct jmap_window *ret_w
 	TRY(jmap_argument_unsigned(call, "limit", &ret_window->limit));
 	TRY(jmap_argument_bool(call, "calculateTotal", &ret_window->wants_total));
 	ret_window->anchor = jmap_resolve_id(call, ret_window->anchor);
-	ret_window->is_limit_reduced = ret_window->limit > JMAP_QUERY_LIMIT_MAX;
-	ret_window->limit = MIN_OF(ret_window->limit, JMAP_QUERY_LIMIT_MAX);
+	ret_window->is_limit_reduced = ret_window->limit > jmap_limits.query_results;
+	ret_window->limit = MIN_OF(ret_window->limit, jmap_limits.query_results);
 	return NULL;
 }
 
@@ -87,6 +87,9 @@ static struct error *begin(struct jmap_call *call, const char *since, struct jma
 struct error *jmap_changes_begin(struct jmap_call *call, struct jmap_changes *ret_changes)
 {
 	TRY(begin(call, "sinceState", ret_changes));
+	/* Clients pass the ids straight to Foo/get. */
+	if (ret_changes->max == UINT64_MAX)
+		ret_changes->max = jmap_limits.objects_in_get;
 	return ret_changes->max ? NULL
 				: jmap_fail(call, "invalidArguments", "maxChanges must be above 0");
 }
@@ -132,6 +135,10 @@ struct error *jmap_query_changes_reply(struct jmap_call *call, const struct jmap
 	}
 	if (json_array_size(removed) + json_array_size(added) > changes->max)
 		return jmap_fail(call, "tooManyChanges", "There are more changes than maxChanges");
+	/* This cannot be paged. A client that chains Foo/get to it must query again. */
+	if (changes->max == UINT64_MAX && json_array_size(added) > jmap_limits.objects_in_get)
+		return jmap_fail(call, "cannotCalculateChanges",
+			"More objects were added than maxObjectsInGet; set maxChanges to get them");
 	jmap_put(call->result, "oldQueryState", json_string(changes->old_state));
 	jmap_put(call->result, "newQueryState", json_string(results->state));
 	if (wants_total)

@@ -56,8 +56,6 @@ void jmap_sort_objects(struct jmap_call *call, const struct jmap_sort *sort, jso
 
 /* ---- Paging ---- */
 
-#define JMAP_QUERY_LIMIT_MAX 10000
-
 struct jmap_window {
 	int64_t position;
 	const char *anchor; /* NULL: none */
@@ -91,7 +89,7 @@ MUST_CHECK struct error *jmap_query_reply(struct jmap_call *call, const struct j
 /* Each array holds ids. The request owns them. */
 struct jmap_changes {
 	const char *old_state, *new_state;
-	uint64_t max; /* UINT64_MAX if the client sets none */
+	uint64_t max; /* UINT64_MAX in Foo/queryChanges if the client sets none */
 	bool has_more;
 	json_t *created, *updated, *destroyed;
 };

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/metric.h"
 #include "front/jmap/core/request_private.h"
+#include "front/jmap/james/delegation.h"
 
 #define DEPTH_MAX 128
 /* For each call, so that a long request does not starve its last calls. */
@@ -17,7 +18,8 @@ struct jmap_limits jmap_limits = {.request_bytes = MIB(10),
 	.concurrent_uploads = 4,
 	.calls = 64,
 	.objects_in_get = 1000,
-	.objects_in_set = 1000};
+	.objects_in_set = 1000,
+	.query_results = 500000};
 
 struct jmap_reply jmap_problem(const char *type, const char *limit, const char *detail)
 {
@@ -145,6 +147,9 @@ static struct error *run_method(struct jmap_call *call, const char *name, bool i
 	TRY(check_arguments(call, method));
 	if (method->has_no_account)
 		return method->run(call);
+	const char *id = json_string_value(json_object_get(call->arguments, "accountId"));
+	if (!capability->excludes_delegates && jmap_id_parse(id, JMAP_ACCOUNT, &call->account.uuid))
+		TRY(jmap_act_in(call->op, call->account, &call->user));
 	TRY(jmap_argument_account(call, "accountId", "accountNotFound", &call->account));
 	if (capability->is_personal && !principal_owns(call->user->who, call->account))
 		return jmap_fail(call, "accountNotSupportedByMethod",

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "access/sharing.h"
+#include "auth/delegation_index.h"
 #include "directory/account.h"
 #include "front/jmap/core/request_private.h"
 
@@ -10,6 +11,7 @@ struct session_account {
 	struct account_id id;
 	struct slice name;
 	bool is_read_only;
+	bool is_delegated;
 };
 
 /* *ret_has: the user may list one of its folders. */
@@ -110,14 +112,35 @@ static json_t *describe_account(const struct jmap_user *user, const struct sessi
 	json_t *capabilities = json_object();
 	for (size_t i = 0; i < jmap_capability_count; i++) {
 		const struct jmap_capability *capability = jmap_capabilities[i];
-		if (!capability->is_server_only && (is_own || !capability->is_personal))
+		bool is_whole =
+			is_own || (account->is_delegated && !capability->excludes_delegates);
+		if (!capability->is_server_only && (is_whole || !capability->is_personal))
 			jmap_put(capabilities, capability->uri,
 				capability->describe_account
-					? capability->describe_account(user, is_own)
+					? capability->describe_account(user, is_whole)
 					: json_object());
 	}
 	return json_pack("{so sb sb so}", "name", jmap_text(account->name), "isPersonal", is_own,
 		"isReadOnly", account->is_read_only, "accountCapabilities", capabilities);
+}
+
+/* The session's state leaves these out, because every request would pay a read for them. */
+static struct error *add_delegated(struct op *op, const struct jmap_user *user, json_t *described)
+{
+	struct account_id *owners;
+	size_t count;
+	TRY(delegation_index_list(op, user->who.accounts, user->who.account, &owners, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct session_account account = {owners[i], .is_delegated = true};
+		struct error *err =
+			account_address(op, user->who.accounts, owners[i], &account.name);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+		if (!err)
+			jmap_put(described, jmap_id_of(JMAP_ACCOUNT, owners[i].uuid).text,
+				describe_account(user, &account));
+	}
+	return NULL;
 }
 
 static json_t *url(const struct jmap_user *user, const char *path)
@@ -131,7 +154,12 @@ struct error *jmap_session(struct op *op, const struct jmap_service *service,
 	struct session_account *accounts;
 	size_t count;
 	TRY(list_accounts(op, user, &accounts, &count));
-	json_t *capabilities = json_object(), *primary = json_object(), *described = json_object();
+	json_auto_t *described = json_object();
+	for (size_t i = 0; i < count; i++)
+		jmap_put(described, jmap_id_of(JMAP_ACCOUNT, accounts[i].id.uuid).text,
+			describe_account(user, &accounts[i]));
+	TRY(add_delegated(op, user, described));
+	json_t *capabilities = json_object(), *primary = json_object();
 	for (size_t i = 0; i < jmap_capability_count; i++) {
 		const struct jmap_capability *capability = jmap_capabilities[i];
 		jmap_put(capabilities, capability->uri,
@@ -140,10 +168,7 @@ struct error *jmap_session(struct op *op, const struct jmap_service *service,
 			jmap_put(primary, capability->uri,
 				jmap_id_json(JMAP_ACCOUNT, user->who.account.uuid));
 	}
-	for (size_t i = 0; i < count; i++)
-		jmap_put(described, jmap_id_of(JMAP_ACCOUNT, accounts[i].id.uuid).text,
-			describe_account(user, &accounts[i]));
-	*ret_session = json_pack("{so so so so so so so so ss}", "capabilities", capabilities,
+	*ret_session = json_pack("{so sO so so so so so so ss}", "capabilities", capabilities,
 		"accounts", described, "primaryAccounts", primary, "username",
 		jmap_text(user->address), "apiUrl", url(user, "/jmap/api"), "downloadUrl",
 		url(user, "/jmap/download/{accountId}/{blobId}/{name}?type={type}"), "uploadUrl",

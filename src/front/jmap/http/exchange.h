@@ -43,7 +43,8 @@ struct exchange {
 	struct MHD_Connection *connection;
 	struct lane_task task;
 	struct http_job delay;
-	uint64_t begun_us, begun_ns;
+	uint64_t begun_us;
+	uint64_t begun_ns; /* of the request, and later of its body */
 
 	/* The request */
 	const struct route *route;
@@ -96,6 +97,8 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash);
 void exchange_add_header(struct exchange *exchange, const char *name, const char *value);
 /* Takes over the reply's body. */
 void exchange_reply(struct exchange *exchange, struct jmap_reply reply);
+/* After exchange_reply(), in a lane. */
+void exchange_compress(struct exchange *exchange);
 void exchange_refuse(struct exchange *exchange, unsigned status, const char *detail);
 void exchange_fail(struct op *op, struct exchange *exchange, const struct error *err);
 enum MHD_Result exchange_send(struct exchange *exchange);

@@ -145,3 +145,18 @@ struct slice url_origin(struct slice url)
 	size_t host = slice_find(url, SLICE("://")) + strlen("://");
 	return slice_range(url, 0, host + slice_find_char(slice_from(url, host), '/'));
 }
+
+bool accepts_gzip(struct slice header)
+{
+	struct slice item, coding;
+	while (slice_split(&header, ',', &item)) {
+		if (!slice_split(&item, ';', &coding) ||
+			!slice_equal_nocase(slice_trim(coding), SLICE("gzip")))
+			continue;
+		bool is_wanted = !item.len;
+		for (size_t i = 0; i < item.len; i++)
+			is_wanted |= item.ptr[i] >= '1' && item.ptr[i] <= '9';
+		return is_wanted;
+	}
+	return false;
+}

@@ -20,6 +20,9 @@ struct credentials parse_subprotocols(struct arena *arena, struct slice header);
 /* Is the item in the list, which commas separate? Case and a final slash are ignored. */
 bool list_has(struct slice list, struct slice item);
 
+/* Does an Accept-Encoding header name gzip with a weight above 0? */
+bool accepts_gzip(struct slice header);
+
 enum range_kind { RANGE_WHOLE, RANGE_PART, RANGE_UNSATISFIABLE };
 
 /* A Range header with one range (RFC 9110 14.1.2). Any other value asks for the whole. *ret_end is

@@ -74,6 +74,7 @@ static void admit(struct exchange *exchange, const struct auth_identity *identit
 	user->address = arena_dup(&exchange->arena, identity->address);
 	user->peer = slice_from_cstr(exchange->peer.text);
 	user->is_tls = exchange->is_tls;
+	user->auth = exchange->server->auth;
 	user->credential = identity->credential;
 	exchange->login_expires_us = identity->expires_us;
 	exchange->is_logged_in = true;

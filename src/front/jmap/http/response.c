@@ -1,6 +1,8 @@
 /* Builds and sends the response of an exchange. */
 
 #include <assert.h>
+#define ZLIB_CONST
+#include <zlib.h>
 
 #include "base/log.h"
 #include "base/metric.h"
@@ -8,6 +10,9 @@
 #include "front/jmap/http/exchange.h"
 
 METRIC_COUNTER(failures, "jmap_http_failures_total", "JMAP responses with a 5xx status");
+
+#define COMPRESSED_MIN KIB(1)
+#define GZIP_WINDOW_BITS (MAX_WBITS + 16)
 
 void exchange_add_header(struct exchange *exchange, const char *name, const char *value)
 {
@@ -37,6 +42,30 @@ void exchange_reply(struct exchange *exchange, struct jmap_reply reply)
 	exchange_add_header(exchange, "Content-Type",
 		reply.status < MHD_HTTP_BAD_REQUEST ? "application/json"
 						    : "application/problem+json");
+}
+
+void exchange_compress(struct exchange *exchange)
+{
+	struct slice plain = exchange->content;
+	z_stream stream = {.next_in = (const Bytef *)plain.ptr, .avail_in = (uInt)plain.len};
+	if (!jmap_config.compresses || plain.len < COMPRESSED_MIN || plain.len > UINT_MAX ||
+		!accepts_gzip(http_header(exchange->connection, "Accept-Encoding")) ||
+		deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW_BITS, 8,
+			Z_DEFAULT_STRATEGY) != Z_OK)
+		return;
+	struct buf packed = buf_heap();
+	buf_reserve(&packed, plain.len);
+	stream.next_out = (Bytef *)packed.ptr;
+	stream.avail_out = (uInt)plain.len;
+	bool is_smaller = deflate(&stream, Z_FINISH) == Z_STREAM_END;
+	packed.len = stream.total_out;
+	deflateEnd(&stream);
+	buf_done(is_smaller ? &exchange->text : &packed);
+	if (!is_smaller)
+		return;
+	exchange->text = packed;
+	exchange->content = buf_as_slice(&packed);
+	exchange_add_header(exchange, "Content-Encoding", "gzip");
 }
 
 void exchange_refuse(struct exchange *exchange, unsigned status, const char *detail)

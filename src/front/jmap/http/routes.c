@@ -11,6 +11,7 @@ static struct error *serve_session(struct op *op, struct exchange *exchange)
 	TRY(jmap_pusher_key(op, exchange->server->service->pusher, &user.push_key));
 	TRY(jmap_session(op, exchange->server->service, &user, &session));
 	exchange_reply(exchange, (struct jmap_reply){MHD_HTTP_OK, session});
+	exchange_compress(exchange);
 	return NULL;
 }
 
@@ -35,6 +36,7 @@ static struct error *serve_api(struct op *op, struct exchange *exchange)
 		reply = jmap_run(op, exchange->server->service, &exchange->user, request);
 	}
 	exchange_reply(exchange, reply);
+	exchange_compress(exchange);
 	return NULL;
 }
 

@@ -20,6 +20,8 @@ METRIC_HISTOGRAM(work_time, "jmap_http_work_seconds",
 #define BODY_GRACE_NS (60 * NS_PER_S)
 #define BODY_NS_PER_KIB NS_PER_S
 
+#define SLOT_RETRY_NS (50 * NS_PER_MS)
+
 #define EXCHANGE_OF(pointer, member) \
 	((struct exchange *)((char *)(pointer)-offsetof(struct exchange, member)))
 
@@ -173,14 +175,30 @@ static enum MHD_Result begin(
 	return exchange->route->slot ? suspend(exchange, LANE_LOGIN, log_in) : MHD_YES;
 }
 
+/* Web clients upload all of a message's attachments at once, whatever the session says. */
+static bool waits_for_slot(struct exchange *exchange)
+{
+	uint64_t now_ns = clock_monotonic_ns();
+	if (exchange->route->slot != JMAP_SLOT_UPLOAD ||
+		now_ns - exchange->begun_ns >= jmap_config.upload_wait_ms * NS_PER_MS ||
+		!http_work_begin(exchange->server->work))
+		return false;
+	MHD_suspend_connection(exchange->connection);
+	http_work_add(exchange->server->work, &exchange->delay, now_ns + SLOT_RETRY_NS);
+	return true;
+}
+
 static enum MHD_Result begin_body(struct exchange *exchange)
 {
 	exchange->has_slot = jmap_slot_take(exchange->route->slot, exchange->user.who.account);
+	if (!exchange->has_slot && waits_for_slot(exchange))
+		return MHD_YES;
 	if (!exchange->has_slot) {
 		exchange_reply(exchange, jmap_too_many(exchange->route->slot));
 		return exchange_send(exchange);
 	}
 	exchange->body = spool_new();
+	exchange->begun_ns = clock_monotonic_ns();
 	return MHD_YES;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "front/jmap/mail/terms.h"
+#include "query/match.h"
 #include "query/run.h"
 
 #define TERMS_MAX 500
@@ -268,44 +269,93 @@ struct query_scope email_query_scope(
 		call->service->store, call->service->search, call->account, folder->id};
 }
 
-/* The snapshot may be newer than the catalog. What it lacks shows up in the next changes. */
-static struct error *search_folder(const struct jmap_call *call,
-	const struct condition_value *value, const struct catalog_folder *folder,
-	struct uid_set *found)
+struct folder_search {
+	struct uid_set found;
+	/* Copies of the catalog that left the folder before the search ended. It may have missed
+	 * them. */
+	struct uid_set departed;
+};
+
+static struct error *run_search(const struct jmap_call *call, const struct condition_value *value,
+	const struct catalog_folder *folder, struct uid_set *found)
 {
 	static const struct query_pace pace = {never_ends_step, check_deadline};
 	struct op *op = call->op;
 	const struct query query = {email_query_scope(call, folder), search_of(&op->arena, value)};
 	struct query_run run;
 	struct snapshot *snapshot;
-	struct error *err =
-		mailbox_snapshot(op, call->service->store, call->account, folder->id, &snapshot);
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	struct error *err = NULL;
+	TRY(mailbox_snapshot(op, call->service->store, call->account, folder->id, &snapshot));
 	query_begin(op, &query, snapshot, snapshot, &run);
 	for (bool has_more = true; has_more && !err;)
 		err = query_step(op, &run, snapshot, &pace, &has_more);
 	snapshot_unref(snapshot);
 	if (!err)
 		uid_set_add_all(found, run.result);
+	return err;
+}
+
+static struct error *search_folder(const struct email_filter *f,
+	const struct condition_value *value, const struct catalog_folder *folder,
+	struct folder_search *search)
+{
+	const struct jmap_call *call = f->call;
+	struct snapshot *after = NULL;
+	struct snapshot_message unused;
+	struct error *err = run_search(call, value, folder, &search->found);
+	op_look_again(call->op);
+	if (!err)
+		err = mailbox_snapshot(
+			call->op, call->service->store, call->account, folder->id, &after);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	bool is_newer = err || snapshot_is_deleted(after) ||
+			snapshot_highest_modseq(after) > catalog_account_modseq(f->catalog);
+	for (size_t i = 0; is_newer && i < folder->copy_count; i++)
+		if (err || !snapshot_find(after, folder->copies[i]->uid, NULL, &unused))
+			uid_set_add(&search->departed, folder->copies[i]->uid);
+	if (!err)
+		snapshot_unref(after);
+	return NULL;
+}
+
+/* Content outlives its last copy, so it can be read wherever the message has gone. */
+static struct error *match_content(const struct jmap_call *call,
+	const struct condition_value *value, const struct catalog_copy *copy, bool *ret_matches)
+{
+	const struct query_scope scope = email_query_scope(call, copy->folder);
+	struct message row = catalog_row(copy->message);
+	struct search_message message = {.at.uid = copy->uid, .row = &row};
+	row.is_expunged = true;
+	TRY(check_deadline(call->op, NULL));
+	struct error *err = query_match(
+		call->op, &scope, search_of(&call->op->arena, value), &message, ret_matches);
+	*ret_matches &= !err;
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
 static bool has_text(struct email_filter *f, const struct condition_value *value,
 	const struct catalog_message *message)
 {
+	struct op *op = f->call->op;
 	const struct catalog_copy *chosen = catalog_visible(message->copies);
 	FOR_VISIBLE_COPIES (copy, message)
 		chosen = copy->folder == f->folder ? copy : chosen;
 	const void *key[] = {value, chosen->folder};
-	struct uid_set *found = hash_map_find(&f->searches, slice_of(key, sizeof(key)));
-	if (!found) {
-		found = ARENA_NEW(&f->call->op->arena, struct uid_set);
-		uid_set_init(found, &f->call->op->arena);
-		hash_map_put(&f->searches, slice_of(key, sizeof(key)), found);
-		f->err = search_folder(f->call, value, chosen->folder, found);
+	struct folder_search *search = hash_map_find(&f->searches, slice_of(key, sizeof(key)));
+	if (!search) {
+		search = ARENA_NEW(&op->arena, struct folder_search);
+		uid_set_init(&search->found, &op->arena);
+		uid_set_init(&search->departed, &op->arena);
+		hash_map_put(&f->searches, slice_of(key, sizeof(key)), search);
+		f->err = search_folder(f, value, chosen->folder, search);
 	}
-	return uid_set_contains(found, chosen->uid);
+	bool has = uid_set_contains(&search->found, chosen->uid);
+	if (!has && !f->err && uid_set_contains(&search->departed, chosen->uid)) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		f->err = op_release(op, mark, match_content(f->call, value, chosen, &has));
+	}
+	return has;
 }
 
 /* ---- Matching ---- */

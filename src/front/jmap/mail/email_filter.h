@@ -16,7 +16,7 @@ struct email_filter {
 	const struct catalog_folder *folder;
 	size_t condition_count, term_count;
 	bool looks_at_threads;
-	struct hash_map searches;       /* by condition and folder: the UIDs found */
+	struct hash_map searches;       /* by condition and folder */
 	struct hash_map thread_results; /* of long threads, by keyword and thread */
 	struct error *err;              /* of the last match */
 };

@@ -7,6 +7,7 @@
 /* A folder with less than this share of the account's messages is sorted, rather than picked out
  * of them all. */
 #define SMALL_FOLDER_SHARE 32
+#define QUERY_CHANGES_MAX 10000
 #define DEADLINE_CHECK_INTERVAL 4096
 
 struct email_query {
@@ -178,7 +179,7 @@ struct error *jmap_email_query_changes(struct jmap_call *call)
 	TRY(query_read(&q));
 	TRY(jmap_delta_find_whole(
 		call, q.catalog, catalog_state(q.catalog), changes.old_state, &delta));
-	if (delta.found.messages.count > JMAP_QUERY_LIMIT_MAX)
+	if (delta.found.messages.count > QUERY_CHANGES_MAX)
 		return jmap_fail(call, "cannotCalculateChanges", "Too many Emails have changed");
 	jmap_changes_add(&changes, JMAP_EMAIL, delta.found.messages);
 	if (q.collapses || q.filter.looks_at_threads || q.sort.looks_at_threads)

@@ -127,22 +127,48 @@ static struct error *update(
 	return change_all(call, context, jmap_keep(call, json_pack("{sO}", id, patch)));
 }
 
+/* A client saves a draft by creating the new version and destroying the old one. The context says
+ * whether a draft could not be created; the old one is then the only copy. */
+static struct error *create(struct jmap_call *call, void *context, json_t *object, json_t *report)
+{
+	struct error *err = jmap_email_create(call, NULL, object, report);
+	*(bool *)context |= err && json_object_get(json_object_get(object, "keywords"), "$draft");
+	return err;
+}
+
+static struct error *keep_drafts(struct jmap_call *call)
+{
+	return jmap_fail(call, "forbidden", "The draft is kept, because a new one was not saved");
+}
+
+static struct error *destroy_all(struct jmap_call *call, void *context, json_t *ids)
+{
+	return *(bool *)context ? keep_drafts(call) : change_all(call, context, ids);
+}
+
 static struct error *destroy(struct jmap_call *call, void *context, const char *id)
 {
+	struct message_id message;
+	struct jmap_email *email;
+	if (*(bool *)context && jmap_id_parse(id, JMAP_EMAIL, &message.uuid)) {
+		TRY(jmap_emails_find(call, call->account, &message, 1, &email, NULL));
+		if (json_object_get(email->keywords, "$draft"))
+			return keep_drafts(call);
+	}
 	return change_all(call, context, jmap_keep(call, json_pack("[s]", id)));
 }
 
 struct error *jmap_email_set(struct jmap_call *call)
 {
 	static const struct jmap_setter setter = {.state = jmap_email_state,
-		.create = jmap_email_create,
+		.create = create,
 		.update = update,
 		.destroy = destroy,
 		.update_all = change_all,
-		.destroy_all = change_all,
+		.destroy_all = destroy_all,
 		.has_only_own_changes = jmap_has_only_own_commits,
 		.is_arena_scratch = true};
-	return jmap_set(call, &setter, NULL);
+	return jmap_set(call, &setter, &(bool){false});
 }
 
 /* ---- Adding ---- */

@@ -6,6 +6,7 @@
 #include "access/sharing.h"
 #include "format/text/charset.h"
 #include "front/jmap/core/set.h"
+#include "front/jmap/james/mailboxes.h"
 #include "front/jmap/mail/mailboxes.h"
 #include "front/jmap/mail/methods.h"
 
@@ -20,6 +21,7 @@ struct edit {
 	struct slice path;
 	uint32_t use, sort_order;
 	bool is_subscribed;
+	json_t *rights; /* from james_rights_take() */
 	bool has_committed;
 };
 
@@ -221,6 +223,8 @@ static struct error *finish(struct edit *e, struct mailbox_id id, json_t *report
 				       !slice_equal(e->path, e->old->status.path);
 	if (sets_subscription && e->is_subscribed != now->status.is_subscribed)
 		TRY(subscribe(e, now->status.path, e->is_subscribed));
+	if (e->rights)
+		TRY(committed(e, james_rights_apply(e->call, now, e->rights, &e->has_committed)));
 	jmap_put(now->object, "role",
 		json_incref(jmap_member(e->after, "role") ? json_object_get(e->after, "role")
 							  : json_null()));
@@ -244,6 +248,7 @@ static struct error *create_one(
 	struct mailbox_id id;
 	bool use_is_denied;
 	TRY(read_list(&e));
+	TRY(james_rights_take(call, NULL, object, &e.rights));
 	TRY(read_properties(&e));
 	const struct access_name name = {
 		call->account, e.path, jmap_slice(json_object_get(object, "name"))};
@@ -267,6 +272,7 @@ static struct error *update_one(
 {
 	AUTO_EDIT e = {call};
 	TRY(find(&e, id));
+	TRY(james_rights_take(call, e.old, patch, &e.rights));
 	TRY(jmap_patch(call, e.before, patch, &e.after));
 	TRY(read_properties(&e));
 	if (is_changed(&e, "sortOrder"))

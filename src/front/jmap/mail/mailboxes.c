@@ -8,8 +8,10 @@
 #include "access/sharing.h"
 #include "base/hash_map.h"
 #include "front/jmap/core/get.h"
+#include "front/jmap/james/mailboxes.h"
 #include "front/jmap/mail/methods.h"
 #include "front/jmap/mail/state.h"
+#include "mail/store/folders/special_use.h"
 
 /* A folder with several special uses has the first of them as its role. */
 static const struct {
@@ -17,7 +19,9 @@ static const struct {
 	const char *role;
 } roles[] = {{SPECIAL_DRAFTS, "drafts"}, {SPECIAL_SENT, "sent"}, {SPECIAL_TRASH, "trash"},
 	{SPECIAL_JUNK, "junk"}, {SPECIAL_ARCHIVE, "archive"}, {SPECIAL_FLAGGED, "flagged"},
-	{SPECIAL_ALL, "all"}};
+	{SPECIAL_ALL, "all"}, {SPECIAL_IMPORTANT, "important"}, {SPECIAL_MEMOS, "memos"},
+	{SPECIAL_SCHEDULED, "scheduled"}, {SPECIAL_SNOOZED, "snoozed"}, {SPECIAL_OUTBOX, "outbox"},
+	{SPECIAL_TEMPLATES, "templates"}};
 
 uint32_t jmap_role_use(struct slice role)
 {
@@ -248,11 +252,13 @@ struct error *jmap_mailbox_get(struct jmap_call *call)
 	AUTO_MAILBOXES list = {0};
 	struct catalog_state state;
 	TRY(jmap_mailboxes_open(call, &catalog, &list, &state));
+	TRY(james_mailboxes_extend(call, &list));
 	json_auto_t *objects = json_array();
 	for (size_t i = 0; i < list.count; i++)
 		if (!jmap_mailbox_is_newer(call, &list.items[i], state))
 			jmap_add(objects, json_incref(list.items[i].object));
 	return jmap_get_from(call,
-		"id name parentId role sortOrder myRights isSubscribed " JMAP_MAILBOX_COUNTS,
+		"id name parentId role sortOrder myRights isSubscribed " JMAP_MAILBOX_COUNTS
+		" " JAMES_MAILBOX_PROPERTIES,
 		jmap_state_text(&call->op->arena, state), objects);
 }

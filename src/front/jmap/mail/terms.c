@@ -40,6 +40,8 @@ size_t jmap_search_terms(struct arena *arena, struct slice text, struct slice **
 			while (end < text.len && !is_space(text.ptr[end]))
 				end++;
 			term = slice_range(text, 0, end);
+			while (slice_ends_with(term, SLICE("*")))
+				term.len--;
 		}
 		if (term.len)
 			buf_append(&terms, slice_of(&term, sizeof(term)));

@@ -2,6 +2,16 @@
 
 #include "front/jmap/message/draft_private.h"
 
+static size_t count_header_properties(json_t *value)
+{
+	size_t count = 0;
+	const char *name;
+	json_t *member;
+	json_object_foreach (value, name, member)
+		count += slice_starts_with(slice_from_cstr(name), SLICE("header:"));
+	return count;
+}
+
 static struct error *check_values(struct jmap_call *call, json_t *values)
 {
 	const char *id;
@@ -13,8 +23,9 @@ static struct error *check_values(struct jmap_call *call, json_t *values)
 		const json_t *truncated = json_object_get(value, "isTruncated");
 		if (!json_is_string(json_object_get(value, "value")) || json_is_true(problem) ||
 			json_is_true(truncated) ||
-			json_object_size(value) !=
-				1U + json_is_false(problem) + json_is_false(truncated))
+			json_object_size(value) != 1U + json_is_false(problem) +
+							   json_is_false(truncated) +
+							   count_header_properties(value))
 			return jmap_fail_property(call,
 				arena_printf(&call->op->arena, "bodyValues/%s", id),
 				"A body value must have a value, and be neither truncated nor "

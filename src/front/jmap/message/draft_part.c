@@ -214,6 +214,22 @@ static const char *path_of(
 	return header->path ? header->path : "bodyStructure";
 }
 
+/* Twake Mail puts a part's header fields into its body value, and leaves the partId that an
+ * attachment had in its first message beside the blobId. */
+static json_t *normalise(struct draft *draft, json_t *given)
+{
+	const char *part_id = json_string_value(json_object_get(given, "partId")), *name;
+	json_t *body_value = part_id ? json_object_get(draft->values, part_id) : NULL, *value;
+	json_t *part = jmap_keep(draft->call, json_copy(given));
+	if (part_id && !body_value && jmap_member(part, "blobId"))
+		json_object_del(part, "partId");
+	json_object_foreach (body_value, name, value)
+		if (slice_starts_with(slice_from_cstr(name), SLICE("header:")) &&
+			!json_object_get(part, name))
+			json_object_set(part, name, value);
+	return part;
+}
+
 struct error *draft_write_part(
 	struct draft *draft, struct draft_header *header, json_t *part, unsigned depth)
 {
@@ -232,6 +248,7 @@ struct error *draft_write_part(
 		return jmap_fail(draft->call, "tooLarge",
 			"An Email can have at most %d parts, %d levels deep", DRAFT_PARTS_MAX,
 			DEPTH_MAX);
+	part = normalise(draft, part);
 	json_object_foreach (part, name, value)
 		if (!json_is_null(value))
 			TRY(write_property(draft, header, name, value));

@@ -56,7 +56,11 @@ static bool allows(struct slice field, enum header_form form)
 		form = FORM_ADDRESSES;
 	for (size_t i = 0; form != FORM_RAW && i < ARRAY_SIZE(known_fields); i++)
 		if (slice_equal_nocase(field, slice_from_cstr(known_fields[i].field)))
-			return form == known_fields[i].form;
+			/* Twake Mail reads the list fields, and writes Return-Path, as text. */
+			return form == known_fields[i].form ||
+			       (form == FORM_TEXT &&
+				       (known_fields[i].form == FORM_URLS ||
+					       slice_equal_nocase(field, SLICE("Return-Path"))));
 	return true;
 }
 

@@ -1,9 +1,11 @@
 /* Identity (RFC 8621 section 6). */
 
+#include "front/jmap/james/capabilities.h"
 #include "front/jmap/submission/internal.h"
 #include "sieve/language/values.h"
 
-#define WRITABLE "name replyTo bcc textSignature htmlSignature"
+#define WRITABLE "name replyTo bcc textSignature htmlSignature sortOrder"
+#define USUAL_SORT_ORDER 100 /* as in Apache James */
 
 static struct identity_owner owner_of(const struct jmap_call *call)
 {
@@ -29,14 +31,19 @@ static json_t *addresses_of(struct identity_addresses list)
 	return array;
 }
 
-static json_t *object_of(const struct identity *identity)
+static json_t *object_of(const struct jmap_call *call, const struct identity *identity)
 {
-	return json_pack("{so so so so so so so sb}", "id",
+	json_t *order = jmap_is_using(call, james_sort_order_capability.uri)
+				? json_integer(identity->has_sort_order ? identity->sort_order
+									: USUAL_SORT_ORDER)
+				: NULL;
+	return json_pack("{so so so so so so so sb so*}", "id",
 		jmap_id_json(JMAP_IDENTITY, identity->id), "name", jmap_text(identity->name),
 		"email", jmap_text(identity->email), "replyTo", addresses_of(identity->reply_to),
 		"bcc", addresses_of(identity->bcc), "textSignature",
 		jmap_text(identity->text_signature), "htmlSignature",
-		jmap_text(identity->html_signature), "mayDelete", !identity->is_default);
+		jmap_text(identity->html_signature), "mayDelete", !identity->is_default,
+		"sortOrder", order);
 }
 
 /* A client that names ids has them from a call that has refreshed the defaults. */
@@ -45,7 +52,7 @@ static struct error *list(struct jmap_call *call, struct jmap_listing *listing)
 	struct identities all;
 	TRY(identities_read(call->op, owner_of(call), !jmap_member(call->arguments, "ids"), &all));
 	for (size_t i = 0; i < all.count; i++)
-		jmap_add(listing->objects, object_of(&all.items[i]));
+		jmap_add(listing->objects, object_of(call, &all.items[i]));
 	listing->version = all.version;
 	listing->journal = all.journal;
 	return NULL;
@@ -91,9 +98,24 @@ static struct error *read_addresses(struct jmap_call *call, const json_t *object
 				  call, name, "%s must be an array of EmailAddress objects", name);
 }
 
+static struct error *read_sort_order(
+	struct jmap_call *call, const json_t *order, struct identity *identity)
+{
+	if (!jmap_is_using(call, james_sort_order_capability.uri))
+		return order ? jmap_fail_property(call, "sortOrder", "sortOrder cannot be set")
+			     : NULL;
+	if (order && (!jmap_is_unsigned(order) || json_integer_value(order) > INT32_MAX))
+		return jmap_fail_property(
+			call, "sortOrder", "sortOrder must be between 0 and 2^31 - 1");
+	identity->sort_order = (uint32_t)json_integer_value(order);
+	identity->has_sort_order = order && identity->sort_order != USUAL_SORT_ORDER;
+	return NULL;
+}
+
 static struct error *read_writable(
 	struct jmap_call *call, const json_t *object, struct identity *identity)
 {
+	TRY(read_sort_order(call, jmap_member(object, "sortOrder"), identity));
 	TRY(jmap_property_text(call, object, "name", &identity->name));
 	TRY(read_addresses(call, object, "replyTo", &identity->reply_to));
 	TRY(read_addresses(call, object, "bcc", &identity->bcc));
@@ -123,7 +145,7 @@ static struct error *create(struct jmap_call *call, void *context, json_t *objec
 		return err->kind == ERR_DENIED
 			       ? jmap_fail(call, "forbiddenFrom", "%s", err->message)
 			       : translate(call, err);
-	json_t *created = jmap_keep(call, object_of(&identity));
+	json_t *created = jmap_keep(call, object_of(call, &identity));
 	json_object_foreach (created, name, value)
 		if (!json_equal(value, json_object_get(object, name)))
 			jmap_put(report, name, json_incref(value));
@@ -139,7 +161,7 @@ static struct error *apply_patch(struct identity *identity, void *context)
 {
 	const struct patching *patching = context;
 	struct jmap_call *call = patching->call;
-	json_t *before = jmap_keep(call, object_of(identity)), *after;
+	json_t *before = jmap_keep(call, object_of(call, identity)), *after;
 	TRY(jmap_patch(call, before, patching->patch, &after));
 	TRY(jmap_check_writable(call, before, after, WRITABLE));
 	return read_writable(call, after, identity);

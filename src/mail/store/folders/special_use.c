@@ -7,8 +7,12 @@ const struct special_use_name special_use_names[SPECIAL_USE_COUNT] = {
 	{SPECIAL_ARCHIVE, SLICE_INIT("\\Archive")},
 	{SPECIAL_DRAFTS, SLICE_INIT("\\Drafts")},
 	{SPECIAL_FLAGGED, SLICE_INIT("\\Flagged")},
+	{SPECIAL_IMPORTANT, SLICE_INIT("\\Important")},
 	{SPECIAL_JUNK, SLICE_INIT("\\Junk")},
+	{SPECIAL_MEMOS, SLICE_INIT("\\Memos")},
+	{SPECIAL_SCHEDULED, SLICE_INIT("\\Scheduled")},
 	{SPECIAL_SENT, SLICE_INIT("\\Sent")},
+	{SPECIAL_SNOOZED, SLICE_INIT("\\Snoozed")},
 	{SPECIAL_TRASH, SLICE_INIT("\\Trash")},
 };
 

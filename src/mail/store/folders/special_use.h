@@ -4,6 +4,18 @@
 
 #include "base/buf.h"
 
+/* These continue enum special_use. */
+enum {
+	SPECIAL_IMPORTANT = 1 << 7, /* RFC 8457 */
+	SPECIAL_MEMOS = 1 << 8,
+	SPECIAL_SCHEDULED = 1 << 9,
+	SPECIAL_SNOOZED = 1 << 10,
+	/* Roles of Apache James, which IMAP does not show. */
+	SPECIAL_OUTBOX = 1 << 11,
+	SPECIAL_TEMPLATES = 1 << 12,
+};
+#define SPECIAL_USES_OF_IMAP (SPECIAL_OUTBOX - 1U)
+
 /* The bit of enum special_use for a name without its backslash; 0 if there is none. */
 uint32_t special_use_find(struct slice name);
 
@@ -11,5 +23,5 @@ struct special_use_name {
 	uint32_t use;
 	struct slice name; /* with its backslash */
 };
-#define SPECIAL_USE_COUNT 7
+#define SPECIAL_USE_COUNT 11
 extern const struct special_use_name special_use_names[SPECIAL_USE_COUNT];

@@ -1,0 +1,5 @@
+sources += files(
+  'capabilities.c',
+  'delegation.c',
+  'mailboxes.c',
+)
