@@ -3,7 +3,7 @@
 #include "auth/delegation_index.h"
 
 #include "base/clock.h"
-#include "cluster/features.h"
+#include "schema/feature_level.h"
 #include "directory/accounts.h"
 #include "schema/delegation.h"
 

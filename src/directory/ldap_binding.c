@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "cluster/features.h"
+#include "schema/feature_level.h"
 #include "directory/ldap_search.h"
 #include "directory/rename.h"
 

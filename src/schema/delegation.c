@@ -23,4 +23,5 @@ const struct table delegated_to_table = {
 	.partition = {{"delegate_id", KEY_UUID}},
 	.row_key = {{{"account_id", KEY_UUID}}},
 	.rows = {&delegation_row},
+	.is_global = true,
 };

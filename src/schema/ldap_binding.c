@@ -17,6 +17,7 @@ const struct table ldap_binding_table = {
 	.kind = TABLE_PLAIN,
 	.partition = {{"account_id", KEY_UUID}},
 	.rows = {&ldap_binding_row},
+	.is_global = true,
 };
 
 const struct table ldap_account_table = {
@@ -25,4 +26,5 @@ const struct table ldap_account_table = {
 	.kind = TABLE_PLAIN,
 	.partition = {{"entry_id", KEY_BYTES}},
 	.rows = {&ldap_account_row},
+	.is_global = true,
 };

@@ -3,7 +3,7 @@
 #include "mail/identity/identities.h"
 
 #include "base/log.h"
-#include "cluster/features.h"
+#include "schema/feature_level.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
 #define ALIASES_READ_MAX 1000
