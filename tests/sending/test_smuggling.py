@@ -3,12 +3,11 @@
 import re
 
 import pytest
-
 from support.patience import until
 from support.raw import Raw
+from support.remote import Remote, Session
 from support.sending import inbox, sending_to
 from support.server import Server
-from support.remote import Remote, Session
 
 FALSE_ENDS = ["\n.\n", "\r.\r", "\n.\r\n", "\r\n.\n", "\r.\r\n", "\r\n.\r", "\r.\n", "\n.\r", "\r\n.\r\r\n"]
 SECOND = "MAIL FROM:<boss@example.org>\r\nRCPT TO:<alice@example.org>\r\nDATA\r\nSubject: Second\r\n\r\nPay\r\n"

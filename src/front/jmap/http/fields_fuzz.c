@@ -21,6 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	assert(parse_authorization(&op.arena, text).secret.len <= size);
 	assert(parse_subprotocols(&op.arena, text).secret.len <= size);
 	assert(!list_has(text, SLICE(",")));
+	assert(!accepts_gzip(text) || size >= 4);
 	assert(url_origin(text).len <= size);
 	if (parse_range(text, size, &begin, &end) == RANGE_PART)
 		assert(begin < end && end <= size);

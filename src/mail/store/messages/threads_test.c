@@ -122,6 +122,36 @@ static void a_late_parent_joins_and_threads_are_not_merged(void **state)
 	assert_true(uuid_equal(thread_at(w, "INBOX", 1), first));
 }
 
+static struct thread_candidate candidate_of(struct mail_world *w, const char *content)
+{
+	struct message_summary summary;
+	struct thread_candidate candidate;
+	assert_null(mime_summarise(&w->op, slice_from_cstr(content), &summary));
+	thread_candidate_init(&w->op.arena, (struct message_id){0}, &summary, &candidate);
+	return candidate;
+}
+
+/* For its own id, an earlier release stored only the first key of a message. */
+static void a_reply_has_the_key_of_a_thread_that_was_stored_with_a_label(void **state)
+{
+	static const char *const prefixes[] = {"", "Re: ", "SV: ", "***SPAM*** Re: "};
+	struct mail_world *w = *state;
+	uint64_t stored = candidate_of(w, "Message-ID: <a@x>\r\nSubject: AW: Plan\r\n\r\n").keys[0];
+	assert_true(
+		stored != candidate_of(w, "Message-ID: <a@x>\r\nSubject: Plan\r\n\r\n").keys[0]);
+	for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
+		struct thread_candidate reply =
+			candidate_of(w, arena_printf(&w->op.arena,
+						"Message-ID: <b@x>\r\nIn-Reply-To: "
+						"<a@x>\r\nSubject: %sAW: Plan\r\n\r\n",
+						prefixes[i]));
+		size_t found = 0;
+		for (size_t k = 0; k < reply.key_count; k++)
+			found += reply.keys[k] == stored;
+		assert_int_equal(found, 1);
+	}
+}
+
 static void related_messages_of_one_change_meet(void **state)
 {
 	struct mail_world *w = *state;
@@ -323,6 +353,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		SCENARIO(related_messages_meet_by_the_log_and_by_the_rows),
 		SCENARIO(a_late_parent_joins_and_threads_are_not_merged),
+		SCENARIO(a_reply_has_the_key_of_a_thread_that_was_stored_with_a_label),
 		SCENARIO(related_messages_of_one_change_meet),
 		SCENARIO(related_messages_of_one_group_commit_meet),
 		SCENARIO(old_messages_are_backfilled_while_they_move),
