@@ -3,6 +3,7 @@
 import re
 
 import pytest
+
 from support.patience import until
 from support.raw import Raw
 from support.remote import Remote, Session
