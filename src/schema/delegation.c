@@ -16,3 +16,13 @@ const struct table delegation_table = {
 	.rows = {&delegation_row},
 	.is_global = true,
 };
+
+const struct table delegated_to_table = {
+	.name = "delegated_to",
+	.id = 102,
+	.kind = TABLE_PLAIN,
+	.partition = {{"delegate_id", KEY_UUID}},
+	.row_key = {{{"account_id", KEY_UUID}}},
+	.rows = {&delegation_row},
+	.is_global = true,
+};

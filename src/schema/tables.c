@@ -12,6 +12,7 @@
 #include "schema/dkim.h"
 #include "schema/homes.h"
 #include "schema/import.h"
+#include "schema/ldap_binding.h"
 #include "schema/listing.h"
 #include "schema/maildrop.h"
 #include "schema/message.h"
@@ -41,7 +42,8 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&user_override_table, &account_home_table, &account_copy_table, &taken_table,
 	&maildrop_table, &maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table,
 	&quota_warning_table, &quota_policy_table, &rule_list_table, &greylist_table,
-	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table};
+	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table,
+	&ldap_binding_table, &ldap_account_table, &delegated_to_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

@@ -14,6 +14,7 @@ static struct error *serve_session(struct op *op, struct exchange *exchange)
 		return err;
 	TRY(jmap_session(op, exchange->server->service, &user, &session));
 	exchange_reply(exchange, (struct jmap_reply){MHD_HTTP_OK, session});
+	exchange_compress(exchange);
 	return NULL;
 }
 
@@ -38,6 +39,7 @@ static struct error *serve_api(struct op *op, struct exchange *exchange)
 		reply = jmap_run(op, exchange->server->service, &exchange->user, request);
 	}
 	exchange_reply(exchange, reply);
+	exchange_compress(exchange);
 	return NULL;
 }
 
