@@ -65,7 +65,8 @@ static struct setback lacks(struct op *op, const char *status, const char *need,
 		op, status, "The mail has %s, but the server does not offer %s", need, name);
 }
 
-/* Chooses the extensions. The mail is never re-encoded, since that would break its signatures. */
+/* Chooses the extensions. The mail is never re-encoded, since that would break its signatures.
+ * Servers that do not announce 8BITMIME take 8-bit text all the same. */
 static bool plan(struct transaction *self)
 {
 	struct op *op = self->op;
@@ -82,8 +83,6 @@ static bool plan(struct transaction *self)
 	if (job->needs_utf8 && !offers(self, SMTP_OFFERS_SMTPUTF8))
 		return refuse(self, lacks(op, smtp_has_8bit(job->sender) ? "5.6.7" : "5.6.9",
 					    "a non-ASCII sender or header", "SMTPUTF8"));
-	if (has_8bit(job) && !self->is_binary && !offers(self, SMTP_OFFERS_8BITMIME))
-		return refuse(self, lacks(op, "5.6.3", "8-bit content", "8BITMIME"));
 	if (max_size && self->size > max_size)
 		return refuse(self,
 			setback_of(op, "5.3.4",
@@ -126,7 +125,7 @@ static struct slice mail_line(const struct transaction *self)
 		buf_printf(&line, " SIZE=%llu", (unsigned long long)self->size);
 	if (self->is_binary)
 		buf_append(&line, SLICE(" BODY=BINARYMIME"));
-	else if (has_8bit(self->job))
+	else if (has_8bit(self->job) && offers(self, SMTP_OFFERS_8BITMIME))
 		buf_append(&line, SLICE(" BODY=8BITMIME"));
 	if (self->is_utf8)
 		buf_append(&line, SLICE(" SMTPUTF8"));

@@ -133,6 +133,7 @@ struct error *smtp_link_start_tls(struct op *op, struct smtp_link *link, SSL *ss
 	/* Plain text that was injected after STARTTLS must not pass for a protected reply. */
 	bool has_input = smtp_link_has_input(link);
 	link->ssl = ssl;
+	link->input_start = link->input_end;
 	if (has_input)
 		return op_fail(op, ERR_UNAVAILABLE, "the peer sent data before the handshake");
 	if (!SSL_set_fd(ssl, link->fd))
@@ -247,7 +248,9 @@ struct error *smtp_link_read(
 
 bool smtp_link_has_input(const struct smtp_link *link)
 {
-	return link->input_start < link->input_end || (link->ssl && SSL_pending(link->ssl));
+	struct slice input =
+		slice_of(link->input + link->input_start, link->input_end - link->input_start);
+	return slice_trim(input).len || (link->ssl && SSL_pending(link->ssl));
 }
 
 void smtp_link_close(struct smtp_link *link, bool sends_quit)

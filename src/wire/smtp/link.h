@@ -45,7 +45,7 @@ MUST_CHECK struct error *smtp_link_read(
 MUST_CHECK struct error *smtp_link_read_within(struct op *op, struct smtp_link *link,
 	uint64_t timeout_ns, uint64_t grace_ns, struct smtp_response *ret_response);
 
-/* True if bytes beyond the last reply have been received. */
+/* True if more than blank lines has been received after the last reply. */
 bool smtp_link_has_input(const struct smtp_link *link);
 
 /* Discards buffered output and never blocks. Send QUIT only where the server expects a command.

@@ -6,50 +6,53 @@
 
 #include "base/escape.h"
 
-static bool parse_line(struct slice line, unsigned *ret_code, bool *ret_is_last)
+/* The code at the start of a line, whatever follows it ("250OK"); 0 if there is none. */
+static unsigned code_of(struct slice line)
 {
 	uint32_t code;
-	if (slice_ends_with(line, SLICE("\r")))
-		line.len--;
-	if (line.len < 3 || !slice_parse_u32(slice_range(line, 0, 3), &code) || code < 200 ||
-		code > 599)
-		return false;
-	*ret_code = code;
-	*ret_is_last = line.len == 3 || line.ptr[3] == ' ';
-	return *ret_is_last || line.ptr[3] == '-';
+	bool has_code = line.len >= 3 && slice_parse_u32(slice_range(line, 0, 3), &code) &&
+			code >= 200 && code <= 599 &&
+			(line.len == 3 || !ascii_is_digit(line.ptr[3]));
+	return has_code ? code : 0;
+}
+
+static bool is_continued(struct slice line)
+{
+	return line.len > 3 && line.ptr[3] == '-';
 }
 
 enum smtp_parsed smtp_response_parse(struct slice input, struct smtp_response *ret_response)
 {
 	input = slice_range(input, 0, SMTP_RESPONSE_MAX);
-	unsigned first_code = 0;
+	bool has_begun = false;
 	for (size_t at = 0;;) {
 		struct slice rest = slice_from(input, at);
 		size_t end = slice_find_char(rest, '\n');
 		if (end == rest.len)
 			return input.len == SMTP_RESPONSE_MAX ? SMTP_TOO_LONG : SMTP_INCOMPLETE;
-		unsigned code;
-		bool is_last;
-		if (!parse_line(slice_range(rest, 0, end), &code, &is_last) ||
-			(first_code && code != first_code))
+		struct slice line = slice_range(rest, 0, end);
+		unsigned code = code_of(line);
+		if (!code && !has_begun && slice_trim(line).len)
 			return SMTP_MALFORMED;
-		first_code = code;
+		has_begun |= code != 0;
 		at += end + 1;
-		if (is_last) {
+		if (code && !is_continued(line)) {
 			*ret_response = (struct smtp_response){code, slice_range(input, 0, at)};
 			return SMTP_COMPLETE;
 		}
 	}
 }
 
-/* Takes a line off *rest, and returns the text after its code. */
+/* Takes the next line that has a code off *rest, and returns the text after the code. */
 static bool next_text(struct slice *rest, struct slice *ret_text)
 {
 	struct slice line;
-	if (!rest->len || !slice_split(rest, '\n', &line))
-		return false;
-	*ret_text = slice_trim(slice_from(line, 4));
-	return true;
+	while (slice_split(rest, '\n', &line))
+		if (code_of(line)) {
+			*ret_text = slice_trim(slice_from(line, 3 + is_continued(line)));
+			return true;
+		}
+	return false;
 }
 
 struct slice smtp_printable(struct arena *arena, struct slice text)

@@ -15,7 +15,8 @@ struct smtp_response {
 
 enum smtp_parsed { SMTP_INCOMPLETE, SMTP_COMPLETE, SMTP_MALFORMED, SMTP_TOO_LONG };
 
-/* Parses the reply at the start of `input`. All its lines must have the same code. */
+/* Parses the reply at the start of `input`. The code of its last line counts. Blank lines before
+ * it, and lines without a code inside it, are skipped. */
 enum smtp_parsed smtp_response_parse(struct slice input, struct smtp_response *ret_response);
 
 /* The reply on one line, with its code once, as smtp_printable() returns it. */

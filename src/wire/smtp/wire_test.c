@@ -23,11 +23,23 @@ static void replies_are_complete_only_at_their_last_line(void **state)
 	assert_int_equal(smtp_response_parse(input, &response), SMTP_COMPLETE);
 	assert_int_equal(response.raw.len, 26);
 	assert_int_equal(parsed("221\n").code, 221);
-	static const char *const bad[] = {
-		"\r\n", "25\r\n", "2500 x\r\n", "150 x\r\n", "+25 x\r\n", "550-no\r\n250 yes\r\n"};
+	static const char *const bad[] = {"25\r\n", "2500 x\r\n", "150 x\r\n", "+25 x\r\n"};
 	for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
 		assert_int_equal(
 			smtp_response_parse(slice_from_cstr(bad[i]), &response), SMTP_MALFORMED);
+}
+
+static void untidy_replies_are_understood(void **state)
+{
+	AUTO_OP(op, "test");
+	static const char *const cases[][2] = {{"250OK\r\n", "250 OK"},
+		{"\r\n \r\n250 ok\r\n", "250 ok"}, {"250-a\r\n251 b\r\n", "251 a b"},
+		{"250-a\r\n\r\nwrapped\r\n550 b\r\n", "550 a b"}};
+	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+		struct smtp_response response = parsed(cases[i][0]);
+		assert_string_equal(
+			arena_cstr(&op.arena, smtp_response_text(&op.arena, &response)), cases[i][1]);
+	}
 }
 
 static void a_status_must_fit_the_code(void **state)
@@ -80,6 +92,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(replies_are_complete_only_at_their_last_line),
+		cmocka_unit_test(untidy_replies_are_understood),
 		cmocka_unit_test(a_status_must_fit_the_code),
 		cmocka_unit_test(the_server_name_is_no_extension),
 		cmocka_unit_test(no_end_of_data_is_left_in_a_message),
