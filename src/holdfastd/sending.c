@@ -7,8 +7,10 @@
 #include "mta/intake/outbox.h"
 #include "sieve/scripts/filters.h"
 #include "front/smtp/smtp.h"
+#include "mta/mailauth/inbound.h"
 #include "mta/queue/manage.h"
 #include "mta/scan/scan.h"
+#include "mta/transport/settings.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 
@@ -63,7 +65,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 	sending->keeps_local_mail = storage->engine->has_remote_datacenters && !storage->maildrops;
 	if (!storage->maildrops)
 		TRY(filters_open(op, storage->mails, &sending->filters));
-	TRY(scanners_open(op, server_name, &sending->scanners));
+	TRY(scanners_open(op, server_name, sending->resolver, &sending->scanners));
 	const struct rules_options rules = {.store = storage->mails,
 		.scanners = sending->scanners,
 		.accounts = storage->accounts,
@@ -109,6 +111,10 @@ struct error *sending_reload(struct op *op, struct sending *sending)
 
 void sending_start(struct sending *sending)
 {
+	/* Relays are found without validation. */
+	if (mailauth_config.mx_checks ||
+		(sending_is_enabled && (!transport_config.relay || transport_config.routes_file)))
+		resolver_probe(sending->resolver);
 	if (sending_is_enabled || sending->keeps_local_mail)
 		outbound_start(sending->outbound);
 }

@@ -24,6 +24,7 @@ sources += files(
   'repository.c',
   'row.c',
   'rules.c',
+  'sending.c',
   'sieve.c',
   'sites.c',
   'tables.c',

@@ -6,14 +6,18 @@ import subprocess
 
 import pytest
 
+from support.name_server import NameServer
+from support.patience import until
 from support.server import HOLDFASTCTL, HOLDFASTD, OFFSETS, Server
 
 SAMPLE = subprocess.run([HOLDFASTD, "--sample"], capture_output=True, text=True, check=True).stdout
 
 
-def init(server, *arguments):
+def init(server, *arguments, resolver="127.0.0.1:9"):
     command = [HOLDFASTCTL, "--config", server.config, "--data", server.data, "init", "--user", getpass.getuser()]
-    return subprocess.run([*command, *arguments], capture_output=True, text=True, timeout=120, check=False)
+    timeout = "100 ms" if resolver.endswith(":9") else "1 min"
+    variables = ["env", f"HOLDFAST__DNS__RESOLVERS={resolver}", f"HOLDFAST__DNS__TIMEOUT={timeout}"]
+    return subprocess.run([*variables, *command, *arguments], capture_output=True, text=True, timeout=120, check=False)
 
 
 def start_on_loopback(server):
@@ -57,3 +61,19 @@ def test_the_postmaster_can_send_and_read_mail(tmp_path):
 def test_wrong_arguments_create_nothing(tmp_path, arguments):
     assert init(Server(tmp_path), *arguments).returncode != 0
     assert list(tmp_path.iterdir()) == []
+
+
+@pytest.mark.parametrize("strips", [False, True])
+def test_validation_is_turned_off_only_behind_a_resolver_that_strips_dnssec(tmp_path, strips):
+    server = Server(tmp_path)
+    with NameServer(strips=strips) as names:
+        done = init(server, "example.org", "mail.example.org", resolver=names.settings()["dns.resolvers"])
+    assert done.returncode == 0 and "could not be tested" not in done.stdout
+    assert ("trust_anchor: off" in server.config.read_text(), "DANE" in done.stdout) == (strips, strips)
+
+
+def test_health_names_such_a_resolver_before_any_mail_is_sent(bare_server):
+    with NameServer(strips=True) as names:
+        bare_server.settings = names.settings() | {"outbound.enabled": "yes"}
+        bare_server.start()
+        until(lambda: "strips DNSSEC" in str(bare_server.ctl_json("health")["findings"]))

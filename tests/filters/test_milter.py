@@ -37,7 +37,7 @@ def test_the_session_is_replayed(scanned):
     content = mail("Folded:  one\r\n\ttwo\r\n", body)
     reply = scanned.send(users, content)
     assert milter.commands() == "OCHMRRTLLLNBBE"
-    assert milter.sent("C") == [b"[127.0.0.1]\x004\0\x00127.0.0.1\0"]
+    assert milter.sent("C") == [b"localhost\x004\0\x00127.0.0.1\0"]
     assert milter.sent("H") + milter.sent("M") == [b"client.example.net\0", f"<{SENDER}>\0".encode()]
     assert milter.sent("R") == [f"<{user}>\0".encode() for user in users]
     assert milter.sent("L")[1:] == [b"Subject\0Hello\0", b"Folded\0 one\n\ttwo\0"]

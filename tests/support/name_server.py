@@ -6,6 +6,7 @@
 
 A record is "NAME. TYPE DATA" in zone file syntax. Its TTL is 0 unless `ttl` is given, so changes show at once.
 Records below a name in `unsigned` are served without DNSSEC, and those below a name in `bogus` fail validation.
+With `strips`, nothing is signed, as behind a resolver that removes DNSSEC records.
 """
 
 import itertools
@@ -71,11 +72,12 @@ def _absolute(name):
 
 
 class NameServer:
-    def __init__(self, records=(), unsigned=(), bogus=(), ttl=0):
+    def __init__(self, records=(), unsigned=(), bogus=(), ttl=0, strips=False):
         self.records = list(records)
         self.unsigned = [_absolute(name) for name in unsigned]
         self.bogus = [_absolute(name) for name in bogus]
         self.ttl = ttl
+        self.strips = strips
         self.port = free_port()
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="nsd"))
         self.folder.chmod(0o755)
@@ -184,7 +186,7 @@ remote-control:
         for number, (zone, lines) in enumerate(zones.items()):
             path = self.folder / f"zone{number}"
             path.write_text("".join(re.sub(r"\s+", f" {self.ttl} IN ", line, count=1) + "\n" for line in lines))
-            if zone == ".":
+            if zone == "." and not self.strips:
                 self._run("ldns-signzone", "-i", "20200101", "-o", ".", "-f", f"{path}.signed", str(path), self._key)
                 path = f"{path}.signed"
             configuration += f'zone:\n    name: "{zone}"\n    zonefile: "{path}"\n'

@@ -87,6 +87,14 @@ def test_a_fault_at_each_step(client, peer, step, fault):
     assert len(second.mails) == (not is_unsure)
 
 
+@pytest.mark.parametrize("step", ["RCPT", "END"])
+def test_untidy_replies(client, peer, step):
+    for reply in ("250OK", "250 ok\r\n", "250-stored\r\n\r\n251 and passed on"):
+        peer.script[step] = reply
+        assert client.send()["outcome"] == "delivered", reply
+    assert len(peer.mails) == 3
+
+
 def test_a_stalled_peer_times_out_or_is_cancelled(tmp_path, names, peer):
     with Client(tmp_path, names, mx_port=peer.port, data_timeout="200 ms") as client:
         peer.script["END"] = STALL
@@ -147,7 +155,8 @@ def test_a_peer_without_extensions(client, peer):
         "MAIL FROM:<alice@example.org>",
         'RCPT TO:<"a b"@example.net>',
     ]
-    assert "8BITMIME" in client.send(content=b"\r\n\xff\r\n")["reply"]
+    assert client.send(content=b"\r\n\xff\r\n")["outcome"] == "delivered"
+    assert peer.mails[-1][1] == b"\r\n\xff\r\n" and not any("BODY" in line for line in peer.commands)
     assert "BINARYMIME" in client.send(content=b"\0", is_binary=True)["reply"]
     assert client.send(content="Subject: ü\r\n\r\n".encode(), is_utf8=True)["status"] == "5.6.9"
 

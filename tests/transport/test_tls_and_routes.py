@@ -4,9 +4,11 @@ import base64
 import contextlib
 import hashlib
 import http.server
+import json
 import ssl
 import subprocess
 import threading
+import urllib.parse
 
 import pytest
 
@@ -14,6 +16,7 @@ from support import certificates
 from support.name_server import NameServer, txt
 from support.patience import until
 from support.postfix import Postfix
+from support.sending import submit, until_attempted
 from support.smtp_peer import CUT, Peer
 from support.transport import DRIVER, Client
 
@@ -61,6 +64,11 @@ class PolicyHandler(http.server.BaseHTTPRequestHandler):
         self.server.requests.append(self.path)
         self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\n\r\n" + self.server.policy.encode())
 
+    def do_POST(self):
+        self.server.requests.append(urllib.parse.parse_qs(self.rfile.read(int(self.headers["Content-Length"])).decode()))
+        token = {"access_token": f"token{len(self.server.requests)}", "expires_in": 3599}
+        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(token).encode())
+
 
 @pytest.fixture
 def web(good, names):
@@ -95,6 +103,17 @@ def test_opportunistic_tls_falls_back(connect, peer, untrusted):
     for reply in ("454 no", CUT, "220 go\r\n250 injected"):
         peer.script["STARTTLS"] = reply
         assert result(client) == "none"
+
+
+@pytest.mark.parametrize("step", ["DATA", "END"])
+def test_a_retry_goes_without_tls_if_that_breaks_at_the_data(connect, peer, step):
+    def cut_tls(_):
+        return CUT if "STARTTLS" in peer.commands[-5:] else None
+
+    client, peer.script[step] = connect(), cut_tls
+    assert result(client) == "4.4.2"
+    assert result(client, is_retry=True) == "none"
+    assert result(connect(relay=f"{MX}:{peer.port}", relay_tls="starttls"), is_retry=True) == "4.4.2"
 
 
 def test_dane(connect, names, peer, good, untrusted):
@@ -135,6 +154,21 @@ def test_mta_sts(connect, names, peer, web, untrusted):
         assert result(client) == expected
 
 
+def test_an_mta_sts_policy_outlasts_a_restart(bare_server, names, peer, web, good):
+    server, peer.certificates = bare_server, None
+    outbound = {"enabled": "yes", "mx_port": peer.port, "ca_file": good / "ca.pem", "mta_sts_port": web.server_port}
+    server.settings = names.settings() | {f"outbound.{name}": value for name, value in outbound.items()}
+    server.settings["outbound.mta_sts_allow_private"] = "yes"
+    server.start().add_domain("example.org")
+    server.add_user("alice@example.org")
+    submit(server, "bob@example.net")
+    until_attempted(server)
+    names.replace("_mta-sts.example.net", "TXT")
+    server.restart().ctl("queue", "flush", "--all")
+    [waiting] = until_attempted(server, attempts=2)
+    assert "MTA-STS requires" in waiting["last_reply"] and not peer.mails
+
+
 def test_requiretls(connect, peer, untrusted):
     client = connect()
     assert result(client, requires_tls=True) == "5.7.30"
@@ -164,6 +198,35 @@ def test_a_relay_gets_the_password_only_over_verified_tls(connect, peer, tmp_pat
     peer.implicit, peer.extensions = True, ["AUTH LOGIN"]
     peer.script = {"AUTH": "334 user", "bWU=": "334 password", "c2VjcmV0": "235 ok"}
     assert result(connect(**relay, relay_tls="implicit")) == "verified"
+
+
+def test_a_relay_login_with_oauth(connect, peer, web, tmp_path):
+    def logins():
+        return [base64.b64decode(line.split()[2]) for line in peer.commands if line.startswith("AUTH XOAUTH2 ")]
+
+    (tmp_path / "secret").write_text("a&b=c~\n")
+    oauth = {"url": f"https://127.0.0.1:{web.server_port}/token", "client_id": "app", "scope": "https://a.test/.default"}
+    relay = {"relay": f"{MX}:{peer.port}", "relay_user": "me", "relay_password_file": tmp_path / "secret"}
+    client = connect(**relay, **{f"relay_oauth_{name}": value for name, value in oauth.items()})
+    peer.extensions = ["AUTH LOGIN XOAUTH2"]
+    assert [result(client), result(client)] == ["verified"] * 2
+    form = {"grant_type": "client_credentials", "client_id": "app", "client_secret": "a&b=c~", "scope": oauth["scope"]}
+    assert web.requests == [{name: [value] for name, value in form.items()}]
+    peer.script["AUTH"] = "535 5.7.3 revoked"
+    assert result(client) == "4.7.3"
+    del peer.script["AUTH"]
+    assert result(client) == "verified"
+    assert logins() == [b"user=me\1auth=Bearer token%d\1\1" % number for number in (1, 1, 1, 2)]
+
+
+def test_a_relay_may_have_a_private_name(tmp_path, peer):
+    with NameServer(["relay.svc.cluster.local. A 127.0.0.1"], bogus=["local"]) as names:
+        with Client(tmp_path, names, relay=f"relay.svc.cluster.local:{peer.port}") as client:
+            assert result(client) == "opportunistic"
+        # Without dns.resolvers, the C library finds this name in /etc/hosts.
+        names.settings = dict
+        with Client(tmp_path, names, relay=f"localhost:{peer.port}") as client:
+            assert result(client) == "opportunistic"
 
 
 def test_routes(connect, peer, tmp_path):

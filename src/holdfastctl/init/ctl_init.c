@@ -17,6 +17,7 @@
 #include "holdfastctl/help.h"
 #include "mta/mailauth/domain_dns.h"
 #include "runtime/all_settings.h"
+#include "wire/dns/resolver.h"
 
 #define PASSWORD_LENGTH 24
 
@@ -85,6 +86,23 @@ static struct error *fill(struct op *op, struct storage *storage, const struct i
 	return err;
 }
 
+/* The server never turns validation off by itself, because an attacker could provoke that. */
+static struct error *probe_resolver(struct op *op, const struct init_plan *plan)
+{
+	bool strips = false;
+	struct error *err = resolver_strips_dnssec(op, &strips);
+	if (err)
+		printf("The DNS resolver could not be tested: %s. Mail requires a working one.\n",
+			error_chain(&op->arena, err));
+	if (!strips)
+		return NULL;
+	TRY(init_turn_validation_off(op, plan));
+	puts("The DNS resolver strips DNSSEC records, so dns.trust_anchor is off. The server then "
+	     "cannot\ndetect forged DNS answers, and does not use DANE for outbound mail. To have "
+	     "both, name a\nresolver that supports DNSSEC in dns.resolvers, and remove that line.");
+	return NULL;
+}
+
 /* The directory is locked first, so that a running server's configuration is left alone. */
 static struct error *set_up(struct op *op, struct offline *offline, struct init_plan *plan)
 {
@@ -92,6 +110,7 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	TRY(init_write_config(op, plan));
 	printf("Wrote %s.\n", plan->config_path);
 	TRY(config_load(op, offline->config, plan->config_path));
+	TRY(probe_resolver(op, plan));
 	TRY(offline_open_storage(op, offline, NULL));
 	return fill(op, &offline->storage, plan);
 }

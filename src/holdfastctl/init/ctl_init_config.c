@@ -146,3 +146,16 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 	return write_new(
 		op, plan, plan->config_path, config_text(op, plan, certificate, key), 0644);
 }
+
+struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan)
+{
+	int fd = open(plan->config_path, O_WRONLY | O_APPEND | O_CLOEXEC);
+	if (fd < 0)
+		return file_fail(op, "open", plan->config_path);
+	bool is_written = dprintf(fd, "# The resolver strips DNSSEC records. This disables DANE.\n"
+				      "dns:\n  trust_anchor: off\n") > 0 &&
+			  fsync(fd) == 0;
+	struct error *err = is_written ? NULL : file_fail(op, "write", plan->config_path);
+	close(fd);
+	return err;
+}

@@ -18,3 +18,6 @@ MUST_CHECK struct error *init_write_config(struct op *op, struct init_plan *plan
 
 /* Random letters and digits, none of which looks like another. */
 const char *init_secret(struct arena *arena, size_t length);
+
+/* Adds dns.trust_anchor to the configuration that was written. */
+MUST_CHECK struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan);

@@ -199,7 +199,9 @@ static void send_remote(
 		.content = batch->content,
 		.recipients = ARENA_ARRAY(&op->arena, struct transport_recipient, batch->count),
 		.recipient_count = batch->count,
+		.is_retry = item->group.attempts > 1,
 		.may_finish = attempt->may_finish,
+		.may_connect = attempt->may_connect,
 		.context = attempt->context};
 	struct error *err = make_header(op, outbound, item, batch, &sending.added_header);
 	for (size_t i = 0; i < batch->count; i++) {
@@ -216,8 +218,10 @@ static void send_remote(
 	for (size_t i = 0; i < batch->count; i++)
 		take_result(&op->arena, batch->recipients[i], &sending.recipients[i]);
 	/* A route that the send stage has chosen says nothing about the group's destination. */
-	if (slice_equal(batch->route, item->group.route))
+	if (slice_equal(batch->route, item->group.route)) {
 		attempt->is_destination_down |= sending.is_destination_down;
+		attempt->is_throttled |= sending.is_throttled;
+	}
 	attempt->tls = sending.tls;
 }
 
@@ -342,7 +346,8 @@ struct error *outbound_open(
 	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound)
 {
 	struct transport *transport;
-	TRY(transport_open(op, options->resolver, options->server_name, &transport));
+	TRY(transport_open(op, options->resolver, mail_store_engine(options->store),
+		options->server_name, &transport));
 	struct outbound *outbound = HEAP_NEW(struct outbound);
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
 		options->is_local_only, check_cancelled, track};

@@ -16,6 +16,7 @@ sources += files(
   'policy.c',
   'results_parse.c',
   'results_write.c',
+  'reverse_name.c',
   'settings.c',
   'signature.c',
   'signer.c',

@@ -70,7 +70,12 @@ struct queue_job {
 	struct due_entry rank; /* first, for casts */
 	struct lease *lease;
 	struct destination *destination;
-	struct destination *line; /* where it waits or runs: its destination, or the overflow */
+	struct destination
+		*line; /* where it waits or runs: its destination, its host, or the overflow */
+	/* Its MX host, once it has asked for it. In the host's line it keeps its place among the
+	 * active jobs of its destination, but occupies no worker. */
+	struct destination *host;
+	bool is_at_host; /* it is among the host's active jobs */
 	struct uuid mail;
 	uint32_t group;
 	uint32_t slot;
@@ -111,8 +116,8 @@ struct queue {
 	struct condition has_work, has_changed;
 	bool is_stopping;
 	struct lease *leases;
-	struct lease *own; /* new mail goes here; NULL: none */
-	struct hash_map destinations;
+	struct lease *own;            /* new mail goes here; NULL: none */
+	struct hash_map destinations; /* and MX hosts */
 	struct destination *overflow;
 	struct due_queue ready, throttled; /* destinations */
 	size_t job_count, active_count;
@@ -291,7 +296,12 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 	const struct queue_job *job, bool *ret_is_down);
 
 /* Tells the destination how an attempt went. `failure` is empty if a server answered. */
-void schedule_learn(struct queue_job *job, struct slice failure);
+void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttled);
+
+/* Takes one of the MX host's connections for the active job. False: there is none. */
+bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slice name);
+/* After that has failed: the job runs again when the host has room. */
+void schedule_await_host(struct queue *queue, struct queue_job *job);
 
 /* The job has run. `next_due_us` is the time of its next entry; 0: it has none. */
 void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us);

@@ -16,6 +16,8 @@ const struct setting queue_settings[] = {
 		"Maximum simultaneous delivery attempts of this node."},
 	{"outbound.destination_concurrency", SETTING_NUMBER, &queue_config.destination_concurrency, "20", 1, 10000, NULL, true,
 		"Maximum simultaneous attempts of this node to one domain or relay."},
+	{"outbound.host_concurrency", SETTING_NUMBER, &queue_config.host_concurrency, "20", 1, 10000, NULL, true,
+		"Maximum simultaneous attempts of this node to one MX host, for all the domains that it serves. A higher limit for one domain overrides it."},
 	{"outbound.destination_rate", SETTING_NUMBER, &queue_config.destination_rate, "0", 0, 100000000, NULL, true,
 		"Maximum attempts per minute of this node to one domain or relay. 0: no limit."},
 	{"queue.retry_min", SETTING_DURATION, &queue_config.retry_min_ms, "5 min", 100, HORIZON_US / 1000, NULL, true,

@@ -17,7 +17,7 @@ struct queue_config {
 	uint64_t overdue_ms; /* 0: never */
 	uint64_t lease_ms;
 	uint64_t concurrency;
-	uint64_t destination_concurrency;
+	uint64_t destination_concurrency, host_concurrency;
 	uint64_t destination_rate; /* mails per minute; 0: no limit */
 	bool holds_outbound;
 };
@@ -80,10 +80,14 @@ struct queue_attempt {
 	struct slice content;
 	/* Must be called before the end of the data is sent to another server. False: do not. */
 	bool (*may_finish)(void *context);
+	/* Must be called before an MX host is contacted. False: do not; the queue repeats the
+	 * attempt when the host has room. */
+	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
 	/* Results. */
 	bool is_destination_down;
+	bool is_throttled; /* the server has asked for less mail */
 	struct slice tls;
 };
 

@@ -2,6 +2,7 @@
  * cannot take soon goes to the overflow, which only reschedules it, so memory stays bounded and one
  * slow destination never keeps the scanner from the others. */
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -20,6 +21,9 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define FIRST_WINDOW 2
 #define FAILURES_UNTIL_DOWN 5
 #define DOWN_MAX_MS 60000
+/* The pause after a server has asked for less mail, as parts of queue.retry_min: 1 to 5 s. */
+#define THROTTLE_FIRST_PART 300
+#define THROTTLE_LAST_PART 60
 #define DEFERRING_CONCURRENCY 16
 
 /* A rank sorts fresh mail first, then by priority, then by turn. */
@@ -36,6 +40,7 @@ struct destination {
 	uint64_t allowed_ns, used_ns, down_until_ns;
 	bool is_local;
 	unsigned failures;
+	unsigned throttles; /* in a row */
 	char *failure;
 };
 
@@ -217,6 +222,7 @@ static struct queue_job *take_ready(struct queue *queue)
 	due_queue_remove(&queue->ready, &line->turn);
 	line->among = NULL;
 	line->active++;
+	job->is_at_host = line == job->host;
 	if (line->mails_per_minute && !is_down(line))
 		line->allowed_ns = now_ns + 60 * NS_PER_S / line->mails_per_minute;
 	job->place = JOB_ACTIVE;
@@ -253,13 +259,30 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 		       : NULL;
 }
 
-void schedule_learn(struct queue_job *job, struct slice failure)
+/* Halves the connections and pauses, or else grants one more connection. */
+static void adjust_pace(struct destination *destination, bool is_throttled)
+{
+	if (!is_throttled) {
+		destination->throttles = 0;
+		destination->window += destination->window < destination->limit;
+		return;
+	}
+	uint64_t retry_ns = queue_config.retry_min_ms * NS_PER_MS;
+	uint64_t pause_ns = backoff(retry_ns / THROTTLE_FIRST_PART, retry_ns / THROTTLE_LAST_PART,
+		++destination->throttles);
+	destination->window = MAX_OF(destination->window / 2, 1);
+	destination->allowed_ns = MAX_OF(destination->allowed_ns, clock_monotonic_ns() + pause_ns);
+}
+
+void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttled)
 {
 	struct destination *destination = job->destination;
+	if (job->is_at_host && (is_throttled || !failure.len))
+		adjust_pace(job->host, is_throttled);
 	if (!failure.len || destination->is_local) {
 		destination->failures = 0;
 		destination->down_until_ns = 0;
-		destination->window += destination->window < destination->limit;
+		adjust_pace(destination, is_throttled);
 		return;
 	}
 	destination->window = MAX_OF(destination->window / 2, FIRST_WINDOW);
@@ -283,11 +306,54 @@ void schedule_forget_failures(struct queue *queue)
 	}
 }
 
+bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slice name)
+{
+	char text[80];
+	if (job->host)
+		return job->is_at_host;
+	(void)snprintf(text, sizeof(text), "host:" SLICE_FMT, SLICE_ARG(name));
+	uint64_t limit = MAX_OF(queue_config.host_concurrency, job->destination->limit);
+	struct destination *host = hash_map_find(&queue->destinations, slice_from_cstr(text));
+	if (!host) {
+		host = destination_new(limit);
+		hash_map_put(&queue->destinations, slice_from_cstr(text), host);
+	}
+	host->limit = limit;
+	host->users++;
+	job->host = host;
+	job->is_at_host = !host->waiting.count && host->active < MIN_OF(host->window, limit) &&
+			  host->allowed_ns <= clock_monotonic_ns();
+	host->active += job->is_at_host;
+	return job->is_at_host;
+}
+
+void schedule_await_host(struct queue *queue, struct queue_job *job)
+{
+	metric_set(&active_jobs, (int64_t)--queue->active_count);
+	wait_in(queue, job, job->host);
+}
+
+/* Gives up the job's places among the active jobs of its line and its host. */
+static void release_places(struct queue *queue, struct queue_job *job)
+{
+	struct destination *host = job->host;
+	struct destination *line = job->line == host ? job->destination : job->line;
+	line->active--;
+	place(queue, line);
+	if (!host)
+		return;
+	host->active -= job->is_at_host;
+	host->users--;
+	host->used_ns = clock_monotonic_ns();
+	job->host = NULL;
+	job->is_at_host = false;
+	place(queue, host);
+}
+
 static void leave_line(struct queue *queue, struct queue_job *job)
 {
-	job->line->active--;
 	metric_set(&active_jobs, (int64_t)--queue->active_count);
-	place(queue, job->line);
+	release_places(queue, job);
 }
 
 void schedule_finish(struct queue *queue, struct queue_job *job, uint64_t next_due_us)
@@ -326,7 +392,10 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 		} else if (job->place == JOB_WAITING && job->line != queue->overflow &&
 			   (lease->is_lost || now_ns > job->since_ns + WAIT_MAX_NS)) {
 			due_queue_remove(&job->line->waiting, &job->rank);
-			place(queue, job->line);
+			if (job->host)
+				release_places(queue, job);
+			else
+				place(queue, job->line);
 			wait_in(queue, job, queue->overflow);
 		}
 	}

@@ -30,6 +30,7 @@ struct work {
 	bool is_forced;
 	const char *excuse; /* why no attempt may be made */
 	bool is_down;
+	bool awaits_host; /* the attempt did not take place, because its MX host has no room */
 	struct slice content;
 	struct slice tls;
 	struct queue_recipient *before; /* the recipients before the attempt */
@@ -185,6 +186,14 @@ static bool may_finish(void *context)
 	return !err && owns_shard(w);
 }
 
+static bool may_connect(void *context, struct slice host)
+{
+	struct work *w = context;
+	AUTO_LOCK(&w->queue->lock);
+	w->awaits_host = !schedule_enter_host(w->queue, w->job, host);
+	return !w->awaits_host;
+}
+
 static void note_doubts(struct queue_item *item)
 {
 	enum queue_doubt doubt = item->control.is_restored ? DOUBT_RESTORE
@@ -241,10 +250,18 @@ static void attempt(struct work *w)
 		defer_all(w, "4.3.0", "The queued message cannot be read");
 		return;
 	}
-	struct queue_attempt attempt = {
-		.content = w->content, .may_finish = may_finish, .context = w};
+	struct queue_attempt attempt = {.content = w->content,
+		.may_finish = may_finish,
+		.may_connect = may_connect,
+		.context = w};
 	send_unheld(w, &attempt);
 	w->tls = attempt.tls;
+	/* What a rule or another route has done meanwhile must be recorded. */
+	for (size_t i = 0; i < item->recipient_count; i++)
+		w->awaits_host &=
+			item->recipients[i].state == w->before[i].state && !item->group.is_sending;
+	if (w->awaits_host)
+		return;
 	/* Waiting for a home does not lengthen the delays that follow it. */
 	if (item_waits_for_home(item))
 		item->group.attempts = 1;
@@ -256,7 +273,7 @@ static void attempt(struct work *w)
 		if (is_sendable(item, &item->recipients[i]))
 			failure = item->recipients[i].reply;
 	AUTO_LOCK(&w->queue->lock);
-	schedule_learn(w->job, failure);
+	schedule_learn(w->job, failure, attempt.is_throttled);
 }
 
 /* ---- The result ---- */
@@ -459,7 +476,7 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 	} else {
 		attempt(w);
 	}
-	return record(w, ret_is_deleted);
+	return w->awaits_host ? NULL : record(w, ret_is_deleted);
 }
 
 /* Nothing can be sent and nothing is guessed: it stays listed until an administrator deletes it. */
@@ -514,6 +531,8 @@ static struct error *do_job(struct work *w)
 		TRY(send_report(w));
 	if (item_has_pending(item))
 		TRY(advance(w, &is_deleted));
+	if (w->awaits_host)
+		return NULL;
 	if (item_owes_report(item))
 		TRY(send_report(w));
 	if (queue_item_is_tracked(item))
@@ -535,6 +554,11 @@ struct error *queue_work(struct op *op, struct queue *queue, struct queue_job *j
 	struct error *err = do_job(&w);
 	memory_release(&w.memory);
 	AUTO_LOCK(&queue->lock);
+	if (w.awaits_host) {
+		job->is_forced |= w.is_forced;
+		schedule_await_host(queue, job);
+		return err;
+	}
 	if (!err && queue->view)
 		cut_track(job->lease, &w.item, false);
 	/* The flush for that change may have missed the group's new entry. */

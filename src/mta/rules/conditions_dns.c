@@ -4,14 +4,13 @@
 #include "base/clock.h"
 #include "mta/mailauth/dns_budget.h"
 #include "mta/mailauth/inbound.h"
-#include "mta/mailauth/spf.h"
+#include "mta/mailauth/reverse_name.h"
 #include "net/networks.h"
 #include "mta/rules/links.h"
 #include "mta/rules/rule.h"
 #include "mta/transport/names.h"
 
 #define ZONES_MAX 20
-#define POINTERS_MAX 10
 
 /* A text that cannot be a DNS name does not exist. */
 static struct error *lookup(
@@ -24,18 +23,6 @@ static struct error *lookup(
 	if (err)
 		*ret_answer = (struct dns_answer){0};
 	return NULL;
-}
-
-/* "1.2.0.192", or the nibbles of an IPv6 address. */
-static struct slice reversed(struct arena *arena, const struct ip_address *address)
-{
-	struct buf name = buf_in(arena);
-	for (size_t i = address->len; i--;)
-		if (address->len == 4)
-			buf_printf(&name, "%u.", address->bytes[i]);
-		else
-			buf_printf(&name, "%x.%x.", address->bytes[i] & 15, address->bytes[i] >> 4);
-	return slice_range(buf_as_slice(&name), 0, name.len - 1);
 }
 
 static struct slice below(struct arena *arena, struct slice name, struct slice zone)
@@ -127,7 +114,8 @@ static struct error *test_dnsbl(
 {
 	struct ip_address client;
 	bool has_address = ip_address_parse(run->facts->client.address, &client);
-	struct slice name = has_address ? reversed(&run->op->arena, &client) : SLICE_NONE;
+	struct slice name =
+		has_address ? ip_address_reversed(&run->op->arena, &client) : SLICE_NONE;
 	return ask_lists(run, condition, &name, has_address, ret_holds);
 }
 
@@ -197,21 +185,10 @@ static struct error *test_sender_resolves(
 static struct error *test_reverse_dns(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
-	struct arena *arena = &run->op->arena;
-	struct dns_answer names, addresses;
-	struct ip_address client;
-	*ret_holds = false;
-	if (!ip_address_parse(run->facts->client.address, &client))
-		return NULL;
-	struct slice zone = client.len == 4 ? SLICE("in-addr.arpa") : SLICE("ip6.arpa");
-	TRY(lookup(run, below(arena, reversed(arena, &client), zone), DNS_PTR, &names));
-	for (size_t i = 0; i < MIN_OF(names.count, POINTERS_MAX) && !*ret_holds; i++) {
-		TRY(lookup(run, names.records[i].data, client.len == 4 ? DNS_A : DNS_AAAA,
-			&addresses));
-		for (size_t k = 0; k < addresses.count; k++)
-			*ret_holds |= slice_equal(
-				addresses.records[k].data, slice_of(client.bytes, client.len));
-	}
+	struct slice name;
+	TRY(reverse_name_find(
+		run->op, run->rules->options.resolver, run->facts->client.address, &name));
+	*ret_holds = name.len;
 	return NULL;
 }
 

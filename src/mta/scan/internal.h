@@ -37,6 +37,7 @@ struct scan {
 	struct op *op;
 	const char *hostname;
 	const struct scan_request *request;
+	struct slice client_name;    /* confirmed by a forward lookup; empty: unknown */
 	const struct filter *filter; /* the one that is being asked */
 	struct draft draft;
 	struct scan_verdict verdict;

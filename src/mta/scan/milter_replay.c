@@ -198,7 +198,7 @@ static struct error *negotiate(struct replay *r)
 	return NULL;
 }
 
-/* There is no reverse lookup, so the host name is the address in brackets. */
+/* Without a confirmed reverse name, the host name is the address in brackets. */
 static struct error *send_connect(struct replay *r)
 {
 	struct arena *arena = &r->op->arena;
@@ -208,7 +208,11 @@ static struct error *send_connect(struct replay *r)
 						  arena, "[" SLICE_FMT "]", SLICE_ARG(address)))
 					: SLICE("localhost");
 	struct buf out = buf_in(arena);
-	add_string(&out, name);
+	struct slice confirmed = r->scan->client_name;
+	add_string(&out, confirmed.len ? confirmed : name);
+	if (confirmed.len)
+		name = slice_from_cstr(arena_printf(
+			arena, SLICE_FMT " " SLICE_FMT, SLICE_ARG(confirmed), SLICE_ARG(name)));
 	if (address.len) {
 		buf_append_char(&out, slice_find_char(address, ':') < address.len ? '6' : '4');
 		buf_u16(&out, 0);
@@ -219,7 +223,8 @@ static struct error *send_connect(struct replay *r)
 	return run_with_macros(r, &connect_step, buf_as_slice(&out),
 		(const struct macro[]){{"j", hostname}, {"{daemon_name}", hostname},
 			{"v", SLICE("Holdfast " HOLDFAST_VERSION)}, {"_", name},
-			{"{client_addr}", address}, {"{client_name}", SLICE("unknown")}, {0}});
+			{"{client_addr}", address},
+			{"{client_name}", confirmed.len ? confirmed : SLICE("unknown")}, {0}});
 }
 
 /* The client has had its 250 for each recipient, so a deferral of one defers the message. */

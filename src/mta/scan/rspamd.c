@@ -49,8 +49,9 @@ struct error *rspamd_scan(struct scan *scan, struct http_client *client)
 		const char *name;
 		struct slice value;
 	} facts[] = {{"Content-Type", SLICE("application/octet-stream")},
-		{"IP", request->client_address}, {"Helo", request->helo}, {"User", request->login},
-		{"Queue-Id", request->id}, {"TLS-Version", request->tls_version},
+		{"IP", request->client_address}, {"Hostname", scan->client_name},
+		{"Helo", request->helo}, {"User", request->login}, {"Queue-Id", request->id},
+		{"TLS-Version", request->tls_version},
 		{"MTA-Name", slice_from_cstr(scan->hostname)}};
 	const char **headers =
 		ARENA_ARRAY(arena, const char *, ARRAY_SIZE(facts) + 2 + scan->recipient_count);

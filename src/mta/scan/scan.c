@@ -6,6 +6,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mta/mailauth/reverse_name.h"
 #include "mta/scan/internal.h"
 
 METRIC_COUNTER(scanned, "scan_messages_total", "Messages given to spam and virus filters");
@@ -22,23 +23,27 @@ HEALTH_SIGNAL(filter_health, HEALTH_FILTERS, 1,
 
 /* An SMTP client waits 10 minutes for the reply to its data (RFC 5321 4.5.3.2.6). */
 #define SCAN_MAX_NS (300 * NS_PER_S)
+#define REVERSE_LOOKUP_MAX_NS (10 * NS_PER_S)
 #define REPLY_TEXT_MAX 400
 
 struct scanners {
 	struct arena arena;
 	const char *hostname;
+	struct resolver *resolver;
 	struct http_client *client; /* NULL: no rspamd; else it is the first filter */
 	struct filter filters[1 + MILTERS_MAX];
 	size_t count;
 	atomic_uint failing; /* bit n: the last use of filter n has failed */
 };
 
-struct error *scanners_open(struct op *op, const char *hostname, struct scanners **ret_scanners)
+struct error *scanners_open(struct op *op, const char *hostname, struct resolver *resolver,
+	struct scanners **ret_scanners)
 {
 	struct scanners *scanners = HEAP_NEW(struct scanners);
 	size_t milters;
 	arena_init(&scanners->arena);
 	scanners->hostname = arena_cstr(&scanners->arena, slice_from_cstr(hostname));
+	scanners->resolver = resolver;
 	if (scan_config.url) {
 		scanners->client = rspamd_client_new();
 		scanners->filters[scanners->count++] = scan_config.rspamd;
@@ -224,6 +229,22 @@ static bool any_applies_to(const struct scanners *scanners, const struct scan_re
 	return false;
 }
 
+/* Filters do not judge a user by the address, so a submission does not wait for the DNS. */
+static struct slice find_client_name(
+	struct op *op, struct resolver *resolver, const struct scan_request *request)
+{
+	struct slice address = request->client_address, name;
+	if (slice_equal(address, SLICE("127.0.0.1")) || slice_equal(address, SLICE("::1")))
+		return SLICE("localhost");
+	if (request->login.len)
+		return SLICE_NONE;
+	struct error *err = reverse_name_find(op, resolver, address, &name);
+	if (err)
+		log_info(op, "reverse-lookup-failed", FIELD_SLICE("peer", address),
+			FIELD_ERROR(op, err));
+	return name;
+}
+
 void scan_message(struct op *op, struct scanners *scanners, const struct scan_request *request,
 	struct scan_verdict *ret_verdict)
 {
@@ -242,6 +263,8 @@ void scan_message(struct op *op, struct scanners *scanners, const struct scan_re
 		scan.recipients[i] = request->recipients[i];
 	draft_init(&scan.draft, &op->arena, request->content);
 	uint64_t begun_ns = clock_monotonic_ns(), deadline_ns = op->deadline_ns;
+	op->deadline_ns = begun_ns + REVERSE_LOOKUP_MAX_NS;
+	scan.client_name = find_client_name(op, scanners->resolver, request);
 	op->deadline_ns = begun_ns + SCAN_MAX_NS;
 	ask_filters(&scan, scanners);
 	uint64_t taken_ns = clock_monotonic_ns() - begun_ns;

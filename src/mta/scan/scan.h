@@ -4,6 +4,7 @@
 
 #include "base/setting.h"
 
+struct resolver;
 struct scanners;
 
 /* rspamd.* and milter.* */
@@ -14,8 +15,8 @@ extern const size_t scan_setting_count;
 MUST_CHECK struct error *scan_check(struct op *op, const char **ret_setting);
 
 /* Connects to nothing. *ret_scanners is NULL if no filter is configured. `hostname` is copied. */
-MUST_CHECK struct error *scanners_open(
-	struct op *op, const char *hostname, struct scanners **ret_scanners);
+MUST_CHECK struct error *scanners_open(struct op *op, const char *hostname,
+	struct resolver *resolver, struct scanners **ret_scanners);
 
 /* NULL is fine. */
 void scanners_close(struct scanners *scanners);

@@ -69,6 +69,7 @@ static json_t *make_attempt(json_t *request)
 		.is_utf8 = flag(request, "is_utf8"),
 		.is_binary = flag(request, "is_binary"),
 		.requires_tls = flag(request, "requires_tls"),
+		.is_retry = flag(request, "is_retry"),
 		.priority = (int)json_integer_value(json_object_get(request, "priority")),
 		.added_header = field(request, "added_header"),
 		.content = read_file(&op, field(request, "file")),
@@ -120,12 +121,12 @@ static struct error *start(struct op *op, char **arguments, struct resolver **re
 	TRY(store(op, transport_settings, transport_setting_count, arguments));
 	TRY(transport_check(op, &setting));
 	TRY(resolver_open(op, ret_resolver));
-	return transport_open(op, *ret_resolver, "mail.example.org", &transport);
+	return transport_open(op, *ret_resolver, NULL, "mail.example.org", &transport);
 }
 
 static void cancel(int number)
 {
-	transport_cancel(transport); /* NOLINT: an atomic store and a write(2) */
+	transport_cancel(transport); /* NOLINT: without a relay, an atomic store and a write(2) */
 }
 
 int main(int argc, char **argv)

@@ -3,11 +3,9 @@
 #include "mta/transport/peer.h"
 
 #include <openssl/err.h>
-#include <openssl/evp.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
-#include "base/buf.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
@@ -198,38 +196,27 @@ static bool start_tls(struct opening *self)
 	return is_ready;
 }
 
-static const char *base64_line(struct arena *arena, const char *prefix, struct slice bytes)
-{
-	unsigned char *text = arena_alloc(arena, bytes.len / 3 * 4 + 5);
-	EVP_EncodeBlock(text, (const unsigned char *)bytes.ptr, (int)bytes.len);
-	return arena_printf(arena, "%s%s\r\n", prefix, (const char *)text);
-}
-
+/* A refused login counts as an unreachable relay, so that the queue pauses. */
 static bool authenticate(struct opening *self)
 {
+	struct peer_request *request = self->request;
 	const struct route *route = self->job->route;
-	struct arena *arena = &self->op->arena;
-	unsigned offered = self->peer->offer.extensions;
-	const char *lines[3] = {0};
-	if (offered & SMTP_OFFERS_AUTH_PLAIN) {
-		struct buf response = buf_in(arena);
-		buf_printf(&response, "%c%s%c%s", 0, route->user, 0, route->password);
-		lines[0] = base64_line(arena, "AUTH PLAIN ", buf_as_slice(&response));
-	} else if (offered & SMTP_OFFERS_AUTH_LOGIN) {
-		lines[0] = "AUTH LOGIN\r\n";
-		lines[1] = base64_line(arena, "", slice_from_cstr(route->user));
-		lines[2] = base64_line(arena, "", slice_from_cstr(route->password));
-	} else {
-		return fail(self, "4.7.0", "Cannot authenticate",
-			"the relay offers neither AUTH PLAIN nor AUTH LOGIN");
-	}
-	for (size_t i = 0; i < ARRAY_SIZE(lines) && lines[i]; i++) {
+	const char *lines[RELAY_LOGIN_LINES];
+	struct error *err =
+		relay_login_begin(self->op, request->logins, route, &self->peer->offer, lines);
+	request->was_greeted = false;
+	for (size_t i = 0; !err && i < ARRAY_SIZE(lines) && lines[i]; i++) {
 		if (!ask(self, "No reply to AUTH", lines[i]))
 			return false;
 		if (self->response.code != 334)
 			break;
 	}
-	return self->response.code == 235 || refused(self);
+	request->was_greeted =
+		err ? fail(self, "4.7.0", "Cannot authenticate", error_chain(&self->op->arena, err))
+		    : self->response.code == 235 || refused(self);
+	relay_login_end(self->op, request->logins, route,
+		request->was_greeted ? SLICE_NONE : request->setback.text);
+	return request->was_greeted;
 }
 
 static bool negotiate(struct opening *self)
@@ -270,14 +257,19 @@ static struct smtp_peer *open_once(struct opening *self)
 	return NULL;
 }
 
+void peer_count_fallback(const struct job *job, struct slice reason)
+{
+	log_info(job->op, "outbound-tls-fallback", FIELD_SLICE("peer", job->peer),
+		FIELD_SLICE("error", reason));
+	metric_add(&fallbacks, 1);
+}
+
 struct smtp_peer *peer_open(struct job *job, struct peer_request *request)
 {
 	struct opening opening = {.op = job->op, .job = job, .request = request};
 	struct smtp_peer *peer = open_once(&opening);
 	if (!peer && opening.tls_failed && request->policy->level == TLS_OPPORTUNISTIC) {
-		log_info(job->op, "outbound-tls-fallback", FIELD_SLICE("peer", job->peer),
-			FIELD_SLICE("error", request->setback.text));
-		metric_add(&fallbacks, 1);
+		peer_count_fallback(job, request->setback.text);
 		opening.skips_tls = true;
 		peer = open_once(&opening);
 	}

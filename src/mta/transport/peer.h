@@ -3,6 +3,7 @@
 /* An SMTP session that is ready for MAIL: greeted, protected and authenticated as required. */
 
 #include "mta/transport/policy.h"
+#include "mta/transport/relay_login.h"
 
 struct smtp_peer {
 	struct smtp_link *link;
@@ -10,6 +11,7 @@ struct smtp_peer {
 	const char *tls; /* static text for transport_attempt.tls */
 	bool is_verified;
 	bool is_broken; /* it is in no state for another command */
+	bool is_lost;   /* the connection failed during a transaction */
 	bool is_reused;
 	uint64_t opened_ns;
 
@@ -24,11 +26,12 @@ struct peer_request {
 	const struct tls_policy *policy;
 	union smtp_socket_address address;
 	SSL_CTX *tls_context;
+	struct relay_logins *logins;
 	const char *host_name;
 	int cancel_fd;
 
 	/* Results. */
-	bool was_greeted;
+	bool was_greeted; /* and not refused at the login */
 	bool is_ourselves;
 	struct setback setback; /* if there is no session */
 };
@@ -37,6 +40,9 @@ MUST_CHECK struct error *peer_tls_context_new(struct op *op, SSL_CTX **ret_conte
 
 /* NULL on failure. */
 struct smtp_peer *peer_open(struct job *job, struct peer_request *request);
+
+/* Logs and counts that the job's peer is tried again without TLS. */
+void peer_count_fallback(const struct job *job, struct slice reason);
 
 /* Never blocks. */
 void peer_close(struct smtp_peer *peer);

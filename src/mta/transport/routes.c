@@ -86,6 +86,13 @@ struct error *route_check(struct op *op, const struct route *route)
 		fault = "a user and a password file must be given together";
 	else if (route->user && !route->relay_count)
 		fault = "a user requires a relay";
+	else if (!route->oauth_url != !route->oauth_client_id ||
+		 (route->oauth_url ? !route->user : route->oauth_scope != NULL))
+		fault = "OAuth requires a URL, a client id, a user and a password file with the "
+			"client secret";
+	else if (route->oauth_url &&
+		 !slice_starts_with(slice_from_cstr(route->oauth_url), SLICE("https://")))
+		fault = "the OAuth URL must begin with https://";
 	else if (route->tls == ROUTE_TLS_IMPLICIT && !route->relay_count)
 		fault = "implicit TLS requires a relay";
 	else if (route->user && is_unverified && !route->allows_insecure_auth)
@@ -95,10 +102,10 @@ struct error *route_check(struct op *op, const struct route *route)
 	return fault ? op_fail(op, ERR_INVALID, "%s", fault) : check_family(op, route);
 }
 
-static struct error *read_password(struct op *op, struct route *route)
+static struct error *check_password(struct op *op, struct route *route)
 {
-	return route->password_file ? secret_file_read(op, route->password_file, &route->password)
-				    : NULL;
+	const char *password;
+	return route->password_file ? secret_file_read(op, route->password_file, &password) : NULL;
 }
 
 static struct error *load_fallback(struct op *op, struct route *route, const char **ret_setting)
@@ -109,6 +116,9 @@ static struct error *load_fallback(struct op *op, struct route *route, const cha
 		.tls = config->relay ? (enum route_tls)config->relay_tls : ROUTE_TLS_AUTO,
 		.user = config->relay_user,
 		.password_file = config->relay_password_file,
+		.oauth_url = config->relay_oauth_url,
+		.oauth_client_id = config->relay_oauth_client_id,
+		.oauth_scope = config->relay_oauth_scope,
 		.allows_insecure_auth = config->relay_insecure_auth,
 		.family = (enum route_family)config->address_family,
 		.signs = true,
@@ -121,14 +131,14 @@ static struct error *load_fallback(struct op *op, struct route *route, const cha
 	*ret_setting = "outbound.relay_user";
 	TRY(route_check(op, route));
 	*ret_setting = "outbound.relay_password_file";
-	return read_password(op, route);
+	return check_password(op, route);
 }
 
 static struct error *load_text(struct op *op, struct slice text, struct routes *routes)
 {
 	TRY(routes_parse(op, text, routes));
 	for (size_t i = 0; i < routes->count; i++) {
-		struct error *err = read_password(op, &routes->items[i]);
+		struct error *err = check_password(op, &routes->items[i]);
 		if (err)
 			return op_wrap(op, err, "line %zu", routes->items[i].line);
 	}

@@ -33,7 +33,9 @@ struct route {
 	struct mail_host *relays; /* none: the recipient domain's MX hosts */
 	size_t relay_count;
 	enum route_tls tls;
-	const char *user, *password_file, *password;
+	const char *user, *password_file;
+	/* With a URL, the password is the client secret. */
+	const char *oauth_url, *oauth_client_id, *oauth_scope;
 	bool allows_insecure_auth;
 	union smtp_socket_address source_v4, source_v6;
 	enum route_family family;

@@ -116,7 +116,8 @@ static struct error *set_typed(
 		}
 	return op_fail(op, ERR_INVALID,
 		"unknown key \"" SLICE_FMT "\"; use name, senders, recipients, relay, tls, user, "
-		"password_file, insecure_auth, source_address, address_family, helo, sign, "
+		"password_file, oauth_url, oauth_client_id, oauth_scope, "
+		"insecure_auth, source_address, address_family, helo, sign, "
 		"rules_only, concurrency or rate",
 		SLICE_ARG(key));
 }
@@ -142,6 +143,12 @@ static struct error *set_key(
 		route->user = arena_cstr(&op->arena, value);
 	} else if (slice_equal(key, SLICE("password_file"))) {
 		route->password_file = arena_cstr(&op->arena, value);
+	} else if (slice_equal(key, SLICE("oauth_url"))) {
+		route->oauth_url = arena_cstr(&op->arena, value);
+	} else if (slice_equal(key, SLICE("oauth_client_id"))) {
+		route->oauth_client_id = arena_cstr(&op->arena, value);
+	} else if (slice_equal(key, SLICE("oauth_scope"))) {
+		route->oauth_scope = arena_cstr(&op->arena, value);
 	} else {
 		return set_typed(op, route, key, value);
 	}
@@ -168,7 +175,8 @@ static struct error *parse_route(
 	route->line = line_of(node);
 	/* The default relay's password must not go to another host. */
 	if (has_key(document, node, end, SLICE("relay"))) {
-		route->user = route->password_file = route->password = NULL;
+		route->user = route->password_file = NULL;
+		route->oauth_url = route->oauth_client_id = route->oauth_scope = NULL;
 		route->allows_insecure_auth = false;
 		route->tls = ROUTE_TLS_AUTO;
 	}

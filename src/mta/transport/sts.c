@@ -1,4 +1,4 @@
-/* Decides when to fetch a domain's MTA-STS policy, and caches it in memory. */
+/* Decides when to fetch a domain's MTA-STS policy, and caches it in memory and in the store. */
 
 #include "mta/transport/sts.h"
 
@@ -8,6 +8,7 @@
 #include "base/hash_map.h"
 #include "base/log.h"
 #include "base/sync.h"
+#include "schema/sending.h"
 
 #define CACHE_BYTES_MAX MIB(16)
 #define ENTRY_OVERHEAD 400
@@ -23,14 +24,16 @@ struct entry {
 };
 
 struct sts_cache {
+	struct engine *engine;
 	struct mutex lock;
 	struct hash_map entries;
 	size_t bytes;
 };
 
-struct sts_cache *sts_cache_new(void)
+struct sts_cache *sts_cache_new(struct engine *engine)
 {
 	struct sts_cache *cache = HEAP_NEW(struct sts_cache);
+	cache->engine = engine;
 	mutex_init(&cache->lock);
 	hash_map_init(&cache->entries);
 	return cache;
@@ -86,7 +89,7 @@ static bool recall(struct op *op, struct sts_cache *cache, struct slice domain, 
 
 /* `policy` is NULL after a failed fetch, which leaves the cached policy in force. */
 static void remember(struct sts_cache *cache, struct slice domain, struct slice id,
-	const struct sts_policy *policy)
+	const struct sts_policy *policy, uint64_t age_s)
 {
 	AUTO_LOCK(&cache->lock);
 	if (cache->bytes > CACHE_BYTES_MAX)
@@ -107,8 +110,33 @@ static void remember(struct sts_cache *cache, struct slice domain, struct slice 
 	free(entry->text);
 	entry->text = heap_cstr(policy->text);
 	entry->length = policy->text.len;
-	entry->expires_ns = now + policy->max_age_s * NS_PER_S;
-	entry->next_fetch_ns = now + MIN_OF(policy->max_age_s / 2, REFRESH_S) * NS_PER_S;
+	entry->expires_ns = now + (policy->max_age_s - age_s) * NS_PER_S;
+	uint64_t refresh_s = MIN_OF(policy->max_age_s / 2, REFRESH_S);
+	entry->next_fetch_ns = now + (refresh_s - MIN_OF(age_s, refresh_s)) * NS_PER_S;
+}
+
+static void log_store_failure(struct op *op, struct slice domain, const struct error *err)
+{
+	if (err)
+		log_warn(op, "mta-sts-store-failed", FIELD_SLICE("domain", domain),
+			FIELD_ERROR(op, err));
+}
+
+/* Caches the stored policy, if it has not expired. False: the store has failed. A damaged row
+ * counts as absent, because it would otherwise stop the domain's mail for good. */
+static bool load(struct op *op, struct sts_cache *cache, struct slice domain)
+{
+	struct stored_sts_policy row;
+	struct sts_policy policy;
+	struct error *err = sts_store_read(op, cache->engine, domain, &row);
+	log_store_failure(op, domain, err);
+	if (err)
+		return err->kind == ERR_CORRUPT;
+	uint64_t now_us = clock_realtime_us();
+	uint64_t age_s = (now_us - MIN_OF(now_us, row.fetched_us)) / US_PER_S;
+	if (sts_parse_policy(row.body, &policy) && age_s < policy.max_age_s)
+		remember(cache, domain, slice_range(row.policy_id, 0, STS_ID_MAX), &policy, age_s);
+	return true;
 }
 
 struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *resolver,
@@ -121,17 +149,26 @@ struct error *sts_find(struct op *op, struct sts_cache *cache, struct resolver *
 	struct error *err = dns_lookup(op, resolver, slice_from_cstr(name), DNS_TXT, &answer);
 	bool has_record = !err && sts_parse_records(&answer, &id);
 	bool is_due = recall(op, cache, domain, id, ret_policy);
+	bool is_unreadable = !ret_policy->text.len && !load(op, cache, domain);
+	if (!ret_policy->text.len)
+		is_due = recall(op, cache, domain, id, ret_policy);
 	if (has_record && is_due) {
 		struct slice text;
 		err = sts_fetch(op, resolver, is_cancelled, domain, &text);
 		if (!err && !sts_parse_policy(text, ret_policy))
 			err = op_fail(op, ERR_UNAVAILABLE, "the policy is not valid");
-		remember(cache, domain, id, err ? NULL : ret_policy);
+		remember(cache, domain, id, err ? NULL : ret_policy, 0);
+		if (!err)
+			log_store_failure(op, domain,
+				sts_store_write(op, cache->engine, domain,
+					&(struct stored_sts_policy){
+						id, text, clock_realtime_us()}));
 		if (err && err->kind != ERR_CANCELLED)
 			log_info(op, "mta-sts-fetch-failed", FIELD_SLICE("domain", domain),
 				FIELD_ERROR(op, err));
 	} else if (has_record && !ret_policy->text.len) {
 		err = op_fail(op, ERR_UNAVAILABLE, "the last fetch failed");
 	}
+	ret_policy->is_unreadable = is_unreadable && !ret_policy->text.len;
 	return ret_policy->text.len || (err && err->kind == ERR_INVALID) ? NULL : err;
 }

@@ -14,12 +14,16 @@ enum sts_mode { STS_NONE, STS_TESTING, STS_ENFORCE };
 struct sts_policy {
 	enum sts_mode mode;
 	uint64_t max_age_s;
-	struct slice text; /* borrowed */
+	struct slice text;  /* borrowed */
+	bool is_unreadable; /* the store has failed, and may have a policy that is in force */
 };
 
+struct engine;
 struct sts_cache;
+struct stored_sts_policy;
 
-struct sts_cache *sts_cache_new(void);
+/* `engine` may be NULL. */
+struct sts_cache *sts_cache_new(struct engine *engine);
 void sts_cache_free(struct sts_cache *cache);
 
 /* The mode is STS_NONE if the domain has no policy. It is so too after an error, which means that
@@ -38,3 +42,11 @@ bool sts_allows_host(const struct sts_policy *policy, struct slice host);
 
 MUST_CHECK struct error *sts_fetch(struct op *op, struct resolver *resolver,
 	const atomic_bool *is_cancelled, struct slice domain, struct slice *ret_text);
+
+/* sts_store.c. Without an engine, or below feature level 2, nothing is stored. */
+
+/* The body is empty if there is none. */
+MUST_CHECK struct error *sts_store_read(struct op *op, struct engine *engine, struct slice domain,
+	struct stored_sts_policy *ret_row);
+MUST_CHECK struct error *sts_store_write(struct op *op, struct engine *engine, struct slice domain,
+	const struct stored_sts_policy *row);

@@ -55,6 +55,7 @@ static bool refuse(struct transaction *self, struct setback setback)
 static bool lose(struct transaction *self, const char *what, const struct error *err)
 {
 	self->peer->is_broken = true;
+	self->peer->is_lost = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
 	return refuse(self,
 		setback_of(self->op, "4.4.2", "%s: %s", what, error_chain(&self->op->arena, err)));
 }
@@ -320,7 +321,7 @@ static void settle_accepted(struct transaction *self, const struct setback *resu
 			continue;
 		job_record(job, recipient, result);
 		recipient->state = RECIPIENT_SETTLED;
-		recipient->result->may_have_arrived = is_unsure;
+		recipient->result->may_have_arrived |= is_unsure;
 		recipient->result->peer_takes_dsn = !is_unsure && offers(self, SMTP_OFFERS_DSN);
 	}
 }

@@ -12,6 +12,7 @@
 #include "mta/transport/pool.h"
 #include "mta/transport/settings.h"
 #include "mta/transport/transaction.h"
+#include "wire/dns/resolver.h"
 
 /* Per attempt, for MX hosts. Every relay of a route is tried. */
 #define TRIED_ADDRESSES_MAX 6
@@ -22,6 +23,8 @@ struct transport {
 	struct routes routes;
 	const char *host_name;
 	struct resolver *resolver;
+	struct resolver *relay_resolver; /* NULL: no route has a relay */
+	struct relay_logins *logins;
 	SSL_CTX *tls_context;
 	struct sts_cache *sts;
 	struct peer_pool pool;
@@ -37,6 +40,8 @@ struct walk {
 	const struct mail_host *host;
 	size_t addresses, sessions;
 	bool was_greeted;
+	bool was_admitted; /* by may_connect */
+	bool has_lost_tls; /* the last session used TLS, and its connection failed */
 	/* Recipients fail only if every host that was tried has a permanent fault. */
 	bool has_temporary_fault, has_permanent_fault;
 	struct setback permanent_fault;
@@ -56,15 +61,24 @@ struct error *transport_check(struct op *op, const char **ret_setting)
 	return NULL;
 }
 
-struct error *transport_open(struct op *op, struct resolver *resolver, const char *host_name,
-	struct transport **ret_transport)
+static bool has_relays(const struct routes *routes)
+{
+	for (size_t i = 0; i < routes->count; i++)
+		if (routes->items[i].relay_count)
+			return true;
+	return routes->fallback.relay_count;
+}
+
+struct error *transport_open(struct op *op, struct resolver *resolver, struct engine *engine,
+	const char *host_name, struct transport **ret_transport)
 {
 	struct transport *self = HEAP_NEW(struct transport);
 	op_init(&self->memory, "transport");
 	mutex_init(&self->pool.lock);
 	self->host_name = arena_cstr(&self->memory.arena, slice_from_cstr(host_name));
 	self->resolver = resolver;
-	self->sts = sts_cache_new();
+	self->sts = sts_cache_new(engine);
+	self->logins = relay_logins_new(&self->is_cancelled);
 	self->cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	const char *setting;
 	struct error *err =
@@ -72,6 +86,8 @@ struct error *transport_open(struct op *op, struct resolver *resolver, const cha
 			? op_fail(&self->memory, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno))
 			: routes_load(&self->memory, &self->routes, &setting);
 	err = err ? op_error_copy(op, err) : peer_tls_context_new(op, &self->tls_context);
+	if (!err && has_relays(&self->routes))
+		err = resolver_open_for_hosts(op, &self->relay_resolver);
 	if (err)
 		transport_close(self);
 	else
@@ -89,6 +105,8 @@ void transport_cancel(struct transport *transport)
 	if (!atomic_exchange(&transport->is_cancelled, true) &&
 		eventfd_write(transport->cancel_fd, 1))
 		abort();
+	if (transport->relay_resolver)
+		resolver_cancel(transport->relay_resolver);
 }
 
 void transport_close(struct transport *transport)
@@ -98,6 +116,8 @@ void transport_close(struct transport *transport)
 	pool_close_idle(&transport->pool, 0);
 	mutex_done(&transport->pool.lock);
 	sts_cache_free(transport->sts);
+	relay_logins_free(transport->logins);
+	resolver_close(transport->relay_resolver);
 	SSL_CTX_free(transport->tls_context);
 	if (transport->cancel_fd >= 0)
 		close(transport->cancel_fd);
@@ -184,6 +204,7 @@ static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *p
 		walk->sessions++;
 	}
 	walk->was_greeted |= is_done;
+	walk->has_lost_tls = is_done && peer->is_lost && strcmp(peer->tls, "none") != 0;
 	pool_give(&walk->transport->pool, key, peer);
 	return is_done;
 }
@@ -196,6 +217,7 @@ static void try_address(struct walk *walk, const struct tls_policy *policy,
 	struct peer_request request = {.policy = policy,
 		.address = *address,
 		.tls_context = transport->tls_context,
+		.logins = transport->logins,
 		.host_name = transport->host_name,
 		.cancel_fd = transport->cancel_fd};
 	/* A new session goes stale only after a transaction that took some recipients. */
@@ -208,6 +230,33 @@ static void try_address(struct walk *walk, const struct tls_policy *policy,
 	note_fault(walk, &request.setback);
 }
 
+/* Some servers break TLS only during the data. One lost connection may be an accident, so only a
+ * retry goes on in clear text. */
+static void fall_back(struct walk *walk, const struct tls_policy *policy,
+	const union smtp_socket_address *address)
+{
+	struct job *job = walk->job;
+	struct tls_policy plain = *policy;
+	struct slice reason = SLICE_NONE;
+	bool has_lost_tls = walk->has_lost_tls;
+	walk->has_lost_tls = false;
+	if (!has_lost_tls || !job->attempt->is_retry || policy->level != TLS_OPPORTUNISTIC ||
+		job->route->user || job->is_abandoned || is_stopped(walk))
+		return;
+	for (size_t i = 0; i < job->count; i++) {
+		const struct transport_recipient *result = job->recipients[i].result;
+		if (result->outcome == TRANSPORT_DEFERRED && !result->is_peer_reply) {
+			job->recipients[i].state = RECIPIENT_WAITING;
+			reason = result->reply;
+		}
+	}
+	if (!reason.len)
+		return;
+	peer_count_fallback(job, reason);
+	plain.level = TLS_NONE;
+	try_address(walk, &plain, address);
+}
+
 static void try_addresses(
 	struct walk *walk, const struct tls_policy *policy, struct host_addresses *addresses)
 {
@@ -217,6 +266,7 @@ static void try_addresses(
 		struct smtp_peer *peer = pool_take(&walk->transport->pool, key);
 		if (peer) {
 			used = use_session(walk, key, peer) ? i : SIZE_MAX;
+			fall_back(walk, policy, &addresses->items[i]);
 			break;
 		}
 	}
@@ -228,14 +278,34 @@ static void try_addresses(
 			continue;
 		walk->addresses++;
 		try_address(walk, policy, &addresses->items[i]);
+		fall_back(walk, policy, &addresses->items[i]);
 	}
+}
+
+/* A provider's hosts have many names, so a host is known by its lowest address. The attempt keeps
+ * its place there while it tries further hosts. */
+static bool is_admitted(struct walk *walk, const struct host_addresses *addresses)
+{
+	struct job *job = walk->job;
+	const char *lowest = NULL;
+	if (walk->was_admitted || job->route->relay_count || !job->attempt->may_connect)
+		return true;
+	for (size_t i = 0; i < addresses->count; i++) {
+		const char *text = ip_text(&job->op->arena, &addresses->items[i]);
+		if (!lowest || strcmp(text, lowest) < 0)
+			lowest = text;
+	}
+	walk->was_admitted =
+		job->attempt->may_connect(job->attempt->context, slice_from_cstr(lowest));
+	return walk->was_admitted;
 }
 
 static void try_host(struct walk *walk)
 {
 	struct job *job = walk->job;
 	struct op *op = job->op;
-	struct resolver *resolver = walk->transport->resolver;
+	struct resolver *resolver = job->route->relay_count ? walk->transport->relay_resolver
+							    : walk->transport->resolver;
 	struct host_addresses addresses;
 	struct tls_policy policy;
 	struct setback fault;
@@ -252,6 +322,9 @@ static void try_host(struct walk *walk)
 		fault = setback_of(op, "4.4.4", "The host " SLICE_FMT " has no address%s",
 			SLICE_ARG(walk->host->name),
 			has_all_families ? "" : " of the configured family");
+	} else if (!is_admitted(walk, &addresses)) {
+		fault = setback_of(op, "4.4.5", "Waiting for the MX host's connection limit");
+		walk->was_greeted = job->is_abandoned = true;
 	} else if (policy_choose(
 			   job, resolver, &walk->domain, walk->host, &addresses, &policy, &fault)) {
 		try_addresses(walk, &policy, &addresses);
@@ -285,6 +358,12 @@ static void find_hosts(struct walk *walk)
 		   job->domain.ptr[0] != '[') {
 		walk->domain.sts_failure = sts_find(op, transport->sts, transport->resolver,
 			&transport->is_cancelled, job->domain, &walk->domain.sts);
+		if (walk->domain.sts.is_unreadable) {
+			struct setback fault = setback_of(
+				op, "4.3.0", "The domain's stored MTA-STS policy cannot be read");
+			walk->was_greeted = job->is_abandoned = true;
+			note_fault(walk, &fault);
+		}
 	}
 }
 
@@ -306,6 +385,19 @@ static void run(struct transport *transport, struct job *job)
 		job_record_all(job, RECIPIENT_WAITING, &walk.permanent_fault);
 	}
 	job->attempt->is_destination_down |= walk.has_temporary_fault && !walk.was_greeted;
+}
+
+static bool is_throttled(const struct transport_attempt *attempt)
+{
+	bool is_asked = false;
+	for (size_t i = 0; i < attempt->recipient_count; i++) {
+		const struct transport_recipient *to = &attempt->recipients[i];
+		if (to->outcome == TRANSPORT_DELIVERED)
+			return false;
+		is_asked |= to->is_peer_reply && (slice_starts_with(to->reply, SLICE("421")) ||
+							 strncmp(to->status, "4.7.", 4) == 0);
+	}
+	return is_asked;
 }
 
 void transport_send(struct op *op, struct transport *transport, struct transport_attempt *attempt)
@@ -359,4 +451,5 @@ void transport_send(struct op *op, struct transport *transport, struct transport
 	}
 	if (job.count)
 		run(transport, &job);
+	attempt->is_throttled = is_throttled(attempt);
 }

@@ -7,6 +7,7 @@
 #include "base/setting.h"
 #include "wire/dns/dns.h"
 
+struct engine;
 struct transport;
 
 /* Where mail from one sender to one recipient goes. */
@@ -47,6 +48,7 @@ struct transport_attempt {
 	bool is_utf8;              /* accepted with SMTPUTF8 */
 	bool is_binary;            /* accepted with BODY=BINARYMIME */
 	bool requires_tls;         /* accepted with REQUIRETLS */
+	bool is_retry;             /* an earlier attempt has failed */
 	int priority;              /* MT-PRIORITY, -9 to 9 */
 	struct slice route;        /* the name of one; empty: chosen by the domains */
 	struct slice added_header; /* whole fields, sent before the content; may be empty */
@@ -57,11 +59,15 @@ struct transport_attempt {
 	/* Called before the end of the data is sent. False: the attempt is abandoned, so that the
 	 * peer discards the mail, and its recipients are deferred. */
 	bool (*may_finish)(void *context);
+	/* Called with a name for the first MX host, before it is contacted. False: the recipients
+	 * are deferred without a connection. May be NULL. */
+	bool (*may_connect)(void *context, struct slice host);
 	void *context;
 
 	/* Results. */
 	bool is_destination_down; /* no server completed a greeting, which is not this mail's fault
 				   */
+	bool is_throttled;        /* a server has answered 421 or 4.7.x, and none took the mail */
 	struct slice tls;         /* "none", "opportunistic", "verified", "mta-sts" or "dane" */
 };
 
@@ -71,9 +77,10 @@ extern const size_t transport_setting_count;
 /* Checks the settings and the files that they name. *ret_setting names the one at fault. */
 MUST_CHECK struct error *transport_check(struct op *op, const char **ret_setting);
 
-/* `host_name` is sent in EHLO, and identifies this server among a domain's MX hosts. */
+/* `host_name` is sent in EHLO, and identifies this server among a domain's MX hosts. `engine`
+ * keeps MTA-STS policies; NULL: only memory does. */
 MUST_CHECK struct error *transport_open(struct op *op, struct resolver *resolver,
-	const char *host_name, struct transport **ret_transport);
+	struct engine *engine, const char *host_name, struct transport **ret_transport);
 
 /* Makes no lookup and never blocks. `name` is as `route` in an attempt. */
 struct transport_route transport_route(struct op *op, struct transport *transport,

@@ -92,11 +92,26 @@ static struct error *add_resolvers(struct op *op, struct ub_ctx *context)
 	return NULL;
 }
 
-static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context)
+bool dns_validates(void)
 {
 	const char *path = dns_config.trust_anchor;
 	/* A YAML library that reads off writes false. */
-	if (!path || !*path || strcmp(path, "off") == 0 || strcmp(path, "false") == 0)
+	return path && *path && strcmp(path, "off") != 0 && strcmp(path, "false") != 0;
+}
+
+static struct error *add_hosts_file(struct op *op, struct ub_ctx *context)
+{
+	int failure = ub_ctx_hosts(context, NULL);
+	if (failure && failure != UB_READFILE)
+		return op_fail(
+			op, ERR_INVALID, "/etc/hosts cannot be used (%s)", ub_strerror(failure));
+	return NULL;
+}
+
+static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context)
+{
+	const char *path = dns_config.trust_anchor;
+	if (!dns_validates())
 		return NULL;
 	struct stat status;
 	if (access(path, R_OK) || stat(path, &status))
@@ -113,7 +128,8 @@ static struct error *add_trust_anchor(struct op *op, struct ub_ctx *context)
 	return NULL;
 }
 
-static struct error *configure(struct op *op, struct ub_ctx *context, const char **ret_setting)
+static struct error *configure(
+	struct op *op, enum dns_purpose purpose, struct ub_ctx *context, const char **ret_setting)
 {
 	/* libunbound would write unstructured lines to standard error. */
 	int failure = ub_ctx_debugout(context, NULL);
@@ -125,19 +141,20 @@ static struct error *configure(struct op *op, struct ub_ctx *context, const char
 		return op_fail(op, ERR_INTERNAL, "libunbound: %s", ub_strerror(failure));
 	TRY(add_resolvers(op, context));
 	*ret_setting = "dns.trust_anchor";
-	TRY(add_trust_anchor(op, context));
+	TRY(purpose == DNS_FOR_MAIL ? add_trust_anchor(op, context) : add_hosts_file(op, context));
 	for (size_t i = 0; !failure && i < ARRAY_SIZE(private_zones); i++)
 		failure = ub_ctx_zone_remove(context, private_zones[i]);
 	return failure ? op_fail(op, ERR_INTERNAL, "libunbound: %s", ub_strerror(failure)) : NULL;
 }
 
-struct error *dns_context_open(struct op *op, struct ub_ctx **ret_context, const char **ret_setting)
+struct error *dns_context_open(struct op *op, enum dns_purpose purpose, struct ub_ctx **ret_context,
+	const char **ret_setting)
 {
 	*ret_setting = "dns.resolvers";
 	struct ub_ctx *context = ub_ctx_create();
 	if (!context)
 		return op_fail(op, ERR_UNAVAILABLE, "libunbound cannot start: %s", strerror(errno));
-	struct error *err = configure(op, context, ret_setting);
+	struct error *err = configure(op, purpose, context, ret_setting);
 	if (err)
 		ub_ctx_delete(context);
 	else
@@ -148,7 +165,7 @@ struct error *dns_context_open(struct op *op, struct ub_ctx **ret_context, const
 struct error *resolver_check(struct op *op, const char **ret_setting)
 {
 	struct ub_ctx *context;
-	TRY(dns_context_open(op, &context, ret_setting));
+	TRY(dns_context_open(op, DNS_FOR_MAIL, &context, ret_setting));
 	ub_ctx_delete(context);
 	return NULL;
 }

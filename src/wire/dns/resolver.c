@@ -11,6 +11,7 @@
 #include <unbound.h>
 #include <unistd.h>
 
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/hash_map.h"
 #include "base/health.h"
@@ -19,16 +20,23 @@
 #include "base/sync.h"
 #include "wire/dns/context.h"
 #include "wire/dns/record.h"
+#include "wire/dns/system.h"
 
 HEALTH_SIGNAL(resolver_fails, HEALTH_SERVICE, 1,
 	"DNS lookups fail, so mail is deferred; check dns.resolvers and dns.trust_anchor");
+HEALTH_SIGNAL(validation_fails, HEALTH_SERVICE, 1,
+	"no DNS answer can be validated, so mail is deferred. Most likely the resolver strips "
+	"DNSSEC records: name another in dns.resolvers, or set dns.trust_anchor to off, which "
+	"disables DANE. Otherwise the trust anchor or the clock is wrong");
 METRIC_COUNTER(lookups, "dns_lookups_total", "DNS lookups, including those answered from cache.");
 METRIC_COUNTER(failures, "dns_lookup_failures_total",
 	"DNS lookups that failed, timed out or had a bogus answer.");
 
 #define CLASS_IN 1
+#define TYPE_DNSKEY 48
 #define RCODE_NXDOMAIN 3
 #define PROBE_INTERVAL_NS (2 * NS_PER_S)
+#define QUIET_PROBE_INTERVAL_NS (30 * NS_PER_S)
 /* A hit in libunbound's own cache costs four thread switches, so recent answers are kept here. */
 #define CACHE_ENTRIES_MAX 4096
 #define CACHE_ANSWER_MAX 2048
@@ -51,6 +59,7 @@ struct cached {
 
 struct unbound_resolver {
 	struct resolver resolver;
+	enum dns_purpose purpose;
 	struct ub_ctx *context;
 	pthread_t dispatcher;
 	int wake_fd;
@@ -60,10 +69,11 @@ struct unbound_resolver {
 	struct hash_map cache;
 	bool is_cancelled;
 	bool needs_probe;
+	bool has_failed; /* a caller's lookup, at any time */
 
 	/* The dispatcher's. */
 	struct query *probe;
-	uint64_t probe_deadline_ns, next_probe_ns;
+	uint64_t probe_deadline_ns, probed_ns;
 };
 
 static void query_free(struct query *query)
@@ -209,6 +219,16 @@ static struct error *cancelled(struct op *op)
 	return op_fail(op, ERR_CANCELLED, "the server is shutting down");
 }
 
+/* Under the lock. */
+static struct error *query_await(struct op *op, struct query *query, uint64_t deadline_ns)
+{
+	struct unbound_resolver *self = query->owner;
+	while (!query->is_finished && !self->is_cancelled &&
+		condition_wait_until(&query->finished, &self->lock, deadline_ns))
+		continue;
+	return self->is_cancelled ? cancelled(op) : query_error(op, query);
+}
+
 static struct error *resolve(struct unbound_resolver *self, struct op *op, struct slice name,
 	enum dns_type type, struct dns_answer *ret_answer)
 {
@@ -224,16 +244,15 @@ static struct error *resolve(struct unbound_resolver *self, struct op *op, struc
 			return decode(op, cached->result, name, type, ret_answer);
 	}
 	TRY(op_wait(op));
+	if (self->purpose == DNS_FOR_HOSTS && !dns_config.resolvers)
+		return system_lookup(op, name, type, ret_answer);
 	uint64_t deadline = now + MIN_OF(dns_config.timeout_ms * NS_PER_MS, op_time_left_ns(op));
 	struct query *query = query_start(self, arena_cstr(&op->arena, name), (int)type);
 
 	AUTO_LOCK(&self->lock);
-	while (!query->is_finished && !self->is_cancelled &&
-		condition_wait_until(&query->finished, &self->lock, deadline))
-		continue;
-	struct error *err = self->is_cancelled ? cancelled(op) : query_error(op, query);
+	struct error *err = query_await(op, query, deadline);
 	if (err) {
-		self->needs_probe = true;
+		self->needs_probe = self->has_failed = self->purpose == DNS_FOR_MAIL;
 		wake_dispatcher(self);
 	} else {
 		err = decode(op, query->result, name, type, ret_answer);
@@ -272,7 +291,8 @@ static struct error *lookup(struct resolver *resolver, struct op *op, struct sli
 
 /* A failed lookup may be one domain's fault. A random name below the root is in no cache and
  * depends on no domain, so it fails only if the resolver or the trust anchor is broken. The probe
- * repeats until it succeeds. Returns the milliseconds until it has more to do, or -1. */
+ * repeats until it succeeds. A silent resolver is reported only once a caller has needed it.
+ * Returns the milliseconds until it has more to do, or -1. */
 static int advance_probe(struct unbound_resolver *self)
 {
 	uint64_t now = clock_monotonic_ns();
@@ -280,14 +300,18 @@ static int advance_probe(struct unbound_resolver *self)
 	if (self->probe && (self->probe->is_finished || now >= self->probe_deadline_ns)) {
 		AUTO_OP(op, "dns probe");
 		struct error *err = query_error(&op, self->probe);
-		health_record(&resolver_fails, &op, err);
+		bool is_bogus = self->probe->result && self->probe->result->bogus;
+		health_record(&validation_fails, &op, is_bogus ? err : NULL);
+		health_record(&resolver_fails, &op, self->has_failed && !is_bogus ? err : NULL);
 		query_release(self->probe);
 		self->probe = NULL;
 		self->needs_probe |= err != NULL;
-		self->next_probe_ns = now + PROBE_INTERVAL_NS;
+		self->probed_ns = now;
 	}
 	bool is_needed = self->needs_probe;
-	bool starts = is_needed && !self->probe && now >= self->next_probe_ns;
+	uint64_t interval_ns = self->has_failed ? PROBE_INTERVAL_NS : QUIET_PROBE_INTERVAL_NS;
+	uint64_t next_ns = self->probed_ns ? self->probed_ns + interval_ns : now;
+	bool starts = is_needed && !self->probe && now >= next_ns;
 	if (starts)
 		self->needs_probe = false;
 	mutex_unlock(&self->lock);
@@ -301,9 +325,7 @@ static int advance_probe(struct unbound_resolver *self)
 	}
 	if (!self->probe && !is_needed)
 		return -1;
-	return (int)(((self->probe ? self->probe_deadline_ns : self->next_probe_ns) - now) /
-		       NS_PER_MS) +
-	       1;
+	return (int)(((self->probe ? self->probe_deadline_ns : next_ns) - now) / NS_PER_MS) + 1;
 }
 
 static bool is_cancelled(struct unbound_resolver *self)
@@ -332,11 +354,12 @@ static void *dispatch(void *argument)
 	return NULL;
 }
 
-struct error *resolver_open(struct op *op, struct resolver **ret_resolver)
+static struct error *open_for(
+	struct op *op, enum dns_purpose purpose, struct resolver **ret_resolver)
 {
 	struct ub_ctx *context;
 	const char *setting;
-	TRY(dns_context_open(op, &context, &setting));
+	TRY(dns_context_open(op, purpose, &context, &setting));
 	int wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (wake_fd < 0) {
 		struct error *err = op_fail(op, ERR_UNAVAILABLE, "eventfd: %s", strerror(errno));
@@ -344,13 +367,61 @@ struct error *resolver_open(struct op *op, struct resolver **ret_resolver)
 		return err;
 	}
 	struct unbound_resolver *self = HEAP_NEW(struct unbound_resolver);
-	*self = (struct unbound_resolver){
-		.resolver.lookup = lookup, .context = context, .wake_fd = wake_fd};
+	*self = (struct unbound_resolver){.resolver.lookup = lookup,
+		.purpose = purpose,
+		.context = context,
+		.wake_fd = wake_fd};
 	mutex_init(&self->lock);
 	hash_map_init(&self->cache);
 	thread_start(&self->dispatcher, "dns", dispatch, self);
 	*ret_resolver = &self->resolver;
 	return NULL;
+}
+
+struct error *resolver_open(struct op *op, struct resolver **ret_resolver)
+{
+	return open_for(op, DNS_FOR_MAIL, ret_resolver);
+}
+
+struct error *resolver_open_for_hosts(struct op *op, struct resolver **ret_resolver)
+{
+	return open_for(op, DNS_FOR_HOSTS, ret_resolver);
+}
+
+void resolver_probe(struct resolver *resolver)
+{
+	struct unbound_resolver *self = (struct unbound_resolver *)resolver;
+	AUTO_LOCK(&self->lock);
+	self->needs_probe |= dns_validates();
+	wake_dispatcher(self);
+}
+
+/* The answer section has the signatures in addition to the records that were asked for. */
+static bool has_signatures(const struct ub_result *result)
+{
+	struct reader header =
+		reader_of(slice_of(result->answer_packet, (size_t)result->answer_len));
+	size_t count = 0;
+	while (result->havedata && result->data[count])
+		count++;
+	(void)reader_bytes(&header, 6); /* the id, the flags and QDCOUNT */
+	return reader_u16(&header) > count;
+}
+
+struct error *resolver_strips_dnssec(struct op *op, bool *ret_strips)
+{
+	struct resolver *resolver;
+	TRY(resolver_open_for_hosts(op, &resolver));
+	struct unbound_resolver *self = (struct unbound_resolver *)resolver;
+	struct query *query = query_start(self, ".", TYPE_DNSKEY);
+	mutex_lock(&self->lock);
+	struct error *err =
+		query_await(op, query, clock_monotonic_ns() + dns_config.timeout_ms * NS_PER_MS);
+	*ret_strips = !err && !has_signatures(query->result);
+	query_release(query);
+	mutex_unlock(&self->lock);
+	resolver_close(resolver);
+	return err;
 }
 
 void resolver_cancel(struct resolver *resolver)
@@ -380,6 +451,7 @@ void resolver_close(struct resolver *resolver)
 	cache_clear(&self->cache);
 	hash_map_done(&self->cache);
 	health_clear(&resolver_fails);
+	health_clear(&validation_fails);
 	close(self->wake_fd);
 	mutex_done(&self->lock);
 	free(self);

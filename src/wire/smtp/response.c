@@ -130,6 +130,8 @@ static unsigned parse_mechanisms(struct slice list)
 			extensions |= SMTP_OFFERS_AUTH_PLAIN;
 		else if (slice_equal_nocase(word, SLICE("LOGIN")))
 			extensions |= SMTP_OFFERS_AUTH_LOGIN;
+		else if (slice_equal_nocase(word, SLICE("XOAUTH2")))
+			extensions |= SMTP_OFFERS_AUTH_XOAUTH2;
 	return extensions;
 }
 

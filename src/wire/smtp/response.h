@@ -42,6 +42,7 @@ enum smtp_extension {
 	SMTP_OFFERS_REQUIRETLS = 1 << 9,
 	SMTP_OFFERS_AUTH_PLAIN = 1 << 10,
 	SMTP_OFFERS_AUTH_LOGIN = 1 << 11,
+	SMTP_OFFERS_AUTH_XOAUTH2 = 1 << 12,
 };
 
 struct smtp_offer {

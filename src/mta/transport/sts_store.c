@@ -1,0 +1,31 @@
+/* Keeps MTA-STS policies in the row store, for restarts and for the other nodes. */
+
+#include "engine/engine.h"
+#include "schema/feature_level.h"
+#include "mta/transport/sts.h"
+#include "schema/sending.h"
+
+struct error *sts_store_read(struct op *op, struct engine *engine, struct slice domain,
+	struct stored_sts_policy *ret_row)
+{
+	struct engine_row row;
+	bool found = false;
+	*ret_row = (struct stored_sts_policy){0};
+	if (engine && features_allow(FEATURE_LEVEL_2))
+		TRY(engine_get(engine, op, &sts_policy_table, domain, key_kind_row(&op->arena, 0),
+			READ_NORMAL, &found, &row));
+	return found ? row_decode(op, &stored_sts_policy_row, row.value, ret_row) : NULL;
+}
+
+struct error *sts_store_write(struct op *op, struct engine *engine, struct slice domain,
+	const struct stored_sts_policy *row)
+{
+	if (!engine || !features_allow(FEATURE_LEVEL_2))
+		return NULL;
+	const struct mutation put = {.table = &sts_policy_table,
+		.partition = domain,
+		.key = key_kind_row(&op->arena, 0),
+		.value = row_encode_in(&op->arena, &stored_sts_policy_row, row),
+		.version = row->fetched_us};
+	return engine_write(engine, op, &put, 1, DURABLE);
+}
