@@ -14,6 +14,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Most deliveries fail.
+      - alert: HoldfastFilterDown
+        expr: holdfast_health_findings{concern="filters"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A spam or virus filter is failing, which by default defers all mail.
       - alert: HoldfastDiskFull
         expr: increase(holdfast_engine_disk_full_refusals_total[10m]) > 0
         labels: {severity: critical}
@@ -41,6 +47,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A data centre does not respond.
+      - alert: HoldfastUnhealthy
+        expr: holdfast_health_findings{concern!="filters"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The health check has a finding; run holdfastctl health.
       - alert: HoldfastCertificateNotRenewed
         expr: holdfast_certificate_end_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -233,3 +233,25 @@ tests:
           - exp_labels: {instance: bad, severity: warning}
             exp_annotations:
               summary: Durable writes take more than 100 ms on average.
+  - interval: 1m
+    input_series:
+      - {series: 'holdfast_health_findings{concern="filters",instance="bad"}', values: 1x60}
+      - {series: 'holdfast_health_findings{concern="filters",instance="good"}', values: 0x58 1 1}
+    alert_rule_test:
+      - alertname: HoldfastFilterDown
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: critical, concern: filters}
+            exp_annotations:
+              summary: A spam or virus filter is failing, which by default defers all mail.
+  - interval: 1m
+    input_series:
+      - {series: 'holdfast_health_findings{concern="queue",instance="bad"}', values: 1x60}
+      - {series: 'holdfast_health_findings{concern="queue",instance="good"}', values: 0x58 1 1}
+    alert_rule_test:
+      - alertname: HoldfastUnhealthy
+        eval_time: 1h
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning, concern: queue}
+            exp_annotations:
+              summary: The health check has a finding; run holdfastctl health.

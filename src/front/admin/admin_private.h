@@ -241,6 +241,7 @@ MUST_CHECK struct error *admin_domains(struct admin_request *request, struct sli
 
 /* What an operator should mend, a sentence each; owned by the caller. */
 json_t *admin_findings_json(struct admin_request *request);
+void admin_refresh_health_metrics(struct admin_request *request);
 
 struct admin_page admin_page_begin(struct admin_request *request);
 

@@ -28,6 +28,7 @@ sources += files(
   'system/admin_history.c',
   'system/admin_index.c',
   'system/admin_maintenance.c',
+  'system/admin_health_metrics.c',
   'system/admin_overview.c',
   'system/admin_pop3_profile.c',
   'system/admin_status.c',

@@ -14,7 +14,8 @@
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
 METRIC_COUNTER(delivered_before, "deliveries_repeated_total", "Duplicate deliveries suppressed");
-METRIC_COUNTER(failed, "deliveries_failed_total", "Deliveries that failed or stayed uncertain");
+METRIC_COUNTER(failed, "deliveries_failed_total",
+	"Deliveries that failed or stayed uncertain, except to a full mailbox");
 
 void delivery_prepare(struct delivery_mail *mail, size_t copies)
 {
@@ -122,7 +123,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	if (err && err->kind == ERR_DENIED)
 		return err;
 	if (err) {
-		metric_add(&failed, 1);
+		metric_add(&failed, err->kind != ERR_LIMIT);
 		/* The user has been removed since it was looked up whose the address is. Whose it
 		 * is by now the next try is told. */
 		if (err->kind == ERR_NOT_FOUND)

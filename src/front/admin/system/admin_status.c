@@ -86,6 +86,7 @@ static struct error *get_ready(struct admin_request *request)
 static struct error *get_metrics(struct admin_request *request)
 {
 	request->content_type = "text/plain; version=0.0.4; charset=utf-8";
+	admin_refresh_health_metrics(request);
 	metric_print_all(&request->text);
 	return NULL;
 }
