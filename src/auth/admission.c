@@ -85,13 +85,17 @@ struct error *admit_password(struct op *op, const struct sasl_terms *terms, stru
 		other = slice_range(name, 0, separator);
 		name = slice_from(name, separator + 1);
 	}
-	const struct password_attempt attempt = {.name = name,
+	const struct password_attempt attempt = {
+		.client_address = terms->session ? session_peer(terms->session) : NULL,
+		.name = name,
 		.password = password,
 		.cache_ms = login_config.cache_ms,
 		.may_hash = terms->may_hash};
 	TRY(password_log_in(op, terms->backend, &attempt, &actor, &verdict));
 	if (verdict == PASSWORD_RIGHT)
 		return admit_identity(op, terms, &actor, other, ret_account, ret_outcome);
-	*ret_outcome = verdict == PASSWORD_NEEDS_HASH ? SASL_NEEDS_HASH : SASL_WRONG;
+	*ret_outcome = verdict == PASSWORD_NEEDS_HASH ? SASL_NEEDS_HASH
+		       : verdict == PASSWORD_LIMITED  ? SASL_LIMITED
+						      : SASL_WRONG;
 	return NULL;
 }

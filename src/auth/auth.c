@@ -6,6 +6,7 @@
 #include <gsasl.h>
 
 #include "auth/admission.h"
+#include "auth/guess_limit.h"
 #include "auth/login_name.h"
 #include "auth/oauth_message.h"
 #include "auth/oidc.h"
@@ -279,11 +280,29 @@ static struct error *finish_scram(
 	return NULL;
 }
 
+/* A SCRAM proof is a guess too. False: the client must not learn whether it was right. */
+static bool admit_proof(struct op *op, const struct sasl_exchange *exchange, bool is_right)
+{
+	const struct sasl_terms *terms = &exchange->terms;
+	const struct guesser who = {
+		terms->session ? session_peer(terms->session) : NULL, sasl_user_name(exchange)};
+	if (!guess_is_allowed(op, terms->backend, who))
+		return false;
+	if (!is_right)
+		guess_was_wrong(op, terms->backend, who, SLICE_NONE);
+	return true;
+}
+
 static struct error *outcome_of(
 	struct op *op, struct sasl_exchange *exchange, int rc, enum sasl_outcome *ret_outcome)
 {
 	if (exchange->error)
 		return op_wrap(op, exchange->error, "sign in");
+	if (!exchange->has_password && (rc == GSASL_OK || rc == GSASL_AUTHENTICATION_ERROR) &&
+		!admit_proof(op, exchange, rc == GSASL_OK)) {
+		*ret_outcome = SASL_LIMITED;
+		return NULL;
+	}
 	if (rc == GSASL_OK)
 		return exchange->has_password ? check_password(op, exchange, ret_outcome)
 					      : finish_scram(op, exchange, ret_outcome);

@@ -26,6 +26,7 @@ enum sasl_outcome {
 	SASL_CONTINUE,   /* send the output, wait for the next input */
 	SASL_SIGNED_IN,  /* sasl_account tells who */
 	SASL_WRONG,      /* no such user, or not the password: count it as a failure */
+	SASL_LIMITED,    /* not checked, after too many wrong passwords: a temporary failure */
 	SASL_CANCELLED,  /* the client sent "*" */
 	SASL_MALFORMED,  /* not what the mechanism says */
 	SASL_NEEDS_HASH, /* not decided: repeat the call in LANE_AUTH */
@@ -54,8 +55,8 @@ struct account_id sasl_account(const struct sasl_exchange *exchange);
 struct slice sasl_mechanism(const struct sasl_exchange *exchange);
 struct slice sasl_user_name(const struct sasl_exchange *exchange);
 
-/* Name and password by themselves (POP3 USER and PASS, IMAP LOGIN): SASL_SIGNED_IN, SASL_WRONG or,
- * without terms->may_hash, SASL_NEEDS_HASH. The name may be "user*actor". */
+/* Name and password by themselves (POP3 USER and PASS, IMAP LOGIN): SASL_SIGNED_IN, SASL_WRONG,
+ * SASL_LIMITED or, without terms->may_hash, SASL_NEEDS_HASH. The name may be "user*actor". */
 MUST_CHECK struct error *sasl_login(struct op *op, const struct sasl_terms *terms,
 	struct slice user_name, struct slice password, struct account_id *ret_account,
 	enum sasl_outcome *ret_outcome);

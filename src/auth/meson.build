@@ -3,6 +3,7 @@ sources += files(
   'auth.c',
   'delegation.c',
   'foreign_hash.c',
+  'guess_limit.c',
   'jwt.c',
   'ldap_backend.c',
   'local_backend.c',

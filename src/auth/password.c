@@ -20,6 +20,7 @@
 static struct password_config {
 	uint64_t memory_bytes;
 	uint64_t rounds;
+	uint64_t min_length;
 	uint64_t scram_iterations;
 	bool scram;
 	bool offers_scram;
@@ -27,6 +28,8 @@ static struct password_config {
 
 /* clang-format off */
 const struct setting password_settings[] = {
+	{"password.min_length", SETTING_NUMBER, &config.min_length, "1", 1, 256, NULL, true,
+		"Minimum number of characters in a new password. Existing passwords and imported hashes are exempt.", "8"},
 	{"password.memory", SETTING_BYTES, &config.memory_bytes, "19 MiB", 8192, 4294967296, NULL, true,
 		"Memory used to hash a new password (argon2id)."},
 	{"password.rounds", SETTING_NUMBER, &config.rounds, "2", 1, 1000, NULL, true,
@@ -144,6 +147,18 @@ struct error *password_make(
 	if (!err)
 		*ret_record = record;
 	return err;
+}
+
+struct error *password_make_new(
+	struct op *op, struct slice password, struct password_record *ret_record)
+{
+	uint64_t characters = 0;
+	for (size_t i = 0; i < password.len; i++)
+		characters += ((uint8_t)password.ptr[i] & 0xc0) != 0x80;
+	if (characters < config.min_length)
+		return op_fail(op, ERR_INVALID, "a password must have at least %llu characters",
+			(unsigned long long)config.min_length);
+	return password_make(op, password, config.scram, ret_record);
 }
 
 struct error *password_take(

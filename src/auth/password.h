@@ -20,6 +20,10 @@ bool password_offers_scram(void);
 MUST_CHECK struct error *password_make(
 	struct op *op, struct slice password, bool with_scram, struct password_record *ret_record);
 
+/* For a password that a user or an administrator chooses: it also applies password.min_length. */
+MUST_CHECK struct error *password_make_new(
+	struct op *op, struct slice password, struct password_record *ret_record);
+
 /* The same of a hash that another server has made, or another Holdfast (foreign_hash.h): the user
  * signs in with the password that he had there. There are no keys for SCRAM then. */
 MUST_CHECK struct error *password_take(

@@ -2,6 +2,7 @@
 
 #include "auth/password_login.h"
 
+#include "auth/guess_limit.h"
 #include "auth/login_cache.h"
 #include "auth/login_name.h"
 #include "auth/token.h"
@@ -12,12 +13,16 @@ struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 {
 	struct slice name = login_name_qualify(op, attempt->name), password = attempt->password;
 	struct login_cache *cache = backend->cache;
+	const struct guesser who = {attempt->client_address, name};
+	bool is_app_password = backend->accounts && looks_like_app_password(password);
 	bool is_valid = false;
 	*ret_identity = (struct auth_identity){0};
 	*ret_verdict = PASSWORD_WRONG;
 	/* A revoked app password must not reach a directory that locks accounts after failures. */
-	if (backend->accounts && looks_like_app_password(password)) {
+	if (is_app_password) {
 		TRY(app_password_verify(op, backend, name, password, ret_identity, &is_valid));
+	} else if (!guess_is_allowed(op, backend, who)) {
+		*ret_verdict = PASSWORD_LIMITED;
 	} else if (cache && !attempt->may_hash) {
 		*ret_verdict = PASSWORD_NEEDS_HASH;
 		if (attempt->cache_ms)
@@ -30,5 +35,7 @@ struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 	}
 	if (is_valid)
 		*ret_verdict = PASSWORD_RIGHT;
+	if (*ret_verdict == PASSWORD_WRONG && !is_app_password)
+		guess_was_wrong(op, backend, who, password);
 	return NULL;
 }

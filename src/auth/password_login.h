@@ -6,12 +6,18 @@
 #include "auth/backend.h"
 
 struct password_attempt {
+	const char *client_address; /* for auth/guess_limit.h */
 	struct slice name, password;
 	uint64_t cache_ms; /* how long ago a cached password may have been verified; 0: no cache */
 	bool may_hash;
 };
 
-enum password_verdict { PASSWORD_WRONG, PASSWORD_RIGHT, PASSWORD_NEEDS_HASH };
+enum password_verdict {
+	PASSWORD_WRONG,
+	PASSWORD_RIGHT,
+	PASSWORD_NEEDS_HASH,
+	PASSWORD_LIMITED, /* not checked, after too many wrong ones */
+};
 
 /* A backend without a cache is asked at once, whatever `may_hash` says. */
 MUST_CHECK struct error *password_log_in(struct op *op, const struct auth_backend *backend,

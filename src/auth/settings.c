@@ -6,6 +6,7 @@
 #include "auth/login_name.h"
 #include "auth/oidc_provider.h"
 #include "base/secret_file.h"
+#include "net/networks.h"
 
 struct login_config login_config;
 struct oidc_config oidc_config;
@@ -16,6 +17,14 @@ static const char *const validations[] = {"jwks", "introspection", NULL};
 const struct setting login_settings[] = {
 	{"auth.login_cache", SETTING_DURATION, &login_config.cache_ms, "5 min", 0, 3600000, NULL, true,
 		"How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. JMAP has jmap.login_cache."},
+	{"auth.failures_per_name", SETTING_NUMBER, &login_config.failures_per_name, "0", 0, 1000000, NULL, true,
+		"Wrong passwords that one client address (IPv6: one /64) may try for one login name within auth.failure_window. Further logins are refused without a check. 0: no limit.", "10"},
+	{"auth.failures_per_address", SETTING_NUMBER, &login_config.failures_per_address, "0", 0, 1000000, NULL, true,
+		"The same limit for all login names together. 0: no limit.", "100"},
+	{"auth.failure_window", SETTING_DURATION, &login_config.failure_window_ms, "15 min", 1000, 86400000, NULL, true,
+		"Time in which a client that has reached a limit of wrong passwords gradually regains all its attempts."},
+	{"auth.webmail_hosts", SETTING_LIST, &login_config.webmail_hosts, "127.0.0.1, ::1", 0, 0, NULL, false,
+		"Addresses or networks of webmail servers and proxies, separated by commas. auth.failures_per_address does not apply to them."},
 	{"auth.administrators", SETTING_LIST, &login_config.administrators, "", 0, 0, NULL, false,
 		"Addresses of the users who may log in as any other user, separated by commas."},
 };
@@ -130,6 +139,8 @@ struct error *login_check_settings(struct op *op, const char **ret_setting)
 {
 	*ret_setting = "auth.administrators";
 	TRY(check_administrators(op));
+	*ret_setting = "auth.webmail_hosts";
+	TRY(networks_check(op, slice_from_cstr(login_config.webmail_hosts)));
 	*ret_setting = "oidc.audience";
 	if (!oidc_config.issuer)
 		return oidc_config.audience ? op_fail(op, ERR_INVALID, "requires oidc.issuer")

@@ -9,6 +9,8 @@ enum oidc_validation { OIDC_BY_JWKS, OIDC_BY_INTROSPECTION };
 struct login_config {
 	uint64_t cache_ms;
 	const char *administrators;
+	uint64_t failures_per_name, failures_per_address, failure_window_ms;
+	const char *webmail_hosts;
 };
 
 struct oidc_config {

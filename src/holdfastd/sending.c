@@ -10,8 +10,10 @@
 #include "mta/mailauth/inbound.h"
 #include "mta/queue/manage.h"
 #include "mta/scan/scan.h"
+#include "mta/transport/names.h"
 #include "mta/transport/settings.h"
 #include "mta/transport/transport.h"
+#include "net/endpoint.h"
 #include "wire/dns/resolver.h"
 
 #define HEALTH_DEADLINE_NS NS_PER_S
@@ -117,6 +119,33 @@ void sending_start(struct sending *sending)
 		resolver_probe(sending->resolver);
 	if (sending_is_enabled || sending->keeps_local_mail)
 		outbound_start(sending->outbound);
+}
+
+/* A server behind a gateway that makes the checks can listen on its private address. */
+static bool listens_on_public_port_25(struct op *op)
+{
+	struct endpoint *endpoints;
+	size_t count;
+	if (endpoints_resolve(op, smtp_addresses.smtp, &endpoints, &count))
+		return false;
+	for (size_t i = 0; i < count; i++) {
+		const union smtp_socket_address *at = (const void *)&endpoints[i].address;
+		bool is_v4 = at->any.sa_family == AF_INET;
+		if (endpoints[i].path || ntohs(is_v4 ? at->v4.sin_port : at->v6.sin6_port) != 25)
+			continue;
+		if (ip_is_public(at) || (is_v4 ? at->v4.sin_addr.s_addr == INADDR_ANY
+					       : IN6_IS_ADDR_UNSPECIFIED(&at->v6.sin6_addr)))
+			return true;
+	}
+	return false;
+}
+
+const char *sending_find_exposure(struct op *op)
+{
+	if (mailauth_config.mx_checks || !smtp_addresses.smtp || !listens_on_public_port_25(op))
+		return NULL;
+	return "port 25 is public and smtp.mx_checks is off, so forged mail from our own domains "
+	       "is accepted; turn it on, or let smtp.listen name a private address";
 }
 
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings)

@@ -32,6 +32,9 @@ MUST_CHECK struct error *sending_reload(struct op *op, struct sending *sending);
 /* Does nothing unless outbound.enabled or `keeps_local_mail` is set. */
 void sending_start(struct sending *sending);
 
+/* A finding if port 25 is public and unchecked; otherwise NULL. */
+const char *sending_find_exposure(struct op *op);
+
 /* Appends what an operator should know, as slices. */
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings);
 

@@ -267,6 +267,7 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 		health_report_add(report, HEALTH_SERVICE,
 			"the last reload failed (reload-failed in the log), so "
 			"the old settings and certificates are still in use");
+	health_report_add(report, HEALTH_SERVICE, sending_find_exposure(op));
 	struct buf queue = buf_in(&op->arena), repositories = buf_in(&op->arena);
 	sending_find_faults(op, &server->sending, &queue);
 	add_texts(report, HEALTH_QUEUE, &queue);

@@ -61,7 +61,7 @@ const struct setting storage_settings[] = {
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
 		"Minimum time for which unreferenced content is kept."},
 	{"content.vault_retention", SETTING_DURATION, &mail_settings.vault_ms, "0", 0, 315360000000, NULL, true,
-		"How long deleted mail can be restored from the vault. 0 uses content.grace."},
+		"How long deleted mail can be restored from the vault. 0 uses content.grace.", "30 d"},
 	{"content.purge_after", SETTING_DURATION, &mail_settings.purge_after_ms, "2 h", 0, 86400000, NULL, true,
 		"Minimum age of purged content before it is removed. Content shared by several recipients is kept for at least two hours, because its delivery may still be running."},
 	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, "yes", 0, 0, NULL, true,

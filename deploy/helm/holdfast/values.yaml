@@ -31,6 +31,8 @@ config:
     mx_checks: true
   outbound:
     enabled: true
+  # Behind a resolver that strips DNSSEC records, as in an AWS VPC, no mail leaves without this. It disables DANE.
+  # dns: {trust_anchor: "off"}
   engine:
     kind: cassandra
   consistency:

@@ -2,8 +2,7 @@
 
 #include "front/admin/admin_self_service.h"
 
-#include "auth/login_cache.h"
-#include "auth/login_name.h"
+#include "auth/password_login.h"
 #include "auth/token.h"
 #include "directory/ldap_users.h"
 #include "format/text/encoding.h"
@@ -65,19 +64,19 @@ static bool read_credentials(
 
 /* Only the user's own password counts. The backend knows nothing of tokens and impersonation. An
  * app password is kept from it, because a directory may lock the account after failures. */
-static struct error *verify(struct op *op, const struct auth_backend *auth, struct slice name,
-	struct slice password, struct auth_identity *ret_identity, bool *ret_is_valid)
+static struct error *verify(struct admin_request *request, struct slice name, struct slice password,
+	struct auth_identity *ret_identity, enum password_verdict *ret_verdict)
 {
-	*ret_is_valid = false;
+	const struct auth_backend *auth = request->context->auth;
+	struct password_attempt attempt = {request->peer.text, name, password, LOGIN_CACHE_MS};
+	*ret_verdict = PASSWORD_WRONG;
 	if (looks_like_app_password(password))
 		return NULL;
-	if (!auth->cache)
-		return auth->verify(op, auth, name, password, ret_identity, ret_is_valid);
-	TRY(login_cache_find(
-		op, auth->cache, name, password, LOGIN_CACHE_MS, ret_identity, ret_is_valid));
-	if (*ret_is_valid)
-		return NULL;
-	return login_cache_verify(op, auth->cache, name, password, ret_identity, ret_is_valid);
+	TRY(password_log_in(&request->op, auth, &attempt, ret_identity, ret_verdict));
+	attempt.may_hash = true;
+	return *ret_verdict == PASSWORD_NEEDS_HASH
+		       ? password_log_in(&request->op, auth, &attempt, ret_identity, ret_verdict)
+		       : NULL;
 }
 
 static struct error *challenge(struct admin_request *request, const char *why)
@@ -92,14 +91,17 @@ static struct error *log_in(struct admin_request *request, struct slice *ret_add
 	struct op *op = &request->op;
 	struct slice name, password;
 	struct auth_identity identity;
-	bool is_valid;
+	enum password_verdict verdict;
 	if (!request->is_tls && !request->peer.is_loopback)
 		return op_fail(op, ERR_DENIED, "logging in requires HTTPS");
 	if (!read_credentials(request, &name, &password))
 		return challenge(request, "an address and a password are required");
-	TRY(verify(op, request->context->auth, login_name_qualify(op, name), password, &identity,
-		&is_valid));
-	if (!is_valid) {
+	TRY(verify(request, name, password, &identity, &verdict));
+	if (verdict == PASSWORD_LIMITED) {
+		request->status = MHD_HTTP_TOO_MANY_REQUESTS;
+		return op_fail(op, ERR_DENIED, "too many failed logins; try again later");
+	}
+	if (verdict != PASSWORD_RIGHT) {
 		request->hold_ms = login_failed("self-service", &request->peer, name, 1);
 		return challenge(request, "the address or the password is wrong");
 	}

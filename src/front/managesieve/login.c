@@ -16,6 +16,9 @@ static enum step conclude(struct op *op, struct managesieve *client, const struc
 		managesieve_reply(client, "BYE", "Too many failed logins");
 		return STEP_CLOSE;
 	}
+	if (outcome == SASL_LIMITED)
+		return managesieve_reply(
+			client, "NO (TRYLATER)", "Too many failed logins; try again later");
 	if (outcome != SASL_SIGNED_IN)
 		return managesieve_reply(client, "NO",
 			outcome == SASL_CANCELLED ? "Authentication cancelled"

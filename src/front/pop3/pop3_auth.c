@@ -38,6 +38,12 @@ static enum step wrong(struct pop3 *pop3, struct slice name)
 	return may_go_on ? STEP_DONE : STEP_CLOSE;
 }
 
+static enum step limited(struct pop3 *pop3)
+{
+	pop3_reply(pop3, "-ERR [SYS/TEMP] Too many failed logins; try again later");
+	return STEP_DONE;
+}
+
 static enum step hash_password(struct command *command)
 {
 	command->lane = LANE_AUTH;
@@ -86,6 +92,8 @@ enum step pop3_pass(struct op *op, struct pop3 *pop3, struct command *command, s
 		pop3_answer_error(op, pop3, err);
 		return STEP_DONE;
 	}
+	if (outcome == SASL_LIMITED)
+		return limited(pop3);
 	return outcome == SASL_SIGNED_IN ? signed_in(pop3, command, account, name, SLICE("USER"))
 					 : wrong(pop3, name);
 }
@@ -100,6 +108,8 @@ static enum step auth_over(struct op *op, struct pop3 *pop3, struct command *com
 	else if (outcome == SASL_SIGNED_IN)
 		return signed_in(pop3, command, sasl_account(pop3->exchange),
 			sasl_user_name(pop3->exchange), sasl_mechanism(pop3->exchange));
+	else if (outcome == SASL_LIMITED)
+		return limited(pop3);
 	else if (outcome == SASL_WRONG)
 		return wrong(pop3, sasl_user_name(pop3->exchange));
 	else

@@ -54,6 +54,8 @@ static enum step auth_step(
 		bool may_go_on = session_auth_failed(smtp->session, sasl_user_name(smtp->exchange));
 		smtp_reply(smtp, "535 5.7.8 Authentication failed");
 		step = may_go_on ? STEP_DONE : STEP_CLOSE;
+	} else if (outcome == SASL_LIMITED) {
+		smtp_reply(smtp, "454 4.7.0 Too many failed logins; try again later");
 	} else {
 		step = smtp_refuse(smtp, outcome == SASL_CANCELLED
 						 ? "501 5.7.0 Authentication cancelled"

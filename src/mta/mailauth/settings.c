@@ -10,7 +10,7 @@ static const char *const actions[] = {"accept", "junk", "reject", NULL};
 /* clang-format off */
 const struct setting mailauth_settings[] = {
 	{"smtp.mx_checks", SETTING_BOOL, &mailauth_config.mx_checks, "no", 0, 0, NULL, true,
-		"Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings."},
+		"Verify SPF, DKIM, DMARC and ARC for mail from unauthenticated SMTP clients, add Authentication-Results, and apply the mailauth settings.", "yes"},
 	{"mailauth.dmarc_reject", SETTING_CHOICE, &mailauth_config.dmarc_reject, "reject", 0, 0, actions, true,
 		"Action for mail that fails DMARC when its domain's policy is reject."},
 	{"mailauth.dmarc_quarantine", SETTING_CHOICE, &mailauth_config.dmarc_quarantine, "junk", 0, 0, actions, true,

@@ -43,6 +43,13 @@ static struct error *test_drop_list(
 		&sender, ret_holds);
 }
 
+static struct error *parse_drop_list(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	p->set->tests_drop_lists = true;
+	return parse_flag_condition(p, node, condition);
+}
+
 /* ---- DLP ---- */
 
 enum dlp_side { DLP_OF_SENDER, DLP_OF_RECIPIENT };
@@ -132,7 +139,7 @@ static struct error *test_dlp(
 
 /* clang-format off */
 const struct condition_kind list_conditions[] = {
-	{"drop_list", AT_SESSION_FROM(STAGE_MAIL), CONDITION_WAITS | CONDITION_RECIPIENT, parse_flag_condition, test_drop_list},
+	{"drop_list", AT_SESSION_FROM(STAGE_MAIL), CONDITION_WAITS | CONDITION_RECIPIENT, parse_drop_list, test_drop_list},
 	{"dlp", AT_CONTENT, CONDITION_WAITS | CONDITION_RECIPIENT, parse_dlp, test_dlp},
 	{0},
 };

@@ -225,17 +225,14 @@ static struct error *syntax_error(struct op *op, const yaml_parser_t *parser, st
 			 : problem);
 }
 
-struct error *rule_set_parse(struct op *op, struct slice text,
-	const struct rule_environment *environment, struct rule_set **ret_set)
+static struct error *parse_text(struct op *op, struct slice text,
+	const struct rule_environment *environment, struct rule_set *set)
 {
 	yaml_parser_t parser;
 	if (!yaml_parser_initialize(&parser))
 		return op_fail(op, ERR_INTERNAL, "cannot initialise libyaml");
 	yaml_parser_set_input_string(
 		&parser, (const unsigned char *)(text.len ? text.ptr : ""), text.len);
-	struct rule_set *set = HEAP_NEW(struct rule_set);
-	set->references = 1;
-	arena_init(&set->arena);
 	struct error *err = NULL;
 	for (bool has_more = true; has_more && !err;) {
 		yaml_document_t document;
@@ -254,6 +251,33 @@ struct error *rule_set_parse(struct op *op, struct slice text,
 		yaml_document_delete(&document);
 	}
 	yaml_parser_delete(&parser);
+	return err;
+}
+
+struct error *rule_set_prepend(struct op *op, struct slice text,
+	const struct rule_environment *environment, struct rule_set *set)
+{
+	const struct rule *later = set->rules;
+	size_t later_count = set->count;
+	set->rules = NULL;
+	TRY(parse_text(op, text, environment, set));
+	set->rules = arena_grow(&set->arena, set->rules, set->count * sizeof(*later),
+		(set->count + later_count) * sizeof(*later));
+	for (size_t i = 0; i < set->count; i++)
+		set->rules[i].line = 0;
+	if (later_count)
+		memcpy(set->rules + set->count, later, later_count * sizeof(*later));
+	set->count += later_count;
+	return NULL;
+}
+
+struct error *rule_set_parse(struct op *op, struct slice text,
+	const struct rule_environment *environment, struct rule_set **ret_set)
+{
+	struct rule_set *set = HEAP_NEW(struct rule_set);
+	set->references = 1;
+	arena_init(&set->arena);
+	struct error *err = parse_text(op, text, environment, set);
 	if (err)
 		rule_set_release(set);
 	else

@@ -112,6 +112,7 @@ struct rule_set {
 	struct rule *rules;
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
+	bool tests_drop_lists;
 };
 
 /* What a file is checked against. */
@@ -124,6 +125,10 @@ struct rule_environment {
 /* ERR_INVALID: "line N: ...". */
 MUST_CHECK struct error *rule_set_parse(struct op *op, struct slice text,
 	const struct rule_environment *environment, struct rule_set **ret_set);
+
+/* Puts the rules of `text` before those of the set. They have no line numbers. */
+MUST_CHECK struct error *rule_set_prepend(struct op *op, struct slice text,
+	const struct rule_environment *environment, struct rule_set *set);
 
 struct rules {
 	struct rules_options options;

@@ -11,6 +11,8 @@
 #include "mta/transport/routes.h"
 
 #define RULES_FILE_MAX MIB(1)
+#define DROP_LIST_RULE \
+	"- {name: built-in-drop-lists, stage: rcpt, if: {drop_list: yes}, then: reject}"
 
 const char *const rule_stage_names[] = {
 	"connect", "helo", "auth", "mail", "rcpt", "data", "send", NULL};
@@ -31,13 +33,20 @@ static struct error *load_environment(
 static struct error *read_file(
 	struct op *op, const struct rule_environment *environment, struct rule_set **ret_set)
 {
-	struct slice text;
+	struct slice text = SLICE("");
 	*ret_set = NULL;
-	if (!rules_config.file)
+	if (!rules_config.file && !rules_config.applies_drop_lists)
 		return NULL;
-	TRY(text_file_read(op, rules_config.file, RULES_FILE_MAX, &text));
+	if (rules_config.file)
+		TRY(text_file_read(op, rules_config.file, RULES_FILE_MAX, &text));
 	struct error *err = rule_set_parse(op, text, environment, ret_set);
-	return err ? op_fail(op, err->kind, "%s: %s", rules_config.file, err->message) : NULL;
+	if (err)
+		return op_fail(op, err->kind, "%s: %s", rules_config.file, err->message);
+	if (rules_config.applies_drop_lists && !(*ret_set)->tests_drop_lists)
+		err = rule_set_prepend(op, SLICE(DROP_LIST_RULE), environment, *ret_set);
+	if (err)
+		rule_set_release(*ret_set);
+	return err;
 }
 
 struct error *rules_check(struct op *op, const char **ret_setting)

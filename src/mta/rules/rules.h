@@ -49,7 +49,7 @@ MUST_CHECK struct error *rules_open(
 	struct op *op, const struct rules_options *options, struct rules **ret_rules);
 void rules_close(struct rules *rules); /* may be NULL */
 
-/* A reload has two steps, so that it can be abandoned. *ret_set is NULL without a file. */
+/* A reload has two steps, so that it can be abandoned. *ret_set is NULL without rules. */
 MUST_CHECK struct error *rules_read(struct op *op, struct rules *rules, struct rule_set **ret_set);
 void rules_install(struct rules *rules, struct rule_set *set);
 void rule_set_release(struct rule_set *set); /* may be NULL */

@@ -10,6 +10,8 @@ struct rules_config rules_config;
 const struct setting rules_settings[] = {
 	{"rules.file", SETTING_TEXT, &rules_config.file, "", 0, 0, NULL, true,
 		"YAML file with the rules that accept, refuse, change and route mail. A reload reads it again."},
+	{"rules.drop_lists", SETTING_BOOL, &rules_config.applies_drop_lists, "no", 0, 0, NULL, false,
+		"Refuse senders on a drop list at RCPT, unless a rule in rules.file tests the drop lists itself.", "yes"},
 	{"lmtp.scan", SETTING_BOOL, &rules_config.scans_lmtp, "no", 0, 0, NULL, true,
 		"Also pass mail that arrives by LMTP to the spam and virus filters."},
 	{"redis.address", SETTING_TEXT, &rules_config.redis_address, "", 0, 0, NULL, false,

@@ -359,7 +359,7 @@ static struct error *password_given(
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
 	return hash.len ? password_take_or_ldap(&request->op, hash, ret_record)
-			: password_make(&request->op, password, password_wants_scram(), ret_record);
+			: password_make_new(&request->op, password, ret_record);
 }
 
 static struct error *apply_cap(

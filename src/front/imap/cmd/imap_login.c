@@ -116,6 +116,9 @@ static enum step end_exchange(
 	case SASL_WRONG:
 		write_no(session, tag, "[AUTHENTICATIONFAILED] Authentication failed");
 		return note_failure(session, attempt);
+	case SASL_LIMITED:
+		write_no(session, tag, "[UNAVAILABLE] Too many failed logins; try again later");
+		return STEP_DONE;
 	case SASL_CANCELLED:
 		imap_write_bad(session, tag, "Cancelled");
 		return STEP_DONE;

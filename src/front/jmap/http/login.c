@@ -53,7 +53,8 @@ static struct error *verify(struct op *op, struct exchange *exchange, bool may_h
 	struct auth_identity *ret_identity, enum password_verdict *ret_verdict)
 {
 	const struct credentials *given = &exchange->credentials;
-	const struct password_attempt attempt = {.name = given->name,
+	const struct password_attempt attempt = {.client_address = exchange->peer.text,
+		.name = given->name,
 		.password = given->secret,
 		.cache_ms = jmap_config.login_cache_ms,
 		.may_hash = may_hash};
@@ -90,7 +91,10 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 		exchange_fail(&op, exchange, err);
 	else if (verdict == PASSWORD_RIGHT)
 		admit(exchange, &identity);
-	if (err || verdict == PASSWORD_RIGHT)
+	else if (verdict == PASSWORD_LIMITED)
+		exchange_refuse(exchange, MHD_HTTP_TOO_MANY_REQUESTS,
+			"too many failed logins; try again later");
+	if (err || verdict == PASSWORD_RIGHT || verdict == PASSWORD_LIMITED)
 		return LOGIN_DONE;
 	if (verdict == PASSWORD_NEEDS_HASH)
 		return LOGIN_NEEDS_HASH;

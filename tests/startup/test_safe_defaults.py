@@ -1,0 +1,34 @@
+"""Defaults of compatibility level 2, and the finding about an unchecked port 25."""
+
+import smtplib
+
+import pytest
+
+MAIL = b"Subject: Offer\r\n\r\ntext\r\n"
+
+
+@pytest.mark.settings({"compatibility_level": 2})
+def test_drop_lists_apply_unless_a_rule_tests_them(server, tmp_path):
+    server.ctl("drop-list", "add", "spam.example", "alice@example.org")
+    for rules in ("", "- {name: all, stage: rcpt, then: accept}"):
+        with pytest.raises(smtplib.SMTPRecipientsRefused):
+            server.deliver(MAIL, sender="offers@spam.example")
+        server.deliver(MAIL, "bob@example.org", "offers@spam.example")
+        (tmp_path / "rules").write_text(rules or "[]")
+        server.settings["rules.file"] = tmp_path / "rules"
+        assert "reloaded" in server.reload()
+    with pytest.raises(smtplib.SMTPRecipientsRefused):
+        server.deliver(MAIL, sender="offers@spam.example")
+    (tmp_path / "rules").write_text("- {name: mine, stage: data, if: {drop_list: yes}, then: junk}")
+    server.reload()
+    server.deliver(MAIL, sender="offers@spam.example")
+    assert server.folders("alice@example.org")["Junk"]["messages"] == 1
+
+
+def test_health_reports_a_public_port_25_without_checks(bare_server):
+    server = bare_server
+    server.settings = {"smtp.listen": "0.0.0.0:25", "user": "root"}
+    server.start(prefix=["unshare", "--net", "--map-root-user", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"])
+    assert "port 25 is public" in server.ctl("health", check=False).stdout
+    with server.reloaded({"smtp.mx_checks": "yes"}):
+        assert "port 25" not in server.ctl("health", check=False).stdout
