@@ -2,6 +2,7 @@ sources += files(
   'address.c',
   'attachments.c',
   'date.c',
+  'encoded_name.c',
   'header.c',
   'list_fields.c',
   'mbox.c',

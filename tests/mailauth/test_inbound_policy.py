@@ -50,6 +50,20 @@ def test_only_a_single_record_with_the_version_counts(check):
         assert check(mail("a@a.test"), {"_dmarc.a.test": records}).dmarc == result
 
 
+@pytest.mark.parametrize(
+    ("author", "outcome"),
+    [
+        ("=?utf-8?Q?ann@bank.test?= <list@a.test>", "accept"),
+        ("=?utf-8?Q?J=C3=BCrgen_?=\r\n =?utf-8?Q?j@bank.test_via_L=2E?= <list@a.test>", "accept"),
+        ("=?utf-8?Q?ann@bank.test?=", REFUSED),
+        ("=?utf-8?Q?<ann@bank.test>?= <list@a.test>", REFUSED),
+        ("=?utf-8?Q?a?= ann@bank.test =?utf-8?Q?b?= <list@a.test>", REFUSED),
+    ],
+)
+def test_an_encoded_name_is_no_author(check, author, outcome):
+    assert check(mail(author), {"_dmarc.bank.test": REJECT}).outcome == outcome
+
+
 def test_a_walk_has_at_most_eight_lookups(check):
     verdict = check(mail("a@" + "x." * 60 + "a.test"), {"_dmarc.a.test": REJECT}, helo="[192.0.2.1]")
     assert (verdict.outcome, verdict.lookups) == (REFUSED, 8)

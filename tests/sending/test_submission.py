@@ -1,6 +1,8 @@
 """Who may send, as whom, and what the server adds to their mail."""
 
+import base64
 import email
+import email.policy
 import smtplib
 
 import pytest
@@ -110,3 +112,27 @@ def test_the_extensions_check_their_parameters(start):
         client.ehlo()
         assert not client.has_extn("futurerelease") and not client.has_extn("requiretls")
         assert {client.mail("ann@example.net", [option])[0] for option in ("HOLDFOR=1", "REQUIRETLS")} == {555}
+
+
+def test_long_lines_are_repaired_and_keep_their_text(start, remote):
+    html, blob, words = "<p>" + "ü=" * 900 + "</p>", bytes(range(256)) * 9, " ".join(["word"] * 500)
+    parts = [
+        f"Content-Type: text/html; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n\r\n{html}",
+        f"Content-Type: image/png\r\nContent-Transfer-Encoding: base64\r\n\r\n{base64.b64encode(blob).decode()}",
+    ]
+    body = "".join(f"--b\r\n{part}\r\n" for part in parts) + "--b--\r\n"
+    fields = f"MIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=b\r\nX-Unbroken: {'x' * 3000}\r\n"
+    server = start()
+    submit(server, "ann@example.net", message(words, fields=fields, body=body))
+    until(lambda: remote.mails)
+    submit(server, "ann@example.net", message(body=words + "\r\n"))
+    until(lambda: len(remote.mails) == 2)
+    assert max(len(line) for mail in remote.mails for line in mail.content.split(b"\r\n")) <= 998
+    mixed, plain = (email.message_from_bytes(mail.content, policy=email.policy.default) for mail in remote.mails)
+    assert [mixed["Subject"], *(part.get_content() for part in mixed.iter_parts())] == [words, html, blob]
+    assert (plain.get_content().strip(), plain["MIME-Version"]) == (words, "1.0")
+
+
+def test_an_encoded_name_may_look_like_an_address(start, remote):
+    submit(start(), "ann@example.net", message(author="=?utf-8?Q?=C3=84nn@home.test?= <alice@example.org>"))
+    until(lambda: remote.mails)

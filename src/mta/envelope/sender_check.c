@@ -3,6 +3,7 @@
 #include "mta/envelope/sender_check.h"
 
 #include "format/address.h"
+#include "format/encoded_name.h"
 #include "format/header.h"
 
 #define AUTHORS_MAX 16
@@ -52,7 +53,8 @@ static struct error *check_field(const struct author_check *check, const struct 
 {
 	struct op *op = check->op;
 	struct address_list list;
-	struct slice value = header_unfold(&op->arena, field->value);
+	struct slice value =
+		encoded_names_mask(&op->arena, header_unfold(&op->arena, field->value));
 	size_t authors = 0;
 	address_list_parse(&op->arena, value, &list);
 	bool is_good = list.count <= AUTHORS_MAX && value.len && !has_hidden_address(value, &list);

@@ -5,6 +5,7 @@ sources += files(
   'hand_over.c',
   'intake.c',
   'keep.c',
+  'long_lines.c',
   'outbox.c',
   'plan.c',
   'release.c',

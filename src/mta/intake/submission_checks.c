@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "format/date.h"
 #include "format/header.h"
+#include "mta/intake/long_lines.h"
 
 static struct slice header_of(struct slice content)
 {
@@ -104,7 +105,8 @@ struct error *submission_prepare(struct op *op, const struct delivery_service *s
 	struct buf added = buf_in(&op->arena);
 	/* The check, the signature and the next server must all see the same lines. */
 	if (!(mail->flags & QUEUE_IS_BINARY))
-		mail->content = submission_fix_line_ends(&op->arena, mail->content, false);
+		mail->content = long_lines_repair(
+			&op->arena, submission_fix_line_ends(&op->arena, mail->content, false));
 	else if (submission_fix_line_ends(&op->arena, header, false).ptr != header.ptr)
 		return op_fail(op, ERR_INVALID, "Header lines must end with CRLF");
 	if (checks_author) {

@@ -1,18 +1,21 @@
 #include <assert.h>
 
 #include "mta/intake/dsn_request.h"
+#include "mta/intake/long_lines.h"
 #include "mta/intake/submission_checks.h"
 #include "net/networks.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* Repaired line ends need no second repair, and the other parsers of user text do not crash. */
+/* Repaired lines need no second repair, and the other parsers of user text do not crash. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");
 	struct slice input = slice_of(bytes, size);
 	struct slice fixed = submission_fix_line_ends(&op.arena, input, true);
 	assert(submission_fix_line_ends(&op.arena, fixed, true).ptr == fixed.ptr);
+	struct slice repaired = long_lines_repair(&op.arena, fixed);
+	assert(long_lines_repair(&op.arena, repaired).ptr == repaired.ptr);
 	assert(submission_remove_bcc(&op.arena, input).len <= size);
 	submission_missing_fields(&op, input, SLICE("a@example.org"), "example.org");
 	dsn_asks_for(input, SLICE("DELAY"));

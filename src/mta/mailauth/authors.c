@@ -4,6 +4,7 @@
 
 #include "directory/account.h"
 #include "format/address.h"
+#include "format/encoded_name.h"
 #include "mta/mailauth/lexer.h"
 
 #define FROM_BYTES_MAX KIB(16)
@@ -88,6 +89,7 @@ static void scan_value(struct op *op, struct authors *authors, struct slice rest
 
 static void add_value(struct op *op, struct authors *authors, struct slice value)
 {
+	value = encoded_names_mask(&op->arena, value);
 	scan_value(op, authors, value);
 	/* This is what IMAP clients get in the envelope. */
 	struct address_list list;

@@ -1,0 +1,35 @@
+/* Implements format/encoded_name.h. */
+
+#include "format/encoded_name.h"
+
+/* Has the word the form =?...?=, without a character that could end an address within it? */
+static bool is_plain_encoded_word(struct slice word)
+{
+	for (size_t i = 0; i < word.len; i++)
+		if (strchr("()[]:;\"\\", word.ptr[i]))
+			return false;
+	return slice_starts_with(word, SLICE("=?")) && slice_ends_with(word, SLICE("?="));
+}
+
+struct slice encoded_names_mask(struct arena *arena, struct slice value)
+{
+	if (slice_find(value, SLICE("=?")) == value.len)
+		return value;
+	char *copy = memcpy(arena_alloc(arena, value.len), value.ptr, value.len);
+	bool is_name = false;
+	/* Backwards, because the "<" that follows makes the words a name. */
+	for (size_t end = value.len; end;) {
+		size_t start = end;
+		while (start && !strchr(" \t\r\n<>,", value.ptr[start - 1]))
+			start--;
+		char before = start ? value.ptr[start - 1] : ' ';
+		if (is_name && before != '<' &&
+			is_plain_encoded_word(slice_range(value, start, end)))
+			for (size_t i = start; i < end; i++)
+				if (copy[i] == '@')
+					copy[i] = '_';
+		is_name = before == '<' || (is_name && before != ',' && before != '>');
+		end = start ? start - 1 : 0;
+	}
+	return slice_of(copy, value.len);
+}
