@@ -60,6 +60,7 @@ folders = [
   'mta/envelope',
   'mta/mailauth',
   'mta/transport',
+  'mta/limits',
   'mta/queue',
   'mta/repository',
   'mta/scan',

@@ -3,6 +3,7 @@ sources += files(
   'aliases.c',
   'directory.c',
   'domains.c',
+  'forward_policy.c',
   'groups.c',
   'ldap_groups.c',
   'ldap_search.c',

@@ -1,5 +1,6 @@
 /* Follows a recipient through users, forwards, aliases, LDAP, patterns and domain aliases. */
 
+#include "directory/forward_policy.h"
 #include "directory/ldap_search.h"
 #include "directory/own_address.h"
 #include "directory/srs.h"
@@ -117,11 +118,17 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
 	bool keeps_copy = !forwards;
+	bool is_suspended = user->state == USER_DISABLED && forward_policy.disabling_stops_mail &&
+			    walk->purpose != FOR_LOOPS;
 	for (size_t i = 0; forwards && i < count; i++)
-		if (slice_equal(targets[i], name))
+		if (slice_equal(targets[i], name)) {
 			keeps_copy = true;
-		else
+		} else if (is_suspended && slice_starts_with(targets[i], OUTSIDE_PREFIX)) {
+			add_step(walk, name, "suspended forward", target_text(targets[i]));
+			keeps_copy = true;
+		} else {
 			TRY(lead(walk, name, "forward", targets[i]));
+		}
 	if (!keeps_copy)
 		return NULL;
 	struct account_id account = {.uuid = user->account_id};
@@ -202,9 +209,12 @@ static struct error *follow_ldap_user(
 		add_step(walk, name, "ldap user", SLICE(""));
 		return NULL;
 	}
-	if (walk->purpose == FOR_SENDER && !walk->counts_disabled)
+	if ((walk->purpose == FOR_SENDER && !walk->counts_disabled) ||
+		(user->may_forward && forward_policy.disabling_stops_mail))
 		TRY(ldap_user_is_disabled(walk->op, walk->accounts, record, &is_disabled));
-	return is_disabled ? NULL : follow_user(walk, name, user);
+	if (is_disabled && user->state == RECORD_LIVE)
+		user->state = USER_DISABLED;
+	return follow_user(walk, name, user);
 }
 
 /* For a name that is no local user or alias. A user who has left LDAP keeps the account, but not

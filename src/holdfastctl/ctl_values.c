@@ -19,6 +19,16 @@ static void exit_if_invalid(struct op *op, const char *name, const struct error 
 	exit(EX_USAGE);
 }
 
+uint64_t ctl_count_argument(const char *name, const char *text)
+{
+	AUTO_OP(op, "argument");
+	uint64_t count = 0;
+	if (!slice_parse_u64(slice_from_cstr(text), &count))
+		exit_if_invalid(
+			&op, name, op_fail(&op, ERR_INVALID, "\"%s\" is not a number", text));
+	return count;
+}
+
 uint64_t ctl_size_argument(const char *name, const char *text)
 {
 	AUTO_OP(op, "argument");

@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+uint64_t ctl_count_argument(const char *name, const char *text);
+
 /* "1000", "2G", "50 MB". */
 uint64_t ctl_size_argument(const char *name, const char *text);
 

@@ -91,6 +91,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.filters = sending->filters,
 		.server_name = server_name,
 		.send_outgoing = outgoing_queue,
+		.sent = sent_counter_new(storage->accounts),
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	if (sending_is_enabled)
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
@@ -168,6 +169,7 @@ void sending_close(struct sending *sending)
 	if (sending->delivery.store)
 		outbox_set_finisher(sending->delivery.store, NULL, NULL);
 	outbound_close(sending->outbound);
+	sent_counter_free(sending->delivery.sent);
 	rules_close(sending->rules);
 	scanners_close(sending->scanners);
 	filters_close(sending->filters);

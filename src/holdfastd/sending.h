@@ -3,6 +3,7 @@
 /* The server's parts for mail to and from other servers: the resolver, the DKIM signer, the
  * queue with its carrier, and delivery with its Sieve scripts. */
 
+#include "mta/limits/counter.h"
 #include "mta/local/deliver.h"
 #include "mta/dispatch/outbound.h"
 #include "mta/rules/rules.h"

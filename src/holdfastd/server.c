@@ -14,6 +14,7 @@
 #include "runtime/data_directory.h"
 #include "runtime/discovery.h"
 #include "runtime/event_bus.h"
+#include "runtime/ldap_watch.h"
 #include "runtime/listeners.h"
 #include "runtime/logins.h"
 #include "runtime/neighbours.h"
@@ -51,6 +52,7 @@ struct server {
 	struct data_directory data;
 	struct net *net;
 	struct logins *logins;
+	struct ldap_watch *ldap_watch;
 	struct fronts fronts;
 	struct admin_context admin_context;
 	struct admin *admin;
@@ -268,6 +270,8 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 			"the last reload failed (reload-failed in the log), so "
 			"the old settings and certificates are still in use");
 	health_report_add(report, HEALTH_SERVICE, sending_find_exposure(op));
+	health_report_add(report, HEALTH_LOGINS,
+		sent_counter_finding(&op->arena, server->sending.delivery.sent));
 	struct buf queue = buf_in(&op->arena), repositories = buf_in(&op->arena);
 	sending_find_faults(op, &server->sending, &queue);
 	add_texts(report, HEALTH_QUEUE, &queue);
@@ -401,6 +405,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	struct error *err = jmap_server_start(
 		op, server->jmap_server, &server->jmap, logins_backend(server->logins));
 	server->mail_probe = mail_probe_start(&server->sending.delivery, server->storage.node);
+	server->ldap_watch = ldap_watch_start(logins_backend(server->logins));
 	net_start(server->net);
 	server->is_serving = true;
 	TRY(err);
@@ -457,6 +462,7 @@ void server_stop(struct server *server)
 	bool was_serving = server->is_serving;
 	server->is_serving = false;
 	mail_probe_stop(server->mail_probe);
+	ldap_watch_stop(server->ldap_watch);
 	admin_stop(server->admin);
 	if (was_serving)
 		stop_serving(server);

@@ -26,6 +26,7 @@
 #include "consumer/quota_warning.h"
 #include "consumer/usage.h"
 #include "consumer/webhook.h"
+#include "directory/forward_policy.h"
 #include "directory/ldap_settings.h"
 #include "engine/cassandra/cassandra.h"
 #include "extension/extension.h"
@@ -41,6 +42,7 @@
 #include "migrate/import.h"
 #include "session/session_settings.h"
 #include "task/runner.h"
+#include "mta/limits/limits.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/queue/queue.h"
 #include "mta/repository/manage.h"
@@ -55,6 +57,7 @@ static const struct setting_group groups[] = {
 	{net_settings, &net_setting_count},
 	{session_settings, &session_setting_count},
 	{account_settings, &account_setting_count},
+	{forward_policy_settings, &forward_policy_setting_count},
 	{login_name_settings, &login_name_setting_count},
 	{login_settings, &login_setting_count},
 	{password_settings, &password_setting_count},
@@ -66,6 +69,7 @@ static const struct setting_group groups[] = {
 	{transport_settings, &transport_setting_count},
 	{repository_settings, &repository_setting_count},
 	{undeliverable_settings, &undeliverable_setting_count},
+	{sending_limit_settings, &sending_limit_setting_count},
 	{dns_settings, &dns_setting_count},
 	{mailauth_settings, &mailauth_setting_count},
 	{scan_settings, &scan_setting_count},

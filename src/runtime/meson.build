@@ -6,6 +6,7 @@ sources += files(
   'discovery.c',
   'event_bus.c',
   'feature_gate.c',
+  'ldap_watch.c',
   'listeners.c',
   'logins.c',
   'maildrop_worker.c',

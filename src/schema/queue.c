@@ -18,7 +18,8 @@ ROW(queue_envelope_row, queue_envelope,
 	COLUMN(queue_envelope, spam_level, COLUMN_U8),
 	COLUMN(queue_envelope, virus_level, COLUMN_U8),
 	COLUMN(queue_envelope, submission, COLUMN_UUID),
-	COLUMN(queue_envelope, submitter, COLUMN_UUID));
+	COLUMN(queue_envelope, submitter, COLUMN_UUID),
+	COLUMN(queue_envelope, login, COLUMN_BYTES));
 
 ROW(queue_content_row, queue_content,
 	COLUMN(queue_content, bytes, COLUMN_BYTES));
@@ -84,7 +85,8 @@ ROW(queue_event_row, queue_event,
 	COLUMN(queue_event, node, COLUMN_BYTES),
 	COLUMN(queue_event, attempt, COLUMN_U32),
 	COLUMN(queue_event, tls, COLUMN_BYTES),
-	COLUMN(queue_event, recipients, COLUMN_BYTES));
+	COLUMN(queue_event, recipients, COLUMN_BYTES),
+	COLUMN(queue_event, login, COLUMN_BYTES));
 
 ROW(queue_link_row, queue_link,
 	COLUMN(queue_link, unused, COLUMN_U8));

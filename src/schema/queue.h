@@ -34,6 +34,7 @@ struct queue_envelope {
 	/* The record that follows this mail (mta/tracking/records.h), and its account. Nil: none.
 	 */
 	struct uuid submission, submitter;
+	struct slice login; /* the address of the user who submitted it; from feature level 2 */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9
@@ -150,6 +151,7 @@ struct queue_event {
 	uint32_t attempt;
 	struct slice tls;
 	struct slice recipients;
+	struct slice login; /* of the envelope */
 };
 
 struct queue_link {

@@ -37,11 +37,11 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&dead_letter_table, &usage_table, &shared_to_table, &imported_table, &message_name_table,
 	&bucket_mark_table, &thread_key_table, &message_date_table, &upgrade_table,
 	&queue_mail_table, &queue_slot_table, &queue_shard_table, &queue_event_table,
-	&sts_policy_table, &dkim_key_table, &recent_table, &site_table, &site_order_table,
-	&account_home_table, &account_copy_table, &taken_table, &maildrop_table,
-	&maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table, &quota_warning_table,
-	&quota_policy_table, &rule_list_table, &greylist_table, &repository_day_table,
-	&repository_mail_table, &upload_table, &delegation_table};
+	&sts_policy_table, &sending_limit_table, &sent_count_table, &dkim_key_table, &recent_table,
+	&site_table, &site_order_table, &account_home_table, &account_copy_table, &taken_table,
+	&maildrop_table, &maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table,
+	&quota_warning_table, &quota_policy_table, &rule_list_table, &greylist_table,
+	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

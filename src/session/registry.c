@@ -49,8 +49,10 @@ static struct session_info tell(struct op *op, struct session *session)
 		.begun_us = session->begun_us,
 		.is_tls = session->tls_version != NULL,
 		.is_signed_in = session->idle_is_known};
-	if (info.is_signed_in)
+	if (info.is_signed_in) {
 		info.account = session->account;
+		info.actor = session->actor;
+	}
 	return info;
 }
 

@@ -155,7 +155,7 @@ struct session_info {
 	uint64_t begun_us;    /* since 1970 */
 	bool is_tls;
 	bool is_signed_in;
-	struct uuid account; /* when it is */
+	struct uuid account, actor; /* when it is */
 };
 
 /* Sessions that are open, ascending by number; in the operation's arena. */

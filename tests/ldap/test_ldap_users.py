@@ -194,6 +194,19 @@ def test_a_disabled_user_receives_mail_but_cannot_log_in(mail, slapd):
     assert count(mail, user) == 1
 
 
+def test_disabling_in_ldap_ends_sessions_and_suspends_forwards(tmp_path, slapd):
+    settings = {"compatibility_level": 2, "auth.ldap_session_check": "100 ms"}
+    with serving(tmp_path, slapd, settings | {"outbound.enabled": "yes", "outbound.hold": "yes"}) as server:
+        (user, dn), (other, _) = slapd.user(), slapd.user()
+        sessions = [server.imap(name) for name in (user, other, "alice@example.org")]
+        server.ctl("forward", "set", user, "private@elsewhere.test")
+        slapd.replace(dn, nsAccountLock="TRUE")
+        assert sessions[0].readline().startswith(b"* BYE")
+        assert [session.noop()[0] for session in sessions[1:]] == ["OK", "OK"]
+        server.deliver(MAIL, to=user)
+        assert (count(server, user), server.ctl_json("queue", "list")["recipients"]) == (1, [])
+
+
 def test_a_removed_user_keeps_the_mail_and_loses_the_address(mail, slapd):
     user, dn = slapd.user()
     token = new_token(mail, user)

@@ -42,6 +42,7 @@ sources += files(
   'users/admin_imports.c',
   'users/admin_messages.c',
   'users/admin_quotas.c',
+  'users/admin_sending_limits.c',
   'users/admin_rename.c',
   'users/admin_sieve.c',
   'users/admin_user_records.c',

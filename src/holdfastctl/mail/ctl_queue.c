@@ -21,7 +21,7 @@ struct queue_call {
 	bool wants_json;
 	const char *verb;
 	bool all;
-	const char *sender, *recipient, *state; /* NULL: any */
+	const char *sender, *login, *recipient, *state; /* NULL: any */
 	uint64_t older_than_ms;
 	char **ids;
 	int id_count;
@@ -32,11 +32,12 @@ static const struct ctl_column list_columns[] = {{"ID", "id", CTL_TEXT},
 	{"ACCEPTED", "accepted_us", CTL_DATE}, {"SIZE", "bytes", CTL_SIZE},
 	{"SENDER", "sender", CTL_TEXT}, {"RECIPIENT", "recipient", CTL_TEXT},
 	{"STATE", "state", CTL_TEXT}, {"ATTEMPTS", "attempts", CTL_NUMBER},
-	{"NEXT ATTEMPT", "next_attempt_us", CTL_DATE}, {"LAST REPLY", "last_reply", CTL_TEXT}, {0}};
+	{"NEXT ATTEMPT", "next_attempt_us", CTL_DATE}, {"LOGIN", "login", CTL_TEXT},
+	{"LAST REPLY", "last_reply", CTL_TEXT}, {0}};
 
 static bool has_filter(const struct queue_call *call)
 {
-	return call->sender || call->recipient || call->state || call->older_than_ms;
+	return call->sender || call->login || call->recipient || call->state || call->older_than_ms;
 }
 
 static struct error *print_page(struct op *op, json_t *page, void *context)
@@ -64,6 +65,7 @@ static int list(struct queue_call *call)
 	buf_printf(&path, "v1/queue/mails?older_than_s=%llu&",
 		(unsigned long long)call->older_than_ms / 1000);
 	ctl_add_argument(&path, arena, "sender", call->sender);
+	ctl_add_argument(&path, arena, "login", call->login);
 	ctl_add_argument(&path, arena, "recipient", call->recipient);
 	ctl_add_argument(&path, arena, "state", call->state);
 	struct error *err = ctl_each_page(call->op, call->socket_path, "GET",
@@ -114,6 +116,7 @@ static int change_matching(struct queue_call *call, const char *id, json_int_t *
 	json_t *body = json_pack("{s:b, s:I}", "all", call->all, "older_than_s",
 		(json_int_t)(call->older_than_ms + 999) / 1000);
 	bool goes_on = set_text(body, "id", id) && set_text(body, "sender", call->sender) &&
+		       set_text(body, "login", call->login) &&
 		       set_text(body, "recipient", call->recipient) &&
 		       set_text(body, "state", call->state);
 	int code = EX_USAGE;
@@ -165,6 +168,7 @@ static bool read_age(struct queue_call *call, const char *text)
 static bool read_options(struct queue_call *call, int count, char **arguments)
 {
 	static const struct option options[] = {{"sender", required_argument, NULL, 's'},
+		{"login", required_argument, NULL, 'l'},
 		{"recipient", required_argument, NULL, 'r'},
 		{"domain", required_argument, NULL, 'r'}, {"state", required_argument, NULL, 't'},
 		{"older-than", required_argument, NULL, 'o'}, {"all", no_argument, NULL, 'a'}, {0}};
@@ -175,6 +179,8 @@ static bool read_options(struct queue_call *call, int count, char **arguments)
 			return false;
 		if (option == 's')
 			call->sender = optarg;
+		else if (option == 'l')
+			call->login = optarg;
 		else if (option == 'r')
 			call->recipient = optarg;
 		else if (option == 't')

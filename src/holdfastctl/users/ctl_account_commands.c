@@ -16,6 +16,12 @@ static json_t *expiry_body(struct ctl *ctl)
 		(json_int_t)ctl_days_argument("AGE", last[0]) * 86400);
 }
 
+static json_t *sending_limit_body(struct ctl *ctl)
+{
+	return json_pack("{s:I}", "recipients",
+		(json_int_t)ctl_count_argument("RECIPIENTS", ctl->arguments[1]));
+}
+
 static json_t *acl_body(struct ctl *ctl)
 {
 	return json_pack("{s:s, s:s}", "identifier", ctl->arguments[2], "rights",
@@ -48,6 +54,10 @@ static const struct ctl_column identity_columns[] = {{"IDENTITY", "id", CTL_TEXT
 /* clang-format off */
 const struct ctl_command ctl_account_commands[] = {
 	{"user", "rename", 2, 2, "POST", "v1/users/{address}/rename", NULL, to_body},
+	{"user", "sending-limit", 1, 1, "GET", "v1/users/{address}/sending-limit"},
+	{"user", "sending-limit", 2, 2, "PUT", "v1/users/{address}/sending-limit", NULL, sending_limit_body},
+	{"domain", "sending-limit", 1, 1, "GET", "v1/domains/{domain}/sending-limit"},
+	{"domain", "sending-limit", 2, 2, "PUT", "v1/domains/{domain}/sending-limit", NULL, sending_limit_body},
 	{"test-mail", NULL, 2, 2, "POST", "v1/users/{address}/test-mail", NULL, to_body},
 	{"quota", "show", 0, 0, "GET", "v1/quota"},
 	{"quota", "default", 2, 2, "PUT", "v1/quota", NULL, ctl_quota_body},

@@ -20,7 +20,8 @@ struct delivery_service {
 	struct queue *local_queue;
 	struct filters *filters; /* sieve/scripts/filters.h; NULL: no scripts run */
 	const char *server_name;
-	bool records_sent; /* a webhook wants the event `sent` */
+	struct sent_counter *sent; /* mta/limits/counter.h; NULL: users have no limit */
+	bool records_sent;         /* a webhook wants the event `sent` */
 	/* Queues what a script sends, once its outbox entry is committed. Set with `queue`. */
 	struct error *(*send_outgoing)(struct op *op, const struct delivery_service *service,
 		struct account_id account, const struct outbox_entry *entry,

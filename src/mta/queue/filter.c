@@ -68,7 +68,9 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 		return false;
 	if (item->is_damaged)
 		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
-		       (!filter->phase || filter->phase == PHASE_DAMAGED);
+		       !filter->login.len && (!filter->phase || filter->phase == PHASE_DAMAGED);
+	if (filter->login.len && !address_matches(filter->login, item->envelope.login))
+		return false;
 	if (filter->sender.len && !address_matches(filter->sender, item->envelope.sender))
 		return false;
 	if (filter->older_than_ms &&
@@ -88,7 +90,8 @@ static const struct column command_columns[] = {
 	COLUMN(command_request, filter.sender, COLUMN_BYTES),
 	COLUMN(command_request, filter.recipient, COLUMN_BYTES),
 	COLUMN(command_request, filter.phase, COLUMN_U8),
-	COLUMN(command_request, filter.older_than_ms, COLUMN_U64)};
+	COLUMN(command_request, filter.older_than_ms, COLUMN_U64),
+	COLUMN(command_request, filter.login, COLUMN_BYTES)};
 /* clang-format on */
 static const struct row_type command_row = ROW_TYPE(command_request, command_columns);
 

@@ -37,6 +37,7 @@ void history_put_event(struct mutations *out, const struct queue *queue, struct 
 		.node = slice_from_cstr(queue->node_name),
 		.attempt = item->group.attempts,
 		.tls = tls,
+		.login = item->envelope.login,
 		.recipients = recipients_encode(arena, changed, count)};
 	mutations_put(out, &queue_event_table, key_id(arena, item->id),
 		key_queue_event(arena, item->number, item->group.events),

@@ -26,6 +26,7 @@ struct queue_filter {
 	struct slice recipient; /* an address or a domain, of a pending recipient */
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
+	struct slice login; /* an address or a domain */
 };
 
 /* Of a group that queue_list has returned for this filter, is the recipient one that it means? */

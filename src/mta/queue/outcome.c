@@ -65,7 +65,8 @@ void outcome_announce(struct op *op, const struct queue_item *item,
 			FIELD_SLICE("recipient", one->address),
 			FIELD_TEXT("result", queue_state_name(one)),
 			FIELD_SLICE("status", one->status), FIELD_SLICE("peer", one->peer),
-			FIELD_SLICE("tls", tls), FIELD_SLICE("reply", one->reply));
+			FIELD_SLICE("tls", tls), FIELD_SLICE("reply", one->reply),
+			FIELD_SLICE("login", item->envelope.login));
 		if (one->state == QUEUE_DELIVERED && one->doubt) {
 			metric_add(duplicates[one->doubt], 1);
 			log_warn(op, "queue-possible-duplicate", FIELD_ID("mail", op, item->id),

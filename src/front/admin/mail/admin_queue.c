@@ -12,6 +12,9 @@
 		ADMIN_OPTIONAL, 1, 320},                                                         \
 		{"recipient", ADMIN_TEXT, "Only mail to this address or domain", ADMIN_OPTIONAL, \
 			1, 320},                                                                 \
+		{"login", ADMIN_TEXT,                                                            \
+			"Only mail that this user, or a user of this domain, has submitted",     \
+			ADMIN_OPTIONAL, 1, 320},                                                 \
 		{"state", ADMIN_TEXT, "Only mail in this state", ADMIN_OPTIONAL,                 \
 			.choices = queue_phase_names},                                           \
 	{                                                                                        \
@@ -36,6 +39,7 @@ static const struct admin_field changed_fields[] = {
 static const struct admin_field recipient_fields[] = {
 	{"id", ADMIN_UUID, "The mail"},
 	{"sender", ADMIN_TEXT, "The envelope sender; empty for a bounce"},
+	{"login", ADMIN_TEXT, "The user who submitted the mail; empty for other mail"},
 	{"recipient", ADMIN_TEXT, "The recipient, after rewriting"},
 	{"original_recipient", ADMIN_TEXT, "The recipient as the sender gave it"},
 	{"state", ADMIN_TEXT,
@@ -85,9 +89,11 @@ static json_t *recipient_json(
 {
 	enum queue_phase phase = queue_recipient_phase(item, recipient);
 	bool is_pending = recipient->state == QUEUE_PENDING;
-	return json_pack("{s:s, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?}", "id",
-		uuid_text(&op->arena, item->id), "sender", admin_json_text(item->envelope.sender),
-		"recipient", admin_json_text(recipient->address), "original_recipient",
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:s, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?}",
+		"id", uuid_text(&op->arena, item->id), "sender",
+		admin_json_text(item->envelope.sender), "login",
+		admin_json_text(item->envelope.login), "recipient",
+		admin_json_text(recipient->address), "original_recipient",
 		admin_json_text(recipient->original), "state",
 		is_pending ? queue_phase_names[phase - PHASE_NEW] : queue_state_name(recipient),
 		"bytes", (json_int_t)item->envelope.size, "accepted_us",
@@ -126,6 +132,7 @@ static json_t *next_json(const struct queue_page *page)
 static struct error *list(struct admin_request *request)
 {
 	const struct queue_filter filter = {.sender = admin_argument(request, "sender"),
+		.login = admin_argument(request, "login"),
 		.recipient = admin_argument(request, "recipient"),
 		.phase = phase_named(admin_argument(request, "state")),
 		.older_than_ms = admin_number_argument(request, "older_than_s") * 1000};
@@ -158,6 +165,7 @@ static struct error *change(struct admin_request *request, enum queue_action act
 {
 	struct op *op = &request->op;
 	struct queue_filter filter = {.sender = admin_text_field(request, "sender"),
+		.login = admin_text_field(request, "login"),
 		.recipient = admin_text_field(request, "recipient"),
 		.phase = phase_named(admin_text_field(request, "state")),
 		.older_than_ms = admin_number_field(request, "older_than_s") * 1000};
@@ -168,7 +176,8 @@ static struct error *change(struct admin_request *request, enum queue_action act
 	if (id.len && (!uuid_parse(id, &filter.id) || uuid_is_nil(filter.id)))
 		return op_fail(op, ERR_NOT_FOUND, "this is not a queue id");
 	if (!id.len && !filter.sender.len && !filter.recipient.len && !filter.phase &&
-		!filter.older_than_ms && !json_is_true(json_object_get(request->body, "all")))
+		!filter.login.len && !filter.older_than_ms &&
+		!json_is_true(json_object_get(request->body, "all")))
 		return op_fail(op, ERR_INVALID, "give an id, a filter, or \"all\": true");
 	TRY(queue_change(op, request->context->queue, action, &filter, &page, &recipients));
 	request->answer = json_pack(

@@ -18,6 +18,8 @@ static void add_attempt(struct arena *arena, json_t *steps, const struct queue_s
 	struct buf detail = buf_in(arena);
 	buf_printf(&detail, SLICE_FMT ", attempt %u", SLICE_ARG(recipient->address),
 		step->event.attempt);
+	if (step->event.login.len)
+		buf_printf(&detail, ", login " SLICE_FMT, SLICE_ARG(step->event.login));
 	if (recipient->peer.len)
 		buf_printf(&detail, ", " SLICE_FMT, SLICE_ARG(recipient->peer));
 	if (recipient->peer.len && step->event.tls.len)
@@ -46,8 +48,12 @@ static struct error *add_pending(struct admin_request *request, struct uuid id, 
 			struct buf detail = buf_in(arena);
 			if (item->recipients[i].state != QUEUE_PENDING)
 				continue;
-			buf_printf(&detail, SLICE_FMT "; see holdfastctl queue show %s",
-				SLICE_ARG(item->recipients[i].address), uuid_text(arena, id));
+			buf_append(&detail, item->recipients[i].address);
+			if (item->envelope.login.len)
+				buf_printf(&detail, ", login " SLICE_FMT,
+					SLICE_ARG(item->envelope.login));
+			buf_printf(
+				&detail, "; see holdfastctl queue show %s", uuid_text(arena, id));
 			enum queue_phase phase = queue_recipient_phase(item, &item->recipients[i]);
 			add_step(steps, 0, "queue", queue_phase_names[phase - PHASE_NEW], &detail);
 		}

@@ -48,16 +48,17 @@ async function load(selection, after) {
 
 /** @type {import("./router.js").View} */
 export async function queueView(route) {
-	const { sender, recipient, state } = route.filter;
-	const selection = { sender, recipient, state };
+	const { sender, login, recipient, state } = route.filter;
+	const selection = { sender, login, recipient, state };
 	const { rows, next } = await load(selection, pageOf(route).after);
 	const traceOf = (/** @type {string} */ id) => may("GET", "/v1/trace/*") && make("a", { href: hashOf(["trace"], { id }) }, "Trace");
 	return [
 		heading("Queue", "One row for each recipient that mail has yet to reach.", rows.length > 0 && buttons(Object.keys(DONE).map((verb) => queueAction(verb, "all", selection)))),
-		filterForm("queue", [{ name: "sender", label: "Sender or domain" }, { name: "recipient", label: "Recipient or domain" },
+		filterForm("queue", [{ name: "sender", label: "Sender or domain" }, { name: "login", label: "Login" },
+			{ name: "recipient", label: "Recipient or domain" },
 			{ name: "state", label: "State", choices: [["", "any"], ...Object.keys(TONES)] }]),
 		table("Pending recipients", [
-			["Mail", (row) => twoLines(row.recipient, `from ${row.sender || "<>"}`)],
+			["Mail", (row) => twoLines(row.recipient, `from ${row.sender || "<>"}${row.login && row.login !== row.sender ? `, login ${row.login}` : ""}`)],
 			["Accepted", (row) => twoLines(time(row.accepted_us), [size(row.bytes), " · ", traceOf(row.id)]), "time"],
 			["State", (row) => twoLines(badge(row.state, TONES[row.state]), [count(row.attempts, "attempt"), row.next_attempt_us ? `, next ${time(row.next_attempt_us)}` : ""])],
 			["Last reply", (row) => twoLines(row.last_reply || "–", row.possible_duplicate && `Possible duplicate: ${row.possible_duplicate}`)],

@@ -7,6 +7,7 @@
 #include "front/admin/mail/admin_rules.h"
 #include "front/admin/users/admin_user_tokens.h"
 #include "front/admin/admin_token.h"
+#include "mta/limits/limits.h"
 #include "mta/mailauth/keys.h"
 #include "migrate/import.h"
 #include "mail/store/follow.h"
@@ -154,6 +155,8 @@ static struct error *delete_domain(struct admin_request *request)
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
 	TRY(revoke_tokens(request, domain.name));
 	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
+	TRY(sending_limit_set(&request->op, request->context->accounts,
+		(struct limit_owner){.domain = domain.name}, 0));
 	TRY(quota_cap_set(
 		&request->op, request->context->accounts, domain.name, (struct quota_limits){0}));
 	return err;
@@ -420,6 +423,9 @@ static struct error *delete_user(struct admin_request *request)
 			op, request->context->accounts, NAME(request), account, &removed);
 	if (!err)
 		err = admin_purge_rule_lists(request, SLICE_NONE, account);
+	if (!err)
+		err = sending_limit_set(
+			op, request->context->accounts, (struct limit_owner){account}, 0);
 	if (!err)
 		err = admin_purge_credentials(request, account);
 	if (!err)

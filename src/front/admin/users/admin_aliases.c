@@ -1,5 +1,6 @@
 #include "front/admin/admin_private.h"
 
+#include "directory/forward_policy.h"
 #include "directory/rewriting.h"
 
 /* Addresses that lead to others: aliases, forwards, domain aliases and patterns. */
@@ -189,6 +190,7 @@ static struct error *put_forward(struct admin_request *request)
 	struct slice *targets = targets_of(request, &count);
 	if (json_is_true(json_object_get(request->body, "keep_copy")))
 		targets[count++] = NAME(request);
+	TRY(forward_check_targets(&request->op, request->context->accounts, targets, count));
 	return forward_set(&request->op, request->context->accounts, NAME(request), targets, count);
 }
 

@@ -1,0 +1,267 @@
+/* Keeps this node's count of each login in memory and in a row, and adds the rows of other runs. */
+
+#include "mta/limits/counter.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "base/hash_map.h"
+#include "base/log.h"
+#include "base/metric.h"
+#include "base/sync.h"
+#include "schema/feature_level.h"
+#include "directory/accounts.h"
+#include "mta/limits/limits.h"
+#include "schema/sending.h"
+
+METRIC_COUNTER(refusals, "sending_limit_refusals_total",
+	"Recipients and messages deferred because a login had reached its daily limit");
+
+#define DAY_US (86400 * US_PER_S)
+#define FRESH_NS (2 * NS_PER_S)
+#define FINDING_NS (3600 * NS_PER_S)
+#define RUNS_MAX 10000
+#define NAMED_MAX 5
+
+/* What the store says about a login. */
+struct reading {
+	uint64_t limit, others;
+	uint64_t at_ns, changes;
+};
+
+struct tally {
+	struct reading reading;
+	uint64_t own, version;
+	uint64_t refused_ns; /* 0: not since the limit was last changed */
+	char *login;
+};
+
+struct sent_counter {
+	struct accounts *accounts;
+	struct engine *engine;
+	struct uuid run;
+	struct mutex lock;
+	uint32_t day;
+	struct hash_map tallies; /* of that day, by account */
+};
+
+struct sent_counter *sent_counter_new(struct accounts *accounts)
+{
+	struct sent_counter *counter = HEAP_NEW(struct sent_counter);
+	counter->accounts = accounts;
+	counter->engine = mail_store_engine(accounts_store(accounts));
+	counter->run = uuid_random();
+	mutex_init(&counter->lock);
+	hash_map_init(&counter->tallies);
+	return counter;
+}
+
+static void forget_tallies(struct sent_counter *counter)
+{
+	struct hash_cursor cursor = {0};
+	for (void *tally; hash_map_next(&counter->tallies, &cursor, NULL, &tally);) {
+		free(((struct tally *)tally)->login);
+		free(tally);
+	}
+	hash_map_done(&counter->tallies);
+}
+
+void sent_counter_free(struct sent_counter *counter)
+{
+	if (!counter)
+		return;
+	forget_tallies(counter);
+	mutex_done(&counter->lock);
+	free(counter);
+}
+
+static uint32_t today(void)
+{
+	return (uint32_t)(clock_realtime_us() / DAY_US);
+}
+
+/* Under the lock. The result is valid only until the lock is released. */
+static struct tally *tally_of(struct sent_counter *counter, struct account_id account)
+{
+	if (counter->day != today()) {
+		forget_tallies(counter);
+		hash_map_init(&counter->tallies);
+		counter->day = today();
+	}
+	struct tally *tally = hash_map_find(&counter->tallies, ID_SLICE(account));
+	if (!tally)
+		hash_map_put(&counter->tallies, ID_SLICE(account), tally = HEAP_NEW(struct tally));
+	return tally;
+}
+
+static struct slice partition_of(struct arena *arena, struct account_id account, uint32_t day)
+{
+	struct buf key = buf_in(arena);
+	buf_append(&key, ID_SLICE(account));
+	buf_u32(&key, day);
+	return buf_as_slice(&key);
+}
+
+static struct error *count_others(
+	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t *ret_count)
+{
+	struct engine_rows rows = {0};
+	struct slice own = key_id_row(&op->arena, 0, counter->run);
+	*ret_count = 0;
+	if (features_allow(FEATURE_LEVEL_2))
+		TRY(engine_scan(counter->engine, op, &sent_count_table,
+			partition_of(&op->arena, account, today()), SLICE_NONE, SLICE_NONE,
+			RUNS_MAX, false, READ_NORMAL, &rows));
+	for (size_t i = 0; i < rows.count; i++) {
+		struct sent_count count;
+		struct error *err = row_decode(op, &sent_count_row, rows.rows[i].value, &count);
+		if (engine_passes_over(op, &sent_count_table, err))
+			continue;
+		TRY(err);
+		*ret_count += slice_equal(rows.rows[i].key, own) ? 0 : count.recipients;
+	}
+	return NULL;
+}
+
+static bool is_fresh(struct sent_counter *counter, struct account_id account)
+{
+	AUTO_LOCK(&counter->lock);
+	const struct reading *reading = &tally_of(counter, account)->reading;
+	return reading->at_ns && clock_monotonic_ns() < reading->at_ns + FRESH_NS &&
+	       reading->changes == sending_limit_changes();
+}
+
+static struct error *refresh(struct op *op, struct sent_counter *counter, struct account_id account)
+{
+	struct reading reading = {
+		.at_ns = clock_monotonic_ns(), .changes = sending_limit_changes()};
+	struct slice login;
+	if (is_fresh(counter, account))
+		return NULL;
+	TRY(account_address(op, counter->accounts, account, &login));
+	const struct limit_owner owner = {
+		account, slice_from(login, slice_find_char(login, '@') + 1)};
+	TRY(sending_limit_in_force(op, counter->accounts, owner, &reading.limit));
+	if (reading.limit)
+		TRY(count_others(op, counter, account, &reading.others));
+	AUTO_LOCK(&counter->lock);
+	struct tally *tally = tally_of(counter, account);
+	if (reading.limit != tally->reading.limit)
+		tally->refused_ns = 0;
+	tally->reading = reading;
+	free(tally->login);
+	tally->login = heap_cstr(login);
+	return NULL;
+}
+
+static bool was_refused_lately(const struct tally *tally)
+{
+	return tally->refused_ns && clock_monotonic_ns() < tally->refused_ns + FINDING_NS;
+}
+
+/* Under the lock. */
+static struct error *admit(struct op *op, struct tally *tally, uint64_t recipients)
+{
+	uint64_t limit = tally->reading.limit;
+	if (!limit || tally->reading.others + tally->own + recipients <= limit)
+		return NULL;
+	metric_add(&refusals, 1);
+	if (!was_refused_lately(tally))
+		log_warn(op, "sending-limit-reached", FIELD_TEXT("login", tally->login),
+			FIELD_U64("limit", limit));
+	tally->refused_ns = clock_monotonic_ns();
+	return op_fail(op, ERR_LIMIT, "the daily limit of recipients is reached");
+}
+
+/* Under the lock. */
+static struct mutation row_of(
+	struct op *op, struct sent_counter *counter, struct account_id account, struct tally *tally)
+{
+	tally->version = MAX_OF(tally->version + 1, clock_realtime_us());
+	return (struct mutation){.table = &sent_count_table,
+		.partition = partition_of(&op->arena, account, counter->day),
+		.key = key_id_row(&op->arena, 0, counter->run),
+		.value = row_encode_in(
+			&op->arena, &sent_count_row, &(struct sent_count){tally->own}),
+		.version = tally->version};
+}
+
+/* The row has the whole count, so the next write makes up for one that fails. */
+static void store(struct op *op, struct sent_counter *counter, const struct mutation *row)
+{
+	struct error *err = row->table && features_allow(FEATURE_LEVEL_2)
+				    ? engine_write(counter->engine, op, row, 1, RELAXED)
+				    : NULL;
+	if (err)
+		log_warn(op, "sent-count-not-stored", FIELD_ERROR(op, err));
+}
+
+struct error *sent_counter_check(
+	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t recipients)
+{
+	TRY(refresh(op, counter, account));
+	AUTO_LOCK(&counter->lock);
+	return admit(op, tally_of(counter, account), recipients);
+}
+
+struct error *sent_counter_charge(
+	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t recipients)
+{
+	struct mutation row = {0};
+	TRY(refresh(op, counter, account));
+	mutex_lock(&counter->lock);
+	struct tally *tally = tally_of(counter, account);
+	struct error *err = admit(op, tally, recipients);
+	if (!err && tally->reading.limit) {
+		tally->own += recipients;
+		row = row_of(op, counter, account, tally);
+	}
+	mutex_unlock(&counter->lock);
+	store(op, counter, &row);
+	return err;
+}
+
+void sent_counter_refund(
+	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t recipients)
+{
+	struct mutation row = {0};
+	mutex_lock(&counter->lock);
+	struct tally *tally = tally_of(counter, account);
+	if (tally->own) {
+		tally->own -= MIN_OF(tally->own, recipients);
+		row = row_of(op, counter, account, tally);
+	}
+	mutex_unlock(&counter->lock);
+	store(op, counter, &row);
+}
+
+struct error *sent_counter_read(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t *ret_recipients)
+{
+	TRY(refresh(op, counter, account));
+	TRY(count_others(op, counter, account, ret_recipients));
+	AUTO_LOCK(&counter->lock);
+	*ret_recipients += tally_of(counter, account)->own;
+	return NULL;
+}
+
+const char *sent_counter_finding(struct arena *arena, struct sent_counter *counter)
+{
+	struct buf names = buf_in(arena);
+	struct hash_cursor cursor = {0};
+	size_t count = 0;
+	AUTO_LOCK(&counter->lock);
+	for (void *value; hash_map_next(&counter->tallies, &cursor, NULL, &value);) {
+		const struct tally *tally = value;
+		if (was_refused_lately(tally) && ++count <= NAMED_MAX)
+			buf_printf(&names, "%s%s", names.len ? ", " : "", tally->login);
+	}
+	if (count > NAMED_MAX)
+		buf_printf(&names, " and %zu more", count - NAMED_MAX);
+	return count ? arena_printf(arena,
+			       "the daily limit of recipients has stopped " SLICE_FMT
+			       ", so a password may be stolen; see holdfastctl queue list --login, "
+			       "then user disable or user sending-limit",
+			       SLICE_ARG(names))
+		     : NULL;
+}

@@ -1,0 +1,32 @@
+#pragma once
+
+/* Counts the recipients of each login against its daily limit. Without a limit, nothing is counted.
+ * Any thread. */
+
+#include "directory/account.h"
+
+#define SENDING_LIMIT_REPLY \
+	"451 4.7.1 You have reached your daily limit of recipients; try again tomorrow"
+
+struct sent_counter;
+
+struct sent_counter *sent_counter_new(struct accounts *accounts);
+void sent_counter_free(struct sent_counter *counter); /* may be NULL */
+
+/* ERR_LIMIT: so many more recipients would exceed the limit. The second function also counts them.
+ */
+MUST_CHECK struct error *sent_counter_check(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t recipients);
+MUST_CHECK struct error *sent_counter_charge(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t recipients);
+
+/* For charged recipients whose mail was not accepted. */
+void sent_counter_refund(struct op *op, struct sent_counter *counter, struct account_id account,
+	uint64_t recipients);
+
+/* Today's recipients on all nodes. */
+MUST_CHECK struct error *sent_counter_read(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t *ret_recipients);
+
+/* Names the logins that this node has refused within the last hour; NULL if there are none. */
+const char *sent_counter_finding(struct arena *arena, struct sent_counter *counter);

@@ -1,0 +1,31 @@
+#pragma once
+
+/* How many recipients a login may send to in a day: the user's own limit, else the domain's, else
+ * outbound.daily_recipients. Any thread. */
+
+#include "base/setting.h"
+#include "directory/account.h"
+
+extern const struct setting sending_limit_settings[];
+extern const size_t sending_limit_setting_count;
+
+/* A user's account, or else a normalised domain. */
+struct limit_owner {
+	struct account_id account;
+	struct slice domain;
+};
+
+/* What is set for the owner itself; 0: nothing. */
+MUST_CHECK struct error *sending_limit_get(
+	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t *ret_limit);
+
+/* 0 removes it. ERR_INVALID: a limit requires feature level 2. */
+MUST_CHECK struct error *sending_limit_set(
+	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t limit);
+
+/* The limit that applies to an account in this domain, or to the domain alone; 0: none. */
+MUST_CHECK struct error *sending_limit_in_force(
+	struct op *op, struct accounts *accounts, struct limit_owner owner, uint64_t *ret_limit);
+
+/* Counts the limits set on this node, so that a cache can notice them. */
+uint64_t sending_limit_changes(void);
