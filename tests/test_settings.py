@@ -108,7 +108,8 @@ def test_a_check_that_finds_nothing_says_so(tmp_path):
     file = tmp_path / "holdfast.conf"
     file.write_text("user: root\n")
     done = subprocess.run([HOLDFASTD, "--config", file, "--check"], capture_output=True, text=True, timeout=30)
-    assert (done.returncode, done.stdout, done.stderr) == (0, f"{file} is valid\n", "")
+    assert (done.returncode, done.stderr) == (0, "") and f"{file} is valid\n" in done.stdout
+    assert 'smtp.mx_checks: "no" to "yes"' in done.stdout
 
 
 def test_a_fault_is_all_that_a_check_says(tmp_path):

@@ -219,7 +219,7 @@ static int run(struct op *op, struct config *config, const struct command_line *
 		else
 			printf("%s does not exist; the defaults are valid\n", config_usual_path);
 		advise(op, config, false);
-		config_print_level_changes(config, stderr);
+		config_print_level_changes(config, stdout);
 		return EXIT_SUCCESS;
 	}
 	app_apply_settings();
