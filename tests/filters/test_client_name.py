@@ -26,7 +26,9 @@ def test_only_a_confirmed_name_is_passed_on(tmp_path):
         with Scanned(tmp_path, names.settings() | filters) as server:
             user = server.begin().user()
             for source in ("127.0.1.1", "127.0.1.2"):
-                with smtplib.SMTP("127.0.0.1", server.port("smtp"), "mx.example.net", source_address=(source, 0)) as client:
+                with smtplib.SMTP(
+                    "127.0.0.1", server.port("smtp"), "mx.example.net", source_address=(source, 0)
+                ) as client:
                     client.sendmail(SENDER, user, mail())
         rspamd.shutdown()
         assert rspamd.names == ["mx.example.net", None]

@@ -71,7 +71,9 @@ def test_the_limit_of_a_name_holds_across_connections_and_protocols(node):
 def test_the_limit_of_an_address_spares_webmail_hosts(node):
     user = fresh_user(node)
     for source, last in (("127.0.1.2", "UNAVAILABLE"), ("127.0.0.1", "OK")):
-        assert {log_in_from(node, source, f"name{number}@example.org") for number in range(5)} == {"AUTHENTICATIONFAILED"}
+        assert {log_in_from(node, source, f"name{number}@example.org") for number in range(5)} == {
+            "AUTHENTICATIONFAILED"
+        }
         assert log_in_from(node, source, user) == last
 
 
@@ -92,5 +94,9 @@ def test_attempts_come_back_with_time(node):
 def test_a_new_password_has_eight_characters_but_an_imported_one_need_not(node):
     user = fresh_user(node)
     bodies = [{"password": "ü" * 7}, {"password": "ü" * 8}, {"password_hash": "{PLAIN}old"}]
-    assert [control.request(node.data, "PUT", f"/v1/users/{user}/password", body)[0] for body in bodies] == [422, 204, 204]
+    assert [control.request(node.data, "PUT", f"/v1/users/{user}/password", body)[0] for body in bodies] == [
+        422,
+        204,
+        204,
+    ]
     assert log_in(node, user, "old") == "ok"

@@ -1,5 +1,6 @@
 """The queue spares a host that hangs, a server that asks for less mail, and a relay that refuses the login."""
 
+import itertools
 import threading
 import time
 
@@ -11,7 +12,9 @@ from support.smtp_peer import Peer
 
 def test_one_hung_host_does_not_hold_every_worker(start):
     domains = [f"customer{number}.test" for number in range(12)]
-    records = [f"{domain}. MX 10 mx.{domain}." for domain in domains] + [f"mx.{domain}. A 127.0.0.2" for domain in domains]
+    records = [f"{domain}. MX 10 mx.{domain}." for domain in domains] + [
+        f"mx.{domain}. A 127.0.0.2" for domain in domains
+    ]
     recovered = threading.Event()
 
     def hang(_):
@@ -45,7 +48,7 @@ def test_a_request_to_slow_down_is_heeded(start, remote):
     until_attempted(server)
     submit(server, [f"ann@domain{number}.test" for number in range(3)])
     until_attempted(server, 4)
-    gaps = [later - earlier for earlier, later in zip(times, times[1:])]
+    gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
     assert all(gap >= least for gap, least in zip(gaps, (0.2, 0.4, 0.8), strict=True)), gaps
 
 
