@@ -4,6 +4,7 @@ sources += files(
   'delegation.c',
   'delegation_index.c',
   'foreign_hash.c',
+  'guess_limit.c',
   'jwt.c',
   'ldap_backend.c',
   'local_backend.c',

@@ -7,9 +7,13 @@
 #include "mta/intake/outbox.h"
 #include "sieve/scripts/filters.h"
 #include "front/smtp/smtp.h"
+#include "mta/mailauth/inbound.h"
 #include "mta/queue/manage.h"
 #include "mta/scan/scan.h"
+#include "mta/transport/names.h"
+#include "mta/transport/settings.h"
 #include "mta/transport/transport.h"
+#include "net/endpoint.h"
 #include "wire/dns/resolver.h"
 
 #define HEALTH_DEADLINE_NS NS_PER_S
@@ -63,7 +67,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 	sending->keeps_local_mail = storage->engine->has_remote_datacenters && !storage->maildrops;
 	if (!storage->maildrops)
 		TRY(filters_open(op, storage->mails, &sending->filters));
-	TRY(scanners_open(op, server_name, &sending->scanners));
+	TRY(scanners_open(op, server_name, sending->resolver, &sending->scanners));
 	const struct rules_options rules = {.store = storage->mails,
 		.scanners = sending->scanners,
 		.accounts = storage->accounts,
@@ -87,6 +91,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.filters = sending->filters,
 		.server_name = server_name,
 		.send_outgoing = outgoing_queue,
+		.sent = sent_counter_new(storage->accounts),
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	if (sending_is_enabled)
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
@@ -109,8 +114,39 @@ struct error *sending_reload(struct op *op, struct sending *sending)
 
 void sending_start(struct sending *sending)
 {
+	/* Relays are found without validation. */
+	if (mailauth_config.mx_checks ||
+		(sending_is_enabled && (!transport_config.relay || transport_config.routes_file)))
+		resolver_probe(sending->resolver);
 	if (sending_is_enabled || sending->keeps_local_mail)
 		outbound_start(sending->outbound);
+}
+
+/* A server behind a gateway that makes the checks can listen on its private address. */
+static bool listens_on_public_port_25(struct op *op)
+{
+	struct endpoint *endpoints;
+	size_t count;
+	if (endpoints_resolve(op, smtp_addresses.smtp, &endpoints, &count))
+		return false;
+	for (size_t i = 0; i < count; i++) {
+		const union smtp_socket_address *at = (const void *)&endpoints[i].address;
+		bool is_v4 = at->any.sa_family == AF_INET;
+		if (endpoints[i].path || ntohs(is_v4 ? at->v4.sin_port : at->v6.sin6_port) != 25)
+			continue;
+		if (ip_is_public(at) || (is_v4 ? at->v4.sin_addr.s_addr == INADDR_ANY
+					       : IN6_IS_ADDR_UNSPECIFIED(&at->v6.sin6_addr)))
+			return true;
+	}
+	return false;
+}
+
+const char *sending_find_exposure(struct op *op)
+{
+	if (mailauth_config.mx_checks || !smtp_addresses.smtp || !listens_on_public_port_25(op))
+		return NULL;
+	return "port 25 is public and smtp.mx_checks is off, so forged mail from our own domains "
+	       "is accepted; turn it on, or let smtp.listen name a private address";
 }
 
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings)
@@ -133,6 +169,7 @@ void sending_close(struct sending *sending)
 	if (sending->delivery.store)
 		outbox_set_finisher(sending->delivery.store, NULL, NULL);
 	outbound_close(sending->outbound);
+	sent_counter_free(sending->delivery.sent);
 	rules_close(sending->rules);
 	scanners_close(sending->scanners);
 	filters_close(sending->filters);

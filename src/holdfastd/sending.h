@@ -3,6 +3,7 @@
 /* The server's parts for mail to and from other servers: the resolver, the DKIM signer, the
  * queue with its carrier, and delivery with its Sieve scripts. */
 
+#include "mta/limits/counter.h"
 #include "mta/local/deliver.h"
 #include "mta/dispatch/outbound.h"
 #include "mta/rules/rules.h"
@@ -31,6 +32,9 @@ MUST_CHECK struct error *sending_reload(struct op *op, struct sending *sending);
 
 /* Does nothing unless outbound.enabled or `keeps_local_mail` is set. */
 void sending_start(struct sending *sending);
+
+/* A finding if port 25 is public and unchecked; otherwise NULL. */
+const char *sending_find_exposure(struct op *op);
 
 /* Appends what an operator should know, as slices. */
 void sending_find_faults(struct op *op, struct sending *sending, struct buf *findings);

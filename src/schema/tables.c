@@ -23,6 +23,7 @@
 #include "schema/recent.h"
 #include "schema/repository.h"
 #include "schema/rules.h"
+#include "schema/sending.h"
 #include "schema/sieve.h"
 #include "schema/sites.h"
 #include "schema/unsent.h"
@@ -43,7 +44,8 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&maildrop_table, &maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table,
 	&quota_warning_table, &quota_policy_table, &rule_list_table, &greylist_table,
 	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table,
-	&ldap_binding_table, &ldap_account_table, &delegated_to_table};
+	&ldap_binding_table, &ldap_account_table, &delegated_to_table, &sts_policy_table,
+	&sending_limit_table, &sent_count_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

@@ -125,6 +125,7 @@ extern const struct admin_routes admin_message_routes;
 extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;
+extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_status_routes;
 extern const struct admin_routes admin_task_routes;
@@ -241,6 +242,7 @@ MUST_CHECK struct error *admin_domains(struct admin_request *request, struct sli
 
 /* What an operator should mend, a sentence each; owned by the caller. */
 json_t *admin_findings_json(struct admin_request *request);
+void admin_refresh_health_metrics(struct admin_request *request);
 
 struct admin_page admin_page_begin(struct admin_request *request);
 

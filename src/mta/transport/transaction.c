@@ -55,6 +55,7 @@ static bool refuse(struct transaction *self, struct setback setback)
 static bool lose(struct transaction *self, const char *what, const struct error *err)
 {
 	self->peer->is_broken = true;
+	self->peer->is_lost = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
 	return refuse(self,
 		setback_of(self->op, "4.4.2", "%s: %s", what, error_chain(&self->op->arena, err)));
 }
@@ -65,7 +66,8 @@ static struct setback lacks(struct op *op, const char *status, const char *need,
 		op, status, "The mail has %s, but the server does not offer %s", need, name);
 }
 
-/* Chooses the extensions. The mail is never re-encoded, since that would break its signatures. */
+/* Chooses the extensions. The mail is never re-encoded, since that would break its signatures.
+ * Servers that do not announce 8BITMIME take 8-bit text all the same. */
 static bool plan(struct transaction *self)
 {
 	struct op *op = self->op;
@@ -82,8 +84,6 @@ static bool plan(struct transaction *self)
 	if (job->needs_utf8 && !offers(self, SMTP_OFFERS_SMTPUTF8))
 		return refuse(self, lacks(op, smtp_has_8bit(job->sender) ? "5.6.7" : "5.6.9",
 					    "a non-ASCII sender or header", "SMTPUTF8"));
-	if (has_8bit(job) && !self->is_binary && !offers(self, SMTP_OFFERS_8BITMIME))
-		return refuse(self, lacks(op, "5.6.3", "8-bit content", "8BITMIME"));
 	if (max_size && self->size > max_size)
 		return refuse(self,
 			setback_of(op, "5.3.4",
@@ -126,7 +126,7 @@ static struct slice mail_line(const struct transaction *self)
 		buf_printf(&line, " SIZE=%llu", (unsigned long long)self->size);
 	if (self->is_binary)
 		buf_append(&line, SLICE(" BODY=BINARYMIME"));
-	else if (has_8bit(self->job))
+	else if (has_8bit(self->job) && offers(self, SMTP_OFFERS_8BITMIME))
 		buf_append(&line, SLICE(" BODY=8BITMIME"));
 	if (self->is_utf8)
 		buf_append(&line, SLICE(" SMTPUTF8"));
@@ -321,7 +321,7 @@ static void settle_accepted(struct transaction *self, const struct setback *resu
 			continue;
 		job_record(job, recipient, result);
 		recipient->state = RECIPIENT_SETTLED;
-		recipient->result->may_have_arrived = is_unsure;
+		recipient->result->may_have_arrived |= is_unsure;
 		recipient->result->peer_takes_dsn = !is_unsure && offers(self, SMTP_OFFERS_DSN);
 	}
 }

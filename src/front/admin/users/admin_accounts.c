@@ -7,6 +7,7 @@
 #include "front/admin/mail/admin_rules.h"
 #include "front/admin/users/admin_user_tokens.h"
 #include "front/admin/admin_token.h"
+#include "mta/limits/limits.h"
 #include "mta/mailauth/keys.h"
 #include "migrate/import.h"
 #include "mail/store/follow.h"
@@ -154,6 +155,8 @@ static struct error *delete_domain(struct admin_request *request)
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
 	TRY(revoke_tokens(request, domain.name));
 	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
+	TRY(sending_limit_set(&request->op, request->context->accounts,
+		(struct limit_owner){.domain = domain.name}, 0));
 	TRY(quota_cap_set(
 		&request->op, request->context->accounts, domain.name, (struct quota_limits){0}));
 	return err;
@@ -359,7 +362,7 @@ static struct error *password_given(
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
 	return hash.len ? password_take_or_ldap(&request->op, hash, ret_record)
-			: password_make(&request->op, password, password_wants_scram(), ret_record);
+			: password_make_new(&request->op, password, ret_record);
 }
 
 static struct error *apply_cap(
@@ -420,6 +423,9 @@ static struct error *delete_user(struct admin_request *request)
 			op, request->context->accounts, NAME(request), account, &removed);
 	if (!err)
 		err = admin_purge_rule_lists(request, SLICE_NONE, account);
+	if (!err)
+		err = sending_limit_set(
+			op, request->context->accounts, (struct limit_owner){account}, 0);
 	if (!err)
 		err = admin_purge_credentials(request, account);
 	if (!err)
