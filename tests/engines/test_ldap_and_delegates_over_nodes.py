@@ -1,4 +1,4 @@
-"""LDAP bindings, delegations and the parts of destroyed Emails on Cassandra, written on one node and read on another."""
+"""LDAP bindings, delegations and the parts of destroyed Emails, written on one node and read on another."""
 
 import pytest
 

@@ -58,7 +58,11 @@ def test_a_cut_converges_and_shows_nothing_stale(centres):
     assert "home is dc1" in str(two.ctl("check", user, check=False))
 
     centres.cut()
-    for command in (f"app-password revoke {user} {app['id']}", f"token revoke {token['id']}", f"delegate revoke {user} {guest}"):
+    for command in (
+        f"app-password revoke {user} {app['id']}",
+        f"token revoke {token['id']}",
+        f"delegate revoke {user} {guest}",
+    ):
         assert "has not reached every data centre" in one.ctl(*command.split()).stderr
     until(lambda: "have not reached every data centre" in findings(one))
     assert may_log_in(two, user, app["password"]) and reply_to_unknown(two) == 451
@@ -79,7 +83,8 @@ def test_a_cut_converges_and_shows_nothing_stale(centres):
     assert pop3_texts(two, user) == ["before"]
     home, away = Jmap(one, user), Jmap(two, user)
     stale = away.call("Email/query")["queryState"]
-    assert away.error("Email/changes", sinceState=home.call("Email/query")["queryState"])["type"] == "cannotCalculateChanges"
+    state = home.call("Email/query")["queryState"]
+    assert away.error("Email/changes", sinceState=state)["type"] == "cannotCalculateChanges"
     until(lambda: status(one)["dc1"]["unreplicated_messages"] >= BACKLOG, 120)
 
     centres.heal()
