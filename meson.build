@@ -90,6 +90,7 @@ dependencies = [
   # It has no pkg-config file.
   cc.find_library('wslay', has_headers: 'wslay/wslay.h'),
   dependency('libcurl'),
+  dependency('libpq'),
   dependency('librabbitmq'),
   dependency('smartcols'),
   dependency('libunbound'),

@@ -8,6 +8,8 @@ concurrent_tests = []
 fuzz_targets = {}
 engine_tests = {}
 
+embed = find_program('../tools/embed-text')
+
 # Lowest layer first.
 folders = [
   'base',
@@ -20,16 +22,19 @@ folders = [
   'wire/imap',
   'wire/ldap',
   'wire/milter',
+  'wire/postgresql',
   'wire/s3',
   'wire/smtp',
   'schema',
   'engine',
   'engine/cassandra',
+  'engine/postgresql',
   'blob',
   'index',
   'index/fts5',
   'index/opensearch',
   'bus',
+  'bus/postgresql',
   'bus/rabbitmq',
   'consistency',
   'backup',
@@ -137,6 +142,7 @@ holdfastctl_sources = files(
   'holdfastctl/mail/ctl_repository.c',
   'holdfastctl/mail/ctl_rules.c',
   'holdfastctl/storage/ctl_backup.c',
+  'holdfastctl/storage/ctl_copy_rows.c',
   'holdfastctl/storage/ctl_data_centres.c',
   'holdfastctl/storage/ctl_offline.c',
   'holdfastctl/storage/ctl_restore.c',

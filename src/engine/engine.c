@@ -83,7 +83,7 @@ struct error *engine_checkpoint(struct engine *engine, struct op *op, const char
 	if (engine->ops->checkpoint)
 		return engine->ops->checkpoint(engine, op, folder);
 	return op_fail(op, ERR_INVALID,
-		"Holdfast backs up only the embedded engine (engine.kind); use Cassandra's own "
+		"Holdfast backs up only the embedded engine (engine.kind); use the database's own "
 		"tools");
 }
 
@@ -92,8 +92,7 @@ struct error *engine_compact(
 {
 	if (engine->ops->compact)
 		return engine->ops->compact(engine, op, request);
-	return op_fail(op, ERR_INVALID,
-		"only the embedded engine is compacted by Holdfast; for Cassandra use nodetool");
+	return op_fail(op, ERR_INVALID, "Holdfast does not compact Cassandra; use nodetool");
 }
 
 struct error *engine_scan(struct engine *engine, struct op *op, const struct table *table,

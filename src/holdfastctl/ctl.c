@@ -685,8 +685,8 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return print_requests();
 	if (strcmp(word, "completion") == 0 && argc == 2)
 		return completion_print(argv[1]);
-	if (strcmp(word, "schema") == 0 && argc == 2)
-		return ctl_schema(op, ctl->config_path, argv[1]);
+	if (strcmp(word, "schema") == 0 && argc > 1)
+		return ctl_schema(op, ctl->config_path, argc - 1, argv + 1);
 	if (strcmp(word, "user") == 0 && argc > 1 && ctl_users_has(argv[1]))
 		return ctl_users(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "dc") == 0)

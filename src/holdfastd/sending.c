@@ -95,7 +95,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	if (sending_is_enabled)
 		outbox_set_finisher(storage->mails, outgoing_finish, &sending->delivery);
-	if (!sending_is_enabled && !storage->cluster)
+	if (!sending_is_enabled && !storage->engine->is_shared)
 		health_record(&stranded_health, op, find_stranded(op, queue));
 	return hold_restored(op, data, queue);
 }

@@ -21,7 +21,7 @@
 #include "runtime/neighbours.h"
 #include "runtime/privileges.h"
 #include "runtime/search_index.h"
-#include "runtime/storage.h"
+#include "runtime/storage_postgresql.h"
 #include "auth/password.h"
 #include "auth/settings.h"
 #include "base/clock.h"
@@ -137,6 +137,7 @@ static struct error *check_all(struct op *op, const struct config *config)
 	TRY(check_file(op, config, "s3.web_identity_token_file"));
 	TRY(check_file(op, config, "s3.ca_file"));
 	TRY(check_file(op, config, "content.key_file"));
+	TRY(check_file(op, config, "postgresql.password_file"));
 	TRY(check_file(op, config, "cassandra.password_file"));
 	TRY(check_file(op, config, "cassandra.tls_ca"));
 	TRY(check_file(op, config, "cassandra.tls_certificate"));
@@ -295,14 +296,14 @@ static bool is_never_ready(void *context)
 	return false;
 }
 
-/* The wait for Cassandra has no end, so the operator must be able to ask about it. */
+/* The wait for a database has no end, so the operator must be able to ask about it. */
 static struct error *answer_while_waiting(struct op *op, struct server *server)
 {
 	const struct admin_context context = {.version = HOLDFAST_VERSION,
 		.engine = storage_engine_name(),
 		.is_ready = is_never_ready,
 		.find_faults = find_start_faults};
-	if (strcmp(context.engine, "cassandra") != 0)
+	if (strcmp(context.engine, "rocksdb") == 0)
 		return NULL;
 	return admin_start_early(op, server->admin, &context);
 }
@@ -326,8 +327,8 @@ static struct error *open_storage(struct op *op, struct server *server)
 {
 	const struct rocksdb_owner owner = {.engine_failed = engine_failed, .context = server};
 	TRY(answer_while_waiting(op, server));
-	TRY(event_bus_open(op, &server->bus));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
+	TRY(event_bus_open(op, server->storage.engine, &server->bus));
 	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
@@ -361,6 +362,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 		.delivery = &server->sending.delivery,
 		.version = HOLDFAST_VERSION,
 		.engine = storage_engine_name(),
+		.durability = storage_durability(&server->storage),
 		.has_levels = server->storage.cluster != NULL,
 		.is_ready = is_ready,
 		.ready_context = server,

@@ -60,7 +60,7 @@ static const char *find_disk(struct op *op, const struct storage *storage)
 	if (left >= least * 4)
 		return NULL;
 	const char *rule =
-		storage->cluster
+		storage->engine->is_shared
 			? ""
 			: arena_printf(&op->arena,
 				  "; below %llu MiB (rocksdb.min_free) no mail is accepted",

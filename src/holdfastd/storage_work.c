@@ -139,8 +139,9 @@ static void *reclaim_now_and_then(void *argument)
 		if (clock_monotonic_ns() - reclaimed_ns < storage_reclaim_interval_ms * NS_PER_MS)
 			continue;
 		repositories_expire(storage->mails, may_reclaim, storage);
-		needs_compaction |= reclaim(storage);
-		if (needs_compaction && !storage->cluster)
+		/* In a shared database, rows expire whatever this node has removed. */
+		needs_compaction |= reclaim(storage) || storage->engine->is_shared;
+		if (needs_compaction && storage->engine->ops->compact)
 			needs_compaction = compact(storage);
 		reclaimed_ns = clock_monotonic_ns();
 	}

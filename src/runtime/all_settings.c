@@ -30,6 +30,7 @@
 #include "directory/forward_policy.h"
 #include "directory/ldap_settings.h"
 #include "engine/cassandra/cassandra.h"
+#include "engine/postgresql/postgresql.h"
 #include "extension/extension.h"
 #include "sieve/scripts/settings.h"
 #include "format/mime.h"
@@ -101,6 +102,7 @@ static const struct setting_group groups[] = {
 	{rocksdb_settings, &rocksdb_setting_count},
 	{levels_settings, &levels_setting_count},
 	{data_centre_settings, &data_centre_setting_count},
+	{postgresql_settings, &postgresql_setting_count},
 	{cassandra_settings, &cassandra_setting_count},
 	{blob_s3_settings, &blob_s3_setting_count},
 };

@@ -119,6 +119,7 @@ static struct error *open_store(struct op *op, enum content_store store,
 		return open_s3(op, engine, source, ret_blobs);
 	case CONTENT_ENGINE:
 	case CONTENT_CASSANDRA:
+	case CONTENT_POSTGRESQL:
 		break;
 	}
 	if (!engine->is_shared)

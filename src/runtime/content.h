@@ -15,7 +15,13 @@ extern uint64_t content_cache_bytes;
 /* content.inline_max; 0: none. */
 extern uint64_t content_inline_max;
 
-enum content_store { CONTENT_ENGINE, CONTENT_FILE, CONTENT_S3, CONTENT_CASSANDRA };
+enum content_store {
+	CONTENT_ENGINE,
+	CONTENT_FILE,
+	CONTENT_S3,
+	CONTENT_CASSANDRA,
+	CONTENT_POSTGRESQL
+};
 
 /* Are the settings of this store right? ERR_INVALID: *ret_setting is the one at fault. */
 MUST_CHECK struct error *content_check(

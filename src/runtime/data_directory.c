@@ -27,7 +27,7 @@ static struct error *lock_directory(struct op *op, struct data_directory *direct
 }
 
 /* Written whole under another name first: what is half there would bar the data. */
-static struct error *write_line(
+struct error *data_directory_write_line(
 	struct op *op, const struct data_directory *directory, const char *name, const char *line)
 {
 	const char *path = data_directory_file(&op->arena, directory, name);
@@ -41,11 +41,10 @@ static struct error *write_line(
 	written = fclose(file) == 0 && written;
 	if (!written || rename(new_path, path) < 0)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot write %s: %s", path, strerror(errno));
-	return NULL;
+	return file_sync(op, directory->path);
 }
 
-/* *ret_found false: there is no such file. */
-static struct error *read_line(struct op *op, const struct data_directory *directory,
+struct error *data_directory_read_line(struct op *op, const struct data_directory *directory,
 	const char *name, bool *ret_found, struct slice *ret_line)
 {
 	const char *path = data_directory_file(&op->arena, directory, name);
@@ -65,7 +64,7 @@ static struct error *read_line(struct op *op, const struct data_directory *direc
 static struct error *write_format(
 	struct op *op, const struct data_directory *directory, enum data_format format)
 {
-	return write_line(
+	return data_directory_write_line(
 		op, directory, DATA_FORMAT_FILE, arena_printf(&op->arena, "%d", (int)format));
 }
 
@@ -76,7 +75,7 @@ static struct error *read_format(
 	bool found;
 	struct slice line;
 	*ret_format = 0;
-	TRY(read_line(op, directory, DATA_FORMAT_FILE, &found, &line));
+	TRY(data_directory_read_line(op, directory, DATA_FORMAT_FILE, &found, &line));
 	if (found && (!slice_parse_u32(line, ret_format) || *ret_format == 0))
 		return op_fail(op, ERR_INVALID, "%s/FORMAT does not contain a format number",
 			directory->path);
@@ -151,16 +150,16 @@ struct error *data_directory_check(struct op *op, const char *path)
 struct error *data_directory_begin_renewal(struct op *op, const char *path)
 {
 	const struct data_directory directory = {.path = path};
-	TRY(write_line(op, &directory, DATA_RENEWAL, "UIDVALIDITY has not been renewed yet"));
+	TRY(data_directory_write_line(
+		op, &directory, DATA_RENEWAL, "UIDVALIDITY has not been renewed yet"));
 	return data_directory_mark_queue(op, path);
 }
 
 struct error *data_directory_mark_queue(struct op *op, const char *path)
 {
 	const struct data_directory directory = {.path = path};
-	TRY(write_line(
-		op, &directory, DATA_QUEUE_RESTORED, "the next start puts the queue on hold"));
-	return file_sync(op, path);
+	return data_directory_write_line(
+		op, &directory, DATA_QUEUE_RESTORED, "the next start puts the queue on hold");
 }
 
 struct error *data_directory_unmark_queue(struct op *op, const char *path)
@@ -194,9 +193,7 @@ struct error *data_directory_need_format(
 	TRY(read_format(op, directory, &now));
 	if (now >= (uint32_t)format)
 		return NULL;
-	TRY(write_format(op, directory, format));
-	/* The new number must be durable before any data that needs it. */
-	return file_sync(op, directory->path);
+	return write_format(op, directory, format);
 }
 
 void data_directory_close(struct data_directory *directory)
@@ -211,12 +208,12 @@ struct error *data_directory_node_id(
 {
 	bool found;
 	struct slice line;
-	TRY(read_line(op, directory, DATA_NODE, &found, &line));
+	TRY(data_directory_read_line(op, directory, DATA_NODE, &found, &line));
 	if (found && uuid_parse(line, ret_id))
 		return NULL;
 	if (found)
 		return op_fail(
 			op, ERR_INVALID, "%s/NODE does not contain a node id", directory->path);
 	*ret_id = uuid_v7();
-	return write_line(op, directory, DATA_NODE, uuid_text(&op->arena, *ret_id));
+	return data_directory_write_line(op, directory, DATA_NODE, uuid_text(&op->arena, *ret_id));
 }

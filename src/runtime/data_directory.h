@@ -69,6 +69,15 @@ void data_directory_close(struct data_directory *directory);
 const char *data_directory_file(
 	struct arena *arena, const struct data_directory *directory, const char *name);
 
+/* Replaces a file of one line, atomically and durably. */
+MUST_CHECK struct error *data_directory_write_line(
+	struct op *op, const struct data_directory *directory, const char *name, const char *line);
+
+/* Reads up to 63 bytes. *ret_found false: there is no such file. */
+MUST_CHECK struct error *data_directory_read_line(struct op *op,
+	const struct data_directory *directory, const char *name, bool *ret_found,
+	struct slice *ret_line);
+
 /* The id that this directory has had since it was first used by a node. */
 MUST_CHECK struct error *data_directory_node_id(
 	struct op *op, const struct data_directory *directory, struct uuid *ret_id);

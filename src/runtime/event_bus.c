@@ -1,12 +1,17 @@
 #include "runtime/event_bus.h"
 
 #include "bus/local.h"
+#include "bus/postgresql/notify.h"
 #include "bus/rabbitmq/rabbitmq.h"
+#include "runtime/storage.h"
 
-enum bus_kind { BUS_AUTO, BUS_LOCAL, BUS_RABBITMQ };
+enum bus_kind { BUS_AUTO, BUS_LOCAL, BUS_RABBITMQ, BUS_POSTGRESQL };
 
-static const char *const bus_kinds[] = {
-	[BUS_AUTO] = "auto", [BUS_LOCAL] = "local", [BUS_RABBITMQ] = "rabbitmq", NULL};
+static const char *const bus_kinds[] = {[BUS_AUTO] = "auto",
+	[BUS_LOCAL] = "local",
+	[BUS_RABBITMQ] = "rabbitmq",
+	[BUS_POSTGRESQL] = "postgresql",
+	NULL};
 
 /* Accounts whose hint may wait within this process. */
 #define LOCAL_WAITING 100000
@@ -20,7 +25,7 @@ static struct {
 /* clang-format off */
 const struct setting event_bus_settings[] = {
 	{"bus.kind", SETTING_CHOICE, &config.kind, "auto", 0, 0, bus_kinds, false,
-		"How nodes notify each other of changes: local (no notifications; each node polls) or rabbitmq. auto uses RabbitMQ if bus.hosts is set."},
+		"How nodes notify each other of changes: local (no notifications; each node polls), rabbitmq or postgresql. auto uses RabbitMQ if bus.hosts is set, and otherwise PostgreSQL if that is the engine."},
 };
 const size_t event_bus_setting_count = ARRAY_SIZE(event_bus_settings);
 /* clang-format on */
@@ -30,18 +35,28 @@ static bool is_rabbitmq(void)
 	return config.kind == BUS_RABBITMQ || (config.kind == BUS_AUTO && rabbitmq_is_configured());
 }
 
+static bool engine_can_notify(void)
+{
+	return strcmp(storage_engine_name(), bus_kinds[BUS_POSTGRESQL]) == 0;
+}
+
 struct error *event_bus_check(struct op *op, const char **ret_setting)
 {
 	struct rabbitmq_options options;
+	*ret_setting = "bus.kind";
+	if (config.kind == BUS_POSTGRESQL && !engine_can_notify())
+		return op_fail(op, ERR_INVALID, "postgresql requires engine.kind: postgresql");
 	return is_rabbitmq() ? rabbitmq_read_settings(op, &options, ret_setting) : NULL;
 }
 
-struct error *event_bus_open(struct op *op, struct bus **ret_bus)
+struct error *event_bus_open(struct op *op, struct engine *engine, struct bus **ret_bus)
 {
 	struct rabbitmq_options options;
 	const char *setting;
 	if (!is_rabbitmq()) {
-		*ret_bus = bus_local_new(local_hub_new(LOCAL_WAITING));
+		*ret_bus = config.kind != BUS_LOCAL && engine_can_notify()
+				   ? bus_postgresql_new(engine)
+				   : bus_local_new(local_hub_new(LOCAL_WAITING));
 		return NULL;
 	}
 	struct error *err = rabbitmq_read_settings(op, &options, &setting);

@@ -16,6 +16,7 @@ sources += files(
   'storage.c',
   'storage_cassandra.c',
   'storage_monitor.c',
+  'storage_postgresql.c',
 )
 
 unit_tests += {

@@ -21,7 +21,7 @@ static struct {
 /* clang-format off */
 const struct setting search_index_settings[] = {
 	{"search.index", SETTING_CHOICE, &config.kind, "auto", 0, 0, index_kinds, false,
-		"Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5 with the embedded engine, unless content is encrypted, because the index is not."},
+		"Full-text index: SQLite files in the data directory, OpenSearch, or none. auto selects fts5, except with Cassandra, and unless content is encrypted, because the index is not."},
 	{"search.open_files", SETTING_NUMBER, &config.open_files, "64", 1, 10000, NULL, false,
 		"Number of account indexes kept open. Each uses up to 1 MiB of memory."},
 	{"search.fuzzy", SETTING_BOOL, &config.has_words, "yes", 0, 0, NULL, false,

@@ -6,7 +6,11 @@
 #include "runtime/maildrop_worker.h"
 #include "runtime/search_index.h"
 #include "runtime/storage_monitor.h"
+#include "runtime/storage_postgresql.h"
 #include "runtime/storage_private.h"
+#include "base/clock.h"
+#include "base/health.h"
+#include "base/log.h"
 #include "blob/blob_inline.h"
 #include "blob/blob_sealed.h"
 #include "consistency/levels.h"
@@ -17,20 +21,30 @@
 #include "extension/extension.h"
 #include "extension/listener.h"
 #include "engine/cassandra/cassandra.h"
+#include "engine/postgresql/postgresql.h"
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
 
+/* The reason for waiting is logged again this often. */
+#define LOG_AGAIN_NS (30 * NS_PER_S)
+
+HEALTH_SIGNAL(waiting_for_cassandra, HEALTH_STORAGE, 1, "the node is waiting for Cassandra");
+HEALTH_SIGNAL(waiting_for_postgresql, HEALTH_STORAGE, 1, "the node is waiting for PostgreSQL");
+
 uint64_t storage_reclaim_interval_ms;
 
-enum engine_kind { ENGINE_ROCKSDB, ENGINE_CASSANDRA };
+enum engine_kind { ENGINE_ROCKSDB, ENGINE_CASSANDRA, ENGINE_POSTGRESQL };
 
-static const char *const engine_kinds[] = {
-	[ENGINE_ROCKSDB] = "rocksdb", [ENGINE_CASSANDRA] = "cassandra", NULL};
+static const char *const engine_kinds[] = {[ENGINE_ROCKSDB] = "rocksdb",
+	[ENGINE_CASSANDRA] = "cassandra",
+	[ENGINE_POSTGRESQL] = "postgresql",
+	NULL};
 
 static const char *const content_stores[] = {[CONTENT_ENGINE] = "rocksdb",
 	[CONTENT_FILE] = "file",
 	[CONTENT_S3] = "s3",
 	[CONTENT_CASSANDRA] = "cassandra",
+	[CONTENT_POSTGRESQL] = "postgresql",
 	NULL};
 
 static struct {
@@ -41,9 +55,9 @@ static struct {
 /* clang-format off */
 const struct setting storage_settings[] = {
 	{"engine.kind", SETTING_CHOICE, &config.engine_kind, "rocksdb", 0, 0, engine_kinds, false,
-		"Row store: embedded RocksDB, or a Cassandra cluster shared by several nodes."},
+		"Row store: embedded RocksDB, or PostgreSQL or Cassandra, which several nodes share."},
 	{"content.store", SETTING_CHOICE, &config.content_store, "rocksdb", 0, 0, content_stores, false,
-		"Where new message content is stored: in the row store (with RocksDB, in files from 256 KiB), in one file per message, or in S3. With Cassandra, both cassandra and rocksdb mean the row store."},
+		"Where new message content is stored: in the row store (with RocksDB, in files from 256 KiB), in one file per message, or in S3. rocksdb means the row store with any engine, and so does the engine's own name."},
 	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, "none", 0, 0, content_compressions, false,
 		"Compression of new content."},
 	{"content.key_file", SETTING_TEXT, &blob_sealed_config.key_file, "", 0, 0, NULL, false,
@@ -138,20 +152,23 @@ struct error *storage_check(struct op *op, const char **ret_setting)
 	TRY(quota_warning_check(op, ret_setting));
 	TRY(extensions_load(op, ret_setting));
 	*ret_setting = "node.role";
-	if (config.engine_kind != ENGINE_CASSANDRA && app_config.role != ROLE_BOTH)
-		return op_fail(op, ERR_INVALID, "front and worker require engine.kind: cassandra");
+	if (config.engine_kind == ENGINE_ROCKSDB && app_config.role != ROLE_BOTH)
+		return op_fail(op, ERR_INVALID,
+			"front and worker require engine.kind: cassandra or postgresql");
 	*ret_setting = "content.store";
-	if (config.engine_kind != ENGINE_CASSANDRA && config.content_store == CONTENT_CASSANDRA)
-		return op_fail(op, ERR_INVALID, "cassandra requires engine.kind: cassandra");
-	if (config.engine_kind != ENGINE_CASSANDRA)
+	const char *store = content_stores[config.content_store];
+	if (config.content_store >= CONTENT_CASSANDRA && strcmp(store, storage_engine_name()) != 0)
+		return op_fail(op, ERR_INVALID, "%s requires engine.kind: %s", store, store);
+	if (config.engine_kind == ENGINE_ROCKSDB)
 		return NULL;
+	if (config.content_store == CONTENT_FILE)
+		return op_fail(op, ERR_INVALID, "file cannot be shared between nodes; use s3 or %s",
+			storage_engine_name());
+	if (config.engine_kind == ENGINE_POSTGRESQL)
+		return postgresql_read_settings(op, &(struct postgresql_options){0}, ret_setting);
 	*ret_setting = "consistency.data_centre";
 	if (!levels_data_centre())
 		return op_fail(op, ERR_INVALID, "the name of the local data centre is required");
-	*ret_setting = "content.store";
-	if (config.content_store == CONTENT_FILE)
-		return op_fail(op, ERR_INVALID,
-			"file cannot be shared between nodes; use s3 or cassandra");
 	TRY(levels_config_read(op, &levels, ret_setting));
 	*ret_setting = "health.probe_address";
 	if (mail_probe_address && levels_are_pop3_only())
@@ -167,6 +184,38 @@ static struct error *open_rows(struct op *op, const struct data_directory *data,
 	TRY(data_directory_need_format(op, data, DATA_FORMAT_SEALED));
 	return rocksdb_engine_open(op, data_directory_file(&op->arena, data, DATA_ROWS),
 		&rocksdb_limits, owner, &storage->engine);
+}
+
+/* Engines come up in any order: a database that does not answer yet is waited for. */
+static struct error *wait_for_database(struct op *op, const struct data_directory *data,
+	struct storage *storage, bool (*is_told_to_stop)(void))
+{
+	const bool is_cassandra = config.engine_kind == ENGINE_CASSANDRA;
+	struct health_signal *waiting =
+		is_cassandra ? &waiting_for_cassandra : &waiting_for_postgresql;
+	uint64_t log_at_ns = 0;
+	health_raise(waiting, "connecting");
+	for (;;) {
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err = is_cassandra ? storage_open_cassandra(op, data, storage)
+						 : storage_open_postgresql(op, data, storage);
+		op->deadline_ns = 0;
+		health_record(waiting, op, err);
+		if (!err)
+			return NULL;
+		bool may_come = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
+		if (!may_come || is_told_to_stop())
+			return err;
+		if (clock_monotonic_ns() >= log_at_ns) {
+			if (is_cassandra)
+				log_warn(op, "waiting-for-cassandra", FIELD_ERROR(op, err));
+			else
+				log_warn(op, "waiting-for-postgresql", FIELD_ERROR(op, err));
+			log_at_ns = clock_monotonic_ns() + LOG_AGAIN_NS;
+		}
+		arena_release(&op->arena, mark);
+		clock_sleep_ns(NS_PER_S);
+	}
 }
 
 static struct error *open_mail(
@@ -202,14 +251,16 @@ struct error *storage_open(struct op *op, const struct data_directory *data,
 	mutex_init(&storage->lock);
 	condition_init(&storage->stopping);
 	storage->folder = data->path;
-	if (config.engine_kind == ENGINE_CASSANDRA)
-		TRY(storage_wait_for_cassandra(op, data, storage, is_told_to_stop));
-	else
-		TRY(open_rows(op, data, owner, storage));
 	storage->owner = owner;
+	if (config.engine_kind == ENGINE_ROCKSDB)
+		TRY(open_rows(op, data, owner, storage));
+	else
+		TRY(wait_for_database(op, data, storage, is_told_to_stop));
 	TRY(data_directory_node_id(op, data, &storage->node));
 	TRY(feature_gate_pass(op, storage->engine, storage->node));
 	TRY(open_mail(op, data, storage));
+	if (storage->postgresql)
+		TRY(storage_renew_after_failover(op, storage, is_told_to_stop));
 	if (levels_are_pop3_only())
 		storage->maildrops = maildrops_new(storage->mails, usage_is_wanted());
 	TRY(content_claim(op, &storage->content));
@@ -251,6 +302,8 @@ const char *storage_datacenter(const struct storage *storage)
 
 bool storage_is_in_reach(const struct storage *storage)
 {
+	if (storage->postgresql)
+		return storage_postgresql_is_in_reach(storage);
 	AUTO_OP(op, "ready");
 	struct cql_host *hosts;
 	size_t count = 0;
@@ -277,4 +330,5 @@ void storage_close(struct storage *storage)
 	content_source_done(&storage->content);
 	ledger_close(storage->ledger);
 	engine_close(storage->engine);
+	storage_close_postgresql(storage);
 }

@@ -50,6 +50,7 @@ struct storage {
 	pthread_t reclaimer;
 	struct cql_cluster *cluster; /* the engine's; NULL: it is no cluster */
 	struct cassandra_options cassandra;
+	struct postgresql_storage *postgresql; /* NULL with another engine */
 	pthread_t prober;
 	pthread_t site_watcher;
 	struct storage_helper helpers[STORAGE_HELPERS];
@@ -72,10 +73,10 @@ MUST_CHECK struct error *storage_open(struct op *op, const struct data_directory
 MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_directory *data,
 	const char *content_store, struct storage *storage);
 
-/* "rocksdb" or "cassandra": as the setting names it. */
+/* As engine.kind names it. */
 const char *storage_engine_name(void);
 
-/* Does any host of the cluster take connections? True without one. */
+/* Does the database take connections? True for the embedded engine. */
 bool storage_is_in_reach(const struct storage *storage);
 
 /* The data centre that this node is in; empty where the engine knows none. */

@@ -1,10 +1,8 @@
-/* Connects to Cassandra at start-up and waits while it is unavailable. */
+/* Connects to Cassandra at start-up. */
 
 #include "runtime/storage_private.h"
 
 #include "base/clock.h"
-#include "base/health.h"
-#include "base/log.h"
 #include "consistency/levels.h"
 #include "engine/site_orders.h"
 
@@ -13,11 +11,6 @@
 
 /* In the data directory: the host IDs of the cluster that this node has used. */
 #define IDENTITY_FILE "CASSANDRA_HOSTS"
-
-/* The reason for waiting is logged again this often. */
-#define LOG_AGAIN_NS (30 * NS_PER_S)
-
-HEALTH_SIGNAL(waiting, HEALTH_STORAGE, 1, "the node is waiting for Cassandra");
 
 /* A server's tables must be the ones that this program knows, before it touches them. */
 static struct error *check_schema(
@@ -47,7 +40,7 @@ static struct error *open_sites(struct op *op, struct storage *storage, const ch
 	return sites_open(op, storage->engine, local, count ? names : &local, count ? count : 1);
 }
 
-static struct error *open_cassandra(
+struct error *storage_open_cassandra(
 	struct op *op, const struct data_directory *data, struct storage *storage)
 {
 	struct cassandra_options options;
@@ -82,29 +75,4 @@ static struct error *open_cassandra(
 	storage->engine = NULL;
 	storage->cluster = NULL;
 	return err;
-}
-
-/* Engines come up in any order: a cluster that does not answer yet is waited for. */
-struct error *storage_wait_for_cassandra(struct op *op, const struct data_directory *data,
-	struct storage *storage, bool (*is_told_to_stop)(void))
-{
-	uint64_t log_at_ns = 0;
-	health_raise(&waiting, "connecting");
-	for (;;) {
-		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = open_cassandra(op, data, storage);
-		op->deadline_ns = 0;
-		health_record(&waiting, op, err);
-		if (!err)
-			return NULL;
-		bool may_come = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT;
-		if (!may_come || is_told_to_stop())
-			return err;
-		if (clock_monotonic_ns() >= log_at_ns) {
-			log_warn(op, "waiting-for-cassandra", FIELD_ERROR(op, err));
-			log_at_ns = clock_monotonic_ns() + LOG_AGAIN_NS;
-		}
-		arena_release(&op->arena, mark);
-		clock_sleep_ns(NS_PER_S);
-	}
 }

@@ -4,7 +4,7 @@
 #include <sys/statvfs.h>
 
 #include "runtime/feature_gate.h"
-#include "runtime/storage.h"
+#include "runtime/storage_postgresql.h"
 #include "backup/last_backup.h"
 #include "base/clock.h"
 #include "base/health.h"
@@ -78,7 +78,7 @@ static bool probe_rows(struct storage *storage)
 	health_record(&rows_fail, &op, err);
 	if (!err)
 		check_feature_level(storage);
-	return !err;
+	return !err && (!storage->postgresql || storage_probe_postgresql(storage));
 }
 
 static bool probe(struct storage_monitor *monitor, enum probe_kind kind)

@@ -4,6 +4,6 @@
 
 #include "runtime/storage.h"
 
-/* storage_cassandra.c */
-MUST_CHECK struct error *storage_wait_for_cassandra(struct op *op,
-	const struct data_directory *data, struct storage *storage, bool (*is_told_to_stop)(void));
+/* storage_cassandra.c: one attempt. ERR_UNAVAILABLE and ERR_TIMEOUT may pass. */
+MUST_CHECK struct error *storage_open_cassandra(
+	struct op *op, const struct data_directory *data, struct storage *storage);

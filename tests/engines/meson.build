@@ -21,6 +21,13 @@ executable(
   dependencies: dependencies + [cmocka],
 )
 executable(
+  'postgresql_contract',
+  'postgresql_contract.c',
+  include_directories: includes,
+  link_with: [testing, holdfast],
+  dependencies: dependencies + [cmocka],
+)
+executable(
   'bus_node',
   'bus_node.c',
   include_directories: includes,

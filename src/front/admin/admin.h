@@ -39,7 +39,8 @@ struct admin_context {
 	const struct delivery_service *delivery;
 	const char *version;
 	const char *engine;
-	bool has_levels; /* the store's engine is one of consistency/levels.h */
+	const char *durability; /* what a failover of the database risks; NULL: nothing to say */
+	bool has_levels;        /* the store's engine is one of consistency/levels.h */
 	bool (*is_ready)(void *context);
 	void *ready_context;
 	/* Adds the problems that need attention. */

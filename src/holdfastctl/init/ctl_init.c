@@ -11,6 +11,7 @@
 #include "auth/password.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "engine/postgresql/postgresql.h"
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/init/ctl_init_config.h"
 #include "holdfastctl/storage/ctl_offline.h"
@@ -20,6 +21,7 @@
 #include "wire/dns/resolver.h"
 
 #define PASSWORD_LENGTH 24
+#define CONNECT_TIMEOUT_MS 10000
 
 static struct error *unless_exists(struct error *err)
 {
@@ -103,6 +105,19 @@ static struct error *probe_resolver(struct op *op, const struct init_plan *plan)
 	return NULL;
 }
 
+/* This comes before any file is written, so that a mistake leaves nothing behind. */
+static struct error *create_schema(struct op *op, const char *connection)
+{
+	struct postgresql_options options = {.connect_timeout_ms = CONNECT_TIMEOUT_MS};
+	struct error *err = pg_hosts_parse(op, connection, NULL, &options.hosts);
+	if (err)
+		return op_wrap(op, err, "--postgres");
+	if (options.hosts.has_password)
+		return op_fail(op, ERR_INVALID,
+			"--postgres: leave the password out, and set PGPASSWORD instead");
+	return postgresql_schema_run(op, &options, POSTGRESQL_CREATE);
+}
+
 /* The directory is locked first, so that a running server's configuration is left alone. */
 static struct error *set_up(struct op *op, struct offline *offline, struct init_plan *plan)
 {
@@ -146,6 +161,8 @@ static struct error *run(struct op *op, struct init_plan *plan, const char *cons
 	TRY(make_absolute(op, &plan->config_path));
 	TRY(make_absolute(op, &plan->data));
 	TRY(choose_user(op, plan));
+	if (plan->connection)
+		TRY(create_schema(op, plan->connection));
 	log_set_level(LOG_LEVEL_WARNING);
 	struct offline offline = {.config = server_config_new(), .data.lock = -1};
 	struct error *err = set_up(op, &offline, plan);
@@ -164,6 +181,8 @@ int ctl_init(struct op *op, const char *config_path, const char *data, int argc,
 			plan.is_forced = true;
 		else if (strcmp(argv[i], "--user") == 0 && i + 1 < argc)
 			plan.user = argv[++i];
+		else if (strcmp(argv[i], "--postgres") == 0 && i + 1 < argc)
+			plan.connection = argv[++i];
 		else if (argv[i][0] != '-' && count < ARRAY_SIZE(names))
 			names[count++] = argv[i];
 		else

@@ -104,13 +104,36 @@ static const char *quoted(struct op *op, const char *text)
 	return copy;
 }
 
-static const char *config_text(
-	struct op *op, const struct init_plan *plan, const char *certificate, const char *key)
+/* The configuration is readable by all, so the password gets a file of its own. */
+static struct error *prepare_database(
+	struct op *op, const struct init_plan *plan, const char *folder, const char **ret_settings)
+{
+	const char *password = getenv("PGPASSWORD");
+	const char *path = arena_printf(&op->arena, "%s/postgresql-password", folder);
+	*ret_settings = "";
+	if (!plan->connection)
+		return NULL;
+	*ret_settings = arena_printf(&op->arena,
+		"engine:\n  kind: postgresql\npostgresql:\n  connection: %s\n",
+		quoted(op, plan->connection));
+	if (password && *password) {
+		if (unlink(path) != 0 && errno != ENOENT)
+			return file_fail(op, "replace", path);
+		TRY(write_new(op, plan, path, password, 0640));
+	}
+	if (access(path, F_OK) == 0)
+		*ret_settings = arena_printf(
+			&op->arena, "%s  password_file: %s\n", *ret_settings, quoted(op, path));
+	return NULL;
+}
+
+static const char *config_text(struct op *op, const struct init_plan *plan, const char *certificate,
+	const char *key, const char *database)
 {
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
 		"compatibility_level: 2\n"
-		"user: %s\ndata: %s\n"
+		"user: %s\ndata: %s\n%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"tls:\n  certificate: %s\n  key: %s\n"
 		"smtp:\n  listen: \"*:25\"\n"
@@ -122,7 +145,7 @@ static const char *config_text(
 		"jmap:\n  listen_tls: \"*:443\"\n"
 		"mta_sts:\n  mode: testing\n"
 		"admin:\n  listen: 127.0.0.1:8080\n  token_file: %s",
-		quoted(op, plan->user), quoted(op, plan->data), SLICE_ARG(plan->host),
+		quoted(op, plan->user), quoted(op, plan->data), database, SLICE_ARG(plan->host),
 		quoted(op, certificate), quoted(op, key), quoted(op, plan->token_path));
 }
 
@@ -143,8 +166,10 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 	}
 	if (access(plan->token_path, F_OK) != 0)
 		TRY(write_new(op, plan, plan->token_path, init_secret(arena, TOKEN_LENGTH), 0640));
-	return write_new(
-		op, plan, plan->config_path, config_text(op, plan, certificate, key), 0644);
+	const char *database;
+	TRY(prepare_database(op, plan, folder, &database));
+	return write_new(op, plan, plan->config_path,
+		config_text(op, plan, certificate, key, database), 0644);
 }
 
 struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan)

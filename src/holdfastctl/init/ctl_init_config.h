@@ -7,6 +7,7 @@
 struct init_plan {
 	struct slice domain, host;
 	const char *config_path, *data, *user;
+	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
 	bool is_forced;
 	/* Set by init_write_config(). */
 	const char *token_path;

@@ -9,8 +9,6 @@ sources += files(
   'write.c',
 )
 
-embed = find_program('embed')
-
 sources += custom_target(
   'opensearch_mapping.c',
   input: 'mapping.json',

@@ -16,6 +16,8 @@ static const char *const healths[] = {"well", "ailing", NULL};
 static const struct admin_field health_fields[] = {
 	{"status", ADMIN_TEXT, "Whether any problem needs attention", .choices = healths},
 	{"findings", ADMIN_TEXTS, "The problems, one sentence each"},
+	{"durability", ADMIN_TEXT, "With PostgreSQL, the replication mode and what it risks",
+		ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field status_fields[] = {
@@ -67,8 +69,8 @@ static struct error *get_faults(struct admin_request *request)
 {
 	json_t *list = admin_findings_json(request);
 	bool is_well = json_array_size(list) == 0;
-	request->answer =
-		json_pack("{s:s, s:o}", "status", is_well ? "well" : "ailing", "findings", list);
+	request->answer = json_pack("{s:s, s:o, s:s*}", "status", is_well ? "well" : "ailing",
+		"findings", list, "durability", request->context->durability);
 	return NULL;
 }
 

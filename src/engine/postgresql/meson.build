@@ -1,0 +1,13 @@
+sources += files(
+  'pool.c',
+  'rows.c',
+  'schema.c',
+  'settings.c',
+)
+
+sources += custom_target(
+  'postgresql_schema.c',
+  input: 'schema.sql',
+  output: 'postgresql_schema.c',
+  command: [embed, 'postgresql_schema', '@INPUT@', '@OUTPUT@'],
+)

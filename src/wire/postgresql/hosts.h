@@ -1,0 +1,24 @@
+#pragma once
+
+/* Splits a libpq connection string into the parameters for each of its hosts. */
+
+#include "base/op.h"
+
+#define PG_HOSTS_MAX 16
+
+struct pg_host {
+	const char *name; /* for messages */
+	/* For PQconnectStartParams(); both end with NULL. */
+	const char **keywords, **values;
+};
+
+struct pg_hosts {
+	struct pg_host items[PG_HOSTS_MAX];
+	size_t count;
+	bool has_password; /* in the string itself */
+};
+
+/* `text` is a URI or keyword=value pairs. `password` may be NULL. The result is in the operation's
+ * arena. The message of ERR_INVALID does not quote the text, which may hold a password. */
+MUST_CHECK struct error *pg_hosts_parse(
+	struct op *op, const char *text, const char *password, struct pg_hosts *ret_hosts);

@@ -1,0 +1,242 @@
+#include "wire/postgresql/link.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <libpq-fe.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/clock.h"
+
+struct pg_link {
+	PGconn *native;
+	const char *name;
+	char warning[200]; /* of the current request; empty: none */
+};
+
+static const char *field_of(const PGresult *result, int code)
+{
+	const char *value = PQresultErrorField(result, code);
+	return value ? value : "";
+}
+
+static void take_notice(void *context, const PGresult *notice)
+{
+	struct pg_link *link = context;
+	if (strcmp(field_of(notice, PG_DIAG_SEVERITY_NONLOCALIZED), "WARNING") == 0)
+		snprintf(link->warning, sizeof(link->warning), "warning: %s",
+			field_of(notice, PG_DIAG_MESSAGE_PRIMARY));
+}
+
+/* libpq's messages have advice on further lines. */
+static struct error *fail(
+	struct op *op, const struct pg_link *link, enum error_kind kind, const char *message)
+{
+	return op_fail(op, kind, "PostgreSQL at %s: %.*s", link->name, (int)strcspn(message, "\n"),
+		message);
+}
+
+/* False at the deadline. */
+static bool wait_for(const struct pg_link *link, short events, uint64_t until_ns)
+{
+	struct pollfd fd = {.fd = PQsocket(link->native), .events = events};
+	int ready;
+	do {
+		uint64_t now_ns = clock_monotonic_ns();
+		uint64_t left_ms = now_ns < until_ns ? (until_ns - now_ns) / NS_PER_MS + 1 : 0;
+		ready = poll(&fd, 1, (int)MIN_OF(left_ms, (uint64_t)INT32_MAX));
+	} while (ready < 0 && errno == EINTR);
+	return ready > 0;
+}
+
+static struct error *finish_connecting(struct op *op, struct pg_link *link, uint64_t until_ns)
+{
+	PostgresPollingStatusType status = PQstatus(link->native) == CONNECTION_BAD
+						   ? PGRES_POLLING_FAILED
+						   : PGRES_POLLING_WRITING;
+	while (status != PGRES_POLLING_OK && status != PGRES_POLLING_FAILED) {
+		if (!wait_for(link, status == PGRES_POLLING_READING ? POLLIN : POLLOUT, until_ns))
+			return fail(op, link, ERR_UNAVAILABLE, "connecting timed out");
+		status = PQconnectPoll(link->native);
+	}
+	if (status == PGRES_POLLING_FAILED || PQsetnonblocking(link->native, 1) != 0)
+		return fail(op, link, ERR_UNAVAILABLE, PQerrorMessage(link->native));
+	return NULL;
+}
+
+struct error *pg_connect(
+	struct op *op, const struct pg_host *host, uint64_t until_ns, struct pg_link **ret_link)
+{
+	struct pg_link *link = HEAP_NEW(struct pg_link);
+	link->name = host->name;
+	link->native = PQconnectStartParams(host->keywords, host->values, 0);
+	PQsetNoticeReceiver(link->native, take_notice, link);
+	struct error *err = finish_connecting(op, link, until_ns);
+	if (err)
+		pg_close(link);
+	*ret_link = err ? NULL : link;
+	return err;
+}
+
+void pg_close(struct pg_link *link)
+{
+	if (link)
+		PQfinish(link->native);
+	free(link);
+}
+
+static bool send_request(struct pg_link *link, const struct pg_request *request)
+{
+	const char *values[PG_PARAMETERS_MAX];
+	int lengths[PG_PARAMETERS_MAX], formats[PG_PARAMETERS_MAX];
+	assert(request->parameter_count <= PG_PARAMETERS_MAX);
+	if (request->is_script)
+		return PQsendQuery(link->native, request->text);
+	for (size_t i = 0; i < request->parameter_count; i++) {
+		values[i] = request->parameters[i].ptr;
+		lengths[i] = (int)request->parameters[i].len;
+		formats[i] = 1;
+	}
+	return PQsendQueryParams(link->native, request->text, (int)request->parameter_count, NULL,
+		values, lengths, formats, 1);
+}
+
+static struct error *await_result(struct op *op, struct pg_link *link, uint64_t until_ns)
+{
+	for (;;) {
+		int unsent = PQflush(link->native);
+		if (!unsent && !PQisBusy(link->native))
+			return NULL;
+		if (unsent >= 0 && !wait_for(link, unsent ? POLLIN | POLLOUT : POLLIN, until_ns))
+			return fail(op, link, ERR_UNCERTAIN, "no response in time");
+		if (unsent < 0 || !PQconsumeInput(link->native))
+			return fail(op, link, ERR_UNCERTAIN, PQerrorMessage(link->native));
+	}
+}
+
+static void copy_cells(struct op *op, const PGresult *result, struct pg_request *request)
+{
+	const int rows = PQntuples(result), columns = PQnfields(result);
+	struct slice *cell = ARENA_ARRAY(&op->arena, struct slice, (size_t)rows * columns + 1);
+	request->cells = cell;
+	request->row_count = (size_t)rows;
+	for (int row = 0; row < rows; row++)
+		for (int column = 0; column < columns; column++, cell++) {
+			const struct slice bytes = slice_of(PQgetvalue(result, row, column),
+				(size_t)PQgetlength(result, row, column));
+			*cell = PQgetisnull(result, row, column) ? SLICE_NONE
+				: bytes.len                      ? arena_dup(&op->arena, bytes)
+								 : SLICE("");
+		}
+}
+
+/* A pooler that has lost its server reports that as an error of class 08 or 57P. */
+static bool has_rolled_back(const PGresult *result, const char *sqlstate)
+{
+	return strcmp(field_of(result, PG_DIAG_SEVERITY_NONLOCALIZED), "ERROR") == 0 && *sqlstate &&
+	       strncmp(sqlstate, "08", 2) != 0 && strncmp(sqlstate, "57P", 3) != 0 &&
+	       strncmp(sqlstate, "XX", 2) != 0 && strcmp(sqlstate, "40003") != 0;
+}
+
+static struct error *take_result(
+	struct op *op, struct pg_link *link, const PGresult *result, struct pg_request *request)
+{
+	if (PQresultStatus(result) == PGRES_TUPLES_OK)
+		copy_cells(op, result, request);
+	if (PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK)
+		return NULL;
+	const char *message = field_of(result, PG_DIAG_MESSAGE_PRIMARY);
+	snprintf(request->sqlstate, sizeof(request->sqlstate), "%s",
+		field_of(result, PG_DIAG_SQLSTATE));
+	return fail(op, link,
+		has_rolled_back(result, request->sqlstate) ? ERR_UNAVAILABLE : ERR_UNCERTAIN,
+		*message ? message : PQresultErrorMessage(result));
+}
+
+/* The rows arrive before the commit. Only the end of all results confirms it. */
+struct error *pg_run(
+	struct op *op, struct pg_link *link, struct pg_request *request, uint64_t until_ns)
+{
+	struct error *err = NULL;
+	request->row_count = 0;
+	request->sqlstate[0] = link->warning[0] = '\0';
+	if (!send_request(link, request))
+		return fail(op, link, ERR_UNCERTAIN, PQerrorMessage(link->native));
+	for (;;) {
+		TRY(await_result(op, link, until_ns));
+		PGresult *result = PQgetResult(link->native);
+		if (!result)
+			break;
+		err = take_result(op, link, result, request);
+		PQclear(result);
+		if (err && err->kind == ERR_UNCERTAIN)
+			return err;
+		if (err)
+			request->row_count = 0;
+	}
+	if (PQtransactionStatus(link->native) != PQTRANS_IDLE)
+		return fail(op, link, ERR_UNCERTAIN, "the transaction did not end");
+	return !err && link->warning[0] ? fail(op, link, ERR_UNCERTAIN, link->warning) : err;
+}
+
+bool pg_has_hung_up(const struct pg_link *link)
+{
+	return wait_for(link, POLLIN, 0);
+}
+
+int pg_socket(const struct pg_link *link)
+{
+	return PQsocket(link->native);
+}
+
+struct error *pg_take_notification(struct op *op, struct pg_link *link, struct slice *ret_payload)
+{
+	PGnotify *notification = PQnotifies(link->native);
+	if (!notification && !PQconsumeInput(link->native))
+		return fail(op, link, ERR_UNAVAILABLE, PQerrorMessage(link->native));
+	if (!notification)
+		notification = PQnotifies(link->native);
+	*ret_payload =
+		notification ? slice_from_cstr(arena_printf(&op->arena, "%s", notification->extra))
+			     : SLICE_NONE;
+	PQfreemem(notification);
+	return NULL;
+}
+
+/* ---- The binary format ---- */
+
+struct slice pg_bigint(struct arena *arena, uint64_t number)
+{
+	char *bytes = arena_alloc(arena, sizeof(number));
+	for (size_t i = sizeof(number); i-- > 0; number >>= 8)
+		bytes[i] = (char)number;
+	return slice_of(bytes, sizeof(number));
+}
+
+struct slice pg_boolean(bool value)
+{
+	return value ? SLICE("\1") : SLICE("\0");
+}
+
+uint64_t pg_read_bigint(struct slice cell)
+{
+	struct reader reader = reader_of(cell);
+	return reader_u64(&reader);
+}
+
+struct buf pg_array(struct arena *arena, enum pg_type type, size_t count)
+{
+	/* Dimensions, whether there may be NULLs, the items' type, the length, the first index. */
+	const uint32_t header[] = {1, 1, type, (uint32_t)count, 1};
+	struct buf array = buf_in(arena);
+	for (size_t i = 0; i < ARRAY_SIZE(header); i++)
+		buf_u32(&array, header[i]);
+	return array;
+}
+
+void pg_array_add(struct buf *array, struct slice item)
+{
+	buf_u32(array, item.ptr ? (uint32_t)item.len : UINT32_MAX);
+	buf_append(array, item);
+}

@@ -1,0 +1,59 @@
+#pragma once
+
+/* One connection to a PostgreSQL server. One thread at a time. Deadlines are monotonic times. */
+
+#include "base/buf.h"
+#include "wire/postgresql/hosts.h"
+
+#define PG_PARAMETERS_MAX 12
+
+struct pg_link;
+
+/* One statement, which is its own transaction. Parameters and cells are in binary format, and one
+ * whose ptr is NULL is SQL's NULL. */
+struct pg_request {
+	const char *text;
+	const struct slice *parameters;
+	size_t parameter_count;
+	bool is_script; /* several statements in one transaction, without parameters or rows */
+
+	/* Results. The cells are in the operation's arena, row by row. */
+	struct slice *cells;
+	size_t row_count;
+	char sqlstate[6]; /* of the server's error, or empty */
+};
+
+/* ERR_UNAVAILABLE. */
+MUST_CHECK struct error *pg_connect(
+	struct op *op, const struct pg_host *host, uint64_t until_ns, struct pg_link **ret_link);
+void pg_close(struct pg_link *link);
+
+/* ERR_UNAVAILABLE: the server rolled the transaction back. ERR_UNCERTAIN: it may have committed,
+ * or may still do so; close the link. A commit with a warning is uncertain too, because that is how
+ * the server reports a wait for its standby that was cancelled. */
+MUST_CHECK struct error *pg_run(
+	struct op *op, struct pg_link *link, struct pg_request *request, uint64_t until_ns);
+
+/* Has the server closed this idle connection, or begun to? */
+bool pg_has_hung_up(const struct pg_link *link);
+
+/* For poll(). */
+int pg_socket(const struct pg_link *link);
+
+/* Does not wait. The payload is in the operation's arena; its ptr is NULL if none has arrived. */
+MUST_CHECK struct error *pg_take_notification(
+	struct op *op, struct pg_link *link, struct slice *ret_payload);
+
+/* ---- The binary format ---- */
+
+enum pg_type { PG_BYTEA = 17, PG_BIGINT = 20 };
+
+struct slice pg_bigint(struct arena *arena, uint64_t number);
+struct slice pg_boolean(bool value);
+
+/* NULL reads as 0. */
+uint64_t pg_read_bigint(struct slice cell);
+
+/* Begins an array. Add exactly `count` items. */
+struct buf pg_array(struct arena *arena, enum pg_type type, size_t count);
+void pg_array_add(struct buf *array, struct slice item);
