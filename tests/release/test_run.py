@@ -110,19 +110,35 @@ def test_outbound_mail_is_held_until_a_relay_is_named(tmp_path):
     assert remote.mails[0].content.startswith(b"DKIM-Signature:") and b"d=example.org" in remote.mails[0].content
 
 
+def follow_the_two_node_example(run):
+    said = run.log.read_text()
+    before = said[said.index("  printf") : said.index("Show the server")]
+    after = said[said.index("  kill -9") : said.index("List the nodes")]
+    assert "How are you?" in subprocess.check_output(["bash", "-ec", before], text=True, timeout=60)
+    shown = subprocess.check_output(["bash", "-ec", after], text=True, timeout=60)
+    assert "Node 1 is down." in shown and "How are you?" in shown
+    assert is_free(run.base + OFFSETS["smtp"])
+
+
+@pytest.mark.timeout(1200)
+def test_two_nodes_over_postgresql_serve_mail_after_one_is_killed_and_start_again(tmp_path):
+    for _ in range(2):
+        run = Run(tmp_path / "var", "--postgres")
+        try:
+            run.wait_until_ready(1100)
+            follow_the_two_node_example(run)
+        finally:
+            run.stop(120)
+        assert is_free(run.base + 432)
+
+
 @pytest.mark.full
 @pytest.mark.timeout(2400)
 def test_the_cluster_serves_mail_after_a_node_is_killed(tmp_path):
     cluster = Run(tmp_path / "var", "--cluster")
     try:
         cluster.wait_until_ready(2000)
-        said = cluster.log.read_text()
-        before = said[said.index("  printf") : said.index("Show the server")]
-        after = said[said.index("  kill -9") : said.index("List the nodes")]
-        assert "How are you?" in subprocess.check_output(["bash", "-ec", before], text=True, timeout=60)
-        shown = subprocess.check_output(["bash", "-ec", after], text=True, timeout=60)
-        assert "Node 1 is down." in shown and "How are you?" in shown
-        assert is_free(cluster.base + OFFSETS["smtp"])
+        follow_the_two_node_example(cluster)
         metrics = [ROOT / "build/src/holdfastctl", "--data", tmp_path / "var/node2", "metrics"]
         used = r"^holdfast_(?:bus_connected|s3_requests_total|opensearch_requests_total) [1-9]"
         until(lambda: len(re.findall(used, subprocess.check_output(metrics, text=True), re.M)) == 3)
