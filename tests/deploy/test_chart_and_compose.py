@@ -122,6 +122,17 @@ def test_the_chart_is_valid_and_so_is_the_configuration_of_each_role(values, sec
     assert roles == (["both"] if values else ["front", "worker"])
 
 
+def test_the_chart_takes_a_postgresql_connection_string(secrets, tmp_path):
+    command = [TOOLS / "helm", "template", "mail", CHART[0], "--values", ROOT / "deploy/helm/postgresql-values.yaml"]
+    rendered = yaml.safe_load_all(subprocess.check_output(command, text=True))
+    objects = {(found["kind"], found["metadata"]["name"]): found for found in rendered if found}
+    [nodes] = of_kind(objects, "StatefulSet")
+    stores = {"holdfast-stores": {"postgresql.password": "one"}}
+    files = projected_files(nodes["spec"]["template"]["spec"], objects, secrets | stores)
+    assert "cassandra" not in files["/etc/holdfast/holdfast.conf"]
+    check(tmp_path, files, {})
+
+
 def test_mail_goes_to_listening_front_nodes_and_every_ledger_is_persistent():
     objects = render({})
     config = yaml.safe_load(objects["ConfigMap", "mail-holdfast"]["data"]["holdfast.conf"])
@@ -181,6 +192,7 @@ def test_the_service_monitor_scrapes_the_admin_service():
         ({"tlsSecret": ""}, "tlsSecret is required"),
         ({"config": {"s3": {"bucket": ""}}}, "config.s3.bucket is required"),
         ({"config": {"engine": {"kind": "rocksdb"}}}, "must be cassandra"),
+        ({"config": {"engine": {"kind": "postgresql"}}}, "config.postgresql.connection is required"),
         ({"roles": {"worker": {"replicas": 0}}}, "front nodes require"),
         ({"roles": {"back": {"replicas": 1}}}, "roles.back is not"),
         ({"secrets": {"s3.secret": 12345678}}, "must be a string"),

@@ -22,7 +22,7 @@ roles:
       requests: {cpu: 500m, memory: 1Gi}
 
 # holdfast.conf. The chart adds the listeners and the certificate. It requires server.name, cassandra.contact_points
-# and, while content.store is s3, s3.endpoint and s3.bucket.
+# or postgresql.connection and, while content.store is s3, s3.endpoint and s3.bucket.
 config:
   log:
     format: json

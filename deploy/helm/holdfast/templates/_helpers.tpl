@@ -10,13 +10,16 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- define "holdfast.checkValues" -}}
 {{- $_ := required "config.server.name is required" .Values.config.server.name }}
+{{- if eq .Values.config.engine.kind "cassandra" }}
 {{- $_ = required "config.cassandra.contact_points is required" .Values.config.cassandra.contact_points }}
+{{- else if eq .Values.config.engine.kind "postgresql" }}
+{{- $_ = required "config.postgresql.connection is required" (dig "postgresql" "connection" "" .Values.config) }}
+{{- else }}
+{{- fail "config.engine.kind must be cassandra or postgresql, or each pod would have different mail" }}
+{{- end }}
 {{- if eq .Values.config.content.store "s3" }}
 {{- $_ = required "config.s3.endpoint is required" .Values.config.s3.endpoint }}
 {{- $_ = required "config.s3.bucket is required" .Values.config.s3.bucket }}
-{{- end }}
-{{- if ne .Values.config.engine.kind "cassandra" }}
-{{- fail "config.engine.kind must be cassandra, or each pod would have different mail" }}
 {{- end }}
 {{- range $role, $_ := .Values.roles }}
 {{- if not (has $role (list "front" "worker" "both")) }}
@@ -42,6 +45,9 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $config := mergeOverwrite $defaults (deepCopy .Values.config) (dict
       "tls" (dict "certificate" "/etc/holdfast/tls/fullchain.pem" "key" "/etc/holdfast/tls/privkey.pem")
       "admin" (dict "listen_tls" "0.0.0.0:8443")) }}
+{{- if eq $config.engine.kind "postgresql" }}
+{{- $config = omit $config "cassandra" "consistency" }}
+{{- end }}
 {{- range .Values.listeners }}
 {{- $_ := mergeOverwrite $config (dict .section (dict .key (printf "0.0.0.0:%d" (int .container)))) }}
 {{- end }}
