@@ -3,6 +3,7 @@ own, that must have stopped cleanly and without a sanitizer's complaint at the e
 
 import pytest
 
+from support.postgresql import PostgreSQL
 from support.server import EVERYWHERE, Server
 
 
@@ -54,4 +55,11 @@ def shared_server(tmp_path_factory):
         running.add_domain("example.org")
         running.add_user("alice@example.org")
         running.add_user("bob@example.org")
+        yield running
+
+
+@pytest.fixture(scope="session")
+def postgresql():
+    """For tests that put no fault into it. Each takes a database of its own with keyspace()."""
+    with PostgreSQL() as running:
         yield running

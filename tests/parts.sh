@@ -52,7 +52,7 @@ build_clang() {
 
 # shellcheck disable=SC2120
 install_counterparts() {
-	tools/install-counterparts cyrus dovecot nsd postfix dkim sieve sieve-connect redis rspamd slapd "$@"
+	tools/install-counterparts cyrus dovecot nsd postfix postgresql dkim sieve sieve-connect redis rspamd slapd "$@"
 }
 
 install_engines() {
@@ -243,7 +243,7 @@ part_fuzz() {
 part_nemesis() {
 	step "ASan build" build_asan && step engines install_engines &&
 		HOLDFAST_NEMESIS_SECONDS=${HOLDFAST_NEMESIS_SECONDS:-600} \
-			python_tests nemesis build-asan 16000 "" tests/engines/test_nemesis.py
+			python_tests nemesis build-asan 16000 "" tests/engines/test_nemesis.py tests/postgresql/test_nemesis_over_postgresql.py
 }
 
 # part_path PATH: every test of a file or folder, whatever its tier.

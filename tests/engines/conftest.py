@@ -19,7 +19,12 @@ SIZES = {
 def pytest_collection_modifyitems(items):
     """Tests without a cluster first, then by its size; in each size as they stand in their files."""
     sizes = list(SIZES)
-    items.sort(key=lambda item: max((sizes.index(name) for name in item.fixturenames if name in SIZES), default=-1))
+
+    def size_of(item):
+        names = [*item.fixturenames, item.callspec.params.get("database") if hasattr(item, "callspec") else None]
+        return max((sizes.index(name) for name in names if name in SIZES), default=-1)
+
+    items.sort(key=size_of)
 
 
 @pytest.fixture(scope="session")
@@ -48,6 +53,16 @@ def cassandra(cluster):
 @pytest.fixture
 def cassandra_3(cluster):
     """Three nodes in one data centre."""
+    cluster.up(*SIZES["cassandra_3"])
+    cluster.set_patient(True)
+    return cluster
+
+
+@pytest.fixture(scope="module", params=["postgresql", pytest.param("cassandra_3", marks=pytest.mark.full)])
+def database(request, cluster):
+    """Each shared engine, for tests of several nodes that put no fault into it."""
+    if request.param == "postgresql":
+        return request.getfixturevalue("postgresql")
     cluster.up(*SIZES["cassandra_3"])
     cluster.set_patient(True)
     return cluster

@@ -1,11 +1,7 @@
-"""A rolling upgrade over Cassandra. `tests.feature_level` stands in for a later release."""
+"""A rolling upgrade. `tests.feature_level` stands in for a later release."""
 
-import pytest
-
-from support.nodes import PATIENT_CASSANDRA, nodes_over
+from support.nodes import PATIENT_DATABASE, nodes_over
 from support.patience import until
-
-pytestmark = pytest.mark.usefixtures("cassandra_3")
 
 
 def upgrade(server, level):
@@ -20,8 +16,8 @@ def enabled(server):
     return server.metric("feature_level_enabled")
 
 
-def test_a_level_is_enabled_after_the_last_node_is_upgraded(cluster, tmp_path):
-    with cluster.keyspace() as keyspace, nodes_over(tmp_path, cluster, keyspace, **PATIENT_CASSANDRA) as nodes:
+def test_a_level_is_enabled_after_the_last_node_is_upgraded(database, tmp_path):
+    with database.keyspace() as keyspace, nodes_over(tmp_path, database, keyspace, **PATIENT_DATABASE) as nodes:
         first, second = nodes.servers
         now = int(first.metric("feature_level_supported"))
         later = now + 1

@@ -1,7 +1,5 @@
 """A change that one node commits reaches the push clients of another, and so does a revocation."""
 
-import pytest
-
 from support import certificates
 from support.jmap import Jmap, fetch
 from support.jmap_push import Events, PushService, Socket, deliver
@@ -11,13 +9,12 @@ ALICE = "alice@example.org"
 VAPID = "urn:ietf:params:jmap:webpush-vapid"
 
 
-@pytest.mark.full
-def test_push_and_revocation_cross_nodes(cassandra_3, tmp_path):
+def test_push_and_revocation_cross_nodes(database, tmp_path):
     authority = certificates.make(tmp_path / "authority", "localhost")
     settings = {"jmap__push_allow_private": "yes", "jmap__push_ca_file": authority / "ca.pem"}
     with (
-        cassandra_3.keyspace() as keyspace,
-        nodes_over(tmp_path, cassandra_3, keyspace, **settings) as nodes,
+        database.keyspace() as keyspace,
+        nodes_over(tmp_path, database, keyspace, **settings) as nodes,
         PushService(authority) as service,
     ):
         one, other = nodes.servers

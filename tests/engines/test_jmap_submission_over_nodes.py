@@ -1,7 +1,5 @@
 """A JMAP submission on one node is cancelled and followed on another."""
 
-import pytest
-
 from support.jmap import Jmap
 from support.jmap_sending import cancel, changes, send_later, settled, submission
 from support.nodes import nodes_over
@@ -10,12 +8,11 @@ from support.remote import Remote
 from support.sending import queued, sending_to
 
 
-@pytest.mark.full
-def test_another_node_cancels_and_follows_delayed_mail(cassandra_3, tmp_path):
+def test_another_node_cancels_and_follows_delayed_mail(database, tmp_path):
     with (
         Remote() as remote,
-        cassandra_3.keyspace() as keyspace,
-        nodes_over(tmp_path, cassandra_3, keyspace, **sending_to(remote)) as nodes,
+        database.keyspace() as keyspace,
+        nodes_over(tmp_path, database, keyspace, **sending_to(remote)) as nodes,
     ):
         one, other = (Jmap(server, "alice@example.org") for server in nodes.servers)
         state = other.call("EmailSubmission/get")["state"]

@@ -1,22 +1,19 @@
 """A change to a user on one node applies at once to logins that another node has cached."""
 
-import pytest
-
 from support import control
 from support.logins import fresh_user, log_in
 from support.nodes import nodes_over
 
-pytestmark = pytest.mark.full
 
-
-def test_a_cached_login_ends_on_every_node(tmp_path, cassandra, keyspace):
+def test_a_cached_login_ends_on_every_node(tmp_path, database):
     changes = [
         ("PUT", "/password", {"password": "another"}),
         ("PUT", "/enabled", {"enabled": False}),
         ("POST", "/rename", {"to": "renamed@example.org"}),
         ("DELETE", "", None),
     ]
-    with nodes_over(tmp_path, cassandra, keyspace, auth__failure_delay="1 ms", auth__failure_delay_max="1 ms") as nodes:
+    quick = {"auth__failure_delay": "1 ms", "auth__failure_delay_max": "1 ms"}
+    with database.keyspace() as keyspace, nodes_over(tmp_path, database, keyspace, **quick) as nodes:
         one, other = nodes.servers
         for hits, (method, path, body) in enumerate(changes, 1):
             user = fresh_user(one)

@@ -8,11 +8,9 @@ from support import control
 from support.nodes import Nodes
 from support.patience import until
 
-pytestmark = pytest.mark.full
 
-
-def test_a_front_end_leaves_tasks_to_a_worker(tmp_path, cassandra, keyspace):
-    with Nodes(tmp_path, cassandra, keyspace) as nodes:
+def test_a_front_end_leaves_tasks_to_a_worker(tmp_path, database):
+    with database.keyspace() as keyspace, Nodes(tmp_path, database, keyspace) as nodes:
         common = {"domains": "example.org", "tasks__poll_interval": "100 ms"}
         front = nodes.start(node__role="front", server__name="front.example.org", **common)
         front.add_user("alice@example.org")

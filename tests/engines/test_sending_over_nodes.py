@@ -1,11 +1,11 @@
-"""The queue on Cassandra: two nodes, each with a shard of its own."""
+"""The queue: two nodes, each with a shard of its own."""
 
 import signal
 import smtplib
 
 import pytest
 
-from support.nodes import PATIENT_CASSANDRA, nodes_over
+from support.nodes import PATIENT_DATABASE, nodes_over
 from support.patience import until
 from support.remote import Remote
 from support.sending import inbox, message, queued, send_with, sending_to, statuses, submit, until_attempted
@@ -20,19 +20,17 @@ def remote():
 
 
 @pytest.fixture(scope="module")
-def nodes(cluster, remote, tmp_path_factory):
-    cluster.up(3, 1)
-    cluster.set_patient(True)
-    settings = sending_to(remote, **PATIENT_CASSANDRA, **{"queue.lease": LONG_LEASE})
+def nodes(database, remote, tmp_path_factory):
+    settings = sending_to(remote, **PATIENT_DATABASE, **{"queue.lease": LONG_LEASE})
     folder = tmp_path_factory.mktemp("send")
-    with cluster.keyspace() as keyspace, nodes_over(folder, cluster, keyspace, **settings) as made:
+    with database.keyspace() as keyspace, nodes_over(folder, database, keyspace, **settings) as made:
         yield made.servers
 
 
 @pytest.fixture(autouse=True)
-def forget_mail(cassandra_3, remote):
+def forget_mail(remote):
     remote.mails.clear()
-    remote.replies = {"*": "450 4.7.1 Greylisted"}
+    remote.replies = {"*": "450 4.2.0 Greylisted"}
 
 
 def with_lease(nodes, lease):

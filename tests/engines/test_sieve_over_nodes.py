@@ -1,14 +1,11 @@
 """A script that is changed through one node applies at once on another, whatever that has cached."""
 
-import pytest
-
 from support.nodes import Nodes
 from support.sieve import ALICE, put_script
 
 
-@pytest.mark.full
-def test_the_next_delivery_uses_the_current_script(cassandra_3, tmp_path):
-    with cassandra_3.keyspace() as keyspace, Nodes(tmp_path, cassandra_3, keyspace) as nodes:
+def test_the_next_delivery_uses_the_current_script(database, tmp_path):
+    with database.keyspace() as keyspace, Nodes(tmp_path, database, keyspace) as nodes:
         one, other = (nodes.start(node__poll_interval="60 s") for _ in range(2))
         one.add_domain("example.org")
         one.add_user(ALICE)

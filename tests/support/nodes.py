@@ -5,6 +5,7 @@ import subprocess
 import uuid
 
 from support.patience import until
+from support.postgresql import PATIENT_POSTGRESQL, Pair, PostgreSQL
 from support.server import BUILD, Server
 
 # For tests that put no fault into Cassandra. With the defaults, a machine that stalls for a second gives temporary failures.
@@ -14,6 +15,7 @@ PATIENT_CASSANDRA = {
     "cassandra.heartbeat": "30 s",
     "commit.resolve_budget": "30 s",
 }
+PATIENT_DATABASE = PATIENT_CASSANDRA | PATIENT_POSTGRESQL
 
 
 def restart_without(server, settings):
@@ -39,6 +41,11 @@ def cassandra_settings(cluster, keyspace, datacentre=1):
     return settings
 
 
+def engine_settings(cluster, keyspace, datacentre=1):
+    is_postgresql = isinstance(cluster, PostgreSQL | Pair)
+    return cluster.settings(keyspace) if is_postgresql else cassandra_settings(cluster, keyspace, datacentre)
+
+
 class Nodes:
     """Servers over one keyspace, whose tables the first one's settings make. `with` makes them, and ends what runs."""
 
@@ -57,7 +64,7 @@ class Nodes:
         folder = self.folder / f"node{len(self.servers) + 1}"
         folder.mkdir(exist_ok=True)
         more = {name.replace("__", "."): value for name, value in settings.items()}
-        server = Server(folder, {**cassandra_settings(self.cluster, self.keyspace, datacentre), **more})
+        server = Server(folder, {**engine_settings(self.cluster, self.keyspace, datacentre), **more})
         if self.cluster.datacentres > 1:
             server.group = self.cluster.CLIENT_GROUP + datacentre
         self.servers.append(server)

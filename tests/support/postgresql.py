@@ -1,0 +1,292 @@
+"""PostgreSQL servers from Debian's package, each on its own loopback address, and a proxy that breaks their writes."""
+
+import contextlib
+import itertools
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+import threading
+import uuid
+
+from support.patience import until
+
+IN_POSTGRESQL = pathlib.Path(__file__).parents[2] / "tools/in-postgresql"
+PORT = 7432
+SECRET = "database secret"
+NUMBERS = itertools.count()
+RULES = """host all holdfast 127.0.0.0/8 scram-sha-256
+host all,replication postgres 127.0.0.0/8 trust
+local all postgres trust
+"""
+CONFIGURATION = """shared_buffers = 64MB
+max_connections = 200
+unix_socket_directories = ''
+dynamic_shared_memory_type = mmap # leaves nothing in /dev/shm after a kill
+wal_keep_size = 256MB
+wal_retrieve_retry_interval = 200ms
+"""
+# For tests that put no fault into the database.
+PATIENT_POSTGRESQL = {
+    "postgresql.connect_timeout": "30 s",
+    "postgresql.request_timeout": "30 s",
+    "commit.resolve_budget": "30 s",
+}
+
+
+def new_address():
+    return f"127.43.{os.getpid() % 250}.{next(NUMBERS) % 250 + 1}"
+
+
+def run(*command, cwd="/", check=True):
+    done = subprocess.run([IN_POSTGRESQL, *command], cwd=cwd, capture_output=True, text=True, timeout=120)
+    assert not check or done.returncode == 0, done.stdout + done.stderr
+    return done
+
+
+def give_to_database(path):
+    if os.geteuid() == 0:
+        shutil.chown(path, "nobody")
+    return path
+
+
+def connection_to(database, *servers):
+    hosts = ",".join(f"{server.address}:{PORT}" for server in servers)
+    return f"postgresql://holdfast@{hosts}/{database}"
+
+
+class PostgreSQL:
+    """One server. Holdfast's role is no superuser, and logs in with SCRAM. `with` creates and starts it."""
+
+    datacentres = 1
+
+    def __init__(self):
+        self.address = new_address()
+        self.folder = give_to_database(pathlib.Path(tempfile.mkdtemp(prefix="postgresql-")))
+        self.data = self.folder / "data"
+        self.password_file = self.folder / "password"
+        self.password_file.write_text(SECRET + "\n")
+        self.process = None
+
+    def __enter__(self):
+        self.create().start()
+        self.sql(f"CREATE ROLE holdfast LOGIN PASSWORD '{SECRET}'")
+        return self
+
+    def __exit__(self, *_):
+        if self.process and self.process.poll() is None:
+            self.kill()
+        shutil.rmtree(self.folder)
+
+    def create(self):
+        run("initdb", "--no-sync", "--username=postgres", "--auth=trust", "--locale=C", "--encoding=UTF8", self.data)
+        (self.data / "pg_hba.conf").write_text(RULES)
+        with (self.data / "postgresql.conf").open("a") as file:
+            file.write(CONFIGURATION)
+        return self
+
+    def follow(self, primary):
+        """Discards its data, and becomes a standby."""
+        shutil.rmtree(self.data, ignore_errors=True)
+        source = f"host={primary.address} port={PORT} user=postgres application_name=standby"
+        run("pg_basebackup", "-d", source, "-D", self.data, "--checkpoint=fast", "--no-sync", "--write-recovery-conf")
+        self.start()
+        until(lambda: primary.sql("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1")
+        return self
+
+    def start(self):
+        command = [IN_POSTGRESQL, "postgres", "-D", self.data, "-h", self.address, "-p", str(PORT)]
+        with (self.folder / "log").open("ab") as log:
+            self.process = subprocess.Popen(command, cwd="/", stdout=log, stderr=log)
+
+        def is_up():
+            assert self.process.poll() is None, (self.folder / "log").read_text()
+            return run("pg_isready", "-h", self.address, "-p", str(PORT), "-U", "postgres", check=False).returncode == 0
+
+        until(is_up)
+        return self
+
+    def processes(self):
+        pid = self.process.pid
+        return [*map(int, pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()), pid]
+
+    def signal_all(self, number):
+        """The main process is stopped first, so that it starts no further ones."""
+        self.process.send_signal(signal.SIGSTOP)
+        pids = self.processes()
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+        return pids
+
+    def pause(self):
+        self.signal_all(signal.SIGSTOP)
+
+    def resume(self):
+        self.signal_all(signal.SIGCONT)
+
+    def kill(self):
+        pids = self.signal_all(signal.SIGKILL)
+        self.process.wait(60)
+
+        def has_ended(pid):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                return not pathlib.Path(f"/proc/{pid}/maps").read_text()
+            return True
+
+        until(lambda: all(map(has_ended, pids)))
+
+    def stop(self):
+        self.process.send_signal(signal.SIGINT)
+        assert self.process.wait(120) == 0
+
+    def promote(self):
+        assert self.sql("SELECT pg_promote(true, 120)") == "t"
+
+    def sql(self, text, database="postgres"):
+        """As the superuser, whose commits do not wait for a standby."""
+        target = f"host={self.address} port={PORT} user=postgres dbname={database}"
+        commands = ["-c", "SET synchronous_commit = local", "-c", text]
+        return run("psql", "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", target, *commands).stdout.strip()
+
+    def set(self, name, value):
+        self.sql(f"ALTER SYSTEM SET {name} = '{value}'")
+        self.sql("SELECT pg_reload_conf()")
+        until(lambda: self.sql(f"SELECT reset_val FROM pg_settings WHERE name = '{name}'") == value)
+
+    @contextlib.contextmanager
+    def keyspace(self):
+        """A new database. The name is that of Cassandra's method, so that a test can take either engine."""
+        name = f"test_{uuid.uuid4().hex[:16]}"
+        self.sql(f"CREATE DATABASE {name} OWNER holdfast")
+        yield name
+
+    def settings(self, database):
+        return {
+            "engine.kind": "postgresql",
+            "postgresql.connection": connection_to(database, self),
+            "postgresql.password_file": self.password_file,
+        }
+
+
+class Pair:
+    """A primary and its standby. Nodes reach them through proxies."""
+
+    datacentres = 1
+
+    def __init__(self, is_synchronous):
+        self.is_synchronous = is_synchronous
+        self.stack = contextlib.ExitStack()
+
+    def __enter__(self):
+        with self.stack:
+            self.primary = self.stack.enter_context(PostgreSQL())
+            self.standby = PostgreSQL()
+            self.stack.push(self.standby)
+            self.proxies = {server: self.stack.enter_context(Proxy(server)) for server in (self.primary, self.standby)}
+            if self.is_synchronous:
+                self.primary.set("synchronous_standby_names", "standby")
+            self.standby.follow(self.primary)
+            self.stack = self.stack.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        self.stack.close()
+
+    def keyspace(self):
+        return self.primary.keyspace()
+
+    def settings(self, database):
+        return self.primary.settings(database) | {
+            "postgresql.connection": connection_to(database, *self.proxies.values()) + "?sslmode=disable",
+            "postgresql.replication": "synchronous" if self.is_synchronous else "asynchronous",
+        }
+
+    @property
+    def proxy(self):
+        return self.proxies[self.primary]
+
+    def promote(self):
+        """The former primary is left as it is."""
+        self.standby.promote()
+        self.primary, self.standby = self.standby, self.primary
+
+    def fail_over(self):
+        self.primary.kill()
+        self.promote()
+        self.standby.follow(self.primary)
+
+    def wait_for_standby(self):
+        position = self.primary.sql("SELECT pg_current_wal_flush_lsn()")
+        until(lambda: self.standby.sql(f"SELECT pg_last_wal_replay_lsn() >= '{position}'") == "t")
+
+    def make_whole(self):
+        self.proxy.break_writes(0)
+
+
+class Proxy:
+    """Passes connections on, and cuts some of them at a write."""
+
+    def __init__(self, target):
+        self.target, self.address = target, new_address()
+        self.listener = socket.create_server((self.address, PORT))
+        self.lock = threading.Lock()
+        self.left, self.pattern, self.gate = 0, b"", None
+        self.broken = 0
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+    def break_writes(self, count, pattern=b"", gate=None):
+        """The next writes that contain the pattern get no reply. With a gate, they wait until it is set."""
+        with self.lock:
+            self.left, self.pattern, self.gate = count, pattern, gate
+
+    def accept(self):
+        while True:
+            try:
+                client, _ = self.listener.accept()
+            except OSError:
+                return
+            threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+
+    def serve(self, client):
+        with client, contextlib.suppress(OSError), socket.create_connection((self.target.address, PORT)) as server:
+            for side in (client, server):
+                side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            is_cut = threading.Event()
+            replies = threading.Thread(target=self.pass_replies, args=(server, client, is_cut), daemon=True)
+            replies.start()
+            with contextlib.suppress(OSError):
+                self.pass_requests(client, server, is_cut)
+            server.shutdown(socket.SHUT_WR)
+            replies.join()
+
+    def pass_requests(self, client, server, is_cut):
+        while data := client.recv(1 << 20):
+            with self.lock:
+                breaks = self.left > 0 and b"holdfast.write(" in data and self.pattern in data
+                self.left -= breaks
+                self.broken += breaks
+                gate = self.gate
+            if breaks:
+                is_cut.set()
+                if gate:
+                    client.shutdown(socket.SHUT_RDWR)
+                    gate.wait(120)
+            server.sendall(data)
+
+    def pass_replies(self, server, client, is_cut):
+        with contextlib.suppress(OSError):
+            while (data := server.recv(1 << 20)) and not is_cut.is_set():
+                client.sendall(data)
+        with contextlib.suppress(OSError):
+            client.shutdown(socket.SHUT_RDWR)
