@@ -1,4 +1,4 @@
-"""Runs the nemesis scenarios for two data centres and writes their report. tools/consistency-report starts it."""
+"""Runs the nemesis scenarios and writes their report. tools/consistency-report starts it."""
 
 import argparse
 import collections
@@ -6,68 +6,23 @@ import json
 import os
 import pathlib
 import platform
+import re
 import subprocess
 import sys
 import tempfile
 
 from fault_timeline import CENTRES, SERVICES, Summary, draw, summarise
+from nemesis import history, over_postgresql
 from nemesis.checker import report
 from nemesis.data_centres import SCENARIOS, SETTINGS, TwoCentres
 from support.centres import Centres
 from support.engines import Cassandra
+from support.nodes import nodes_over
+from support.postgresql import Pair
 from support.server import BUILD
 
 ROOT = pathlib.Path(__file__).parents[1]
-PAGE = """# Consistency report
-
-Holdfast under faults in two data centres. This command, run as root on Debian 12, writes this page:
-
-    tools/consistency-report --seconds {seconds} --seed {seed}
-
-{setup}
-
-## Results
-
-| Scenario | Duration | Faults and orders | Operations | Succeeded | Violations |
-|---|---|---|---|---|---|
-{results}
-
-The longest outage is the longest time without a successful operation, for clients that stay in one data centre and
-share one account. It includes their pauses between operations. IMAP neither reads nor changes an account from the far
-side of a cut, so that outage lasts as long as the cut, or until a failover.
-
-| Scenario | {services} |
-|---|{rules}
-{outages}
-
-![Successful operations and faults over time](consistency-report.svg)
-
-## Method
-
-Each data centre has three Cassandra nodes and one Holdfast node with the `multi-dc` preset, at compatibility level 2.
-All run on one machine, with no added latency. Hinted handoff is off, and content is in Cassandra. A cut drops packets between the two data
-centres' Cassandra nodes, and between each Holdfast node and the other side's Cassandra nodes.
-
-Twelve IMAP, LMTP and POP3 clients use three accounts. They deliver, append, flag, copy, move, expunge, search and
-synchronise with QRESYNC. Afterwards every mailbox is read on both nodes. A checker verifies the history of requests and
-responses against [ten invariants](../tests/nemesis/README.md), with only the exceptions listed there. The seed fixes
-the order of faults but not their timing, so figures differ between runs.
-
-| Scenario | What happens | What it checks besides messages and flags |
-|---|---|---|
-| crashes | Single Cassandra and Holdfast nodes are killed and paused, while accounts move between the data centres. | Counters, quota, search results, POP3 UIDLs and each account's home |
-| cuts | The link is cut for 20 to 35 s at a time, and accounts move between the cuts. | The same; that the queue empties; and that an IMAP client that changes sides never sees an older mailbox |
-| failover | During a cut, dc1 is failed over while it keeps writing. It returns, merges, is repaired and rejoins. | The same, with counters checked only at the end; and that UIDVALIDITY changes once |
-
-## What these runs do not cover
-
-No client in them changes a Sieve script, an ACL, a credential or a user, or uses JMAP. The simulation
-(`simulation --failover`) checks documents, records, app passwords, passwords and new users under random faults, and
-`tests/engines/data_centres/test_dc_stored.py` checks one cut and one failover with them on real Cassandra.
-
-No run destroys a data centre. Acknowledged mail is lost if one is destroyed while it alone has that mail. A moved message
-can also be lost then: see [When mail can be lost](guides/data-centres.md#when-mail-can-be-lost).
-"""
+PAGE = (ROOT / "bench/consistency_report.template").read_text()
 
 
 def describe_setup(cluster: Cassandra, load: float) -> str:
@@ -90,7 +45,7 @@ def result_row(summary: Summary) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def page(summaries: list[Summary], setup: str, options: argparse.Namespace) -> str:
+def page(summaries: list[Summary], postgresql: list[str], setup: str, options: argparse.Namespace) -> str:
     columns = [(service, centre) for service in SERVICES for centre in CENTRES]
     outages = [
         f"| {summary.name} | " + " | ".join(f"{summary.longest_outage(*column):.1f} s" for column in columns) + " |"
@@ -100,6 +55,7 @@ def page(summaries: list[Summary], setup: str, options: argparse.Namespace) -> s
         seconds=options.seconds,
         seed=options.seed,
         setup=setup,
+        postgresql="\n".join(postgresql),
         results="\n".join(map(result_row, summaries)),
         services=" | ".join(f"{service} in {centre}" for service, centre in columns),
         rules="---|" * len(columns),
@@ -118,6 +74,26 @@ def run_scenario(centres: Centres, name: str, options: argparse.Namespace) -> Su
     return summarise(name, world.path, len(violations))
 
 
+def run_postgresql(folder: pathlib.Path, mode: str, options: argparse.Namespace) -> tuple[str, int]:
+    """The table's row, and the number of violations."""
+    folder.mkdir()
+    with (
+        Pair(mode == "synchronous") as pair,
+        pair.keyspace() as database,
+        nodes_over(folder, pair, database, **over_postgresql.SETTINGS) as nodes,
+    ):
+        world = over_postgresql.OverPostgreSQL(pair, nodes.servers, folder, options.seed)
+        violations = world.run(options.seconds)
+    print(f"{mode}: {len(violations)} violations in {world.path}\n{report(violations)}", flush=True)
+    notes = [json.loads(line).get("what", "") for line in world.path.read_text().splitlines()]
+    faults = collections.Counter(
+        re.sub(r" \d$", "", note) for note in notes if re.match("kill|SIGSTOP|cut|promote", note)
+    )
+    outcomes = collections.Counter(operation.outcome for operation in history.load(world.path))
+    named = ", ".join(f"{name} ({count})" for name, count in faults.items())
+    return f"| {mode} | {named} | {outcomes.total():,} | {outcomes['ok']:,} | {len(violations)} |", len(violations)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/consistency-report", description=__doc__)
     parser.add_argument("--seconds", type=int, default=60, help="the least duration of each scenario")
@@ -127,6 +103,7 @@ def main() -> int:
     options.output.mkdir(parents=True, exist_ok=True)
     folder = pathlib.Path(tempfile.mkdtemp(prefix="consistency-report-"))
     print(f"Histories and logs stay in {folder}", flush=True)
+    postgresql = dict(run_postgresql(folder / mode, mode, options) for mode in ("synchronous", "asynchronous"))
     cluster = Cassandra()
     try:
         cluster.up(3, 2, hints=False)
@@ -135,9 +112,9 @@ def main() -> int:
         setup = describe_setup(cluster, os.getloadavg()[1])
     finally:
         cluster.down()
-    (options.output / "consistency-report.md").write_text(page(summaries, setup, options))
+    (options.output / "consistency-report.md").write_text(page(summaries, list(postgresql), setup, options))
     (options.output / "consistency-report.svg").write_text(draw(summaries))
-    return int(any(summary.violations for summary in summaries))
+    return int(any(summary.violations for summary in summaries) or any(postgresql.values()))
 
 
 if __name__ == "__main__":

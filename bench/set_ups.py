@@ -1,4 +1,4 @@
-"""Holdfast for a benchmark: embedded, or several nodes over Cassandra, S3 and RabbitMQ on this machine."""
+"""Holdfast for a benchmark: embedded, or several nodes over PostgreSQL or over Cassandra, S3 and RabbitMQ."""
 
 import contextlib
 import dataclasses
@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from support.engines import S3, Cassandra, RabbitMQ
 from support.nodes import Nodes
+from support.postgresql import PostgreSQL
 from support.server import Server
 
 JVM = {"HOLDFAST_CASSANDRA_JIT": "full", "HOLDFAST_CASSANDRA_HEAP": "2g", "HOLDFAST_CASSANDRA_MEMTABLES": "512MiB"}
@@ -20,6 +21,7 @@ class SetUp:
     folder: pathlib.Path
     servers: list[Server]
     cluster: Cassandra | None = None
+    database: PostgreSQL | None = None
 
 
 @contextlib.contextmanager
@@ -41,3 +43,12 @@ def over_cassandra(settings: Mapping[str, object], count: int = 1) -> Iterator[S
         common = S3.settings(folder, "bench/") | dict(settings) | ({"bus.hosts": RabbitMQ.HOST} if count > 1 else {})
         nodes = stack.enter_context(Nodes(folder, cluster, KEYSPACE))
         yield SetUp(folder, [nodes.start(**common, server__name=f"n{n}.example.org") for n in range(count)], cluster)
+
+
+@contextlib.contextmanager
+def over_postgresql(settings: Mapping[str, object], count: int = 1) -> Iterator[SetUp]:
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as name, PostgreSQL() as database:
+        database.sql(f"CREATE DATABASE {KEYSPACE} OWNER holdfast")
+        with Nodes(pathlib.Path(name), database, KEYSPACE) as nodes:
+            servers = [nodes.start(**settings, server__name=f"n{n}.example.org") for n in range(count)]
+            yield SetUp(nodes.folder, servers, database=database)

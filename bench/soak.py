@@ -74,8 +74,13 @@ def run_round(set_up: set_ups.SetUp, number: int, scripts: list[Load], text: Tex
     return sum(one.result()[0] for one in scripted) + sum(one.result() for one in others)
 
 
-def tombstones(set_up: set_ups.SetUp) -> str:
-    """Of the table whose reads meet the most."""
+def describe_store(set_up: set_ups.SetUp) -> str:
+    """PostgreSQL's size, or the p99 of tombstones per read in the Cassandra tables that have the most."""
+    if set_up.database:
+        size = "pg_size_pretty(pg_total_relation_size('holdfast.records'))"
+        return set_up.database.sql(
+            f"SELECT {size} || ', ' || count(*) || ' rows' FROM holdfast.records", set_ups.KEYSPACE
+        )
     if not set_up.cluster:
         return ""
     with set_up.cluster.session() as session:
@@ -93,7 +98,7 @@ def soak(set_up: set_ups.SetUp, minutes: float, rest: float) -> None:
     fill(servers[0], USERS)
     scripts = [dataclasses.replace(load, users=USERS, connections=2) for load in [*loads(text), delivery("smtp")]]
     print(
-        "| Minute | Operations | CPU µs each | Memory, MiB | Descriptors | Tombstones per read, p99 |\n"
+        "| Minute | Operations | CPU µs each | Memory, MiB | Descriptors | Size, or tombstones per read |\n"
         + "|---" * 6
         + "|"
     )
@@ -108,7 +113,14 @@ def soak(set_up: set_ups.SetUp, minutes: float, rest: float) -> None:
         memory = " / ".join(f"{server.memory_kib() // 1024}" for server in servers)
         descriptors = " / ".join(str(len(os.listdir(f"/proc/{server.process.pid}/fd"))) for server in servers)
         minute = (time.monotonic() - begun) / 60
-        cells = [f"{minute:.0f}", f"{count:,}", f"{cpu * 1e6 / count:,.0f}", memory, descriptors, tombstones(set_up)]
+        cells = [
+            f"{minute:.0f}",
+            f"{count:,}",
+            f"{cpu * 1e6 / count:,.0f}",
+            memory,
+            descriptors,
+            describe_store(set_up),
+        ]
         print(f"| {' | '.join(cells)} |", flush=True)
     removed = sum(server.metric("reclaimed_blobs_total") for server in servers)
     print(f"\nGarbage collection removed {removed:,.0f} objects.")
@@ -121,8 +133,10 @@ def main() -> None:
     parser.add_argument("--minutes", type=float, default=20)
     parser.add_argument("--rest", type=float, default=6, help=f"seconds between bursts of {BURST_SECONDS} s")
     parser.add_argument("--cassandra", action="store_true", help="two nodes over Cassandra, S3 and RabbitMQ")
+    parser.add_argument("--postgres", action="store_true", help="two nodes over PostgreSQL")
     options = parser.parse_args()
-    with set_ups.over_cassandra(SOAK_SETTINGS, 2) if options.cassandra else set_ups.embedded(SOAK_SETTINGS) as set_up:
+    shared = set_ups.over_cassandra if options.cassandra else set_ups.over_postgresql if options.postgres else None
+    with shared(SOAK_SETTINGS, 2) if shared else set_ups.embedded(SOAK_SETTINGS) as set_up:
         soak(set_up, options.minutes, options.rest)
 
 
