@@ -43,8 +43,8 @@ Options may appear anywhere on the command line.
 ; tools/generate-reference writes the lines from here to the next comment.
 ## Users and mail
 
-*init* DOMAIN HOSTNAME [--user USER] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. The server must be stopped. --force replaces an edited configuration.
+*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--force]
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -57,6 +57,9 @@ Options may appear anywhere on the command line.
 
 *domain remove* DOMAIN
 	Stops accepting mail for a domain.
+
+*domain* sending-limit DOMAIN [RECIPIENTS]
+	Shows or sets how many recipients each user of a domain may send to in a day. 0 uses outbound.daily\_recipients.
 
 *domain quota* DOMAIN BYTES MESSAGES
 	Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.
@@ -83,13 +86,16 @@ Options may appear anywhere on the command line.
 	Verifies a password, and fails if the user cannot log in with it. The password is prompted for, or read from standard input.
 
 *user* use-ldap ADDRESS
-	Deletes a local user's password and ends the user's sessions. The user keeps the mail, and logs in through LDAP from now on.
+	Deletes a local user's password and ends the user's sessions. The user keeps the mail, and logs in through LDAP from now on. For an LDAP user, it binds the account to the entry that has the address now.
 
 *user rename* OLD NEW
 	Gives a user a new address and closes the user's sessions. The old address becomes an alias.
 
 *user quota* ADDRESS BYTES MESSAGES
 	Sets a user's quota, which overrides the domain's. BYTES may have a unit. 0 uses the domain's.
+
+*user* sending-limit ADDRESS [RECIPIENTS]
+	Shows or sets how many recipients a user may send to in a day, with today's count. 0 uses the domain's limit.
 
 *user enable* ADDRESS
 	Allows a user to log in again.
@@ -337,25 +343,25 @@ Options may appear anywhere on the command line.
 *test-mail* FROM TO
 	Sends a test mail as the user FROM, and prints an id for *trace*.
 
-*queue list* [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue list* [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. STATE is new, deferred, held, scheduled or damaged.
 
 *queue show* ID
 	Shows every recipient of one queued mail.
 
-*queue flush* [ID...|--all] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue flush* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Attempts the mail now, unless it is held or scheduled.
 
-*queue hold* [ID...|--all] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue hold* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Keeps the mail in the queue, without expiry, until it is released.
 
-*queue release* [ID...|--all] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue release* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Ends the hold and attempts the mail. It does not override outbound.hold.
 
-*queue delete* [ID...|--all] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue delete* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Deletes the mail without telling the sender. Recipients in other domains than the filter's are kept.
 
-*queue bounce* [ID...|--all] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
+*queue bounce* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Returns the mail to its sender.
 
 *repository list* [NAME] [--sender ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--contains TEXT] [--older-than AGE]
@@ -467,8 +473,8 @@ Options may appear anywhere on the command line.
 *check* [ADDRESS|all [ROWS-PER-SECOND]]
 	Looks for inconsistencies without changing anything, and waits for the result.
 
-*repair* [ADDRESS|all [ROWS-PER-SECOND]]
-	Repairs derived data, and waits for the result.
+*repair* [ADDRESS|all [ROWS-PER-SECOND]] [--accept-loss]
+	Repairs derived data, and waits for the result. With an address, --accept-loss also gives up what is lost: it rebuilds the account from what still exists, renews its UIDVALIDITYs, and resets lost Sieve scripts, identities and submission records.
 
 *gc* [all [ROWS-PER-SECOND]]
 	Collects content that no message refers to, and waits for the result.
@@ -574,16 +580,22 @@ Options may appear anywhere on the command line.
 *export imap* ADDRESS HOST USER [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--into PATH] [--mailbox PATTERN]... [--compare] [--rate N]
 	Starts a task that copies a user's mail to another IMAP server. The options are those of *import imap*, except --sync.
 
-## Cassandra
+## Clusters
 
 *schema create*
-	Creates the keyspace and tables. It is safe to repeat.
+	Creates the tables, and with Cassandra the keyspace. It is safe to repeat.
 
 *schema check*
-	Compares the keyspace with what this release requires.
+	Compares the tables with what this release requires.
 
 *schema upgrade*
-	Adds missing tables and updates table options and replication.
+	Adds missing tables and updates table options and replication. With PostgreSQL, run it after pg\_upgrade too.
+
+*schema adopt*
+	Accepts a PostgreSQL database that was restored. Stop all nodes first. The next one to start renews UIDVALIDITY.
+
+*schema import* DIR
+	Copies everything from the data directory of a stopped embedded server into an empty PostgreSQL database, keeping UIDs and ids. If it is interrupted, repeat it.
 
 *consistency status*
 	Shows the consistency levels in use for reads, writes and deletes.
@@ -603,8 +615,8 @@ Options may appear anywhere on the command line.
 *dc failover* DC --to DC [--force]
 	Has another data centre take over the accounts and the queue of an unreachable one. IMAP clients of those accounts resynchronise. --force accepts a target that has returned and not rejoined, which may lack mail.
 
-*dc rejoin* DC
-	Lets a returned data centre read from its own replicas again; run a full Cassandra repair first. Also ends a drain.
+*dc rejoin* DC [--force]
+	Lets a returned data centre read from its own replicas again; run a full Cassandra repair first. --force skips the check for that repair. Also ends a drain.
 
 *uncertain list*
 	Lists writes whose outcome is unknown. The server resolves them automatically.
