@@ -78,9 +78,8 @@ def describe_store(set_up: set_ups.SetUp) -> str:
     """PostgreSQL's size, or the p99 of tombstones per read in the Cassandra tables that have the most."""
     if set_up.database:
         size = "pg_size_pretty(pg_total_relation_size('holdfast.records'))"
-        return set_up.database.sql(
-            f"SELECT {size} || ', ' || count(*) || ' rows' FROM holdfast.records", set_ups.KEYSPACE
-        )
+        text = f"SELECT {size} || ', ' || count(*) || ' rows' FROM holdfast.records"
+        return str(set_up.database.sql(text, set_ups.KEYSPACE))
     if not set_up.cluster:
         return ""
     with set_up.cluster.session() as session:

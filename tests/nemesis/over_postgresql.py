@@ -114,8 +114,9 @@ class OverPostgreSQL(World):
 def check_with_losses(operations):
     """An asynchronous standby may lack mail. No UID may name two messages, and the final state must be sound."""
     facts = checker.Facts(operations)
-    sound = (checker.i8_rows_and_content_agree, checker.i9_bytes_are_what_was_sent, checker.i10_it_heals)
-    return [*reused_uids(operations), *(violation for invariant in sound for violation in invariant(facts))]
+    sound = [(name, checker.INVARIANTS[name]) for name in ("I8", "I9", "I10")]
+    found = [checker.Violation(name, *what) for name, invariant in sound for what in invariant(facts)]
+    return [*reused_uids(operations), *found]
 
 
 def reused_uids(operations):

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from engines.test_nodes import (  # noqa: F401: they run here with this file's nodes
+from engines.test_nodes import (  # noqa: F401 (they run with this file's nodes)
     MAIL,
 )
 from support.nodes import is_live, nodes_over

@@ -124,8 +124,8 @@ static struct error *connect_primary(struct op *op, struct pool *pool, struct pg
 	const size_t first = pool->host;
 	for (size_t i = first; i < first + pool->options->hosts.count; i++) {
 		struct error *err = connect_to(op, pool, i, ret_link);
-		pool->is_in_reach = !err;
 		if (!err) {
+			pool->is_in_reach = true;
 			metric_add(&connects, 1);
 			return NULL;
 		}
@@ -134,6 +134,7 @@ static struct error *connect_primary(struct op *op, struct pool *pool, struct pg
 		if (!op_time_left_ns(op))
 			break;
 	}
+	pool->is_in_reach = false;
 	return op_fail(op, ERR_UNAVAILABLE, "%s", all ? all->message : "there is no host");
 }
 
@@ -219,6 +220,8 @@ static struct error *attempt(
 	*ret_may_repeat = is_wrong || (is_broken && !is_hung && !request->is_write);
 	if (is_broken && !request->is_write)
 		err->kind = is_hung || !op_time_left_ns(op) ? ERR_TIMEOUT : ERR_UNAVAILABLE;
+	if (!err)
+		pool->is_in_reach = true;
 	metric_add(&failures, err != NULL);
 	return postgresql_explain(op, err, sent.sqlstate);
 }

@@ -44,7 +44,7 @@ MUST_CHECK struct error *postgresql_engine_open(struct op *op,
 	const struct postgresql_options *options, struct postgresql_memory memory,
 	struct postgresql_owner owner, struct engine **ret_engine);
 
-/* Has the last attempt to connect succeeded? */
+/* False from a failed attempt to connect until the next request that succeeds. */
 bool postgresql_is_in_reach(struct engine *engine);
 
 /* Commits may have been lost in a failover or restore, and UIDVALIDITY is not renewed yet. */
