@@ -103,5 +103,5 @@ def test_the_manual_has_every_command():
         for bold in re.findall(r"\*([a-z][a-z -]*)\*", line):
             noun = bold.split()[0] if " " in bold or not noun else noun
             described |= {bold, f"{noun} {bold}"}
-    wanted = set(re.findall(r"^holdfastctl ([a-z-]+(?: [a-z]+(?= |$))?)", run("help", "all").stdout, re.M))
+    wanted = set(re.findall(r"^holdfastctl ([a-z-]+(?: [a-z][a-z-]*(?= |$))?)", run("help", "all").stdout, re.M))
     assert len(wanted) > 50 and wanted - described == set()
