@@ -51,16 +51,6 @@ json_t *ctl_quota_body(struct ctl *ctl)
 	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
 }
 
-static json_t *enable_body(struct ctl *ctl)
-{
-	return json_pack("{s:b}", "enabled", true);
-}
-
-static json_t *disable_body(struct ctl *ctl)
-{
-	return json_pack("{s:b}", "enabled", false);
-}
-
 static json_t *targets_body(struct ctl *ctl)
 {
 	json_t *targets = json_array();
@@ -317,8 +307,8 @@ static const struct ctl_command commands[] = {
 	{"user", "quota", 3, 3, "PUT", "v1/users/{address}/quota", NULL, ctl_quota_body, NULL, NULL},
 	{"user", "solve", 1, 1, "POST", "v1/users/{address}/solve", NULL, NULL, NULL, NULL},
 	{"user", "move", 2, 2, "POST", "v1/users/{address}/move", NULL, move_body, NULL, NULL},
-	{"user", "enable", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, enable_body, NULL, NULL},
-	{"user", "disable", 1, 1, "PUT", "v1/users/{address}/enabled", NULL, disable_body, NULL, NULL},
+	{"user", "enable", 1, 1, "POST", "v1/users/{address}/enable", NULL, NULL, NULL, NULL},
+	{"user", "disable", 1, 1, "POST", "v1/users/{address}/disable", NULL, NULL, NULL, NULL},
 	{"user-token", "list", 1, 1, "GET", "v1/users/{address}/tokens", NULL, NULL, "tokens", user_token_columns},
 	{"user-token", "create", 2, 3, "POST", "v1/users/{address}/tokens", NULL, user_token_body, NULL, NULL},
 	{"user-token", "revoke", 2, 2, "DELETE", "v1/users/{address}/tokens/{token}", NULL, NULL, NULL, NULL},

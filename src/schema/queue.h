@@ -14,6 +14,10 @@ enum queue_mail_flag {
 	QUEUE_REQUIRES_TLS = 4,
 	QUEUE_MAY_SIGN = 8, /* it comes from a user, a trusted network or the server itself */
 	QUEUE_IS_JUNK = 16,
+	/* From names one of our domains or their subdomains, and does not pass DMARC. */
+	QUEUE_HAS_FORGED_AUTHOR = 32,
+	/* SPF fails, and no DKIM signature that is aligned with the envelope sender passes. */
+	QUEUE_HAS_FORGED_SENDER = 64,
 	QUEUE_IS_RELEASED = 128, /* from a repository, so the send stage does not store it */
 };
 
@@ -31,10 +35,9 @@ struct queue_envelope {
 	uint32_t shard;
 	struct slice datacenter;
 	uint8_t spam_level, virus_level; /* as in struct delivery_mail */
-	/* The record that follows this mail (mta/tracking/records.h), and its account. Nil: none.
-	 */
-	struct uuid submission, submitter;
-	struct slice login; /* the address of the user who submitted it; from feature level 2 */
+	struct uuid submission; /* the record that follows it (mta/tracking/records.h); nil: none */
+	struct uuid submitter;  /* the account that submitted it; nil: none */
+	struct slice login;     /* the address of the user who submitted it; from feature level 2 */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9
@@ -98,6 +101,7 @@ struct queue_control {
 	uint8_t is_restored;
 	/* Recipients with another order: for each, the address as a slice and one byte. */
 	struct slice exceptions;
+	uint8_t is_for_login; /* it is held only because its submitter is disabled */
 };
 
 extern const struct table queue_mail_table;

@@ -30,6 +30,7 @@ const struct table sending_limit_table = {
 	.kind = TABLE_PLAIN,
 	.partition = {{"scope", KEY_BYTES}},
 	.rows = {&stored_sending_limit_row},
+	.is_global = true,
 };
 
 const struct table sent_count_table = {

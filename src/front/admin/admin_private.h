@@ -116,6 +116,7 @@ extern const struct admin_routes admin_checkpoint_routes;
 extern const struct admin_routes admin_consistency_routes;
 extern const struct admin_routes admin_consumer_routes;
 extern const struct admin_routes admin_data_centre_routes;
+extern const struct admin_routes admin_disable_routes;
 extern const struct admin_routes admin_expiry_routes;
 extern const struct admin_routes admin_history_routes;
 extern const struct admin_routes admin_identity_routes;

@@ -41,6 +41,7 @@ sources += files(
   'users/admin_identities.c',
   'users/admin_imports.c',
   'users/admin_messages.c',
+  'users/admin_disable.c',
   'users/admin_quotas.c',
   'users/admin_sending_limits.c',
   'users/admin_rename.c',

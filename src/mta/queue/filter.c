@@ -66,6 +66,9 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 {
 	if (!uuid_is_nil(filter->id) && !uuid_equal(filter->id, item->id))
 		return false;
+	if (!uuid_is_nil(filter->submitter) &&
+		!uuid_equal(filter->submitter, item->envelope.submitter))
+		return false;
 	if (item->is_damaged)
 		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
 		       !filter->login.len && (!filter->phase || filter->phase == PHASE_DAMAGED);
@@ -91,7 +94,8 @@ static const struct column command_columns[] = {
 	COLUMN(command_request, filter.recipient, COLUMN_BYTES),
 	COLUMN(command_request, filter.phase, COLUMN_U8),
 	COLUMN(command_request, filter.older_than_ms, COLUMN_U64),
-	COLUMN(command_request, filter.login, COLUMN_BYTES)};
+	COLUMN(command_request, filter.login, COLUMN_BYTES),
+	COLUMN(command_request, filter.submitter, COLUMN_UUID)};
 /* clang-format on */
 static const struct row_type command_row = ROW_TYPE(command_request, command_columns);
 

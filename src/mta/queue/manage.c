@@ -20,7 +20,7 @@ struct walk {
 	struct buf items;
 
 	enum queue_action action;
-	bool is_restore;
+	bool is_restore, is_for_login;
 	struct mutations orders;
 	uint64_t recipients;
 };
@@ -269,7 +269,12 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 {
 	struct arena *arena = walk->orders.arena;
 	struct queue_control control;
+	if (walk->is_for_login && walk->action == QUEUE_RELEASE && !item->control.is_for_login)
+		return NULL;
 	size_t applied = plan_control(walk, item, &control);
+	control.is_for_login = walk->is_for_login && walk->action == QUEUE_HOLD &&
+			       item->control.order != ORDER_HOLD && !item->control.exceptions.len &&
+			       features_allow(FEATURE_LEVEL_2);
 	walk->recipients += applied;
 	if (!applied || walk->action == QUEUE_FLUSH)
 		return NULL;
@@ -328,6 +333,24 @@ struct error *queue_change(struct op *op, struct queue *queue, enum queue_action
 	TRY(order_page(&walk, page));
 	*ret_recipients = walk.recipients;
 	return page->next.len ? NULL : wake_owners(op, queue, action, filter);
+}
+
+struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct account_id account,
+	bool holds, uint64_t *ret_recipients)
+{
+	const struct queue_filter filter = {.submitter = account.uuid};
+	struct walk walk = {.op = op,
+		.queue = queue,
+		.filter = &filter,
+		.action = holds ? QUEUE_HOLD : QUEUE_RELEASE,
+		.is_for_login = true};
+	struct queue_page page = {.limit = 10000};
+	do {
+		page.after = page.next;
+		TRY(order_page(&walk, &page));
+	} while (page.next.len);
+	*ret_recipients = walk.recipients;
+	return walk.recipients ? wake_owners(op, queue, walk.action, &filter) : NULL;
 }
 
 struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *ret_recipients)

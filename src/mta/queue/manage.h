@@ -27,6 +27,7 @@ struct queue_filter {
 	uint8_t phase;          /* enum queue_phase */
 	uint64_t older_than_ms;
 	struct slice login; /* an address or a domain */
+	struct uuid submitter;
 };
 
 /* Of a group that queue_list has returned for this filter, is the recipient one that it means? */
@@ -56,6 +57,11 @@ enum queue_action { QUEUE_FLUSH, QUEUE_HOLD, QUEUE_RELEASE, QUEUE_DELETE, QUEUE_
  * an attempt that is under way. ERR_NOT_FOUND: the filter's id is not in the queue. */
 MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum queue_action action,
 	const struct queue_filter *filter, struct queue_page *page, uint64_t *ret_recipients);
+
+/* Holds the mail that a user has submitted, or releases what was held so. Mail that an
+ * administrator has held stays held. */
+MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue,
+	struct account_id account, bool holds, uint64_t *ret_recipients);
 
 /* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
 MUST_CHECK struct error *queue_hold_restored(

@@ -57,7 +57,7 @@ function storagePanel({ address, used, limit, quota: own }, url) {
 /** @type {(user: any, url: string) => unknown[]} */
 const userActions = ({ address, enabled }, url) => [
 	action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
-		warning: enabled ? `The sessions of ${address} are closed. The account keeps its mail.` : undefined, done: enabled ? "Login disabled." : "Login enabled." }),
+		warning: enabled ? `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.` : undefined, done: enabled ? "Login disabled." : "Login enabled." }),
 	action({ id: "remove-user", label: "Remove user", method: "DELETE", url, typed: address,
 		warning: `This removes ${address} with all mail, and aliases that lead only to this user.`, done: ({ account, acl_failures: failures }) => {
 			go("#users");

@@ -226,8 +226,6 @@ static const struct admin_field password_fields[] = {
 };
 static const struct admin_field attempt_fields[] = {
 	{"password", ADMIN_TEXT, "The password to verify", 0, 1, 1000}, {0}};
-static const struct admin_field enabled_fields[] = {
-	{"enabled", ADMIN_BOOL, "Whether the user may log in"}, {0}};
 static const struct admin_field solved_fields[] = {
 	{"mailboxes", ADMIN_NUMBER, "Mailboxes checked"},
 	{"checked", ADMIN_NUMBER, "Rows checked"},
@@ -476,15 +474,6 @@ static struct error *put_user_quota(struct admin_request *request)
 	return user_set_quota(&request->op, request->context->accounts, NAME(request), quota);
 }
 
-static struct error *put_user_enabled(struct admin_request *request)
-{
-	struct account_id account;
-	bool enabled = json_is_true(json_object_get(request->body, "enabled"));
-	TRY(account_named(request, &account));
-	TRY(user_set_enabled(&request->op, request->context->accounts, NAME(request), enabled));
-	return enabled ? NULL : admin_end_sessions(request, account);
-}
-
 /* ---- folders ---- */
 
 static const struct admin_field folder_fields[] = {
@@ -562,7 +551,6 @@ static const struct admin_route routes[] = {
 	{"PUT", "v1/users/{address}/password", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_password, "Sets the password", NULL, password_fields},
 	{"POST", "v1/users/{address}/verify", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, verify_password, "Verifies the password; 422 if the user cannot log in with it", NULL, attempt_fields},
 	{"PUT", "v1/users/{address}/quota", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_quota, "Sets the user's quota", NULL, admin_quota_fields},
-	{"PUT", "v1/users/{address}/enabled", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_enabled, "Enables or disables login", NULL, enabled_fields},
 	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, solve_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
 	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "Lists an account's folders", NULL, NULL, folders_fields},
 	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder and any missing parents", NULL, path_fields, folder_fields},
