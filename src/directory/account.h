@@ -51,7 +51,7 @@ enum target_kind {
 };
 
 struct delivery_target {
-	struct account_id account;
+	struct account_id account; /* TARGET_OUTSIDE: of the user who forwards; nil: none does */
 	struct slice address; /* of the account, outside, or the one that is mapped to an error */
 	enum target_kind kind;
 	struct slice reply; /* TARGET_ERROR: an SMTP reply, such as "550 5.1.6 Ann has left" */

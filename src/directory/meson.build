@@ -5,6 +5,7 @@ sources += files(
   'domains.c',
   'forward_policy.c',
   'groups.c',
+  'hosted.c',
   'ldap_binding.c',
   'ldap_contacts.c',
   'ldap_groups.c',

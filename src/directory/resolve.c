@@ -23,7 +23,10 @@ struct walk {
 	bool has_looped;
 	bool counts_disabled; /* FOR_SENDER leaves disabled users out otherwise */
 
-	struct hash_map seen; /* each name is followed once, so a stored loop ends */
+	/* Each name is followed once, so a stored loop ends. The value is the account whose forward
+	 * led to it, or the walk. */
+	struct hash_map seen;
+	struct account_id *forwarder; /* while a forward is followed */
 	struct slice *names;
 	size_t name_count;
 	struct delivery_target *targets;
@@ -61,7 +64,7 @@ static struct error *add_name(struct walk *walk, struct slice name)
 	if (walk->name_count == RESOLVED_MAX)
 		return op_fail(walk->op, ERR_UNAVAILABLE,
 			"the alias expands to more than %d addresses", RESOLVED_MAX);
-	hash_map_put(&walk->seen, name, walk);
+	hash_map_put(&walk->seen, name, walk->forwarder ? (void *)walk->forwarder : walk);
 	walk->names = room_for(walk->op, walk->names, walk->name_count, sizeof(name));
 	walk->names[walk->name_count++] = name;
 	return NULL;
@@ -82,8 +85,10 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 	return add_name(walk, to);
 }
 
-static struct error *follow_outside(struct walk *walk, struct slice address)
+static struct error *follow_outside(struct walk *walk, struct slice name)
 {
+	struct slice address = target_text(name);
+	const void *origin = hash_map_find(&walk->seen, name);
 	struct op *op = walk->op;
 	struct address parsed;
 	bool is_ours = false;
@@ -97,7 +102,10 @@ static struct error *follow_outside(struct walk *walk, struct slice address)
 			"the address is forwarded to another server, but outbound.enabled is off");
 	add_step(walk, address, "outside",
 		sending_is_enabled ? SLICE("") : SLICE("deferred: outbound.enabled is off"));
-	add_target(walk, (struct delivery_target){.kind = TARGET_OUTSIDE, .address = address});
+	struct delivery_target target = {.kind = TARGET_OUTSIDE, .address = address};
+	if (origin != walk)
+		target.account = *(const struct account_id *)origin;
+	add_target(walk, target);
 	return NULL;
 }
 
@@ -121,6 +129,10 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	bool keeps_copy = !forwards;
 	bool is_suspended = user->state == USER_DISABLED && forward_policy.disabling_stops_mail &&
 			    walk->purpose != FOR_LOOPS;
+	if (forwards) {
+		walk->forwarder = ARENA_NEW(&op->arena, struct account_id);
+		walk->forwarder->uuid = user->account_id;
+	}
 	for (size_t i = 0; forwards && i < count; i++)
 		if (slice_equal(targets[i], name)) {
 			keeps_copy = true;
@@ -130,6 +142,7 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		} else {
 			TRY(lead(walk, name, "forward", targets[i]));
 		}
+	walk->forwarder = NULL;
 	if (!keeps_copy)
 		return NULL;
 	struct account_id account = {.uuid = user->account_id};
@@ -245,7 +258,7 @@ static struct error *follow(struct walk *walk, struct slice name)
 	struct accounts *accounts = walk->accounts;
 	struct account_id account;
 	if (slice_starts_with(name, OUTSIDE_PREFIX))
-		return follow_outside(walk, target_text(name));
+		return follow_outside(walk, name);
 	if (walk->purpose == FOR_MAIL && recent_find(&accounts->recipients, name, &account)) {
 		add_target(walk, (struct delivery_target){.account = account, .address = name});
 		return NULL;

@@ -43,6 +43,7 @@
 #include "migrate/import.h"
 #include "session/session_settings.h"
 #include "task/runner.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/limits/limits.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/queue/queue.h"
@@ -70,6 +71,7 @@ static const struct setting_group groups[] = {
 	{transport_settings, &transport_setting_count},
 	{repository_settings, &repository_setting_count},
 	{undeliverable_settings, &undeliverable_setting_count},
+	{safeguard_settings, &safeguard_setting_count},
 	{sending_limit_settings, &sending_limit_setting_count},
 	{dns_settings, &dns_setting_count},
 	{mailauth_settings, &mailauth_setting_count},

@@ -22,7 +22,8 @@ def read_raw(session):
 @pytest.mark.parametrize("protocol", ["smtp", "lmtp"])
 def test_a_false_end_of_data_ends_nothing(tmp_path, monkeypatch, protocol):
     monkeypatch.setattr(Session, "read_content", read_raw)
-    with Remote() as remote, Server(tmp_path, sending_to(remote, compatibility_level=2)) as server:
+    settings = {"compatibility_level": 2, "smtp.mx_checks": "no"}
+    with Remote() as remote, Server(tmp_path, sending_to(remote, **settings)) as server:
         server.start()
         server.add_domain("example.org")
         server.add_user("alice@example.org")

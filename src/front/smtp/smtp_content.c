@@ -1,5 +1,7 @@
 /* What is checked in a message, and added to it, before it is delivered or queued. */
 
+#include "directory/hosted.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/intake/admission.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
@@ -22,6 +24,21 @@ static struct error *is_local_domain(
 	return err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID) ? NULL : err;
 }
 
+/* Also without a DMARC record, and if a lookup has failed: the next server may find one. */
+static struct error *mark_forged_author(struct op *op, struct accounts *accounts,
+	const struct auth_results *results, struct delivery_mail *mail)
+{
+	for (size_t i = 0; safeguards.withholds_junk && i < results->dmarc_count; i++) {
+		const struct dmarc_result *dmarc = &results->dmarc[i];
+		struct slice hosted = SLICE_NONE;
+		if (dmarc->domain.len && dmarc->alignment != AUTH_PASS && !dmarc->is_overridden)
+			TRY(hosted_domain_of(op, accounts, dmarc->domain, &hosted));
+		if (hosted.len)
+			mail->flags |= QUEUE_HAS_FORGED_AUTHOR;
+	}
+	return NULL;
+}
+
 static struct error *check_as_mx(
 	struct op *op, struct smtp *smtp, struct delivery_mail *mail, const char **ret_refusal)
 {
@@ -35,6 +52,8 @@ static struct error *check_as_mx(
 		.is_local_domain = is_local_domain,
 		.context = smtp->service->delivery.accounts};
 	struct error *err = inbound_check(op, &inbound, &verdict);
+	if (!err)
+		err = mark_forged_author(op, inbound.context, &verdict.results, mail);
 	if (err)
 		return op_fail(op, ERR_UNAVAILABLE, "authenticate the sender: %s",
 			error_chain(&op->arena, err));
@@ -42,6 +61,8 @@ static struct error *check_as_mx(
 		*ret_refusal = arena_cstr(&op->arena, verdict.reply);
 	if (verdict.action == INBOUND_JUNK)
 		mail->flags |= QUEUE_IS_JUNK;
+	if (verdict.is_sender_forged)
+		mail->flags |= QUEUE_HAS_FORGED_SENDER;
 	smtp->envelope->auth = memcpy(ARENA_NEW(&op->arena, struct auth_results), &verdict.results,
 		sizeof(verdict.results));
 	mail->content = verdict.content;

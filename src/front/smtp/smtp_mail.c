@@ -138,6 +138,9 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 		return NULL;
 	TRY(admission_check_recipient(op, &smtp->service->delivery,
 		smtp_sends(smtp) && smtp_is_trusted(smtp), &recipient, ret_refusal));
+	if (!ret_refusal->len)
+		TRY(admission_check_abuse(op, &smtp->service->delivery, smtp->account,
+			envelope->sender, envelope->recipient_count, &recipient, ret_refusal));
 	if (ret_refusal->len)
 		return NULL;
 	TRY(needs_own_answer(op, smtp, recipient.targets, recipient.target_count, &is_alone));

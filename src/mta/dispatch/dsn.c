@@ -1,6 +1,7 @@
 #include "mta/dispatch/dsn.h"
 
 #include "base/clock.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/intake/dsn_request.h"
 #include "format/text/charset.h"
 #include "format/date.h"
@@ -9,7 +10,6 @@
 
 /* A larger message is returned only if the sender has asked for it, and never above the maximum. */
 #define RETURNED_DEFAULT_MAX KIB(100)
-#define RETURNED_MAX MIB(10)
 #define LINE_WIDTH 76
 #define LINE_MAX_BYTES 900
 
@@ -256,9 +256,24 @@ static bool returns_body(const struct report *report, struct slice message)
 	struct slice ret = smtp_parameter_value(envelope->parameters, SLICE("RET"));
 	if (!report->has_failure || envelope->flags & (QUEUE_IS_BINARY | QUEUE_REQUIRES_TLS))
 		return false;
-	if (ret.len)
-		return slice_equal_nocase(ret, SLICE("FULL")) && message.len <= RETURNED_MAX;
-	return message.len <= RETURNED_DEFAULT_MAX;
+	if (message.len > safeguards.returned_bytes_max)
+		return false;
+	return ret.len ? slice_equal_nocase(ret, SLICE("FULL"))
+		       : message.len <= RETURNED_DEFAULT_MAX;
+}
+
+/* The whole fields that fit into the maximum. */
+static struct slice returned_header(struct slice header)
+{
+	struct slice rest = header;
+	struct header_field field;
+	size_t length = 0;
+	if (header.len <= safeguards.returned_bytes_max)
+		return header;
+	while (header_next(&rest, &field) &&
+		length + field.raw.len <= safeguards.returned_bytes_max)
+		length += field.raw.len;
+	return slice_range(header, 0, length);
 }
 
 static void put_message(struct report *report, struct slice message)
@@ -266,7 +281,7 @@ static void put_message(struct report *report, struct slice message)
 	struct slice header = slice_range(message, 0, header_length(message));
 	bool is_whole = returns_body(report, message);
 	bool is_global = report->item->envelope.flags & QUEUE_IS_UTF8 && !slice_is_ascii(header);
-	struct slice returned = is_whole ? message : header;
+	struct slice returned = is_whole ? message : returned_header(header);
 	buf_printf(&report->out, "Content-Type: %s\r\n%s\r\n",
 		is_whole ? (is_global ? "message/global" : "message/rfc822")
 			 : (is_global ? "message/global-headers" : "text/rfc822-headers"),

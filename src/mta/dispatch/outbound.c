@@ -7,14 +7,17 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
 #include "mta/intake/outbox.h"
+#include "directory/hosted.h"
 #include "engine/sites.h"
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
 #include "mta/dispatch/send_rules.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/queue/steps.h"
 #include "mta/queue/workers.h"
 #include "mta/repository/undeliverable.h"
 #include "mta/tracking/records.h"
+#include "mta/transport/names.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 
@@ -109,6 +112,7 @@ static void send_local(struct op *op, struct outbound *outbound, struct queue_at
 		.flags = item->envelope.flags,
 		.spam_level = item->envelope.spam_level,
 		.virus_level = item->envelope.virus_level,
+		.login = item->envelope.login,
 		.cannot_be_refused = outbound->options.is_local_only,
 		.protocol = "queue",
 		.peer = ""};
@@ -209,7 +213,10 @@ static void send_remote(
 		if (err)
 			defer_after(op, item, recipient, err);
 		sending.recipients[i] = (struct transport_recipient){.address = recipient->address,
-			.notify = smtp_parameter_value(recipient->parameters, SLICE("NOTIFY")),
+			.notify = mail_may_be_answered(envelope->flags)
+					  ? smtp_parameter_value(
+						    recipient->parameters, SLICE("NOTIFY"))
+					  : SLICE("NEVER"),
 			.orcpt = orcpt_of(&op->arena, recipient)};
 	}
 	if (err)
@@ -239,19 +246,29 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 
 static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
 {
-	return dsn_is_wanted(item->envelope.sender, recipient);
+	return dsn_is_wanted(item->envelope.sender, recipient) &&
+	       (recipient->state == QUEUE_FAILED || mail_may_be_answered(item->envelope.flags));
 }
 
-/* A report on mail for one of our domains comes from that domain, whose key can sign it. */
-static struct slice reporting_domain(
-	struct op *op, const struct outbound *outbound, const struct queue_item *item)
+/* A report comes from one of our domains, so that it is signed and passes DMARC: that of the
+ * recipient, else of the sender, else of the server's name, else the first. */
+static struct error *find_reporting_domain(struct op *op, const struct outbound *outbound,
+	const struct queue_item *item, struct slice *ret_domain)
 {
-	const struct queue_recipient *first = item->recipients;
-	struct address address;
-	if ((queue_item_is_local(item) || item->group.header.len) &&
-		!address_normalise(op, outbound->options.accounts, first->original, &address))
-		return address.domain;
-	return slice_from_cstr(outbound->options.server_name);
+	struct accounts *accounts = outbound->options.accounts;
+	struct slice server_name = slice_from_cstr(outbound->options.server_name);
+	const struct slice names[] = {name_domain_of(item->recipients->original),
+		name_domain_of(item->group.sender), server_name};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		struct error *err = hosted_domain_of(op, accounts, names[i], ret_domain);
+		if (err ? err->kind != ERR_INVALID : ret_domain->len)
+			return err;
+	}
+	struct domain_info *domains;
+	size_t count;
+	TRY(domain_list(op, accounts, &(struct list_part){.limit = 1}, &domains, &count));
+	*ret_domain = count ? domains->name : server_name;
+	return NULL;
 }
 
 /* The same report, made again after a crash, reaches a local sender once. */
@@ -303,11 +320,13 @@ static struct error *report(
 {
 	struct outbound *outbound = context;
 	struct delivery_recipient sender = {.address = item->envelope.sender};
-	if (!sender.address.len)
+	struct slice domain;
+	if (!sender.address.len || !mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
 	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
-	struct dsn dsn = dsn_compose(&op->arena, item, content, outbound->options.server_name,
-		reporting_domain(op, outbound, item));
+	TRY(find_reporting_domain(op, outbound, item, &domain));
+	struct dsn dsn =
+		dsn_compose(&op->arena, item, content, outbound->options.server_name, domain);
 	struct delivery_mail mail = {.content = dsn.content,
 		.flags = QUEUE_MAY_SIGN | (dsn.is_utf8 ? QUEUE_IS_UTF8 : 0) |
 			 (item->envelope.flags & QUEUE_REQUIRES_TLS),

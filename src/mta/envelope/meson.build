@@ -1,5 +1,6 @@
 sources += files(
   'memory_budget.c',
+  'safeguards.c',
   'sender_check.c',
   'smtp_config.c',
   'smtp_envelope.c',

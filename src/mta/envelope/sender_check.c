@@ -2,6 +2,7 @@
 
 #include "mta/envelope/sender_check.h"
 
+#include "directory/hosted.h"
 #include "format/address.h"
 #include "format/encoded_name.h"
 #include "format/header.h"
@@ -19,15 +20,15 @@ static struct error *is_allowed(
 	const struct author_check *check, const struct header_address *author, bool *ret_is)
 {
 	struct op *op = check->op;
-	struct domain_info domain;
+	struct slice hosted;
 	struct slice address = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
 		SLICE_ARG(author->local), SLICE_ARG(author->host)));
 	TRY(account_may_send_as(op, check->accounts, check->account, address, ret_is));
 	if (*ret_is || !check->is_resent)
 		return NULL;
-	struct error *err = domain_get(op, check->accounts, author->host, &domain);
-	*ret_is = err && err->kind == ERR_NOT_FOUND;
-	return *ret_is || (err && err->kind == ERR_INVALID) ? NULL : err;
+	struct error *err = hosted_domain_of(op, check->accounts, author->host, &hosted);
+	*ret_is = !err && !hosted.len;
+	return err && err->kind == ERR_INVALID ? NULL : err;
 }
 
 /* The parser is lenient, so an "@" that it did not take for part of an address or of a quoted name
@@ -91,6 +92,21 @@ struct error *submission_check_author(
 			slice_equal_nocase(field.name, SLICE("Sender")))
 			TRY(check_field(&check, &field));
 	}
+	return NULL;
+}
+
+struct error *submission_check_edited_author(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice original, struct slice edited)
+{
+	const struct author_check check = {op, accounts, account, true};
+	struct header_field field, before = {0};
+	struct slice header = slice_range(edited, 0, header_length(edited));
+	(void)header_find(
+		slice_range(original, 0, header_length(original)), SLICE("From"), &before);
+	while (header_next(&header, &field))
+		if (slice_equal_nocase(field.name, SLICE("From")) &&
+			!slice_equal(field.raw, before.raw))
+			TRY(check_field(&check, &field));
 	return NULL;
 }
 

@@ -13,3 +13,8 @@ MUST_CHECK struct error *submission_check_author(
  * may also use the empty one, as read receipts do (RFC 8098 3). */
 MUST_CHECK struct error *submission_check_sender(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice sender);
+
+/* For a message that the user's script has edited. ERR_DENIED: a new From field names an address in
+ * our domains, or their subdomains, that is not the user's. */
+MUST_CHECK struct error *submission_check_edited_author(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice original, struct slice edited);

@@ -3,8 +3,11 @@
 #include "mta/intake/admission.h"
 
 #include "base/clock.h"
+#include "directory/srs.h"
 #include "directory/unknown.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/envelope/smtp_config.h"
+#include "mta/limits/counter.h"
 #include "format/header.h"
 
 struct rule_decision admission_ask_rules(struct op *op, struct rules *rules, enum rule_stage stage,
@@ -132,4 +135,19 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 	return ret_refusal->len
 		       ? NULL
 		       : check_quota(op, service, recipient->targets, recipient->target_count);
+}
+
+struct error *admission_check_abuse(struct op *op, const struct delivery_service *service,
+	struct account_id login, struct slice sender, size_t accepted,
+	const struct delivery_recipient *recipient, struct slice *ret_refusal)
+{
+	*ret_refusal = SLICE_NONE;
+	if (!service->queue)
+		return NULL;
+	if (safeguards.limits_backscatter && sender.len && !recipient->is_relayed &&
+		srs_is_address(recipient->address))
+		*ret_refusal = SLICE("550 5.7.1 This address accepts only bounces");
+	else if (!ID_IS_NIL(login) && service->sent)
+		return sent_counter_check(op, service->sent, login, accepted + 1, ret_refusal);
+	return NULL;
 }

@@ -17,6 +17,12 @@ MUST_CHECK struct error *admission_check_recipient(struct op *op,
 	const struct delivery_service *service, bool may_relay,
 	struct delivery_recipient *recipient, struct slice *ret_refusal);
 
+/* For a resolved recipient after `accepted` others: the daily limit of `login`, which may be nil,
+ * and the restriction of SRS addresses to bounces. *ret_refusal is an SMTP reply, or empty. */
+MUST_CHECK struct error *admission_check_abuse(struct op *op,
+	const struct delivery_service *service, struct account_id login, struct slice sender,
+	size_t accepted, const struct delivery_recipient *recipient, struct slice *ret_refusal);
+
 /* NULL, or the SMTP reply that refuses the message. */
 const char *admission_content_refusal(struct slice content);
 

@@ -21,6 +21,23 @@ bool dsn_asks_for(struct slice recipient_parameters, struct slice condition)
 	return false;
 }
 
+struct slice dsn_without_success(struct arena *arena, struct slice parameters, bool is_member)
+{
+	static const char *const requests[2][2] = {
+		{"NEVER", "DELAY"}, {"FAILURE", "FAILURE,DELAY"}};
+	if (!smtp_parameter_value(parameters, SLICE("NOTIFY")).len)
+		return parameters;
+	bool wants_failure = dsn_asks_for(parameters, SLICE("FAILURE"));
+	bool wants_delay = !is_member && dsn_asks_for(parameters, SLICE("DELAY"));
+	struct buf out = buf_in(arena);
+	if (!is_member || !wants_failure)
+		buf_printf(&out, " NOTIFY=%s", requests[wants_failure][wants_delay]);
+	for (struct slice word; slice_split(&parameters, ' ', &word);)
+		if (!slice_starts_with_nocase(word, SLICE("NOTIFY=")))
+			buf_printf(&out, " " SLICE_FMT, SLICE_ARG(word));
+	return slice_trim(buf_as_slice(&out));
+}
+
 bool dsn_is_wanted(struct slice sender, const struct queue_recipient *recipient)
 {
 	if (!sender.len)

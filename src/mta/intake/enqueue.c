@@ -132,16 +132,16 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 			.spam_level = mail->spam_level,
 			.virus_level = mail->virus_level,
 			.priority = (uint8_t)(mail->priority + QUEUE_PRIORITY_NORMAL),
-			.release_us = mail->release_us},
+			.release_us = mail->release_us,
+			.submitter = mail->submitter.uuid,
+			.login = mail->login},
 		.content = buf_as_slice(&content),
 		.targets = a->queued,
 		.target_count = a->count};
 	if (!uuid_is_nil(mail->queue_id))
 		request.id = mail->queue_id;
-	if (mail->tracker) {
+	if (mail->tracker)
 		request.envelope.submission = mail->tracker->submission;
-		request.envelope.submitter = mail->submitter.uuid;
-	}
 	if (is_first)
 		mail->cause = a->op->id;
 	struct queue *local_queue = a->service->local_queue;

@@ -348,6 +348,8 @@ struct intake_result intake(
 	for (size_t i = 0; i < request->recipient_count; i++)
 		copies += request->recipients[i].target_count;
 	delivery_prepare(request->mail, copies);
+	if (request->client.login.len)
+		request->mail->login = request->client.login;
 	op_init(&p.memory, "edit");
 	plan_make(plan);
 	sort_by_reply(&p, reply_count);
@@ -368,6 +370,8 @@ struct intake_result intake(
 	if (intake_is_accepted(replies) && (replies->has_direct || !uuid_is_nil(replies->queue_id)))
 		sent_notice_record(
 			op, service, request->mail, request->recipients, request->recipient_count);
+	if (!intake_is_accepted(replies) && !replies->has_direct && uuid_is_nil(replies->queue_id))
+		plan_refund(plan);
 	rules_end(plan->run, are_all_deferred(replies, reply_count));
 	op_done(&p.memory);
 	return (struct intake_result){outcomes, plan->count, replies};

@@ -8,6 +8,7 @@ sources += files(
   'long_lines.c',
   'outbox.c',
   'plan.c',
+  'protect.c',
   'release.c',
   'reply.c',
   'sent_notice.c',

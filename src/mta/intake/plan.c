@@ -239,7 +239,9 @@ void plan_make(struct plan *plan)
 	struct rule_facts *facts = &plan->facts;
 	facts->signed_content =
 		request->signed_content.len ? request->signed_content : mail->content;
-	struct scan_verdict verdict = scan(plan);
+	struct scan_verdict verdict = {.action = SCAN_REFUSE, .reply = plan_charge(plan)};
+	if (!verdict.reply.len)
+		verdict = scan(plan);
 	facts->id = plan->op->id;
 	facts->client = request->client;
 	facts->sender = mail->sender;
@@ -258,4 +260,5 @@ void plan_make(struct plan *plan)
 					      .decision = decision_of(&verdict, given->address)});
 	}
 	add_from_filters(plan, &verdict);
+	plan_protect(plan);
 }

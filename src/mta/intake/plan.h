@@ -21,10 +21,16 @@ struct plan {
 	struct rule_run *run;
 	struct addressee *addressees;
 	size_t count;
+	bool is_charged; /* to the daily limit of the user who sends it */
 };
 
 /* The caller ends plan->run. An addressee whose rules fail is deferred. */
 void plan_make(struct plan *plan);
+
+/* protect.c. plan_charge returns an SMTP reply that defers the mail, or nothing. */
+struct slice plan_charge(struct plan *plan);
+void plan_refund(const struct plan *plan);
+void plan_protect(struct plan *plan);
 
 /* The index of the reply that covers the addressee. */
 static inline size_t plan_reply_of(const struct plan *plan, const struct addressee *addressee)

@@ -19,6 +19,7 @@ static struct delivery_mail mail_of(struct op *op, const struct repository_mail 
 		.flags = envelope->flags & ~QUEUE_IS_RELEASED,
 		.spam_level = envelope->spam_level,
 		.virus_level = envelope->virus_level,
+		.login = envelope->login,
 		.cause = stored->id,
 		.stored_id = stored->id};
 }
@@ -92,7 +93,8 @@ struct error *release_mail(
 	struct error **errors = ARENA_ARRAY(&op->arena, struct error *, count), *first = NULL;
 	struct delivery_mail mail = mail_of(op, stored);
 	/* The administrator has overruled the spam filter, so its result is dropped. */
-	mail.flags = (uint8_t)((mail.flags & ~QUEUE_IS_JUNK) | QUEUE_IS_RELEASED);
+	mail.flags = (uint8_t)((mail.flags & ~(QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR)) |
+			       QUEUE_IS_RELEASED);
 	mail.spam_level = 0;
 	mail.protocol = "release";
 	mail.peer = "administrator";

@@ -160,17 +160,20 @@ static bool was_refused_lately(const struct tally *tally)
 }
 
 /* Under the lock. */
-static struct error *admit(struct op *op, struct tally *tally, uint64_t recipients)
+static struct slice admit(struct op *op, struct tally *tally, uint64_t recipients)
 {
 	uint64_t limit = tally->reading.limit;
 	if (!limit || tally->reading.others + tally->own + recipients <= limit)
-		return NULL;
+		return SLICE_NONE;
 	metric_add(&refusals, 1);
 	if (!was_refused_lately(tally))
 		log_warn(op, "sending-limit-reached", FIELD_TEXT("login", tally->login),
 			FIELD_U64("limit", limit));
 	tally->refused_ns = clock_monotonic_ns();
-	return op_fail(op, ERR_LIMIT, "the daily limit of recipients is reached");
+	return slice_from_cstr(arena_printf(&op->arena,
+		"451 4.7.1 This would exceed your limit of %llu recipients a day; try again after "
+		"midnight UTC",
+		(unsigned long long)limit));
 }
 
 /* Under the lock. */
@@ -196,29 +199,30 @@ static void store(struct op *op, struct sent_counter *counter, const struct muta
 		log_warn(op, "sent-count-not-stored", FIELD_ERROR(op, err));
 }
 
-struct error *sent_counter_check(
-	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t recipients)
+struct error *sent_counter_check(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t recipients, struct slice *ret_refusal)
 {
 	TRY(refresh(op, counter, account));
 	AUTO_LOCK(&counter->lock);
-	return admit(op, tally_of(counter, account), recipients);
+	*ret_refusal = admit(op, tally_of(counter, account), recipients);
+	return NULL;
 }
 
-struct error *sent_counter_charge(
-	struct op *op, struct sent_counter *counter, struct account_id account, uint64_t recipients)
+struct error *sent_counter_charge(struct op *op, struct sent_counter *counter,
+	struct account_id account, uint64_t recipients, struct slice *ret_refusal)
 {
 	struct mutation row = {0};
 	TRY(refresh(op, counter, account));
 	mutex_lock(&counter->lock);
 	struct tally *tally = tally_of(counter, account);
-	struct error *err = admit(op, tally, recipients);
-	if (!err && tally->reading.limit) {
+	*ret_refusal = admit(op, tally, recipients);
+	if (!ret_refusal->len && tally->reading.limit) {
 		tally->own += recipients;
 		row = row_of(op, counter, account, tally);
 	}
 	mutex_unlock(&counter->lock);
 	store(op, counter, &row);
-	return err;
+	return NULL;
 }
 
 void sent_counter_refund(

@@ -5,20 +5,17 @@
 
 #include "directory/account.h"
 
-#define SENDING_LIMIT_REPLY \
-	"451 4.7.1 You have reached your daily limit of recipients; try again tomorrow"
-
 struct sent_counter;
 
 struct sent_counter *sent_counter_new(struct accounts *accounts);
 void sent_counter_free(struct sent_counter *counter); /* may be NULL */
 
-/* ERR_LIMIT: so many more recipients would exceed the limit. The second function also counts them.
- */
+/* *ret_refusal is an SMTP reply if so many more recipients would exceed the limit, and empty
+ * otherwise. The second function then counts them. */
 MUST_CHECK struct error *sent_counter_check(struct op *op, struct sent_counter *counter,
-	struct account_id account, uint64_t recipients);
+	struct account_id account, uint64_t recipients, struct slice *ret_refusal);
 MUST_CHECK struct error *sent_counter_charge(struct op *op, struct sent_counter *counter,
-	struct account_id account, uint64_t recipients);
+	struct account_id account, uint64_t recipients, struct slice *ret_refusal);
 
 /* For charged recipients whose mail was not accepted. */
 void sent_counter_refund(struct op *op, struct sent_counter *counter, struct account_id account,

@@ -88,7 +88,7 @@ static void log_delivered(struct op *op, const struct delivery_mail *mail,
 		FIELD_TEXT("peer", mail->peer), FIELD_SLICE("recipient", recipient->address),
 		FIELD_ID("account", op, account.uuid), FIELD_U64("uid", result->uid),
 		FIELD_U64("size", mail->content.len),
-		FIELD_U64("repeated", result->was_done_before));
+		FIELD_U64("repeated", result->was_done_before), FIELD_SLICE("login", mail->login));
 }
 
 static struct error *put_into_mailbox(struct op *op, const struct delivery_service *service,
@@ -111,10 +111,10 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.once_key = once_key};
 	struct append_result result;
 	*ret_result = (struct delivery_result){0};
-	steps_note(&(struct step_note){.op = op->id,
-		.account = target->account.uuid,
-		.step = "accepted",
-		.outcome = "to be delivered"});
+	steps_note_detail(op, target->account.uuid, "accepted", "to be delivered",
+		mail->login.len ? slice_from_cstr(arena_printf(
+					  &op->arena, "login " SLICE_FMT, SLICE_ARG(mail->login)))
+				: SLICE(""));
 	struct maildrops *drops = mail_store_maildrops(service->store);
 	const struct filing filing = {service, mail, recipient, target, request};
 	struct error *err = drops ? maildrop_deliver(op, drops, &request, &result)

@@ -43,6 +43,7 @@ struct delivery_mail {
 	const char *protocol, *peer;    /* for the log */
 	uint8_t flags;                  /* enum queue_mail_flag */
 	struct account_id submitter;    /* nil unless a user who has logged in sends it */
+	struct slice login;             /* that user's address */
 	/* What spam and virus filters have found, for Sieve. */
 	uint8_t spam_level;  /* 0: not tested; else 1 plus the percentage */
 	uint8_t virus_level; /* 0 (not tested) to 5 */

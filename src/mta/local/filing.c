@@ -30,6 +30,7 @@ struct work {
 	struct append_result *result;
 	struct delivery_result *outcome;
 	struct mail_transaction transaction;
+	bool is_withheld; /* a redirect to another domain */
 };
 
 static void note(const struct work *w, const char *outcome, struct slice detail)
@@ -84,7 +85,8 @@ static struct error *find_default_folder(struct work *w, struct slice *ret_path)
 {
 	struct mailbox_list list;
 	*ret_path = SLICE("INBOX");
-	if (!(w->filing->mail->flags & QUEUE_IS_JUNK))
+	if (!(w->filing->mail->flags &
+		    (QUEUE_IS_JUNK | (w->is_withheld ? QUEUE_HAS_FORGED_AUTHOR : 0))))
 		return NULL;
 	TRY(mailbox_list(w->op, w->store, w->account, &list));
 	for (size_t i = 0; i < list.count; i++) {
@@ -354,6 +356,7 @@ static struct error *run_scripts(struct work *w)
 			.may_send = filing->service->queue}};
 	TRY(filters_run(w->op, filing->service->filters, &run, &actions));
 	metric_add(&runs, 1);
+	TRY(sieve_sending_withhold(w->op, filing, &actions, &w->is_withheld));
 	struct error *err = carry_out(w, &actions);
 	if (may_fall_back(w, err)) {
 		const char *why = err->message;

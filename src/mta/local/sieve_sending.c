@@ -3,6 +3,9 @@
 #include "mta/local/sieve_sending.h"
 
 #include "base/steps.h"
+#include "directory/forward_policy.h"
+#include "directory/srs.h"
+#include "mta/envelope/safeguards.h"
 #include "mta/envelope/sender_check.h"
 #include "sieve/scripts/memory.h"
 #include "format/header.h"
@@ -84,6 +87,10 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		note_skipped(op, filing, "outbound.enabled is off");
 		return NULL;
 	}
+	if (is_vacation && !mail_may_be_answered(filing->mail->flags)) {
+		note_skipped(op, filing, "the sender is forged");
+		return NULL;
+	}
 	if (is_vacation)
 		TRY(sieve_memory_has(
 			op, filing->service->store, account, action->key, &has_replied));
@@ -91,8 +98,11 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 		note_skipped(op, filing, "the sender has had a vacation reply");
 		return NULL;
 	}
-	struct error *foreign =
-		submission_check_author(op, filing->service->accounts, account, action->content);
+	/* The author of a rejection is the server. */
+	struct error *foreign = action->kind == SIEVE_REJECT
+					? NULL
+					: submission_check_author(op, filing->service->accounts,
+						  account, action->content);
 	if (error_is_temporary(foreign))
 		return foreign;
 	struct outgoing outgoing = {.sender = foreign ? SLICE_NONE : action->sender,
@@ -118,6 +128,7 @@ static struct error *plan_reject(struct op *op, const struct filing *filing,
 	struct slice reason = slice_trim(action->reason);
 	struct buf text = buf_in(&op->arena);
 	if (!action->is_ereject && action->content.len && filing->service->queue &&
+		mail_may_be_answered(filing->mail->flags) &&
 		(!slice_is_ascii(reason) || reason.len > REASON_MAX))
 		return plan_message(op, filing, action, list);
 	if (filing->mail->cannot_be_refused)
@@ -136,6 +147,76 @@ bool sieve_result_stores(const struct sieve_result *result)
 		if (result->actions[i].kind == SIEVE_STORE)
 			return true;
 	return false;
+}
+
+/* Why the action may not reach other domains; NULL if it may. */
+static struct error *find_obstacle(struct op *op, const struct filing *filing,
+	const struct sieve_action *action, const char **ret_obstacle)
+{
+	const struct delivery_target *user = filing->target;
+	struct accounts *accounts = filing->service->accounts;
+	bool is_suspended;
+	TRY(forwarding_is_suspended(op, accounts, user->account, user->address, &is_suspended));
+	*ret_obstacle = is_suspended ? "the user is disabled" : NULL;
+	if (is_suspended || action->kind != SIEVE_REDIRECT || !safeguards.withholds_junk)
+		return NULL;
+	struct error *err = submission_check_edited_author(
+		op, accounts, user->account, filing->request.content, action->content);
+	if (error_is_temporary(err))
+		return err;
+	if (err || !mail_may_be_forwarded(filing->mail->flags))
+		*ret_obstacle = "the message is junk, or its author is forged";
+	return NULL;
+}
+
+/* Sets *inout_is_withheld if a recipient is taken out. */
+static struct error *withhold_recipients(struct op *op, const struct filing *filing,
+	struct sieve_action *action, bool *inout_is_withheld)
+{
+	const char *obstacle;
+	TRY(find_obstacle(op, filing, action, &obstacle));
+	struct slice *left = NULL;
+	size_t count = 0;
+	if (!obstacle)
+		return NULL;
+	for (size_t i = 0; i < action->recipient_count; i++) {
+		struct delivery_recipient recipient = {.address = action->recipients[i]};
+		struct error *err = delivery_resolve(op, filing->service, true, &recipient);
+		if (error_is_temporary(err))
+			return err;
+		if (recipient.is_relayed || srs_is_address(recipient.address))
+			note_skipped(op, filing, obstacle);
+		else
+			*ARENA_PUSH(&op->arena, left, count) = recipient.address;
+	}
+	*inout_is_withheld |= action->kind == SIEVE_REDIRECT && count < action->recipient_count;
+	action->recipients = left;
+	action->recipient_count = count;
+	return NULL;
+}
+
+struct error *sieve_sending_withhold(struct op *op, const struct filing *filing,
+	struct sieve_result *result, bool *ret_is_withheld)
+{
+	struct sieve_action *left = ARENA_ARRAY(&op->arena, struct sieve_action, result->count + 1);
+	size_t count = 0;
+	*ret_is_withheld = false;
+	for (size_t i = 0; i < result->count; i++) {
+		struct sieve_action action = result->actions[i];
+		bool sends = action.kind == SIEVE_REDIRECT || action.kind == SIEVE_NOTIFY;
+		if (sends && filing->service->queue)
+			TRY(withhold_recipients(op, filing, &action, ret_is_withheld));
+		if (!sends || action.recipient_count == result->actions[i].recipient_count ||
+			action.recipient_count)
+			left[count++] = action;
+	}
+	if (*ret_is_withheld && !sieve_result_stores(result))
+		left[count++] = (struct sieve_action){.kind = SIEVE_STORE,
+			.content = filing->request.content,
+			.is_implicit = true};
+	result->actions = left;
+	result->count = count;
+	return NULL;
 }
 
 struct error *sieve_sending_plan(struct op *op, const struct filing *filing,

@@ -14,3 +14,9 @@ bool sieve_result_stores(const struct sieve_result *result);
  * the SMTP session or by a bounce. ERR_INVALID: an action cannot be carried out. */
 MUST_CHECK struct error *sieve_sending_plan(struct op *op, const struct filing *filing,
 	const struct sieve_result *result, struct buf *list);
+
+/* Takes the recipients in other domains out of the redirects of junk and forged mail, and out of
+ * the redirects and notifications of a disabled user. A message whose redirect is withheld is kept.
+ */
+MUST_CHECK struct error *sieve_sending_withhold(struct op *op, const struct filing *filing,
+	struct sieve_result *result, bool *ret_is_withheld);

@@ -164,6 +164,9 @@ struct error *inbound_check(
 	TRY(find_local_domains(op, resolver, mail, &input));
 	results.arc = arc_verify(op, resolver, &message);
 	apply_trusted_sealers(op, &results, &input);
+	const struct dmarc_discovery sender = {.domain = results.spf.domain};
+	bool is_sender_forged = results.spf.result == AUTH_FAIL && !results.spf.is_helo &&
+				dmarc_align(op, resolver, &sender, &results) == AUTH_FAIL;
 	TRY(budget.cancelled);
 
 	struct policy_decision decision = policy_decide(&op->arena, &input);
@@ -174,6 +177,7 @@ struct error *inbound_check(
 		.field = results_write(&op->arena, mail->server_name,
 			ip_address_text(&op->arena, &client), &results),
 		.content = auth_results_remove(op, mail->server_name, mail->content),
-		.results = results};
+		.results = results,
+		.is_sender_forged = is_sender_forged};
 	return NULL;
 }

@@ -47,6 +47,7 @@ struct inbound_verdict {
 	/* As auth_results_remove() returns it. */
 	struct slice content;
 	struct auth_results results;
+	bool is_sender_forged; /* SPF fails, and no signature of an aligned domain passes */
 };
 
 /* A DNS failure is a result, not an error. Errors come from is_local_domain, a cancelled resolver

@@ -40,8 +40,10 @@ static void put_disposition(struct run *run, struct buf *out)
 static void compose_notification(struct run *run, struct sieve_action *action)
 {
 	const struct sieve_input *input = run->input;
-	const char *daemon = arena_printf(
-		&run->scratch, "MAILER-DAEMON@" SLICE_FMT, SLICE_ARG(input->server_name));
+	/* The user's domain has a key to sign it with. */
+	struct slice domain = slice_from(input->user, slice_find_char(input->user, '@') + 1);
+	const char *daemon = arena_printf(&run->scratch, "MAILER-DAEMON@" SLICE_FMT,
+		SLICE_ARG(domain.len ? domain : input->server_name));
 	struct buf out = outgoing_begin(run,
 		(struct mailbox){SLICE("Mail Delivery System"), slice_from_cstr(daemon)},
 		"auto-replied (rejected)");

@@ -1,0 +1,28 @@
+#pragma once
+
+/* The settings that keep strangers from using this server to reach others. */
+
+#include "base/setting.h"
+#include "schema/queue.h"
+
+struct safeguards {
+	bool withholds_junk;
+	bool limits_backscatter;
+	uint64_t returned_bytes_max;
+};
+
+extern struct safeguards safeguards;
+extern const struct setting safeguard_settings[];
+extern const size_t safeguard_setting_count;
+
+/* `flags`: enum queue_mail_flag. Forwarded mail gets our envelope sender, which vouches for it. */
+static inline bool mail_may_be_forwarded(unsigned flags)
+{
+	return !safeguards.withholds_junk || !(flags & (QUEUE_IS_JUNK | QUEUE_HAS_FORGED_AUTHOR));
+}
+
+/* May a report or an automatic reply go to the envelope sender? */
+static inline bool mail_may_be_answered(unsigned flags)
+{
+	return !safeguards.limits_backscatter || !(flags & QUEUE_HAS_FORGED_SENDER);
+}
