@@ -58,7 +58,7 @@ Options may appear anywhere on the command line.
 *domain remove* DOMAIN
 	Stops accepting mail for a domain.
 
-*domain* sending-limit DOMAIN [RECIPIENTS]
+*domain sending-limit* DOMAIN [RECIPIENTS]
 	Shows or sets how many recipients each user of a domain may send to in a day. 0 uses outbound.daily\_recipients.
 
 *domain quota* DOMAIN BYTES MESSAGES
@@ -85,7 +85,7 @@ Options may appear anywhere on the command line.
 *user verify* ADDRESS
 	Verifies a password, and fails if the user cannot log in with it. The password is prompted for, or read from standard input.
 
-*user* use-ldap ADDRESS
+*user use-ldap* ADDRESS
 	Deletes a local user's password and ends the user's sessions. The user keeps the mail, and logs in through LDAP from now on. For an LDAP user, it binds the account to the entry that has the address now.
 
 *user rename* OLD NEW
@@ -94,14 +94,14 @@ Options may appear anywhere on the command line.
 *user quota* ADDRESS BYTES MESSAGES
 	Sets a user's quota, which overrides the domain's. BYTES may have a unit. 0 uses the domain's.
 
-*user* sending-limit ADDRESS [RECIPIENTS]
+*user sending-limit* ADDRESS [RECIPIENTS]
 	Shows or sets how many recipients a user may send to in a day, with today's count. 0 uses the domain's limit.
 
 *user enable* ADDRESS
-	Allows a user to log in again.
+	Allows a user to log in again, and undoes what disabling did to their mail.
 
 *user disable* ADDRESS
-	Blocks logins and ends the user's sessions. Mail is still delivered.
+	Blocks logins and ends the user's sessions. Mail is still delivered. With accounts.disable\_stops\_mail, it also holds their queued mail and suspends their forwards and redirects to other domains.
 
 *user move* ADDRESS DC
 	Moves an account's home to another data centre. Open sessions continue. Every data centre must be in and answer.
@@ -154,13 +154,13 @@ Options may appear anywhere on the command line.
 *alias remove* ADDRESS
 	Deletes an alias.
 
-*alias* add-member ADDRESS TARGET
+*alias add-member* ADDRESS TARGET
 	Adds one target to an alias, and creates the alias if needed.
 
-*alias* add-target ADDRESS TARGET
+*alias add-target* ADDRESS TARGET
 	Like add-member, but does not mark the alias as a group. The mark only affects listings.
 
-*alias* remove-member ADDRESS TARGET
+*alias remove-member* ADDRESS TARGET
 	Removes one target from an alias, and the alias with its last one.
 
 *dkim list* DOMAIN
@@ -304,7 +304,7 @@ Options may appear anywhere on the command line.
 *folder expire* ADDRESS PATH AGE
 	Deletes the mail that has been in a mailbox for AGE, in days or with a unit. PATH may be a special use, written with a backslash.
 
-*folder* expire-all PATH AGE
+*folder expire-all* PATH AGE
 	Does the same for every user.
 
 *acl list* ADDRESS PATH
@@ -359,7 +359,7 @@ Options may appear anywhere on the command line.
 	Ends the hold and attempts the mail. It does not override outbound.hold.
 
 *queue delete* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
-	Deletes the mail without telling the sender. Recipients in other domains than the filter's are kept.
+	Deletes the mail without telling the sender. With --recipient, the message's other recipients are kept.
 
 *queue bounce* [ID...|--all] [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Returns the mail to its sender.
