@@ -113,6 +113,23 @@ static struct error *find_doubts(struct op *op, struct search *search, struct ac
 	return NULL;
 }
 
+/* The index may have followed an expunge that is newer than the search's snapshot. */
+static struct error *count_unexpunged(struct op *op, struct search *search,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	uint64_t *ret_count)
+{
+	struct snapshot *now;
+	struct uid_cursor cursor = {0};
+	TRY(mailbox_snapshot(op, search->store, account, mailbox, &now));
+	for (uint32_t uid; uid_cursor_next(uids, &cursor, &uid);) {
+		uint32_t position = snapshot_lower_bound(now, uid);
+		*ret_count +=
+			position < snapshot_count(now) && snapshot_at(now, position).uid == uid;
+	}
+	snapshot_unref(now);
+	return NULL;
+}
+
 /* What the index said of the mailbox counts below *inout_below but for the doubts. What it had was
  * counted when it answered; the snapshot is from before, and newer messages are looked at anyway.
  */
@@ -125,12 +142,16 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 	if (has_all(snapshot, *inout_below, held))
 		return NULL;
 	TRY(find_doubts(op, search, account, snapshot, *inout_below, held, doubts));
-	if (uid_set_is_empty(doubts))
+	uint64_t lost = 0;
+	if (!uid_set_is_empty(doubts))
+		TRY(count_unexpunged(
+			op, search, account, snapshot_mailbox(snapshot), doubts, &lost));
+	if (!lost)
 		return NULL;
 	log_warn(op, "index-doubted", FIELD_ID("account", op, account.uuid),
 		FIELD_ID("mailbox", op, snapshot_mailbox(snapshot).uuid),
-		FIELD_U64("messages", uid_set_size(doubts)));
-	metric_add(&doubted, (int64_t)uid_set_size(doubts));
+		FIELD_U64("messages", lost));
+	metric_add(&doubted, (int64_t)lost);
 	backlog_hurry(&search->queue, account, MARK_DOUBTED);
 	return NULL;
 }
