@@ -13,21 +13,22 @@ from support.jmap import basic
 from support.logins import WAYS, Client, fresh_user, jmap_status, log_in, logged, login_server
 from support.patience import until
 from support.scram import Scram
-from support.server import PASSWORD, free_port_base
+from support.server import PASSWORD
 
-SELF_SERVICE = free_port_base() + 81
 
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     settings = {"compatibility_level": 2, "auth.failures_per_name": 3, "auth.failures_per_address": 5}
-    settings |= {"auth.failure_window": "1 d", "admin.self_service_listen": f"127.0.0.1:{SELF_SERVICE}"}
+    settings |= {"auth.failure_window": "1 d"}
     with login_server(tmp_path_factory.mktemp("guessing"), settings) as server:
+        server.settings["admin.self_service_listen"] = f"127.0.0.1:{server.port('self_service')}"
+        server.restart()
         yield server
 
 
-def self_service(user, password):
-    connection = http.client.HTTPConnection("127.0.0.1", SELF_SERVICE, timeout=60)
+def self_service(server, user, password):
+    connection = http.client.HTTPConnection("127.0.0.1", server.port("self_service"), timeout=60)
     connection.request("GET", f"/v1/users/{user}/vacation", headers={"Authorization": basic(user, password)})
     with connection.getresponse() as response:
         return response.status
@@ -57,10 +58,10 @@ def test_the_limit_of_a_name_holds_across_connections_and_protocols(node):
     app = control.succeed(node.data, "POST", f"/v1/users/{user}/app-passwords", {"name": "test"})
     with node.imap(user) as session:
         assert scram(node, user.upper(), "one") == "wrong"
-        assert [jmap_status(node, basic(user.replace("@", "+a@"), "two")), self_service(user, "three")] == [401, 401]
+        assert [jmap_status(node, basic(user.replace("@", "+a@"), "two")), self_service(node, user, "three")] == [401, 401]
         assert {log_in(node, user, PASSWORD, protocol, way) for protocol, way in WAYS} == {"temporary"}
         assert [scram(node, user, PASSWORD), scram(node, user, "four")] == ["temporary"] * 2
-        assert [jmap_status(node, basic(user)), self_service(user, PASSWORD)] == [429, 429]
+        assert [jmap_status(node, basic(user)), self_service(node, user, PASSWORD)] == [429, 429]
         assert session.noop()[0] == "OK"
     assert log_in(node, user, json.loads(app)["password"]) == "ok"
     assert jmap_status(node, "Bearer " + json.loads(token)["token"]) == 200
