@@ -23,7 +23,7 @@ uint64_t ctl_count_argument(const char *name, const char *text)
 {
 	AUTO_OP(op, "argument");
 	uint64_t count = 0;
-	if (!slice_parse_u64(slice_from_cstr(text), &count))
+	if (!slice_parse_u64(slice_of(text, strlen(text)), &count))
 		exit_if_invalid(
 			&op, name, op_fail(&op, ERR_INVALID, "\"%s\" is not a number", text));
 	return count;
