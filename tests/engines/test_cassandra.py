@@ -31,6 +31,7 @@ def keeps_the_contract(cluster):
     assert passed and int(passed.group(1)) >= 10, output
 
 
+@pytest.mark.timeout(900)  # it includes the start of the cluster
 def test_the_contract_of_all_engines_is_kept(cassandra_3):
     keeps_the_contract(cassandra_3)
 
