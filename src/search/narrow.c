@@ -119,13 +119,11 @@ static struct error *count_unexpunged(struct op *op, struct search *search,
 	uint64_t *ret_count)
 {
 	struct snapshot *now;
-	struct uid_cursor cursor = {0};
 	TRY(mailbox_snapshot(op, search->store, account, mailbox, &now));
-	for (uint32_t uid; uid_cursor_next(uids, &cursor, &uid);) {
-		uint32_t position = snapshot_lower_bound(now, uid);
-		*ret_count +=
-			position < snapshot_count(now) && snapshot_at(now, position).uid == uid;
-	}
+	/* A doubt is below UIDNEXT, so `last` can be raised. */
+	for (size_t i = 0; i < uids->count; i++)
+		*ret_count += snapshot_lower_bound(now, uids->ranges[i].last + 1) -
+			      snapshot_lower_bound(now, uids->ranges[i].first);
 	snapshot_unref(now);
 	return NULL;
 }
