@@ -934,6 +934,8 @@ static void a_page_reads_only_the_deletions_that_it_covers(void **state)
 		for (int n = 0; i == ALL / 2 && n < LOG_SEGMENT; n++)
 			mail_world_commit_nothing(w);
 	}
+	/* A round of background work applies only one page of so long a log. */
+	assert_null(commit_apply_now(&w->op, mail_store_commit(w->store), w->account));
 	when_something_else_happens(w);
 	assert_null(vault_list(&w->op, w->store, w->account,
 		&(struct vault_filter){.limit = SIZE_MAX}, &all, &count, &has_more));
