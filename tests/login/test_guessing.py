@@ -16,7 +16,6 @@ from support.scram import Scram
 from support.server import PASSWORD
 
 
-
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
     settings = {"compatibility_level": 2, "auth.failures_per_name": 3, "auth.failures_per_address": 5}
@@ -58,7 +57,10 @@ def test_the_limit_of_a_name_holds_across_connections_and_protocols(node):
     app = control.succeed(node.data, "POST", f"/v1/users/{user}/app-passwords", {"name": "test"})
     with node.imap(user) as session:
         assert scram(node, user.upper(), "one") == "wrong"
-        assert [jmap_status(node, basic(user.replace("@", "+a@"), "two")), self_service(node, user, "three")] == [401, 401]
+        assert [jmap_status(node, basic(user.replace("@", "+a@"), "two")), self_service(node, user, "three")] == [
+            401,
+            401,
+        ]
         assert {log_in(node, user, PASSWORD, protocol, way) for protocol, way in WAYS} == {"temporary"}
         assert [scram(node, user, PASSWORD), scram(node, user, "four")] == ["temporary"] * 2
         assert [jmap_status(node, basic(user)), self_service(node, user, PASSWORD)] == [429, 429]

@@ -37,8 +37,8 @@ static void untidy_replies_are_understood(void **state)
 		{"250-a\r\n\r\nwrapped\r\n550 b\r\n", "550 a b"}};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
 		struct smtp_response response = parsed(cases[i][0]);
-		assert_string_equal(
-			arena_cstr(&op.arena, smtp_response_text(&op.arena, &response)), cases[i][1]);
+		assert_string_equal(arena_cstr(&op.arena, smtp_response_text(&op.arena, &response)),
+			cases[i][1]);
 	}
 }
 
