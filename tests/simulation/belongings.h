@@ -10,7 +10,7 @@
 
 /* Creates the domain and one user. */
 struct account_id belongings_create_owner(
-	struct sim_world *w, struct op *op, struct accounts *accounts, int owner);
+	struct sim_world *w, struct op *op, struct accounts *accounts, int number);
 
 /* One random operation. */
 void belongings_use(struct sim_world *w, struct op *op, struct accounts *accounts);

@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	assert(hosts.count >= 1 && hosts.count <= PG_HOSTS_MAX);
 	for (const struct pg_host *host = hosts.items; host < hosts.items + hosts.count; host++)
 		for (size_t i = 0; host->keywords[i]; i++)
-			assert(strcmp(host->keywords[i], "host") || !strchr(host->values[i], ','));
+			assert(strcmp(host->keywords[i], "host") != 0 ||
+				!strchr(host->values[i], ','));
 	return 0;
 }
