@@ -96,6 +96,7 @@ dependencies = [
   dependency('libunbound'),
   dependency('libpcre2-8'),
   dependency('hiredis'),
+  dependency('libqrencode'),
 ]
 cmocka = dependency('cmocka')
 

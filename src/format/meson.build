@@ -1,6 +1,7 @@
 sources += files(
   'address.c',
   'attachments.c',
+  'client_setup.c',
   'date.c',
   'encoded_name.c',
   'header.c',
@@ -57,6 +58,7 @@ unit_tests += {
 
 fuzz_targets += {
   'attachments': files('attachments_fuzz.c'),
+  'autodiscover': files('client_setup_fuzz.c'),
   'find_text': files('search/find_text_fuzz.c'),
   'html': files('text/html_fuzz.c'),
   'mbox': files('mbox_fuzz.c'),

@@ -22,6 +22,7 @@
 #include "holdfastctl/ctl_password.h"
 #include "holdfastctl/mail/ctl_queue.h"
 #include "holdfastctl/mail/ctl_rules.h"
+#include "holdfastctl/mail/sendmail.h"
 #include "holdfastctl/mail/ctl_repository.h"
 #include "holdfastctl/storage/ctl_restore_account.h"
 #include "holdfastctl/storage/ctl_salvage.h"
@@ -226,6 +227,10 @@ static const struct ctl_column node_columns[] = {{"NODE", "id", CTL_TEXT},
 	{"VERSION", "version", CTL_TEXT}, {"SINCE", "started_us", CTL_DATE},
 	{"SILENT FOR (S)", "silent_s", CTL_NUMBER}, {0}};
 
+static const struct ctl_column certificate_columns[] = {{"NAME", "name", CTL_TEXT},
+	{"CERTIFICATE", "certificate", CTL_TEXT}, {"DNS", "dns", CTL_TEXT},
+	{"EXPIRES", "expires_us", CTL_DATE}, {0}};
+
 static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 	{"NAME", "name", CTL_TEXT}, {"ROLE", "role", CTL_TEXT}, {"DOMAIN", "domain", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"UNTIL", "expires_us", CTL_DATE},
@@ -278,6 +283,7 @@ static const struct ctl_command commands[] = {
 	{"health", NULL, 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
 	{"overview", NULL, 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
 	{"history", NULL, 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
+	{"certificate", NULL, 0, 0, "GET", "v1/certificate", NULL, NULL, "names", certificate_columns},
 	{"ready", NULL, 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
 	{"metrics", NULL, 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
 	{"uncertain", "list", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
@@ -433,6 +439,8 @@ static void print_reply(
 		ctl_print_json_part(&ctl->parts, command->list, list, reply->json);
 	else if (ctl->wants_json || strcmp(command->noun, "openapi") == 0)
 		ctl_print_json(reply->json);
+	else if (command->print)
+		command->print(reply->json);
 	else if (command->list)
 		ctl_print_table_part(&ctl->parts, list, command->columns);
 	else if (json_object_size(reply->json))
@@ -748,6 +756,8 @@ static int start(struct ctl *ctl, int count, char **words)
 int main(int argc, char **argv)
 {
 	struct ctl ctl = {0};
+	if (sendmail_is_program(argv[0]))
+		return sendmail_main(argc, argv);
 	/* Without it the tables print everything beyond ASCII as \x… */
 	setlocale(LC_ALL, "");
 	op_init(&ctl.op, "holdfastctl");

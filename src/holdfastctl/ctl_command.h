@@ -29,9 +29,10 @@ struct ctl_command {
 	const char *list; /* the field that holds the list to print; NULL: print the fields. What
 			   * comes in several answers is read to its end. */
 	const struct ctl_column *columns;
-	bool awaits;      /* asks again until the task has ended */
-	bool shows;       /* what it has set, as it is then */
-	bool starts_task; /* and waits for it */
+	bool awaits;                   /* asks again until the task has ended */
+	bool shows;                    /* what it has set, as it is then */
+	bool starts_task;              /* and waits for it */
+	void (*print)(json_t *answer); /* instead of a table or the fields */
 };
 
 extern const struct ctl_command ctl_account_commands[];

@@ -225,6 +225,9 @@ static int run(struct op *op, struct config *config, const struct command_line *
 			printf("%s is valid\n", path);
 		else
 			printf("%s does not exist; the defaults are valid\n", config_usual_path);
+		const char *unusable = preflight_as_user(op, config, path);
+		if (unusable)
+			fprintf(stderr, "warning: %s\n", unusable);
 		advise(op, config, false);
 		config_print_level_changes(config, stdout);
 		return EXIT_SUCCESS;

@@ -172,18 +172,59 @@ static struct error *check_endpoint(struct op *op, const struct endpoint *endpoi
 	return NULL;
 }
 
+static struct error *check_files(struct op *op, const struct config *config)
+{
+	struct slice token;
+	const char *token_file = config_value(config, "admin.token_file");
+	TRY(check_self_signing(op, config));
+	TRY(check_client_pem_files(op, config));
+	if (!*token_file)
+		return NULL;
+	return blame(
+		op, config, "admin.token_file", secret_file_read_token(op, token_file, &token));
+}
+
+struct file_search {
+	struct op *op;
+	const struct config *config;
+	struct error *err;
+};
+
+/* Some secrets are first read when the server connects to their store. */
+static void find_forbidden_file(void *context, const struct setting *row)
+{
+	struct file_search *search = context;
+	const char *path = config_value(search->config, row->name);
+	if (!search->err && slice_ends_with(slice_from_cstr(row->name), SLICE("_file")) && *path &&
+		eaccess(path, R_OK) != 0 && errno == EACCES)
+		search->err = blame(search->op, search->config, row->name,
+			op_fail(search->op, ERR_INVALID, "cannot read %s: %m", path));
+}
+
+const char *preflight_as_user(struct op *op, const struct config *config, const char *path)
+{
+	struct slice text;
+	if (geteuid() != 0 || !app_config.user)
+		return NULL;
+	struct error *err = privileges_lend(op, app_config.user);
+	if (!err && path)
+		err = text_file_read(op, path, MIB(16), &text);
+	struct file_search search = {op, config, err};
+	config_each(config, find_forbidden_file, &search);
+	err = search.err ? search.err : check_files(op, config);
+	privileges_take_back();
+	return err ? arena_printf(&op->arena,
+			     "started as %s, as by systemd, the server would fail: %s",
+			     app_config.user, err->message)
+		   : NULL;
+}
+
 struct error *preflight_host(struct op *op, const struct config *config)
 {
 	struct listen_endpoint *all;
 	size_t count;
-	struct slice token;
-	const char *token_file = config_value(config, "admin.token_file");
 	TRY(blame(op, config, "data", check_data(op, app_config.data)));
-	TRY(check_self_signing(op, config));
-	TRY(check_client_pem_files(op, config));
-	if (*token_file)
-		TRY(blame(op, config, "admin.token_file",
-			secret_file_read_token(op, token_file, &token)));
+	TRY(check_files(op, config));
 	TRY(listeners_resolve(op, config, &all, &count));
 	for (size_t i = 0; i < count; i++)
 		TRY(blame(op, config, all[i].setting, check_endpoint(op, &all[i].endpoint)));

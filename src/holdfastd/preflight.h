@@ -15,3 +15,7 @@ MUST_CHECK struct error *preflight_host(struct op *op, const struct config *conf
 /* A warning if another program has one of the ports and no server runs on the data directory;
  * otherwise NULL. It is no error, because that program may be the one about to be replaced. */
 const char *preflight_busy_port(struct op *op, const struct config *config);
+
+/* Run as root: a warning if `user` cannot use the configuration file, which may be NULL, or a file
+ * that root could. NULL otherwise. */
+const char *preflight_as_user(struct op *op, const struct config *config, const char *path);

@@ -10,6 +10,7 @@
 #include "holdfastd/listed_domains.h"
 #include "holdfastd/mail_probe.h"
 #include "holdfastd/sending.h"
+#include "net/certificate.h"
 #include "net/renewal.h"
 #include "runtime/app_settings.h"
 #include "runtime/data_directory.h"
@@ -67,6 +68,7 @@ struct server {
 	struct task_runner *tasks;
 	struct mail_probe *mail_probe;
 	struct op lifetime; /* its arena holds the documents */
+	struct client_setup clients;
 	const struct http_document *documents;
 	atomic_bool is_serving;
 	atomic_bool has_old_settings; /* the last reload has failed */
@@ -257,6 +259,17 @@ static void add_texts(
 		texts->len / sizeof(struct slice));
 }
 
+static const char *find_uncovered_name(struct op *op, const struct server *server)
+{
+	struct slice host = server->clients.host;
+	if (!host.len || net_certificate_for(server->net, host).state != CERTIFICATE_MISSING)
+		return NULL;
+	return arena_printf(&op->arena,
+		"no certificate covers " SLICE_FMT ", the name that mail programs are given; get "
+		"one that does (tls.certificate), or correct server.name or autoconfig.host",
+		SLICE_ARG(host));
+}
+
 static void find_faults(struct op *op, void *context, struct health_report *report)
 {
 	struct server *server = context;
@@ -267,6 +280,7 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 		health_report_add(report, HEALTH_SERVICE,
 			arena_printf(&op->arena,
 				"a certificate %s (tls.certificate); renew it and reload", end));
+	health_report_add(report, HEALTH_SERVICE, find_uncovered_name(op, server));
 	if (server->has_old_settings)
 		health_report_add(report, HEALTH_SERVICE,
 			"the last reload failed (reload-failed in the log), so "
@@ -360,6 +374,9 @@ static struct error *open_storage(struct op *op, struct server *server)
 		.signer = server->sending.signer,
 		.rules = server->sending.rules,
 		.delivery = &server->sending.delivery,
+		.net = server->net,
+		.clients = &server->clients,
+		.documents = server->documents,
 		.version = HOLDFAST_VERSION,
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
@@ -422,7 +439,9 @@ struct error *server_start(struct op *op, const struct config *config,
 	server->fail = fail;
 	server->data.lock = -1;
 	op_init(&server->lifetime, "server");
-	struct error *err = discovery_documents(&server->lifetime, config, &server->documents);
+	struct error *err = discovery_setup(&server->lifetime, config, &server->clients);
+	if (!err)
+		err = discovery_documents(&server->lifetime, &server->clients, &server->documents);
 	err = err ? op_error_copy(op, err) : bind_and_drop(op, server);
 	if (!err)
 		err = open_storage(op, server);

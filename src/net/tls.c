@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "net/certificate.h"
 #include "net/net_private.h"
 #include "net/pem_file.h"
 #include "net/tls_policy.h"
@@ -42,21 +43,26 @@ static struct error *tls_fail(struct op *op, const char *what, const char *path)
 		op, ERR_INVALID, "%s %s: %s", what, path, reason ? reason : "no reason given");
 }
 
+/* NULL: no certificate covers the name. */
+static SSL_CTX *context_for(const struct tls *tls, struct slice name)
+{
+	for (size_t i = 0; tls && name.len && i < tls->count; i++) {
+		X509 *certificate = SSL_CTX_get0_certificate(tls->contexts[i]);
+		if (certificate && X509_check_host(certificate, name.ptr, name.len, 0, NULL) == 1)
+			return tls->contexts[i];
+	}
+	return NULL;
+}
+
 static int choose_certificate(SSL *ssl, int *alert, void *argument)
 {
 	(void)alert;
-	struct tls *tls = argument;
-	const char *name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-	if (!name)
+	SSL_CTX *context = context_for(
+		argument, slice_from_cstr(SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name)));
+	if (!context)
 		return SSL_TLSEXT_ERR_NOACK;
-	for (size_t i = 0; i < tls->count; i++) {
-		X509 *certificate = SSL_CTX_get0_certificate(tls->contexts[i]);
-		if (certificate && X509_check_host(certificate, name, 0, 0, NULL) == 1) {
-			SSL_set_SSL_CTX(ssl, tls->contexts[i]);
-			return SSL_TLSEXT_ERR_OK;
-		}
-	}
-	return SSL_TLSEXT_ERR_NOACK;
+	SSL_set_SSL_CTX(ssl, context);
+	return SSL_TLSEXT_ERR_OK;
 }
 
 static SSL_CTX *context_new(struct tls *tls)
@@ -199,6 +205,31 @@ uint64_t tls_end_us(const struct tls *tls)
 	for (size_t i = 0; tls && i < tls->count; i++)
 		end_us = MIN_OF(end_us, end_us_of(tls->contexts[i]));
 	return end_us == UINT64_MAX ? 0 : end_us;
+}
+
+static enum certificate_state state_of(X509 *certificate)
+{
+	const ASN1_TIME *end = X509_get0_notAfter(certificate);
+	int days, seconds, days_left, seconds_left;
+	if (X509_self_signed(certificate, 0) == 1)
+		return CERTIFICATE_SELF_SIGNED;
+	bool is_fresh =
+		ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate), end) &&
+		ASN1_TIME_diff(&days_left, &seconds_left, NULL, end) &&
+		3 * (days_left * INT64_C(86400) + seconds_left) > days * INT64_C(86400) + seconds;
+	return is_fresh ? CERTIFICATE_OK : CERTIFICATE_EXPIRING;
+}
+
+struct certificate_info net_certificate_for(struct net *net, struct slice name)
+{
+	struct certificate_info info = {CERTIFICATE_MISSING};
+	struct tls *tls = net_tls(net);
+	const SSL_CTX *context = context_for(tls, name);
+	if (context)
+		info = (struct certificate_info){
+			state_of(SSL_CTX_get0_certificate(context)), end_us_of(context)};
+	tls_unref(tls);
+	return info;
 }
 
 struct error *net_check_tls_policy(struct op *op)

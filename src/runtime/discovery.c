@@ -1,10 +1,11 @@
-/* Writes the autoconfig file and the MTA-STS policy from the settings. */
+/* Derives what clients are told, and the MTA-STS policy, from the settings. */
 
 #include "runtime/discovery.h"
 
 #include <netinet/in.h>
 
 #include "base/buf.h"
+#include "base/digest.h"
 #include "directory/account.h"
 #include "net/endpoint.h"
 #include "net/net.h"
@@ -21,7 +22,7 @@ static const char *const sts_modes[] = {"disabled", "none", "testing", "enforce"
 /* clang-format off */
 const struct setting discovery_settings[] = {
 	{"autoconfig.enabled", SETTING_BOOL, &discovery.has_autoconfig, "yes", 0, 0, NULL, false,
-		"Serve the autoconfig file for Thunderbird and other clients on the JMAP listeners."},
+		"Serve the settings for mail programs on the JMAP listeners: autoconfig for Thunderbird and others, Autodiscover for Outlook, and an Apple profile."},
 	{"autoconfig.host", SETTING_TEXT, &discovery.host, "", 0, 0, NULL, false,
 		"The host name that autoconfig gives to clients. Empty uses server.name."},
 	{"autoconfig.standard_ports", SETTING_BOOL, &discovery.has_standard_ports, "no", 0, 0, NULL, false,
@@ -35,17 +36,18 @@ const struct setting discovery_settings[] = {
 };
 const size_t discovery_setting_count = ARRAY_SIZE(discovery_settings);
 
-/* In the order of preference. */
-static const struct service {
-	const char *setting, *element, *type, *socket;
-	unsigned port;
-} services[] = {
-	{"imap.listen_tls", "incomingServer", "imap", "SSL", 993},
-	{"imap.listen", "incomingServer", "imap", "STARTTLS", 143},
-	{"pop3.listen_tls", "incomingServer", "pop3", "SSL", 995},
-	{"pop3.listen", "incomingServer", "pop3", "STARTTLS", 110},
-	{"submission.listen_tls", "outgoingServer", "smtp", "SSL", 465},
-	{"submission.listen", "outgoingServer", "smtp", "STARTTLS", 587},
+static const struct {
+	const char *setting;
+	unsigned standard_port; /* 0: there is none */
+} services[CLIENT_SERVICE_COUNT] = {
+	[CLIENT_IMAP_TLS] = {"imap.listen_tls", 993},
+	[CLIENT_IMAP] = {"imap.listen", 143},
+	[CLIENT_POP3_TLS] = {"pop3.listen_tls", 995},
+	[CLIENT_POP3] = {"pop3.listen", 110},
+	[CLIENT_SUBMISSION_TLS] = {"submission.listen_tls", 465},
+	[CLIENT_SUBMISSION] = {"submission.listen", 587},
+	[CLIENT_JMAP_TLS] = {"jmap.listen_tls", 443},
+	[CLIENT_SELF_SERVICE_TLS] = {"admin.self_service_listen_tls", 0},
 };
 /* clang-format on */
 
@@ -75,71 +77,76 @@ struct error *discovery_check(struct op *op, const char **ret_setting)
 	return discovery.sts_mode ? write_policy(op, &policy) : NULL;
 }
 
-static struct error *write_service(struct op *op, const struct config *config,
-	const struct service *service, struct slice host, struct buf *out)
+static struct error *find_port(
+	struct op *op, const struct config *config, enum client_service service, unsigned *ret_port)
 {
 	struct endpoint *endpoints;
 	size_t count;
-	TRY(endpoints_resolve(op, config_value(config, service->setting), &endpoints, &count));
-	if (!count)
-		return NULL;
+	TRY(endpoints_resolve(
+		op, config_value(config, services[service].setting), &endpoints, &count));
 	/* The port is at the same offset for IPv4 and IPv6. */
-	const struct sockaddr_in *address = (const struct sockaddr_in *)&endpoints[0].address;
-	buf_printf(out,
-		"    <%s type=\"%s\">\n"
-		"      <hostname>" SLICE_FMT "</hostname>\n"
-		"      <port>%u</port>\n"
-		"      <socketType>%s</socketType>\n"
-		"      <authentication>password-cleartext</authentication>\n"
-		"      <username>%%EMAILADDRESS%%</username>\n"
-		"    </%s>\n",
-		service->element, service->type, SLICE_ARG(host),
-		discovery.has_standard_ports ? service->port : ntohs(address->sin_port),
-		service->socket, service->element);
-	return NULL;
-}
-
-/* The client fills in the placeholders. A normalised host name needs no escaping. */
-static struct error *write_autoconfig(
-	struct op *op, const struct config *config, struct slice host, struct buf *out)
-{
-	buf_append(out, SLICE("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
-			      "<clientConfig version=\"1.1\">\n"
-			      "  <emailProvider id=\"%EMAILDOMAIN%\">\n"
-			      "    <domain>%EMAILDOMAIN%</domain>\n"
-			      "    <displayName>%EMAILDOMAIN%</displayName>\n"));
-	for (size_t i = 0; i < ARRAY_SIZE(services); i++)
-		TRY(write_service(op, config, &services[i], host, out));
-	buf_append(out, SLICE("  </emailProvider>\n</clientConfig>\n"));
+	*ret_port = count ? ntohs(((const struct sockaddr_in *)&endpoints->address)->sin_port) : 0;
+	if (count && discovery.has_standard_ports && services[service].standard_port)
+		*ret_port = services[service].standard_port;
 	return NULL;
 }
 
 /* Clients cannot be configured without TLS, or with a server.name that is no host name. */
-static bool find_host(struct op *op, const struct config *config, struct slice *ret_host)
+static struct slice find_host(struct op *op, const struct config *config)
 {
 	const char *name = discovery.host ? discovery.host : net_server_name();
-	return discovery.has_autoconfig && *config_value(config, "tls.certificate") &&
-	       !domain_normalise(op, slice_from_cstr(name), ret_host);
+	struct slice host;
+	bool is_usable = discovery.has_autoconfig && *config_value(config, "tls.certificate") &&
+			 !domain_normalise(op, slice_from_cstr(name), &host);
+	return is_usable ? host : SLICE_NONE;
+}
+
+struct error *discovery_setup(
+	struct op *op, const struct config *config, struct client_setup *ret_setup)
+{
+	struct buf policy = buf_in(&op->arena);
+	uint8_t digest[SHA256_SIZE];
+	char hex[SHA256_HEX_SIZE + 1];
+	*ret_setup = (struct client_setup){.host = find_host(op, config)};
+	for (enum client_service i = 0; i < CLIENT_SERVICE_COUNT; i++)
+		TRY(find_port(op, config, i, &ret_setup->ports[i]));
+	if (!discovery.sts_mode)
+		return NULL;
+	TRY(write_policy(op, &policy));
+	sha256_of(buf_as_slice(&policy), digest);
+	sha256_hex(digest, hex);
+	ret_setup->sts_id = arena_printf(&op->arena, "%.16s", hex);
+	return NULL;
+}
+
+static const char *answer_outlook(struct arena *arena, const void *setup, struct slice body)
+{
+	return client_setup_autodiscover(arena, setup, body);
 }
 
 struct error *discovery_documents(
-	struct op *op, const struct config *config, const struct http_document **ret_documents)
+	struct op *op, const struct client_setup *setup, const struct http_document **ret_documents)
 {
-	struct http_document *next = ARENA_ARRAY(&op->arena, struct http_document, 4);
-	struct buf autoconfig = buf_in(&op->arena), policy = buf_in(&op->arena);
-	struct slice host;
+	struct arena *arena = &op->arena;
+	struct http_document *next = ARENA_ARRAY(arena, struct http_document, 6);
+	struct buf policy = buf_in(arena);
 	*ret_documents = next;
-	if (find_host(op, config, &host)) {
-		TRY(write_autoconfig(op, config, host, &autoconfig));
-		const char *text = arena_cstr(&op->arena, buf_as_slice(&autoconfig));
+	if (setup->host.len) {
+		const char *text = client_setup_autoconfig(arena, setup);
 		*next++ = (struct http_document){"/mail/config-v1.1.xml", "text/xml", text};
 		*next++ = (struct http_document){
 			"/.well-known/autoconfig/mail/config-v1.1.xml", "text/xml", text};
+		*next++ = (struct http_document){"/autodiscover/autodiscover.xml", "text/xml",
+			answer_outlook(arena, setup, SLICE_NONE), answer_outlook, setup};
 	}
+	if (setup->host.len && (setup->ports[CLIENT_IMAP_TLS] || setup->ports[CLIENT_IMAP]))
+		*next++ = (struct http_document){"/mail/apple.mobileconfig",
+			"application/x-apple-aspen-config",
+			client_setup_apple_profile(arena, setup)};
 	if (discovery.sts_mode) {
 		TRY(write_policy(op, &policy));
 		*next++ = (struct http_document){"/.well-known/mta-sts.txt", "text/plain",
-			arena_cstr(&op->arena, buf_as_slice(&policy))};
+			arena_cstr(arena, buf_as_slice(&policy))};
 	}
 	*next = (struct http_document){0};
 	return NULL;

@@ -28,6 +28,7 @@ def start_on_loopback(server):
         if not name.startswith(("webmail", "self_service"))
     }
     variables = [f"{variable}=127.0.0.1:{server.port(name)}" for name, variable in listeners.items()]
+    variables.append(f"HOLDFAST__ADMIN__SELF_SERVICE_LISTEN_TLS=127.0.0.1:{server.port('self_service_tls')}")
     server.write_configuration = lambda: None
     server.start(prefix=["env", *variables, "HOLDFAST__DNS__RESOLVERS=127.0.0.1:9"])
 
@@ -39,7 +40,7 @@ def test_the_postmaster_can_send_and_read_mail(tmp_path):
         assert done.returncode == 0, done.stderr
         password = re.search(r"postmaster@example.org with the password (\S+)", done.stdout)[1]
         start_on_loopback(server)
-        assert server.ctl("domain", "dns", "example.org").stdout in done.stdout
+        assert server.ctl("domain", "dns", "example.org").stdout.partition("; Optional")[0] in done.stdout
         assert "v=DKIM1" in done.stdout
         with server.submission("postmaster@example.org", password) as client:
             client.sendmail("postmaster@example.org", "postmaster@example.org", "Subject: first\r\n\r\nHello\r\n")

@@ -1,48 +1,34 @@
 """The configuration that `holdfastctl init` writes, unedited, against what the internet brings."""
 
-import getpass
 import re
 import smtplib
-import subprocess
 
 import pytest
 
 from support import control
 from support.logins import log_in
 from support.name_server import NameServer, txt
+from support.new_server import NewServer
 from support.patience import until
 from support.sending import message, queued, send_with
-from support.server import HOLDFASTCTL, Server
 from support.smtp_peer import Peer
 
 ALICE = "alice@example.org"
-LISTENERS = {
-    "SMTP__LISTEN": "smtp",
-    "SUBMISSION__LISTEN": "submission",
-    "SUBMISSION__LISTEN_TLS": "submission_tls",
-    "IMAP__LISTEN": "imap",
-    "IMAP__LISTEN_TLS": "imap_tls",
-    "MANAGESIEVE__LISTEN": "managesieve",
-    "JMAP__LISTEN_TLS": "jmap_tls",
-    "ADMIN__LISTEN": "admin",
-}
 
 
 @pytest.fixture
 def new_server(tmp_path):
-    """Environment variables move its ports and its DNS to loopback, and change nothing else."""
     records = ["far.test. A 127.0.0.1", f"victim.test. TXT {txt('v=spf1 -all')}"]
-    with NameServer(records) as names, Peer() as far, Server(tmp_path) as server:
-        places = {name: f"127.0.0.1:{server.port(port)}" for name, port in LISTENERS.items()}
-        places |= {name.upper().replace(".", "__"): value for name, value in names.settings().items()}
-        environment = ["env", *(f"HOLDFAST__{name}={value}" for name, value in places.items())]
-        environment.append(f"HOLDFAST__OUTBOUND__MX_PORT={far.port}")
-        command = [HOLDFASTCTL, "--config", server.config, "--data", server.data, "init", "--user", getpass.getuser()]
-        said = subprocess.check_output([*environment, *command, "example.org", "mail.example.org"], text=True)
+    with (
+        NameServer(records) as names,
+        Peer() as far,
+        NewServer(tmp_path, names, {"outbound.mx_port": far.port}) as server,
+    ):
+        said = server.init()
         names.add(*(f"{name} TXT {data}" for name, data in re.findall(r'^(\S+)\s.*\bTXT\s+(".*")$', said, re.M)))
         assert any(record.startswith("_dmarc.") for record in names.records)
-        server.write_configuration, server.far = lambda: None, far
-        yield server.start(prefix=environment)
+        server.far = far
+        yield server.start()
         server.kill()  # a stop would wait for the delayed replies to the guesses
 
 

@@ -19,6 +19,7 @@
 #include "front/admin/admin_self_service.h"
 #include "front/admin/admin_token.h"
 #include "front/admin/james/james.h"
+#include "front/http/document.h"
 #include "front/http/guard.h"
 #include "mail/store/store.h"
 #include "session/session_settings.h"
@@ -226,6 +227,13 @@ static enum MHD_Result begin_request(struct door *door, struct MHD_Connection *c
 	const struct admin_page_file *file = admin_page_find(method, url, door->is_self_service);
 	if (file)
 		return send_file(connection, file);
+	const struct http_document *document =
+		door->is_self_service && request->context->documents && strcmp(method, "GET") == 0
+			? http_document_find(request->context->documents, url)
+			: NULL;
+	if (document)
+		return send_file(connection, &(struct admin_page_file){url, document->content_type,
+						     document->text, strlen(document->text)});
 	if (door->is_local && !peer_may_enter(connection))
 		return refuse(connection, request, MHD_HTTP_FORBIDDEN, "access denied");
 	if (!admin_path_parse(request, url))

@@ -37,6 +37,9 @@ struct admin_context {
 	struct dkim_signer *signer;
 	struct rules *rules;
 	const struct delivery_service *delivery;
+	struct net *net;
+	const struct client_setup *clients;
+	const struct http_document *documents; /* the self-service listeners serve them too */
 	const char *version;
 	const char *engine;
 	const char *durability; /* what a failover of the database risks; NULL: nothing to say */

@@ -112,6 +112,7 @@ extern const struct admin_routes admin_account_routes;
 extern const struct admin_routes admin_acl_routes;
 extern const struct admin_routes admin_alias_routes;
 extern const struct admin_routes admin_caller_routes;
+extern const struct admin_routes admin_certificate_routes;
 extern const struct admin_routes admin_checkpoint_routes;
 extern const struct admin_routes admin_consistency_routes;
 extern const struct admin_routes admin_consumer_routes;
@@ -124,6 +125,7 @@ extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_index_routes;
 extern const struct admin_routes admin_message_routes;
 extern const struct admin_routes admin_overview_routes;
+extern const struct admin_routes admin_phone_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;
 extern const struct admin_routes admin_sending_limit_routes;
@@ -162,6 +164,9 @@ extern const struct admin_field admin_page_fields[];
 /* Of the levels in force; {"levels": […]}, as GET v1/consistency answers. */
 extern const struct admin_field admin_levels_fields[];
 json_t *admin_levels_json(struct engine *engine);
+
+/* The names of enum certificate_state. */
+extern const char *const admin_certificate_states[];
 
 /* A task's counters by name; owned by the caller. */
 json_t *admin_task_counts_json(const struct task *task);

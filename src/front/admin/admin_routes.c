@@ -18,8 +18,9 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_sieve_routes, &admin_rule_routes, &admin_rule_list_routes, &admin_repository_routes,
 	&admin_extension_routes, &admin_user_token_routes, &admin_delegate_routes,
 	&admin_acl_routes, &admin_expiry_routes, &admin_identity_routes, &admin_quota_routes,
-	&admin_sending_limit_routes, &admin_disable_routes, &admin_rename_routes,
-	&admin_test_mail_routes, &admin_caller_routes};
+	&admin_sending_limit_routes, &admin_disable_routes, &admin_phone_routes,
+	&admin_certificate_routes, &admin_rename_routes, &admin_test_mail_routes,
+	&admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MOST 10000

@@ -26,6 +26,7 @@ static const struct user_route user_routes[] = {
 	{"GET", "v1/users/{address}/app-passwords"},
 	{"POST", "v1/users/{address}/app-passwords", {"name", "days"}},
 	{"DELETE", "v1/users/{address}/app-passwords/{app_password}"},
+	{"POST", "v1/users/{address}/phones", {"name"}},
 	{"GET", "v1/users/{address}/vacation"},
 	{"PUT", "v1/users/{address}/vacation",
 		{"enabled", "from_us", "to_us", "subject", "text", "html"}},

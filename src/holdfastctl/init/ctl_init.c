@@ -9,15 +9,15 @@
 #include <unistd.h>
 
 #include "auth/password.h"
-#include "base/clock.h"
 #include "base/log.h"
 #include "engine/postgresql/postgresql.h"
 #include "holdfastctl/ctl_client.h"
-#include "holdfastctl/init/ctl_init_config.h"
+#include "holdfastctl/init/ctl_init_host.h"
 #include "holdfastctl/storage/ctl_offline.h"
 #include "holdfastctl/help.h"
 #include "mta/mailauth/domain_dns.h"
 #include "runtime/all_settings.h"
+#include "runtime/discovery.h"
 #include "wire/dns/resolver.h"
 
 #define PASSWORD_LENGTH 24
@@ -45,6 +45,21 @@ static struct error *create_postmaster(
 	return unless_exists(err);
 }
 
+/* RFC 2142 asks for it, and block lists write to it. */
+static struct error *create_abuse_alias(
+	struct op *op, struct accounts *accounts, struct slice domain)
+{
+	struct slice address =
+		slice_from_cstr(arena_printf(&op->arena, "abuse@" SLICE_FMT, SLICE_ARG(domain)));
+	struct slice target = slice_from_cstr(
+		arena_printf(&op->arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain)));
+	struct alias_info alias;
+	struct error *err = alias_get(op, accounts, address, &alias);
+	if (!err || err->kind != ERR_NOT_FOUND)
+		return err;
+	return unless_exists(alias_set(op, accounts, address, &target, 1));
+}
+
 static struct error *plan_records(struct op *op, struct dkim_signer *signer, struct domain_dns *dns)
 {
 	struct dkim_key_info key;
@@ -56,34 +71,36 @@ static struct error *plan_records(struct op *op, struct dkim_signer *signer, str
 	return domain_dns_plan(op, signer, dns);
 }
 
-static void print_records(struct op *op, const struct domain_dns *dns)
+static void print_records(
+	struct op *op, const struct domain_dns *dns, const struct client_setup *clients)
 {
-	const char *domain = arena_cstr(&op->arena, dns->domain);
 	const char *host = arena_cstr(&op->arena, dns->host);
 	printf("\nPublish these DNS records, and A, AAAA and PTR records for %s:\n\n", host);
 	for (size_t i = 0; i < dns->count; i++) {
 		struct slice line = domain_record_line(&op->arena, &dns->records[i]);
 		printf(SLICE_FMT "\n", SLICE_ARG(line));
 	}
-	printf("\nThese are optional. The certificate must also cover the first two names:\n\n"
-	       "autoconfig.%s. IN CNAME %s.\n"
-	       "mta-sts.%s. IN CNAME %s.\n"
-	       "_mta-sts.%s. IN TXT \"v=STSv1; id=%llu\"\n",
-		domain, host, domain, host, domain,
-		(unsigned long long)(clock_realtime_us() / US_PER_S));
+	struct slice optional = domain_dns_optional_lines(&op->arena, dns, clients);
+	printf(DOMAIN_DNS_OPTIONAL_HEADING "\n" SLICE_FMT "\n", SLICE_ARG(optional));
 }
 
-static struct error *fill(struct op *op, struct storage *storage, const struct init_plan *plan)
+static struct error *fill(struct op *op, struct offline *offline, const struct init_plan *plan)
 {
+	struct storage *storage = &offline->storage;
+	struct client_setup clients;
 	struct domain_dns dns = {.domain = plan->domain, .host = plan->host};
 	TRY(unless_exists(domain_create(op, storage->accounts, plan->domain)));
 	TRY(create_postmaster(op, storage->accounts, plan));
+	TRY(create_abuse_alias(op, storage->accounts, plan->domain));
+	TRY(discovery_setup(op, offline->config, &clients));
+	printf("Users manage their settings at https://" SLICE_FMT ":%u/.\n", SLICE_ARG(plan->host),
+		clients.ports[CLIENT_SELF_SERVICE_TLS]);
 	printf("The administrator's token for http://127.0.0.1:8080/ is in %s.\n",
 		plan->token_path);
 	struct dkim_signer *signer = dkim_signer_new(storage->engine);
 	struct error *err = plan_records(op, signer, &dns);
 	if (!err)
-		print_records(op, &dns);
+		print_records(op, &dns, &clients);
 	dkim_signer_free(signer);
 	return err;
 }
@@ -122,12 +139,16 @@ static struct error *create_schema(struct op *op, const char *connection)
 static struct error *set_up(struct op *op, struct offline *offline, struct init_plan *plan)
 {
 	TRY(data_directory_open(op, plan->data, &offline->data));
+	init_look_around(op, plan);
 	TRY(init_write_config(op, plan));
 	printf("Wrote %s.\n", plan->config_path);
 	TRY(config_load(op, offline->config, plan->config_path));
 	TRY(probe_resolver(op, plan));
+	TRY(init_prepare_rspamd(op, plan));
+	init_explain_certificate(op, plan);
 	TRY(offline_open_storage(op, offline, NULL));
-	return fill(op, &offline->storage, plan);
+	TRY(fill(op, offline, plan));
+	return init_report_ports(op, offline->config);
 }
 
 static struct error *make_absolute(struct op *op, const char **inout_path)
@@ -173,12 +194,15 @@ static struct error *run(struct op *op, struct init_plan *plan, const char *cons
 int ctl_init(struct op *op, const char *config_path, const char *data, int argc, char **argv)
 {
 	struct init_plan plan = {.config_path = config_path ? config_path : config_usual_path,
-		.data = data ? data : "/var/lib/holdfast"};
+		.data = data ? data : "/var/lib/holdfast",
+		.wants_acme = true};
 	const char *names[2];
 	size_t count = 0;
 	for (int i = 0; i < argc; i++) {
 		if (strcmp(argv[i], "--force") == 0)
 			plan.is_forced = true;
+		else if (strcmp(argv[i], "--no-acme") == 0)
+			plan.wants_acme = false;
 		else if (strcmp(argv[i], "--user") == 0 && i + 1 < argc)
 			plan.user = argv[++i];
 		else if (strcmp(argv[i], "--postgres") == 0 && i + 1 < argc)

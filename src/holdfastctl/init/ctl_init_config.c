@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
-#include <libgen.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 #include "backup/file.h"
 #include "base/random.h"
 #include "base/text_file.h"
+#include "holdfastctl/mail/sendmail.h"
 #include "net/tls.h"
 
 #define CONFIG_MAX MIB(16)
@@ -75,7 +75,7 @@ static struct error *share(
 	return chmod(path, mode) == 0 ? NULL : file_fail(op, "change the mode of", path);
 }
 
-static struct error *write_new(struct op *op, const struct init_plan *plan, const char *path,
+struct error *init_write_file(struct op *op, const struct init_plan *plan, const char *path,
 	const char *text, mode_t mode)
 {
 	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -119,12 +119,42 @@ static struct error *prepare_database(
 	if (password && *password) {
 		if (unlink(path) != 0 && errno != ENOENT)
 			return file_fail(op, "replace", path);
-		TRY(write_new(op, plan, path, password, 0640));
+		TRY(init_write_file(op, plan, path, password, 0640));
 	}
 	if (access(path, F_OK) == 0)
 		*ret_settings = arena_printf(
 			&op->arena, "%s  password_file: %s\n", *ret_settings, quoted(op, path));
 	return NULL;
+}
+
+#define RSPAMD_SETTINGS "rspamd:\n  url: http://127.0.0.1:11333\n"
+
+/* rspamd asks no password of a client on loopback. */
+static const char *rspamd_settings(const struct init_plan *plan)
+{
+	if (!plan->has_rspamd)
+		return "";
+	return plan->has_redis ? RSPAMD_SETTINGS "  learn_url: http://127.0.0.1:11334\n"
+			       : RSPAMD_SETTINGS;
+}
+
+static struct error *write_acme_options(
+	struct op *op, const struct init_plan *plan, const char *path)
+{
+	return init_write_file(op, plan, path,
+		arena_printf(&op->arena,
+			"# The options with which holdfast-certificate.service runs certbot. "
+			"Remove this file to\n"
+			"# manage the certificate yourself.\n"
+			"agree-tos = true\n"
+			"no-eff-email = true\n"
+			"email = postmaster@" SLICE_FMT "\n"
+			"authenticator = standalone\n"
+			"# If a web server has port 80, use these two lines instead of the last:\n"
+			"# authenticator = webroot\n"
+			"# webroot-path = /var/www/html",
+			SLICE_ARG(plan->domain)),
+		0644);
 }
 
 static const char *config_text(struct op *op, const struct init_plan *plan, const char *certificate,
@@ -139,20 +169,26 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"smtp:\n  listen: \"*:25\"\n"
 		"submission:\n  listen: \"*:587\"\n  listen_tls: \"*:465\"\n"
 		"outbound:\n  enabled: yes\n"
+		"  # Lets the command sendmail of the package holdfast-sendmail send.\n"
+		"  %snetworks: " SENDMAIL_SOURCE_ADDRESS "\n%s"
 		"imap:\n  listen: \"*:143\"\n  listen_tls: \"*:993\"\n"
 		"managesieve:\n  listen: \"*:4190\"\n"
-		"# This listener also serves autoconfig and the MTA-STS policy.\n"
+		"# This listener also serves the settings for mail programs and the MTA-STS "
+		"policy.\n"
 		"jmap:\n  listen_tls: \"*:443\"\n"
 		"mta_sts:\n  mode: testing\n"
-		"admin:\n  listen: 127.0.0.1:8080\n  token_file: %s",
+		"admin:\n  listen: 127.0.0.1:8080\n  self_service_listen_tls: \"*:8443\"\n"
+		"  token_file: %s",
 		quoted(op, plan->user), quoted(op, plan->data), database, SLICE_ARG(plan->host),
-		quoted(op, certificate), quoted(op, key), quoted(op, plan->token_path));
+		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
+		rspamd_settings(plan), quoted(op, plan->token_path));
 }
 
 struct error *init_write_config(struct op *op, struct init_plan *plan)
 {
 	struct arena *arena = &op->arena;
-	const char *folder = dirname(arena_cstr(arena, slice_from_cstr(plan->config_path)));
+	const char *folder = plan->folder;
+	const char *acme = arena_printf(arena, "%s/acme.ini", folder);
 	const char *certificate = arena_printf(arena, "%s/tls/fullchain.pem", folder);
 	const char *key = arena_printf(arena, "%s/tls/privkey.pem", folder);
 	plan->token_path = arena_printf(arena, "%s/admin-token", folder);
@@ -163,12 +199,19 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 		TRY(tls_self_sign(op, certificate, key, arena_cstr(arena, plan->host)));
 		TRY(share(op, plan, certificate, 0644));
 		TRY(share(op, plan, key, 0640));
+		/* A certificate that the operator has put there is never replaced. */
+		if (plan->wants_acme && access(acme, F_OK) != 0)
+			TRY(write_acme_options(op, plan, acme));
 	}
+	if (!plan->wants_acme && unlink(acme) != 0 && errno != ENOENT)
+		return file_fail(op, "remove", acme);
+	plan->acme_path = access(acme, F_OK) == 0 ? acme : NULL;
 	if (access(plan->token_path, F_OK) != 0)
-		TRY(write_new(op, plan, plan->token_path, init_secret(arena, TOKEN_LENGTH), 0640));
+		TRY(init_write_file(
+			op, plan, plan->token_path, init_secret(arena, TOKEN_LENGTH), 0640));
 	const char *database;
 	TRY(prepare_database(op, plan, folder, &database));
-	return write_new(op, plan, plan->config_path,
+	return init_write_file(op, plan, plan->config_path,
 		config_text(op, plan, certificate, key, database), 0644);
 }
 

@@ -2,15 +2,21 @@
 
 /* Writes the configuration of a new server, with its certificate and admin token. */
 
+#include <sys/types.h>
+
 #include "base/op.h"
 
 struct init_plan {
 	struct slice domain, host;
 	const char *config_path, *data, *user;
 	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
-	bool is_forced;
+	bool is_forced, wants_acme;
+	/* Set by init_look_around(). */
+	const char *folder; /* of the configuration */
+	bool has_rspamd, has_redis, has_sendmail;
 	/* Set by init_write_config(). */
 	const char *token_path;
+	const char *acme_path; /* NULL: the server gets no certificate by itself */
 };
 
 /* ERR_EXISTS: the file has settings of its own, and the plan is not forced. Existing certificates
@@ -22,3 +28,7 @@ const char *init_secret(struct arena *arena, size_t length);
 
 /* Adds dns.trust_anchor to the configuration that was written. */
 MUST_CHECK struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan);
+
+/* Creates a file that the server's user can read. `text` gets a final line break. */
+MUST_CHECK struct error *init_write_file(struct op *op, const struct init_plan *plan,
+	const char *path, const char *text, mode_t mode);

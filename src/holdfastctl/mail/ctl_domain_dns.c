@@ -8,6 +8,7 @@
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/help.h"
+#include "mta/mailauth/domain_dns.h"
 
 const char *const ctl_domain_dns_requests[] = {"GET /v1/domains/{domain}/dns domain dns",
 	"GET /v1/domains/{domain}/dns/check domain dns", NULL};
@@ -36,6 +37,14 @@ static void print_records(const json_t *answer, const char *domain, bool is_chec
 		else
 			puts(text_of(json_array_get(records, i), "zone_line"));
 	}
+	const json_t *reverse = json_object_get(answer, "reverse");
+	const json_t *optional = json_object_get(answer, "optional");
+	if (reverse)
+		printf("%-13s %-5s %s: %s\n", text_of(reverse, "status"), "ptr",
+			text_of(reverse, "name"), text_of(reverse, "explanation"));
+	puts(DOMAIN_DNS_OPTIONAL_HEADING);
+	for (size_t i = 0; i < json_array_size(optional); i++)
+		puts(json_string_value(json_array_get(optional, i)));
 	if (!json_is_true(json_object_get(answer, "signs")))
 		printf("; The domain has no active DKIM key, so its mail is not signed. See "
 		       "`holdfastctl dkim generate %s`.\n",
@@ -66,7 +75,9 @@ int ctl_domain_dns(struct op *op, const char *socket_path, bool wants_json, int 
 			ctl_print_json(reply.json);
 		else
 			print_records(reply.json, domain, checks);
-		if (checks && !json_is_true(json_object_get(reply.json, "matches")))
+		const json_t *reverse = json_object_get(reply.json, "reverse");
+		if ((checks && !json_is_true(json_object_get(reply.json, "matches"))) ||
+			(reverse && strcmp(text_of(reverse, "status"), "ok") != 0))
 			code = EXIT_FAILURE;
 	}
 	json_decref(reply.json);

@@ -2,6 +2,7 @@
 
 #include "holdfastctl/ctl_command.h"
 
+#include "holdfastctl/ctl_qr_code.h"
 #include "holdfastctl/ctl_values.h"
 
 static json_t *to_body(struct ctl *ctl)
@@ -20,6 +21,11 @@ static json_t *sending_limit_body(struct ctl *ctl)
 {
 	return json_pack("{s:I}", "recipients",
 		(json_int_t)ctl_count_argument("RECIPIENTS", ctl->arguments[1]));
+}
+
+static json_t *phone_body(struct ctl *ctl)
+{
+	return json_pack("{s:s}", "name", ctl->argument_count > 1 ? ctl->arguments[1] : "Phone");
 }
 
 static json_t *acl_body(struct ctl *ctl)
@@ -58,6 +64,7 @@ const struct ctl_command ctl_account_commands[] = {
 	{"user", "sending-limit", 2, 2, "PUT", "v1/users/{address}/sending-limit", NULL, sending_limit_body},
 	{"domain", "sending-limit", 1, 1, "GET", "v1/domains/{domain}/sending-limit"},
 	{"domain", "sending-limit", 2, 2, "PUT", "v1/domains/{domain}/sending-limit", NULL, sending_limit_body},
+	{"user", "phone", 1, 2, "POST", "v1/users/{address}/phones", NULL, phone_body, .print = ctl_print_with_qr_code},
 	{"test-mail", NULL, 2, 2, "POST", "v1/users/{address}/test-mail", NULL, to_body},
 	{"quota", "show", 0, 0, "GET", "v1/quota"},
 	{"quota", "default", 2, 2, "PUT", "v1/quota", NULL, ctl_quota_body},

@@ -7,6 +7,7 @@
 #include "mta/mailauth/dns_budget.h"
 #include "mta/mailauth/inbound.h"
 #include "mta/mailauth/key_record.h"
+#include "mta/mailauth/reverse_name.h"
 #include "mta/mailauth/spf.h"
 
 #define TXT_STRING_MAX 255
@@ -35,8 +36,38 @@ struct error *domain_dns_plan(struct op *op, struct dkim_signer *signer, struct 
 	/* Unsigned mail fails DMARC whenever it is forwarded. */
 	dns->records[dns->count++] = (struct domain_record){RECORD_DMARC,
 		slice_from_cstr(arena_printf(arena, "_dmarc." SLICE_FMT, SLICE_ARG(dns->domain))),
-		dns->has_active_key ? SLICE("v=DMARC1; p=quarantine") : SLICE("v=DMARC1; p=none")};
+		slice_from_cstr(arena_printf(arena,
+			"v=DMARC1; p=%s; rua=mailto:postmaster@" SLICE_FMT,
+			dns->has_active_key ? "quarantine" : "none", SLICE_ARG(dns->domain)))};
 	return NULL;
+}
+
+struct slice domain_dns_optional_lines(
+	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients)
+{
+	/* RFC 6186, RFC 8314 5.1 and RFC 8620 2.2 */
+	static const char *const services[CLIENT_SERVICE_COUNT] = {[CLIENT_IMAP_TLS] = "imaps",
+		[CLIENT_POP3_TLS] = "pop3s",
+		[CLIENT_SUBMISSION_TLS] = "submissions",
+		[CLIENT_SUBMISSION] = "submission",
+		[CLIENT_JMAP_TLS] = "jmap"};
+	const char *domain = arena_cstr(arena, dns->domain);
+	const char *host = arena_cstr(arena, clients->host.len ? clients->host : dns->host);
+	struct buf out = buf_in(arena);
+	struct slice names[CLIENT_NAMES_MAX];
+	size_t count = client_setup_names(arena, clients, dns->domain, names);
+	for (size_t i = 0; i < count; i++)
+		buf_printf(&out, SLICE_FMT ". IN CNAME %s.\n", SLICE_ARG(names[i]), host);
+	for (size_t i = 0; clients->host.len && i < CLIENT_SERVICE_COUNT; i++)
+		if (services[i] && clients->ports[i])
+			buf_printf(&out, "_%s._tcp.%s. IN SRV 0 1 %u %s.\n", services[i], domain,
+				clients->ports[i], host);
+	if (clients->sts_id)
+		buf_printf(
+			&out, "_mta-sts.%s. IN TXT \"v=STSv1; id=%s\"\n", domain, clients->sts_id);
+	buf_printf(&out, "_smtp._tls.%s. IN TXT \"v=TLSRPTv1; rua=mailto:postmaster@%s\"", domain,
+		domain);
+	return buf_as_slice(&out);
 }
 
 /* Our texts contain no quotes or backslashes. */
@@ -292,19 +323,77 @@ static struct error *check_dmarc(struct checking *c)
 					   : "");
 }
 
-void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns)
+static struct error *check_ptr(struct checking *c)
+{
+	struct addresses ours;
+	struct slice name;
+	TRY(find_addresses(c, c->dns->host, &ours));
+	if (!ours.count)
+		return conclude_no_address(c);
+	for (size_t i = 0; i < ours.count; i++) {
+		struct slice address = ip_address_text(&c->op->arena, &ours.items[i]);
+		TRY(reverse_name_find(c->op, c->resolver, address, &name));
+		if (!slice_equal_nocase(name, c->dns->host))
+			return conclude(c, name.len ? RECORD_DIFFERENT : RECORD_MISSING,
+				SLICE_FMT " has %s" SLICE_FMT ". Ask the provider of that address "
+					  "to name " SLICE_FMT ", or some receivers refuse mail.",
+				SLICE_ARG(address),
+				name.len ? "the reverse name "
+					 : "no PTR record that leads back to it",
+				SLICE_ARG(name.len ? name : SLICE("")), SLICE_ARG(c->dns->host));
+	}
+	return conclude(c, RECORD_OK, "Every address of this server has its name.");
+}
+
+static struct dns_budget budget_of(struct resolver *resolver)
+{
+	return dns_budget_of(
+		resolver, clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);
+}
+
+static void check_record(struct checking *c)
 {
 	static struct error *(*const checks[])(struct checking *) = {[RECORD_MX] = check_mx,
 		[RECORD_SPF] = check_spf,
 		[RECORD_DKIM] = check_dkim,
-		[RECORD_DMARC] = check_dmarc};
-	struct dns_budget budget = dns_budget_of(
-		resolver, clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS);
-	for (size_t i = 0; i < dns->count; i++) {
-		struct checking c = {op, &budget.resolver, dns, &dns->records[i]};
-		struct error *err = checks[c.record->purpose](&c);
-		if (err)
-			conclude(&c, RECORD_LOOKUP_FAILED, "A DNS lookup failed: %s.",
-				error_chain(&op->arena, err));
+		[RECORD_DMARC] = check_dmarc,
+		[RECORD_PTR] = check_ptr};
+	struct error *err = checks[c->record->purpose](c);
+	if (err)
+		conclude(c, RECORD_LOOKUP_FAILED, "A DNS lookup failed: %s.",
+			error_chain(&c->op->arena, err));
+}
+
+void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns)
+{
+	struct dns_budget budget = budget_of(resolver);
+	for (size_t i = 0; i < dns->count; i++)
+		check_record(&(struct checking){op, &budget.resolver, dns, &dns->records[i]});
+}
+
+struct domain_record domain_dns_check_reverse(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns)
+{
+	struct dns_budget budget = budget_of(resolver);
+	struct domain_record record = {RECORD_PTR, dns->host};
+	check_record(&(struct checking){op, &budget.resolver, dns, &record});
+	return record;
+}
+
+void host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
+	size_t count, enum record_status *ret_statuses)
+{
+	struct dns_budget budget = budget_of(resolver);
+	const struct domain_dns dns = {.host = names[0]};
+	struct checking c = {op, &budget.resolver, &dns};
+	for (size_t i = 0; i < count; i++) {
+		struct addresses found;
+		bool is_ours;
+		if (find_addresses(&c, names[i], &found) || leads_to_us(&c, names[i], &is_ours))
+			ret_statuses[i] = RECORD_LOOKUP_FAILED;
+		else
+			ret_statuses[i] = is_ours       ? RECORD_OK
+					  : found.count ? RECORD_DIFFERENT
+							: RECORD_MISSING;
 	}
 }

@@ -4,10 +4,11 @@
  * A published record is evaluated as a remote server would evaluate it, so any equivalent one is
  * accepted. */
 
+#include "format/client_setup.h"
 #include "mta/mailauth/keys.h"
 #include "wire/dns/dns.h"
 
-enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC };
+enum record_purpose { RECORD_MX, RECORD_SPF, RECORD_DKIM, RECORD_DMARC, RECORD_PTR };
 enum record_status { RECORD_OK, RECORD_MISSING, RECORD_DIFFERENT, RECORD_LOOKUP_FAILED };
 
 struct domain_record {
@@ -37,6 +38,22 @@ MUST_CHECK struct error *domain_dns_plan(
 	struct op *op, struct dkim_signer *signer, struct domain_dns *dns);
 
 void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dns *dns);
+
+/* Receivers require that each address of `dns->host` has a PTR record which leads back to it. */
+struct domain_record domain_dns_check_reverse(
+	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
+
+/* Whether each name has an address, and shares one with the first name. */
+void host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
+	size_t count, enum record_status *ret_statuses);
+
+/* The records that a domain can do without, as lines of a zone file: those by which mail programs
+ * find the server, MTA-STS and TLS reports. */
+struct slice domain_dns_optional_lines(
+	struct arena *arena, const struct domain_dns *dns, const struct client_setup *clients);
+
+#define DOMAIN_DNS_OPTIONAL_HEADING \
+	"; Optional: settings for mail programs, MTA-STS and TLS reports."
 
 /* One line of a zone file, with TXT data in strings of at most 255 bytes. */
 struct slice domain_record_line(struct arena *arena, const struct domain_record *record);

@@ -11,6 +11,9 @@
 #define DKIM_KEYS_MAX 8
 #define DKIM_SELECTOR_MAX 63
 
+/* dkim.key_for_new_domains */
+extern bool dkim_new_domains_get_key;
+
 struct dkim_key_info {
 	struct slice selector;
 	struct dkim_key key; /* without the private key */

@@ -1,8 +1,10 @@
 /* The settings of inbound sender authentication. */
 
 #include "mta/mailauth/inbound.h"
+#include "mta/mailauth/keys.h"
 
 struct mailauth_config mailauth_config;
+bool dkim_new_domains_get_key;
 
 /* In the order of enum inbound_action. */
 static const char *const actions[] = {"accept", "junk", "reject", NULL};
@@ -27,6 +29,8 @@ const struct setting mailauth_settings[] = {
 		"Maximum total time for the DNS lookups of one message."},
 	{"mailauth.max_signatures", SETTING_NUMBER, &mailauth_config.max_signatures, "10", 1, 50, NULL, true,
 		"Maximum number of DKIM signatures verified per message. Signatures of the From domain come first."},
+	{"dkim.key_for_new_domains", SETTING_BOOL, &dkim_new_domains_get_key, "no", 0, 0, NULL, true,
+		"Generate a DKIM key for a domain that is added with holdfastctl, the console or the API.", "yes"},
 };
 const size_t mailauth_setting_count = ARRAY_SIZE(mailauth_settings);
 /* clang-format on */

@@ -4,6 +4,7 @@
 #include "front/admin/mail/admin_dkim.h"
 #include "mail/store/store.h"
 #include "mta/mailauth/domain_dns.h"
+#include "mta/transport/settings.h"
 #include "net/net.h"
 
 /* In the order of their enums. */
@@ -20,10 +21,22 @@ static const struct admin_field record_fields[] = {
 	{"explanation", ADMIN_TEXT, "What the check found", ADMIN_OPTIONAL},
 	{0},
 };
+static const struct admin_field reverse_fields[] = {
+	{"name", ADMIN_TEXT, "The server's name"},
+	{"status", ADMIN_TEXT, "The result of the check", .choices = statuses},
+	{"explanation", ADMIN_TEXT, "What the check found"},
+	{0},
+};
 static const struct admin_field records_fields[] = {
 	{"records", ADMIN_LIST, "The records to publish", .fields = record_fields},
+	{"optional", ADMIN_TEXTS,
+		"Records for mail programs, MTA-STS and TLS reports, in zone file syntax"},
+	{"reverse", ADMIN_OBJECT,
+		"After a check, if the server sends without a relay: its PTR records",
+		ADMIN_OPTIONAL, .fields = reverse_fields},
 	{"signs", ADMIN_BOOL, "Whether the domain has an active DKIM key"},
-	{"matches", ADMIN_BOOL, "After a check: whether every status is ok", ADMIN_OPTIONAL},
+	{"matches", ADMIN_BOOL, "After a check: whether the status of each of the records is ok",
+		ADMIN_OPTIONAL},
 	{0},
 };
 
@@ -35,6 +48,17 @@ static struct error *plan(struct admin_request *request, struct domain_dns *dns)
 	if (err)
 		return op_wrap(op, err, "server.name must be a host name");
 	return domain_dns_plan(op, request->context->signer, dns);
+}
+
+static json_t *optional_json(struct admin_request *request, const struct domain_dns *dns)
+{
+	json_t *list = json_array();
+	struct slice line;
+	struct slice rest =
+		domain_dns_optional_lines(&request->op.arena, dns, request->context->clients);
+	while (slice_split(&rest, '\n', &line))
+		json_array_append_new(list, admin_json_text(line));
+	return list;
 }
 
 static void answer(struct admin_request *request, const struct domain_dns *dns, bool is_checked)
@@ -53,8 +77,9 @@ static void answer(struct admin_request *request, const struct domain_dns *dns, 
 				"explanation", record->explanation));
 		matches = matches && record->status == RECORD_OK;
 	}
-	request->answer = json_pack("{s:o, s:b, s:o*}", "records", list, "signs",
-		dns->has_active_key, "matches", is_checked ? json_boolean(matches) : NULL);
+	request->answer = json_pack("{s:o, s:o, s:b, s:o*}", "records", list, "optional",
+		optional_json(request, dns), "signs", dns->has_active_key, "matches",
+		is_checked ? json_boolean(matches) : NULL);
 }
 
 static struct error *list_records(struct admin_request *request)
@@ -80,6 +105,12 @@ static struct error *check_records(struct admin_request *request)
 	dns.nodes = names;
 	domain_dns_check(op, request->context->resolver, &dns);
 	answer(request, &dns, true);
+	if (!sending_is_enabled || transport_config.relay)
+		return NULL;
+	struct domain_record ptr = domain_dns_check_reverse(op, request->context->resolver, &dns);
+	json_object_set_new(request->answer, "reverse",
+		json_pack("{s:o, s:s, s:s}", "name", admin_json_text(ptr.name), "status",
+			statuses[ptr.status], "explanation", ptr.explanation));
 	return NULL;
 }
 

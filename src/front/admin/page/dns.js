@@ -11,15 +11,24 @@ const TONES = { ok: "well", missing: "wrong", different: "look", lookup_failed: 
 /** @param {string} status */
 const wordsOf = (status) => status.replace("_", " ");
 
+/** @type {(checked: any) => any[]} */
+const withReverse = ({ records, reverse }) => [...records, ...reverse ? [{ ...reverse, purpose: "ptr", value: reverse.name }] : []];
+
+/** @param {string} domain */
+export async function dnsFaults(domain) {
+	const checked = await get(path`/v1/domains/${domain}/dns/check`);
+	const wrong = withReverse(checked).filter(({ status }) => status !== "ok");
+	return { signs: checked.signs, wrong: wrong.map(({ purpose, status }) => ({ status, text: `${purpose.toUpperCase()} ${wordsOf(status)}` })) };
+}
+
 /**
  * One badge for each kind of record that is not in order.
  * @param {string} domain
  */
 export async function dnsSummary(domain) {
 	try {
-		/** @type {{records: {purpose: string, status: string}[], signs: boolean}} */
-		const { records, signs } = await get(path`/v1/domains/${domain}/dns/check`);
-		const wrong = records.filter(({ status }) => status !== "ok").map(({ purpose, status }) => badge(`${purpose.toUpperCase()} ${wordsOf(status)}`, TONES[status]));
+		const { wrong: faults, signs } = await dnsFaults(domain);
+		const wrong = faults.map(({ text, status }) => badge(text, TONES[status]));
 		return make("div", { class: "badges" }, wrong.length ? wrong : badge("ok", "well"), !signs && badge("no DKIM key", "look"));
 	} catch (problem) {
 		return twoLines(badge("not checked", "look"), /** @type {Error} */ (problem).message);
@@ -28,7 +37,7 @@ export async function dnsSummary(domain) {
 
 /** @type {(records: any[], otherwise: string) => HTMLElement} */
 const recordsTable = (records, otherwise) => table("DNS records", [
-	["Record", (record) => twoLines(record.purpose.toUpperCase(), `${record.type} record of ${record.name}`), "wide"],
+	["Record", (record) => twoLines(record.purpose.toUpperCase(), record.type ? `${record.type} record of ${record.name}` : "Set by the provider of the server's addresses"), "wide"],
 	["Value", (record) => copyable(`record-${records.indexOf(record)}`, record.value)],
 	["Status", ({ status, explanation }) => (status ? twoLines(badge(wordsOf(status), TONES[status]), explanation) : badge(otherwise)), "wide"],
 ], records);
@@ -38,10 +47,12 @@ const recordsTable = (records, otherwise) => table("DNS records", [
  * @param {string} url Of the domain.
  */
 export async function dnsPanel(url) {
-	const { records, signs } = await get(`${url}/dns`);
+	const { records, optional, signs } = await get(`${url}/dns`);
 	const place = make("div", {}, recordsTable(records, "checking…"));
-	get(`${url}/dns/check`).then((checked) => fill(place, recordsTable(checked.records, "")),
+	get(`${url}/dns/check`).then((checked) => fill(place, recordsTable(withReverse(checked), "")),
 		(problem) => fill(place, make("p", { class: "problem" }, problem.message), recordsTable(records, "not checked")));
-	return panel("DNS records", `Publish these records at the domain's DNS provider.${signs ? "" : " The domain has no active DKIM key, so its mail is not signed."}`,
-		make("button", { type: "button", id: "check-dns", onclick: () => refresh() }, "Check again"), place);
+	return [panel("DNS records", `Publish these records at the domain's DNS provider.${signs ? "" : " The domain has no active DKIM key, so its mail is not signed."}`,
+		make("button", { type: "button", id: "check-dns", onclick: () => refresh() }, "Check again"), place),
+	panel("Optional records", "They let mail programs find their settings, and other servers enforce TLS and report on it.", null,
+		make("div", { class: "lines" }, copyable("optional-records", optional.join("\n"))))];
 }

@@ -2,6 +2,7 @@
 
 import { Problem, ask, authorize, caller, may, path, signIn } from "./api.js";
 import { appPasswordsPanel } from "./app_passwords.js";
+import { clientSetupPanel } from "./client_setup.js";
 import { byId, fill, make, panel, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { forwardPanel } from "./forward.js";
@@ -40,6 +41,7 @@ async function passwordView() {
 /** @type {import("./router.js").Section[]} */
 const SECTIONS = [
 	{ name: "password", title: "Password", view: passwordView, needs: "/v1/caller" },
+	{ name: "setup", title: "Mail programs", view: () => clientSetupPanel(caller.name), needs: "/v1/caller" },
 	{ name: "app-passwords", title: "App passwords", view: () => appPasswordsPanel(caller.name), needs: "/v1/users/*/app-passwords" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },

@@ -3,6 +3,7 @@
 import { accessPanels } from "./access.js";
 import { action } from "./action.js";
 import { get, may, path } from "./api.js";
+import { phoneAction } from "./client_setup.js";
 import { closeButton, openDialog } from "./dialog.js";
 import { badge, buttons, copyable, facts, heading, make, meter, panel } from "./dom.js";
 import { dropListPanel } from "./drop_list.js";
@@ -22,6 +23,7 @@ function accountPanel({ address, account, enabled, created_us: created, home, re
 	return panel("Account", null, [
 		action({ id: "set-password", label: "Set password", note: "The user's sessions are closed.", method: "PUT", url: `${url}/password`,
 			fields: [PASSWORD_FIELD], done: "The password has been set." }),
+		phoneAction(address),
 		action({ id: "rename", label: "Rename", title: `Rename ${address}`, note: "The old address becomes an alias.", method: "POST", url: `${url}/rename`,
 			fields: [{ name: "to", label: "New address", value: address, required: true }], done: (_, { to }) => {
 				go(hashOf(["users", to]));

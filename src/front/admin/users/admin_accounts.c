@@ -1,6 +1,7 @@
 #include "auth/ldap_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "cluster/nodes.h"
 #include "directory/quota_policy.h"
 #include "directory/rename.h"
@@ -129,6 +130,18 @@ static struct error *revoke_tokens(struct admin_request *request, struct slice d
 	return NULL;
 }
 
+/* The domain exists by now, so a failure is only a warning. */
+static void add_first_key(struct admin_request *request, struct slice domain)
+{
+	struct dkim_key_info key;
+	struct error *err = dkim_keys_add(
+		&request->op, request->context->signer, domain, &(struct dkim_new_key){0}, &key);
+	if (!err)
+		return;
+	log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
+	request->warning = "the domain has no DKIM key yet; run `holdfastctl dkim generate`";
+}
+
 static struct error *post_domain(struct admin_request *request)
 {
 	struct domain_info domain;
@@ -142,6 +155,8 @@ static struct error *post_domain(struct admin_request *request)
 	TRY(domain_create(&request->op, request->context->accounts, name));
 	TRY(read_back(
 		&request->op, domain_get(&request->op, request->context->accounts, name, &domain)));
+	if (dkim_new_domains_get_key)
+		add_first_key(request, domain.name);
 	admin_made(request, "/v1/domains/", domain.name);
 	request->answer = domain_json(&domain);
 	return NULL;

@@ -48,6 +48,8 @@ struct exchange {
 
 	/* The request */
 	const struct route *route;
+	const struct http_document *posted_to; /* instead of a route, and without a login */
+	struct buf posted;
 	struct slice parts[EXCHANGE_PARTS_MAX]; /* decoded */
 	struct peer_address peer;
 	bool is_tls;
@@ -75,8 +77,9 @@ struct exchange {
 	bool is_handed_over; /* a push session writes the response */
 };
 
-/* routes.c. Sets the route, or else a response. */
+/* routes.c. Sets the route or `posted_to`, or else a response. */
 void exchange_route(struct exchange *exchange, const char *method, const char *url);
+void exchange_serve_document(struct exchange *exchange, const struct http_document *document);
 
 /* A decoded query argument; it has no pointer if it is absent or malformed. */
 struct slice exchange_argument(struct exchange *exchange, const char *name);

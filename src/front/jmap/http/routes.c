@@ -75,25 +75,29 @@ static bool matches(struct exchange *exchange, const struct route *route, struct
 	return !rest.len;
 }
 
-static bool serve_document(struct exchange *exchange, const char *url)
+void exchange_serve_document(struct exchange *exchange, const struct http_document *document)
 {
-	for (const struct http_document *at = exchange->server->documents; at->path; at++) {
-		if (strcmp(url, at->path) != 0)
-			continue;
-		exchange->status = MHD_HTTP_OK;
-		exchange->content = slice_from_cstr(at->text);
-		exchange_add_header(exchange, "Content-Type", at->content_type);
-		return true;
-	}
-	return false;
+	exchange->status = MHD_HTTP_OK;
+	exchange->content = slice_from_cstr(
+		exchange->posted_to ? document->answer(&exchange->arena, document->context,
+					      buf_as_slice(&exchange->posted))
+				    : document->text);
+	exchange_add_header(exchange, "Content-Type", document->content_type);
 }
 
 void exchange_route(struct exchange *exchange, const char *method, const char *url)
 {
 	const struct route *route = routes;
-	if ((strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0) &&
-		serve_document(exchange, url))
+	const struct http_document *document = http_document_find(exchange->server->documents, url);
+	if (document && (strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0)) {
+		exchange_serve_document(exchange, document);
 		return;
+	}
+	if (document && document->answer && strcmp(method, "POST") == 0) {
+		exchange->posted_to = document;
+		exchange->posted = buf_in(&exchange->arena);
+		return;
+	}
 	while (route < routes + ARRAY_SIZE(routes) &&
 		!matches(exchange, route, slice_from_cstr(url)))
 		route++;

@@ -131,6 +131,8 @@ static void check_head(struct exchange *exchange, const char *method, const char
 	exchange_check_origin(exchange);
 	if (!exchange->status)
 		exchange_route(exchange, method, url);
+	if (exchange->posted_to)
+		return;
 	if (!exchange->status)
 		exchange_read_credentials(exchange);
 	if (exchange->status)
@@ -172,7 +174,8 @@ static enum MHD_Result begin(
 	check_head(exchange, method, url);
 	if (exchange->status)
 		return has_body(exchange) ? exchange_send(exchange) : MHD_YES;
-	return exchange->route->slot ? suspend(exchange, LANE_LOGIN, log_in) : MHD_YES;
+	return exchange->route && exchange->route->slot ? suspend(exchange, LANE_LOGIN, log_in)
+							: MHD_YES;
 }
 
 /* Web clients upload all of a message's attachments at once, whatever the session says. */
@@ -215,6 +218,20 @@ static enum MHD_Result take_body(struct exchange *exchange, struct slice bytes)
 	return MHD_YES;
 }
 
+/* No bytes: the body is complete. */
+static enum MHD_Result take_posted(struct exchange *exchange, struct slice bytes)
+{
+	if (exchange->posted.len + bytes.len > HTTP_DOCUMENT_BODY_MAX ||
+		clock_monotonic_ns() - exchange->begun_ns > BODY_GRACE_NS)
+		return MHD_NO;
+	if (bytes.len) {
+		buf_append(&exchange->posted, bytes);
+		return MHD_YES;
+	}
+	exchange_serve_document(exchange, exchange->posted_to);
+	return exchange_send(exchange);
+}
+
 static enum MHD_Result take_request(void *context, struct MHD_Connection *connection,
 	const char *url, const char *method, const char *version, const char *upload,
 	size_t *upload_len, void **state)
@@ -228,11 +245,12 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *connec
 		return MHD_NO; /* closes the relay's stream, not the client's connection */
 	if (exchange->status)
 		return exchange_send(exchange);
-	if (*upload_len) {
-		struct slice bytes = slice_of(upload, *upload_len);
-		*upload_len = 0;
+	struct slice bytes = slice_of(upload, *upload_len);
+	*upload_len = 0;
+	if (exchange->posted_to)
+		return take_posted(exchange, bytes);
+	if (bytes.len)
 		return take_body(exchange, bytes);
-	}
 	if (!exchange->is_logged_in)
 		return suspend(exchange, LANE_LOGIN, log_in);
 	if (!exchange->body)

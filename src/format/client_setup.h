@@ -1,0 +1,40 @@
+#pragma once
+
+/* What mail programs need to know of this server, and the files in which they get it. Pure, any
+ * thread. */
+
+#include "base/arena.h"
+
+enum client_service {
+	CLIENT_IMAP_TLS,
+	CLIENT_IMAP,
+	CLIENT_POP3_TLS,
+	CLIENT_POP3,
+	CLIENT_SUBMISSION_TLS,
+	CLIENT_SUBMISSION,
+	CLIENT_JMAP_TLS,
+	CLIENT_SELF_SERVICE_TLS,
+	CLIENT_SERVICE_COUNT,
+};
+
+struct client_setup {
+	struct slice host;                    /* normalised; empty: clients are told nothing */
+	unsigned ports[CLIENT_SERVICE_COUNT]; /* 0: there is no such listener */
+	const char *sts_id;                   /* of the MTA-STS policy; NULL: none is served */
+};
+
+#define CLIENT_NAMES_MAX 3
+
+/* The names below `domain` under which the HTTPS listener is looked for. Returns their number. */
+size_t client_setup_names(struct arena *arena, const struct client_setup *setup,
+	struct slice domain, struct slice ret_names[static CLIENT_NAMES_MAX]);
+
+/* Thunderbird's autoconfig file. */
+const char *client_setup_autoconfig(struct arena *arena, const struct client_setup *setup);
+
+/* A profile for Apple's Mail, which asks for the address and the password. */
+const char *client_setup_apple_profile(struct arena *arena, const struct client_setup *setup);
+
+/* The response to an Autodiscover request of Outlook (MS-OXDSCLI), which may be empty. */
+const char *client_setup_autodiscover(
+	struct arena *arena, const struct client_setup *setup, struct slice request);
