@@ -97,6 +97,8 @@ dependencies = [
   dependency('libpcre2-8'),
   dependency('hiredis'),
   dependency('libqrencode'),
+  dependency('libarchive'),
+  dependency('expat'),
 ]
 cmocka = dependency('cmocka')
 

@@ -2,6 +2,7 @@
 
 #include "auth/admission.h"
 
+#include "activity/last_login.h"
 #include "auth/delegation.h"
 #include "auth/login_name.h"
 #include "auth/password_login.h"
@@ -49,6 +50,9 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 	if (right == ACTS_NOT)
 		return NULL;
 	*ret_account = user.account;
+	if (terms->session)
+		last_login_record(&op->arena, actor->account, actor->credential,
+			session_protocol(terms->session)->name, session_peer(terms->session));
 	if (terms->session)
 		session_set_actor(terms->session, actor->account.uuid);
 	return NULL;

@@ -11,6 +11,7 @@
 #include "auth/oauth_message.h"
 #include "auth/oidc.h"
 #include "auth/password.h"
+#include "auth/password_login.h"
 #include "base/digest.h"
 #include "base/random.h"
 #include "base/sync.h"
@@ -270,8 +271,11 @@ static struct error *finish_scram(
 {
 	const struct auth_identity actor = {.account = exchange->scram_account,
 		.address = slice_from_cstr(exchange->scram_address)};
+	bool suffices = false;
 	*ret_outcome = SASL_WRONG;
 	if (exchange->scram_address)
+		TRY(password_suffices(op, exchange->terms.backend, &actor, &suffices));
+	if (suffices)
 		TRY(admit_identity(op, &exchange->terms, &actor,
 			property_of(exchange, GSASL_AUTHZID), &exchange->account, ret_outcome));
 	exchange->is_last_word = exchange->has_account = *ret_outcome == SASL_SIGNED_IN;

@@ -19,6 +19,7 @@ sources += files(
   'password_login.c',
   'settings.c',
   'token.c',
+  'totp.c',
 )
 
 unit_tests += {

@@ -6,6 +6,20 @@
 #include "auth/login_cache.h"
 #include "auth/login_name.h"
 #include "auth/token.h"
+#include "auth/totp.h"
+#include "base/log.h"
+
+struct error *password_suffices(struct op *op, const struct auth_backend *backend,
+	const struct auth_identity *identity, bool *ret_does)
+{
+	bool has_totp = false;
+	if (backend->accounts)
+		TRY(totp_is_enabled(op, backend->accounts, identity->account, &has_totp));
+	if (has_totp)
+		log_info(op, "app-password-required", FIELD_SLICE("user", identity->address));
+	*ret_does = !has_totp;
+	return NULL;
+}
 
 struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 	const struct password_attempt *attempt, struct auth_identity *ret_identity,
@@ -32,6 +46,10 @@ struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 		TRY(login_cache_verify(op, cache, name, password, ret_identity, &is_valid));
 	} else {
 		TRY(backend->verify(op, backend, name, password, ret_identity, &is_valid));
+	}
+	if (is_valid && !is_app_password && !attempt->checks_totp) {
+		TRY(password_suffices(op, backend, ret_identity, &is_valid));
+		*ret_verdict = PASSWORD_WRONG;
 	}
 	if (is_valid)
 		*ret_verdict = PASSWORD_RIGHT;

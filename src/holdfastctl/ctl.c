@@ -384,6 +384,9 @@ static const struct ctl_command *command_at(size_t n)
 	if (n < ARRAY_SIZE(commands))
 		return &commands[n];
 	n -= ARRAY_SIZE(commands);
+	if (n < ctl_helpdesk_command_count)
+		return &ctl_helpdesk_commands[n];
+	n -= ctl_helpdesk_command_count;
 	return n < ctl_account_command_count ? &ctl_account_commands[n] : NULL;
 }
 
@@ -426,6 +429,8 @@ static const char *request_path(struct ctl *ctl, const struct ctl_command *comma
 	else if (command->argument && next < ctl->argument_count)
 		buf_printf(&path, "?%s=%s", command->argument,
 			ctl_encode(arena, ctl->arguments[next]));
+	if (command->query)
+		command->query(ctl, &path);
 	return arena_cstr(arena, buf_as_slice(&path));
 }
 
@@ -703,7 +708,7 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_vault(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "queue") == 0)
 		return ctl_queue(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
-	if (strcmp(word, "repository") == 0)
+	if (strcmp(word, "repository") == 0 && (argc < 2 || strcmp(argv[1], "preview") != 0))
 		return ctl_repository(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "dead-letter") == 0)
 		return ctl_letters(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);

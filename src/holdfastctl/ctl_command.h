@@ -29,14 +29,17 @@ struct ctl_command {
 	const char *list; /* the field that holds the list to print; NULL: print the fields. What
 			   * comes in several answers is read to its end. */
 	const struct ctl_column *columns;
-	bool awaits;                   /* asks again until the task has ended */
-	bool shows;                    /* what it has set, as it is then */
-	bool starts_task;              /* and waits for it */
-	void (*print)(json_t *answer); /* instead of a table or the fields */
+	bool awaits;                                      /* asks again until the task has ended */
+	bool shows;                                       /* what it has set, as it is then */
+	bool starts_task;                                 /* and waits for it */
+	void (*print)(json_t *answer);                    /* instead of a table or the fields */
+	void (*query)(struct ctl *ctl, struct buf *path); /* appends what its options ask for */
 };
 
 extern const struct ctl_command ctl_account_commands[];
 extern const size_t ctl_account_command_count;
+extern const struct ctl_command ctl_helpdesk_commands[];
+extern const size_t ctl_helpdesk_command_count;
 
 /* From the last two arguments, BYTES and MESSAGES. */
 json_t *ctl_quota_body(struct ctl *ctl);

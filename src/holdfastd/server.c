@@ -23,6 +23,7 @@
 #include "runtime/privileges.h"
 #include "runtime/search_index.h"
 #include "runtime/storage_postgresql.h"
+#include "activity/recorder.h"
 #include "auth/password.h"
 #include "auth/settings.h"
 #include "base/clock.h"
@@ -420,6 +421,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	listed_domains_create(server->storage.accounts);
 	bus_start(server->bus);
 	storage_start(&server->storage);
+	recorder_start(mail_store_engine(server->storage.mails));
 	sending_start(&server->sending);
 	lanes_start(mail_store_engine(server->storage.mails)->is_shared);
 	struct error *err = jmap_server_start(
@@ -500,6 +502,7 @@ void server_stop(struct server *server)
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
 	sending_close(&server->sending);
+	recorder_stop();
 	task_runner_stop(server->tasks);
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);

@@ -44,6 +44,7 @@
 #include "migrate/import.h"
 #include "session/session_settings.h"
 #include "task/runner.h"
+#include "activity/recorder.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/limits/limits.h"
 #include "mta/mailauth/inbound.h"
@@ -72,6 +73,7 @@ static const struct setting_group groups[] = {
 	{transport_settings, &transport_setting_count},
 	{repository_settings, &repository_setting_count},
 	{undeliverable_settings, &undeliverable_setting_count},
+	{activity_settings, &activity_setting_count},
 	{safeguard_settings, &safeguard_setting_count},
 	{sending_limit_settings, &sending_limit_setting_count},
 	{dns_settings, &dns_setting_count},

@@ -1,5 +1,6 @@
 sources += files(
   'account.c',
+  'activity.c',
   'admin.c',
   'bucket.c',
   'cluster.c',
@@ -29,6 +30,7 @@ sources += files(
   'sieve.c',
   'sites.c',
   'tables.c',
+  'totp.c',
   'unsent.c',
   'upgrade.c',
   'upload.c',

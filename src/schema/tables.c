@@ -1,6 +1,7 @@
 /* The list of all tables. */
 
 #include "schema/account.h"
+#include "schema/activity.h"
 #include "schema/admin.h"
 #include "schema/bucket.h"
 #include "schema/cluster.h"
@@ -26,6 +27,7 @@
 #include "schema/sending.h"
 #include "schema/sieve.h"
 #include "schema/sites.h"
+#include "schema/totp.h"
 #include "schema/unsent.h"
 #include "schema/upgrade.h"
 #include "schema/upload.h"
@@ -45,7 +47,8 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&quota_warning_table, &quota_policy_table, &rule_list_table, &greylist_table,
 	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table,
 	&ldap_binding_table, &ldap_account_table, &delegated_to_table, &sts_policy_table,
-	&sending_limit_table, &sent_count_table};
+	&sending_limit_table, &sent_count_table, &mail_log_table, &mail_count_table,
+	&last_login_table, &sender_report_table, &totp_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

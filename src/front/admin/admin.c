@@ -15,7 +15,7 @@
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "front/admin/admin_cors.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/admin_login.h"
 #include "front/admin/admin_self_service.h"
 #include "front/admin/admin_token.h"
 #include "front/admin/james/james.h"
@@ -56,6 +56,8 @@ const struct setting admin_settings[] = {
 		"Addresses for the users' self-service page over HTTPS, separated by commas. They serve nothing else of the admin API, so they can be public."},
 	{"admin.token_file", SETTING_TEXT, &admin_config.token_file, "", 0, 0, NULL, false,
 		"File with a token that has full access over HTTP, in addition to those from holdfastctl token."},
+	{"admin.users", SETTING_LIST, &admin_users, "", 0, 0, NULL, true,
+		"Users who have full access over HTTP with their own password and a TOTP code, separated by commas."},
 	{"admin.cors_origins", SETTING_LIST, &admin_cors_origins, "", 0, 0, NULL, false,
 		"Origins of web pages that may call the admin API with a token, separated by commas. * allows all."},
 	{"admin.max_message", SETTING_BYTES, &admin_config.max_message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
@@ -130,6 +132,7 @@ static enum MHD_Result send_answer(
 		{"X-Content-Type-Options", "nosniff"},
 		{"Location", request->location},
 		{"Holdfast-Warning", request->warning},
+		{ADMIN_CODE_HEADER, request->pass},
 		{"WWW-Authenticate", request->challenge},
 		{"Allow", request->allow},
 		{"Connection", closes ? "close" : NULL},
@@ -209,8 +212,8 @@ static enum MHD_Result begin_request(struct door *door, struct MHD_Connection *c
 	request->connection = connection;
 	request->is_local = door->is_local;
 	request->is_self_service = door->is_self_service;
-	request->is_tls = door->is_self_service &&
-			  relay_is_tls(&door->server.relay, http_descriptor(connection));
+	request->is_tls =
+		!door->is_local && relay_is_tls(&door->server.relay, http_descriptor(connection));
 	request->method = arena_cstr(&request->op.arena, slice_from_cstr(method));
 	request->upload = buf_in(&request->op.arena);
 	request->text = buf_in(&request->op.arena);
@@ -335,6 +338,7 @@ static void work_on(void *context, struct http_job *job)
 			/* The token is checked again each time. */
 			if (!request->is_local)
 				request->caller = (struct admin_caller){0};
+			request->pass = NULL;
 			arena_release(&request->op.arena, mark);
 			http_work_add(work, job, again_ns);
 			return;

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/admin_login.h"
 #include "front/admin/admin_self_service.h"
 #include "front/admin/admin_token.h"
 
@@ -78,7 +78,7 @@ struct error *admin_find_caller(struct admin_request *request, struct slice file
 	struct slice given = bearer(slice_from_cstr(MHD_lookup_connection_value(
 		request->connection, MHD_HEADER_KIND, "Authorization")));
 	if (!given.len)
-		return NULL;
+		return admin_log_in_administrator(request);
 	if (is_same(given, file_token)) {
 		request->caller = (struct admin_caller){
 			.name = SLICE("admin.token_file"), .role = ADMIN_ADMIN};

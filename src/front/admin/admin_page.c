@@ -4,9 +4,9 @@
 
 static const char *const self_service_files[] = {"/self_service.html", "/self_service.js",
 	"/action.js", "/api.js", "/app.css", "/app_passwords.js", "/client_setup.js", "/phone.html",
-	"/phone.js", "/qr_code.js", "/dialog.js", "/dom.js", "/form.js", "/format.js",
-	"/forward.js", "/icon.svg", "/progress.js", "/router.js", "/table.js", "/vacation.js",
-	"/vault.js"};
+	"/phone.js", "/qr_code.js", "/own_quarantine.js", "/sign_in.js", "/totp.js", "/dialog.js",
+	"/dom.js", "/form.js", "/format.js", "/forward.js", "/icon.svg", "/progress.js",
+	"/router.js", "/table.js", "/vacation.js", "/vault.js"};
 
 static bool is_self_service_file(const char *path)
 {

@@ -78,6 +78,7 @@ struct admin_request {
 	unsigned status;       /* 0: what the route says */
 	const char *location;  /* of what was made; NULL: says nothing */
 	const char *warning;   /* about a request that succeeded; NULL: none */
+	const char *pass;      /* for the header Holdfast-Code, as in admin_login.h */
 	const char *challenge; /* of 401 */
 	const char *allow;     /* of 405 */
 	const char *origin;    /* of the page that may read the answer; NULL: none */
@@ -123,19 +124,25 @@ extern const struct admin_routes admin_history_routes;
 extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_index_routes;
+extern const struct admin_routes admin_leaver_routes;
+extern const struct admin_routes admin_mail_log_routes;
 extern const struct admin_routes admin_message_routes;
 extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_phone_routes;
+extern const struct admin_routes admin_preview_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;
+extern const struct admin_routes admin_report_routes;
 extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_status_routes;
 extern const struct admin_routes admin_task_routes;
 extern const struct admin_routes admin_test_mail_routes;
 extern const struct admin_routes admin_token_routes;
+extern const struct admin_routes admin_totp_routes;
 extern const struct admin_routes admin_trace_routes;
 extern const struct admin_routes admin_user_record_routes;
+extern const struct admin_routes admin_user_summary_routes;
 extern const struct admin_routes admin_vault_routes;
 
 #define ADMIN_ROUTES(table)                                 \

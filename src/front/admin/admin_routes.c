@@ -19,6 +19,8 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_extension_routes, &admin_user_token_routes, &admin_delegate_routes,
 	&admin_acl_routes, &admin_expiry_routes, &admin_identity_routes, &admin_quota_routes,
 	&admin_sending_limit_routes, &admin_disable_routes, &admin_phone_routes,
+	&admin_leaver_routes, &admin_totp_routes, &admin_user_summary_routes,
+	&admin_mail_log_routes, &admin_preview_routes, &admin_report_routes,
 	&admin_certificate_routes, &admin_rename_routes, &admin_test_mail_routes,
 	&admin_caller_routes};
 

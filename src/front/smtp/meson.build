@@ -5,6 +5,7 @@ sources += files(
   'smtp_data.c',
   'smtp_framer.c',
   'smtp_mail.c',
+  'smtp_mail_log.c',
   'smtp_offers.c',
   'smtp_rules.c',
   'smtp_session.c',

@@ -69,6 +69,7 @@ static struct error *take_in(
 			FIELD_SLICE("sender", envelope->sender), FIELD_TEXT("answer", refusal));
 		smtp->errors++;
 		reply_to_all(smtp, refusal);
+		smtp_log_refusal(op, smtp, SLICE_NONE, content);
 		return NULL;
 	}
 	TRY(smtp_describe_client(op, smtp, &request.client));
@@ -88,8 +89,10 @@ static void deliver(struct op *op, struct smtp *smtp, struct spool *spool, bool 
 	if (!err)
 		err = take_in(op, smtp, spool, has_bare_ends);
 	memory_release(&memory);
-	if (err)
-		reply_error_to_all(op, smtp, err);
+	if (!err)
+		return;
+	reply_error_to_all(op, smtp, err);
+	smtp_log_refusal(op, smtp, SLICE_NONE, SLICE_NONE);
 }
 
 static const char *refusal_of(unsigned flags)
@@ -110,6 +113,7 @@ static enum step data_is_here(struct op *op, struct session *session, struct com
 	if (refusal) {
 		smtp->errors++;
 		reply_to_all(smtp, refusal);
+		smtp_log_refusal(op, smtp, SLICE_NONE, SLICE_NONE);
 	} else {
 		deliver(op, smtp, command->body_count ? command->bodies[0].spool : NULL,
 			command->flags & SMTP_BAD_LINE_END);
@@ -159,20 +163,24 @@ static struct error *add_chunk(struct op *op, struct envelope *envelope, struct 
 }
 
 /* A chunk that cannot be had makes the mail impossible: what follows of it is refused, too. */
-static enum step break_off(struct smtp *smtp, bool is_last, const char *reply)
+static enum step break_off(struct op *op, struct smtp *smtp, bool is_last, const char *reply)
 {
-	if (smtp->envelope)
-		smtp->envelope->is_broken = true;
-	if (is_last && smtp->kind == SMTP_LMTP && smtp->envelope &&
-		smtp->envelope->recipient_count) {
+	struct envelope *envelope = smtp->envelope;
+	bool has_recipients = envelope && envelope->recipient_count;
+	enum step step = STEP_DONE;
+	if (is_last && smtp->kind == SMTP_LMTP && has_recipients) {
 		smtp->errors++;
 		reply_to_all(smtp, reply);
-		smtp_forget_envelope(smtp);
-		return STEP_DONE;
+	} else {
+		step = smtp_refuse(smtp, "%s", reply);
 	}
+	if (has_recipients && !envelope->is_broken)
+		smtp_log_refusal(op, smtp, SLICE_NONE, SLICE_NONE);
+	if (envelope)
+		envelope->is_broken = true;
 	if (is_last)
 		smtp_forget_envelope(smtp);
-	return smtp_refuse(smtp, "%s", reply);
+	return step;
 }
 
 static const char *chunk_refusal(const struct smtp *smtp, unsigned flags, uint64_t size)
@@ -203,10 +211,10 @@ enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, s
 		return smtp_refuse(smtp, "501 5.5.4 Syntax: BDAT size [LAST]");
 	const char *refusal = chunk_refusal(smtp, command->flags, size);
 	if (refusal)
-		return break_off(smtp, is_last, refusal);
+		return break_off(op, smtp, is_last, refusal);
 	struct error *err = add_chunk(op, smtp->envelope, command);
 	if (err)
-		return break_off(smtp, is_last, "451 4.3.0 Temporary failure, try again later");
+		return break_off(op, smtp, is_last, "451 4.3.0 Temporary failure, try again later");
 	if (!is_last) {
 		smtp_reply(smtp, "250 2.0.0 %llu octets received", (unsigned long long)size);
 		return STEP_DONE;

@@ -64,8 +64,10 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 		return smtp_refuse(smtp, "501 5.1.7 %s", err->message);
 	smtp->envelope = envelope_new(&path);
 	enum step step;
-	if (!mail_is_accepted(op, smtp, &path, smtp->envelope, &step))
+	if (!mail_is_accepted(op, smtp, &path, smtp->envelope, &step)) {
+		smtp_log_refusal(op, smtp, SLICE_NONE, SLICE_NONE);
 		smtp_forget_envelope(smtp);
+	}
 	return step;
 }
 
@@ -155,6 +157,37 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	return NULL;
 }
 
+static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct smtp_path *path)
+{
+	bool waits;
+	struct slice refusal;
+	struct error *err = rcpt_resolve(op, smtp, path, &waits, &refusal);
+	if (err && op->has_to_wait)
+		return STEP_MORE; /* nobody has asked for this recipient of late */
+	if (err && err->kind == ERR_INVALID)
+		return smtp_refuse(smtp, "553 5.1.3 %s", err->message);
+	if (!err && refusal.len) {
+		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(refusal));
+		return STEP_DONE;
+	}
+	if (!err) {
+		smtp_reply(smtp, waits ? "452 4.5.3 A mailbox is nearly full; send to this "
+					 "recipient separately"
+				       : "250 2.1.5 Recipient accepted");
+		return STEP_DONE;
+	}
+	/* Guessing at addresses is a way to find them, and each guess is a line in the log. Who
+	 * hands on mail by LMTP does not guess. */
+	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
+	smtp->errors += guessed && smtp->kind != SMTP_LMTP;
+	if (smtp->errors > smtp_config.max_errors) {
+		smtp_reply(smtp, "421 4.7.0 Too many errors");
+		return STEP_CLOSE;
+	}
+	smtp_answer_error(op, smtp, err, path->address);
+	return STEP_DONE;
+}
+
 enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, struct slice args)
 {
 	if (smtp_moves_for_rules(smtp, command, STAGE_RCPT))
@@ -178,31 +211,8 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 		smtp_reply(smtp, "452 4.5.3 Too many recipients");
 		return STEP_DONE;
 	}
-	bool waits;
-	struct slice refusal;
-	err = rcpt_resolve(op, smtp, &path, &waits, &refusal);
-	if (err && op->has_to_wait)
-		return STEP_MORE; /* nobody has asked for this recipient of late */
-	if (err && err->kind == ERR_INVALID)
-		return smtp_refuse(smtp, "553 5.1.3 %s", err->message);
-	if (!err && refusal.len) {
-		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(refusal));
-		return STEP_DONE;
-	}
-	if (!err) {
-		smtp_reply(smtp, waits ? "452 4.5.3 A mailbox is nearly full; send to this "
-					 "recipient separately"
-				       : "250 2.1.5 Recipient accepted");
-		return STEP_DONE;
-	}
-	/* Guessing at addresses is a way to find them, and each guess is a line in the log. Who
-	 * hands on mail by LMTP does not guess. */
-	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
-	smtp->errors += guessed && smtp->kind != SMTP_LMTP;
-	if (smtp->errors > smtp_config.max_errors) {
-		smtp_reply(smtp, "421 4.7.0 Too many errors");
-		return STEP_CLOSE;
-	}
-	smtp_answer_error(op, smtp, err, path.address);
-	return STEP_DONE;
+	enum step step = answer_recipient(op, smtp, &path);
+	if (step != STEP_MORE)
+		smtp_log_refusal(op, smtp, path.address, SLICE_NONE);
+	return step;
 }

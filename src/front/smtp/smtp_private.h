@@ -98,6 +98,11 @@ void smtp_firings_free(struct smtp_firings *firings);
 enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, struct slice args);
 enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, struct slice args);
 
+/* smtp_mail_log.c. Logs the reply that was just given, if it is a refusal: for `recipient`, or else
+ * for those of the envelope. `content` may be empty. */
+void smtp_log_refusal(
+	struct op *op, const struct smtp *smtp, struct slice recipient, struct slice content);
+
 /* smtp_data.c */
 enum step smtp_data(struct op *op, struct smtp *smtp, struct command *command, struct slice args);
 enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, struct slice args);

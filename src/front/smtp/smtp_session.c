@@ -258,6 +258,7 @@ enum step smtp_greet(struct op *op, struct session *session)
 	struct slice refusal = smtp_ask_rules(op, smtp, STAGE_CONNECT, NULL);
 	if (refusal.len) {
 		smtp_reply(smtp, SLICE_FMT, SLICE_ARG(refusal));
+		smtp_log_refusal(op, smtp, SLICE_NONE, SLICE_NONE);
 		return STEP_CLOSE;
 	}
 	smtp_reply(smtp, "220 %s %s Holdfast", session_server_name(),

@@ -7,6 +7,7 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
 #include "mta/intake/outbox.h"
+#include "activity/mail_log.h"
 #include "directory/hosted.h"
 #include "engine/sites.h"
 #include "mail/store/follow.h"
@@ -61,6 +62,33 @@ static bool is_home_away(
 	       (sites_are_cut(engine->sites) || !sites_are_settled(engine->sites));
 }
 
+/* The queue logs the other results. */
+static void log_filed(struct op *op, const struct queue_item *item,
+	const struct delivery_mail *mail, const struct queue_recipient *recipient,
+	const struct delivery_result *result)
+{
+	static const enum mail_outcome outcomes[] = {[DELIVERY_STORED] = MAIL_FILED,
+		[DELIVERY_REDIRECTED] = MAIL_REDIRECTED,
+		[DELIVERY_DISCARDED] = MAIL_DISCARDED};
+	bool is_discarded = result->kind == DELIVERY_DISCARDED;
+	if (!mail_log_is_on() || result->is_retry)
+		return;
+	struct mail_event event = {.outcome = (uint8_t)outcomes[result->kind],
+		.mail = item->id,
+		.sender = mail->sender,
+		.recipient = recipient->original,
+		.target = recipient->address,
+		.account = recipient->account,
+		.message = result->message,
+		.user = mail->login,
+		.place = slice_from_cstr(is_discarded ? result->script : result->folders),
+		.reason = is_discarded ? SLICE("the user's Sieve script") : SLICE_NONE};
+	if (event.outcome == MAIL_FILED && mail->flags & QUEUE_IS_JUNK)
+		event.outcome = MAIL_FILED_AS_JUNK;
+	mail_event_describe(&op->arena, mail->content, &event);
+	mail_log_add(&op->arena, event);
+}
+
 static void deliver_locally(struct op *op, struct outbound *outbound, const struct queue_item *item,
 	struct delivery_mail *mail, struct queue_recipient *recipient)
 {
@@ -83,6 +111,8 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 	bool is_unknown = lookup && lookup->kind == ERR_NOT_FOUND;
 	bool may_fail = !outbound->options.is_local_only;
 	op->deadline_ns = 0;
+	if (!err)
+		log_filed(op, item, mail, recipient, &result);
 	if (!err)
 		queue_set_result(recipient, QUEUE_DELIVERED, "2.0.0", "Delivered to the mailbox");
 	else if (is_unknown && may_fail)

@@ -38,8 +38,10 @@ static void deliver_directly(struct op *op, const struct delivery_service *servi
 	outcome->kind = outcome->err ? OUTCOME_REFUSED : kinds[result.kind];
 	outcome->is_direct = true;
 	outcome->is_retry = result.is_retry;
-	if (outcome->kind == OUTCOME_DISCARDED)
-		outcome->name = arena_dup(&op->arena, slice_from_cstr(result.script));
+	outcome->name = arena_dup(&op->arena,
+		slice_from_cstr(
+			outcome->kind == OUTCOME_DISCARDED ? result.script : result.folders));
+	addressee->message = result.message;
 }
 
 void hand_over(struct op *op, const struct delivery_service *service, struct delivery_mail *mail,

@@ -366,6 +366,7 @@ struct intake_result intake(
 		ARENA_ARRAY(&op->arena, struct intake_outcome, plan->count + 1);
 	for (size_t i = 0; i < plan->count; i++)
 		outcomes[i] = conclude(plan, &plan->addressees[i]);
+	plan_record(plan);
 	const struct intake_reply *replies = make_replies(&p, reply_count);
 	if (intake_is_accepted(replies) && (replies->has_direct || !uuid_is_nil(replies->queue_id)))
 		sent_notice_record(

@@ -22,7 +22,7 @@ struct intake_request {
 
 enum outcome_kind {
 	OUTCOME_NONE,      /* only while the mail is being processed */
-	OUTCOME_STORED,    /* in a mailbox */
+	OUTCOME_STORED,    /* in a mailbox, in the folders `name` */
 	OUTCOME_QUEUED,    /* it will be delivered, or reported to the sender */
 	OUTCOME_KEPT,      /* in the repository `name` */
 	OUTCOME_DISCARDED, /* by the rule, filter or script `name` */

@@ -9,6 +9,7 @@ sources += files(
   'outbox.c',
   'plan.c',
   'protect.c',
+  'record.c',
   'release.c',
   'reply.c',
   'sent_notice.c',

@@ -11,6 +11,7 @@ struct addressee {
 	struct rule_decision decision;
 	bool is_replaced; /* it is discarded because other addressees get the mail instead */
 	struct intake_outcome outcome;
+	struct uuid message; /* in its account, if it was stored directly */
 };
 
 struct plan {
@@ -31,6 +32,9 @@ void plan_make(struct plan *plan);
 struct slice plan_charge(struct plan *plan);
 void plan_refund(const struct plan *plan);
 void plan_protect(struct plan *plan);
+
+/* record.c: adds the outcomes to the mail log, and reads the reports in mail for a postmaster. */
+void plan_record(const struct plan *plan);
 
 /* The index of the reply that covers the addressee. */
 static inline size_t plan_reply_of(const struct plan *plan, const struct addressee *addressee)

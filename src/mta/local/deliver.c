@@ -133,6 +133,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	metric_add(result.was_done_before ? &delivered_before : &delivered, 1);
 	log_delivered(op, mail, recipient, target->account, &result);
 	ret_result->is_retry = result.was_done_before;
+	ret_result->message = drops ? (struct uuid){0} : result.message.uuid;
 	return NULL;
 }
 

@@ -96,6 +96,9 @@ struct delivery_result {
 	enum { DELIVERY_STORED, DELIVERY_REDIRECTED, DELIVERY_DISCARDED } kind;
 	bool is_retry;   /* an earlier attempt had done it already */
 	char script[64]; /* that discarded the mail */
+	/* For the mail log. */
+	char folders[160];
+	struct uuid message;
 };
 
 /* The recipient has one target, which is an account. `once_key` may be empty. ERR_DENIED: a script

@@ -38,6 +38,14 @@ static void note(const struct work *w, const char *outcome, struct slice detail)
 	steps_note_detail(w->op, w->account.uuid, "sieve", outcome, detail);
 }
 
+static void note_folder(const struct work *w, struct slice path)
+{
+	char *list = w->outcome->folders;
+	size_t used = strlen(list);
+	snprintf(list + used, sizeof(w->outcome->folders) - used, "%s" SLICE_FMT, used ? ", " : "",
+		SLICE_ARG(path));
+}
+
 static void report_failure(const struct work *w, const char *text)
 {
 	metric_add(&failures, 1);
@@ -139,6 +147,8 @@ static struct error *file_shared(struct work *w, struct append_request request, 
 	if (service->filters)
 		TRY(confirm_scripts(w));
 	struct error *err = access_file_shared(w->op, user, request.path, creates, request);
+	if (!err)
+		note_folder(w, request.path);
 	if (!err || error_is_temporary(err))
 		return err;
 	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
@@ -189,7 +199,7 @@ static struct error *plan_store(struct work *w, const struct sieve_action *actio
 
 /* ---- Committing ---- */
 
-static struct error *commit(struct work *w)
+static struct error *commit_steps(struct work *w)
 {
 	struct mail_transaction *transaction = &w->transaction;
 	struct mail_step *steps = transaction->steps;
@@ -203,6 +213,17 @@ static struct error *commit(struct work *w)
 	for (size_t i = 0; i < transaction->count && !w->result->uid; i++)
 		*w->result = steps[i].appended;
 	w->result->was_done_before = transaction->was_done_before;
+	return NULL;
+}
+
+static struct error *commit(struct work *w)
+{
+	TRY(commit_steps(w));
+	for (size_t i = 0; i < w->transaction.count; i++) {
+		const struct mail_step *step = &w->transaction.steps[i];
+		if (step->kind == MAIL_APPEND || step->kind == MAIL_COPY)
+			note_folder(w, step->kind == MAIL_APPEND ? step->append.path : step->path);
+	}
 	return NULL;
 }
 

@@ -316,6 +316,9 @@ void schedule_forget_failures(struct queue *queue);
 /* ---- outcome.c ---- */
 
 /* Counts and logs what an attempt has recorded. */
+/* Adds the results to the mail log. `content` is empty if it was not read. */
+void outcome_log(struct op *op, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, struct slice content);
 void outcome_announce(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice tls);
 void outcome_count_stall(struct op *op, const struct queue_item *item);

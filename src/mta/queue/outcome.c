@@ -1,6 +1,7 @@
 /* Makes results visible: metrics, log events and health. */
 
 #include "base/clock.h"
+#include "activity/mail_log.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mta/queue/internal.h"
@@ -73,6 +74,34 @@ void outcome_announce(struct op *op, const struct queue_item *item,
 				FIELD_SLICE("recipient", one->address),
 				FIELD_TEXT("cause", queue_doubt_text(one->doubt)));
 		}
+	}
+}
+
+void outcome_log(struct op *op, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, struct slice content)
+{
+	static const enum mail_outcome outcomes[] = {[QUEUE_PENDING] = MAIL_DELAYED,
+		[QUEUE_DELIVERED] = MAIL_SENT,
+		[QUEUE_FAILED] = MAIL_BOUNCED,
+		[QUEUE_DELETED] = MAIL_DISCARDED};
+	struct mail_event event = {
+		.mail = item->id, .sender = item->envelope.sender, .user = item->envelope.login};
+	if (!mail_log_is_on())
+		return;
+	mail_event_describe(&op->arena, content, &event);
+	for (const struct queue_recipient *one = changed; one < changed + count; one++) {
+		/* The carrier logs a local delivery, because it knows the folder. */
+		if (one->state == QUEUE_DELIVERED
+				? !uuid_is_nil(one->account)
+				: one->state == QUEUE_PENDING && item->group.attempts > 1)
+			continue;
+		event.outcome = (uint8_t)outcomes[one->state];
+		event.recipient = one->original;
+		event.target = one->address;
+		event.account = one->account;
+		event.place = one->peer;
+		event.reason = one->reply;
+		mail_log_add(&op->arena, event);
 	}
 }
 

@@ -368,6 +368,7 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 		TRY(save(w, &rows, item_has_pending(item) ? &delay_ms : NULL));
 	}
 	outcome_announce(w->op, item, changed, count, w->tls);
+	outcome_log(w->op, item, changed, count, w->content);
 	outcome_track_age(w->queue, item, item_has_pending(item));
 	return NULL;
 }

@@ -20,6 +20,7 @@ sources += files(
   'message.c',
   'notify.c',
   'outgoing.c',
+  'redirects.c',
   'reject.c',
   'run.c',
   'strings.c',

@@ -269,7 +269,7 @@ static struct error *tell_place(struct trace *trace, const struct place *place)
 			char *shown = arena_cstr(arena, received);
 			for (char *at = strchr(shown, '\t'); at; at = strchr(at, '\t'))
 				*at = ' ';
-			tell(trace, 0, "received", "so it says", shown);
+			tell(trace, 0, "received", "from the header", shown);
 			if (find_operation(received, &operation))
 				tell_tries_of(trace, operation);
 			break;

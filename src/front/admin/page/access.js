@@ -6,6 +6,7 @@ import { appPasswordsPanel, userTokensPanel } from "./app_passwords.js";
 import { panel } from "./dom.js";
 import { time } from "./format.js";
 import { actionsColumn, table } from "./table.js";
+import { totpPanel } from "./totp.js";
 
 /** @param {string} address */
 async function delegatesPanel(address) {
@@ -34,5 +35,5 @@ async function sessionsPanel(address) {
 }
 
 /** @param {string} address */
-export const accessPanels = (address) => Promise.all([appPasswordsPanel(address), userTokensPanel(address), delegatesPanel(address),
+export const accessPanels = (address) => Promise.all([appPasswordsPanel(address), userTokensPanel(address), totpPanel(address), delegatesPanel(address),
 	may("GET", "/v1/sessions") && sessionsPanel(address)]);

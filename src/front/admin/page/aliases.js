@@ -3,7 +3,7 @@
 import { action } from "./action.js";
 import { Problem, ask, get, getOrNull, path, query } from "./api.js";
 import { closeButton, openDialog } from "./dialog.js";
-import { buttons, heading, make } from "./dom.js";
+import { badge, buttons, heading, make } from "./dom.js";
 import { filterForm } from "./form.js";
 import { actionsColumn, pageOf, pager, table } from "./table.js";
 
@@ -34,6 +34,17 @@ const actionsOf = (alias) => [
 		warning: "Mail to this address no longer reaches the targets.", done: "Removed the alias." }),
 ];
 
+/**
+ * The warning appears when the alias has been resolved.
+ * @param {{address: string, targets: string[]}} alias
+ */
+function targetsOf(alias) {
+	const cell = make("div", { class: "lines" }, alias.targets.join("\n"));
+	if (!alias.targets.some((target) => target.startsWith("error:")))
+		get(urlOf(alias)).then(({ accounts }) => accounts === 0 && cell.append(" ", badge("reaches nobody", "wrong")), () => cell.append(" ", badge("not checked")));
+	return cell;
+}
+
 /** @type {import("./router.js").View} */
 export async function aliasesView(route) {
 	const { aliases, next } = await get(query("/v1/aliases", { contains: route.filter.contains, ...pageOf(route) }));
@@ -43,7 +54,7 @@ export async function aliasesView(route) {
 		filterForm("aliases", [{ name: "contains", label: "Address contains", type: "search" }], "Search"),
 		table("Aliases", [
 			["Alias", (alias) => alias.address],
-			["Targets", (alias) => make("div", { class: "lines" }, alias.targets.join("\n"))],
+			["Targets", targetsOf],
 			actionsColumn(actionsOf),
 		], aliases, "No alias was found."),
 		pager("aliases", next),

@@ -14,6 +14,8 @@ export class Problem extends Error {
 }
 
 let authorization = "";
+/* A TOTP code, or the pass that the server has given for one. */
+let code = "";
 let warning = "";
 /** @type {Caller} */
 export let caller = { name: "", role: "", domain: null, routes: [] };
@@ -21,10 +23,12 @@ export let caller = { name: "", role: "", domain: null, routes: [] };
 /** @param {string} header The value of the Authorization header from now on. */
 export function authorize(header) {
 	authorization = header;
+	code = header && code;
 }
 
-/** @param {string} header */
-export async function signIn(header) {
+/** @type {(header: string, totpCode?: string) => Promise<void>} */
+export async function signIn(header, totpCode = "") {
+	code = totpCode;
 	caller = await ask("GET", "/v1/caller", undefined, header);
 	authorize(header);
 }
@@ -42,13 +46,15 @@ export function may(method, url) {
 
 /** @type {(method: string, url: string, body?: unknown, header?: string) => Promise<Response>} */
 async function send(method, url, body, header = authorization) {
-	const headers = { Authorization: header, ...body === undefined ? {} : { "Content-Type": "application/json" } };
+	const headers = { Authorization: header, ...code ? { "Holdfast-Code": code } : {}, ...body === undefined ? {} : { "Content-Type": "application/json" } };
 	/* Without "omit", the browser would answer a Basic challenge with a prompt of its own. */
 	const response = await fetch(url, { method, headers, body: JSON.stringify(body), cache: "no-store", credentials: "omit" })
 		.catch(() => Promise.reject(new Problem(0, "The server is not responding.")));
 	warning = response.headers.get("Holdfast-Warning") ?? warning;
-	if (response.ok)
+	if (response.ok) {
+		code = response.headers.get("Holdfast-Code") ?? code;
 		return response;
+	}
 	const isJson = response.headers.get("Content-Type")?.includes("json");
 	throw new Problem(response.status, isJson ? (await response.json()).detail : `The server responded with ${response.status}.`);
 }

@@ -1,4 +1,4 @@
-/* The console: its sections, and signing in with a token. The token is kept for this tab alone. */
+/* The console: its sections, and signing in. A token is kept for this tab alone, and a password only in memory. */
 
 import { aliasesView } from "./aliases.js";
 import { authorize, caller, signIn } from "./api.js";
@@ -6,6 +6,7 @@ import { dataCentresView } from "./data_centres.js";
 import { byId, fill, make, say } from "./dom.js";
 import { domainsView } from "./domains.js";
 import { dropListView } from "./drop_list.js";
+import { findMailView } from "./find_mail.js";
 import { form, submitButton } from "./form.js";
 import { overviewView } from "./overview.js";
 import { plotsView } from "./plots.js";
@@ -13,6 +14,8 @@ import { queueView } from "./queue.js";
 import { quotasView } from "./quotas.js";
 import { repositoriesView } from "./repositories.js";
 import { start, stop } from "./router.js";
+import { passwordForm } from "./sign_in.js";
+import { storageView } from "./storage.js";
 import { tasksView } from "./tasks.js";
 import { tokensView } from "./tokens.js";
 import { traceView } from "./trace.js";
@@ -29,23 +32,30 @@ const SECTIONS = [
 	{ group: "Directory", name: "domains", title: "Domains", view: domainsView, needs: "/v1/domains" },
 	{ group: "Directory", name: "aliases", title: "Aliases", view: aliasesView, needs: "/v1/aliases" },
 	{ group: "Directory", name: "quotas", title: "Quotas", view: quotasView, needs: "/v1/quota-use" },
+	{ group: "Mail", name: "find", title: "Find a mail", view: findMailView, needs: "/v1/mail-log" },
 	{ group: "Mail", name: "queue", title: "Queue", view: queueView, needs: "/v1/queue/mails", refreshMs: 5000 },
 	{ group: "Mail", name: "repositories", title: "Quarantine", view: repositoriesView, needs: "/v1/repositories/*/mails" },
 	{ group: "Mail", name: "vault", title: "Deleted mail", view: vaultView, needs: "/v1/users/*/vault" },
 	{ group: "Mail", name: "trace", title: "Trace", view: traceView, needs: "/v1/trace/*" },
 	{ group: "Mail", name: "drop-list", title: "Drop list", view: dropListView, needs: "/v1/drop-list" },
+	{ group: "Server", name: "storage", title: "Storage", view: storageView, needs: "/v1/overview", refreshMs: 10000 },
 	{ group: "Server", name: "tasks", title: "Tasks", view: tasksView, needs: "/v1/tasks", refreshMs: 2000 },
 	{ group: "Server", name: "tokens", title: "API tokens", view: tokensView, needs: "/v1/tokens" },
 	{ group: "Server", name: "data-centres", title: "Data centres", view: dataCentresView, needs: "/v1/data-centers", refreshMs: 5000 },
 ];
 
+/** @param {string} whenExpired */
+async function show(whenExpired) {
+	fill(byId("caller"), caller.name, make("small", {}, caller.domain ? `${caller.role}, ${caller.domain}` : caller.role));
+	say("");
+	await start(SECTIONS, () => signOut(whenExpired));
+}
+
 /** @param {string} token */
 async function enter(token) {
 	await signIn(`Bearer ${token}`);
 	sessionStorage.setItem(KEY, token);
-	fill(byId("caller"), caller.name, make("small", {}, caller.domain ? `${caller.role}, ${caller.domain}` : caller.role));
-	say("");
-	await start(SECTIONS, () => signOut("The token has expired or was revoked."));
+	await show("The token has expired or was revoked.");
 }
 
 function signOut(why = "") {
@@ -57,7 +67,9 @@ function signOut(why = "") {
 	const field = { name: "token", label: "API token", type: "password", required: true,
 		help: "Create one with: holdfastctl token create NAME ROLE", attributes: { id: "token", pattern: "[ -~]*" } };
 	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to the console"),
-		form("sign-in", [field], ({ token }) => enter(token.trim()), submitButton("sign-in", "Sign in"))));
+		form("sign-in", [field], ({ token }) => enter(token.trim()), submitButton("sign-in", "Sign in")),
+		make("details", {}, make("summary", { id: "use-password" }, "Use your password instead"),
+			passwordForm("login", true, () => show("Your password or code is no longer accepted. Sign in again.")))));
 	byId("token").focus();
 }
 

@@ -9,6 +9,7 @@ import { facts, heading, make, panel } from "./dom.js";
 import { dropListPanel } from "./drop_list.js";
 import { quota } from "./format.js";
 import { quotaAction } from "./quotas.js";
+import { reportPanels } from "./reports.js";
 import { go, link, tabs } from "./router.js";
 import { actionsColumn, table } from "./table.js";
 
@@ -57,6 +58,7 @@ export async function domainView(route) {
 	return [make("p", { class: "back" }, link("Domains", "domains")), heading(domain.name, null, remove), await tabs(route, [
 		["dns", "DNS", () => dnsPanel(url)],
 		["dkim", "DKIM keys", () => dkimPanel(url)],
+		["reports", "Reports", () => reportPanels(url)],
 		["quotas", "Quotas", () => quotasPanel(domain, url)],
 		["addresses", "Addresses", () => Promise.all([aliasPanel(`${url}/alias`), patternsPanel(`${url}/patterns`)])],
 		["rules", "Drop list and DLP", () => Promise.all([dropListPanel(url, "this domain"), dlpPanel(url)])],

@@ -8,7 +8,15 @@ import { follow } from "./progress.js";
 import { hashOf } from "./router.js";
 import { actionsColumn, table } from "./table.js";
 
-const RIGHTS_HELP = "lrs lets them read, lrswite also write, and lrswipkxtea grants everything (RFC 4314).";
+/** @type {Record<string, string>} Letters of RFC 4314, and their names. */
+const RIGHTS = { lrs: "read", lrswite: "write", lrswipkxtea: "full" };
+
+/**
+ * Mail programs can grant other letters, which stay a choice.
+ * @type {(value: string) => import("./form.js").Field}
+ */
+const rightsField = (value) => ({ name: "rights", label: "Rights", value, choices: Object.entries({ ...RIGHTS, [value]: RIGHTS[value] ?? value }),
+	help: "Write also lets them add, flag and delete mail. Full also lets them delete the folder and share it." });
 
 /** @type {import("./form.js").Field} */
 export const AGE_FIELD = { name: "days", label: "Older than (days)", type: "number", value: 30, required: true, attributes: { min: 1 } };
@@ -17,19 +25,18 @@ export const AGE_FIELD = { name: "days", label: "Older than (days)", type: "numb
 async function aclPanel(address, mailbox) {
 	const url = query(path`/v1/users/${address}/acl`, { mailbox });
 	const entries = await getList(url, "entries");
-	const rights = { name: "rights", label: "Rights", value: "lrs", required: true, help: RIGHTS_HELP };
 	const add = action({ id: "add-acl", label: "Share", title: `Share ${mailbox}`, primary: true, method: "PUT", url, done: "Saved the rights.",
-		fields: [{ name: "identifier", label: "With", required: true, help: "A user, $group or anyone. A leading - denies the rights." }, rights] });
+		fields: [{ name: "identifier", label: "With", required: true, help: "A user, $group or anyone. A leading - denies the rights." }, rightsField("lrs")] });
 	/** @param {{identifier: string, rights: string}} entry */
 	const actions = ({ identifier, rights: value }) => [
 		action({ id: `edit-acl-${identifier}`, label: "Edit", title: `Rights of ${identifier}`, submit: "Save", method: "PUT", url,
-			fields: [{ ...rights, value }], body: (values) => ({ identifier, ...values }), done: "Saved the rights." }),
+			fields: [rightsField(value)], body: (values) => ({ identifier, ...values }), done: "Saved the rights." }),
 		action({ id: `remove-acl-${identifier}`, label: "Remove", title: `Remove ${identifier}?`, method: "PUT", url, body: () => ({ identifier, rights: "" }),
 			warning: `This entry no longer applies to ${mailbox}.`, done: "Removed the entry." }),
 	];
 	return panel(`Sharing of ${mailbox}`, null, [make("a", { class: "button", href: hashOf(["users", address, "folders"]) }, "All folders"), add], table("ACL", [
 		["Who", (entry) => entry.identifier],
-		["Rights", (entry) => make("code", {}, entry.rights)],
+		["Rights", (entry) => RIGHTS[entry.rights] ?? make("code", {}, entry.rights)],
 		actionsColumn((entry) => (entry === entries[0] ? "owner" : actions(entry))),
 	], entries));
 }

@@ -1,140 +1,98 @@
-/* Is anything wrong? Each card shows the state of one part of the server, its findings, and what can be done. */
+/* The day's mail, and what an operator checks daily. Any other card appears only if it needs attention. */
 
-import { action } from "./action.js";
-import { get, getList, may, path, postUntilDone } from "./api.js";
-import { badge, buttons, byId, copyable, heading, make } from "./dom.js";
-import { count, span } from "./format.js";
+import { get, getList, may } from "./api.js";
+import { open, render, verdict, withFindings } from "./cards.js";
+import { dnsFaults } from "./dns.js";
+import { byId, copyable, heading, make } from "./dom.js";
+import { count, size, span, time } from "./format.js";
+import { currentRoute, refresh } from "./router.js";
+import { storageCards } from "./storage.js";
 
-const SILENT_S = 60;
-const SHOWN_MAX = 10;
-const GC_GRACE_S = 10 * 86400;
-const BACKLOG_MAX = 1000;
+const COUNT_MAX = 1000;
+const DOMAINS_MAX = 10;
+const DNS_FRESH_MS = 300000;
+const BACKUP_OLD_S = 2 * 86400;
+
+/** @typedef {import("./cards.js").Card} Card */
+
+/** @param {{received: number, sent: number, spam: number, refused: number} | undefined} day */
+function figures(day) {
+	if (!day)
+		return make("p", { class: "note" }, "Turn on activity.mail_log to see the day's mail here, and to find a mail.");
+	/** @type {[string, number][]} */
+	const all = [["Received", day.received], ["Sent", day.sent], ["Spam", day.spam], ["Refused", day.refused]];
+	return make("section", { id: "figures", class: "figures", "aria-label": "Mail in the last 24 hours" }, all.map(([title, number]) =>
+		make("div", { class: "card" }, make("h3", {}, title), make("div", { class: "value" }, number.toLocaleString("en")), make("p", {}, "in the last 24 hours"))));
+}
+
+/** @type {(number: number, hasMore: boolean, thing: string) => string} */
+const atLeast = (number, hasMore, thing) => `${hasMore ? "at least " : ""}${count(number, thing)}`;
+
+/** @returns {Promise<Card>} */
+async function queueCard() {
+	const card = { concern: "queue", title: "Queue", detail: "Mail that is waiting to be delivered.", actions: [open("#queue", "Show the queue")] };
+	return get(`/v1/queue/mails?limit=${COUNT_MAX}`).then(({ recipients, next }) => ({ ...card, value: atLeast(recipients.length, Boolean(next), "recipient") }),
+		(problem) => ({ ...card, isWell: false, detail: problem.message }));
+}
+
+/** @returns {Promise<Card>} */
+async function quarantineCard() {
+	const card = { concern: "repositories", title: "Quarantine", detail: "Mail that rules or filters have set aside.",
+		actions: [may("GET", "/v1/repositories/*/mails") && open("#repositories", "Show the mail")] };
+	return getList("/v1/repositories", "repositories").then((all) => {
+		const mails = all.find(({ name }) => name === "quarantine")?.mails ?? 0;
+		return { ...card, value: atLeast(mails, mails === COUNT_MAX, "message") };
+	}, (problem) => ({ ...card, isWell: false, detail: problem.message }));
+}
+
+/** @type {(overview: any) => Card} */
+const diskCard = ({ disk_free_bytes: free, disk_size_bytes: total }) => ({ concern: "disk", title: "Disk", value: free === null ? "unknown" : `${size(free)} free`,
+	isWell: free === null || free > total / 20, detail: total ? `Of ${size(total)}, for this node's data directory.` : "", actions: [open("#quotas", "Show the largest accounts")] });
+
+/** @type {(overview: any) => Card} */
+function certificateCard({ certificate, certificate_end_us: end, now_us: now }) {
+	/** @type {Record<string, [string, string]>} */
+	const untrusted = { self_signed: ["self-signed", "Mail programs do not trust it."], missing: ["none", "No certificate covers the server's name."] };
+	const [value, detail] = untrusted[certificate] ?? [end > now ? `valid for ${span((end - now) / 1e6)}` : "expired", `Until ${time(end)}.`];
+	return { concern: "certificate", title: "Certificate", value, detail, isWell: !untrusted[certificate] && end > now, actions: [copyable("certificate", "holdfastctl certificate")] };
+}
+
+/** @type {(overview: any) => Card} */
+const backupCard = ({ backup_age_s: age }) => ({ concern: "backup", title: "Backup", value: age === null ? "none" : `${span(age)} old`, isWell: age !== null && age < BACKUP_OLD_S,
+	detail: age === null ? "This node knows of no complete backup." : "The newest complete backup.", actions: [copyable("backup", "holdfastctl backup list")] });
+
+/** @type {{at: number, card: Partial<Card>}} */
+const dns = { at: 0, card: { value: "checking…" } };
+
+async function checkDns() {
+	const { domains, next } = await get(`/v1/domains?limit=${DOMAINS_MAX}`);
+	const lines = await Promise.all(domains.map(async (/** @type {{name: string}} */ { name }) => {
+		const { wrong } = await dnsFaults(name);
+		return wrong.length > 0 && `${name}: ${wrong.map(({ text }) => text).join(", ")}`;
+	}));
+	const list = lines.filter(Boolean);
+	return { value: list.length ? `${count(list.length, "domain")} to correct` : "in order", isWell: !list.length, list,
+		detail: `Checked ${next ? "the first " : ""}${count(domains.length, "domain")}.` };
+}
 
 /**
- * @typedef {{concern: string, title: string, value?: string | number, isWell?: boolean, detail: string, list?: unknown[], actions?: unknown[]}} Card
- *   `concern` is the server's name for the findings that belong on the card.
+ * Lookups can take long, so the page does not wait for them.
+ * @returns {Card}
  */
-
-/** @type {(kind: string, label: string) => ?HTMLElement} */
-const task = (kind, label) =>
-	action({ id: `start-${kind}`, label, method: "POST", url: "/v1/tasks", body: () => ({ kind }), done: `The task “${kind}” has been submitted.` });
-
-/** @type {(href: string, label: string) => HTMLElement} */
-const open = (href, label) => make("a", { class: "button", href }, label);
-
-/** @type {(level: any) => Card} */
-function levelCard({ kind, in_force: inForce, in_force_ms: ms, primary, fallback, pinned, next_probe_ms: probeMs }) {
-	const url = path`/v1/consistency/${kind}/pin`;
-	const pin = (/** @type {string} */ level) =>
-		action({ id: `pin-${kind}-${level}`, label: `Pin to ${level}`, method: "PUT", url, body: () => ({ level }), done: `${kind} is pinned to its ${level} level.` });
-	const release = action({ id: `release-${kind}`, label: "Release the pin", method: "DELETE", url, done: `${kind} is no longer pinned.` });
-	const detail = [`In use for ${span(ms / 1000)}; primary level: ${primary}.`, probeMs !== null && `The primary level is probed again in ${span(probeMs / 1000)}.`,
-		pinned !== "no" && `Pinned to its ${pinned} level.`, fallback === "none" && "There is no fallback level. If these requests fail, check which replicas are down."];
-	return { concern: `${kind}_level`, title: `Consistency of ${kind}s`, value: inForce, isWell: inForce === primary && pinned === "no", detail: detail.filter(Boolean).join(" "),
-		actions: pinned !== "no" ? [release] : fallback !== "none" ? [pin("primary"), pin("fallback")] : [copyable(`level-${kind}`, "nodetool status")] };
+function dnsCard() {
+	if (Date.now() - dns.at > DNS_FRESH_MS) {
+		dns.at = Date.now();
+		checkDns().catch((problem) => ({ value: "not checked", isWell: false, detail: problem.message })).then((card) => {
+			dns.card = card;
+			return ["", "overview"].includes(currentRoute().parts[0]) ? refresh(true) : undefined;
+		});
+	}
+	return { concern: "dns", title: "DNS", detail: "", ...dns.card, actions: [open("#domains", "Show the domains")] };
 }
 
 /** @type {(overview: any) => Card} */
-function repairCard(overview) {
-	const age = overview.repaired_us ? (overview.now_us - overview.repaired_us) / 1e6 : null;
-	return { concern: "repair", title: "Last repair", value: age === null ? "never" : `${span(age)} ago`, isWell: age !== null && age <= GC_GRACE_S,
-		detail: `Deleted rows can reappear unless a repair finishes every ${span(GC_GRACE_S)} (gc_grace_seconds). Run this on each Cassandra host in turn:`,
-		actions: [copyable("repair", "nodetool repair -pr")] };
-}
-
-/** @type {(overview: any) => Promise<Card>} */
-async function uncertainCard({ uncertain, uncertain_since_us: since, now_us: now }) {
-	const entries = uncertain ? await getList(`/v1/uncertain?limit=${SHOWN_MAX}`, "uncertain") : [];
-	return { concern: "uncertain", title: "Uncertain writes", value: uncertain, isWell: !uncertain,
-		detail: uncertain ? `The oldest has been unresolved for ${span(since ? (now - since) / 1e6 : 0)}.` : "The outcome of every write is known.",
-		actions: entries.map(({ operation }) => action({ id: `resolve-${operation}`, label: `Resolve ${operation.slice(0, 8)}`, method: "POST",
-			url: path`/v1/uncertain/${operation}/resolve`, done: ({ verdict }) => `Outcome: ${verdict.replace("_", " ")}.` })) };
-}
-
-/** @param {any} letter */
-const letterLine = ({ id, consumer, address, uid, mailbox, error, attempts }) => [
-	`${consumer}, ${address}${uid ? ` ${mailbox} ${uid}` : ""}: ${error} (${count(attempts, "attempt")})`,
-	buttons(action({ id: `redeliver-${id}`, label: "Redeliver", method: "POST", url: path`/v1/dead-letters/${id}/redeliver`,
-		done: ({ redelivered }) => (redelivered ? "Redelivered." : "Redelivery failed.") }),
-	action({ id: `delete-${id}`, label: "Delete", method: "DELETE", url: path`/v1/dead-letters/${id}`,
-		warning: "The event is never delivered.", done: "Dead letter deleted." })),
-];
-
-/** @type {(overview: any) => Promise<Card>} */
-async function lettersCard({ dead_letters: total }) {
-	const letters = total ? await getList(`/v1/dead-letters?limit=${SHOWN_MAX}`, "dead_letters") : [];
-	/** @type {(verb: string, label: string, field: string, warning?: string) => ?HTMLElement} */
-	const all = (verb, label, field, warning) => action({ id: `${verb}-all`, label, warning, method: "POST", url: `/v1/${verb}-dead-letters`,
-		run: () => postUntilDone(`/v1/${verb}-dead-letters`, {}, field), done: (sum) => `${sum} ${field}.` });
-	return { concern: "events", title: "Dead letters", value: total, isWell: !total, detail: total ? "These events failed permanently." : "There are no failed events.",
-		list: letters.map(letterLine), actions: letters.length ? [all("redeliver", "Redeliver all", "redelivered"), all("delete", "Delete all", "deleted", "The events are never delivered.")] : [] };
-}
-
-/** @type {(overview: any) => Card} */
-function indexCard({ has_index: hasIndex, index_waiting: waiting }) {
-	if (!hasIndex)
-		return { concern: "index", title: "Index", value: "none", actions: [copyable("index", "index: fts5")],
-			detail: "Searches scan the messages. To enable an index, add this to the “search” section of holdfast.conf:" };
-	return { concern: "index", title: "Index backlog", value: waiting, isWell: waiting < BACKLOG_MAX, detail: "Accounts waiting for indexing. Searches scan their unindexed messages.",
-		actions: [task("reindex-failed", "Retry failed"), task("index-audit", "Audit the index")] };
-}
-
-/** @type {(nodes: any[]) => Card} */
-function nodesCard(nodes) {
-	const silent = nodes.filter((node) => node.silent_s > SILENT_S);
-	return { concern: "nodes", title: "Nodes", value: nodes.length, isWell: !silent.length,
-		detail: silent.length ? `${silent.length} without a recent heartbeat. Check that the service is running there.` : "Every node sent a heartbeat in the last minute.",
-		list: nodes.map((node) => `${node.name}${node.data_center ? ` (${node.data_center})` : ""} ${node.version}${silent.includes(node) ? `, silent for ${span(node.silent_s)}` : ""}`),
-		actions: [copyable("nodes", silent.length ? "systemctl status holdfast" : "holdfastctl health")] };
-}
-
-/** @param {any} centre */
-function dataCentreLine(centre) {
-	const facts = [centre.state, centre.draining && "draining", centre.heir && `accounts go to ${centre.heir}`];
-	if (centre.answers)
-		facts.push(count(centre.nodes, "node"), `lag ${span(centre.replication_lag_us / 1e6)}`,
-			`${count(centre.unreplicated_messages, "message")} only here`, centre.reconciled === false && "reconciling");
-	else if (centre.state !== "removed")
-		facts.push("does not answer");
-	return `${centre.name}${centre.local ? " (this one)" : ""}: ${facts.filter(Boolean).join(", ")}`;
-}
-
-/** @type {(status: {data_centers: any[], cut: boolean, directory_writable: boolean, findings: string[]}) => Card[]} */
-function dataCentresCards({ data_centers: centres, cut, directory_writable: isWritable, findings }) {
-	if (centres.length < 2)
-		return [];
-	const single = centres.reduce((sum, centre) => sum + centre.unreplicated_messages, 0);
-	const lag = Math.max(...centres.map((centre) => centre.replication_lag_us));
-	const notes = [`Replication lag: ${span(lag / 1e6)}.`, cut && "Replication is interrupted.", !isWritable && "Users and domains cannot be changed now.", ...findings];
-	return [{ concern: "data_centers", title: "Data centres", value: `${count(single, "message")} in one only`, detail: notes.filter(Boolean).join(" "),
-		isWell: !cut && !single && centres.every((centre) => centre.state === "removed" || (centre.state === "in" && centre.answers)),
-		list: centres.map(dataCentreLine), actions: [open("#data-centres", "Show data centres")] }];
-}
-
-/** @type {(overview: any) => Promise<Card[]>} */
-async function clusterCards(overview) {
-	if (!overview.has_levels)
-		return [];
-	const [levels, status] = await Promise.all([getList("/v1/consistency", "levels"), get("/v1/data-centers")]);
-	return [...dataCentresCards(status), ...levels.map(levelCard), repairCard(overview)];
-}
-
-/** @type {(overview: any) => Promise<Card[]>} */
-const cardsOf = async (overview) => [
-	{ concern: "service", title: "Service", value: overview.ready ? "ready" : "not ready", isWell: overview.ready, detail: `${count(overview.sessions, "session")} on this node.`,
-		actions: [overview.ready ? open("#plots", "Show activity") : copyable("service", "journalctl -u holdfast -n 50")] },
-	{ concern: "storage", title: "Storage", value: overview.engine, detail: "The row store, the content store and the disk.", actions: [task("audit", "Audit content")] },
-	{ concern: "tasks", title: "Tasks", value: `${overview.tasks_running} running`, isWell: !overview.tasks_failed,
-		detail: `${overview.tasks_waiting} queued, ${overview.tasks_failed} failed.`, actions: [open("#tasks", "Show tasks"), task("recount", "Check counts")] },
-	...await clusterCards(overview),
-	indexCard(overview),
-	{ concern: "projections", title: "Pending projections", value: overview.accounts_owed, isWell: overview.accounts_owed < BACKLOG_MAX,
-		detail: "Accounts whose derived rows are not written yet. Reads are still correct.", actions: [task("solve", "Repair all")] },
-	nodesCard(overview.nodes),
-	await uncertainCard(overview),
-	await lettersCard(overview),
-	{ concern: "queue", title: "Queue", detail: "Overdue or damaged outgoing mail is reported here.", actions: [open("#queue", "Show the queue")] },
-];
+const serviceCard = ({ ready, sessions }) => ({ concern: "service", title: "Service", value: ready ? "ready" : "not ready", isWell: ready,
+	detail: `${count(sessions, "session")} on this node.`, actions: [ready ? open("#plots", "Show activity") : copyable("service", "journalctl -u holdfast -n 50")] });
 
 /**
  * The card for a concern that has none unless there is a finding.
@@ -142,39 +100,18 @@ const cardsOf = async (overview) => [
  */
 function extraCard(concern) {
 	/** @type {Record<string, string>} */
-	const titles = { repositories: "Repositories", filters: "Rules and filters", logins: "Logins", data_centers: "Data centres" };
-	const hasPage = concern === "repositories" && may("GET", "/v1/repositories/*/mails");
-	return { concern, title: titles[concern] ?? concern, detail: "",
-		actions: [hasPage ? open("#repositories?name=errors", "Show the mail") : copyable(concern, "journalctl -u holdfast -n 50")] };
-}
-
-/** @type {(card: Card & {findings: string[]}) => HTMLElement} */
-const render = ({ concern, title, value, isWell, detail, list, actions, findings }) =>
-	make("section", { id: `card-${concern}`, class: isWell ? "card" : "card look", tabindex: -1 },
-		make("div", { class: "head" }, make("h3", {}, title), isWell ? badge("✓ healthy", "well") : badge("needs attention", "look")),
-		value !== undefined && make("div", { class: "value" }, value),
-		findings.length > 0 && make("ul", { class: "findings" }, findings.map((finding) => make("li", {}, finding))),
-		detail && make("p", {}, detail), list && make("ul", { class: "plain" }, list.map((item) => make("li", {}, item))), buttons(actions));
-
-/** @param {(Card & {findings: string[]})[]} wrong */
-function verdict(wrong) {
-	const text = wrong.length ? `${wrong.length} ${wrong.length === 1 ? "item needs" : "items need"} attention` : "No problems found";
-	const lines = wrong.map(({ concern, title, findings }) => make("li", {},
-		make("button", { type: "button", id: `show-${concern}`, class: "link", onclick: () => byId(`card-${concern}`).focus() }, title), findings.length > 0 && `: ${findings.join("; ")}`));
-	return make("div", { class: wrong.length ? "verdict look" : "verdict", id: "verdict" }, make("strong", {}, text), lines.length > 0 && make("ul", {}, lines));
+	const titles = { filters: "Rules and filters", logins: "Logins", data_centers: "Data centres" };
+	return { concern, title: titles[concern] ?? concern, detail: "", actions: [copyable(concern, "journalctl -u holdfast -n 50")] };
 }
 
 /** @type {import("./router.js").View} */
 export async function overviewView() {
 	const overview = await get("/v1/overview");
-	/** @type {{findings: string[], concerns: string[]}} */
-	const { findings, concerns } = overview;
-	const usual = await cardsOf(overview);
-	const extra = [...new Set(concerns)].filter((concern) => !usual.some((card) => card.concern === concern)).map(extraCard);
-	const cards = [...extra, ...usual].map((card) => {
-		const own = findings.filter((_, at) => concerns[at] === card.concern);
-		return { ...card, findings: own, isWell: card.isWell !== false && !own.length };
-	});
+	const [queue, quarantine, storage] = await Promise.all([queueCard(), quarantineCard(), storageCards(overview)]);
+	const daily = [queue, quarantine, diskCard(overview), certificateCard(overview), backupCard(overview), dnsCard()];
+	const rare = [serviceCard(overview), ...storage];
+	const extra = [.../** @type {Set<string>} */ (new Set(overview.concerns))].filter((concern) => ![...daily, ...rare].some((card) => card.concern === concern));
+	const cards = [...withFindings(overview, [...extra.map(extraCard), ...rare]).filter((card) => !card.isWell), ...withFindings(overview, daily)];
 	byId("node").textContent = `${overview.name} ${overview.version}`;
-	return [heading("Overview"), verdict(cards.filter((card) => !card.isWell)), make("div", { class: "cards" }, cards.map(render))];
+	return [heading("Overview"), verdict(cards), figures(overview.last_day), make("div", { class: "cards" }, cards.map(render))];
 }

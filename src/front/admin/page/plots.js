@@ -14,7 +14,7 @@ const SPACE = "http://www.w3.org/2000/svg";
 /* One picture shows series of one unit. */
 const PICTURES = [
 	["Deliveries", ["deliveries"]],
-	["Commits per second", ["changes"]],
+	["Commits", ["changes"]],
 	["Client commands", ["commands"]],
 	["Commit latency", ["commit_p50", "commit_p99"]],
 	["Command latency", ["step_p99"]],
@@ -46,6 +46,10 @@ function print(value) {
 	return value >= 10 || value === 0 ? String(Math.round(value)) : String(Number(value.toPrecision(2)));
 }
 
+function unitOf(series) {
+	return series.unit === "1/s" ? "per second" : series.unit;
+}
+
 function line(values, points, most, name) {
 	let text = "";
 	let isDown = false;
@@ -67,10 +71,10 @@ function picture(title, shown, history, minutes) {
 	const points = Math.max(Math.round((minutes * 60) / history.period_s), 1);
 	const known = shown.flatMap((one) => one.values).filter((value) => value !== null);
 	const most = roundUp(Math.max(0, ...known));
-	const unit = shown[0].unit;
+	const unit = unitOf(shown[0]);
 	const floor = HEIGHT - BOTTOM;
 	const svg = draw("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, class: "plot", role: "img",
-		"aria-label": `${title}: ${shown.map((one) => `${one.help}, last ${one.last === null ? "none" : print(one.last)} ${one.unit}`).join("; ")}` },
+		"aria-label": `${title}: ${shown.map((one) => `${one.help}, last ${one.last === null ? "none" : print(one.last)} ${unitOf(one)}`).join("; ")}` },
 	draw("path", { d: `M${LEFT} 4V${floor}H${WIDTH - 4}M${LEFT} ${(floor + 4) / 2}H${WIDTH - 4}M${LEFT} 4H${WIDTH - 4}`, class: "axis", fill: "none" }),
 	draw("text", { x: LEFT - 6, y: 13, "text-anchor": "end" }, print(most)),
 	draw("text", { x: LEFT - 6, y: (floor + 4) / 2 + 4, "text-anchor": "end" }, print(most / 2)),
@@ -79,7 +83,7 @@ function picture(title, shown, history, minutes) {
 	draw("text", { x: WIDTH - 4, y: HEIGHT - 5, "text-anchor": "end" }, "now"),
 	...shown.map((one, at) => line(one.values, points, most, at ? "two" : "one")));
 	const key = shown.map((one, at) => make("span", { class: at ? "two" : "one" },
-		`${one.help}${one.last === null ? "" : `: ${print(one.last)}${one.unit ? ` ${one.unit}` : ""}`}`));
+		`${one.help}${one.last === null ? "" : `: ${print(one.last)}${one.unit ? ` ${unitOf(one)}` : ""}`}`));
 	return make("section", { class: "card" }, make("div", { class: "head" }, make("h3", {}, title), make("span", { class: "state" }, unit)),
 		svg, make("div", { class: "key" }, key), known.length ? null : make("p", {}, "No data yet."));
 }

@@ -2,7 +2,8 @@
 
 import { action } from "./action.js";
 import { download, get, getList, path, postUntilDone, query } from "./api.js";
-import { heading, twoLines } from "./dom.js";
+import { closeButton, openDialog } from "./dialog.js";
+import { buttons, facts, heading, make, twoLines } from "./dom.js";
 import { AGE_FIELD } from "./folders.js";
 import { filterForm } from "./form.js";
 import { count, size, time } from "./format.js";
@@ -10,8 +11,16 @@ import { actionsColumn, pageOf, pager, table } from "./table.js";
 
 const COUNT_MAX = 1000;
 
+/** @param {{author: string, subject: string, text: string, attachments: string[]}} mail */
+function showPreview({ author, subject, text, attachments }) {
+	openDialog(subject || "(no subject)", facts(["From", author || "–"], ["Attachments", attachments.join(", ") || "none"]),
+		make("div", { class: "preview", tabindex: 0 }, text || "The message has no text."),
+		make("p", {}, "This is its text alone. Links, pictures and scripts are not shown."), buttons(closeButton("Close")));
+}
+
 /** @type {(url: string, id: string) => unknown[]} */
 const actionsOf = (url, id) => [
+	action({ id: `preview-${id}`, label: "Preview", method: "GET", url: `${url}/preview`, done: showPreview }),
 	action({ id: `release-${id}`, label: "Release", method: "POST", url: `${url}/release`, fields: [],
 		note: "The mail is delivered without rules or filters. It cannot be recalled.", done: "Released the mail." }),
 	action({ id: `reprocess-${id}`, label: "Reprocess", method: "POST", url: `${url}/reprocess`, done: "Reprocessed the mail." }),

@@ -1,20 +1,26 @@
 /* The self-service page. Each request carries the user's password, which is kept only in memory. */
 
-import { Problem, ask, authorize, caller, may, path, signIn } from "./api.js";
+import { Problem, ask, authorize, caller, get, may, path } from "./api.js";
 import { appPasswordsPanel } from "./app_passwords.js";
 import { clientSetupPanel } from "./client_setup.js";
-import { byId, fill, make, panel, say } from "./dom.js";
+import { byId, facts, fill, make, meter, panel, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
+import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
+import { ownQuarantinePanel } from "./own_quarantine.js";
 import { refresh, start, stop } from "./router.js";
+import { basic, passwordField, passwordForm } from "./sign_in.js";
+import { totpPanel } from "./totp.js";
 import { vacationPanel } from "./vacation.js";
 import { vaultPanel } from "./vault.js";
 
-/** @type {(name: string, password: string) => string} RFC 7617, in UTF-8. */
-const basic = (name, password) => `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${password}`)))}`;
-
-/** @type {(name: string, label: string, autocomplete: string) => import("./form.js").Field} */
-const passwordField = (name, label, autocomplete) => ({ name, label, type: "password", required: true, attributes: { autocomplete } });
+async function storagePanel() {
+	const { used, limit } = await get(path`/v1/users/${caller.name}`);
+	const share = Math.max(limit.bytes && used.bytes / limit.bytes, limit.count && used.count / limit.count);
+	return panel("Storage", null, null, facts(
+		["In use", [`${size(used.bytes)}, ${count(used.count, "message")}`, Boolean(limit.bytes || limit.count) && meter(Math.round(100 * share))]],
+		["Quota", quota(limit, "unlimited")]));
+}
 
 async function passwordView() {
 	const url = path`/v1/users/${caller.name}/password`;
@@ -40,30 +46,26 @@ async function passwordView() {
 
 /** @type {import("./router.js").Section[]} */
 const SECTIONS = [
-	{ name: "password", title: "Password", view: passwordView, needs: "/v1/caller" },
-	{ name: "setup", title: "Mail programs", view: () => clientSetupPanel(caller.name), needs: "/v1/caller" },
+	{ name: "account", title: "Your account", view: () => Promise.all([clientSetupPanel(caller.name), storagePanel()]), needs: "/v1/caller" },
+	{ name: "password", title: "Password", view: () => Promise.all([passwordView(), totpPanel(caller.name)]), needs: "/v1/caller" },
 	{ name: "app-passwords", title: "App passwords", view: () => appPasswordsPanel(caller.name), needs: "/v1/users/*/app-passwords" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },
+	{ name: "quarantine", title: "Quarantine", view: (route) => ownQuarantinePanel(caller.name, route), needs: "/v1/users/*/quarantine" },
 	{ name: "vault", title: "Deleted mail", view: (route) => vaultPanel(caller.name, route), needs: "/v1/users/*/vault" },
 ];
 
-/** @param {import("./form.js").Values} values */
-async function enter({ address, password }) {
-	await signIn(basic(address, password));
+async function enter() {
 	fill(byId("caller"), caller.name);
 	say("");
-	await start(SECTIONS, () => signOut("Your password is no longer accepted. Sign in again."));
+	await start(SECTIONS, () => signOut("Your password or code is no longer accepted. Sign in again."));
 }
 
 function signOut(why = "") {
 	stop();
 	authorize("");
 	say(why, true);
-	const fields = [{ name: "address", label: "Email address", required: true, attributes: { autocomplete: "username", inputmode: "email" } },
-		{ ...passwordField("password", "Password", "current-password"), help: "An app password does not work here." }];
-	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"),
-		form("sign-in", fields, enter, submitButton("sign-in", "Sign in"))));
+	fill(byId("main"), make("div", { class: "panel sign-in" }, make("h2", {}, "Sign in to your mail settings"), passwordForm("sign-in", false, enter)));
 	byId("sign-in-address").focus();
 }
 

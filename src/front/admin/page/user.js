@@ -11,8 +11,10 @@ import { foldersPanel } from "./folders.js";
 import { count, quota, size, time } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { identitiesPanel } from "./identities.js";
+import { leaverAction } from "./leaver.js";
 import { quotaAction } from "./quotas.js";
 import { go, hashOf, link, tabs } from "./router.js";
+import { summaryPanels } from "./user_summary.js";
 import { vacationPanel } from "./vacation.js";
 import { vaultPanel } from "./vault.js";
 
@@ -60,6 +62,7 @@ function storagePanel({ address, used, limit, quota: own }, url) {
 const userActions = ({ address, enabled }, url) => [
 	action({ id: "enable", label: enabled ? "Disable login" : "Enable login", method: "PUT", url: `${url}/enabled`, body: () => ({ enabled: !enabled }),
 		warning: enabled ? `The sessions of ${address} are closed. The account keeps its mail. Queued mail and outside forwards may be held.` : undefined, done: enabled ? "Login disabled." : "Login enabled." }),
+	leaverAction(address),
 	action({ id: "remove-user", label: "Remove user", method: "DELETE", url, typed: address,
 		warning: `This removes ${address} with all mail, and aliases that lead only to this user.`, done: ({ account, acl_failures: failures }) => {
 			go("#users");
@@ -75,7 +78,7 @@ export async function userView(route) {
 	const { address } = user;
 	const url = path`/v1/users/${address}`;
 	return [make("p", { class: "back" }, link("Users", "users")), heading(address, null, userActions(user, url)), await tabs(route, [
-		["account", "Account", async () => [accountPanel(user, url), storagePanel(user, url)]],
+		["account", "Account", async () => [accountPanel(user, url), storagePanel(user, url), await summaryPanels(address)]],
 		["folders", "Folders", () => foldersPanel(address, route)],
 		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), dropListPanel(url, "this user")])],
 		["identities", "Identities", () => identitiesPanel(address)],

@@ -1,12 +1,14 @@
 /* One answer to "is anything wrong?", for the page. */
 
+#include "activity/mail_log.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/metric.h"
 #include "cluster/nodes.h"
 #include "front/admin/admin_private.h"
 #include "mail/store/store.h"
-#include "net/net.h"
+#include "format/client_setup.h"
+#include "net/certificate.h"
 #include "task/task.h"
 
 static const struct admin_field node_fields[] = {
@@ -14,6 +16,13 @@ static const struct admin_field node_fields[] = {
 	{"data_center", ADMIN_TEXT, "The location"},
 	{"version", ADMIN_TEXT, "The Holdfast version"},
 	{"silent_s", ADMIN_NUMBER, "Seconds since the last heartbeat"},
+	{0},
+};
+static const struct admin_field mail_fields[] = {
+	{"received", ADMIN_NUMBER, "Messages filed in a mailbox, without spam"},
+	{"sent", ADMIN_NUMBER, "Recipients that other servers accepted"},
+	{"spam", ADMIN_NUMBER, "Messages filed as spam or quarantined"},
+	{"refused", ADMIN_NUMBER, "Recipients and clients that were refused for good"},
 	{0},
 };
 static const struct admin_field overview_fields[] = {
@@ -43,6 +52,16 @@ static const struct admin_field overview_fields[] = {
 	{"tasks_running", ADMIN_NUMBER, "Running tasks on all nodes"},
 	{"tasks_waiting", ADMIN_NUMBER, "Queued tasks"},
 	{"tasks_failed", ADMIN_NUMBER, "Failed tasks that are still listed"},
+	{"last_day", ADMIN_OBJECT,
+		"The mail of all nodes in the last 24 hours; only with activity.mail_log",
+		ADMIN_OPTIONAL, .fields = mail_fields},
+	{"disk_free_bytes", ADMIN_NUMBER, "Free space for the data directory", ADMIN_NULLABLE},
+	{"disk_size_bytes", ADMIN_NUMBER, "The size of its file system", ADMIN_NULLABLE},
+	{"backup_age_s", ADMIN_NUMBER,
+		"The age of the newest complete backup; null if none is known", ADMIN_NULLABLE},
+	{"certificate", ADMIN_TEXT, "The state of the certificate for the name that clients use",
+		.choices = admin_certificate_states},
+	{"certificate_end_us", ADMIN_TIME, "When it expires", ADMIN_NULLABLE},
 	{"nodes", ADMIN_LIST, "The nodes of the cluster", .fields = node_fields},
 	{0},
 };
@@ -133,6 +152,42 @@ static void add_tasks(
 	json_object_set_new(answer, "tasks_failed", json_integer(by_state[TASK_FAILED]));
 }
 
+static json_t *gauge_or_null(const char *name)
+{
+	const struct metric *metric = metric_find(name);
+	return metric && metric_value(metric) != METRIC_ABSENT ? json_integer(counted(name))
+							       : json_null();
+}
+
+static void add_host(const struct admin_context *context, json_t *answer)
+{
+	struct slice host = context->clients->host;
+	struct certificate_info certificate = net_certificate_for(
+		context->net, host.len ? host : slice_from_cstr(net_server_name()));
+	json_object_set_new(answer, "disk_free_bytes", gauge_or_null("holdfast_disk_free_bytes"));
+	json_object_set_new(answer, "disk_size_bytes", gauge_or_null("holdfast_disk_size_bytes"));
+	json_object_set_new(answer, "backup_age_s", gauge_or_null("holdfast_backup_age_seconds"));
+	json_object_set_new(
+		answer, "certificate", json_string(admin_certificate_states[certificate.state]));
+	json_object_set_new(
+		answer, "certificate_end_us", time_or_null((json_int_t)certificate.end_us));
+}
+
+static void add_mail(
+	struct op *op, struct engine *engine, json_t *answer, struct health_report *report)
+{
+	struct mail_counts counts;
+	if (!mail_log_is_on())
+		return;
+	struct error *err = mail_log_count(op, engine, &counts);
+	add_failure(report, HEALTH_STORAGE, err);
+	if (!err)
+		json_object_set_new(answer, "last_day",
+			json_pack("{s:I, s:I, s:I, s:I}", "received", (json_int_t)counts.received,
+				"sent", (json_int_t)counts.sent, "spam", (json_int_t)counts.spam,
+				"refused", (json_int_t)counts.refused));
+}
+
 static struct error *get_overview(struct admin_request *request)
 {
 	const struct admin_context *context = request->context;
@@ -153,6 +208,8 @@ static struct error *get_overview(struct admin_request *request)
 		request->answer, "dead_letters", json_integer(counted("holdfast_dead_letters")));
 	json_object_set_new(
 		request->answer, "sessions", json_integer(counted("holdfast_sessions")));
+	add_host(context, request->answer);
+	add_mail(&request->op, engine, request->answer, &report);
 	add_tasks(&request->op, engine, request->answer, &report);
 	json_object_set_new(request->answer, "nodes", nodes_json(&request->op, engine, &report));
 	json_object_set_new(request->answer, "findings", texts_json(&report));

@@ -1,3 +1,4 @@
+#include "activity/recorder.h"
 #include "auth/ldap_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
@@ -6,6 +7,7 @@
 #include "directory/quota_policy.h"
 #include "directory/rename.h"
 #include "front/admin/mail/admin_rules.h"
+#include "front/admin/users/admin_user_summary.h"
 #include "front/admin/users/admin_user_tokens.h"
 #include "front/admin/admin_token.h"
 #include "mta/limits/limits.h"
@@ -13,6 +15,7 @@
 #include "migrate/import.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
+#include "schema/activity.h"
 #include "session/session.h"
 #include "mail/repair/repair.h"
 
@@ -169,6 +172,8 @@ static struct error *delete_domain(struct admin_request *request)
 	TRY(domain_delete(&request->op, request->context->accounts, domain.name));
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
 	TRY(revoke_tokens(request, domain.name));
+	TRY(recorder_forget(&request->op, mail_store_engine(request->context->store),
+		&sender_report_table, domain.name));
 	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
 	TRY(sending_limit_set(&request->op, request->context->accounts,
 		(struct limit_owner){.domain = domain.name}, 0));
@@ -191,6 +196,11 @@ static const struct admin_field user_fields[] = {
 	{"enabled", ADMIN_BOOL, "Whether the user may log in"},
 	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
 	{"created_us", ADMIN_TIME, "Creation time"},
+	{"name", ADMIN_TEXT, "With details: the name of the default identity", ADMIN_OPTIONAL},
+	{"used", ADMIN_OBJECT, "With details: current storage use", ADMIN_OPTIONAL,
+		.fields = admin_quota_fields},
+	{"last_login_us", ADMIN_TIME, "With details: the last login; null if none is recorded",
+		ADMIN_OPTIONAL | ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field users_fields[] = {
@@ -211,6 +221,8 @@ static const struct admin_field whole_user_fields[] = {
 	{0},
 };
 static const struct admin_field list_query[] = {
+	{"details", ADMIN_NUMBER, "1 adds details, for which each account is read", ADMIN_OPTIONAL,
+		0, 1},
 	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
 	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
 	{0},
@@ -298,8 +310,15 @@ static struct error *list_users(struct admin_request *request)
 	struct list_part part = admin_list_part(request, &page);
 	struct error *err =
 		user_list(&request->op, request->context->accounts, &part, &users, &count);
-	for (size_t i = 0; !err && i < count; i++)
-		admin_page_add(&page, users[i].address, user_json(&request->op, &users[i]));
+	for (size_t i = 0; !err && i < count; i++) {
+		json_t *entry = user_json(&request->op, &users[i]);
+		/* An account that cannot be read, such as one that is being removed, stays listed.
+		 */
+		if (admin_number_argument(request, "details") &&
+			admin_add_user_details(request, &users[i], entry))
+			request->warning = "the details of some users cannot be read";
+		admin_page_add(&page, users[i].address, entry);
+	}
 	page.has_more = part.has_more;
 	page.last = part.last;
 	admin_page_end(request, &page, "users");
@@ -441,6 +460,9 @@ static struct error *delete_user(struct admin_request *request)
 			op, request->context->accounts, (struct limit_owner){account}, 0);
 	if (!err)
 		err = admin_purge_credentials(request, account);
+	if (!err)
+		err = recorder_forget(op, mail_store_engine(request->context->store),
+			&last_login_table, ID_SLICE(account));
 	if (!err)
 		err = user_delete(op, request->context->accounts, NAME(request), account);
 	if (err)

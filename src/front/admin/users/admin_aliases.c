@@ -114,11 +114,30 @@ static struct slice *targets_of(struct admin_request *request, size_t *ret_count
 	return targets;
 }
 
+/* A target need not exist yet, but more often it is a typing mistake. */
+static void warn_of_dead_end(struct admin_request *request)
+{
+	struct resolve_step *steps;
+	size_t count;
+	if (account_explain(
+		    &request->op, request->context->accounts, NAME(request), &steps, &count))
+		return; /* the alias is set, and showing it reports this */
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(steps[i].rule, "unknown") == 0)
+			request->warning = slice_is_ascii(steps[i].address)
+						   ? arena_printf(&request->op.arena,
+							     "mail to " SLICE_FMT " reaches nobody",
+							     SLICE_ARG(steps[i].address))
+						   : "a target of this alias reaches nobody";
+}
+
 static struct error *put_alias(struct admin_request *request)
 {
 	size_t count;
 	struct slice *targets = targets_of(request, &count);
-	return alias_set(&request->op, request->context->accounts, NAME(request), targets, count);
+	TRY(alias_set(&request->op, request->context->accounts, NAME(request), targets, count));
+	warn_of_dead_end(request);
+	return NULL;
 }
 
 static struct error *delete_alias(struct admin_request *request)

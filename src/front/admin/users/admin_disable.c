@@ -1,5 +1,7 @@
 /* Routes that disable and enable a user, together with the user's mail to other domains. */
 
+#include "front/admin/users/admin_disable.h"
+
 #include "directory/forward_policy.h"
 #include "directory/rewriting.h"
 #include "front/admin/users/admin_user_tokens.h"
@@ -23,7 +25,7 @@ static const struct admin_field disable_fields[] = {
 static const struct admin_field enable_fields[] = {
 	EFFECT_FIELDS("released_recipients", "Recipients that disabling the user had held"), {0}};
 
-static struct error *set_enabled(
+struct error *admin_set_enabled(
 	struct admin_request *request, bool enabled, uint64_t *ret_recipients)
 {
 	struct op *op = &request->op;
@@ -70,7 +72,7 @@ static struct error *change(struct admin_request *request, bool enabled)
 	json_auto_t *forwards = json_array();
 	uint64_t recipients;
 	TRY(list_outside_forwards(request, forwards));
-	TRY(set_enabled(request, enabled, &recipients));
+	TRY(admin_set_enabled(request, enabled, &recipients));
 	request->answer = json_pack("{s:b, s:I, s:O, s:s}", "enabled", enabled,
 		enabled ? "released_recipients" : "held_recipients", (json_int_t)recipients,
 		"outside_forwards", forwards, "forwards_and_redirects",
@@ -91,7 +93,7 @@ static struct error *enable(struct admin_request *request)
 static struct error *put_enabled(struct admin_request *request)
 {
 	uint64_t recipients;
-	return set_enabled(
+	return admin_set_enabled(
 		request, json_is_true(json_object_get(request->body, "enabled")), &recipients);
 }
 

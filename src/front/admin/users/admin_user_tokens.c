@@ -4,6 +4,7 @@
 
 #include "auth/delegation.h"
 #include "auth/token.h"
+#include "auth/totp.h"
 #include "base/clock.h"
 #include "front/jmap/push/subscriptions.h"
 #include "mail/store/store.h"
@@ -117,6 +118,7 @@ static struct error *revoke_token(struct admin_request *request)
 struct error *admin_purge_credentials(struct admin_request *request, struct account_id account)
 {
 	TRY(token_revoke_all(&request->op, request->context->accounts, account));
+	TRY(totp_disable(&request->op, request->context->accounts, account));
 	TRY(delegation_revoke_all(&request->op, request->context->accounts, account));
 	return subscriptions_delete_all(
 		&request->op, mail_store_engine(request->context->store), account);

@@ -1,5 +1,6 @@
 /* Authenticates a request by its password or token. */
 
+#include "activity/last_login.h"
 #include "auth/oidc.h"
 #include "auth/password_login.h"
 #include "auth/token.h"
@@ -79,6 +80,8 @@ static void admit(struct exchange *exchange, const struct auth_identity *identit
 	user->credential = identity->credential;
 	exchange->login_expires_us = identity->expires_us;
 	exchange->is_logged_in = true;
+	last_login_record(&exchange->arena, identity->account, identity->credential, "jmap",
+		exchange->peer.text);
 }
 
 enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)

@@ -1,0 +1,11 @@
+sources += files(
+  'last_login.c',
+  'mail_log.c',
+  'recorder.c',
+  'report_archive.c',
+  'report_dmarc.c',
+  'report_tls.c',
+  'reports.c',
+)
+
+fuzz_targets += {'sender_report': files('report_fuzz.c')}

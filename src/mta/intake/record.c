@@ -1,0 +1,105 @@
+/* Adds the outcomes of a mail to the mail log, and passes reports to a postmaster on. */
+
+#include "activity/mail_log.h"
+#include "activity/reports.h"
+#include "mta/intake/plan.h"
+
+static bool is_junk(const struct plan *plan, const struct addressee *one)
+{
+	return one->decision.is_junk || plan->request->mail->flags & QUEUE_IS_JUNK;
+}
+
+static void describe_refusal(const struct addressee *one, struct mail_event *event)
+{
+	const struct error *err = one->outcome.err;
+	bool is_temporary =
+		err ? error_is_temporary(err) : slice_starts_with(one->outcome.reply, SLICE("4"));
+	event->outcome = is_temporary ? MAIL_DEFERRED : MAIL_REFUSED;
+	event->place = slice_from_cstr(one->decision.rule);
+	/* The words of a temporary error are for the server's log alone. */
+	event->reason = !err                     ? one->outcome.reply
+			: is_temporary           ? SLICE("a failure in this server")
+			: err->kind == ERR_LIMIT ? SLICE("the mailbox is full")
+						 : slice_from_cstr(err->message);
+}
+
+static void describe(const struct plan *plan, const struct addressee *one, struct mail_event *event)
+{
+	const struct intake_outcome *outcome = &one->outcome;
+	event->place = outcome->name;
+	switch (outcome->kind) {
+	case OUTCOME_STORED:
+		event->outcome = is_junk(plan, one) ? MAIL_FILED_AS_JUNK : MAIL_FILED;
+		event->message = one->message;
+		break;
+	case OUTCOME_QUEUED:
+		event->outcome = uuid_is_nil(outcome->queue_id) ? MAIL_REDIRECTED : MAIL_QUEUED;
+		event->mail = uuid_is_nil(outcome->queue_id) ? event->mail : outcome->queue_id;
+		break;
+	case OUTCOME_KEPT:
+		event->outcome = MAIL_QUARANTINED;
+		event->reason = one->decision.stored.reason;
+		break;
+	case OUTCOME_DISCARDED:
+		event->outcome = MAIL_DISCARDED;
+		event->reason = outcome->is_direct ? SLICE("the user's Sieve script")
+						   : SLICE("a rule or filter");
+		break;
+	case OUTCOME_NONE:
+	case OUTCOME_REFUSED:
+		describe_refusal(one, event);
+		break;
+	}
+}
+
+static void log_outcomes(const struct plan *plan)
+{
+	const struct delivery_mail *mail = plan->request->mail;
+	struct mail_event common = {.mail = plan->op->id,
+		.sender = mail->sender,
+		.client = plan->request->client.address,
+		.user = mail->forwarder.len ? mail->forwarder : mail->login};
+	mail_event_describe(&plan->op->arena, mail->content, &common);
+	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++) {
+		const struct delivery_target *target = one->recipient.targets;
+		struct mail_event event = common;
+		if (one->outcome.is_retry || (one->outcome.kind == OUTCOME_DISCARDED &&
+						     (one->is_replaced || one->outcome.is_copy)))
+			continue;
+		event.recipient = one->recipient.address;
+		event.target = target->address;
+		event.account =
+			target->kind == TARGET_ACCOUNT ? target->account.uuid : (struct uuid){0};
+		describe(plan, one, &event);
+		mail_log_add(&plan->op->arena, event);
+	}
+}
+
+/* Junk is not read, because its sender may be forged. */
+static void take_reports(const struct plan *plan)
+{
+	struct slice done = SLICE_NONE;
+	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++) {
+		struct address address;
+		if ((one->outcome.kind != OUTCOME_STORED && one->outcome.kind != OUTCOME_QUEUED) ||
+			one->recipient.is_relayed || is_junk(plan, one) ||
+			!slice_starts_with_nocase(one->recipient.address, SLICE("postmaster")) ||
+			address_normalise(plan->op, plan->service->accounts, one->recipient.address,
+				&address) ||
+			!slice_equal(address.local, SLICE("postmaster")) ||
+			slice_equal(address.domain, done))
+			continue;
+		done = address.domain;
+		reports_take(plan->op, address.domain, plan->request->mail->content);
+	}
+}
+
+void plan_record(const struct plan *plan)
+{
+	if (mail_log_is_on())
+		log_outcomes(plan);
+	if (reports_are_read())
+		take_reports(plan);
+}
