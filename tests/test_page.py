@@ -79,17 +79,25 @@ def contrast(browser, selector, ground):
     return (light + 0.05) / (dark + 0.05)
 
 
+def open_storage(browser, server):
+    sign_in(browser, server)
+    go(browser, "storage", "#card-nodes")
+
+
 def then_each_card_has_its_action(browser):
     # Of a page where nothing is wrong these two have nothing to act on.
     assert set(cards_without_action(browser)) <= {"Uncertain writes", "Dead letters"}
-    assert len(browser.find_elements(By.CSS_SELECTOR, ".card")) >= 8
+    assert len(browser.find_elements(By.CSS_SELECTOR, ".card")) >= 6
 
 
-def test_it_signs_in_and_says_that_nothing_is_wrong(browser, watched):
+def test_it_signs_in_and_says_what_needs_attention(browser, watched):
     sign_in(browser, watched)
-    assert text_of(browser, "#verdict") == "No problems found"
+    until(browser, lambda: text_of(browser, "#verdict") == "3 items need attentionCertificateBackupDNS", seconds=60)
     assert "mail.example.org" in text_of(browser, "#node")
     picture(browser, "overview")
+    then_each_card_has_its_action(browser)
+    go(browser, "storage", "#card-nodes")
+    assert text_of(browser, "#verdict") == "No problems found"
     then_each_card_has_its_action(browser)
     go(browser, "users", "table")
     browser.find_element(By.ID, "users-contains").send_keys("ALI", Keys.ENTER)
@@ -122,7 +130,7 @@ def test_a_wrong_token_is_told_and_not_kept(browser, watched):
 
 
 def test_an_action_by_keyboard_alone(browser, watched):
-    sign_in(browser, watched)
+    open_storage(browser, watched)
     tab_to(browser, "start-recount")
     press(browser, Keys.ENTER)
     until(browser, lambda: "recount" in text_of(browser, "#said"))
@@ -136,14 +144,14 @@ def test_an_action_by_keyboard_alone(browser, watched):
 
 @pytest.mark.parametrize("selector", ["#copy-nodes", "main a.button"])
 def test_a_refresh_keeps_the_keyboard_focus(browser, watched, selector):
-    sign_in(browser, watched)
+    open_storage(browser, watched)
     browser.execute_script("window.old = document.querySelector(arguments[0]); old.focus()", selector)
     until(browser, lambda: browser.execute_script("return !old.isConnected"), seconds=60)
     assert browser.execute_script("return document.activeElement === document.querySelector(arguments[0])", selector)
 
 
 def test_a_command_is_copied(browser, watched):
-    sign_in(browser, watched)
+    open_storage(browser, watched)
     origin = {"origin": f"http://127.0.0.1:{watched.port('admin')}", "permissions": ["clipboardReadWrite", "clipboardSanitizedWrite"]}
     browser.execute_cdp_cmd("Browser.grantPermissions", origin)
     tab_to(browser, "copy-nodes")
@@ -174,7 +182,7 @@ def test_a_fault_that_was_planted_is_shown(browser, watched):
     sign_in(browser, watched)
     assert "need" in text_of(browser, "#verdict") and "search indexes cannot be written" in text_of(browser, "#verdict")
     assert "search indexes cannot be written" in text_of(browser, "#card-index.look")
-    assert "healthy" in text_of(browser, "#card-storage")
+    assert "healthy" in text_of(browser, "#card-queue") and not text_of(browser, "#card-storage")
     picture(browser, "fault")
     index.unlink()
     os.rename(kept, index)
@@ -187,7 +195,7 @@ def test_dead_letters_are_shown_and_redelivered(browser, watched, receiver):
         watched.deliver(f"Subject: {number}\r\n\r\nhello\r\n", to="bob@example.org")
     wait_until(lambda: len(watched.ctl_json("dead-letter", "list")["dead_letters"]) == 2)
     letters = [letter["id"] for letter in watched.ctl_json("dead-letter", "list")["dead_letters"]]
-    sign_in(browser, watched)
+    open_storage(browser, watched)
     assert "2 dead letters:" in text_of(browser, "#verdict") and "2 dead letters:" in text_of(browser, "#card-events")
     assert "bob@example.org: the receiver responded with 410 (1 attempt)" in text_of(browser, "main")
     picture(browser, "dead-letters")

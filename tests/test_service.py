@@ -22,6 +22,16 @@ def test_systemd_understands_the_unit(tmp_path):
     assert (checked.returncode, checked.stderr) == (0, "")
 
 
+def test_systemd_understands_the_units_for_the_certificate(tmp_path):
+    etc = pathlib.Path(__file__).parents[1] / "etc"
+    service, timer = tmp_path / "holdfast-certificate.service", tmp_path / "holdfast-certificate.timer"
+    service.write_text((etc / f"{service.name}.in").read_text().replace("@datadir@/holdfast", str(etc)))
+    timer.write_text((etc / timer.name).read_text())
+    checked = subprocess.run(["systemd-analyze", "verify", "--man=no", service, timer], capture_output=True, text=True)
+    assert (checked.returncode, checked.stderr) == (0, "")
+    assert timer.name in UNIT.read_text()
+
+
 def test_the_server_works_with_the_calls_that_the_unit_leaves_it(bare_server, monkeypatch, tmp_path):
     monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0")  # it traces the process, which the unit forbids
     bare_server.settings = {"content.reclaim_interval": "100 ms"}

@@ -179,7 +179,7 @@ def test_read_and_operate_tokens_are_offered_only_what_they_may_do(page, site, u
         sections = [link.get_attribute("hash")[1:] for link in page.all("#nav a")]
         assert not {"tokens", "vault"} & set(sections) and ("repositories" in sections) == (role == "operate")
         offered[role] = set()
-        for view in [*(one for one in sections if one != "overview"), *tabs]:
+        for view in [*(one for one in sections if one not in ("overview", "storage")), *tabs]:
             page.open(view)
             assert not page.all("main > .problem"), view
             offered[role] |= set(page.texts("main button[type=button]"))

@@ -93,7 +93,7 @@ def test_folders_and_acls(console, site, user, new_user):
     console.press(f"acl-{name}")
     console.shows(f"Sharing of {name}")
     console.do("add-acl", identifier=other)
-    console.do(f"edit-acl-{other}", rights="lr")
+    console.do(f"edit-acl-{other}", rights="lrswite")
     with site.imap(other) as client:
         assert any(b"100%" in line for line in client.list()[1])
     console.look("acl")

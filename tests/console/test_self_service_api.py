@@ -12,6 +12,10 @@ from support.vault import expunge
 OFFERED = {
     "GET /v1/caller",
     "PUT /v1/users/{address}/password",
+    "GET /v1/users/{address}",
+    "GET /v1/users/{address}/quarantine",
+    *(f"{method} /v1/users/{{address}}/totp" for method in ("GET", "POST", "PUT", "DELETE")),
+    "POST /v1/users/{address}/phones",
     "GET /v1/users/{address}/app-passwords",
     "POST /v1/users/{address}/app-passwords",
     "DELETE /v1/users/{address}/app-passwords/{app_password}",

@@ -19,7 +19,7 @@ def sign_in(page, server, address, password=PASSWORD):
 @pytest.fixture
 def own(page, site, user):
     sign_in(page, site, user)
-    page.shows("New password")
+    page.shows("Mail programs")
     return page
 
 
@@ -30,6 +30,7 @@ def test_a_wrong_password_is_reported(page, site, user):
 
 
 def test_changing_the_password(own, site, user):
+    own.open("password")
     for current, again, problem in (("wrong", "sécret 2", "current password is wrong"), (PASSWORD, "other", "differ")):
         own.fill("password", current=current, password="sécret 2", again=again)
         own.press("password-save")
@@ -117,6 +118,8 @@ def test_an_ldap_user_has_no_password_form(page, bare_server, tmp_path):
     with Slapd(tmp_path / "ldap") as slapd, serving(tmp_path / "server", slapd, settings):
         address, _ = slapd.user()
         sign_in(page, bare_server, address)
+        page.shows("Mail programs")
+        page.open("password")
         page.shows("Change it there")
         assert not page.all("input")
         status, answer = call(

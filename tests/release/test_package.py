@@ -4,16 +4,23 @@ systemd does not run there. The test starts the unit's command with the unit's u
 records and denies what the maintainer scripts request."""
 
 import contextlib
+import email.utils
+import imaplib
 import pathlib
 import re
 import shutil
+import smtplib
+import ssl
 import subprocess
 import sys
 
 import pytest
 
-from support.debian import ENVIRONMENT, Debian, checked, loopback_only
+from support.debian import ENVIRONMENT, Debian, checked, inside, loopback_only
+from support.name_server import NameServer
 from support.patience import until
+from support.pebble import Pebble
+from support.sending import message
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(3600)]
 
@@ -59,22 +66,30 @@ PATH=/root/bin:$PATH RENEWED_LINEAGE=/root/lineage /usr/share/holdfast/certbot-h
 """
 
 
-@pytest.fixture(params=["bookworm", "trixie"])
-def system(request, tmp_path):
-    """A fresh system with /root/holdfast.deb. The system that built it is gone."""
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
+def with_packages(request, tmp_path_factory):
+    """A fresh system with /root/holdfast.deb and /root/holdfast-sendmail.deb. The system that built them is gone."""
+    folder = tmp_path_factory.mktemp(request.param)
     with loopback_only() as network:
-        fresh = Debian(tmp_path / "fresh", network)
+        fresh = Debian(folder / "fresh", network)
         fresh.bootstrap(request.param)
-        builder = fresh.copy(tmp_path / "builder", CCACHE if CCACHE.is_dir() else "")
+        builder = fresh.copy(folder / "builder", CCACHE if CCACHE.is_dir() else "")
         checked(["git", "clone", "--quiet", ROOT.as_uri(), builder.path("/src/holdfast")])
         builder.apt("build-dep /src/holdfast")
         builder.apt("install ccache lintian")
         builder.run(BUILD)
-        [package] = builder.path("/src").glob("holdfast_*.deb")
-        shutil.copy(package, fresh.path("/root/holdfast.deb"))
+        for package in builder.path("/src").glob("*.deb"):
+            shutil.copy(package, fresh.path(f"/root/{package.name.partition('_')[0]}.deb"))
         shutil.rmtree(builder.root)
         yield fresh
     shutil.rmtree(fresh.root)
+
+
+@pytest.fixture
+def system(with_packages, tmp_path):
+    copy = with_packages.copy(tmp_path / "system")
+    yield copy
+    shutil.rmtree(copy.root)
 
 
 def succeeds(system, script):
@@ -114,8 +129,10 @@ def install(system):
     system.run("""
         cd /usr/share
         ls man/man8/holdfast{d,ctl}.8.gz man/man5/holdfast.conf.5.gz zsh/vendor-completions/_holdfastctl
+        ls doc/holdfast/README.md doc/holdfast/docs/start/one-server.md
+        test ! -e /usr/sbin/sendmail
         . bash-completion/completions/holdfastctl && complete -p holdfastctl
-        for program in $(sed -n 's/^Exec[A-Za-z]*=\\([^ ]*\\).*/\\1/p' /lib/systemd/system/holdfast.service); do
+        for program in $(sed -n 's/^Exec[A-Za-z]*=\\([^ ]*\\).*/\\1/p' /lib/systemd/system/holdfast*.service); do
             test -x "$program"
         done""")
 
@@ -175,3 +192,111 @@ def test_install_send_read_renew_upgrade_and_remove(system):
     system.apt("purge holdfast")
     assert not system.path("/etc/holdfast/holdfast.conf").exists()
     assert "/rows/" in before and system.run(data) == before
+
+
+# ---- A company's first day ----
+
+HOST = "mail.example.org"
+RSPAMD = """
+redis-server --bind 127.0.0.1 --save '' --dir /tmp &
+install -d -o _rspamd /run/rspamd
+exec rspamd --no-fork -u _rspamd -g _rspamd
+"""
+LETTER = (
+    "Dear Alice, here are twenty different words, so that the classifier of the spam filter has enough to learn.\r\n"
+)
+
+
+@contextlib.contextmanager
+def spam_filter(system):
+    with subprocess.Popen(system.command(RSPAMD), env=ENVIRONMENT, stdout=subprocess.DEVNULL) as process:
+        try:
+            until(lambda: succeeds(system, "curl -f http://127.0.0.1:11333/ping http://127.0.0.1:11334/ping"), 600)
+            yield
+        finally:
+            process.kill()
+
+
+def get_the_certificate(system, names, pebble, records):
+    """Runs the command of the timer's service. Returns a TLS context that trusts the authority."""
+    shutil.copy(pebble.ca_file, system.path("/root/pebble.pem"))
+    with system.path("/etc/holdfast/acme.ini").open("a") as file:
+        file.write(pebble.options())
+    unit = system.path("/lib/systemd/system/holdfast-certificate.service").read_text()
+    command = "REQUESTS_CA_BUNDLE=/root/pebble.pem " + re.search("^ExecStart=(.*)", unit, re.M)[1]
+    assert "Waiting for" in system.run(command)
+    names.add(f"{HOST}. A 127.0.0.1", f"1.0.0.127.in-addr.arpa. PTR {HOST}.", *records)
+    system.run(command)
+    until(lambda: len(re.findall(r"example.org +ok ", system.run("holdfastctl certificate"))) == 4)
+    system.run("holdfastctl domain dns example.org --check")
+    return ssl.create_default_context(cadata=pebble.root())
+
+
+@contextlib.contextmanager
+def phone(trust, user, password):
+    trust.check_hostname = False  # the name is not in this machine's DNS
+    with imaplib.IMAP4_SSL("127.0.0.1", ssl_context=trust) as client:
+        assert ("DNS", HOST) in client.sock.getpeercert()["subjectAltName"]
+        client.login(user, password)
+        yield client
+
+
+def send_from_outside(to, subject):
+    fields = (
+        f"To: {to}\r\nDate: {email.utils.formatdate()}\r\nMessage-ID: {email.utils.make_msgid(domain='far.test')}\r\n"
+    )
+    with smtplib.SMTP("127.0.0.1", 25, "mx.far.test", timeout=120) as client:
+        client.sendmail("ann@far.test", to, message(subject, "ann@far.test", LETTER, fields))
+
+
+def work_through_the_day(system, trust):
+    for name in ("alice", "bob"):
+        system.run(f"echo a long password | holdfastctl user add {name}@example.org")
+    password = re.search(r"hfa-[a-z0-9-]+", system.run("holdfastctl user phone alice@example.org"))[0]
+    system.run("echo 'Subject: From cron' | sendmail -i root")
+    until(lambda: "Filed in" in system.run("holdfastctl find-mail --recipient postmaster --subject cron"))
+
+    # A lost mail: one was misaddressed, and the user has moved another to Junk, which teaches rspamd.
+    with pytest.raises(smtplib.SMTPRecipientsRefused):
+        send_from_outside("alcie@example.org", "Order")
+    for subject in ("Newsletter", "Contract"):
+        send_from_outside("alice@example.org", subject)
+    until(lambda: "Unknown recipient" in system.run("holdfastctl find-mail --sender ann@far.test"))
+    with phone(trust, "alice@example.org", password) as client:
+        assert client.select()[1] == [b"2"]
+        assert b"X-Spam-Score" in client.fetch("1", "(BODY.PEEK[HEADER])")[1][0][1]
+        assert client.xatom("MOVE", "1", "Junk")[0] == "OK"
+    until(lambda: " mail-learned " in system.path("/root/server.log").read_text(), 120)
+
+    system.run("holdfastctl user leave alice@example.org --forward bob@example.org --share-with bob@example.org")
+    send_from_outside("alice@example.org", "Are you there?")
+    with pytest.raises(imaplib.IMAP4.error), phone(trust, "alice@example.org", password):
+        pass
+
+
+def assert_bob_has_everything(trust):
+    with phone(trust, "bob@example.org", "a long password") as client:
+        assert client.select()[1] == [b"1"]
+        assert client.select('"Other Users/alice@example.org/INBOX"', readonly=True)[1] == [b"1"]
+
+
+def test_a_companys_first_day(system, tmp_path):
+    system.apt("install /root/holdfast.deb /root/holdfast-sendmail.deb certbot rspamd redis-server")
+    system.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+    system.write("/etc/mailname", "example.org\n")
+    quick = "export HOLDFAST__TLS__CHECK_INTERVAL=1s"
+    with inside(system.network):
+        names = NameServer(['far.test. TXT "v=spf1 ip4:127.0.0.1 -all"', "far.test. A 127.0.0.1"], strips=True)
+        pebble = Pebble(tmp_path / "pebble", names, http_port=80)
+        names.port = 53
+        with names, pebble:
+            said = system.run(f"holdfastctl init example.org {HOST}")
+            records = [line.replace(" IN ", " ", 1) for line in said.splitlines() if " IN " in line]
+            with spam_filter(system), running(system, quick):
+                trust = get_the_certificate(system, names, pebble, records)
+                work_through_the_day(system, trust)
+                assert_bob_has_everything(trust)
+                system.run("holdfastctl health; holdfastctl backup /root/backup")
+            system.run("find /var/lib/holdfast -mindepth 1 -delete; holdfastctl restore /root/backup /var/lib/holdfast")
+            with running(system):
+                assert_bob_has_everything(trust)

@@ -4,6 +4,7 @@ Every command has its own mount and PID namespaces, so that no mount or process 
 the machine's network; everything else runs in a network namespace that has only loopback."""
 
 import contextlib
+import ctypes
 import os
 import pathlib
 import shutil
@@ -40,6 +41,18 @@ def loopback_only():
     ) as holder:
         assert holder.stdout.readline() == b"up\n"
         yield ["nsenter", f"--net=/proc/{holder.pid}/ns/net"]
+
+
+@contextlib.contextmanager
+def inside(network):
+    """Moves this thread, and so its sockets and children, into the namespace of loopback_only() for a while."""
+    setns = ctypes.CDLL(None).setns
+    with open("/proc/thread-self/ns/net") as own, open(network[1].removeprefix("--net=")) as other:
+        assert setns(other.fileno(), 0) == 0
+        try:
+            yield
+        finally:
+            assert setns(own.fileno(), 0) == 0
 
 
 class Debian:

@@ -1,0 +1,93 @@
+"""TOTP on the web pages, and what it means for mail programs."""
+
+import base64
+import http.client
+import json
+
+from support import totp
+from support.console import basic
+from support.logins import Client, log_in
+from support.scram import Scram
+from support.server import PASSWORD
+
+
+def ask(port, authorization, code, method="GET", path="/v1/caller", body=None):
+    """The status, the header Holdfast-Code and the body."""
+    headers = {"Authorization": authorization, "Content-Type": "application/json", "Holdfast-Code": code}
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+    connection.request(method, path, None if body is None else json.dumps(body), headers)
+    with connection.getresponse() as response:
+        answer = response.status, response.headers["Holdfast-Code"], json.loads(response.read() or "null")
+    connection.close()
+    return answer
+
+
+def scram_login(site, user):
+    scram = Scram(user, PASSWORD)
+    with Client(site, "imap") as client:
+        return client.authenticate("SCRAM-SHA-256", scram.step(), scram.step, scram.step)
+
+
+def enrol(site, user):
+    """The secret, the code that was used, and a pass."""
+    port, path = site.port("self_service"), f"/v1/users/{user}/totp"
+    offer = ask(port, basic(user), "", "POST", path)[2]
+    assert (
+        ask(port, basic(user), "", "PUT", path, {"key": offer["key"], "code": totp.code(offer["secret"], 5)})[0] == 422
+    )
+    code = totp.code(offer["secret"])
+    status, given, _ = ask(port, basic(user), "", "PUT", path, {"key": offer["key"], "code": code})
+    assert status == 204
+    return offer["secret"], code, given
+
+
+def test_the_reference_agrees_with_the_rfc():
+    assert totp.code(base64.b32encode(b"12345678901234567890"), now=1111111109) == "081804"
+
+
+def test_the_page_needs_a_code_and_mail_programs_an_app_password(site):
+    user, other = site.users(2)
+    port, session = site.port("self_service"), site.imap(user)
+    secret, used, first_pass = enrol(site, user)
+    assert session.readline().startswith(b"* BYE")
+    assert ask(port, basic(user), "")[:2] == ask(port, basic(user), used)[:2] == (401, "required")
+    assert ask(port, basic(user), "", "DELETE", f"/v1/users/{user}/totp")[0] == 401
+    fresh = totp.code(secret, 1)
+    assert ask(port, basic(user, "wrong"), fresh)[:2] == (401, None)
+    status, second_pass, _ = ask(port, basic(user), fresh)
+    assert status == 200 and ask(port, basic(user), fresh)[0] == 401
+    assert ask(port, basic(user), first_pass)[0] == ask(port, basic(user), second_pass)[0] == 200
+    assert ask(port, basic(user), "9" + second_pass)[0] == ask(port, basic(user), enrol(site, other)[2])[0] == 401
+
+    assert log_in(site, user) == scram_login(site, user) == "wrong"
+    assert ask(site.port("jmap"), basic(user), "", path="/jmap/session")[0] == 401
+    made = ask(port, basic(user), second_pass, "POST", f"/v1/users/{user}/app-passwords", {"name": "phone"})[2]
+    site.imap(user, made["password"]).logout()
+    site.ctl("totp", "disable", user)
+    assert scram_login(site, user) == "ok" and ask(port, basic(user), "")[0] == 200
+
+
+def test_codes_cannot_be_guessed(site):
+    [user] = site.users(1)
+    port = site.port("self_service")
+    secret, _, given = enrol(site, user)
+    assert [ask(port, basic(user), totp.code(secret, 10 + number))[0] for number in range(5)] == [401] * 5
+    assert ask(port, basic(user), totp.code(secret, 1))[0] == 429
+    assert ask(port, basic(user), given)[0] == 200
+
+
+def test_only_a_listed_user_with_totp_enters_the_console(site):
+    [user], boss, port = site.users(1), "boss@example.org", site.port("admin")
+    site.add_user(boss)
+    assert ask(port, basic(boss), "")[0] == 403
+    assert ask(port, basic(user), enrol(site, user)[2])[0] == 401
+    secret, _, _ = enrol(site, boss)
+    assert ask(port, basic(boss), "")[0] == 401
+    status, given, caller = ask(port, basic(boss), totp.code(secret, 1))
+    assert (status, caller["name"], caller["role"]) == (200, boss, "admin")
+    assert ask(port, basic(boss), given, path="/v1/tokens")[0] == 200
+    site.ctl("user", "disable", boss)
+    assert ask(port, basic(boss), given)[0] == 401
+    site.api("DELETE", f"/v1/users/{boss}")
+    site.add_user(boss)
+    assert ask(port, basic(boss), given)[0] == 403
