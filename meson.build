@@ -96,6 +96,9 @@ dependencies = [
   dependency('libunbound'),
   dependency('libpcre2-8'),
   dependency('hiredis'),
+  dependency('libqrencode'),
+  dependency('libarchive'),
+  dependency('expat'),
 ]
 cmocka = dependency('cmocka')
 

@@ -22,6 +22,7 @@
 #include "holdfastctl/ctl_password.h"
 #include "holdfastctl/mail/ctl_queue.h"
 #include "holdfastctl/mail/ctl_rules.h"
+#include "holdfastctl/mail/sendmail.h"
 #include "holdfastctl/mail/ctl_repository.h"
 #include "holdfastctl/storage/ctl_restore_account.h"
 #include "holdfastctl/storage/ctl_salvage.h"
@@ -226,6 +227,10 @@ static const struct ctl_column node_columns[] = {{"NODE", "id", CTL_TEXT},
 	{"VERSION", "version", CTL_TEXT}, {"SINCE", "started_us", CTL_DATE},
 	{"SILENT FOR (S)", "silent_s", CTL_NUMBER}, {0}};
 
+static const struct ctl_column certificate_columns[] = {{"NAME", "name", CTL_TEXT},
+	{"CERTIFICATE", "certificate", CTL_TEXT}, {"DNS", "dns", CTL_TEXT},
+	{"EXPIRES", "expires_us", CTL_DATE}, {0}};
+
 static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 	{"NAME", "name", CTL_TEXT}, {"ROLE", "role", CTL_TEXT}, {"DOMAIN", "domain", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"UNTIL", "expires_us", CTL_DATE},
@@ -278,6 +283,7 @@ static const struct ctl_command commands[] = {
 	{"health", NULL, 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
 	{"overview", NULL, 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
 	{"history", NULL, 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
+	{"certificate", NULL, 0, 0, "GET", "v1/certificate", NULL, NULL, "names", certificate_columns},
 	{"ready", NULL, 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
 	{"metrics", NULL, 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
 	{"uncertain", "list", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
@@ -378,6 +384,9 @@ static const struct ctl_command *command_at(size_t n)
 	if (n < ARRAY_SIZE(commands))
 		return &commands[n];
 	n -= ARRAY_SIZE(commands);
+	if (n < ctl_helpdesk_command_count)
+		return &ctl_helpdesk_commands[n];
+	n -= ctl_helpdesk_command_count;
 	return n < ctl_account_command_count ? &ctl_account_commands[n] : NULL;
 }
 
@@ -420,6 +429,8 @@ static const char *request_path(struct ctl *ctl, const struct ctl_command *comma
 	else if (command->argument && next < ctl->argument_count)
 		buf_printf(&path, "?%s=%s", command->argument,
 			ctl_encode(arena, ctl->arguments[next]));
+	if (command->query)
+		command->query(ctl, &path);
 	return arena_cstr(arena, buf_as_slice(&path));
 }
 
@@ -433,6 +444,8 @@ static void print_reply(
 		ctl_print_json_part(&ctl->parts, command->list, list, reply->json);
 	else if (ctl->wants_json || strcmp(command->noun, "openapi") == 0)
 		ctl_print_json(reply->json);
+	else if (command->print)
+		command->print(reply->json);
 	else if (command->list)
 		ctl_print_table_part(&ctl->parts, list, command->columns);
 	else if (json_object_size(reply->json))
@@ -695,7 +708,7 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_vault(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "queue") == 0)
 		return ctl_queue(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
-	if (strcmp(word, "repository") == 0)
+	if (strcmp(word, "repository") == 0 && (argc < 2 || strcmp(argv[1], "preview") != 0))
 		return ctl_repository(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "dead-letter") == 0)
 		return ctl_letters(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
@@ -748,6 +761,8 @@ static int start(struct ctl *ctl, int count, char **words)
 int main(int argc, char **argv)
 {
 	struct ctl ctl = {0};
+	if (sendmail_is_program(argv[0]))
+		return sendmail_main(argc, argv);
 	/* Without it the tables print everything beyond ASCII as \x… */
 	setlocale(LC_ALL, "");
 	op_init(&ctl.op, "holdfastctl");
