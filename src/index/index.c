@@ -7,6 +7,14 @@ struct error *index_prepare(struct index *index, struct op *op)
 	return index->ops->prepare ? index->ops->prepare(index, op) : NULL;
 }
 
+struct error *index_want_words(
+	struct index *index, struct op *op, struct account_id account, bool *ret_lacks)
+{
+	*ret_lacks = false;
+	return index->ops->want_words ? index->ops->want_words(index, op, account, ret_lacks)
+				      : NULL;
+}
+
 struct error *index_apply(struct index *index, struct op *op, struct account_id account,
 	const struct index_batch *batch)
 {

@@ -124,6 +124,7 @@ struct index_found {
 	size_t count;
 	uint32_t *sure; /* some of those that certainly have it, ascending */
 	size_t sure_count;
+	bool wants_words; /* index_want_words() would make such searches cheaper */
 	bool is_old; /* what answers may be of an older making: the account is to be caught up with
 		      */
 };
@@ -167,6 +168,8 @@ struct index_ops {
 		const struct index_query *query, struct index_found *ret_found);
 	struct error *(*rank)(struct index *index, struct op *op, struct account_id account,
 		const struct index_word_query *query, struct index_ranking *ret_ranking);
+	struct error *(*want_words)(struct index *index, struct op *op, struct account_id account,
+		bool *ret_lacks); /* NULL: every account has them */
 	struct error *(*state)(struct index *index, struct op *op, struct account_id account,
 		struct index_state *ret_state);
 	struct error *(*has)(struct index *index, struct op *op, struct account_id account,
@@ -206,6 +209,12 @@ MUST_CHECK struct error *index_find(struct index *index, struct op *op, struct a
 	const struct index_query *query, struct index_found *ret_found);
 MUST_CHECK struct error *index_rank(struct index *index, struct op *op, struct account_id account,
 	const struct index_word_query *query, struct index_ranking *ret_ranking);
+
+/* An index with has_words may keep them only for the accounts that were named here since their last
+ * index_drop(). *ret_lacks: this account's index must be rebuilt to get them, and covers nothing
+ * for index_rank() until then. */
+MUST_CHECK struct error *index_want_words(
+	struct index *index, struct op *op, struct account_id account, bool *ret_lacks);
 
 /* 1 to 100: how much a message has to do with what was asked. `likeness` in percent, of all words
  * on the average; `weight` is what BM25 makes of how often they come here and how seldom elsewhere,

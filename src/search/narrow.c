@@ -176,6 +176,10 @@ void search_narrow(struct op *op, struct search *search, struct account_id accou
 		}
 		if (found.is_old)
 			search_account_changed(search, account);
+		struct error *err =
+			found.wants_words ? search_add_words(op, search, account, false) : NULL;
+		if (err)
+			tell_failure(op, err);
 	}
 	metric_add(has_answer ? &narrowed : &scanned, 1);
 	if (!has_answer) {
@@ -256,16 +260,13 @@ static void take_hits(struct arena *arena, const struct index_ranking *found,
 	ranking->hits = hits;
 }
 
-/* Scores come from the index, so a small account gets one with its first FUZZY search. */
-static void index_if_small(struct op *op, struct search *search, struct account_id account)
+/* Scores come from the index, so an account gets one with words at its first FUZZY search. */
+static struct error *prepare_words(struct op *op, struct search *search, struct account_id account)
 {
 	bool is_small;
-	struct error *err =
-		catch_up_is_spared(op, search->store, search->index, account, &is_small);
-	if (!err && is_small)
-		err = search_catch_up(op, search, account);
-	if (err)
-		tell_failure(op, err);
+	TRY(search_add_words(op, search, account, true));
+	TRY(catch_up_is_spared(op, search->store, search->index, account, &is_small));
+	return is_small ? search_catch_up(op, search, account) : NULL;
 }
 
 void search_rank(struct op *op, struct search *search, struct account_id account,
@@ -284,7 +285,9 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 			.fields = fields,
 			.words = words,
 			.is_exact = is_exact};
-		index_if_small(op, search, account);
+		struct error *unprepared = prepare_words(op, search, account);
+		if (unprepared)
+			tell_failure(op, unprepared);
 		bool asks_again = true;
 		for (int i = 0; i < ASKED_MOST && asks_again; i++) {
 			struct error *err =

@@ -28,6 +28,8 @@ HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 /* One failure may be chance. */
 #define FAILURES_TO_TELL 3
 #define TIKA_CONNECT_MS 2000
+/* About a second of work. */
+#define WAIT_FOR_WORDS_BYTES MIB(4)
 
 static const struct backlog_options index_options = {.held_max = SIZE_MAX,
 	.doublings = 9,
@@ -446,6 +448,28 @@ struct error *search_rebuild(struct op *op, struct search *search, struct accoun
 	return backlog_hurry(&search->queue, account, MARK_REBUILT)
 		       ? NULL
 		       : op_fail(op, ERR_LIMIT, "too many accounts are queued for indexing");
+}
+
+struct error *search_add_words(
+	struct op *op, struct search *search, struct account_id account, bool may_wait)
+{
+	const struct catch_up work = {.store = search->store,
+		.index = search->index,
+		.account = account,
+		.until_ns = UINT64_MAX,
+		.keeper = &search->keeper};
+	struct account_facts facts = {0};
+	bool lacks;
+	TRY(index_want_words(search->index, op, account, &lacks));
+	if (!lacks || is_rebuilt(search, account))
+		return NULL;
+	TRY(account_facts_get(op, search->store, account, &facts));
+	if (!may_wait || facts.used_bytes > WAIT_FOR_WORDS_BYTES)
+		return search_rebuild(op, search, account);
+	TRY(rebuild_begin(op, &work));
+	for (bool more = true; more;)
+		TRY(rebuild_run(op, &work, &more));
+	return NULL;
 }
 
 struct error *search_rebuild_step(struct op *op, struct search *search, struct account_id account,

@@ -99,6 +99,11 @@ struct search {
 /* The indexer's threads yield to those that serve clients (nice(1)). */
 #define SEARCH_NICENESS 10
 
+/* Gives the account's index words, if it lacks them: at once if the caller may wait and the account
+ * has little mail, and otherwise in the background. */
+MUST_CHECK struct error *search_add_words(
+	struct op *op, struct search *search, struct account_id account, bool may_wait);
+
 /* ---- left_out.c: what cannot be indexed ---- */
 
 /* `keeper` NULL, or without a function: nobody keeps it. */

@@ -16,17 +16,6 @@ static int run(sqlite3 *db, const char *sql)
 	return result;
 }
 
-static bool add_tokenizer(sqlite3 *db)
-{
-	struct op op;
-	op_init(&op, "index_rows");
-	const struct error *err = fts5_add_tokenizer(&op, db);
-	if (err)
-		fprintf(stderr, "index_rows: %s\n", err->message);
-	op_done(&op);
-	return !err;
-}
-
 int main(int argc, char **argv)
 {
 	sqlite3 *db = NULL;
@@ -37,7 +26,7 @@ int main(int argc, char **argv)
 	int result = fts5_open_pages(argv[1], SQLITE_OPEN_READWRITE, &db);
 	if (result != SQLITE_OK)
 		fprintf(stderr, "index_rows: %s: %s\n", argv[1], sqlite3_errstr(result));
-	else if (run(db, "PRAGMA locking_mode=EXCLUSIVE") == SQLITE_OK && add_tokenizer(db))
+	else if (run(db, "PRAGMA locking_mode=EXCLUSIVE") == SQLITE_OK)
 		result = run(db, argv[2]);
 	else
 		result = SQLITE_ERROR;

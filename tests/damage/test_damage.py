@@ -331,18 +331,21 @@ def test_searches_find_the_same_whatever_becomes_of_the_index(world):
         assert searching.answers(sought) == found, mistreat
 
 
-HIDDEN = """INSERT INTO {0}({0}, rowid, {1}) SELECT 'delete', document, 'pears' FROM place WHERE uid = 10;
-INSERT INTO {0}(rowid, {1}) SELECT document, 'fruit' FROM place WHERE uid = 10"""
+HIDDEN = {
+    "text": "UPDATE signature_body SET bits = zeroblob(64) WHERE id = (SELECT document FROM place WHERE uid = 10)",
+    "body": """INSERT INTO words(words, rowid, body) SELECT 'delete', document, 'pears' FROM place WHERE uid = 10;
+INSERT INTO words(rowid, body) SELECT document, 'fruit' FROM place WHERE uid = 10""",
+}
 
 
 @pytest.mark.parametrize(
-    "table, column, ask, query",
+    "column, ask, query",
     [
-        ("text_body", "text", searching.answers, 'BODY "pears"'),
-        ("words", "body", searching.fuzzy_answers, 'FUZZY TEXT "paers"'),
+        ("text", searching.answers, 'BODY "pears"'),
+        ("body", searching.fuzzy_answers, 'FUZZY TEXT "paers"'),
     ],
 )
-def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, table, column, ask, query):
+def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, column, ask, query):
     """Neither seals nor counts tell of it, so a search misses the message until its index has been looked at."""
     hidden = Mailbox(world.server, f"{column}@example.org")
     searching.fill(hidden, 12)
@@ -351,7 +354,7 @@ def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, table, col
     assert b"10" in found[query].split()
     file = index_file(world.server, hidden.address)
     world.server.stop()
-    change_index(file, HIDDEN.format(table, column))
+    change_index(file, HIDDEN[column])
     world.server.start()
     assert b"10" not in ask(hidden)[query].split()
     # The scrub probes each message with a random part of its text.

@@ -12,18 +12,11 @@
 /* And a format. What is left of 31 bits tells words apart. */
 #define FORMAT_BITS 4
 
-/* So many trigrams of a needle are asked for; the others would narrow no further. */
-#define TRIGRAMS_MOST 48
 /* Fewer candidates are read sooner than the words are asked. */
 #define PROOF_CANDIDATES_MIN 3
-
-const char *const fts5_field_names[TEXT_FIELD_COUNT] = {[TEXT_SUBJECT] = "subject",
-	[TEXT_FROM] = "sender",
-	[TEXT_TO] = "recipient",
-	[TEXT_CC] = "copied",
-	[TEXT_BCC] = "hidden",
-	[TEXT_OTHER_FIELDS] = "other",
-	[TEXT_BODY] = "body"};
+/* The word table is wanted once searches for whole words have had this many candidates, and as many
+ * again as the account has messages. Reading those has cost about as much as building it. */
+#define UNPROVED_MIN 2000
 
 static struct fts5 *fts5_of(struct index *index)
 {
@@ -163,7 +156,7 @@ static struct error *remove_places(
 struct adding {
 	struct op *op;
 	sqlite3 *db;
-	struct fts5_statement find, document, place, texts[TEXT_FIELD_COUNT];
+	struct fts5_statement find, document, place, signatures[FTS5_SIGNATURES];
 	struct fts5_statement words; /* not prepared: it has none */
 	bool has_attached;
 	struct mailbox_memory memory;
@@ -184,19 +177,11 @@ static struct error *add_document(
 	struct adding *adding, const struct index_add *add, uint64_t *ret_document)
 {
 	fts5_bind_id(&adding->document, &add->message.uuid);
-	fts5_bind_number(&adding->document, add->texts->is_whole);
 	fts5_bind_number(&adding->document, search_texts_fingerprint(add->texts));
 	fts5_bind_number(&adding->document, add->texts->attached_state);
 	TRY(fts5_execute(&adding->document));
 	*ret_document = (uint64_t)sqlite3_last_insert_rowid(adding->db);
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++) {
-		struct slice text = add->texts->fields[i];
-		if (!text.len)
-			continue;
-		fts5_bind_number(&adding->texts[i], *ret_document);
-		fts5_bind_text(&adding->texts[i], text);
-		TRY(fts5_execute(&adding->texts[i]));
-	}
+	TRY(fts5_add_signatures(adding->op, adding->signatures, *ret_document, add->texts));
 	if (adding->words.stmt)
 		TRY(fts5_add_words(adding->op, &adding->words, *ret_document, add->texts));
 	return adding->has_attached ? fts5_add_attached(adding->op, adding->db, *ret_document,
@@ -238,8 +223,7 @@ static struct error *replace_document(
 	AUTO_FTS5_STATEMENT(forget);
 	AUTO_FTS5_STATEMENT(move);
 	TRY(fts5_prepare(adding->op, adding->db,
-		"UPDATE document SET message = randomblob(16), is_whole = 1, attached = 0 WHERE id "
-		"= ?",
+		"UPDATE document SET message = randomblob(16), attached = 0 WHERE id = ?",
 		&forget));
 	fts5_bind_number(&forget, old);
 	TRY(fts5_execute(&forget));
@@ -281,33 +265,29 @@ static struct error *prepare_adding(struct adding *adding, bool has_words)
 	struct op *op = adding->op;
 	TRY(fts5_prepare(
 		op, adding->db, "SELECT id FROM document WHERE message = ?", &adding->find));
-	TRY(fts5_prepare(op, adding->db, "INSERT INTO document VALUES(NULL, ?, ?, ?, ?)",
-		&adding->document));
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++)
-		TRY(fts5_prepare(op, adding->db,
-			arena_printf(&op->arena, "INSERT INTO text_%s(rowid, text) VALUES(?, ?)",
-				fts5_field_names[i]),
-			&adding->texts[i]));
+	TRY(fts5_prepare(
+		op, adding->db, "INSERT INTO document VALUES(NULL, ?, ?, ?)", &adding->document));
+	TRY(fts5_prepare_signatures(op, adding->db, adding->signatures));
 	if (has_words)
 		TRY(fts5_prepare_words(op, adding->db, &adding->words));
 	return fts5_prepare(
 		op, adding->db, "INSERT OR REPLACE INTO place VALUES(?, ?, ?)", &adding->place);
 }
 
-static struct error *add_places(struct op *op, sqlite3 *db, const struct index_batch *batch,
-	const struct index *index, struct fts5_counted *counted)
+static struct error *add_places(struct op *op, const struct fts5_file *file,
+	const struct index_batch *batch, const struct index *index, struct fts5_counted *counted)
 {
 	struct adding adding = {
-		.op = op, .db = db, .has_attached = index->has_attached, .counted = counted};
+		.op = op, .db = file->db, .has_attached = index->has_attached, .counted = counted};
 	if (!batch->added_count)
 		return NULL;
-	struct error *err = prepare_adding(&adding, index->has_words);
+	struct error *err = prepare_adding(&adding, file->has_words);
 	for (size_t i = 0; i < batch->added_count && !err; i++)
 		err = add_place(&adding, &batch->added[i]);
 	fts5_finish(&adding.find);
 	fts5_finish(&adding.document);
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++)
-		fts5_finish(&adding.texts[i]);
+	for (int i = 0; i < FTS5_SIGNATURES; i++)
+		fts5_finish(&adding.signatures[i]);
 	fts5_finish(&adding.words);
 	fts5_finish(&adding.place);
 	return err;
@@ -341,9 +321,10 @@ static struct error *move_cursor(struct op *op, sqlite3 *db, uint64_t cursor)
 	return fts5_execute(&statement);
 }
 
-static struct error *change(struct op *op, sqlite3 *db, const struct index_batch *batch,
-	const struct index *index, struct fts5_counted *counted)
+static struct error *change(struct op *op, const struct fts5_file *file,
+	const struct index_batch *batch, const struct index *index, struct fts5_counted *counted)
 {
+	sqlite3 *db = file->db;
 	uint64_t cursor, id;
 	TRY(fts5_run(op, db, "BEGIN"));
 	TRY(fts5_ask(op, db, "SELECT cursor FROM progress", &cursor));
@@ -355,7 +336,7 @@ static struct error *change(struct op *op, sqlite3 *db, const struct index_batch
 		counted->mailbox = 0;
 	TRY(forget_mailboxes(op, db, batch));
 	TRY(remove_places(op, db, batch, counted));
-	TRY(add_places(op, db, batch, index, counted));
+	TRY(add_places(op, file, batch, index, counted));
 	TRY(cover(op, db, batch));
 	TRY(move_cursor(op, db, batch->cursor));
 	return fts5_run(op, db, "COMMIT");
@@ -368,7 +349,7 @@ static struct error *apply(struct index *index, struct op *op, struct account_id
 	TRY(fts5_take(op, fts5_of(index), account, true, &file));
 	struct fts5_counted counted = file->counted;
 	file->counted.mailbox = 0;
-	struct error *err = change(op, file->db, batch, index, &counted);
+	struct error *err = change(op, file, batch, index, &counted);
 	if (!err)
 		file->counted = counted;
 	fts5_give_back(fts5_of(index), file, err);
@@ -376,38 +357,6 @@ static struct error *apply(struct index *index, struct op *op, struct account_id
 }
 
 /* ---- Asking ---- */
-
-static size_t character_length(struct slice text, size_t at)
-{
-	size_t length = 1;
-	while (at + length < text.len && ((unsigned char)text.ptr[at + length] & 0xc0) == 0x80)
-		length++;
-	return length;
-}
-
-/* `"abc" AND "bcd"`, quotes doubled. */
-static struct slice match_expression(struct arena *arena, const struct index_query *query)
-{
-	struct buf out = buf_in(arena);
-	struct slice needle = query->needle;
-	size_t at = 0;
-	for (int i = 0; i < TRIGRAMS_MOST; i++) {
-		size_t end = at;
-		for (int j = 0; j < INDEX_NEEDLE_MIN && end < needle.len; j++)
-			end += character_length(needle, end);
-		buf_append(&out, i ? SLICE(" AND \"") : SLICE("\""));
-		for (size_t k = at; k < end; k++) {
-			if (needle.ptr[k] == '"')
-				buf_append_char(&out, '"');
-			buf_append_char(&out, needle.ptr[k]);
-		}
-		buf_append_char(&out, '"');
-		if (end >= needle.len)
-			break;
-		at += character_length(needle, at);
-	}
-	return buf_as_slice(&out);
-}
 
 struct error *fts5_read_coverage(struct op *op, struct fts5_file *file, struct mailbox_id mailbox,
 	uint64_t *ret_number, struct index_coverage *ret_coverage)
@@ -446,42 +395,34 @@ static struct error *read_uids(
 	return NULL;
 }
 
-/* A text is of one part of a message, so each part is asked for all its trigrams. The places of
- * what has them are looked up: left alone, SQLite goes through all places of the mailbox, which are
- * in the order that is wanted. */
-static const char *find_statement(struct arena *arena, unsigned fields)
+/* A file without the word table has lost no word. */
+static struct error *find_word_of_one(struct op *op, struct fts5_file *file, uint64_t mailbox,
+	const struct index_query *query, struct index_found *found)
 {
-	struct buf sql = buf_in(arena);
-	buf_append(&sql, SLICE("SELECT uid FROM place INDEXED BY place_document"
-			       " WHERE mailbox = ?1 AND document IN"
-			       " (SELECT id FROM document WHERE is_whole = 0"));
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++)
-		if (fields & (1U << i))
-			buf_printf(&sql,
-				" UNION ALL SELECT rowid FROM text_%s WHERE text_%s MATCH ?2",
-				fts5_field_names[i], fts5_field_names[i]);
-	buf_append(&sql, SLICE(") ORDER BY uid"));
-	return arena_cstr(arena, buf_as_slice(&sql));
+	AUTO_FTS5_STATEMENT(statement);
+	TRY(fts5_prepare_kept(op, file,
+		file->has_words ? "SELECT uid FROM place WHERE mailbox = ? AND uid = ? AND EXISTS"
+				  " (SELECT 1 FROM words WHERE words MATCH ? AND rowid = document)"
+				: "SELECT uid FROM place WHERE mailbox = ? AND uid = ?",
+		&statement));
+	fts5_bind_number(&statement, mailbox);
+	fts5_bind_number(&statement, query->only);
+	if (file->has_words)
+		fts5_bind_text(&statement,
+			fts5_words_expression(&op->arena, query->fields, &query->needle, 1, false));
+	return read_uids(op, &statement, &found->uids, &found->count);
 }
 
-/* The same of one message: each part's list is asked for it alone, however long the list is. */
-static const char *find_one_statement(struct arena *arena, const struct index_query *query)
+static struct error *count_unproved(
+	struct op *op, struct fts5_file *file, struct index_found *found)
 {
-	struct buf sql = buf_in(arena);
-	buf_append(&sql,
-		SLICE("SELECT uid FROM place WHERE mailbox = ?1 AND uid = ?3 AND (EXISTS"
-		      " (SELECT 1 FROM document WHERE id = place.document AND is_whole = 0)"));
-	if (query->is_word)
-		buf_append(&sql, SLICE(" OR EXISTS (SELECT 1 FROM words WHERE words MATCH ?2"
-				       " AND rowid = place.document)"));
-	for (int i = 0; i < TEXT_FIELD_COUNT && !query->is_word; i++)
-		if (query->fields & (1U << i))
-			buf_printf(&sql,
-				" OR EXISTS (SELECT 1 FROM text_%s WHERE text_%s MATCH ?2"
-				" AND rowid = place.document)",
-				fts5_field_names[i], fts5_field_names[i]);
-	buf_append_char(&sql, ')');
-	return arena_cstr(arena, buf_as_slice(&sql));
+	uint64_t documents;
+	file->unproved += found->count;
+	if (file->unproved < UNPROVED_MIN)
+		return NULL;
+	TRY(fts5_ask(op, file->db, "SELECT max(id) FROM document", &documents));
+	found->wants_words = file->unproved >= UNPROVED_MIN + documents;
+	return NULL;
 }
 
 static struct error *read_cursor(struct op *op, struct fts5_file *file, uint64_t *ret_cursor)
@@ -498,7 +439,6 @@ static struct error *find_in(struct op *op, struct fts5_file *file, const struct
 	bool has_words, struct index_found *found)
 {
 	uint64_t number;
-	AUTO_FTS5_STATEMENT(statement);
 	TRY(read_cursor(op, file, &found->cursor));
 	if (!found->cursor)
 		return NULL;
@@ -508,21 +448,15 @@ static struct error *find_in(struct op *op, struct fts5_file *file, const struct
 	if (query->below)
 		TRY(fts5_count_held(op, file, number, MIN_OF(query->below, found->coverage.uidnext),
 			&found->held));
-	TRY(fts5_prepare_kept(op, file,
-		query->only ? find_one_statement(&op->arena, query)
-			    : find_statement(&op->arena, query->fields),
-		&statement));
-	fts5_bind_number(&statement, number);
-	fts5_bind_text(&statement, query->is_word ? fts5_words_expression(&op->arena, query->fields,
-							    &query->needle, 1, false)
-						  : match_expression(&op->arena, query));
-	if (query->only)
-		fts5_bind_number(&statement, query->only);
-	TRY(read_uids(op, &statement, &found->uids, &found->count));
+	if (query->is_word)
+		return find_word_of_one(op, file, number, query, found);
+	TRY(fts5_scan_signatures(op, file, number, query, found));
 	if (!has_words || found->count < PROOF_CANDIDATES_MIN ||
 		!(query->fields & 1U << TEXT_BODY) ||
 		!search_words_is_one(&op->arena, query->needle))
 		return NULL;
+	if (!file->has_words)
+		return count_unproved(op, file, found);
 	AUTO_FTS5_STATEMENT(proof);
 	TRY(fts5_prepare_proof(op, file, number, query->needle, &proof));
 	return read_uids(op, &proof, &found->sure, &found->sure_count);
@@ -550,6 +484,18 @@ static struct error *rank(struct index *index, struct op *op, struct account_id 
 	struct error *err = fts5_rank(op, file, query, ret_ranking);
 	fts5_give_back(fts5_of(index), file, err);
 	return err;
+}
+
+static struct error *want_words(
+	struct index *index, struct op *op, struct account_id account, bool *ret_lacks)
+{
+	struct fts5_file *file;
+	TRY(fts5_take(op, fts5_of(index), account, false, &file));
+	bool has_words = file && file->has_words;
+	*ret_lacks = file && !has_words;
+	if (file)
+		fts5_give_back(fts5_of(index), file, NULL);
+	return has_words ? NULL : fts5_mark_words(op, fts5_of(index), account, true);
 }
 
 static struct error *read_state(struct op *op, sqlite3 *db, struct index_state *state)
@@ -745,8 +691,10 @@ static struct error *drop_file(struct op *op, struct fts5 *fts5, struct account_
 static struct error *drop(struct index *index, struct op *op, struct account_id account)
 {
 	struct fts5 *fts5 = fts5_of(index);
-	if (fts5->beside)
+	if (fts5->beside) {
 		TRY(drop_file(op, fts5->beside, account));
+		TRY(fts5_mark_words(op, fts5, account, false));
+	}
 	return drop_file(op, fts5, account);
 }
 
@@ -788,6 +736,7 @@ static const struct index_ops fts5_ops = {.name = "fts5",
 	.apply = apply,
 	.find = find,
 	.rank = rank,
+	.want_words = want_words,
 	.state = state,
 	.has = has,
 	.list = list,
@@ -812,6 +761,7 @@ static struct error *open_folder(struct op *op, const struct fts5_options *optio
 		.has_words = options->has_words,
 		.has_attached = options->has_words && options->has_attached};
 	fts5->folder = heap_cstr(slice_from_cstr(folder));
+	fts5->main_folder = fts5->folder;
 	fts5->open_files = open_files;
 	/* Two bits: no words, words, and words of attachments too. */
 	uint32_t words = options->has_words ? SEARCH_WORDS_VERSION + fts5->index.has_attached : 0;
@@ -834,6 +784,7 @@ struct error *fts5_open(struct op *op, const struct fts5_options *options, struc
 		close_index(&fts5->index);
 		return err;
 	}
+	fts5->beside->main_folder = fts5->folder;
 	*ret_index = &fts5->index;
 	return NULL;
 }

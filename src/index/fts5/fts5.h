@@ -1,7 +1,7 @@
 #pragma once
 
-/* An index in SQLite: FTS5 over the trigrams of folded text, one file an account. A file that is
- * missing, damaged or of other rules is made anew, empty. */
+/* An index in SQLite: signatures of folded text, and FTS5 for words; one file an account. A file
+ * that is missing, damaged or of other rules is made anew, empty. */
 
 #include "index/index.h"
 
@@ -9,7 +9,7 @@ struct fts5_options {
 	const char *folder; /* made if it is not there; copied */
 	size_t open_files;  /* of accounts not in use just now */
 	uint32_t rules;     /* search_texts_rules() */
-	bool has_words;     /* can be asked for words too */
+	bool has_words;     /* can be asked for words too, after index_want_words() */
 	bool has_attached;  /* those of attachments too; with words only */
 };
 

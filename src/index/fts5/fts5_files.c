@@ -35,10 +35,9 @@ static const char make_tables[] =
 	"CREATE TABLE mailbox(id INTEGER PRIMARY KEY, mailbox BLOB NOT NULL UNIQUE,"
 	" uidvalidity INTEGER NOT NULL, uidnext INTEGER NOT NULL);"
 	"CREATE TABLE document(id INTEGER PRIMARY KEY, message BLOB NOT NULL UNIQUE,"
-	" is_whole INTEGER NOT NULL, fingerprint INTEGER NOT NULL, attached INTEGER NOT NULL);"
+	" fingerprint INTEGER NOT NULL, attached INTEGER NOT NULL);"
 	"CREATE INDEX document_owed ON document(id) WHERE attached > 0;"
-	"CREATE INDEX document_cut ON document(id) WHERE is_whole = 0;"
-	"INSERT INTO document VALUES(0, zeroblob(16), 0, 0, 0);"
+	"INSERT INTO document VALUES(0, zeroblob(16), 0, 0);"
 	"CREATE TABLE place(mailbox INTEGER NOT NULL, uid INTEGER NOT NULL,"
 	" document INTEGER NOT NULL, PRIMARY KEY(mailbox, uid)) WITHOUT ROWID;"
 	"CREATE INDEX place_document ON place(document, mailbox, uid);";
@@ -107,20 +106,32 @@ static struct error *open_database(struct op *op, struct fts5_file *file, const 
 	/* Closing costs no sync then: the WAL is read again by the next open. */
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
-	TRY(fts5_run(op, file->db, set_up));
-	return fts5_add_tokenizer(op, file->db);
+	return fts5_run(op, file->db, set_up);
 }
 
-/* One for each part of a message: `detail=none` takes a third of the room that FTS5 needs to tell
- * columns apart, and knows none. */
-static struct error *make_text_table(struct op *op, sqlite3 *db, const char *field)
+/* An empty file, so that the wish outlives a rebuild and a restart. */
+static const char *mark_path(struct op *op, const struct fts5 *fts5, struct account_id account)
 {
-	return fts5_run(op, db,
-		arena_printf(&op->arena,
-			"CREATE VIRTUAL TABLE text_%s USING fts5(text, content='', detail=none,"
-			" columnsize=0, tokenize=" FTS5_TOKENIZER ");"
-			"INSERT INTO text_%s(text_%s, rank) VALUES('pgsz', " FTS5_LEAF ")",
-			field, field, field));
+	return arena_printf(
+		&op->arena, "%s-words", fts5_path(&op->arena, fts5->main_folder, account));
+}
+
+static struct error *make_parent(struct op *op, const char *path)
+{
+	return make_folder(
+		op, arena_printf(&op->arena, "%.*s", (int)(strrchr(path, '/') - path), path));
+}
+
+struct error *fts5_mark_words(
+	struct op *op, const struct fts5 *fts5, struct account_id account, bool is_wanted)
+{
+	const char *path = mark_path(op, fts5, account);
+	if (is_wanted)
+		TRY(make_parent(op, path));
+	if ((is_wanted ? mknod(path, S_IFREG | 0600, 0) : unlink(path)) == 0 ||
+		errno == (is_wanted ? EEXIST : ENOENT))
+		return NULL;
+	return op_fail(op, ERR_UNAVAILABLE, "%s: %s", path, strerror(errno));
 }
 
 /* *ret_is_ours false: it is another's, or of other rules. */
@@ -131,13 +142,19 @@ static struct error *prepare_database(
 	TRY(fts5_ask(op, file->db, "PRAGMA user_version", &version));
 	TRY(fts5_ask(op, file->db, "SELECT count(*) FROM sqlite_schema", &tables));
 	*ret_is_ours = tables ? version == fts5->version : true;
-	if (tables)
+	if (tables) {
+		TRY(fts5_ask(op, file->db,
+			"SELECT count(*) FROM sqlite_schema WHERE name = 'words'", &tables));
+		file->has_words = tables > 0;
 		return NULL;
+	}
+	file->has_words =
+		fts5->index.has_attached ||
+		(fts5->index.has_words && access(mark_path(op, fts5, file->account), F_OK) == 0);
 	TRY(fts5_run(op, file->db, "BEGIN"));
 	TRY(fts5_run(op, file->db, make_tables));
-	for (int i = 0; i < TEXT_FIELD_COUNT; i++)
-		TRY(make_text_table(op, file->db, fts5_field_names[i]));
-	if (fts5->index.has_words)
+	TRY(fts5_make_signatures(op, file->db));
+	if (file->has_words)
 		TRY(fts5_make_words(op, file->db, fts5->index.has_attached));
 	TRY(fts5_run(op, file->db,
 		arena_printf(&op->arena, "PRAGMA user_version=%u; COMMIT", fts5->version)));
@@ -169,9 +186,7 @@ static struct error *open_file(
 /* What is of no use is thrown away and made anew, once. */
 static struct error *open_or_make(struct op *op, struct fts5 *fts5, struct fts5_file *file)
 {
-	const char *path = fts5_path(&op->arena, fts5->folder, file->account);
-	TRY(make_folder(
-		op, arena_printf(&op->arena, "%.*s", (int)(strrchr(path, '/') - path), path)));
+	TRY(make_parent(op, fts5_path(&op->arena, fts5->folder, file->account)));
 	bool is_outdated;
 	struct error *err = open_file(op, fts5, file, &is_outdated);
 	if (!err || err->kind != ERR_CORRUPT)

@@ -10,16 +10,13 @@
 #include "index/fts5/fts5.h"
 
 /* Raised when the tables of a file become others. */
-#define FTS5_FILE_FORMAT 7
+#define FTS5_FILE_FORMAT 8
 
 /* Of a database, and what its last bytes are. */
 #define FTS5_PAGE_BYTES 4096
 #define FTS5_SEAL_BYTES 8
 /* What FTS5 writes at a time: 4050 would fill a page without a seal, and overflow one with it. */
 #define FTS5_LEAF "4040"
-
-/* Of the tables of texts: "text_subject" and so on. */
-extern const char *const fts5_field_names[TEXT_FIELD_COUNT];
 
 /* The places of one mailbox below a UID, as they were counted and as this program has changed them
  * since: the file has no other user. */
@@ -35,6 +32,8 @@ struct fts5_file {
 	struct mutex lock; /* of what follows */
 	sqlite3 *db;       /* NULL: not open */
 	ino_t inode;
+	bool has_words;
+	uint64_t unproved; /* candidates for whole words that the word table might have proved */
 	struct fts5_counted counted;
 	sqlite3_stmt *kept[8]; /* see fts5_prepare_kept; the last used first */
 
@@ -46,6 +45,7 @@ struct fts5_file {
 struct fts5 {
 	struct index index;
 	char *folder;
+	const char *main_folder; /* has the marks of the accounts that want words */
 	size_t open_files;
 	uint32_t version;      /* of what is in a file: its rules and its tables */
 	struct mutex lock;     /* of what follows */
@@ -68,6 +68,10 @@ void fts5_throw_away(struct fts5 *fts5, struct fts5_file *file);
 /* Puts the file beside in its place, with all that its journal holds. */
 MUST_CHECK struct error *fts5_replace(struct op *op, struct fts5 *fts5, struct fts5_file *file,
 	struct fts5 *beside, struct fts5_file *by);
+
+/* Marks the account, so that its next file gets the word table. */
+MUST_CHECK struct error *fts5_mark_words(
+	struct op *op, const struct fts5 *fts5, struct account_id account, bool is_wanted);
 
 void fts5_close_all(struct fts5 *fts5);
 
@@ -109,6 +113,7 @@ void fts5_finish(struct fts5_statement *statement);
 void fts5_bind_number(struct fts5_statement *statement, uint64_t number);
 void fts5_bind_id(struct fts5_statement *statement, const struct uuid *id);
 void fts5_bind_text(struct fts5_statement *statement, struct slice text);
+void fts5_bind_blob(struct fts5_statement *statement, struct slice bytes);
 
 /* The next row; *ret_row false behind the last. */
 MUST_CHECK struct error *fts5_step(struct fts5_statement *statement, bool *ret_row);
@@ -122,6 +127,7 @@ uint64_t fts5_number(struct fts5_statement *statement, int column);
 double fts5_real(struct fts5_statement *statement, int column);
 /* Lives until the next step. */
 struct slice fts5_text(struct fts5_statement *statement, int column);
+struct slice fts5_blob(struct fts5_statement *statement, int column);
 MUST_CHECK struct error *fts5_id(struct fts5_statement *statement, int column, struct uuid *ret_id);
 
 /* One number of one row; 0 when there is none. */
@@ -137,10 +143,20 @@ MUST_CHECK struct error *fts5_count_held(struct op *op, struct fts5_file *file, 
 MUST_CHECK struct error *fts5_read_coverage(struct op *op, struct fts5_file *file,
 	struct mailbox_id mailbox, uint64_t *ret_number, struct index_coverage *ret_coverage);
 
-/* ---- fts5_trigrams.c ---- */
+/* ---- fts5_signatures.c ---- */
 
-#define FTS5_TOKENIZER "hashed_trigram"
-MUST_CHECK struct error *fts5_add_tokenizer(struct op *op, sqlite3 *db);
+#define FTS5_SIGNATURES 3
+
+MUST_CHECK struct error *fts5_make_signatures(struct op *op, sqlite3 *db);
+MUST_CHECK struct error *fts5_prepare_signatures(
+	struct op *op, sqlite3 *db, struct fts5_statement ret_statements[FTS5_SIGNATURES]);
+/* A document that is not whole gets none, so every scan proposes it. */
+MUST_CHECK struct error *fts5_add_signatures(struct op *op,
+	struct fts5_statement statements[FTS5_SIGNATURES], uint64_t document,
+	const struct search_texts *texts);
+/* Adds the candidates to found->uids. */
+MUST_CHECK struct error *fts5_scan_signatures(struct op *op, struct fts5_file *file,
+	uint64_t mailbox, const struct index_query *query, struct index_found *found);
 
 /* ---- fts5_words.c ---- */
 

@@ -104,6 +104,12 @@ void fts5_bind_text(struct fts5_statement *statement, struct slice text)
 				text.ptr ? text.ptr : "", text.len, SQLITE_STATIC, SQLITE_UTF8));
 }
 
+void fts5_bind_blob(struct fts5_statement *statement, struct slice bytes)
+{
+	note(statement, sqlite3_bind_blob64(statement->stmt, ++statement->bound, bytes.ptr,
+				bytes.len, SQLITE_STATIC));
+}
+
 struct error *fts5_step(struct fts5_statement *statement, bool *ret_row)
 {
 	*ret_row = false;
@@ -147,6 +153,12 @@ struct slice fts5_text(struct fts5_statement *statement, int column)
 	const unsigned char *text = sqlite3_column_text(statement->stmt, column);
 	int len = sqlite3_column_bytes(statement->stmt, column);
 	return text ? slice_of(text, (size_t)len) : SLICE_NONE;
+}
+
+struct slice fts5_blob(struct fts5_statement *statement, int column)
+{
+	const void *bytes = sqlite3_column_blob(statement->stmt, column);
+	return slice_of(bytes, (size_t)sqlite3_column_bytes(statement->stmt, column));
 }
 
 struct error *fts5_id(struct fts5_statement *statement, int column, struct uuid *ret_id)

@@ -306,11 +306,10 @@ static void no_altered_byte_is_an_answer(void **state)
 }
 
 /* A program that knows SQLite but not the seals. */
-static void alter(struct op *op, const char *path, const char *sql)
+static void alter(const char *path, const char *sql)
 {
 	sqlite3 *db;
 	assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
-	assert_null(fts5_add_tokenizer(op, db));
 	if (sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK)
 		fail_msg("%s: %s", sql, sqlite3_errmsg(db));
 	assert_int_equal(sqlite3_close(db), SQLITE_OK);
@@ -320,17 +319,17 @@ static void what_others_have_written_is_no_answer(void **state)
 {
 	static const char *const changes[] = {"DELETE FROM place WHERE uid = 7",
 		"DELETE FROM document WHERE id = 7", "UPDATE place SET document = 3 WHERE uid = 7",
-		"UPDATE document SET is_whole = 0", "UPDATE progress SET cursor = cursor - 1",
+		"UPDATE document SET fingerprint = 0", "UPDATE progress SET cursor = cursor - 1",
 		"UPDATE mailbox SET uidnext = uidnext + 5",
-		"DELETE FROM text_body_data WHERE id > 10",
-		"INSERT INTO text_body(rowid, text) VALUES(7, 'something else')"};
+		"DELETE FROM signature_body WHERE id > 10",
+		"UPDATE signature_body SET bits = zeroblob(64) WHERE id = 7"};
 	struct world *w = *state;
 	const char *path = fts5_path(&w->op.arena, w->folder, w->account);
 	for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
 		for (uint32_t uid = 1; uid <= 20; uid++)
 			assert_null(add(w, w->account, uid));
 		index_close(w->index);
-		alter(&w->op, path, changes[i]);
+		alter(path, changes[i]);
 		w->index = open_folder(&w->op, w->folder, RULES);
 		then_holds(w, w->account, 0);
 	}

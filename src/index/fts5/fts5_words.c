@@ -14,14 +14,14 @@
 /* The fields that have words, in the order of the columns, and what a word there weighs. */
 static const struct {
 	enum text_field field;
-	const char *weight;
+	const char *name, *weight;
 } columns[] = {
-	{TEXT_SUBJECT, "4.0"},
-	{TEXT_FROM, "2.0"},
-	{TEXT_TO, "1.0"},
-	{TEXT_CC, "1.0"},
-	{TEXT_BCC, "1.0"},
-	{TEXT_BODY, "1.0"},
+	{TEXT_SUBJECT, "subject", "4.0"},
+	{TEXT_FROM, "sender", "2.0"},
+	{TEXT_TO, "recipient", "1.0"},
+	{TEXT_CC, "copied", "1.0"},
+	{TEXT_BCC, "hidden", "1.0"},
+	{TEXT_BODY, "body", "1.0"},
 };
 
 /* What is attached has a table of its own, so that it can come later than all else of a message. */
@@ -35,7 +35,7 @@ struct error *fts5_make_words(struct op *op, sqlite3 *db, bool has_attached)
 	struct buf sql = buf_in(&op->arena);
 	buf_append(&sql, SLICE("CREATE VIRTUAL TABLE words USING fts5("));
 	for (size_t i = 0; i < ARRAY_SIZE(columns); i++)
-		buf_printf(&sql, "%s, ", fts5_field_names[columns[i].field]);
+		buf_printf(&sql, "%s, ", columns[i].name);
 	buf_append(&sql, SLICE("altered, content='', tokenize='ascii');"
 			       "INSERT INTO words(words, rank) VALUES('pgsz', " FTS5_LEAF ");"
 			       "CREATE VIRTUAL TABLE vocabulary USING fts5vocab(words, row);"));
@@ -60,7 +60,7 @@ struct error *fts5_prepare_words(struct op *op, sqlite3 *db, struct fts5_stateme
 	struct buf sql = buf_in(&op->arena);
 	buf_append(&sql, SLICE("INSERT INTO words(rowid"));
 	for (size_t i = 0; i < ARRAY_SIZE(columns); i++)
-		buf_printf(&sql, ", %s", fts5_field_names[columns[i].field]);
+		buf_printf(&sql, ", %s", columns[i].name);
 	buf_append(&sql, SLICE(", altered) VALUES(?, ?, ?, ?, ?, ?, ?, ?)"));
 	static_assert(ARRAY_SIZE(columns) == 6, "a parameter for each, and two more");
 	return fts5_prepare(op, db, arena_cstr(&op->arena, buf_as_slice(&sql)), ret_statement);
@@ -129,7 +129,7 @@ struct slice fts5_words_expression(struct arena *arena, unsigned fields, const s
 	buf_append_char(&out, '{');
 	for (size_t i = 0; i < ARRAY_SIZE(columns); i++)
 		if (fields & (1U << columns[i].field))
-			buf_printf(&out, " %s", fts5_field_names[columns[i].field]);
+			buf_printf(&out, " %s", columns[i].name);
 	if (fields & INDEX_ATTACHED_FIELD)
 		buf_append(&out, SLICE(" text"));
 	buf_append(&out, SLICE("} : ("));
@@ -281,7 +281,7 @@ struct error *fts5_rank(struct op *op, struct fts5_file *file, const struct inde
 	sqlite3 *db = file->db;
 	AUTO_FTS5_STATEMENT(statement);
 	TRY(fts5_ask(op, db, "SELECT cursor FROM progress", &ranking->cursor));
-	if (!ranking->cursor)
+	if (!ranking->cursor || !file->has_words)
 		return NULL;
 	TRY(fts5_read_coverage(op, file, query->mailbox, &number, &ranking->coverage));
 	if (!ranking->coverage.uidnext)

@@ -2,8 +2,8 @@ sources += files(
   'fts5.c',
   'fts5_files.c',
   'fts5_pages.c',
+  'fts5_signatures.c',
   'fts5_statement.c',
-  'fts5_trigrams.c',
   'fts5_words.c',
 )
 
