@@ -1,6 +1,7 @@
 """Tasks through holdfastctl: what they tell, after a kill too, and how they are cancelled."""
 
 import json
+import re
 import time
 
 import pytest
@@ -159,6 +160,10 @@ def test_the_periodic_scrub_does_not_occupy_a_worker(tmp_path):
         until(lambda: scrubs() == ["running"])
         assert server.ctl_json("check")["state"] == "done"
         assert scrubs() == ["running"]
+        period = r"scrub takes longer .*verified \d+ of \d+ accounts in 0.0 days, so a round takes at least"
+        until(lambda: re.search(period, " ".join(server.ctl_json("health")["findings"])))
+        with server.reloaded({"tasks.scrub_interval": "0"}):
+            until(lambda: "scrub" not in " ".join(server.ctl_json("health")["findings"]))
 
 
 def test_what_cannot_be_done_is_refused(tended):

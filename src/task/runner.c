@@ -508,6 +508,17 @@ static uint64_t submit_due(struct task_runner *runner, struct slice kind, uint64
 	return next_due_ns(interval_ms);
 }
 
+static uint64_t keep_scrubbing(struct task_runner *runner)
+{
+	AUTO_OP(op, "task");
+	uint64_t interval_ms = task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0;
+	op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	struct error *err = task_scrub_check_period(&op, engine_of(runner), interval_ms * 1000);
+	if (err)
+		log_info(&op, "scrub-period-unknown", FIELD_ERROR(&op, err));
+	return submit_due(runner, SLICE("scrub"), interval_ms);
+}
+
 /* Submits the repair of one account in which a read has found damage. */
 static void submit_repair(struct task_runner *runner)
 {
@@ -573,8 +584,7 @@ static void *run_keeper(void *argument)
 		if (now_ns >= tidy_ns)
 			tidy_ns = submit_due(runner, SLICE("tidy"), config.tidy_ms);
 		if (now_ns >= scrub_ns)
-			scrub_ns = submit_due(runner, SLICE("scrub"),
-				task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0);
+			scrub_ns = keep_scrubbing(runner);
 		submit_repair(runner);
 		submit_reconcile(runner, &reconciled);
 		if (now_ns >= upgrade_ns)

@@ -107,6 +107,10 @@ extern const struct task_phase task_scrub_phases[];
 /* False if the settings turn every part of the scrub off. */
 bool task_scrub_is_enabled(const struct search *search);
 
+/* Raises a health finding while the scrub has run for longer than its interval; 0: it is off. */
+MUST_CHECK struct error *task_scrub_check_period(
+	struct op *op, struct engine *engine, uint64_t interval_us);
+
 /* ---- index_kinds.c ---- */
 
 extern const char *const task_index_counts[];
