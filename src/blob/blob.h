@@ -123,7 +123,9 @@ static inline void blob_read_many(
 			store, op, parts[i].id, parts[i].offset, parts[i].length, &parts[i].bytes);
 }
 
-#define BLOB_AHEAD_MOST 16
+/* One call reads this many, and BLOB_AHEAD_LARGEST times `ahead_max` bytes, at most. */
+#define BLOB_AHEAD_MOST 128
+#define BLOB_AHEAD_LARGEST 16
 
 /* Gets at the same time what is about to be read one by one. What is missing or damaged is told to
  * whoever reads it. */

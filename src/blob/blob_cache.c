@@ -199,6 +199,6 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 		.below = below,
 		.kept = byte_cache_new(max_bytes, BLOB_CACHE_ENTRY_MAX, &cache_bytes)};
 	/* An eighth of it at a time: it is to be there still when it is read. */
-	cache->store.ahead_max = MIN_OF(BLOB_CACHE_ENTRY_MAX, max_bytes / 8 / BLOB_AHEAD_MOST);
+	cache->store.ahead_max = MIN_OF(BLOB_CACHE_ENTRY_MAX, max_bytes / 8 / BLOB_AHEAD_LARGEST);
 	return &cache->store;
 }

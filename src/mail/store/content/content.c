@@ -94,10 +94,14 @@ struct error *messages_read_ahead(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, size_t *ret_count)
 {
 	struct blob_id ids[BLOB_AHEAD_MOST];
-	size_t wanted = 0;
-	*ret_count = MIN_OF(count, BLOB_AHEAD_MOST);
-	for (size_t i = 0; i < *ret_count; i++)
-		if (messages[i].size <= store->blobs->ahead_max)
-			ids[wanted++] = messages[i].blob_id;
+	const uint64_t largest = store->blobs->ahead_max;
+	uint64_t room = largest * BLOB_AHEAD_LARGEST;
+	size_t wanted = 0, at = 0;
+	for (; at < MIN_OF(count, BLOB_AHEAD_MOST) && room >= largest; at++)
+		if (messages[at].size <= largest) {
+			ids[wanted++] = messages[at].blob_id;
+			room -= messages[at].size;
+		}
+	*ret_count = at;
 	return wanted > 1 ? blob_read_ahead(store->blobs, op, ids, wanted) : NULL;
 }
