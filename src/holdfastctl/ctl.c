@@ -455,6 +455,15 @@ static bool says(const struct ctl_reply *reply, const char *name, const char *va
 	return said && strcmp(said, value) == 0;
 }
 
+/* An import or export is done when it has tried everything, whatever it has left behind. */
+static bool has_succeeded(const struct ctl_reply *task)
+{
+	const json_t *counts = json_object_get(task->json, "counts");
+	return says(task, "state", "done") &&
+	       !json_integer_value(json_object_get(counts, "failed")) &&
+	       !json_integer_value(json_object_get(counts, "differences"));
+}
+
 #define AWAIT_EVERY_NS (200 * NS_PER_MS)
 
 static struct error *ask(struct ctl *ctl, const struct ctl_command *command, json_t *body,
@@ -580,7 +589,7 @@ static int run(struct ctl *ctl, const struct ctl_command *command)
 	if (!fault && command->shows)
 		show(ctl, command);
 	bool is_good = reply.status < 300 && !says(&reply, "status", "ailing") &&
-		       (!command->awaits || says(&reply, "state", "done"));
+		       (!command->awaits || has_succeeded(&reply));
 	json_decref(reply.json);
 	return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
 }
