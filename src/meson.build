@@ -22,6 +22,7 @@ folders = [
   'wire/milter',
   'wire/s3',
   'wire/smtp',
+  'wire/remote',
   'schema',
   'engine',
   'engine/cassandra',

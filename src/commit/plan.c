@@ -229,12 +229,22 @@ void plan_raise_modseq(struct commit_plan *plan, uint64_t floor)
 	plan->modseq = MAX_OF(plan->modseq, floor + 1);
 }
 
-uint32_t plan_take_uidvalidity(struct commit_plan *plan, uint32_t floor)
+static uint32_t own_uidvalidity_from(const struct commit_plan *plan, uint32_t value)
 {
-	uint32_t value = MAX_OF(floor, plan->state.uidvalidity_last + 1);
 	if (sites_are_several(plan->commit->engine->sites))
 		value += (generation_residue(plan->head->epoch.generation) - value) %
 			 GENERATION_RESIDUES;
+	return value;
+}
+
+uint32_t plan_take_uidvalidity(struct commit_plan *plan, uint32_t floor)
+{
+	struct reader kept = reader_of(plan->state.kept_uidvalidities);
+	uint32_t value =
+		own_uidvalidity_from(plan, MAX_OF(floor, plan->state.uidvalidity_last + 1));
+	while (kept.rest.len && !kept.failed)
+		if (reader_u32(&kept) == value)
+			value = own_uidvalidity_from(plan, value + 1);
 	plan->state.uidvalidity_last = value;
 	return value;
 }

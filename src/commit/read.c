@@ -233,6 +233,7 @@ static struct error *copy_state(struct op *op, const struct head *head, void *co
 	struct account_static *state = context;
 	*state = head->state;
 	state->address = state->home = state->date_periods = state->merge = SLICE_NONE;
+	state->kept_uidvalidities = SLICE_NONE;
 	return NULL;
 }
 

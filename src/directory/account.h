@@ -55,6 +55,7 @@ struct delivery_target {
 	struct slice address; /* of the account, outside, or the one that is mapped to an error */
 	enum target_kind kind;
 	struct slice reply; /* TARGET_ERROR: an SMTP reply, such as "550 5.1.6 Ann has left" */
+	bool is_away;       /* TARGET_ACCOUNT: its mail is on the old server (residence.h) */
 };
 
 /* The accounts behind a recipient, through aliases (several levels, each account once). A user who

@@ -18,6 +18,7 @@ struct file_source {
 	const char *path;
 	const char *into; /* the parent of all folders, or NULL */
 	enum mbox_format format;
+	const char *uidl_format; /* not NULL: UIDs are kept; see migrate/dovecot_uidlist.h */
 };
 
 /* Valid during the visitor's call. */
@@ -29,6 +30,8 @@ struct file_message {
 	struct slice content;
 	struct slice flags;   /* migrate/flag_list.h */
 	uint64_t received_us; /* 0: unknown */
+	uint32_t uid;         /* to be kept; 0: none */
+	struct slice uidl;    /* with a UID */
 };
 
 /* An error from a callback ends the reading. */
@@ -40,6 +43,9 @@ struct file_visitor {
 	/* Something that the operator should know, although no mail is lost. */
 	void (*notice)(void *context, const char *what, const char *text);
 	void *context;
+	/* Before and after the messages of a folder whose UIDs are to be kept. May be NULL. */
+	struct error *(*uids)(struct op *op, void *context, const char *folder,
+		uint32_t uidvalidity, uint32_t uidnext, bool is_complete);
 };
 
 /* Both fail if the path itself is unreadable or of the wrong kind. */

@@ -33,6 +33,9 @@ struct import_request {
 	/* Whose mail it becomes: the address may be another's when the import comes to it. Nil: the
 	 * address tells, as in requests from before. */
 	struct account_id account;
+	bool keeps_uids;
+	uint16_t pop3_port; /* where the UIDLs come from, with the same host and security; 0:
+			       nowhere */
 };
 
 /* With the password: for a task's input alone. */
@@ -67,8 +70,11 @@ struct import_report {
 	void *context;
 };
 
+struct accounts;
+
 struct import_config {
 	struct mail_store *store;
+	struct accounts *accounts; /* for the names in ACLs */
 	struct account_id account;
 	bool goes_out; /* from here to the other server */
 	bool only_compares;

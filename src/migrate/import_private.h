@@ -5,6 +5,8 @@
 #include "base/hash_map.h"
 #include "migrate/import.h"
 #include "schema/import.h"
+#include "mail/store/folders/kept.h"
+#include "wire/remote/remote.h"
 
 struct import_limits {
 	uint64_t message_bytes;
@@ -71,6 +73,9 @@ struct source {
 	struct imap_namespace own; /* the user's: prefix and delimiter */
 	size_t at_once;            /* see imap_client_append */
 	bool has_binary;           /* RFC 3516 */
+	struct slice capabilities;
+	size_t foreign_count;          /* listed mailboxes of other users */
+	struct source_numbers numbers; /* of the selected mailbox */
 };
 
 /* Connects and lists, unless that is done. */
@@ -84,6 +89,8 @@ void source_forget_password(struct source *source);
 struct source_mailbox *source_find(const struct source *source, struct slice raw);
 
 int source_compare_keys(const void *left, const void *right);
+
+bool source_offers(const struct source *source, const char *capability);
 
 /* Flags that a mailbox there can keep; "\\*": all there may be. None: it does not say. */
 struct kept_flags {
@@ -104,6 +111,16 @@ MUST_CHECK struct error *source_uids(
  * told. */
 MUST_CHECK struct error *source_read_facts(
 	struct op *op, struct source *source, struct source_message *messages, size_t count);
+
+/* Calls `take` with the flags of each of these messages that still exists, in any order. */
+typedef void (*flags_taker)(void *context, const struct imap_fetched *fetched);
+MUST_CHECK struct error *source_read_flags(struct op *op, struct source *source,
+	const uint32_t *uids, size_t count, flags_taker take, void *context);
+
+/* The strings of each response with this name, as imap_strings_parse gives them, without the first
+ * of each. In the operation's arena. ERR_NOT_FOUND: the source refuses the command. */
+MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source,
+	const char *command, const char *response, struct slice **ret_strings, size_t *ret_count);
 
 /* Their content, of at most `most` bytes in all and one literal more. */
 MUST_CHECK struct error *source_read_content(struct op *op, struct source *source,
@@ -182,8 +199,11 @@ struct mailbox_work {
 	struct uuid record;
 	uint32_t uidvalidity;
 	struct mailbox_id target;
-	struct arena arena; /* of what follows */
-	uint32_t *uids;     /* of the source, to be dealt with; ascending */
+	bool is_target_new;            /* this import has created it */
+	bool keeps_uids;               /* so far */
+	struct source_numbers numbers; /* when it was opened */
+	struct arena arena;            /* of what follows */
+	uint32_t *uids;                /* of the source, to be dealt with; ascending */
 	size_t uid_count;
 	size_t next;
 	/* Put by another UIDVALIDITY, by SHA-256: lists of struct former. */
@@ -223,7 +243,8 @@ MUST_CHECK struct error *take_begin(
 /* A batch of messages, whose content is there. */
 MUST_CHECK struct error *take_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
-MUST_CHECK struct error *take_end(struct op *op, struct importing *importing);
+MUST_CHECK struct error *take_end(
+	struct op *op, struct importing *importing, struct import_report *report);
 
 MUST_CHECK struct error *compare_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
@@ -248,6 +269,52 @@ MUST_CHECK struct error *sync_flags(struct op *op, struct importing *importing,
 /* If a new message has the content of a vanished one, moves that one and sets *ret_is_done. */
 MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
 	const struct source_message *message, struct import_report *report, bool *ret_is_done);
+
+/* The same for a message that has been imported anew to keep its UID: expunges the vanished one. */
+MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
+	struct slice sha256, struct import_report *report);
+
+/* ---- details.c ---- */
+
+/* What the source has beside a folder's messages. The strings come in pairs. */
+struct folder_details {
+	struct slice name; /* for the report */
+	bool has_acl, has_metadata;
+	struct slice *acl, *metadata;
+	size_t acl_count, metadata_count;
+};
+
+enum details_mode {
+	DETAILS_ADD,     /* what is only here stays */
+	DETAILS_MIRROR,  /* what is only here goes */
+	DETAILS_COMPARE, /* nothing changes */
+};
+
+/* `mailbox` NULL: the account's private entries. What the source refuses is reported. */
+MUST_CHECK struct error *details_read(struct op *op, struct source *source,
+	const struct source_mailbox *mailbox, struct import_report *report,
+	struct folder_details *ret_details);
+
+/* `folder` NULL: the account. Reports what cannot be stored, or differs. */
+MUST_CHECK struct error *details_apply(struct op *op, const struct import_config *config,
+	const struct source *source, const struct folder_details *details,
+	const struct mailbox_status *folder, enum details_mode mode, struct import_report *report);
+
+/* ---- pop3_uidls.c ---- */
+
+struct source_uidls {
+	struct source_uidl *items; /* in the operation's arena */
+	size_t count;
+};
+
+/* Lists the UIDLs, and reads the start of each message whose UIDL the account lacks. */
+MUST_CHECK struct error *uidls_fetch(struct op *op, const struct import_config *config,
+	struct remote *pop3, struct source_uidls *ret_uidls);
+
+/* Gives them to the messages in INBOX that have their content, and reports those that none has.
+ * `mirrors`: the account forgets all others. */
+MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *config,
+	const struct source_uidls *uidls, bool mirrors, struct import_report *report);
 
 /* ---- give.c ---- */
 
@@ -279,6 +346,10 @@ bool import_gives_up_mailbox(const struct importing *importing, const struct err
 /* A message that cannot be taken, or differs: counted and told. */
 void import_tell(struct op *op, const struct importing *importing, struct import_report *report,
 	enum import_count what, uint32_t uid, const char *why);
+
+/* The same for anything else. */
+void import_note(struct op *op, struct import_report *report, enum import_count what,
+	const char *format, ...) PRINTF_LIKE(4, 5);
 
 /* The date of a message in microseconds since 1970; false: it cannot be read. */
 bool source_date(const struct source_message *message, uint64_t *ret_us);

@@ -101,6 +101,20 @@ void import_tell(struct op *op, const struct importing *importing, struct import
 	report->tell(report->context, slice_from_cstr(line));
 }
 
+void import_note(struct op *op, struct import_report *report, enum import_count what,
+	const char *format, ...)
+{
+	va_list arguments;
+	va_start(arguments, format);
+	char *line = arena_vprintf(&op->arena, format, arguments);
+	va_end(arguments);
+	for (char *at = line; *at; at++)
+		if ((uint8_t)*at < ' ')
+			*at = '?';
+	report->counts[what]++;
+	report->tell(report->context, slice_from_cstr(line));
+}
+
 /* ---- The source ---- */
 
 static bool may_wait_longer(const struct importing *importing)
@@ -213,6 +227,7 @@ static struct error *open_mailbox(
 	if (count)
 		memcpy(work->uids, uids, count * sizeof(uint32_t));
 	work->uid_count = count;
+	work->numbers = importing->source.numbers;
 	work->record = record_id(&importing->request, importing->config.goes_out, mailbox->raw);
 	return NULL;
 }
@@ -344,6 +359,95 @@ static struct error *run_batch(struct op *op, struct importing *importing,
 	return NULL;
 }
 
+/* ---- Beside the messages ---- */
+
+static bool is_inbox(const struct importing *importing)
+{
+	return slice_equal(importing->work.from->path, SLICE("INBOX"));
+}
+
+/* *ret_folder is NULL if a comparison finds none. */
+static struct error *find_folder(
+	struct op *op, struct importing *importing, const struct mailbox_status **ret_folder)
+{
+	const struct import_config *config = &importing->config;
+	struct imported_source known = {.mailbox_id = importing->work.target.uuid};
+	struct mailbox_list list;
+	bool is_known;
+	if (config->only_compares)
+		TRY(record_find_source(op, config->store, config->account, importing->work.record,
+			&is_known, &known));
+	TRY(mailbox_list(op, config->store, config->account, &list));
+	*ret_folder = NULL;
+	for (size_t i = 0; i < list.count; i++)
+		if (uuid_equal(list.items[i].id.uuid, known.mailbox_id))
+			*ret_folder = &list.items[i];
+	return NULL;
+}
+
+static struct error *copy_details(struct op *op, struct importing *importing,
+	struct import_report *report, bool *ret_of_source)
+{
+	const struct import_config *config = &importing->config;
+	const struct mailbox_work *work = &importing->work;
+	const struct mailbox_status *folder;
+	struct folder_details details, own = {0};
+	enum details_mode mode = config->only_compares ? DETAILS_COMPARE : DETAILS_ADD;
+	TRY(find_folder(op, importing, &folder));
+	if (!folder && !work->uid_count)
+		import_tell(
+			op, importing, report, IMPORT_DIFFERENCES, 0, "it has not been imported");
+	if (!folder)
+		return NULL;
+	if (config->only_compares && importing->request.keeps_uids &&
+		folder->uidvalidity != work->uidvalidity)
+		import_tell(
+			op, importing, report, IMPORT_DIFFERENCES, 0, "its UIDVALIDITY differs");
+	*ret_of_source = true;
+	TRY(details_read(op, &importing->source, work->from, report, &details));
+	if (is_inbox(importing))
+		TRY(details_read(op, &importing->source, NULL, report, &own));
+	*ret_of_source = false;
+	/* A new folder must not keep the rights that it has inherited here. */
+	TRY(details_apply(op, config, &importing->source, &details, folder,
+		work->is_target_new ? DETAILS_MIRROR : mode, report));
+	return details_apply(op, config, &importing->source, &own, NULL, mode, report);
+}
+
+static struct error *open_pop3(
+	struct op *op, const struct import_request *request, struct remote **ret_pop3)
+{
+	struct remote_login login = {
+		.address = {REMOTE_POP3, request->host, request->pop3_port, request->security},
+		.user = request->user,
+		.password = request->password,
+		.act_as = request->act_as,
+		.timeout_ms = import_limits.idle_ms};
+	TRY(remote_trust_new(op, request->ca_pem, &login.trust));
+	struct error *err = remote_open(op, &login, ret_pop3);
+	SSL_CTX_free(login.trust);
+	return err;
+}
+
+static struct error *copy_uidls(
+	struct op *op, struct importing *importing, struct import_report *report)
+{
+	struct remote *pop3 = NULL;
+	struct source_uidls uidls;
+	struct error *err = open_pop3(op, &importing->request, &pop3);
+	if (!err)
+		err = uidls_fetch(op, &importing->config, pop3, &uidls);
+	remote_close(pop3);
+	if (!err)
+		return uidls_match(op, &importing->config, &uidls, false, report);
+	if (err->kind == ERR_CANCELLED)
+		return err;
+	import_note(op, report, IMPORT_FAILED,
+		"INBOX: its POP3 UIDLs are not kept (if there is no POP3, give --no-pop3): %s",
+		err->message);
+	return NULL;
+}
+
 /* ---- Steps ---- */
 
 /* What cannot be opened is told, and the others come. Of a mailbox whose messages were numbered
@@ -382,6 +486,8 @@ static struct error *enter(struct op *op, struct importing *importing,
 		}
 		TRY(err);
 	}
+	if (!importing->config.goes_out && !reached->uid)
+		TRY(copy_details(op, importing, report, ret_of_source));
 	*ret_is_open = true;
 	return NULL;
 }
@@ -390,7 +496,9 @@ static struct error *finish(struct op *op, struct importing *importing,
 	struct import_report *report, struct position *position)
 {
 	if (!importing->config.only_compares)
-		TRY(take_end(op, importing));
+		TRY(take_end(op, importing, report));
+	if (!importing->config.only_compares && importing->request.pop3_port && is_inbox(importing))
+		TRY(copy_uidls(op, importing, report));
 	report->counts[IMPORT_MAILBOXES]++;
 	position->is_done = true;
 	leave_mailbox(importing);

@@ -1,5 +1,5 @@
-/* Fuzzes the parsers for mbox state fields, Gmail labels, Courier keywords and folder names, and
- * the restoration of NUL bytes. */
+/* Fuzzes the parsers for mbox state fields, Gmail labels, Courier keywords, dovecot-uidlist and
+ * folder names, and the restoration of NUL bytes. */
 
 #include <assert.h>
 #include <limits.h>
@@ -11,6 +11,7 @@
 #include "migrate/gmail_labels.h"
 #include "migrate/mbox_flags.h"
 #include "migrate/nul_bytes.h"
+#include "migrate/dovecot_uidlist.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -61,6 +62,17 @@ static void check_nul_bytes(struct arena *arena, struct slice bytes)
 		assert(body[i] == half.ptr[i] || (!body[i] && half.ptr[i] == '\x80'));
 }
 
+static void check_uidlist(struct slice bytes)
+{
+	AUTO_OP(op, "fuzz");
+	struct uidlist list;
+	struct slice uidl;
+	hash_map_init(&list.entries);
+	assert(uidlist_parse(&op, bytes, &list) || (list.uidvalidity && list.uidnext));
+	hash_map_done(&list.entries);
+	(void)uidl_expand(&op.arena, bytes, 1, 2, SLICE("name"), &uidl);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct arena arena;
@@ -70,6 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	hash_map_init(&keywords);
 	check_fields(&arena, bytes);
 	check_names(&arena, bytes);
+	check_uidlist(bytes);
 	check_nul_bytes(&arena, bytes);
 	courier_keywords_parse(&arena, bytes, &keywords);
 	hash_map_done(&keywords);

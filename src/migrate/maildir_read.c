@@ -10,6 +10,7 @@
 #include "migrate/folder_names.h"
 #include "migrate/maildir_keywords.h"
 #include "migrate/unpack.h"
+#include "migrate/dovecot_uidlist.h"
 
 struct walk {
 	const struct file_source *source;
@@ -29,7 +30,15 @@ struct folder {
 	struct maildir_keywords dovecot;
 	struct hash_map courier;
 	bool has_unnamed_letter;
+	struct uidlist uidlist; /* empty unless UIDs are kept */
 };
+
+static struct uidlist_entry uid_of(const struct folder *folder, const struct file_entry *file)
+{
+	const struct uidlist_entry *entry = hash_map_find(
+		&folder->uidlist.entries, maildir_name_parse(slice_from_cstr(file->name)).unique);
+	return entry ? *entry : (struct uidlist_entry){0};
+}
 
 static struct slice flags_of(struct arena *arena, struct folder *folder, struct maildir_name name)
 {
@@ -79,7 +88,13 @@ static struct error *read_message(struct op *op, const struct walk *walk, struct
 	if (unread) {
 		skip(walk, file->path, unread->message);
 	} else {
+		struct uidlist_entry kept = uid_of(folder, file);
+		if (kept.uid && !kept.uidl.len)
+			(void)uidl_expand(&op->arena, slice_from_cstr(walk->source->uidl_format),
+				folder->uidlist.uidvalidity, kept.uid, name.unique, &kept.uidl);
 		const struct file_message message = {.where = file->path,
+			.uid = kept.uid,
+			.uidl = kept.uidl,
 			.name = name.unique,
 			.folder = folder->destination,
 			.file_folder = folder->destination,
@@ -93,10 +108,14 @@ static struct error *read_message(struct op *op, const struct walk *walk, struct
 	return err;
 }
 
-static int compare_ages(const void *left, const void *right)
+/* Files with a UID come first, by it, and the others by age. */
+static int compare_files(const void *left, const void *right, void *folder)
 {
 	const struct file_entry *a = left;
 	const struct file_entry *b = right;
+	uint32_t a_rank = uid_of(folder, a).uid - 1, b_rank = uid_of(folder, b).uid - 1;
+	if (a_rank != b_rank)
+		return a_rank < b_rank ? -1 : 1;
 	if (a->mtime_us != b->mtime_us)
 		return a->mtime_us < b->mtime_us ? -1 : 1;
 	return strcmp(a->name, b->name);
@@ -139,6 +158,34 @@ static struct error *list_folder(
 	return NULL;
 }
 
+static void read_uidlist(
+	struct op *op, const struct walk *walk, struct folder *folder, bool has_files)
+{
+	struct slice text;
+	struct error *err = file_read_text(op, folder->directory, UIDLIST_FILE, UIDLIST_MAX, &text);
+	if (!err && !text.ptr && has_files)
+		err = op_fail(op, ERR_NOT_FOUND, "there is no " UIDLIST_FILE);
+	if (!err && text.ptr)
+		err = uidlist_parse(op, text, &folder->uidlist);
+	if (!err)
+		return;
+	skip(walk, folder->directory,
+		arena_printf(&op->arena, "its UIDs are not kept: %s", err->message));
+	hash_map_done(&folder->uidlist.entries);
+	hash_map_init(&folder->uidlist.entries);
+	folder->uidlist.uidvalidity = 0;
+}
+
+static struct error *tell_uids(
+	struct op *op, const struct walk *walk, const struct folder *folder, bool is_complete)
+{
+	const struct file_visitor *visitor = walk->visitor;
+	if (!visitor->uids || !folder->uidlist.uidvalidity)
+		return NULL;
+	return visitor->uids(op, visitor->context, folder->destination, folder->uidlist.uidvalidity,
+		folder->uidlist.uidnext, is_complete);
+}
+
 /* Reads the oldest message first, so that UIDs follow the dates. */
 static struct error *read_messages(struct op *op, const struct walk *walk, struct folder *folder)
 {
@@ -151,8 +198,11 @@ static struct error *read_messages(struct op *op, const struct walk *walk, struc
 			arena_printf(&op->arena, "%s; the folder is skipped", unread->message));
 		return NULL;
 	}
+	if (walk->source->uidl_format)
+		read_uidlist(op, walk, folder, files.count != 0);
+	TRY(tell_uids(op, walk, folder, false));
 	if (files.count)
-		qsort(files.items, files.count, sizeof(*files.items), compare_ages);
+		qsort_r(files.items, files.count, sizeof(*files.items), compare_files, folder);
 	for (size_t i = 0; i < files.count; i++) {
 		const struct file_entry *file = &files.items[i];
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -166,6 +216,7 @@ static struct error *read_messages(struct op *op, const struct walk *walk, struc
 			skip(walk, file->path, file_skip_reason(file));
 		arena_release(&op->arena, mark);
 	}
+	TRY(tell_uids(op, walk, folder, true));
 	if (folder->has_unnamed_letter)
 		visitor->notice(visitor->context, folder->directory,
 			"some keyword letters have no name in " MAILDIR_KEYWORDS_FILE
@@ -180,8 +231,10 @@ static struct error *read_folder(
 	folder->directory = directory;
 	folder->destination = destination;
 	hash_map_init(&folder->courier);
+	hash_map_init(&folder->uidlist.entries);
 	struct error *err = read_messages(op, walk, folder);
 	hash_map_done(&folder->courier);
+	hash_map_done(&folder->uidlist.entries);
 	return err;
 }
 

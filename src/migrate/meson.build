@@ -1,6 +1,8 @@
 sources += files(
   'compare.c',
   'courier_keywords.c',
+  'details.c',
+  'dovecot_uidlist.c',
   'files.c',
   'flag_list.c',
   'folder_names.c',
@@ -16,6 +18,7 @@ sources += files(
   'message_change.c',
   'names.c',
   'nul_bytes.c',
+  'pop3_uidls.c',
   'records.c',
   'request.c',
   'source.c',

@@ -80,7 +80,14 @@ void source_name(struct arena *arena, const struct import_request *request,
 	}
 	if (!decode_name(arena, without_prefix(namespaces, mailbox->raw), &rest))
 		rest = mailbox->name;
-	append_levels(&own, is_inbox ? SLICE("INBOX") : rest, delimiter);
+	/* No client could open a folder whose name is not normalised. */
+	struct slice normal;
+	if (utf8_to_nfc(arena, rest, &normal))
+		rest = normal;
+	if (!is_inbox && delimiter == name_separator())
+		buf_append(&own, name_with_slashes(arena, rest));
+	else
+		append_levels(&own, is_inbox ? SLICE("INBOX") : rest, delimiter);
 	mailbox->own = mailbox->path = buf_as_slice(&own);
 	if (request->into.len && is_inbox)
 		mailbox->path = request->into;

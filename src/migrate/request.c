@@ -3,13 +3,14 @@
 #include "migrate/import_private.h"
 
 /* Bytes of a task's row: later forms get another number. */
+#define FORM_KEEPING_UIDS 3
 #define FORM 2
 #define FORM_WITHOUT_ACCOUNT 1
 
 struct slice import_request_encode(struct arena *arena, const struct import_request *request)
 {
 	struct buf out = buf_in(arena);
-	buf_u8(&out, FORM);
+	buf_u8(&out, request->keeps_uids ? FORM_KEEPING_UIDS : FORM);
 	buf_slice(&out, request->host);
 	buf_u16(&out, request->port);
 	buf_u8(&out, (uint8_t)request->security);
@@ -22,6 +23,8 @@ struct slice import_request_encode(struct arena *arena, const struct import_requ
 	for (size_t i = 0; i < request->pattern_count; i++)
 		buf_slice(&out, request->patterns[i]);
 	buf_append(&out, ID_SLICE(request->account));
+	if (request->keeps_uids)
+		buf_u16(&out, request->pop3_port);
 	return buf_as_slice(&out);
 }
 
@@ -30,7 +33,7 @@ bool import_request_decode(
 {
 	struct reader reader = reader_of(arena_dup(arena, bytes));
 	uint8_t form = reader_u8(&reader);
-	if (form != FORM && form != FORM_WITHOUT_ACCOUNT)
+	if (form < FORM_WITHOUT_ACCOUNT || form > FORM_KEEPING_UIDS)
 		return false;
 	*ret_request = (struct import_request){0};
 	ret_request->host = reader_slice(&reader);
@@ -48,9 +51,12 @@ bool import_request_decode(
 	for (uint64_t i = 0; i < count; i++)
 		ret_request->patterns[i] = reader_slice(&reader);
 	ret_request->pattern_count = (size_t)count;
-	if (form == FORM && !uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
+	if (form >= FORM && !uuid_from_slice(reader_bytes(&reader, sizeof(struct uuid)),
 				    &ret_request->account.uuid))
 		return false;
+	ret_request->keeps_uids = form == FORM_KEEPING_UIDS;
+	if (ret_request->keeps_uids)
+		ret_request->pop3_port = reader_u16(&reader);
 	return reader_is_complete(&reader);
 }
 

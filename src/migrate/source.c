@@ -115,8 +115,11 @@ static struct error *note_listed(struct op *op, void *context, const struct imap
 	if (source->count == MAILBOXES_MOST)
 		return op_fail(
 			op, ERR_INVALID, "the source has more than %d mailboxes", MAILBOXES_MOST);
-	if (source_is_foreign(&listing->namespaces, listed.name))
+	if (source_is_foreign(&listing->namespaces, listed.name)) {
+		source->foreign_count += !has_attribute(&listed, SLICE("\\Noselect")) &&
+					 !has_attribute(&listed, SLICE("\\NonExistent"));
 		return NULL;
+	}
 	struct source_mailbox *mailbox = add_mailbox(listing);
 	mailbox->key = mailbox->raw = arena_dup(&source->arena, listed.name);
 	if (listed.delimiter)
@@ -174,6 +177,7 @@ static struct error *ask_for_mailboxes(
 	if (imap_has_word(listing->capabilities, SLICE("NAMESPACE")))
 		TRY(may_refuse(imap_client_command(
 			op, client, SLICE("NAMESPACE"), note_namespaces, listing)));
+	listing->source->capabilities = arena_dup(&listing->source->arena, listing->capabilities);
 	listing->source->at_once = at_once(listing->capabilities);
 	listing->source->has_binary = imap_has_word(listing->capabilities, SLICE("BINARY")) ||
 				      imap_has_word(listing->capabilities, SLICE("IMAP4rev2"));
@@ -190,6 +194,26 @@ static struct error *ask_for_mailboxes(
 					      SLICE("LSUB \"\" \"*\""), note_subscribed, listing));
 }
 
+/* A master user without rights is shown no INBOX, which must not pass for an empty account. */
+static void require_inbox(struct listing *listing)
+{
+	struct source *source = listing->source;
+	for (size_t i = 0; i < source->count; i++)
+		if (slice_equal_nocase(source->mailboxes[i].raw, SLICE("INBOX"))) {
+			source->mailboxes[i].is_selectable = true;
+			return;
+		}
+	struct source_mailbox *inbox = add_mailbox(listing);
+	inbox->key = inbox->raw = SLICE("INBOX");
+	inbox->is_selectable = true;
+	source_name(&source->arena, source->request, &listing->namespaces, 0, inbox);
+}
+
+bool source_offers(const struct source *source, const char *capability)
+{
+	return imap_has_word(source->capabilities, slice_from_cstr(capability));
+}
+
 static struct error *list_mailboxes(struct op *op, struct source *source)
 {
 	struct listing listing = {.source = source};
@@ -197,9 +221,8 @@ static struct error *list_mailboxes(struct op *op, struct source *source)
 	struct error *err = ask_for_mailboxes(op, source->client, &listing);
 	arena_done(&listing.scratch);
 	TRY(err);
-	if (source->count)
-		qsort(source->mailboxes, source->count, sizeof(*source->mailboxes),
-			source_compare_keys);
+	require_inbox(&listing);
+	qsort(source->mailboxes, source->count, sizeof(*source->mailboxes), source_compare_keys);
 	return NULL;
 }
 
@@ -238,7 +261,8 @@ struct error *source_open(struct op *op, struct source *source)
 	arena_done(&source->arena);
 	arena_init(&source->arena);
 	source->mailboxes = NULL;
-	source->count = 0;
+	source->count = source->foreign_count = 0;
+	source->capabilities = SLICE_NONE;
 	source->own = (struct imap_namespace){0};
 	configure(source);
 	TRY(imap_client_open(op, &source->config, &source->client));
@@ -260,19 +284,12 @@ void source_close(struct source *source)
 
 static struct slice about(struct op *op, const char *command, const struct source_mailbox *mailbox)
 {
-	struct buf text = buf_in(&op->arena);
-	buf_printf(&text, "%s \"", command);
-	for (size_t i = 0; i < mailbox->raw.len; i++) {
-		if (strchr("\"\\", mailbox->raw.ptr[i]))
-			buf_append_char(&text, '\\');
-		buf_append_char(&text, mailbox->raw.ptr[i]);
-	}
-	buf_append_char(&text, '"');
-	return buf_as_slice(&text);
+	return slice_from_cstr(
+		arena_printf(&op->arena, "%s %s", command, remote_quote(&op->arena, mailbox->raw)));
 }
 
 struct opening {
-	uint32_t uidvalidity;
+	struct source_numbers numbers;
 	struct kept_flags *kept;
 };
 
@@ -283,7 +300,10 @@ static struct error *note_opened(struct op *op, void *context, const struct imap
 	struct kept_flags *kept = opening->kept;
 	if (response->status != IMAP_STATUS_OK)
 		return NULL;
-	(void)imap_code_number(response->code, SLICE("UIDVALIDITY"), &opening->uidvalidity);
+	(void)imap_code_number(response->code, SLICE("UIDVALIDITY"), &opening->numbers.uidvalidity);
+	(void)imap_code_number(response->code, SLICE("UIDNEXT"), &opening->numbers.uidnext);
+	(void)imap_code_u64(
+		response->code, SLICE("HIGHESTMODSEQ"), &opening->numbers.highest_modseq);
 	if (kept)
 		(void)imap_code_words(kept->arena, arena_dup(kept->arena, response->code),
 			SLICE("PERMANENTFLAGS"), &kept->names, &kept->count);
@@ -294,11 +314,50 @@ struct error *source_select(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity)
 {
 	struct opening opening = {.kept = kept};
-	TRY(imap_client_command(op, source->client, about(op, kept ? "SELECT" : "EXAMINE", mailbox),
-		note_opened, &opening));
-	if (!opening.uidvalidity)
+	struct buf command = buf_in(&op->arena);
+	buf_append(&command, about(op, kept ? "SELECT" : "EXAMINE", mailbox));
+	if (!kept && (source_offers(source, "CONDSTORE") || source_offers(source, "QRESYNC")))
+		buf_append(&command, SLICE(" (CONDSTORE)"));
+	TRY(imap_client_command(op, source->client, buf_as_slice(&command), note_opened, &opening));
+	if (!opening.numbers.uidvalidity)
 		return op_fail(op, ERR_NOT_FOUND, "it has no UIDVALIDITY");
-	*ret_uidvalidity = opening.uidvalidity;
+	source->numbers = opening.numbers;
+	*ret_uidvalidity = opening.numbers.uidvalidity;
+	return NULL;
+}
+
+struct strings {
+	const struct source *source;
+	const char *response;
+	struct slice *items;
+	size_t count;
+};
+
+static struct error *note_strings(
+	struct op *op, void *context, const struct imap_response *response)
+{
+	struct strings *strings = context;
+	struct slice *items;
+	size_t count;
+	if (!slice_equal_nocase(response->name, slice_from_cstr(strings->response)))
+		return NULL;
+	if (!imap_strings_parse(
+		    &op->arena, arena_dup(&op->arena, response->rest), &items, &count) ||
+		strings->count > IMAP_STRINGS_MOST)
+		return broken(op, strings->source, strings->response);
+	for (size_t i = 1; i < count; i++)
+		*ARENA_PUSH(&op->arena, strings->items, strings->count) = items[i];
+	return NULL;
+}
+
+struct error *source_ask_strings(struct op *op, struct source *source, const char *command,
+	const char *response, struct slice **ret_strings, size_t *ret_count)
+{
+	struct strings strings = {.source = source, .response = response};
+	TRY(imap_client_command(
+		op, source->client, slice_from_cstr(command), note_strings, &strings));
+	*ret_strings = strings.items;
+	*ret_count = strings.count;
 	return NULL;
 }
 
@@ -369,6 +428,9 @@ struct error *source_uids(
 	for (size_t i = 0; i < found.count; i++)
 		if (!kept || found.items[kept - 1] != found.items[i])
 			found.items[kept++] = found.items[i];
+	/* Mail may have arrived since the mailbox was opened, and old servers tell no UIDNEXT. */
+	if (kept && found.items[kept - 1] >= source->numbers.uidnext)
+		source->numbers.uidnext = MIN_OF(found.items[kept - 1], UINT32_MAX - 1) + 1;
 	*ret_uids = found.items;
 	*ret_count = kept;
 	return NULL;
@@ -471,6 +533,40 @@ struct error *source_read_facts(
 {
 	struct reading reading = {.source = source, .messages = messages, .count = count};
 	return read_messages(op, &reading, "UID FLAGS INTERNALDATE RFC822.SIZE", note_facts);
+}
+
+#define FLAGS_AT_ONCE 100000
+
+struct flag_reading {
+	struct reading reading;
+	flags_taker take;
+	void *context;
+};
+
+static struct error *note_flags(struct op *op, void *context, const struct imap_response *response)
+{
+	struct flag_reading *flags = context;
+	struct imap_fetched fetched = {0};
+	struct source_message *none;
+	TRY(parse_fetch(op, &flags->reading, response, &fetched, &none));
+	if (fetched.uid && fetched.has_flags)
+		flags->take(flags->context, &fetched);
+	return NULL;
+}
+
+struct error *source_read_flags(struct op *op, struct source *source, const uint32_t *uids,
+	size_t count, flags_taker take, void *context)
+{
+	struct flag_reading flags = {{.source = source}, take, context};
+	struct error *err = NULL;
+	arena_init(&flags.reading.scratch);
+	for (size_t at = 0; at < count && !err; at += FLAGS_AT_ONCE)
+		err = imap_client_command(op, source->client,
+			slice_from_cstr(arena_printf(&op->arena, "UID FETCH %u:%u (UID FLAGS)",
+				uids[at], uids[MIN_OF(at + FLAGS_AT_ONCE, count) - 1])),
+			note_flags, &flags);
+	arena_done(&flags.reading.scratch);
+	return err;
 }
 
 static struct error *note_binary(struct op *op, void *context, const struct imap_response *response)

@@ -234,3 +234,26 @@ struct error *sync_move(struct op *op, struct importing *importing,
 	TRY(record_remove(op, config->store, config->account, vanished->source, &vanished->record));
 	return record_put(op, config->store, config->account, work->record, &record, 1);
 }
+
+struct error *sync_remove_moved(struct op *op, struct importing *importing, struct slice sha256,
+	struct import_report *report)
+{
+	const struct import_config *config = &importing->config;
+	const struct vanished *vanished = take_vanished(importing, sha256);
+	struct expunge_result result = {0};
+	struct uid_set uids;
+	if (!vanished)
+		return NULL;
+	uid_set_init(&uids, &op->arena);
+	uid_set_add(&uids, vanished->record.message.uid);
+	struct error *err = mailbox_expunge(op, config->store, config->account,
+		(struct mailbox_id){vanished->record.message.mailbox_id}, &uids, false, &result);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	if (result.modseq && report->counts[IMPORT_ADDED]) {
+		report->counts[IMPORT_ADDED]--;
+		report->counts[IMPORT_MOVED]++;
+	}
+	return record_remove(
+		op, config->store, config->account, vanished->source, &vanished->record);
+}

@@ -30,11 +30,25 @@ static struct error *find_or_make(
 	struct mailbox_status status;
 	struct error *err =
 		mailbox_create(op, config->store, config->account, path, special_use, ret_id);
+	importing->work.is_target_new = !err;
 	if (!err || err->kind != ERR_EXISTS)
 		return err;
 	TRY(mailbox_find(op, config->store, config->account, path, &status));
 	*ret_id = status.id;
 	return NULL;
+}
+
+static struct error *put_source(struct op *op, const struct importing *importing)
+{
+	const struct import_request *request = &importing->request;
+	const struct mailbox_work *work = &importing->work;
+	const struct imported_source now = {.host = request->host,
+		.user = request->act_as.len ? request->act_as : request->user,
+		.mailbox = work->from->name,
+		.uidvalidity = work->uidvalidity,
+		.mailbox_id = work->target.uuid};
+	return record_put_source(
+		op, importing->config.store, importing->config.account, work->record, &now);
 }
 
 /* A mailbox that was renamed here since the last time is still where its mail goes. */
@@ -52,24 +66,52 @@ static struct error *find_target(struct op *op, struct importing *importing)
 		op, config->store, config->account, work->record, &is_known, &known));
 	TRY(mailbox_list(op, config->store, config->account, &list));
 	const struct mailbox_status *target = is_known ? with_id(&list, known.mailbox_id) : NULL;
-	if (!target)
+	/* Clients that keep their UIDs know the folder by its name. */
+	if (!target && !importing->request.keeps_uids)
 		target = with_use(&list, use);
 	if (target)
 		work->target = target->id;
 	else
 		TRY(find_or_make(op, importing, use, &work->target));
+	/* Once a folder has the source's UIDVALIDITY, no import may give it other UIDs. */
+	work->keeps_uids =
+		importing->request.keeps_uids ||
+		(target && target->keeps_uids && target->uidvalidity == work->uidvalidity);
 	if (from->is_subscribed && !is_known)
 		TRY(mailbox_subscribe(op, config->store, config->account,
 			target ? target->path : from->path, true));
 	if (target && is_known && known.uidvalidity == work->uidvalidity)
 		return NULL;
-	const struct import_request *request = &importing->request;
-	const struct imported_source now = {.host = request->host,
-		.user = request->act_as.len ? request->act_as : request->user,
-		.mailbox = from->name,
-		.uidvalidity = work->uidvalidity,
-		.mailbox_id = work->target.uuid};
-	return record_put_source(op, config->store, config->account, work->record, &now);
+	return put_source(op, importing);
+}
+
+static void tell_not_kept(
+	struct op *op, struct importing *importing, struct import_report *report, const char *why)
+{
+	importing->work.keeps_uids = false;
+	import_tell(op, importing, report, IMPORT_FAILED, 0,
+		arena_printf(&op->arena,
+			"its UIDs are not kept, because %s; it has a new UIDVALIDITY", why));
+}
+
+static struct error *keep_uids(struct op *op, struct importing *importing,
+	struct uid_keeping keeping, struct import_report *report)
+{
+	struct mailbox_work *work = &importing->work;
+	if (!work->keeps_uids)
+		return NULL;
+	keeping.mailbox = work->target;
+	keeping.source = work->numbers;
+	TRY(folder_keep_uids(op, importing->config.store, importing->config.account, &keeping));
+	if (!keeping.is_kept)
+		tell_not_kept(op, importing, report,
+			modseq_can_be_kept(work->numbers.highest_modseq)
+				? "the folder has, or has had, other mail"
+				: "its HIGHESTMODSEQ is too high");
+	if (ID_EQUAL(work->target, keeping.mailbox))
+		return NULL;
+	work->target = keeping.mailbox;
+	return put_source(op, importing);
 }
 
 /* ---- What is there already ---- */
@@ -164,7 +206,11 @@ struct error *take_begin(
 	struct error *err = leave_out_known(op, importing, &known, after, report);
 	importing->work.has_former = known.has_former;
 	hash_map_done(&known.places);
-	return err;
+	TRY(err);
+	return keep_uids(op, importing,
+		(struct uid_keeping){
+			.may_begin = uid_set_is_empty(&known.uids) && !known.has_former},
+		report);
 }
 
 /* ---- Putting ---- */
@@ -192,11 +238,9 @@ static void take_flags(struct op *op, struct importing *importing,
 		if (slice_equal_nocase(name, SLICE("\\Recent")))
 			continue;
 		if (!flag && !keyword_is_valid(name)) {
-			report->tell(report->context,
-				slice_from_cstr(arena_printf(&op->arena,
-					SLICE_FMT " UID %u: without the flag " SLICE_FMT,
-					SLICE_ARG(importing->work.from->name), message->uid,
-					SLICE_ARG(slice_range(name, 0, 100)))));
+			import_tell(op, importing, report, IMPORT_FAILED, message->uid,
+				arena_printf(&op->arena, "without the flag " SLICE_FMT,
+					SLICE_ARG(slice_range(name, 0, 100))));
 			continue;
 		}
 		append->flags |= flag;
@@ -242,7 +286,8 @@ static struct error *put(struct op *op, struct importing *importing,
 	struct append_request append = {.account = config->account,
 		.mailbox = work->target,
 		.content = message->content,
-		.internal_date_us = date_us};
+		.internal_date_us = date_us,
+		.uid = work->keeps_uids ? message->uid : 0};
 	struct append_result result;
 	struct imported_message *row = &record->message;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
@@ -257,6 +302,9 @@ static struct error *put(struct op *op, struct importing *importing,
 	row->sha256 = slice_of(digest, SHA256_SIZE);
 	append.once_key = record_once_key(&op->arena, config->account, work->record, record);
 	TRY(mailbox_append(op, config->store, &append, &result));
+	if (work->keeps_uids && !result.was_done_before && result.uidvalidity != work->uidvalidity)
+		tell_not_kept(op, importing, report,
+			arena_printf(&op->arena, "it was past UID %u", message->uid));
 	row->mailbox_id = result.mailbox.uuid;
 	row->uidvalidity = result.uidvalidity;
 	row->uid = result.uid;
@@ -284,7 +332,8 @@ struct error *take_batch(struct op *op, struct importing *importing,
 			continue;
 		}
 		bool is_done = false;
-		if (config->syncs)
+		bool replaces = config->syncs && importing->work.keeps_uids;
+		if (config->syncs && !replaces)
 			err = sync_move(op, importing, &messages[i], report, &is_done);
 		if (err || is_done)
 			continue;
@@ -296,16 +345,20 @@ struct error *take_batch(struct op *op, struct importing *importing,
 					SLICE_ARG(importing->work.from->name), messages[i].uid)));
 		err = put(op, importing, &messages[i], date_us, &records[put_count], report);
 		put_count += !err;
+		if (!err && replaces)
+			err = sync_remove_moved(
+				op, importing, records[put_count - 1].message.sha256, report);
 	}
 	struct error *unwritten = record_put(
 		op, config->store, config->account, importing->work.record, records, put_count);
 	return err ? err : unwritten;
 }
 
-struct error *take_end(struct op *op, struct importing *importing)
+struct error *take_end(struct op *op, struct importing *importing, struct import_report *report)
 {
 	const struct import_config *config = &importing->config;
 	const struct mailbox_work *work = &importing->work;
+	TRY(keep_uids(op, importing, (struct uid_keeping){.is_complete = true}, report));
 	if (!work->has_former)
 		return NULL;
 	return record_drop_others(

@@ -157,7 +157,7 @@ static bool match_simple(const struct matcher *matcher, const struct search_node
 	case SEARCH_OLD:
 		return !is_recent;
 	case SEARCH_MODSEQ:
-		return message->at.modseq >= node->number;
+		return message->at.modseq >= snapshot_own_modseq(message->snapshot, node->number);
 	case SEARCH_BEFORE:
 		return day < node->day;
 	case SEARCH_ON:

@@ -24,7 +24,9 @@ ROW(account_static_row, account_static,
 	COLUMN(account_static, orders, COLUMN_U64),
 	COLUMN(account_static, moved_to, COLUMN_U8),
 	COLUMN(account_static, is_closed, COLUMN_U8),
-	COLUMN(account_static, merge, COLUMN_BYTES));
+	COLUMN(account_static, merge, COLUMN_BYTES),
+	COLUMN(account_static, kept_uidvalidities, COLUMN_BYTES),
+	COLUMN(account_static, mover, COLUMN_UUID));
 
 ROW(account_mailbox_row, account_mailbox,
 	COLUMN(account_mailbox, path, COLUMN_TEXT),
@@ -41,7 +43,12 @@ ROW(account_mailbox_row, account_mailbox,
 	COLUMN(account_mailbox, created_modseq, COLUMN_U64),
 	COLUMN(account_mailbox, deleted_modseq, COLUMN_U64),
 	COLUMN(account_mailbox, acl, COLUMN_BYTES),
-	COLUMN(account_mailbox, former_uidvalidities, COLUMN_BYTES));
+	COLUMN(account_mailbox, former_uidvalidities, COLUMN_BYTES),
+	COLUMN(account_mailbox, uidl_validity, COLUMN_U32),
+	COLUMN(account_mailbox, is_uidvalidity_shared, COLUMN_U8),
+	COLUMN(account_mailbox, reserved_uids, COLUMN_U32),
+	COLUMN(account_mailbox, foreign_modseq, COLUMN_U64),
+	COLUMN(account_mailbox, uid_gaps, COLUMN_BYTES));
 
 ROW(account_log_row, account_log,
 	COLUMN(account_log, operation_id, COLUMN_UUID),

@@ -33,6 +33,9 @@ struct account_static {
 	uint8_t moved_to;    /* not 0: this epoch is closed, and the next is in this site + 1 */
 	uint8_t is_closed;   /* a later generation has replaced this one */
 	struct slice merge;  /* the position of the last pass: mail/merge/pass.c */
+	/* For mail from another server: mail/store/folders/kept.h, mail/store/account/mover.h. */
+	struct slice kept_uidvalidities; /* u32 each, ascending: plan_take_uidvalidity skips them */
+	struct uuid mover;               /* not nil: only this operation may change the mail */
 };
 
 enum account_row_kind {
@@ -59,6 +62,13 @@ struct account_mailbox {
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
 	struct slice acl;                  /* what others may do: mail/store/folders/acl.h */
 	struct slice former_uidvalidities; /* mail/store/folders/uidvalidity.h */
+	/* The rest is zero unless it began with another server's UIDs: mail/store/folders/kept.h.
+	 */
+	uint32_t uidl_validity;        /* unique in the account; UIDLs have it for the kept value */
+	uint8_t is_uidvalidity_shared; /* another folder has or had the same value */
+	uint32_t reserved_uids;        /* the other server has assigned the UIDs below this one */
+	uint64_t foreign_modseq;       /* a client may have values up to this from there */
+	struct slice uid_gaps;         /* mail/model/uid_gaps.h */
 };
 
 struct account_log {

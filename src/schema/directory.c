@@ -19,7 +19,9 @@ ROW(user_row, user,
 	COLUMN(user, created_us, COLUMN_U64),
 	COLUMN(user, may_forward, COLUMN_U8),
 	COLUMN(user, password_override_us, COLUMN_U64),
-	COLUMN(user, disabling_override_us, COLUMN_U64));
+	COLUMN(user, disabling_override_us, COLUMN_U64),
+	COLUMN(user, move_state, COLUMN_U8),
+	COLUMN(user, held_until_us, COLUMN_U64));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),
@@ -31,7 +33,8 @@ ROW(domain_row, domain,
 	COLUMN(domain, srs_key, COLUMN_UUID),
 	COLUMN(domain, alias_of, COLUMN_BYTES),
 	COLUMN(domain, patterns, COLUMN_BYTES),
-	COLUMN(domain, may_have_aliases, COLUMN_U8));
+	COLUMN(domain, may_have_aliases, COLUMN_U8),
+	COLUMN(domain, is_on_old_server, COLUMN_U8));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),

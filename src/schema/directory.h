@@ -22,6 +22,8 @@ struct user {
 	/* The rows of user_override up to these versions are part of this row already. */
 	uint64_t password_override_us;
 	uint64_t disabling_override_us;
+	uint8_t move_state;     /* directory/residence.h */
+	uint64_t held_until_us; /* when the hold of a move lapses */
 };
 
 extern const struct table user_table;
@@ -45,6 +47,7 @@ struct domain {
 	struct slice alias_of;    /* a domain, or empty */
 	struct slice patterns;    /* length-prefixed pairs of a regular expression and a target */
 	uint8_t may_have_aliases; /* another domain has been made an alias of it */
+	uint8_t is_on_old_server; /* so are its new users and its unknown addresses */
 };
 
 extern const struct table domain_table;

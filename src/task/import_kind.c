@@ -68,6 +68,7 @@ static struct error *begin(struct op *op, struct task_run *run)
 		return op_fail(op, ERR_CORRUPT, "the task's input cannot be decoded");
 	TRY(find_account(op, run, request.account, &account));
 	const struct import_config config = {.store = run->store,
+		.accounts = run->accounts,
 		.account = account,
 		.goes_out = run->kind->parts & IMPORT_GOES_OUT,
 		.only_compares = run->kind->parts & IMPORT_COMPARES,

@@ -145,6 +145,23 @@ const struct setting imap_settings[] = {
 		.help = "Text returned as the METADATA entry /shared/comment.",
 	},
 	{
+		.name = "imap.separator",
+		.type = SETTING_CHOICE,
+		.target = &naming_config.separator,
+		.default_value = "slash",
+		.choices = (const char *const[]){"slash", "dot", NULL},
+		.help = "The hierarchy separator that IMAP clients and Sieve scripts use in folder "
+			"names.",
+	},
+	{
+		.name = "imap.inbox_prefix",
+		.type = SETTING_BOOL,
+		.target = &naming_config.has_inbox_prefix,
+		.default_value = "no",
+		.help = "IMAP clients and Sieve scripts see a user's own folders below INBOX, as "
+			"in INBOX.Sent.",
+	},
+	{
 		.name = "imap.other_users",
 		.type = SETTING_TEXT,
 		.target = &sharing_config.other_users_root,

@@ -1,9 +1,10 @@
 /* The maildrop: what the INBOX held at sign-in, and what is to be deleted from it. */
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "front/pop3/pop3_private.h"
-#include "mail/store/folders/uidvalidity.h"
+#include "mail/store/folders/uidls.h"
 
 /* UIDs asked for at a time. */
 #define PAGE 500
@@ -13,11 +14,6 @@ static struct principal principal_of(const struct pop3 *pop3)
 	return (struct principal){.account = pop3->account,
 		.store = pop3->service->store,
 		.accounts = pop3->service->accounts};
-}
-
-static uint64_t place(uint32_t uidvalidity, uint32_t uid)
-{
-	return (uint64_t)uidvalidity << 32 | uid;
 }
 
 static struct error *read_page(struct op *op, struct pop3 *pop3, const struct snapshot *snapshot,
@@ -33,14 +29,10 @@ static struct error *read_page(struct op *op, struct pop3 *pop3, const struct sn
 	TRY(mailbox_messages(op, pop3->service->store, pop3->account, pop3->maildrop.mailbox.id,
 		&uids, &found, &count));
 	for (size_t i = 0; i < count; i++)
-		pop3->maildrop.messages[pop3->maildrop.count++] = (struct pop3_message){
-			.uid = found[i].uid,
-			.size = found[i].size,
-			.first_place =
-				found[i].first_uid
-					? place(found[i].first_uidvalidity, found[i].first_uid)
-					: place(uidvalidity_at_arrival(history, found[i].uid),
-						  found[i].uid)};
+		pop3->maildrop.messages[pop3->maildrop.count++] =
+			(struct pop3_message){.uid = found[i].uid,
+				.size = found[i].size,
+				.first_place = first_place(history, &found[i])};
 	arena_release(&op->arena, mark);
 	return NULL;
 }
@@ -68,6 +60,48 @@ static void number_copies(struct pop3_maildrop *maildrop)
 	free(sorted);
 }
 
+#define OWN_UIDL_SIZE 40
+
+static struct slice own_uidl(const struct pop3_message *message, char text[static OWN_UIDL_SIZE])
+{
+	int length = snprintf(text, OWN_UIDL_SIZE, "%u.%u", (unsigned)(message->first_place >> 32),
+		(unsigned)message->first_place);
+	if (message->copy)
+		length += snprintf(text + length, OWN_UIDL_SIZE - (size_t)length, ".%u",
+			(unsigned)message->copy + 1);
+	return slice_of(text, (size_t)length);
+}
+
+/* Another Holdfast's UIDLs look like ours. */
+static struct error *take_kept_uidls(struct op *op, struct pop3 *pop3)
+{
+	struct pop3_maildrop *maildrop = &pop3->maildrop;
+	struct kept_uidls kept;
+	struct hash_map taken;
+	TRY(kept_uidls_read(op, pop3->service->store, pop3->account, &kept));
+	if (!kept.count)
+		return NULL;
+	hash_map_init(&taken);
+	for (size_t i = 0; i < kept.count; i++)
+		hash_map_put(&taken, kept.items[i].uidl, &kept);
+	buf_u8(&maildrop->kept_uidls, 0);
+	for (size_t i = 0; i < maildrop->count; i++) {
+		struct pop3_message *message = &maildrop->messages[i];
+		const struct kept_uidl *one = kept_uidls_find(&kept, message->first_place);
+		char text[OWN_UIDL_SIZE];
+		if (!one || message->copy) {
+			message->is_uidl_taken =
+				hash_map_find(&taken, own_uidl(message, text)) != NULL;
+			continue;
+		}
+		message->kept_uidl = (uint32_t)maildrop->kept_uidls.len;
+		buf_append(&maildrop->kept_uidls, one->uidl);
+		buf_u8(&maildrop->kept_uidls, 0);
+	}
+	hash_map_done(&taken);
+	return NULL;
+}
+
 static struct error *read_all(struct op *op, struct pop3 *pop3, const struct snapshot *snapshot)
 {
 	uint32_t count = snapshot_count(snapshot);
@@ -79,7 +113,7 @@ static struct error *read_all(struct op *op, struct pop3 *pop3, const struct sna
 	for (uint32_t first = 0; first < count; first += PAGE)
 		TRY(read_page(op, pop3, snapshot, history, first, MIN_OF(first + PAGE, count)));
 	number_copies(maildrop);
-	return NULL;
+	return take_kept_uidls(op, pop3);
 }
 
 static struct error *open_flat(struct op *op, struct pop3 *pop3)
@@ -153,17 +187,19 @@ static void write_size(struct pop3 *pop3, const char *before, size_t index)
 static void write_uid(struct pop3 *pop3, const char *before, size_t index)
 {
 	const struct pop3_message *message = &pop3->maildrop.messages[index];
-	unsigned uidvalidity = (unsigned)(message->first_place >> 32);
-	unsigned uid = (unsigned)message->first_place;
+	char text[OWN_UIDL_SIZE];
 	if (pop3->maildrop.drops) {
 		char id[UUID_TEXT_LENGTH + 1];
 		uuid_format(&message->id.uuid, id);
 		pop3_reply(pop3, "%s%zu %s", before, index + 1, id);
-	} else if (message->copy)
-		pop3_reply(pop3, "%s%zu %u.%u.%u", before, index + 1, uidvalidity, uid,
-			(unsigned)message->copy + 1);
-	else
-		pop3_reply(pop3, "%s%zu %u.%u", before, index + 1, uidvalidity, uid);
+	} else if (message->kept_uidl) {
+		pop3_reply(pop3, "%s%zu %s", before, index + 1,
+			pop3->maildrop.kept_uidls.ptr + message->kept_uidl);
+	} else {
+		struct slice uidl = own_uidl(message, text);
+		pop3_reply(pop3, "%s%zu " SLICE_FMT "%s", before, index + 1, SLICE_ARG(uidl),
+			message->is_uidl_taken ? ".new" : "");
+	}
 }
 
 static enum step list_all(

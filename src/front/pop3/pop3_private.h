@@ -17,6 +17,8 @@ struct pop3_message {
 	 * that came there it is. */
 	uint64_t first_place;
 	uint32_t copy;
+	bool is_uidl_taken;   /* a kept UIDL has the text that these two give */
+	uint32_t kept_uidl;   /* not 0: where in `kept_uidls` its UIDL from another server is */
 	struct message_id id; /* with `drops`: replaces the UID, and is the unique-id */
 };
 
@@ -26,6 +28,7 @@ struct pop3_maildrop {
 	struct access_mailbox mailbox;
 	struct pop3_message *messages; /* on the heap */
 	size_t count;
+	struct buf kept_uidls; /* on the heap; each follows a NUL, and one ends the last */
 };
 
 struct pop3 {

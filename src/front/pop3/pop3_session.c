@@ -185,6 +185,7 @@ static void pop3_closed(struct op *op, struct session *session)
 	struct pop3 *pop3 = session_state(session);
 	sasl_free(pop3->exchange);
 	free(pop3->maildrop.messages);
+	buf_done(&pop3->maildrop.kept_uidls);
 }
 
 const struct protocol pop3_protocol = {

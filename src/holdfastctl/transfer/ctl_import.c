@@ -10,9 +10,12 @@
 #include "holdfastctl/ctl_table.h"
 #include "holdfastctl/help.h"
 #include "holdfastctl/transfer/import.h"
+#include "migrate/dovecot_uidlist.h"
 
 const char *const ctl_import_requests[] = {"POST /v1/users/{address}/messages import",
 	"POST /v1/users/{address}/imports/changes import",
+	"POST /v1/users/{address}/imports/uids import",
+	"POST /v1/users/{address}/imports/uidls import",
 	"GET /v1/users/{address}/messages/{uid} import verify", NULL};
 
 struct import_call {
@@ -68,6 +71,7 @@ static int verify(const struct import_call *call)
 
 static bool read_option(struct import_call *call, int option)
 {
+	struct slice uidl;
 	switch (option) {
 	case 'm':
 		call->target.manifest_path = optarg;
@@ -83,6 +87,14 @@ static bool read_option(struct import_call *call, int option)
 	case 's':
 		call->syncs = true;
 		return true;
+	case 'k':
+		if (!call->source.uidl_format)
+			call->source.uidl_format = UIDL_FORMAT_DEFAULT;
+		return true;
+	case 'u':
+		call->source.uidl_format = optarg;
+		return uidl_expand(
+			&call->op->arena, slice_from_cstr(optarg), 1, 1, SLICE("f"), &uidl);
 	case 'D':
 	case 'B':
 		call->source.is_mbox = option == 'B';
@@ -101,6 +113,8 @@ static bool read_options(struct import_call *call, int count, char **arguments)
 		{"mboxo", no_argument, NULL, 'o'},
 		{"format", required_argument, NULL, 'f'},
 		{"sync", no_argument, NULL, 's'},
+		{"keep-uids", no_argument, NULL, 'k'},
+		{"uidl-format", required_argument, NULL, 'u'},
 		{"maildir", required_argument, NULL, 'D'},
 		{"mbox", required_argument, NULL, 'B'},
 		{0},
@@ -132,7 +146,7 @@ int ctl_import(struct op *op, const char *socket_path, bool wants_json, int argu
 	}
 	call.source.is_mbox = strcmp(kind, "mbox") == 0;
 	if ((!call.source.is_mbox && strcmp(kind, "maildir") != 0) || !call.target.manifest_path ||
-		call.source.path)
+		call.source.path || (call.source.is_mbox && call.source.uidl_format))
 		return help_usage_error("import", NULL);
 	call.source.path = arguments[optind];
 	return run(&call);

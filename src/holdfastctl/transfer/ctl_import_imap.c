@@ -88,6 +88,13 @@ static bool read_option(json_t *body, int option)
 	case 'v':
 		json_object_set_new(body, "compare", json_true());
 		return true;
+	case 'k':
+		json_object_set_new(body, "keep_uids", json_true());
+		return true;
+	case 'P':
+		return set_number(body, "pop3_port", optarg);
+	case 'n':
+		return set_number(body, "pop3_port", "0");
 	case 'y':
 		json_object_set_new(body, "sync", json_true());
 		return true;
@@ -108,6 +115,9 @@ static bool read_options(json_t *body, int count, char **arguments)
 		{"mailbox", required_argument, NULL, 'm'},
 		{"compare", no_argument, NULL, 'v'},
 		{"sync", no_argument, NULL, 'y'},
+		{"keep-uids", no_argument, NULL, 'k'},
+		{"pop3-port", required_argument, NULL, 'P'},
+		{"no-pop3", no_argument, NULL, 'n'},
 		{"rate", required_argument, NULL, 'r'},
 		{0},
 	};

@@ -11,8 +11,10 @@
 #include "holdfastctl/ctl_client.h"
 #include "migrate/flag_list.h"
 #include "migrate/mbox_flags.h"
+#include "wire/remote/parse.h"
 
 #define TEXT_SHOWN 2000
+#define UIDLS_AT_ONCE 500
 
 struct import {
 	const struct import_target *target;
@@ -24,6 +26,8 @@ struct import {
 	struct import_counts *counts;
 	uint64_t messages;
 	struct ctl_progress progress;
+	uint32_t kept_uidvalidity; /* of the current folder; 0: it does not keep its UIDs */
+	json_t *uidls;             /* of INBOX, still to be sent */
 };
 
 static void print_text(const char *text)
@@ -145,6 +149,79 @@ static struct error *import_empty_folder(struct op *op, void *context, const cha
 	return NULL;
 }
 
+/* ---- Keeping UIDs ---- */
+
+static void report_not_kept(struct import *import, const char *folder)
+{
+	import->kept_uidvalidity = 0;
+	report_failure(import, folder,
+		"its UIDs are not kept, because the folder has, or has had, other mail; it has a "
+		"new UIDVALIDITY");
+}
+
+static struct error *send_uidls(struct op *op, struct import *import)
+{
+	struct response response;
+	json_t *uidls = import->uidls;
+	if (!uidls)
+		return NULL;
+	import->uidls = NULL;
+	TRY(post(op, import, "imports/uidls", json_pack("{s:o}", "uidls", uidls), &response));
+	if (response.fault)
+		report_failure(import, "POP3 UIDLs", response.fault);
+	return NULL;
+}
+
+/* Also for a message that an interrupted run has imported. */
+static struct error *note_uidl(
+	struct op *op, struct import *import, const struct file_message *message)
+{
+	if (!message->uidl.len || strcmp(message->folder, "INBOX") != 0)
+		return NULL;
+	const struct manifest_entry *entry =
+		import_entry(op, &import->manifest, import_key(&op->arena, message));
+	if (!entry || !entry->uid)
+		return NULL;
+	if (!uidl_is_valid(message->uidl)) {
+		report_failure(import, message->where, "its POP3 UIDL is invalid, and is not kept");
+		return NULL;
+	}
+	if (!import->uidls)
+		import->uidls = json_array();
+	json_array_append_new(
+		import->uidls, json_sprintf("%u " SLICE_FMT, entry->uid, SLICE_ARG(message->uidl)));
+	return json_array_size(import->uidls) < UIDLS_AT_ONCE ? NULL : send_uidls(op, import);
+}
+
+static struct error *keep_uids(struct op *op, void *context, const char *folder,
+	uint32_t uidvalidity, uint32_t uidnext, bool is_complete)
+{
+	struct import *import = context;
+	struct response response;
+	const char *fault;
+	bool is_wanted = !is_complete || import->kept_uidvalidity;
+	import->kept_uidvalidity = 0;
+	TRY(send_uidls(op, import));
+	TRY(create_folder(op, import, folder, &fault));
+	/* Each message reports that fault. */
+	if (fault || !is_wanted)
+		return NULL;
+	TRY(post(op, import, "imports/uids",
+		json_pack("{s:s, s:I, s:I, s:b}", "mailbox", folder, "uidvalidity",
+			(json_int_t)uidvalidity, "uidnext", (json_int_t)uidnext, "complete",
+			is_complete),
+		&response));
+	if (response.fault)
+		report_failure(import, folder, response.fault);
+	else if (response.uidvalidity != uidvalidity)
+		report_not_kept(import, folder);
+	else if (!is_complete)
+		import->kept_uidvalidity = uidvalidity;
+	return NULL;
+}
+
+/* ---- Messages ---- */
+
 /* The server stores a message once per idempotency key. A message that returns to a folder from
  * which it was moved needs a new key. */
 static json_t *message_body(struct op *op, const struct import *import,
@@ -162,6 +239,8 @@ static json_t *message_body(struct op *op, const struct import *import,
 	json_t *body = json_pack("{s:s, s:s%, s:o, s:s%}", "mailbox", message->folder, "content",
 		content.ptr, content.len, "flags", flags_to_json(entry->flags), "source", key.ptr,
 		key.len);
+	if (body && import->kept_uidvalidity && message->uid)
+		json_object_set_new(body, "uid", json_integer(message->uid));
 	if (body && message->received_us)
 		json_object_set_new(
 			body, "received_us", json_integer((json_int_t)message->received_us));
@@ -190,6 +269,9 @@ static struct error *add(struct op *op, struct import *import, const struct file
 		report_failure(import, message->where, fault);
 	if (response.fault)
 		return NULL;
+	if (import->kept_uidvalidity && !response.is_repeated &&
+		response.uidvalidity != import->kept_uidvalidity)
+		report_not_kept(import, message->folder);
 	import->counts->there += response.is_repeated;
 	import->counts->added += !response.is_repeated;
 	entry->uidvalidity = response.uidvalidity;
@@ -304,10 +386,21 @@ static bool was_imported_without_labels(struct op *op, const struct import *impo
 	return entry && !entry->origin;
 }
 
-static struct error *import_message(
-	struct op *op, void *context, const struct file_message *message)
+static struct error *add_in_place_of(struct op *op, struct import *import,
+	const struct file_message *message, struct manifest_entry *entry)
 {
-	struct import *import = context;
+	const struct manifest_entry *moved =
+		take_vanished(import, entry->identity, message->folder);
+	if (moved)
+		report_notice(import, message->where,
+			arena_printf(&op->arena, "copied to keep its UID; it also stays in %s",
+				moved->key.folder));
+	return add(op, import, message, entry);
+}
+
+static struct error *import_content(
+	struct op *op, struct import *import, const struct file_message *message)
+{
 	struct manifest_key key = import_key(&op->arena, message);
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
 	const char *fault = utf8_is_valid(message->name) ? NULL : "its name is not valid UTF-8";
@@ -330,6 +423,9 @@ static struct error *import_message(
 		.size = message->content.len,
 		.received_us = message->received_us,
 		.origin = import->origin};
+	/* A move would give the message the next UID instead of its own. */
+	if (!earlier && import->kept_uidvalidity && message->uid)
+		return add_in_place_of(op, import, message, &entry);
 	if (!earlier)
 		earlier = take_vanished(import, entry.identity, message->folder);
 	/* Lines without an origin have no identity either. */
@@ -339,11 +435,18 @@ static struct error *import_message(
 		       : add(op, import, message, &entry);
 }
 
+static struct error *import_message(
+	struct op *op, void *context, const struct file_message *message)
+{
+	TRY(import_content(op, context, message));
+	return note_uidl(op, context, message);
+}
+
 static struct error *import_all(
 	struct op *op, struct import *import, const struct file_source *source)
 {
-	const struct file_visitor visitor = {
-		import_message, import_empty_folder, report_failure, report_notice, import};
+	const struct file_visitor visitor = {import_message, import_empty_folder, report_failure,
+		report_notice, import, keep_uids};
 	struct file_source absolute = *source;
 	char *path = realpath(source->path, NULL);
 	absolute.path = path ? path : source->path;
@@ -374,6 +477,7 @@ struct error *import_files(struct op *op, const struct import_target *target,
 		err = import_all(op, &import, source);
 	ctl_progress_end(&import.progress);
 	struct error *unsynced = import_manifest_close(op, &import.manifest);
+	json_decref(import.uidls);
 	hash_map_done(&import.vanished);
 	hash_map_done(&import.folders);
 	return err ? err : unsynced;

@@ -57,6 +57,7 @@ struct catalog_head {
 		uint32_t uidnext;
 		uint64_t deleted_modseq;
 		struct slice keywords;
+		struct slice uid_gaps;
 	} * folders;
 	size_t folder_count;
 };

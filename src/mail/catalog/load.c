@@ -6,6 +6,7 @@
 #include "mail/catalog/catalog_private.h"
 #include "mail/model/acl.h"
 #include "mail/store/internal.h"
+#include "mail/model/uid_gaps.h"
 
 #define PAGE_UIDS 4096
 
@@ -55,7 +56,8 @@ static struct error *read_head(struct op *op, const struct head *head, void *con
 		if (is_seen && out->folders)
 			out->folders[out->folder_count++] = (struct folder_row){mailbox->id,
 				mailbox->row.uidnext, mailbox->row.deleted_modseq,
-				arena_dup(&op->arena, mailbox->row.keywords)};
+				arena_dup(&op->arena, mailbox->row.keywords),
+				arena_dup(&op->arena, mailbox->row.uid_gaps)};
 	}
 	return NULL;
 }
@@ -108,7 +110,8 @@ struct error *catalog_load(struct op *op, struct catalog *catalog, const struct 
 	for (size_t i = 0; i < head->folder_count; i++) {
 		const struct folder_row *row = &head->folders[i];
 		struct catalog_folder *folder = contents_folder(&catalog->contents, row->id);
-		for (uint64_t first = 1; first < row->uidnext; first += PAGE_UIDS) {
+		for (uint64_t first = 1; first < row->uidnext;
+			first = uid_after_gaps(row->uid_gaps, first + PAGE_UIDS)) {
 			struct arena_mark mark = arena_mark(&op->arena);
 			TRY(load_page(op, catalog, folder, (uint32_t)first,
 				(uint32_t)(MIN_OF(first + PAGE_UIDS, row->uidnext) - 1)));

@@ -14,6 +14,8 @@
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/folders/uidvalidity.h"
+#include "mail/model/uid_gaps.h"
+#include "mail/store/folders/kept.h"
 
 #define PAGE_UIDS 500
 
@@ -69,7 +71,7 @@ struct error *source_page(struct op *op, struct mail_store *store, const struct 
 	if (store->is_stopping)
 		return op_fail(op, ERR_CANCELLED, "the node is stopping");
 	uid_set_add_range(&uids, *inout_uid, end - 1);
-	*inout_uid = end;
+	*inout_uid = (uint32_t)uid_after_gaps(folder->row.uid_gaps, end);
 	return read_messages(
 		op, store, source->pin, NULL, folder->id, &uids, ret_messages, ret_count);
 }
@@ -235,13 +237,14 @@ static struct error *plan_messages(
 	struct op *op, struct commit_plan *plan, const struct step *step, uint64_t pass)
 {
 	const struct account_mailbox *from = &step->folder->row;
-	const struct uidvalidity_history history = {from->uidvalidity, from->former_uidvalidities};
+	const struct uidvalidity_history history = uidvalidity_history_of(from);
 	struct buf entry = log_entry_begin(&op->arena);
 	struct keyword_names old_slots, slots;
 	struct mailbox_id to = plan_target(op, plan, step, &entry);
 	TRY(plan_slots(op, plan, step, to, &old_slots, &slots));
 	struct account_mailbox *row = plan_change_mailbox(plan, to);
 	keyword_slots_store(&op->arena, &slots, row);
+	kept_skip_reserved(&op->arena, row);
 	if (UINT32_MAX - row->uidnext < step->count)
 		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	log_entry_taken(&entry, step->pass->target_id, pass);

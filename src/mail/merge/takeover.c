@@ -71,6 +71,8 @@ static struct error *plan_generation(struct op *op, struct commit_plan *plan, vo
 	state->address = source->state.address;
 	state->data_version = source->state.data_version;
 	state->uidvalidity_last = source->state.uidvalidity_last;
+	state->kept_uidvalidities = source->state.kept_uidvalidities;
+	state->mover = source->state.mover;
 	for (size_t i = 0; i < source->folder_count; i++)
 		if (!source->folders[i].row.deleted_modseq)
 			plan_folder(op, plan, &entry, successor_folder(id, source->folders[i].id),

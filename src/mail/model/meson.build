@@ -5,6 +5,7 @@ sources += files(
   'log_entry.c',
   'message.c',
   'projections.c',
+  'uid_gaps.c',
   'uid_set.c',
 )
 

@@ -10,6 +10,7 @@
 #include "mail/model/projections.h"
 #include "mail/repair/internal.h"
 #include "mail/store/messages/by_date.h"
+#include "mail/model/uid_gaps.h"
 
 #define LOG_PAGE 200
 
@@ -121,6 +122,12 @@ static void report_folder(
 			SLICE_ARG(folder->path), counted, folder->messages);
 }
 
+static uint64_t next_bucket(const struct account_mailbox *folder, uint64_t first_uid)
+{
+	const uint64_t size = 1 << MAILBOX_MESSAGE_BUCKET_BITS;
+	return uid_after_gaps(folder->uid_gaps, first_uid + size) / size * size;
+}
+
 /* Rows may be newer than the head, and so lie beyond its UIDNEXT. */
 static struct error *count_folder(struct op *op, struct work *w, const struct engine_row *row)
 {
@@ -137,7 +144,7 @@ static struct error *count_folder(struct op *op, struct work *w, const struct en
 	folder.highest_modseq = w->modseq;
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (uint64_t uid = 0; uid <= UINT32_MAX && (uid <= folder.uidnext || !is_empty);
-		uid += 1 << MAILBOX_MESSAGE_BUCKET_BITS)
+		uid = next_bucket(&folder, uid))
 		TRY(op_release(
 			op, mark, count_bucket(op, w, id, (uint32_t)uid, &folder, &is_empty)));
 	if (!folder.deleted_modseq) {

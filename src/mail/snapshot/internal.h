@@ -62,6 +62,7 @@ struct snapshot {
 	uint32_t uidvalidity;
 	uint32_t uidnext;
 	uint64_t highest_modseq;
+	uint64_t foreign_modseq;
 	uint64_t as_of; /* MODSEQ of the account up to which it is complete */
 	bool is_deleted;
 	struct keyword_names keyword_names;

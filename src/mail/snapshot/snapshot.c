@@ -531,6 +531,7 @@ struct error *builder_finish(struct op *op, struct snapshot_builder *builder,
 	snapshot->uidvalidity = row->uidvalidity;
 	snapshot->uidnext = row->uidnext;
 	snapshot->highest_modseq = row->highest_modseq;
+	snapshot->foreign_modseq = row->foreign_modseq;
 	snapshot->is_deleted = row->deleted_modseq != 0;
 	snapshot->as_of = as_of;
 	keep_keyword_names(snapshot, &names);
@@ -560,6 +561,7 @@ struct snapshot *snapshot_with_expunged(
 	snapshot->uidvalidity = after->uidvalidity;
 	snapshot->uidnext = after->uidnext;
 	snapshot->highest_modseq = before->highest_modseq;
+	snapshot->foreign_modseq = after->foreign_modseq;
 	snapshot->as_of = before->as_of;
 	keep_keyword_names(snapshot, &after->keyword_names);
 	return snapshot;
@@ -598,6 +600,11 @@ uint32_t snapshot_count(const struct snapshot *snapshot)
 uint32_t snapshot_uidvalidity(const struct snapshot *snapshot)
 {
 	return snapshot->uidvalidity;
+}
+
+uint64_t snapshot_own_modseq(const struct snapshot *snapshot, uint64_t modseq)
+{
+	return modseq > snapshot->foreign_modseq ? modseq : 0;
 }
 
 uint32_t snapshot_uidnext(const struct snapshot *snapshot)

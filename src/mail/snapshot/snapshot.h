@@ -29,6 +29,9 @@ uint32_t snapshot_uidnext(const struct snapshot *snapshot);
 /* The highest mod-sequence of the mailbox: what HIGHESTMODSEQ tells. */
 uint64_t snapshot_highest_modseq(const struct snapshot *snapshot);
 
+/* What a client's MODSEQ is compared as: 0 if it may be from the server that the mailbox came from,
+ * because such a value says nothing about the order of changes here. */
+uint64_t snapshot_own_modseq(const struct snapshot *snapshot, uint64_t modseq);
 /* The mailbox was deleted by somebody. */
 bool snapshot_is_deleted(const struct snapshot *snapshot);
 

@@ -35,6 +35,9 @@ struct error *mailbox_changes_since(struct op *op, struct mail_store *store,
 	struct account_id account, struct snapshot *snapshot, uint64_t modseq,
 	struct mailbox_changes *ret_changes)
 {
+	bool is_foreign = snapshot->foreign_modseq && modseq <= snapshot->foreign_modseq;
+	modseq = snapshot_own_modseq(snapshot, modseq);
+	ret_changes->is_exact = false;
 	uid_set_init(&ret_changes->changed, &op->arena);
 	uid_set_init(&ret_changes->vanished, &op->arena);
 	for (size_t i = 0; i < snapshot->block_count; i++) {
@@ -43,10 +46,11 @@ struct error *mailbox_changes_since(struct op *op, struct mail_store *store,
 			if (block->modseqs[j] > modseq)
 				uid_set_add(&ret_changes->changed, block->uids[j]);
 	}
-	struct log_row *rows;
-	size_t count;
-	TRY(commit_log_since(
-		op, store->commit, account, modseq, &rows, &count, &ret_changes->is_exact));
+	struct log_row *rows = NULL;
+	size_t count = 0;
+	if (!is_foreign)
+		TRY(commit_log_since(
+			op, store->commit, account, modseq, &rows, &count, &ret_changes->is_exact));
 	if (!ret_changes->is_exact) {
 		everything_absent(snapshot, &ret_changes->vanished);
 		return NULL;

@@ -47,6 +47,8 @@ struct mailbox_status {
 	struct slice acl;     /* acl.h */
 	bool is_subscribed;
 	bool has_children;
+	bool keeps_uids;       /* its UIDVALIDITY is another server's: folders/kept.h */
+	struct slice uid_gaps; /* mail/model/uid_gaps.h */
 };
 
 struct mailbox_list {
@@ -260,6 +262,9 @@ struct append_request {
 	size_t own_length;
 	bool ignores_quota;           /* it is counted, but never refused */
 	struct document_guard *guard; /* documents.h; NULL: none */
+	/* Its UID at the server whose UIDs the mailbox keeps; 0: the next one. If the mailbox is
+	 * past it, the mailbox gets a new UIDVALIDITY in the same commit. */
+	uint32_t uid;
 };
 
 struct append_result {

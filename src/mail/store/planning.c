@@ -1,4 +1,5 @@
 #include "mail/store/internal.h"
+#include "mail/store/account/mover.h"
 
 /* What the plans of several changes share. */
 
@@ -6,6 +7,7 @@ struct error *plan_live_mailbox(struct op *op, struct commit_plan *plan, struct 
 	const struct account_mailbox **ret_row)
 {
 	const struct account_mailbox *row = plan_mailbox(plan, mailbox);
+	TRY(plan_check_writable(op, plan));
 	if (!row || row->deleted_modseq)
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 	*ret_row = row;

@@ -8,6 +8,8 @@
 #include "sieve/scripts/out_of_office.h"
 #include "sieve/scripts/settings.h"
 #include "mail/store/folders/special_use.h"
+#include "mail/store/folders/namespaces.h"
+#include "sieve/scripts/steps.h"
 
 struct asking {
 	struct mail_store *store;
@@ -35,7 +37,7 @@ static struct error *list_folders(
 	TRY(mailbox_list(op, asking->store, asking->account, &list));
 	struct sieve_folder *all = ARENA_ARRAY(arena, struct sieve_folder, list.count + 1);
 	for (size_t i = 0; i < list.count; i++)
-		all[i] = (struct sieve_folder){.path = list.items[i].path,
+		all[i] = (struct sieve_folder){.path = path_to_name(arena, list.items[i].path),
 			.id = slice_from_cstr(arena_printf(
 				arena, "F%s", uuid_text(arena, list.items[i].id.uuid))),
 			.special_use = special_use_text(arena, list.items[i].special_use)};
@@ -83,11 +85,11 @@ static struct error *is_filed_as_junk(
 	for (size_t i = 0; i < result->count && !*ret_is; i++) {
 		const struct sieve_action *action = &result->actions[i];
 		uint32_t use = special_use_find(slice_from(action->special_use, 1));
+		struct slice path = sieve_store_path(&op->arena, action);
 		for (size_t k = 0; k < list.count; k++)
-			if (slice_equal(list.items[k].path, action->folder))
+			if (slice_equal(list.items[k].path, path))
 				use = list.items[k].special_use;
-		*ret_is = action->kind == SIEVE_STORE &&
-			  folder_role(action->folder, use) == SPECIAL_JUNK;
+		*ret_is = action->kind == SIEVE_STORE && folder_role(path, use) == SPECIAL_JUNK;
 	}
 	return NULL;
 }

@@ -5,12 +5,14 @@
 #include "sieve/scripts/settings.h"
 #include "format/text/charset.h"
 #include "mail/store/folders/special_use.h"
+#include "mail/store/folders/namespaces.h"
 
 struct slice sieve_store_path(struct arena *arena, const struct sieve_action *action)
 {
 	struct slice path;
 	if (!utf8_to_nfc(arena, action->folder, &path))
 		return SLICE("/");
+	path = name_to_path(arena, path);
 	path.len -= path.len > 1 && slice_ends_with(path, SLICE("/"));
 	struct slice top = slice_range(path, 0, slice_find_char(path, '/'));
 	if (!slice_equal_nocase(top, SLICE("INBOX")))

@@ -144,6 +144,12 @@ bool imap_code_number(struct slice code, struct slice name, uint32_t *ret_number
 	return slice_equal_nocase(word, name) && slice_parse_u32(slice_trim(code), ret_number);
 }
 
+bool imap_code_u64(struct slice code, struct slice name, uint64_t *ret_number)
+{
+	struct slice word = take_word(&code);
+	return slice_equal_nocase(word, name) && slice_parse_u64(slice_trim(code), ret_number);
+}
+
 bool imap_code_appenduid(struct slice code, uint32_t *ret_uidvalidity, uint32_t *ret_uid)
 {
 	bool is_it = slice_equal_nocase(take_word(&code), SLICE("APPENDUID"));
@@ -284,6 +290,21 @@ bool imap_code_words(struct arena *arena, struct slice code, struct slice name,
 {
 	return slice_equal_nocase(take_word(&code), name) &&
 	       take_words(arena, &code, ret_words, ret_count);
+}
+
+bool imap_strings_parse(
+	struct arena *arena, struct slice rest, struct slice **ret_strings, size_t *ret_count)
+{
+	*ret_strings = NULL;
+	*ret_count = 0;
+	while (rest.len) {
+		if (take_char(&rest, ' ') || take_char(&rest, '(') || take_char(&rest, ')'))
+			continue;
+		if (*ret_count == IMAP_STRINGS_MOST ||
+			!take_string(arena, &rest, ARENA_PUSH(arena, *ret_strings, *ret_count)))
+			return false;
+	}
+	return true;
 }
 
 /* ---- FETCH ---- */

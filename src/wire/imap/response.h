@@ -56,6 +56,8 @@ bool imap_response_parse(struct slice bytes, struct imap_response *ret_response)
 /* The number behind a name in a response code: "UIDVALIDITY 7". */
 bool imap_code_number(struct slice code, struct slice name, uint32_t *ret_number);
 
+bool imap_code_u64(struct slice code, struct slice name, uint64_t *ret_number);
+
 /* "APPENDUID 38505 3955" (RFC 4315 3). */
 bool imap_code_appenduid(struct slice code, uint32_t *ret_uidvalidity, uint32_t *ret_uid);
 
@@ -111,5 +113,12 @@ struct imap_namespaces {
 /* What stands behind NAMESPACE; in the arena what cannot be borrowed. */
 bool imap_namespaces_parse(
 	struct arena *arena, struct slice rest, struct imap_namespaces *ret_namespaces);
+
+#define IMAP_STRINGS_MOST 10000
+
+/* The strings, atoms and numbers behind ACL, METADATA or QUOTA, without their parentheses. NIL has
+ * the ptr NULL. */
+bool imap_strings_parse(
+	struct arena *arena, struct slice rest, struct slice **ret_strings, size_t *ret_count);
 
 bool imap_has_word(struct slice words, struct slice word);

@@ -18,6 +18,10 @@ static void read_data(struct op *op, const struct imap_response *response)
 	if (imap_listed_parse(&op->arena, rest, &listed) && !listed.name.len)
 		__builtin_trap();
 	(void)imap_namespaces_parse(&op->arena, rest, &namespaces);
+	struct slice *strings;
+	size_t count;
+	if (imap_strings_parse(&op->arena, rest, &strings, &count) && count > IMAP_STRINGS_MOST)
+		__builtin_trap();
 	while (imap_search_next(&rest, &number))
 		if (!number)
 			__builtin_trap();

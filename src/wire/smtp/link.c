@@ -246,6 +246,25 @@ struct error *smtp_link_read(
 	return smtp_link_read_within(op, link, link->timeout_ns, 0, ret_response);
 }
 
+struct error *smtp_link_read_bytes(struct op *op, struct smtp_link *link, struct slice *ret_bytes)
+{
+	TRY(smtp_link_flush(op, link));
+	struct wait wait = wait_of(op, link->timeout_ns);
+	if (link->input_start == link->input_end)
+		TRY(receive(op, link, &wait));
+	*ret_bytes = slice_of(link->input + link->input_start, link->input_end - link->input_start);
+	link->input_start = link->input_end;
+	return NULL;
+}
+
+int smtp_link_detach(struct smtp_link *link, SSL **ret_ssl)
+{
+	int fd = link->fd;
+	*ret_ssl = link->ssl;
+	free(link);
+	return fd;
+}
+
 bool smtp_link_has_input(const struct smtp_link *link)
 {
 	struct slice input =

@@ -45,6 +45,14 @@ MUST_CHECK struct error *smtp_link_read(
 MUST_CHECK struct error *smtp_link_read_within(struct op *op, struct smtp_link *link,
 	uint64_t timeout_ns, uint64_t grace_ns, struct smtp_response *ret_response);
 
+/* For other line protocols: flushes, and returns some bytes, which are valid until the next read.
+ */
+MUST_CHECK struct error *smtp_link_read_bytes(
+	struct op *op, struct smtp_link *link, struct slice *ret_bytes);
+
+/* Frees the link, and leaves its socket and its TLS state, which may be NULL, to the caller. */
+int smtp_link_detach(struct smtp_link *link, SSL **ret_ssl);
+
 /* True if more than blank lines has been received after the last reply. */
 bool smtp_link_has_input(const struct smtp_link *link);
 

@@ -6,12 +6,18 @@
 #include "mail/store/store.h"
 #include "task/runner.h"
 #include "task/task.h"
+#include "mail/store/folders/kept.h"
+#include "mail/store/folders/uidls.h"
+#include "wire/remote/parse.h"
+#include "schema/feature_level.h"
 
 /* Mail of other IMAP servers: having it come or go, and what did. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define PORT_TLS 993
 #define PORT_CLEAR 143
+#define POP3_PORT_TLS 995
+#define POP3_PORT_CLEAR 110
 
 static const char *const securities[] = {"tls", "starttls", "clear", NULL};
 
@@ -33,6 +39,12 @@ static const struct admin_field request_fields[] = {
 		ADMIN_OPTIONAL, 1, 1000},
 	{"compare", ADMIN_BOOL, "Only compare the two servers; copy nothing", ADMIN_OPTIONAL},
 	{"sync", ADMIN_BOOL, "Also apply flag changes and moves; for imports only", ADMIN_OPTIONAL},
+	{"keep_uids", ADMIN_BOOL,
+		"Keep UIDVALIDITY, UIDs, UIDNEXT and POP3 UIDLs; for imports only", ADMIN_OPTIONAL},
+	{"pop3_port", ADMIN_NUMBER,
+		"With keep_uids, where the UIDLs come from; default 995, or 110 without implicit "
+		"TLS; 0: nowhere",
+		ADMIN_OPTIONAL, 0, UINT16_MAX},
 	{"rate", ADMIN_NUMBER, "Maximum messages per second; 0 uses the configured rate",
 		ADMIN_OPTIONAL, 0, UINT32_MAX},
 	{0},
@@ -71,6 +83,25 @@ static const struct admin_field changed_fields[] = {
 	{0},
 };
 
+static const struct admin_field uids_fields[] = {
+	{"mailbox", ADMIN_TEXT, "The mailbox; unless it keeps these UIDs already, it must be empty",
+		0, 1, 1000},
+	{"uidvalidity", ADMIN_NUMBER, "The source's UIDVALIDITY", 0, 1, UINT32_MAX},
+	{"uidnext", ADMIN_NUMBER, "The source's UIDNEXT; other mail gets UIDs from there on", 0, 1,
+		UINT32_MAX},
+	{"complete", ADMIN_BOOL, "Whether all of the source's messages have been imported",
+		ADMIN_OPTIONAL},
+	{0},
+};
+static const struct admin_field kept_fields[] = {
+	{"uidvalidity", ADMIN_NUMBER,
+		"The mailbox's UIDVALIDITY; the source's if its UIDs are kept"},
+	{0}};
+static const struct admin_field uidls_fields[] = {
+	{"uidls", ADMIN_TEXTS, "Each is the UID of a message in INBOX, a space and a UIDL", 0, 3,
+		300},
+	{0}};
+
 static struct error *account_named(struct admin_request *request, struct user_info *ret_user)
 {
 	return user_get(&request->op, request->context->accounts, ADDRESS(request), ret_user);
@@ -103,6 +134,11 @@ static struct error *read_request(struct admin_request *request, struct import_r
 		.pattern_count = count};
 	if (!import.port)
 		import.port = import.security == IMAP_TLS ? PORT_TLS : PORT_CLEAR;
+	import.keeps_uids = json_is_true(json_object_get(request->body, "keep_uids"));
+	if (json_object_get(request->body, "pop3_port"))
+		import.pop3_port = (uint16_t)admin_number_field(request, "pop3_port");
+	else if (import.keeps_uids)
+		import.pop3_port = import.security == IMAP_TLS ? POP3_PORT_TLS : POP3_PORT_CLEAR;
 	for (size_t i = 0; i < count; i++) {
 		json_t *item = json_array_get(list, i);
 		import.patterns[i] = slice_of(json_string_value(item), json_string_length(item));
@@ -126,6 +162,11 @@ static struct error *submit(struct admin_request *request, bool goes_out)
 			op, ERR_INVALID, "\"sync\" cannot be used in an export or a comparison");
 	TRY(account_named(request, &user));
 	TRY(read_request(request, &import));
+	if (import.keeps_uids ? goes_out : import.pop3_port != 0)
+		return op_fail(op, ERR_INVALID,
+			"\"keep_uids\" is for imports, and \"pop3_port\" requires it");
+	if (import.keeps_uids && !features_allow(FEATURE_LEVEL_2))
+		return op_fail(op, ERR_INVALID, "keeping UIDs needs feature level 2");
 	import.account = user.account;
 	const struct task_request task = {
 		.kind = slice_from_cstr(syncs ? "import-sync" : kinds[goes_out][compares]),
@@ -305,6 +346,56 @@ static struct error *change_message(struct admin_request *request)
 	return NULL;
 }
 
+/* ---- What clients remember of mail that is imported from files ---- */
+
+static struct error *keep_uids(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
+	struct user_info user;
+	struct mailbox_status status;
+	TRY(account_named(request, &user));
+	TRY(mailbox_find(op, store, user.account, admin_text_field(request, "mailbox"), &status));
+	struct uid_keeping keeping = {.mailbox = status.id,
+		.source = {(uint32_t)admin_number_field(request, "uidvalidity"),
+			(uint32_t)admin_number_field(request, "uidnext")},
+		.is_complete = json_is_true(json_object_get(request->body, "complete"))};
+	keeping.may_begin = !keeping.is_complete;
+	TRY(folder_keep_uids(op, store, user.account, &keeping));
+	TRY(mailbox_find(op, store, user.account, status.path, &status));
+	request->answer = json_pack("{s:I}", "uidvalidity", (json_int_t)status.uidvalidity);
+	return NULL;
+}
+
+static struct error *keep_uidls(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
+	const json_t *list = json_object_get(request->body, "uidls");
+	struct user_info user;
+	struct mailbox_status inbox;
+	struct uidvalidity_history history;
+	struct kept_uidls kept;
+	TRY(account_named(request, &user));
+	TRY(mailbox_find(op, store, user.account, SLICE("INBOX"), &inbox));
+	TRY(uidvalidity_history_get(op, store, user.account, inbox.id, &history));
+	TRY(kept_uidls_read(op, store, user.account, &kept));
+	const struct kept_uidls before = kept;
+	for (size_t i = 0; i < json_array_size(list); i++) {
+		struct kept_uidl one;
+		uint32_t uid;
+		if (!pop3_uidl_parse(slice_from_cstr(json_string_value(json_array_get(list, i))),
+			    &uid, &one.uidl) ||
+			uid >= inbox.uidnext)
+			return op_fail(op, ERR_INVALID, "item %zu is not a UID of INBOX and a UIDL",
+				i + 1);
+		one.place = place_of_arrival(history, uid);
+		if (!kept_uidls_find(&before, one.place))
+			*ARENA_PUSH(&op->arena, kept.items, kept.count) = one;
+	}
+	return kept.count > before.count ? kept_uidls_write(op, store, user.account, &kept) : NULL;
+}
+
 /* Only who may see all domains has this server connect to others. */
 /* clang-format off */
 static const struct admin_route routes[] = {
@@ -312,6 +403,8 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/exports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_export, "Starts a task that exports mail to another IMAP server", NULL, request_fields, id_fields},
 	{"GET", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_records, "Lists the messages copied from and to other IMAP servers", NULL, NULL, records_fields, NULL, true},
 	{"POST", "v1/users/{address}/imports/changes", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, change_message, "Applies a flag change or move at the source to an imported message", NULL, change_fields, changed_fields},
+	{"POST", "v1/users/{address}/imports/uids", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, keep_uids, "Makes a mailbox keep a source's UIDVALIDITY and UIDs", NULL, uids_fields, kept_fields},
+	{"POST", "v1/users/{address}/imports/uidls", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, keep_uidls, "Gives messages in INBOX the POP3 UIDLs that they had at a source", NULL, uidls_fields},
 	{"DELETE", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, forget_records, "Clears the record of copied messages; the mail is kept and may be copied again"},
 };
 /* clang-format on */

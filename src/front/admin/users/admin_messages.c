@@ -21,6 +21,10 @@ static const struct admin_field new_message_fields[] = {
 		"Idempotency key: the same bytes with the same key are stored in the mailbox once "
 		"within 7 days",
 		ADMIN_OPTIONAL, 1, 1000},
+	{"uid", ADMIN_NUMBER,
+		"The UID to keep, in a mailbox that keeps a source's UIDs; if the mailbox is past "
+		"it, it gets a new UIDVALIDITY",
+		ADMIN_OPTIONAL, 1, UINT32_MAX},
 	{0},
 };
 static const struct admin_field added_fields[] = {
@@ -109,7 +113,8 @@ static struct error *put_once(struct admin_request *request, struct append_reque
 
 static struct error *add_message(struct admin_request *request)
 {
-	struct append_request append = {.path = admin_text_field(request, "mailbox")};
+	struct append_request append = {.path = admin_text_field(request, "mailbox"),
+		.uid = (uint32_t)admin_number_field(request, "uid")};
 	struct append_result result;
 	TRY(account_named(request, &append.account));
 	if (!base64_decode(

@@ -205,28 +205,30 @@ IMAP_HANDLER(imap_logout)
 	return NULL;
 }
 
-static void write_namespace(struct imap_session *session, const char *name)
+static void write_namespace(struct op *op, struct imap_session *session, const char *root)
 {
-	buf_append_char(session->out, ' ');
-	if (!name) {
-		buf_append(session->out, SLICE("NIL"));
+	if (!root) {
+		buf_append(session->out, SLICE(" NIL"));
 		return;
 	}
-	struct buf prefix = buf_heap();
-	buf_printf(&prefix, "%s/", name);
-	buf_append(session->out, SLICE("(("));
-	imap_print_string(session->out, buf_as_slice(&prefix));
-	buf_append(session->out, SLICE(" \"/\"))"));
-	buf_done(&prefix);
+	struct buf prefix = buf_in(&op->arena);
+	buf_append(session->out, SLICE(" (("));
+	buf_append(&prefix, path_to_name(&op->arena, slice_from_cstr(root)));
+	if (*root)
+		buf_append_char(&prefix, name_separator());
+	imap_print_string(session->out, *root ? buf_as_slice(&prefix) : SLICE(""));
+	buf_printf(session->out, " \"%c\"))", name_separator());
 }
 
 /* NAMESPACE (RFC 2342) */
 IMAP_HANDLER(imap_namespace)
 {
 	TRY(imap_end(op, args));
-	buf_append(session->out, SLICE("* NAMESPACE ((\"\" \"/\"))"));
-	write_namespace(session, sharing_config.other_users_root);
-	write_namespace(session, sharing_config.shared_account ? sharing_config.shared_root : NULL);
+	buf_append(session->out, SLICE("* NAMESPACE"));
+	write_namespace(op, session, naming_config.has_inbox_prefix ? "INBOX" : "");
+	write_namespace(op, session, sharing_config.other_users_root);
+	write_namespace(
+		op, session, sharing_config.shared_account ? sharing_config.shared_root : NULL);
 	buf_append(session->out, SLICE("\r\n"));
 	return NULL;
 }

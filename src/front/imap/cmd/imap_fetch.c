@@ -36,7 +36,7 @@ static void add_changed(const struct snapshot *now, const struct fetch_request *
 	struct snapshot_message message;
 	while (uid_cursor_next(there, &cursor, &uid))
 		if (snapshot_find(now, uid, &position, &message) &&
-			message.modseq > request->changed_since)
+			message.modseq > snapshot_own_modseq(now, request->changed_since))
 			uid_set_add(uids, uid);
 }
 

@@ -401,6 +401,8 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 		entry->metadata = &c->request->metadata;
 		entry->access = &access[i];
 		entry->is_subscribed = list.items[i].is_subscribed;
+		/* INBOX is the first. */
+		entry->has_children |= naming_config.has_inbox_prefix && !i && list.count > 1;
 	}
 	/* Another user's unreachable home must neither fail the listing nor hide folders from it.
 	 */
@@ -424,28 +426,36 @@ static struct error *collect(struct op *op, struct imap_session *session,
 	return err;
 }
 
-static bool is_matched(const struct list_request *request, struct slice path)
+static bool is_matched(struct op *op, const struct list_request *request, struct slice path)
 {
+	path = path_with_prefix(&op->arena, path);
 	for (size_t i = 0; i < request->pattern_count; i++)
 		if (imap_list_match(request->patterns[i], path))
 			return true;
 	return false;
 }
 
+static void tell_parent(struct entry *above, const struct entry *child)
+{
+	*(child->is_matched ? &above->has_matched_child : &above->has_unmatched_child) = true;
+}
+
 /* To all entries above it. What has been said to one has been said to those above that. */
 static void tell_parents(struct entries *entries, const struct entry *child)
 {
+	struct entry *inbox = find_entry(entries, SLICE("INBOX"));
+	if (naming_config.has_inbox_prefix && inbox && inbox != child &&
+		!path_is_reserved(child->path))
+		tell_parent(inbox, child);
 	for (size_t at = child->path.len; at-- > 0;) {
 		struct entry *above = child->path.ptr[at] == '/'
 					      ? find_entry(entries, slice_range(child->path, 0, at))
 					      : NULL;
 		if (!above)
 			continue;
-		bool *has_one =
-			child->is_matched ? &above->has_matched_child : &above->has_unmatched_child;
-		if (*has_one)
+		if (child->is_matched ? above->has_matched_child : above->has_unmatched_child)
 			return;
-		*has_one = true;
+		tell_parent(above, child);
 	}
 }
 
@@ -541,7 +551,7 @@ static struct error *write_entry(struct op *op, struct imap_session *session,
 	struct buf *out = session->out;
 	buf_append(out, request->options & LIST_IS_LSUB ? SLICE("* LSUB (") : SLICE("* LIST ("));
 	write_attributes(out, request, entry);
-	buf_append(out, SLICE(") \"/\" "));
+	buf_printf(out, ") \"%c\" ", name_separator());
 	imap_write_name(op, session, entry->path);
 	if ((request->options & LIST_RECURSIVE_MATCH) &&
 		(entry->has_matched_child || entry->has_unmatched_child))
@@ -565,7 +575,7 @@ static struct error *write_matches(struct op *op, struct imap_session *session,
 {
 	for (size_t i = 0; i < entries->count; i++) {
 		struct entry *entry = &entries->items[i];
-		entry->is_matched = is_matched(request, entry->path);
+		entry->is_matched = is_matched(op, request, entry->path);
 		entry->is_selected = is_selected(request, entry);
 	}
 	for (size_t i = 0; i < entries->count; i++)
@@ -597,8 +607,8 @@ static struct error *run_list(
 	TRY(parse_list(op, args, is_lsub, &request));
 	if (request.has_empty_pattern && !(request.options & LIST_IS_EXTENDED)) {
 		/* LIST "" "" asks for the delimiter, whatever the reference. */
-		buf_printf(session->out, "* %s (\\Noselect) \"/\" \"\"\r\n",
-			is_lsub ? "LSUB" : "LIST");
+		buf_printf(session->out, "* %s (\\Noselect) \"%c\" \"\"\r\n",
+			is_lsub ? "LSUB" : "LIST", name_separator());
 		return NULL;
 	}
 	struct error *err = collect(op, session, &request, &entries);

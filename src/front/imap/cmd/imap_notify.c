@@ -162,6 +162,8 @@ void imap_notify_added(struct op *op, struct imap_session *session, const struct
 
 static bool is_below(struct slice path, struct slice parent)
 {
+	if (naming_config.has_inbox_prefix && slice_equal(parent, SLICE("INBOX")))
+		return !path_is_reserved(path);
 	return slice_equal(path, parent) || (path.len > parent.len && path.ptr[parent.len] == '/' &&
 						    slice_starts_with(path, parent));
 }
@@ -263,7 +265,7 @@ static void write_list(struct op *op, struct imap_session *session, struct slice
 	struct slice path, struct slice old)
 {
 	struct buf *out = session->out;
-	buf_printf(out, "* LIST (" SLICE_FMT ") \"/\" ", SLICE_ARG(attributes));
+	buf_printf(out, "* LIST (" SLICE_FMT ") \"%c\" ", SLICE_ARG(attributes), name_separator());
 	imap_write_name(op, session, path);
 	if (old.len) {
 		buf_append(out, SLICE(" (\"OLDNAME\" ("));

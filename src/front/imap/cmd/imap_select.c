@@ -7,6 +7,7 @@
 #include "mail/store/mailbox.h"
 #include "session/watch.h"
 #include "mail/store/messages/keywords.h"
+#include "mail/store/folders/namespaces.h"
 
 struct qresync {
 	bool wanted;
@@ -211,7 +212,7 @@ static void write_selected(struct op *op, struct imap_session *session,
 	imap_write_highest_modseq(session, "Highest");
 	buf_printf(out, "* OK [MAILBOXID (F%s)] Id\r\n", uuid_text(&op->arena, status->id.uuid));
 	if (session->has_rev2) {
-		buf_append(out, SLICE("* LIST () \"/\" "));
+		buf_printf(out, "* LIST () \"%c\" ", name_separator());
 		imap_write_name(op, session, status->path);
 		buf_append(out, SLICE("\r\n"));
 	}

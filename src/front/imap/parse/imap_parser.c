@@ -4,6 +4,7 @@
 #include "format/text/utf7.h"
 #include "mail/store/mailbox.h"
 #include "session/session.h"
+#include "mail/store/folders/namespaces.h"
 
 struct error *imap_bad_error(struct op *op, struct imap_args *args, const char *what)
 {
@@ -294,6 +295,7 @@ struct error *imap_name_to_path(
 		return op_fail(op, ERR_INVALID, "The mailbox name is not valid modified UTF-7");
 	if (!utf8_to_nfc(&op->arena, utf8, ret_path))
 		return op_fail(op, ERR_INVALID, "The mailbox name is not valid UTF-8");
+	*ret_path = name_to_path(&op->arena, *ret_path);
 	/* A delimiter at the end says that there will be children (RFC 9051 6.3.4). */
 	if (ret_path->len > 1 && slice_ends_with(*ret_path, SLICE("/")))
 		ret_path->len--;
@@ -337,6 +339,7 @@ struct error *imap_list_pattern(struct op *op, struct imap_args *args, struct sl
 		utf8 = name;
 	if (!utf8_to_nfc(&op->arena, utf8, ret_pattern))
 		*ret_pattern = utf8;
+	*ret_pattern = name_with_slashes(&op->arena, *ret_pattern);
 	return NULL;
 }
 

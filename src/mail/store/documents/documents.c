@@ -7,6 +7,7 @@
 #include "mail/store/content/held_content.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/internal.h"
+#include "mail/store/account/mover.h"
 
 const struct mailbox_id document_shelf = {{{[15] = 1}}};
 const struct mailbox_id row_shelf = {{{[15] = 2}}};
@@ -197,6 +198,7 @@ static struct error *plan_replacement(struct op *op, struct commit_plan *plan, v
 {
 	const struct replacement *replacement = context;
 	const struct buf entry = log_entry_begin(&op->arena);
+	TRY(plan_check_writable(op, plan));
 	TRY(plan_check_document(op, plan, replacement->guard));
 	if (ID_IS_NIL(replacement->version))
 		plan_remove_annotation(plan, document_shelf, replacement->guard->name);

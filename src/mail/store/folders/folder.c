@@ -8,6 +8,9 @@
 #include "engine/reserve.h"
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/steps.h"
+#include "mail/store/account/mover.h"
+#include "mail/store/folders/kept.h"
+#include "mail/store/folders/uidvalidity.h"
 
 static const struct slice inbox = SLICE_INIT("INBOX");
 
@@ -88,6 +91,8 @@ static void fill_status(struct op *op, const struct head *head, const struct hea
 		.deleted_bytes = mailbox->row.deleted_bytes,
 		.special_use = mailbox->row.special_use,
 		.acl = arena_dup(&op->arena, mailbox->row.acl),
+		.keeps_uids = folder_keeps_uids(&mailbox->row),
+		.uid_gaps = arena_dup(&op->arena, mailbox->row.uid_gaps),
 		.is_subscribed = hash_map_find(&head->subscriptions, mailbox->row.path) != NULL};
 }
 
@@ -237,6 +242,7 @@ static struct error *plan_create(struct op *op, struct commit_plan *plan, void *
 {
 	struct creation *creation = context;
 	struct mailbox_id existing;
+	TRY(plan_check_writable(op, plan));
 	if (plan_find_path(plan, creation->path, &existing))
 		return op_fail(op, ERR_EXISTS, "the mailbox already exists");
 	TRY(check_room(op, plan, MAILBOX_DEPTH_MAX));
@@ -314,6 +320,7 @@ static struct error *plan_delete(struct op *op, struct commit_plan *plan, void *
 {
 	struct deletion *deletion = context;
 	struct mailbox_id id;
+	TRY(plan_check_writable(op, plan));
 	TRY(find_expected(op, plan, deletion->path, deletion->expected, &id));
 	const struct account_mailbox *row = plan_mailbox(plan, id);
 	if (deletion->only_if_empty && row->messages > row->deleted)
@@ -369,6 +376,9 @@ static struct error *rename_one(struct op *op, struct commit_plan *plan, struct 
 	buf_append(&path, slice_from(row->path, renaming->from.len));
 	row->path = buf_as_slice(&path);
 	log_entry_mailbox(entry, id);
+	/* A client may know the new name with the same value, but with other messages. */
+	if (row->is_uidvalidity_shared)
+		plan_renew_mailbox(op, plan, entry, id);
 	return check_path(op, row->path);
 }
 
@@ -377,6 +387,7 @@ static struct error *plan_rename(struct op *op, struct commit_plan *plan, void *
 	struct renaming *renaming = context;
 	struct mailbox_id *ids;
 	struct mailbox_id id;
+	TRY(plan_check_writable(op, plan));
 	size_t count = plan_descendants(op, plan, renaming->from, &ids);
 	if (renaming->expected || !count)
 		TRY(find_expected(op, plan, renaming->from, renaming->expected, &id));

@@ -20,3 +20,27 @@ bool path_is_reserved(struct slice path);
 
 /* The path itself, or for a reserved one "Other Users (private)/..." */
 struct slice path_unreserved(struct arena *arena, struct slice path);
+
+/* ---- How IMAP and Sieve spell folder names. Stored paths always have '/'. ---- */
+
+enum name_separator { SEPARATOR_SLASH, SEPARATOR_DOT };
+
+struct naming_config {
+	int separator;         /* enum name_separator */
+	bool has_inbox_prefix; /* the user's own folders appear below INBOX */
+};
+extern struct naming_config naming_config;
+
+static inline char name_separator(void)
+{
+	return naming_config.separator == SEPARATOR_DOT ? '.' : '/';
+}
+
+/* Convert between a path and its name. Every path comes back from its name unchanged. A name that
+ * lacks the prefix is accepted too. */
+struct slice path_to_name(struct arena *arena, struct slice path);
+struct slice name_to_path(struct arena *arena, struct slice name);
+
+/* The two steps of that, for LIST, whose patterns match the prefix too. */
+struct slice path_with_prefix(struct arena *arena, struct slice path);
+struct slice name_with_slashes(struct arena *arena, struct slice name);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "engine/reserve.h"
+#include "mail/store/account/mover.h"
 
 struct names {
 	struct slice *items;
@@ -48,6 +49,7 @@ struct subscription {
 static struct error *plan_subscription(struct op *op, struct commit_plan *plan, void *context)
 {
 	struct subscription *subscription = context;
+	TRY(plan_check_writable(op, plan));
 	if (plan_is_subscribed(plan, subscription->path) == subscription->subscribed)
 		return NULL;
 	if (subscription->subscribed && plan_head(plan)->subscriptions.count >= MAILBOXES_MAX)

@@ -19,14 +19,20 @@ struct history_request {
 	struct uidvalidity_history *history;
 };
 
+struct uidvalidity_history uidvalidity_history_of(const struct account_mailbox *row)
+{
+	return (struct uidvalidity_history){
+		row->uidvalidity, row->former_uidvalidities, row->uidl_validity};
+}
+
 static struct error *copy_history(struct op *op, const struct head *head, void *context)
 {
 	struct history_request *request = context;
 	const struct head_mailbox *mailbox = head_mailbox(head, request->mailbox);
 	if (!mailbox)
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
-	*request->history = (struct uidvalidity_history){.current = mailbox->row.uidvalidity,
-		.former = arena_dup(&op->arena, mailbox->row.former_uidvalidities)};
+	*request->history = uidvalidity_history_of(&mailbox->row);
+	request->history->former = arena_dup(&op->arena, request->history->former);
 	return NULL;
 }
 
@@ -48,10 +54,11 @@ static bool next_former(struct reader *reader, uint32_t *ret_uidnext, uint32_t *
 uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid)
 {
 	struct reader reader = reader_of(history.former);
-	for (uint32_t uidnext, former; next_former(&reader, &uidnext, &former);)
+	uint32_t stand_in = history.uidl_validity;
+	for (uint32_t uidnext, former; next_former(&reader, &uidnext, &former); stand_in = 0)
 		if (uid < uidnext)
-			return former;
-	return history.current;
+			return stand_in ? stand_in : former;
+	return stand_in ? stand_in : history.current;
 }
 
 bool uidvalidity_still_names(struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid)
@@ -80,7 +87,7 @@ static int compare_ids(const void *left, const void *right)
 		((const struct mailbox_id *)left)->uuid, ((const struct mailbox_id *)right)->uuid);
 }
 
-static void renew_mailbox(
+void plan_renew_mailbox(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id)
 {
 	struct account_mailbox *row = plan_change_mailbox(plan, id);
@@ -90,6 +97,8 @@ static void renew_mailbox(
 	buf_u32(&former, row->uidvalidity);
 	row->former_uidvalidities = buf_as_slice(&former);
 	row->uidvalidity = plan_take_uidvalidity(plan, 0);
+	row->is_uidvalidity_shared = false;
+	row->reserved_uids = 0;
 	/* This invalidates cached snapshots on every node. */
 	row->highest_modseq = plan_modseq(plan);
 	log_entry_mailbox(entry, id);
@@ -117,8 +126,8 @@ static struct error *plan_renewal(struct op *op, struct commit_plan *plan, void 
 	struct buf entry = log_entry_begin(&op->arena);
 	for (size_t i = 0; i < count; i++)
 		if (!ID_EQUAL(ids[i], inbox) && !plan_mailbox(plan, ids[i])->deleted_modseq)
-			renew_mailbox(op, plan, &entry, ids[i]);
-	renew_mailbox(op, plan, &entry, inbox);
+			plan_renew_mailbox(op, plan, &entry, ids[i]);
+	plan_renew_mailbox(op, plan, &entry, inbox);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }

@@ -11,19 +11,29 @@ struct uidvalidity_history {
 	/* For each renewal, oldest first: UIDNEXT at the time and the replaced value, as two u32.
 	 */
 	struct slice former;
+	uint32_t uidl_validity; /* not 0: stands for the first value, which other folders may share
+				 */
 };
+
+/* Borrows from the row. */
+struct uidvalidity_history uidvalidity_history_of(const struct account_mailbox *row);
 
 /* ERR_NOT_FOUND: no such mailbox. */
 MUST_CHECK struct error *uidvalidity_history_get(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox,
 	struct uidvalidity_history *ret_history);
 
-/* The UIDVALIDITY that the mailbox had when it assigned this UID. */
+/* The UIDVALIDITY that the mailbox had when it assigned this UID, or its `uidl_validity`. With
+ * the UID, it is unique in the account. */
 uint32_t uidvalidity_at_arrival(struct uidvalidity_history history, uint32_t uid);
 
 /* Does this pair, recorded at some earlier time, name the message that has the UID now? */
 bool uidvalidity_still_names(
 	struct uidvalidity_history history, uint32_t uidvalidity, uint32_t uid);
+
+/* For plan functions: renews one mailbox. */
+void plan_renew_mailbox(
+	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id);
 
 enum renewal_outcome {
 	RENEWAL_DONE,

@@ -12,6 +12,7 @@
 #include "mail/store/messages/threads.h"
 #include "schema/content.h"
 #include "mail/store/steps.h"
+#include "mail/store/folders/kept.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages added to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppressed");
@@ -138,7 +139,10 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 	} else {
 		TRY(plan_take_quota(op, append->store, plan, request->content.len, 1));
 	}
+	plan_next_uid(op, plan, entry, mailbox, request->uid);
 	struct account_mailbox *row = plan_change_mailbox(plan, mailbox);
+	if (row->uidnext == UINT32_MAX)
+		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	struct message message = part->message;
 	const struct thread_candidate *thread = &append->threads.candidates[index];
 	message.thread_id = thread->thread_id;
@@ -211,12 +215,9 @@ static struct error *plan_parts(
 	const struct account_mailbox *before;
 	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
 	TRY(plan_live_mailbox(op, plan, mailbox, &before));
-	if (UINT32_MAX - before->uidnext < count)
-		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (pieces)
 		TRY(check_pieces(op, plan, pieces));
-	uint32_t first_uid = before->uidnext;
 	const struct keyword_names wanted = all_keywords(op, append->parts + first, count);
 	struct keyword_names slots;
 	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
@@ -228,7 +229,8 @@ static struct error *plan_parts(
 		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
 	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
 	if (pieces)
-		plan_pieces(op, append->store, plan, pieces, mailbox, first_uid, count);
+		plan_pieces(
+			op, append->store, plan, pieces, mailbox, append->result[first].uid, count);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }

@@ -5,6 +5,7 @@
 #include "engine/reserve.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mail/store/steps.h"
+#include "mail/store/folders/kept.h"
 
 /* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
  * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
@@ -109,6 +110,7 @@ static struct error *put_in_target(
 	TRY(plan_incoming_keywords(op, c->store, plan, c->to, &wanted, &slots));
 	struct account_mailbox *row = plan_change_mailbox(plan, c->to);
 	keyword_slots_store(&op->arena, &slots, row);
+	kept_skip_reserved(&op->arena, row);
 	if (UINT32_MAX - row->uidnext < c->count)
 		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	c->first_uid = row->uidnext;
@@ -116,10 +118,8 @@ static struct error *put_in_target(
 	for (size_t i = 0; i < c->count; i++) {
 		struct message message = c->messages[i];
 		if (!message.first_uid) {
-			message.first_uidvalidity = uidvalidity_at_arrival(
-				(struct uidvalidity_history){
-					source->uidvalidity, source->former_uidvalidities},
-				message.uid);
+			message.first_uidvalidity =
+				uidvalidity_at_arrival(uidvalidity_history_of(source), message.uid);
 			message.first_uid = message.uid;
 		}
 		message.uid = row->uidnext++;

@@ -3,6 +3,7 @@
 #include "engine/reserve.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/steps.h"
+#include "mail/store/account/mover.h"
 
 struct expunging {
 	struct mail_store *store;
@@ -145,6 +146,8 @@ static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void 
 	e->modseq = 0;
 	if (!row || (row->deleted_modseq != 0) != e->of_removed_mailbox)
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
+	if (!e->of_removed_mailbox)
+		TRY(plan_check_writable(op, plan));
 	/* What the intent was to undo has been finished after all. */
 	if (!uuid_is_nil(e->intent) && !plan_has_intent(plan, e->intent))
 		return NULL;

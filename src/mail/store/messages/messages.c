@@ -4,6 +4,7 @@
 
 #include "base/byte_cache.h"
 #include "format/header.h"
+#include "mail/model/uid_gaps.h"
 
 /* Runs of UIDs closer than this are read by one scan. */
 #define SCAN_GAP 32
@@ -205,6 +206,7 @@ struct bounds {
 	struct mailbox_id mailbox;
 	uint64_t applied;
 	uint32_t uidnext;
+	struct slice gaps;
 };
 
 static struct error *read_bounds(struct op *op, const struct head *head, void *context)
@@ -215,6 +217,7 @@ static struct error *read_bounds(struct op *op, const struct head *head, void *c
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 	bounds->applied = head_applied(head);
 	bounds->uidnext = mailbox->row.uidnext;
+	bounds->gaps = arena_dup(&op->arena, mailbox->row.uid_gaps);
 	return NULL;
 }
 
@@ -225,16 +228,18 @@ static struct error *plan_bounds(struct op *op, struct commit_plan *plan, struct
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 	bounds->applied = plan_head(plan)->state.applied;
 	bounds->uidnext = row->uidnext;
+	bounds->gaps = row->uid_gaps;
 	return NULL;
 }
 
 /* "1:*" asks for no buckets above UIDNEXT. */
-static struct uid_set clamp(struct op *op, const struct uid_set *uids, uint32_t uidnext)
+static struct uid_set clamp(struct op *op, const struct uid_set *uids, const struct bounds *bounds)
 {
+	uint32_t uidnext = bounds->uidnext;
 	struct uid_set clamped = {.arena = &op->arena};
 	for (size_t i = 0; i < uids->count && uids->ranges[i].first < uidnext; i++)
-		uid_set_add_range(
-			&clamped, uids->ranges[i].first, MIN_OF(uids->ranges[i].last, uidnext - 1));
+		uid_set_add_without_gaps(&clamped, bounds->gaps, uids->ranges[i].first,
+			MIN_OF(uids->ranges[i].last, uidnext - 1));
 	return clamped;
 }
 
@@ -249,7 +254,7 @@ struct error *read_messages(struct op *op, struct mail_store *store, struct acco
 	/* What is applied is read before the rows are, so that nothing falls between. */
 	TRY(plan ? plan_bounds(op, plan, &bounds)
 		 : commit_read(op, store->commit, account, read_bounds, &bounds));
-	struct uid_set clamped = clamp(op, uids, bounds.uidnext);
+	struct uid_set clamped = clamp(op, uids, &bounds);
 	struct reading r = {.op = op, .store = store, .mailbox = mailbox, .uids = &clamped};
 	TRY(read_stored(&r));
 	if (plan)
@@ -272,7 +277,8 @@ struct error *walk_messages(struct op *op, struct mail_store *store, struct acco
 		struct op *op, void *context, const struct message *messages, size_t count),
 	void *context)
 {
-	for (uint64_t first = 1; first < mailbox->uidnext; first += PAGE) {
+	for (uint64_t first = 1; first < mailbox->uidnext;
+		first = uid_after_gaps(mailbox->uid_gaps, first + PAGE)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct uid_set uids = {.arena = &op->arena};
 		struct message *messages;

@@ -1,0 +1,28 @@
+#pragma once
+
+/* While a user lives on the old server, the account is locked: it holds a copy that only the move
+ * changes. The lock names the id of the move's operation, so a second move fences the first. */
+
+#include "mail/store/store.h"
+
+/* ERR_INVALID: the account has mail. Does nothing to a locked account. */
+MUST_CHECK struct error *account_lock(
+	struct op *op, struct mail_store *store, struct account_id account);
+
+/* Lets operations with the id of `op`, and no others, change a locked account. ERR_INVALID: it is
+ * not locked. */
+MUST_CHECK struct error *account_claim(
+	struct op *op, struct mail_store *store, struct account_id account);
+
+MUST_CHECK struct error *account_unlock(
+	struct op *op, struct mail_store *store, struct account_id account);
+
+MUST_CHECK struct error *account_is_locked(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_locked);
+
+/* Makes `op` a mover, whose changes fail unless it holds the account's lock. */
+void op_become_mover(struct op *op);
+
+/* For plan functions. ERR_UNAVAILABLE: the account is locked. ERR_CANCELLED: `op` is a mover that
+ * has lost the lock. */
+MUST_CHECK struct error *plan_check_writable(struct op *op, struct commit_plan *plan);

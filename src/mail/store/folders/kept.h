@@ -1,0 +1,55 @@
+#pragma once
+
+/* Folders that keep another server's UIDVALIDITY and UIDs. A kept UID never names another message
+ * than it did there: a folder that cannot promise this gets a new UIDVALIDITY. Messages get their
+ * UIDs through append_request.uid. */
+
+#include "mail/store/store.h"
+
+/* What the other server says of a folder. */
+struct source_numbers {
+	uint32_t uidvalidity, uidnext;
+	uint64_t highest_modseq; /* 0: it has none */
+};
+
+struct uid_keeping {
+	struct mailbox_id mailbox; /* may change: an empty folder that has had mail is replaced */
+	struct source_numbers source;
+	bool may_begin;   /* an empty folder takes the source's UIDVALIDITY */
+	bool is_complete; /* its messages are all here, so UIDNEXT becomes the source's */
+	bool is_kept;     /* result; if not, the folder's UIDVALIDITY differs from the source's */
+};
+
+/* Call it before the first message, so that other mail gets UIDs above the source's, and again
+ * after the last one. */
+MUST_CHECK struct error *folder_keep_uids(struct op *op, struct mail_store *store,
+	struct account_id account, struct uid_keeping *keeping);
+
+/* MODSEQs are times here, so one that lies far in the future cannot be exceeded. */
+bool modseq_can_be_kept(uint64_t highest_modseq);
+
+struct mirrored_folder {
+	struct mailbox_id id; /* nil: a new, empty folder, whose id is filled in */
+	struct slice path;
+	uint32_t uidvalidity; /* of a new one */
+	uint32_t special_use;
+};
+
+/* Makes these the folders of an account that `op` has claimed, in one commit: it creates, renames
+ * and deletes. The paths must be distinct, pass folder_check_path, and include INBOX. */
+MUST_CHECK struct error *folders_mirror(struct op *op, struct mail_store *store,
+	struct account_id account, struct mirrored_folder *folders, size_t count);
+
+/* ERR_INVALID: no folder can have the path. Otherwise it is put into its stored form. */
+MUST_CHECK struct error *folder_check_path(struct op *op, struct slice *inout_path);
+
+/* ---- For plan functions ---- */
+
+bool folder_keeps_uids(const struct account_mailbox *row);
+
+/* Sets UIDNEXT for a message that is not the source's. */
+void kept_skip_reserved(struct arena *arena, struct account_mailbox *row);
+
+/* Sets UIDNEXT for a message with this append_request.uid. */
+void plan_next_uid(struct op *op, struct commit_plan *plan, struct buf *entry,
+	struct mailbox_id mailbox, uint32_t wanted);

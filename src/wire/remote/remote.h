@@ -1,0 +1,53 @@
+#pragma once
+
+/* A logged-in connection to another server. Calls block until a timeout or the operation's
+ * deadline. One thread at a time. */
+
+#include <openssl/ssl.h>
+
+#include "wire/remote/parse.h"
+
+struct remote;
+
+struct remote_login {
+	struct remote_address address;
+	SSL_CTX *trust; /* from remote_trust_new; unused without TLS */
+	struct slice user, password;
+	struct slice act_as;        /* empty: the user's own mail */
+	const char *client_address; /* told to a server that asks for it; may be NULL */
+	uint64_t timeout_ms;        /* for connecting, and for each read */
+};
+
+/* `ca_pem` empty: the system's CAs. The caller frees the result with SSL_CTX_free. */
+MUST_CHECK struct error *remote_trust_new(struct op *op, struct slice ca_pem, SSL_CTX **ret_trust);
+
+/* ERR_DENIED: the server has rejected the credentials. Anything else, an untrusted certificate
+ * included, is ERR_UNAVAILABLE. */
+MUST_CHECK struct error *remote_open(
+	struct op *op, const struct remote_login *login, struct remote **ret_remote);
+
+/* Sends no QUIT, so a POP3 server changes nothing. Accepts NULL. */
+void remote_close(struct remote *remote);
+
+/* Of IMAP, after the login. */
+struct slice remote_capabilities(const struct remote *remote);
+
+/* Frees `remote`, and leaves its socket and TLS state to the caller. *ret_unread, in the arena, has
+ * been received after the login's reply. */
+int remote_detach(
+	struct arena *arena, struct remote *remote, SSL **ret_ssl, struct slice *ret_unread);
+
+/* Adds a line end. The line is sent with the next read at the latest. */
+MUST_CHECK struct error *remote_send(struct op *op, struct remote *remote, const char *format, ...)
+	PRINTF_LIKE(3, 4);
+
+/* Without its end, and valid until the next read. */
+MUST_CHECK struct error *remote_read_line(
+	struct op *op, struct remote *remote, struct slice *ret_line);
+
+/* A ManageSieve line with its literal, in the operation's arena. */
+MUST_CHECK struct error *remote_read_sieve(
+	struct op *op, struct remote *remote, struct sieve_line *ret_line);
+
+/* The text as a quoted string of IMAP and ManageSieve. */
+const char *remote_quote(struct arena *arena, struct slice text);
