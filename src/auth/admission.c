@@ -4,6 +4,7 @@
 
 #include "auth/delegation.h"
 #include "auth/login_name.h"
+#include "auth/old_server_login.h"
 #include "auth/password_login.h"
 #include "auth/settings.h"
 #include "base/log.h"
@@ -84,6 +85,13 @@ struct error *admit_password(struct op *op, const struct sasl_terms *terms, stru
 	if (separator && separator < name.len) {
 		other = slice_range(name, 0, separator);
 		name = slice_from(name, separator + 1);
+	}
+	struct old_server_attempt away = {.name = name, .password = password, .other = other};
+	TRY(old_server_admit(op, terms, &away));
+	if (away.is_decided) {
+		*ret_account = away.account;
+		*ret_outcome = away.outcome;
+		return NULL;
 	}
 	const struct password_attempt attempt = {
 		.client_address = terms->session ? session_peer(terms->session) : NULL,

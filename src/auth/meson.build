@@ -14,6 +14,7 @@ sources += files(
   'oidc.c',
   'oidc_claims.c',
   'oidc_provider.c',
+  'old_server_login.c',
   'passwd_line.c',
   'password.c',
   'password_login.c',

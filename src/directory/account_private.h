@@ -2,6 +2,7 @@
 
 #include "directory/accounts.h"
 #include "directory/recent.h"
+#include "directory/residence.h"
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "schema/directory.h"
@@ -17,6 +18,8 @@ struct accounts {
 	struct recent groups;        /* groups.c */
 	struct ldap_directory *ldap; /* NULL: LDAP is off */
 	_Atomic uint64_t default_bytes, default_count; /* the stored default quota */
+	mail_releaser release;
+	void *release_context;
 };
 
 /* Accepts NULL. */

@@ -199,7 +199,8 @@ static struct error *find_by_address(struct op *op, struct accounts *accounts,
 	TRY(ldap_user_is_disabled(op, accounts, match.record, &is_disabled));
 	TRY(ldap_user_store(op, accounts, login->address, &match, &user));
 	login->is_found = true;
-	login->is_enabled = !is_disabled && user.state == RECORD_LIVE;
+	login->is_enabled =
+		!is_disabled && user.state == RECORD_LIVE && !lives_on_old_server(user.move_state);
 	login->account.uuid = user.account_id;
 	login->dn = match.record.dn;
 	login->password_time = ldap_record_value(match.record, "pwdLastSet");

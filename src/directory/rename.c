@@ -38,6 +38,9 @@ static struct error *check(struct op *op, struct renaming *r)
 	TRY(user_read(op, r->accounts, r->from, &r->user));
 	if (r->user.state == RECORD_DELETED || r->user.state == USER_LEAVING)
 		return op_fail(op, ERR_NOT_FOUND, "no user " SLICE_FMT, SLICE_ARG(r->from));
+	if (r->user.move_state != LIVES_HERE)
+		return op_fail(
+			op, ERR_INVALID, "the user's move from the old server is not finished");
 	r->account.uuid = r->user.account_id;
 	TRY(domain_must_exist(op, r->accounts, domain_of(r->to), &domain));
 	TRY(user_read(op, r->accounts, r->to, &other));

@@ -146,12 +146,14 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	if (!keeps_copy)
 		return NULL;
 	struct account_id account = {.uuid = user->account_id};
-	add_step(walk, name, "user", SLICE(""));
-	add_target(walk, (struct delivery_target){.account = account, .address = name});
+	bool is_away = lives_on_old_server(user->move_state);
+	add_step(walk, name, is_away ? "old server" : "user", SLICE(""));
+	add_target(walk,
+		(struct delivery_target){.account = account, .address = name, .is_away = is_away});
 	bool may_cache = walk->purpose == FOR_MAIL
 				 ? !forwards
 				 : walk->purpose == FOR_SENDER && !user->may_forward;
-	if (may_cache && !user_is_from_ldap(user))
+	if (may_cache && !is_away && !user_is_from_ldap(user))
 		recent_keep(&accounts->recipients, name, &account);
 	if (slice_equal(domain_of(name), walk->domain_name))
 		quota_learn(accounts, user, &walk->domain);
@@ -192,6 +194,16 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	if (walk->rules.alias_of.len)
 		return lead(walk, name, "domain alias",
 			join_texts(op, slice_range(name, 0, at + 1), walk->rules.alias_of));
+	struct residence residence = {0};
+	if (walk->rules.is_on_old_server && walk->purpose != FOR_SENDER)
+		TRY(residence_get(op, walk->accounts, name, &residence));
+	if (residence.state == LIVES_AWAY && !residence.has_user) {
+		add_step(walk, name, "old server", SLICE(""));
+		add_target(walk, (struct delivery_target){.account = residence_placeholder(name),
+					 .address = name,
+					 .is_away = true});
+		return NULL;
+	}
 	/* Delimiters other than + also occur in names, so the whole name was tried first. */
 	const char *delimiters = account_config.deliver_detail ? account_config.delimiters : NULL;
 	for (size_t i = 1; delimiters && i < local.len; i++)

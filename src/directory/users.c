@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "engine/reserve.h"
 #include "mail/maildrop/maildrop.h"
+#include "mail/store/account/mover.h"
 
 struct error *user_read(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user)
@@ -51,7 +52,8 @@ struct error *account_find_login(
 	*ret_login = (struct login){.account.uuid = user.account_id,
 		.address = name,
 		/* Only ldap_login_find() can tell whether an LDAP user may log in. */
-		.is_enabled = user.state == RECORD_LIVE && !user_is_from_ldap(&user),
+		.is_enabled = user.state == RECORD_LIVE && !user_is_from_ldap(&user) &&
+			      !lives_on_old_server(user.move_state),
 		.password = user.password,
 		.scram_salt = user.scram_salt,
 		.scram_iterations = user.scram_iterations,
@@ -63,6 +65,7 @@ struct error *account_find_login(
 struct making {
 	struct account_id account;
 	const struct new_user *user;
+	bool is_away;
 };
 
 static void set_password(struct user *user, const struct password_record *password)
@@ -86,6 +89,7 @@ static struct error *make_user(struct op *op, void *row, bool found, void *conte
 		.state = making->user->is_disabled ? USER_DISABLED : RECORD_LIVE,
 		.quota_bytes = making->user->quota.bytes,
 		.quota_count = making->user->quota.count,
+		.move_state = making->is_away ? LIVES_AWAY : LIVES_HERE,
 		.created_us = clock_realtime_us()};
 	set_password(user, making->user->password);
 	return NULL;
@@ -153,6 +157,9 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	struct maildrops *drops = mail_store_maildrops(accounts->store);
 	TRY(drops ? maildrop_create(op, drops, making.account, parsed.text)
 		  : mail_store_make_account(op, accounts->store, making.account, parsed.text));
+	making.is_away = domain.is_on_old_server;
+	if (making.is_away)
+		TRY(account_lock(op, accounts->store, making.account));
 	struct record_change change = {.table = &user_table,
 		.name = parsed.text,
 		.row = &row,

@@ -51,6 +51,13 @@ json_t *ctl_quota_body(struct ctl *ctl)
 	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
 }
 
+static json_t *accept_body(struct ctl *ctl)
+{
+	if (ctl->argument_count > 1 && strcmp(ctl->arguments[1], "--accept") != 0)
+		exit(help_usage_error(ctl->noun, NULL));
+	return json_pack("{s:b}", "accept", ctl->argument_count > 1);
+}
+
 static json_t *targets_body(struct ctl *ctl)
 {
 	json_t *targets = json_array();
@@ -251,6 +258,10 @@ static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
 	{"KIND", "kind", CTL_TEXT}, {"SUBJECT", "subject", CTL_TEXT}, {"STATE", "state", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"NODE", "node", CTL_TEXT}, {"ERROR", "error", CTL_TEXT},
 	{0}};
+static const struct ctl_column move_columns[] = {{"USER", "address", CTL_TEXT},
+	{"STATE", "state", CTL_TEXT}, {"HERE", "messages", CTL_NUMBER},
+	{"OLD SERVER", "total", CTL_NUMBER}, {"SWITCHED", "switched_us", CTL_DATE},
+	{"ERROR", "error", CTL_TEXT}, {0}};
 static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"PER ACCOUNT", "account", CTL_TEXT}, {"DESCRIPTION", "help", CTL_TEXT}, {0}};
 
@@ -331,6 +342,12 @@ static const struct ctl_command commands[] = {
 	{"index", "status", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
 	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"move", "mark", 1, 1, "POST", "v1/moves/{who}/mark", .starts_task = true},
+	{"move", "unmark", 1, 1, "POST", "v1/moves/{who}/unmark", .starts_task = true},
+	{"move", "finish", 1, 1, "POST", "v1/moves/{who}/finish", .starts_task = true},
+	{"move", "list", 0, 1, "GET", "v1/moves", "domain", NULL, "moves", move_columns},
+	{"move", "show", 1, 1, "GET", "v1/moves/{address}", NULL, NULL, NULL, NULL},
+	{"move", NULL, 1, 2, "POST", "v1/moves/{who}/run", NULL, accept_body, .starts_task = true},
 	{"check", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, .starts_task = true},
 	{"gc", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},

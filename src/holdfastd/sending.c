@@ -4,6 +4,8 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "consumer/webhook.h"
+#include "directory/old_server.h"
+#include "mta/dispatch/probe.h"
 #include "mta/intake/outbox.h"
 #include "sieve/scripts/filters.h"
 #include "front/smtp/smtp.h"
@@ -28,6 +30,10 @@ struct error *sending_check(struct op *op, const char **ret_setting)
 	TRY(filters_check(op, ret_setting));
 	TRY(scan_check(op, ret_setting));
 	TRY(transport_check(op, ret_setting));
+	TRY(old_server_check(op, ret_setting));
+	*ret_setting = "move.imap";
+	if (old_server_is_set() && !transport_config.old_host)
+		return op_fail(op, ERR_INVALID, "move.imap requires move.mail_host");
 	return rules_check(op, ret_setting);
 }
 
@@ -91,6 +97,8 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.filters = sending->filters,
 		.server_name = server_name,
 		.send_outgoing = outgoing_queue,
+		.ask_old_server = prober_ask,
+		.old_server_context = outbound_prober(sending->outbound),
 		.sent = sent_counter_new(storage->accounts),
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	if (sending_is_enabled)

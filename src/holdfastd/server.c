@@ -480,8 +480,8 @@ void server_stop(struct server *server)
 	jmap_pusher_stop(server->jmap.pusher);
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
-	sending_close(&server->sending);
 	task_runner_stop(server->tasks);
+	sending_close(&server->sending);
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);
 	storage_stop_working(&server->storage);

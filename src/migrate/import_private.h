@@ -76,6 +76,7 @@ struct source {
 	struct slice capabilities;
 	size_t foreign_count;          /* listed mailboxes of other users */
 	struct source_numbers numbers; /* of the selected mailbox */
+	uint32_t exists;               /* its messages when it was opened */
 };
 
 /* Connects and lists, unless that is done. */

@@ -290,6 +290,7 @@ static struct slice about(struct op *op, const char *command, const struct sourc
 
 struct opening {
 	struct source_numbers numbers;
+	uint32_t exists;
 	struct kept_flags *kept;
 };
 
@@ -298,6 +299,8 @@ static struct error *note_opened(struct op *op, void *context, const struct imap
 	(void)op;
 	struct opening *opening = context;
 	struct kept_flags *kept = opening->kept;
+	if (response->has_number && slice_equal_nocase(response->name, SLICE("EXISTS")))
+		opening->exists = response->number;
 	if (response->status != IMAP_STATUS_OK)
 		return NULL;
 	(void)imap_code_number(response->code, SLICE("UIDVALIDITY"), &opening->numbers.uidvalidity);
@@ -322,6 +325,7 @@ struct error *source_select(struct op *op, struct source *source,
 	if (!opening.numbers.uidvalidity)
 		return op_fail(op, ERR_NOT_FOUND, "it has no UIDVALIDITY");
 	source->numbers = opening.numbers;
+	source->exists = opening.exists;
 	*ret_uidvalidity = opening.numbers.uidvalidity;
 	return NULL;
 }

@@ -29,6 +29,7 @@
 #include "consumer/webhook.h"
 #include "directory/forward_policy.h"
 #include "directory/ldap_settings.h"
+#include "directory/old_server.h"
 #include "engine/cassandra/cassandra.h"
 #include "engine/postgresql/postgresql.h"
 #include "extension/extension.h"
@@ -96,6 +97,8 @@ static const struct setting_group groups[] = {
 	{opensearch_settings, &opensearch_setting_count},
 	{task_settings, &task_setting_count},
 	{import_settings, &import_setting_count},
+	{old_server_settings, &old_server_setting_count},
+	{old_route_settings, &old_route_setting_count},
 	{consumer_settings, &consumer_setting_count},
 	{usage_settings, &usage_setting_count},
 	{quota_warning_settings, &quota_warning_setting_count},

@@ -12,6 +12,7 @@
 #include "base/sync.h"
 #include "directory/ldap_users.h"
 #include "session/session.h"
+#include "directory/residence.h"
 
 #define CHECK_TIMEOUT_NS (10 * NS_PER_S)
 
@@ -27,13 +28,13 @@ static struct error *check_user(
 	struct op *op, const struct auth_backend *backend, struct account_id account)
 {
 	struct slice address;
-	struct user_info user;
+	struct residence user;
 	struct auth_identity identity;
 	bool may_log_in;
 	uint64_t asked_us = clock_realtime_us();
 	TRY(account_address(op, backend->accounts, account, &address));
-	TRY(user_get(op, backend->accounts, address, &user));
-	if (!slice_equal(user.password, LDAP_PASSWORD_MARK))
+	TRY(residence_get(op, backend->accounts, address, &user));
+	if (!slice_equal(user.password, LDAP_PASSWORD_MARK) || lives_on_old_server(user.state))
 		return NULL;
 	TRY(backend->find_identity(op, backend, address, &identity, &may_log_in));
 	if (may_log_in)

@@ -1,6 +1,7 @@
 sources += files(
   'lane.c',
   'line_framer.c',
+  'proxy.c',
   'registry.c',
   'session.c',
   'session_reactor.c',

@@ -65,6 +65,7 @@ void session_unref(struct session *session)
 	queued_free(session->current);
 	queued_free(session->framing);
 	free_chunks(session);
+	proxy_free(session);
 	buf_done(&session->output);
 	free(session->framer);
 	free(session->state);
@@ -329,6 +330,7 @@ static struct queued *settle(struct session *session, enum work work, enum step 
 	session->is_compressed =
 		(session->is_compressed || step == STEP_COMPRESS) && step != STEP_END_COMPRESSION;
 	session->idle_is_known = session->signed_in;
+	session->is_proxied = session->signed_in && session->proxy;
 	if ((work != WORK_COMMAND && work != WORK_MORE) || step == STEP_MORE)
 		return NULL;
 	struct queued *ended = session->current;
@@ -598,8 +600,10 @@ bool session_sign_in(struct session *session, struct uuid account, struct slice 
 	struct slice mechanism)
 {
 	assert(!session->signed_in);
-	if (!registry_sign_in(session, account))
+	if (!registry_sign_in(session, account)) {
+		proxy_free(session);
 		return false;
+	}
 	session->signed_in = true;
 	log_sign_in(session, user_name, mechanism);
 	return true;

@@ -80,6 +80,7 @@ struct session {
 	size_t binding_size;
 	bool signed_in;
 	bool is_compressed;
+	struct proxy *proxy; /* the reactor's once `is_proxied` is set */
 	struct uuid account;
 	struct uuid actor; /* under the registry's lock; nil: none */
 
@@ -108,6 +109,7 @@ struct session {
 	bool compressing;        /* output goes out, then what follows is compressed */
 	bool ending_compression; /* output goes out, then what follows is not */
 	bool idle_is_known;      /* `signed_in`, for the reactor */
+	bool is_proxied;         /* output goes out, then the proxy takes over */
 	uint64_t held_ms;
 	uint64_t wake_ns; /* session_wake_at; 0: never */
 	unsigned mode;
@@ -162,3 +164,9 @@ struct session *session_new(struct connection *connection, const struct protocol
 
 /* session_reactor.c: on the reactor's thread. */
 void session_attended(struct reactor_task *task);
+void session_on_closed(struct connection *connection);
+
+/* proxy.c: starts the proxy, or continues it after a check. On the reactor's thread. */
+void proxy_attend(struct session *session);
+/* If the session has one, it must not be running. */
+void proxy_free(struct session *session);

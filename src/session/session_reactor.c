@@ -27,6 +27,7 @@ static struct framing framing_now(struct session *session)
 		.may_frame = session->greeted && !session->closing && !session->pipeline_ended &&
 			     !session->held && !session->securing && !session->compressing &&
 			     !session->ending_compression && !session->draining &&
+			     !session->is_proxied &&
 			     session->queued_count < session_config.pipeline_commands &&
 			     session->queued_bytes < session_config.pipeline_bytes &&
 			     session->commands_this_second < session_config.commands_per_second,
@@ -218,7 +219,7 @@ static void frame_all(struct session *session)
 struct orders {
 	struct chunk *chunks;
 	struct slice last_words;
-	bool finish, secure, compress, end_compression;
+	bool finish, secure, compress, end_compression, proxy;
 };
 
 static struct orders take_orders(struct session *session)
@@ -236,7 +237,9 @@ static struct orders take_orders(struct session *session)
 	orders.compress = session->compressing;
 	orders.end_compression = session->ending_compression;
 	session->compressing = session->ending_compression = false;
-	orders.last_words = session->last_words;
+	orders.proxy = session->is_proxied;
+	/* They might land in the middle of the other server's reply. */
+	orders.last_words = orders.proxy ? SLICE_NONE : session->last_words;
 	session->last_words = SLICE_NONE;
 	return orders;
 }
@@ -310,6 +313,8 @@ static void follow_orders(struct session *session)
 	session->last_active_ns = clock_monotonic_ns();
 	if (orders.finish)
 		connection_finish(session->connection);
+	else if (orders.proxy)
+		proxy_attend(session);
 	else if (!orders.secure)
 		frame_all(session);
 	else if (!connection_start_tls(session->connection))
@@ -454,7 +459,7 @@ static void on_tick(struct connection *connection, uint64_t now_ns)
 		frame_all(session);
 }
 
-static void on_closed(struct connection *connection)
+void session_on_closed(struct connection *connection)
 {
 	struct session *session = connection_user(connection);
 	session->connection = NULL;
@@ -473,7 +478,7 @@ static const struct net_events session_events = {.opened = on_opened,
 	.written = on_written,
 	.ended = on_ended,
 	.tick = on_tick,
-	.closed = on_closed};
+	.closed = session_on_closed};
 
 void session_adopt(struct connection *connection, const struct protocol *protocol, void *context,
 	uint64_t begun_us)

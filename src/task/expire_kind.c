@@ -3,6 +3,7 @@
 
 #include "task/expire_kind.h"
 
+#include "mail/store/account/mover.h"
 #include "task/task_private.h"
 
 #define PAGE 1000
@@ -81,6 +82,10 @@ static struct error *expire_account(struct op *op, struct expiry *expiry, struct
 	uint32_t use = task_expire_special_use(folder);
 	struct mailbox_status status;
 	struct mailbox_list list;
+	bool is_locked;
+	TRY(account_is_locked(op, store, expiry->account, &is_locked));
+	if (is_locked)
+		return NULL;
 	if (!use) {
 		TRY(mailbox_find(op, store, expiry->account, folder, &status));
 		return expire_folder(op, expiry, status.id);

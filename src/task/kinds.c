@@ -10,6 +10,7 @@
 #include "schema/directory.h"
 #include "task/accept_loss_kind.h"
 #include "task/expire_kind.h"
+#include "task/move_kind.h"
 #include "task/reconcile_kind.h"
 #include "task/restore_kind.h"
 #include "task/sieve_kind.h"
@@ -502,6 +503,17 @@ const struct task_kind task_kinds[] = {
 		.help = "Reindexes every message. Searches use the old index until an account is "
 			"finished.",
 		INDEXES(VERIFY_RENEWS)},
+	{.name = "move",
+		.help = "Marks or moves users of the old server (holdfastctl move).",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_move_counts,
+		.step = task_move_step},
+	{.name = "move-follow",
+		.help = "Fetches the mail that has reached the old server for moved users.",
+		.takes_account = true,
+		.counts = task_move_counts,
+		.step = task_move_step},
 	{.name = "import",
 		.help = "Imports mail from another IMAP server (holdfastctl import imap).",
 		IMPORTS(task_import_counts, IMPORT_TAKES)},

@@ -5,6 +5,7 @@ sources += files(
   'index_kinds.c',
   'kinds.c',
   'list.c',
+  'move_kind.c',
   'phases.c',
   'reconcile_kind.c',
   'restore_kind.c',

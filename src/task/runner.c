@@ -10,6 +10,7 @@
 #include "base/metric.h"
 #include "mail/repair/repair.h"
 #include "mail/store/follow.h"
+#include "directory/old_server.h"
 
 METRIC_GAUGE(running, "tasks_running", "Tasks running on this node");
 METRIC_COUNTER(rows_done, "task_rows_total", "Rows processed by tasks");
@@ -557,6 +558,7 @@ static void *run_keeper(void *argument)
 	uint64_t tidy_ns = next_due_ns(config.tidy_ms);
 	uint64_t scrub_ns = next_due_ns(config.scrub_ms);
 	uint64_t upgrade_ns = runner->worker_count ? 0 : UINT64_MAX;
+	uint64_t follow_ns = old_server_is_set() ? next_due_ns(old_server.follow_ms) : UINT64_MAX;
 	uint64_t reconciled = 0;
 	while (!is_stopping(runner)) {
 		struct task_holder holder = holder_now(runner);
@@ -575,6 +577,8 @@ static void *run_keeper(void *argument)
 		if (now_ns >= scrub_ns)
 			scrub_ns = submit_due(runner, SLICE("scrub"),
 				task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0);
+		if (now_ns >= follow_ns)
+			follow_ns = submit_due(runner, SLICE("move-follow"), old_server.follow_ms);
 		submit_repair(runner);
 		submit_reconcile(runner, &reconciled);
 		if (now_ns >= upgrade_ns)

@@ -1,18 +1,18 @@
-"""mbsync between alice's mailboxes and Maildirs in a folder."""
+"""mbsync between a user's mailboxes and Maildirs in a folder."""
 
 import subprocess
 
 from support.server import PASSWORD, needs
 
 
-def start(folder, server, near="near"):
+def start(folder, server, near="near", user="alice@example.org"):
     configuration = folder / "mbsyncrc"
     (folder / near).mkdir(exist_ok=True)
     configuration.write_text(
         f"""IMAPAccount holdfast
 Host 127.0.0.1
 Port {server.port("imap_tls")}
-User alice@example.org
+User {user}
 Pass {PASSWORD}
 SSLType IMAPS
 CertificateFile {server.folder}/certificate.pem

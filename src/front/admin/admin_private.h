@@ -123,6 +123,7 @@ extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_index_routes;
 extern const struct admin_routes admin_message_routes;
+extern const struct admin_routes admin_move_routes;
 extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;

@@ -1,6 +1,7 @@
 /* USER and PASS, AUTH (RFC 5034). */
 
 #include "front/pop3/pop3_private.h"
+#include "session/proxy.h"
 
 /* The lane for passwords has few threads, and a maildrop may be large: it is read in another. */
 static enum step signed_in(struct pop3 *pop3, struct command *command, struct account_id account,
@@ -13,6 +14,10 @@ static enum step signed_in(struct pop3 *pop3, struct command *command, struct ac
 		return STEP_CLOSE;
 	}
 	session_auth_succeeded(pop3->session);
+	if (session_proxy(pop3->session)) {
+		pop3_reply(pop3, "+OK Logged in");
+		return STEP_DONE;
+	}
 	pop3->account = account;
 	command->cursor = &pop3->maildrop;
 	command->lane = LANE_BULK;

@@ -5,7 +5,7 @@ static const struct pop3_verb verbs[] = {
 	/* id              name                lane         flags                  when */
 	{POP3_VERB_CAPA, SLICE_INIT("CAPA"), LANE_QUICK,  0,                     POP3_ANY},
 	{POP3_VERB_USER, SLICE_INIT("USER"), LANE_QUICK,  0,                     POP3_BEFORE},
-	{POP3_VERB_PASS, SLICE_INIT("PASS"), LANE_LOGIN,  0,                     POP3_BEFORE},
+	{POP3_VERB_PASS, SLICE_INIT("PASS"), LANE_LOGIN,  COMMAND_ENDS_PIPELINE, POP3_BEFORE},
 	{POP3_VERB_AUTH, SLICE_INIT("AUTH"), LANE_LOGIN,  COMMAND_ENDS_PIPELINE, POP3_BEFORE},
 	{POP3_VERB_STLS, SLICE_INIT("STLS"), LANE_QUICK,  COMMAND_ENDS_PIPELINE, POP3_BEFORE},
 	{POP3_VERB_STAT, SLICE_INIT("STAT"), LANE_QUICK,  0,                     POP3_AFTER},

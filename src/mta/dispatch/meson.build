@@ -1,6 +1,7 @@
 sources += files(
   'dsn.c',
   'outbound.c',
+  'probe.c',
   'send_rules.c',
 )
 

@@ -8,11 +8,15 @@
 #include "mta/intake/intake.h"
 #include "mta/intake/outbox.h"
 #include "directory/hosted.h"
+#include "directory/old_server.h"
+#include "directory/residence.h"
 #include "engine/sites.h"
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
+#include "mta/dispatch/probe.h"
 #include "mta/dispatch/send_rules.h"
 #include "mta/envelope/safeguards.h"
+#include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
 #include "mta/queue/workers.h"
 #include "mta/repository/undeliverable.h"
@@ -22,11 +26,13 @@
 #include "wire/dns/resolver.h"
 
 #define STORE_DEADLINE_NS (60 * NS_PER_S)
+#define RELEASE_PAGE 1000
 
 struct outbound {
 	struct outbound_options options;
 	struct delivery_service delivery;
 	struct transport *transport;
+	struct prober *prober;
 	struct queue_workers *workers;
 };
 
@@ -62,10 +68,9 @@ static bool is_home_away(
 }
 
 static void deliver_locally(struct op *op, struct outbound *outbound, const struct queue_item *item,
-	struct delivery_mail *mail, struct queue_recipient *recipient)
+	struct delivery_mail *mail, struct queue_recipient *recipient, struct account_id account)
 {
-	struct delivery_target target = {
-		.account = {recipient->account}, .address = recipient->address};
+	struct delivery_target target = {.account = account, .address = recipient->address};
 	const struct delivery_recipient as_given = {.address = recipient->original,
 		.parameters = recipient->parameters,
 		.targets = &target,
@@ -101,25 +106,6 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 		queue_set_result(recipient, QUEUE_PENDING, QUEUE_STATUS_FULL, "Mailbox full");
 	else
 		defer_after(op, item, recipient, err);
-}
-
-static void send_local(struct op *op, struct outbound *outbound, struct queue_attempt *attempt)
-{
-	struct queue_item *item = attempt->item;
-	struct delivery_mail mail = {.sender = item->envelope.sender,
-		.sender_parameters = item->envelope.parameters,
-		.content = attempt->content,
-		.flags = item->envelope.flags,
-		.spam_level = item->envelope.spam_level,
-		.virus_level = item->envelope.virus_level,
-		.login = item->envelope.login,
-		.cannot_be_refused = outbound->options.is_local_only,
-		.protocol = "queue",
-		.peer = ""};
-	delivery_prepare(&mail, item->recipient_count);
-	for (size_t i = 0; i < item->recipient_count; i++)
-		if (item->recipients[i].state == QUEUE_PENDING)
-			deliver_locally(op, outbound, item, &mail, &item->recipients[i]);
 }
 
 /* ---- Other servers ---- */
@@ -186,37 +172,48 @@ static void take_result(struct arena *arena, struct queue_recipient *recipient,
 		recipient->doubt = DOUBT_LOST_REPLY;
 }
 
-static void send_remote(
-	struct op *op, void *context, struct queue_attempt *attempt, const struct send_batch *batch)
+static struct slice notify_of(
+	const struct queue_envelope *envelope, const struct queue_recipient *recipient)
 {
-	struct outbound *outbound = context;
-	struct queue_item *item = attempt->item;
+	return mail_may_be_answered(envelope->flags)
+		       ? smtp_parameter_value(recipient->parameters, SLICE("NOTIFY"))
+		       : SLICE("NEVER");
+}
+
+/* What the envelope says; the caller adds the content and the recipients. */
+static struct transport_attempt attempt_of(const struct queue_item *item)
+{
 	const struct queue_envelope *envelope = &item->envelope;
-	struct transport_attempt sending = {.sender = item->group.sender,
+	return (struct transport_attempt){.sender = item->group.sender,
 		.ret = smtp_parameter_value(envelope->parameters, SLICE("RET")),
 		.envid = smtp_parameter_value(envelope->parameters, SLICE("ENVID")),
 		.is_utf8 = envelope->flags & QUEUE_IS_UTF8,
 		.is_binary = envelope->flags & QUEUE_IS_BINARY,
 		.requires_tls = envelope->flags & QUEUE_REQUIRES_TLS,
 		.priority = envelope->priority - QUEUE_PRIORITY_NORMAL,
-		.route = batch->route,
-		.content = batch->content,
-		.recipients = ARENA_ARRAY(&op->arena, struct transport_recipient, batch->count),
-		.recipient_count = batch->count,
-		.is_retry = item->group.attempts > 1,
-		.may_finish = attempt->may_finish,
-		.may_connect = attempt->may_connect,
-		.context = attempt->context};
+		.is_retry = item->group.attempts > 1};
+}
+
+static void send_remote(
+	struct op *op, void *context, struct queue_attempt *attempt, const struct send_batch *batch)
+{
+	struct outbound *outbound = context;
+	struct queue_item *item = attempt->item;
+	struct transport_attempt sending = attempt_of(item);
+	sending.route = batch->route;
+	sending.content = batch->content;
+	sending.recipients = ARENA_ARRAY(&op->arena, struct transport_recipient, batch->count);
+	sending.recipient_count = batch->count;
+	sending.may_finish = attempt->may_finish;
+	sending.may_connect = attempt->may_connect;
+	sending.context = attempt->context;
 	struct error *err = make_header(op, outbound, item, batch, &sending.added_header);
 	for (size_t i = 0; i < batch->count; i++) {
 		struct queue_recipient *recipient = batch->recipients[i];
 		if (err)
 			defer_after(op, item, recipient, err);
 		sending.recipients[i] = (struct transport_recipient){.address = recipient->address,
-			.notify = mail_may_be_answered(envelope->flags)
-					  ? smtp_parameter_value(
-						    recipient->parameters, SLICE("NOTIFY"))
-					  : SLICE("NEVER"),
+			.notify = notify_of(&item->envelope, recipient),
 			.orcpt = orcpt_of(&op->arena, recipient)};
 	}
 	if (err)
@@ -230,6 +227,90 @@ static void send_remote(
 		attempt->is_throttled |= sending.is_throttled;
 	}
 	attempt->tls = sending.tls;
+}
+
+/* ---- Users who live on the old server ---- */
+
+static void relay_to_old_server(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, struct slice content, struct queue_recipient *recipient)
+{
+	const struct queue_envelope *envelope = &item->envelope;
+	struct address given;
+	bool has_detail =
+		!address_normalise(op, outbound->options.accounts, recipient->original, &given) &&
+		given.detail.len && slice_equal(given.text, recipient->address);
+	struct transport_recipient to = {
+		.address = has_detail ? recipient->original : recipient->address,
+		.notify = notify_of(envelope, recipient),
+		.orcpt = orcpt_of(&op->arena, recipient)};
+	struct transport_attempt sending = attempt_of(item);
+	sending.sender = envelope->sender;
+	sending.route = SLICE(OLD_SERVER_ROUTE);
+	sending.added_header = slice_from_cstr(arena_printf(
+		&op->arena, RELAYED_TO_FIELD ": " SLICE_FMT "\r\n", SLICE_ARG(recipient->address)));
+	sending.content = content;
+	sending.recipients = &to;
+	sending.recipient_count = 1;
+	transport_send(op, outbound->transport, &sending);
+	take_result(&op->arena, recipient, &to);
+}
+
+/* Each attempt asks where the user lives, because queued mail outlasts a switch. */
+static void deliver_or_relay(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, struct delivery_mail *mail,
+	struct queue_recipient *recipient)
+{
+	struct residence user = {0};
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = old_server_is_set() ? residence_get(op, outbound->options.accounts,
+							  recipient->address, &user)
+						: NULL;
+	op->deadline_ns = 0;
+	bool was_unknown =
+		uuid_equal(recipient->account, residence_placeholder(recipient->address).uuid);
+	if (err)
+		defer_after(op, item, recipient, err);
+	else if (user.state == LIVES_AWAY)
+		relay_to_old_server(op, outbound, item, mail->content, recipient);
+	else if (user.state == LIVES_HELD)
+		queue_set_result(recipient, QUEUE_PENDING, "4.2.1", "The mailbox is being moved");
+	else
+		deliver_locally(op, outbound, item, mail, recipient,
+			was_unknown && user.has_user ? user.account
+						     : (struct account_id){recipient->account});
+}
+
+static struct error *release_held(struct op *op, void *queue, struct slice address)
+{
+	struct queue_page page = {.limit = RELEASE_PAGE};
+	uint64_t count;
+	do {
+		page.after = page.next;
+		TRY(queue_change(op, queue, QUEUE_FLUSH,
+			&(struct queue_filter){.recipient = address}, &page, &count));
+	} while (page.next.len);
+	return NULL;
+}
+
+/* ---- Groups ---- */
+
+static void send_local(struct op *op, struct outbound *outbound, struct queue_attempt *attempt)
+{
+	struct queue_item *item = attempt->item;
+	struct delivery_mail mail = {.sender = item->envelope.sender,
+		.sender_parameters = item->envelope.parameters,
+		.content = attempt->content,
+		.flags = item->envelope.flags,
+		.spam_level = item->envelope.spam_level,
+		.virus_level = item->envelope.virus_level,
+		.login = item->envelope.login,
+		.cannot_be_refused = outbound->options.is_local_only,
+		.protocol = "queue",
+		.peer = ""};
+	delivery_prepare(&mail, item->recipient_count);
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (item->recipients[i].state == QUEUE_PENDING)
+			deliver_or_relay(op, outbound, item, &mail, &item->recipients[i]);
 }
 
 static void send_group(struct op *op, void *context, struct queue_attempt *attempt)
@@ -377,7 +458,9 @@ struct error *outbound_open(
 			.server_name = options->server_name,
 			.send_outgoing = outgoing_queue,
 			.queue = queue_new(options->store, options->server_name, &carrier)},
-		.transport = transport};
+		.transport = transport,
+		.prober = prober_new(options->accounts, transport)};
+	residence_set_releaser(options->accounts, release_held, outbound->delivery.queue);
 	*ret_outbound = outbound;
 	return NULL;
 }
@@ -385,6 +468,11 @@ struct error *outbound_open(
 struct queue *outbound_queue(struct outbound *outbound)
 {
 	return outbound->delivery.queue;
+}
+
+struct prober *outbound_prober(struct outbound *outbound)
+{
+	return outbound->prober;
 }
 
 static void close_idle(void *transport)
@@ -407,6 +495,8 @@ void outbound_close(struct outbound *outbound)
 	if (outbound->workers)
 		resolver_cancel(outbound->options.resolver);
 	queue_workers_stop(outbound->workers);
+	residence_set_releaser(outbound->options.accounts, NULL, NULL);
+	prober_free(outbound->prober);
 	queue_free(outbound->delivery.queue);
 	transport_close(outbound->transport);
 	free(outbound);

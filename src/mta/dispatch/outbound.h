@@ -26,6 +26,7 @@ struct outbound_options {
 MUST_CHECK struct error *outbound_open(
 	struct op *op, const struct outbound_options *options, struct outbound **ret_outbound);
 struct queue *outbound_queue(struct outbound *outbound);
+struct prober *outbound_prober(struct outbound *outbound);
 void outbound_start(struct outbound *outbound);
 
 /* Ends the attempts in progress by cancelling the resolver too. Nothing may add mail any more.

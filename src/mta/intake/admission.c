@@ -73,8 +73,8 @@ static struct error *check_quota(struct op *op, const struct delivery_service *s
 	const struct delivery_target *targets, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
-		bool has_room = targets[i].kind == TARGET_OUTSIDE;
-		if (targets[i].kind == TARGET_ACCOUNT)
+		bool has_room = targets[i].kind == TARGET_OUTSIDE || targets[i].is_away;
+		if (targets[i].kind == TARGET_ACCOUNT && !has_room)
 			TRY(delivery_has_room(op, service, targets[i].account, 0, &has_room));
 		if (has_room)
 			return NULL;
@@ -131,6 +131,9 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
 	TRY(err);
+	if (recipient->target_count == 1 && recipient->targets->is_away && service->ask_old_server)
+		return service->ask_old_server(
+			op, service->old_server_context, recipient->targets->address, ret_refusal);
 	*ret_refusal = mapped_refusal(recipient);
 	return ret_refusal->len
 		       ? NULL

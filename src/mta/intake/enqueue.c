@@ -44,12 +44,12 @@ static void fail(struct queue_target *target, struct slice reply)
 	target->recipient.reply = reply;
 }
 
-static bool has_passed(struct slice content, struct slice address)
+static bool has_passed(struct slice content, struct slice name, struct slice address)
 {
 	struct header_field field;
 	struct slice header = slice_range(content, 0, header_length(content));
 	while (header_next(&header, &field))
-		if (slice_equal_nocase(field.name, SLICE("Delivered-To")) &&
+		if (slice_equal_nocase(field.name, name) &&
 			slice_equal_nocase(slice_trim(field.value), address))
 			return true;
 	return false;
@@ -76,7 +76,7 @@ static struct error *rewrite_sender(
 static struct error *prepare_forward(struct acceptance *a,
 	const struct delivery_recipient *recipient, struct queue_target *target)
 {
-	if (has_passed(a->mail->content, recipient->address)) {
+	if (has_passed(a->mail->content, SLICE("Delivered-To"), recipient->address)) {
 		fail(target, SLICE(LOOP_REPLY));
 		return NULL;
 	}
@@ -99,6 +99,9 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		target->recipient.account = from->account.uuid;
 		target->recipient.once_key = once_key_of(a->op, a->mail, recipient);
 		target->recipient.folder = recipient->folder;
+		if (from->is_away &&
+			has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), from->address))
+			fail(target, SLICE(LOOP_REPLY));
 		break;
 	case TARGET_OUTSIDE:
 		if (!recipient->is_relayed)

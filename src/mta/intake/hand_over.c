@@ -10,7 +10,7 @@ static bool needs_queue(
 		return true;
 	for (size_t i = 0; i < count; i++) {
 		const struct delivery_recipient *recipient = &group[i]->recipient;
-		if (recipient->targets->kind != TARGET_ACCOUNT ||
+		if (recipient->targets->kind != TARGET_ACCOUNT || recipient->targets->is_away ||
 			(mail->sender.len && dsn_asks_for(recipient->parameters, SLICE("SUCCESS"))))
 			return true;
 	}

@@ -8,6 +8,7 @@
 #include "mta/intake/plan.h"
 #include "mta/limits/counter.h"
 #include "mta/repository/repository.h"
+#include "directory/residence.h"
 
 METRIC_COUNTER(withheld, "forwards_withheld_total",
 	"Forwards to other domains that were withheld because the mail is junk or forged");
@@ -65,6 +66,11 @@ static void keep_in_junk(struct plan *plan, struct addressee *forward)
 	target->account = forward->recipient.targets->account;
 	decision->err = account_address(
 		plan->op, plan->service->accounts, target->account, &target->address);
+	struct residence user = {0};
+	if (!decision->err)
+		decision->err =
+			residence_get(plan->op, plan->service->accounts, target->address, &user);
+	target->is_away = lives_on_old_server(user.state);
 	if (decision->err) {
 		log_warn(plan->op, "mail-refused",
 			FIELD_SLICE("peer", plan->request->client.address),

@@ -26,7 +26,14 @@ struct delivery_service {
 	struct error *(*send_outgoing)(struct op *op, const struct delivery_service *service,
 		struct account_id account, const struct outbox_entry *entry,
 		const struct outgoing *outgoing);
+	/* Asks the old server about a recipient. *ret_refusal is an SMTP reply, or empty. */
+	struct error *(*ask_old_server)(
+		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
+	void *old_server_context;
 };
+
+/* Names the recipient in mail that is relayed to the old server, which shows a loop. */
+#define RELAYED_TO_FIELD "X-Holdfast-Relayed-To"
 
 /* Lets a submission follow its mail. With sending on, such mail always goes through the queue. */
 struct delivery_tracker {

@@ -97,7 +97,8 @@ static bool say_hello(struct opening *self)
 	const struct route *route = self->job->route;
 	const char *name = route->helo ? route->helo : self->request->host_name;
 	self->peer->offer = (struct smtp_offer){0};
-	if (!ask(self, "No reply to EHLO", arena_printf(arena, "EHLO %s\r\n", name)))
+	const char *verb = route->protocol == ROUTE_LMTP ? "LHLO" : "EHLO";
+	if (!ask(self, "No reply to EHLO", arena_printf(arena, "%s %s\r\n", verb, name)))
 		return false;
 	if (self->response.code / 100 == 2)
 		self->peer->offer = smtp_response_offer(&self->response);

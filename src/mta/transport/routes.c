@@ -5,6 +5,7 @@
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "mta/transport/settings.h"
+#include "mta/transport/transport.h"
 
 #define RELAYS_MAX 10
 #define ROUTES_FILE_MAX MIB(1)
@@ -134,6 +135,15 @@ static struct error *load_fallback(struct op *op, struct route *route, const cha
 	return check_password(op, route);
 }
 
+static struct error *load_old_server(struct op *op, struct route *route, const char **ret_setting)
+{
+	*route = (struct route){.name = OLD_SERVER_ROUTE,
+		.tls = (enum route_tls)transport_config.old_tls,
+		.protocol = (enum route_protocol)transport_config.old_protocol};
+	*ret_setting = "move.mail_host";
+	return route_set_relays(op, route, slice_from_cstr(transport_config.old_host));
+}
+
 static struct error *load_text(struct op *op, struct slice text, struct routes *routes)
 {
 	TRY(routes_parse(op, text, routes));
@@ -157,6 +167,8 @@ struct error *routes_load(struct op *op, struct routes *ret_routes, const char *
 {
 	*ret_routes = (struct routes){0};
 	struct error *err = load_fallback(op, &ret_routes->fallback, ret_setting);
+	if (!err)
+		err = load_old_server(op, &ret_routes->old_server, ret_setting);
 	const char *path = transport_config.routes_file;
 	if (!err && path) {
 		*ret_setting = "outbound.routes_file";
@@ -195,5 +207,7 @@ const struct route *routes_named(const struct routes *routes, struct slice name)
 	for (size_t i = 0; i < routes->count; i++)
 		if (slice_equal(name, slice_from_cstr(routes->items[i].name)))
 			return &routes->items[i];
+	if (routes->old_server.relay_count && slice_equal(name, SLICE(OLD_SERVER_ROUTE)))
+		return &routes->old_server;
 	return slice_equal(name, slice_from_cstr(routes->fallback.name)) ? &routes->fallback : NULL;
 }

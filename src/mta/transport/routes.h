@@ -12,6 +12,7 @@ enum route_tls {
 	ROUTE_TLS_STARTTLS,
 	ROUTE_TLS_IMPLICIT,
 };
+enum route_protocol { ROUTE_SMTP, ROUTE_LMTP };
 enum route_family { ROUTE_ANY_FAMILY, ROUTE_IPV4, ROUTE_IPV6 };
 
 /* A relay or an MX host. */
@@ -33,6 +34,7 @@ struct route {
 	struct mail_host *relays; /* none: the recipient domain's MX hosts */
 	size_t relay_count;
 	enum route_tls tls;
+	enum route_protocol protocol;
 	const char *user, *password_file;
 	/* With a URL, the password is the client secret. */
 	const char *oauth_url, *oauth_client_id, *oauth_scope;
@@ -49,7 +51,8 @@ struct route {
 struct routes {
 	struct route *items; /* of the file */
 	size_t count;
-	struct route fallback; /* of the settings */
+	struct route fallback;   /* of the settings */
+	struct route old_server; /* without relays if there is none */
 };
 
 /* Reads the settings and their files into the operation's arena. */

@@ -9,6 +9,7 @@ struct transport_config transport_config;
 const char *const route_tls_names[] = {
 	"auto", "none", "opportunistic", "starttls", "implicit", NULL};
 const char *const route_family_names[] = {"any", "ipv4", "ipv6", NULL};
+static const char *const protocol_names[] = {"smtp", "lmtp", NULL};
 
 /* clang-format off */
 const struct setting transport_settings[] = {
@@ -56,4 +57,14 @@ const struct setting transport_settings[] = {
 		"How long an idle connection is kept for further mail. 0 s disables reuse."},
 };
 const size_t transport_setting_count = ARRAY_SIZE(transport_settings);
+
+const struct setting old_route_settings[] = {
+	{"move.mail_host", SETTING_LIST, &transport_config.old_host, "", 0, 0, NULL, false,
+		"Where the old server takes mail for its users: HOST:PORT, or several separated by commas. Required with move.imap."},
+	{"move.mail_protocol", SETTING_CHOICE, &transport_config.old_protocol, "smtp", 0, 0, protocol_names, false,
+		"Protocol of move.mail_host."},
+	{"move.mail_tls", SETTING_CHOICE, &transport_config.old_tls, "opportunistic", 0, 0, route_tls_names, false,
+		"TLS towards move.mail_host. starttls and implicit verify the certificate against outbound.ca_file."},
+};
+const size_t old_route_setting_count = ARRAY_SIZE(old_route_settings);
 /* clang-format on */

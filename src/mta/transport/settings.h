@@ -14,6 +14,9 @@ struct transport_config {
 	int address_family; /* enum route_family */
 	const char *ca_file;
 	bool uses_dane, uses_sts, sts_allows_private;
+	const char *old_host;
+	int old_protocol; /* enum route_protocol */
+	int old_tls;      /* enum route_tls */
 	uint64_t mx_port, sts_port;
 	uint64_t connect_timeout_ms, command_timeout_ms, data_timeout_ms, idle_timeout_ms;
 };

@@ -223,7 +223,7 @@ static size_t list_commands(const struct transaction *self, struct command **ret
 		if (job->recipients[i].state == RECIPIENT_WAITING)
 			commands[count++] = (struct command){COMMAND_RCPT,
 				rcpt_line(self, &job->recipients[i]), &job->recipients[i]};
-	if (!self->is_chunked)
+	if (!self->is_chunked && !job->attempt->is_probe)
 		commands[count++] = (struct command){COMMAND_DATA, SLICE("DATA\r\n")};
 	*ret_commands = commands;
 	return count;
@@ -378,7 +378,11 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 		struct transaction self = {.op = job->op, .job = job, .peer = peer};
 		bool is_planned = plan(&self);
 		if (is_planned && send_envelope(&self)) {
-			send_data(&self);
+			if (job->attempt->is_probe)
+				settle_accepted(
+					&self, &(struct setback){"2.1.5", SLICE("")}, false);
+			else
+				send_data(&self);
 		} else if (is_planned && peer->is_reused && (peer->is_broken || !self.is_open)) {
 			/* It timed out at the peer, or has reached a limit of mails. */
 			peer->is_broken = true;
@@ -388,6 +392,9 @@ bool transaction_run(struct job *job, struct smtp_peer *peer)
 		}
 		reset(&self);
 		job_move(job, RECIPIENT_OVERFLOW, RECIPIENT_WAITING);
+		/* Only the reply to RCPT says something about a recipient. */
+		if (self.is_refused && job->attempt->is_probe)
+			self.setback.status[0] = '4';
 		if (self.is_refused)
 			job_record_all(job, RECIPIENT_ACCEPTED, &self.setback);
 		if (!job_count(job, RECIPIENT_WAITING))

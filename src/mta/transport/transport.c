@@ -66,7 +66,7 @@ static bool has_relays(const struct routes *routes)
 	for (size_t i = 0; i < routes->count; i++)
 		if (routes->items[i].relay_count)
 			return true;
-	return routes->fallback.relay_count;
+	return routes->fallback.relay_count || routes->old_server.relay_count;
 }
 
 struct error *transport_open(struct op *op, struct resolver *resolver, struct engine *engine,

@@ -49,6 +49,7 @@ struct transport_attempt {
 	bool is_binary;            /* accepted with BODY=BINARYMIME */
 	bool requires_tls;         /* accepted with REQUIRETLS */
 	bool is_retry;             /* an earlier attempt has failed */
+	bool is_probe;             /* ends after RCPT; accepted recipients count as delivered */
 	int priority;              /* MT-PRIORITY, -9 to 9 */
 	struct slice route;        /* the name of one; empty: chosen by the domains */
 	struct slice added_header; /* whole fields, sent before the content; may be empty */
@@ -73,6 +74,11 @@ struct transport_attempt {
 
 extern const struct setting transport_settings[];
 extern const size_t transport_setting_count;
+extern const struct setting old_route_settings[];
+extern const size_t old_route_setting_count;
+
+/* The route to move.mail_host. It may speak LMTP, so an attempt has one recipient. */
+#define OLD_SERVER_ROUTE "old server"
 
 /* Checks the settings and the files that they name. *ret_setting names the one at fault. */
 MUST_CHECK struct error *transport_check(struct op *op, const char **ret_setting);

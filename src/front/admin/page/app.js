@@ -13,6 +13,7 @@ import { queueView } from "./queue.js";
 import { quotasView } from "./quotas.js";
 import { repositoriesView } from "./repositories.js";
 import { start, stop } from "./router.js";
+import { movesView } from "./moves.js";
 import { tasksView } from "./tasks.js";
 import { tokensView } from "./tokens.js";
 import { traceView } from "./trace.js";
@@ -34,6 +35,7 @@ const SECTIONS = [
 	{ group: "Mail", name: "vault", title: "Deleted mail", view: vaultView, needs: "/v1/users/*/vault" },
 	{ group: "Mail", name: "trace", title: "Trace", view: traceView, needs: "/v1/trace/*" },
 	{ group: "Mail", name: "drop-list", title: "Drop list", view: dropListView, needs: "/v1/drop-list" },
+	{ group: "Server", name: "moves", title: "Moves", view: movesView, needs: "/v1/moves", refreshMs: 2000 },
 	{ group: "Server", name: "tasks", title: "Tasks", view: tasksView, needs: "/v1/tasks", refreshMs: 2000 },
 	{ group: "Server", name: "tokens", title: "API tokens", view: tokensView, needs: "/v1/tokens" },
 	{ group: "Server", name: "data-centres", title: "Data centres", view: dataCentresView, needs: "/v1/data-centers", refreshMs: 5000 },

@@ -1,6 +1,7 @@
 #include "auth/auth.h"
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
+#include "session/proxy.h"
 #include "session/watch.h"
 
 #include <stdlib.h>
@@ -40,9 +41,13 @@ void imap_free_dialog(struct imap_session *session)
 /* The tagged OK carries the capabilities that are now there. */
 static void write_signed_in(struct imap_session *session, struct slice tag)
 {
+	const struct proxy_terms *proxy = session_proxy(session->session);
 	buf_append(session->out, tag);
 	buf_append(session->out, SLICE(" OK [CAPABILITY "));
-	imap_write_capabilities(session);
+	if (proxy)
+		buf_append(session->out, proxy->capabilities);
+	else
+		imap_write_capabilities(session);
 	buf_append(session->out, SLICE("] Logged in\r\n"));
 }
 

@@ -1,0 +1,43 @@
+#pragma once
+
+/* The server that users are moving away from: its settings, and logins there. Any thread. */
+
+#include "base/setting.h"
+#include "wire/remote/remote.h"
+
+enum old_user_names { OLD_NAMES_ADDRESS, OLD_NAMES_LOCAL_PART };
+
+struct old_server_config {
+	const char *urls[REMOTE_PROTOCOLS]; /* NULL: it does not have this service */
+	const char *ca_file;
+	const char *master_user, *master_password_file;
+	int user_names; /* enum old_user_names */
+	bool stores_passwords;
+	uint64_t follow_ms;
+};
+
+extern struct old_server_config old_server;
+extern const struct setting old_server_settings[];
+extern const size_t old_server_setting_count;
+
+static inline bool old_server_is_set(void)
+{
+	return old_server.urls[REMOTE_IMAP] != NULL;
+}
+
+/* Checks the settings and the files that they name. *ret_setting names the one at fault. */
+MUST_CHECK struct error *old_server_check(struct op *op, const char **ret_setting);
+
+/* The login name that the user with this normalised address has there. */
+struct slice old_server_name_of(struct slice address);
+
+/* Empty: the system's CAs apply. */
+MUST_CHECK struct error *old_server_ca(struct op *op, struct slice *ret_pem);
+
+/* Sets the address, trust and timeout of a login. ERR_UNAVAILABLE: the service is not set. */
+MUST_CHECK struct error *old_server_locate(
+	struct op *op, enum remote_protocol protocol, struct remote_login *login);
+
+/* The same, and the credentials with which the master user acts for this address. */
+MUST_CHECK struct error *old_server_as_master(struct op *op, enum remote_protocol protocol,
+	struct slice address, struct remote_login *ret_login);

@@ -1,0 +1,17 @@
+#pragma once
+
+/* Asks the old server at RCPT whether it takes mail for an address, so that unknown recipients are
+ * refused and not bounced. Any thread. */
+
+#include "directory/account.h"
+#include "mta/transport/transport.h"
+
+struct prober;
+
+struct prober *prober_new(struct accounts *accounts, struct transport *transport);
+void prober_free(struct prober *prober);
+
+/* For delivery_service.ask_old_server. Without an answer, mail for a user who is known here is
+ * accepted, and any other is deferred. */
+MUST_CHECK struct error *prober_ask(
+	struct op *op, void *prober, struct slice address, struct slice *ret_refusal);
