@@ -25,6 +25,7 @@ folders = [
   'wire/postgresql',
   'wire/s3',
   'wire/smtp',
+  'wire/remote',
   'schema',
   'engine',
   'engine/cassandra',

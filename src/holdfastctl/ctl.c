@@ -52,6 +52,13 @@ json_t *ctl_quota_body(struct ctl *ctl)
 	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
 }
 
+static json_t *accept_body(struct ctl *ctl)
+{
+	if (ctl->argument_count > 1 && strcmp(ctl->arguments[1], "--accept") != 0)
+		exit(help_usage_error(ctl->noun, NULL));
+	return json_pack("{s:b}", "accept", ctl->argument_count > 1);
+}
+
 static json_t *targets_body(struct ctl *ctl)
 {
 	json_t *targets = json_array();
@@ -256,6 +263,10 @@ static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
 	{"KIND", "kind", CTL_TEXT}, {"SUBJECT", "subject", CTL_TEXT}, {"STATE", "state", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"NODE", "node", CTL_TEXT}, {"ERROR", "error", CTL_TEXT},
 	{0}};
+static const struct ctl_column move_columns[] = {{"USER", "address", CTL_TEXT},
+	{"STATE", "state", CTL_TEXT}, {"HERE", "messages", CTL_NUMBER},
+	{"OLD SERVER", "total", CTL_NUMBER}, {"SWITCHED", "switched_us", CTL_DATE},
+	{"ERROR", "error", CTL_TEXT}, {0}};
 static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"PER ACCOUNT", "account", CTL_TEXT}, {"DESCRIPTION", "help", CTL_TEXT}, {0}};
 
@@ -337,6 +348,12 @@ static const struct ctl_command commands[] = {
 	{"index", "status", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
 	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"move", "mark", 1, 1, "POST", "v1/moves/{who}/mark", .starts_task = true},
+	{"move", "unmark", 1, 1, "POST", "v1/moves/{who}/unmark", .starts_task = true},
+	{"move", "finish", 1, 1, "POST", "v1/moves/{who}/finish", .starts_task = true},
+	{"move", "list", 0, 1, "GET", "v1/moves", "domain", NULL, "moves", move_columns},
+	{"move", "show", 1, 1, "GET", "v1/moves/{address}", NULL, NULL, NULL, NULL},
+	{"move", NULL, 1, 2, "POST", "v1/moves/{who}/run", NULL, accept_body, .starts_task = true},
 	{"check", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, .starts_task = true},
 	{"gc", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
@@ -456,6 +473,15 @@ static bool says(const struct ctl_reply *reply, const char *name, const char *va
 {
 	const char *said = json_string_value(json_object_get(reply->json, name));
 	return said && strcmp(said, value) == 0;
+}
+
+/* An import or export is done when it has tried everything, whatever it has left behind. */
+static bool has_succeeded(const struct ctl_reply *task)
+{
+	const json_t *counts = json_object_get(task->json, "counts");
+	return says(task, "state", "done") &&
+	       !json_integer_value(json_object_get(counts, "failed")) &&
+	       !json_integer_value(json_object_get(counts, "differences"));
 }
 
 #define AWAIT_EVERY_NS (200 * NS_PER_MS)
@@ -583,7 +609,7 @@ static int run(struct ctl *ctl, const struct ctl_command *command)
 	if (!fault && command->shows)
 		show(ctl, command);
 	bool is_good = reply.status < 300 && !says(&reply, "status", "ailing") &&
-		       (!command->awaits || says(&reply, "state", "done"));
+		       (!command->awaits || has_succeeded(&reply));
 	json_decref(reply.json);
 	return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
 }

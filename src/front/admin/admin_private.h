@@ -127,6 +127,7 @@ extern const struct admin_routes admin_index_routes;
 extern const struct admin_routes admin_leaver_routes;
 extern const struct admin_routes admin_mail_log_routes;
 extern const struct admin_routes admin_message_routes;
+extern const struct admin_routes admin_move_routes;
 extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_phone_routes;
 extern const struct admin_routes admin_preview_routes;
