@@ -50,7 +50,8 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 		return NULL;
 	*ret_account = user.account;
 	if (terms->session)
-		session_set_actor(terms->session, actor->account.uuid);
+		session_set_actor(terms->session, actor->account.uuid, actor->address,
+			actor->credential_name);
 	return NULL;
 }
 

@@ -16,7 +16,8 @@ struct auth_identity {
 	struct slice address; /* in the operation's arena */
 	/* Names the password or token. A new password has another. */
 	struct uuid credential;
-	uint64_t expires_us; /* of the credential; 0: never */
+	struct slice credential_name; /* of an app password or token; in the arena */
+	uint64_t expires_us;          /* of the credential; 0: never */
 };
 
 /* What a server needs for a SCRAM-SHA-256 exchange (RFC 5802 3), in the operation's arena. */

@@ -209,6 +209,7 @@ struct error *token_verify(struct op *op, struct accounts *accounts,
 		return NULL;
 	TRY(find_user(op, accounts, backend, bytes.account, ret_identity, ret_is_valid));
 	ret_identity->credential = bytes.id;
+	ret_identity->credential_name = token.name;
 	ret_identity->expires_us = token.expires_us;
 	return NULL;
 }
@@ -243,6 +244,7 @@ struct error *app_password_verify(struct op *op, const struct auth_backend *back
 		if (!accepts(&tokens[i].row, hash))
 			continue;
 		ret_identity->credential = tokens[i].id;
+		ret_identity->credential_name = tokens[i].row.name;
 		ret_identity->expires_us = tokens[i].row.expires_us;
 		*ret_is_valid = true;
 	}

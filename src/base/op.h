@@ -3,6 +3,7 @@
 /* One operation: a client's command, a request, a step of background work. First parameter of
  * everything that can fail, wait or allocate. Owned by one thread at a time. */
 
+#include "base/actor.h"
 #include "base/error.h"
 #include "base/uuid.h"
 
@@ -49,7 +50,8 @@ struct op {
 	const char *via;
 	struct op_errand *errand;   /* NULL: none, or it is run */
 	struct op_watcher *watcher; /* NULL: nobody wants to know how far it is */
-	struct op_sent sent;        /* the last request */
+	struct actor actor;
+	struct op_sent sent; /* the last request */
 };
 
 void op_init(struct op *op, const char *name);

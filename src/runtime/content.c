@@ -142,6 +142,7 @@ struct error *content_open(struct op *op, enum content_store store,
 	/* Below the seal, so that what stands among the rows is sealed like the rest; and always,
 	 * since what was stored with another limit is to be read. */
 	blobs = blob_inline_new(blobs, engine, content_inline_max);
+	source->stored = blobs;
 	if (blob_sealed_is_wanted(&blob_sealed_config)) {
 		struct error *err = blob_sealed_open(op, &blob_sealed_config, blobs, &blobs);
 		if (err) {

@@ -29,10 +29,11 @@ MUST_CHECK struct error *content_check(
 
 /* What content_probe checks. Zero it before content_open. */
 struct content_source {
-	char *folder;             /* of content files; NULL: there is none */
-	struct blob_store *s3;    /* borrowed from the opened store; NULL: there is none */
-	struct blob_owner *owner; /* with `s3` */
-	bool was_unavailable;     /* when it was opened */
+	char *folder;              /* of content files; NULL: there is none */
+	struct blob_store *s3;     /* borrowed from the opened store; NULL: there is none */
+	struct blob_owner *owner;  /* with `s3` */
+	struct blob_store *stored; /* borrowed: the layer below compression and encryption */
+	bool was_unavailable;      /* when it was opened */
 	unsigned probes;
 };
 

@@ -23,6 +23,8 @@ sources += files(
   'quota_warning.c',
   'recent.c',
   'repository.c',
+  'restore_mark.c',
+  'retention.c',
   'row.c',
   'rules.c',
   'sending.c',

@@ -37,7 +37,8 @@ ROW(message_summary_row, message_summary_columns,
 	COLUMN(message_summary_columns, format, COLUMN_U16),
 	COLUMN(message_summary_columns, name_hash, COLUMN_U64),
 	COLUMN(message_summary_columns, has_attachment, COLUMN_U8),
-	COLUMN(message_summary_columns, details, COLUMN_BYTES));
+	COLUMN(message_summary_columns, details, COLUMN_BYTES),
+	COLUMN(message_summary_columns, origin_id, COLUMN_UUID));
 
 ROW(content_hold_row, content_hold,
 	COLUMN(content_hold, until_us, COLUMN_U64));

@@ -65,7 +65,8 @@ struct message_summary_columns {
 	uint16_t format;    /* SUMMARY_FORMAT when it was made; 0: from before there was one */
 	uint64_t name_hash; /* of the Message-ID: where its row in message_name is; 0: none */
 	uint8_t has_attachment;
-	struct slice details; /* preview, references and list fields; encrypted like content */
+	struct slice details;  /* preview, references and list fields; encrypted like content */
+	struct uuid origin_id; /* the message that this one was restored from; nil: none */
 };
 
 struct content_hold {

@@ -22,6 +22,8 @@
 #include "schema/quota_warning.h"
 #include "schema/recent.h"
 #include "schema/repository.h"
+#include "schema/restore_mark.h"
+#include "schema/retention.h"
 #include "schema/rules.h"
 #include "schema/sending.h"
 #include "schema/sieve.h"
@@ -43,9 +45,9 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&user_override_table, &account_home_table, &account_copy_table, &taken_table,
 	&maildrop_table, &maildrop_message_table, &maildrop_deleted_table, &sieve_memory_table,
 	&quota_warning_table, &quota_policy_table, &rule_list_table, &greylist_table,
-	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table,
-	&ldap_binding_table, &ldap_account_table, &delegated_to_table, &sts_policy_table,
-	&sending_limit_table, &sent_count_table};
+	&repository_day_table, &repository_mail_table, &upload_table, &retention_table,
+	&restore_mark_table, &delegation_table, &ldap_binding_table, &ldap_account_table,
+	&delegated_to_table, &sts_policy_table, &sending_limit_table, &sent_count_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

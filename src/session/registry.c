@@ -99,8 +99,13 @@ bool session_disconnect_account(struct uuid account, uint64_t before_us)
 	return is_at_work;
 }
 
-void session_set_actor(struct session *session, struct uuid actor)
+void session_set_actor(struct session *session, struct uuid actor, struct slice login,
+	struct slice credential_name)
 {
+	free(session->login);
+	free(session->credential_name);
+	session->login = heap_cstr(login);
+	session->credential_name = heap_cstr(credential_name);
 	AUTO_LOCK(&lock);
 	session->actor = actor;
 }

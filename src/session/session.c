@@ -68,6 +68,8 @@ void session_unref(struct session *session)
 	buf_done(&session->output);
 	free(session->framer);
 	free(session->state);
+	free(session->login);
+	free(session->credential_name);
 	mutex_done(&session->lock);
 	free(session);
 }
@@ -221,6 +223,20 @@ uint64_t command_deadline_ns(void)
 	return clock_monotonic_ns() + session_config.command_deadline_ms * NS_PER_MS;
 }
 
+/* A client that has not logged in can change an account only by sending it mail. */
+static struct actor actor_of(const struct session *session)
+{
+	struct actor actor = {.kind = ACTOR_DELIVERY,
+		.protocol = slice_from_cstr(session->protocol->name),
+		.address = slice_from_cstr(session->peer.text)};
+	if (session->signed_in) {
+		actor.kind = ACTOR_USER;
+		actor.name = slice_from_cstr(session->login);
+		actor.credential = slice_from_cstr(session->credential_name);
+	}
+	return actor;
+}
+
 static enum step run_command(struct session *session, struct queued *queued)
 {
 	struct op *op = &queued->op;
@@ -229,6 +245,7 @@ static enum step run_command(struct session *session, struct queued *queued)
 		queued->begun = true;
 	}
 	op->deadline_ns = command_deadline_ns();
+	op->actor = actor_of(session);
 	op->may_not_wait = queued->may_not_wait;
 	op->has_to_wait = queued->may_not_wait = false;
 	return queued->handler(op, session, &queued->command);

@@ -224,8 +224,10 @@ struct slice session_channel_binding(const struct session *session);
 MUST_CHECK bool session_sign_in(struct session *session, struct uuid account,
 	struct slice user_name, struct slice mechanism);
 /* Before session_sign_in: the account that has authenticated, which may act for another user.
- * session_disconnect_account ends the session for either account. */
-void session_set_actor(struct session *session, struct uuid actor);
+ * session_disconnect_account ends the session for either account. The journal records the two
+ * names with each change that the session makes. */
+void session_set_actor(struct session *session, struct uuid actor, struct slice login,
+	struct slice credential_name);
 /* Behind the step, the session is nobody's again and may sign in once more. */
 void session_sign_out(struct session *session);
 bool session_is_signed_in(const struct session *session);

@@ -81,7 +81,8 @@ struct session {
 	bool signed_in;
 	bool is_compressed;
 	struct uuid account;
-	struct uuid actor; /* under the registry's lock; nil: none */
+	char *login, *credential_name; /* of the actor */
+	struct uuid actor;             /* under the registry's lock; nil: none */
 
 	struct mutex lock;
 	/* Under lock */

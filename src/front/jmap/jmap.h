@@ -24,6 +24,7 @@ struct jmap_user {
 	struct slice peer;     /* the client's IP address */
 	bool is_tls;
 	struct uuid credential;          /* the password or token of the login: auth/backend.h */
+	struct slice credential_name;    /* of an app password or token */
 	const struct auth_backend *auth; /* NULL: the user cannot act as a delegate */
 	const char *push_key;            /* the public VAPID key; only jmap_session() needs it */
 };

@@ -6,6 +6,7 @@
 #include "base/world.h"
 #include "commit/homes.h"
 #include "commit/unread.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/follow.h"
@@ -384,6 +385,24 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
+/* Held mail becomes a candidate of today, so that its old bucket can be retired. */
+static struct error *postpone_if_held(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_is_held)
+{
+	struct buf detail = buf_in(&op->arena);
+	*ret_is_held = false;
+	if (!c->has_gone || c->gone.state == GONE_PURGED)
+		return NULL;
+	TRY(account_is_on_hold(op, store, c->account, ret_is_held));
+	if (!*ret_is_held)
+		return NULL;
+	metric_add(&candidates_kept, 1);
+	buf_append(&detail, ID_SLICE(c->message));
+	buf_append(&detail, ID_SLICE(c->blob));
+	buf_append(&detail, ID_SLICE(c->account));
+	return undo_append(op, store->engine, buf_as_slice(&detail));
+}
+
 static bool is_running(void *context, size_t rows)
 {
 	(void)rows;
@@ -437,6 +456,10 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 	}
 	if (!is_due(c, before_us))
 		return c->is_purged ? NULL : forget_gone(op, store, c, c->version);
+	bool is_held;
+	TRY(postpone_if_held(op, store, c, &is_held));
+	if (is_held)
+		return NULL;
 	/* A failover or a merge may have begun, or ended, while the rows were read. */
 	TRY(may_collect(op, store, c, &homes_after, ret_settled));
 	*ret_settled &= homes_after == homes_before;

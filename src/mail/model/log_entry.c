@@ -176,6 +176,13 @@ void log_entry_notice(struct buf *entry, struct mailbox_id mailbox, struct log_n
 	end_item(entry, start);
 }
 
+void log_entry_journal(struct buf *entry, struct mailbox_id mailbox, struct slice fields)
+{
+	size_t start = begin_item(entry, LOG_JOURNAL | LOG_OPTIONAL, mailbox);
+	buf_append(entry, fields);
+	end_item(entry, start);
+}
+
 struct log_reader log_entry_read(struct op *op, struct slice entry)
 {
 	struct log_reader log = {.reader = reader_of(entry), .op = op};
@@ -331,6 +338,9 @@ static void read_item(struct log_reader *log, unsigned kind, struct log_item *re
 	case LOG_TAKEN:
 		ret_item->pass = reader_varint(&log->reader);
 		break;
+	case LOG_JOURNAL:
+		ret_item->journal = log->reader.rest;
+		break;
 	case LOG_NOTICE:
 		ret_item->notice.kind = reader_u8(&log->reader);
 		ret_item->notice.path = reader_slice(&log->reader);
@@ -350,9 +360,10 @@ static bool read_framed_item(struct log_reader *log, struct log_item *ret_item)
 	struct slice body = reader_slice(&log->reader);
 	if (log->reader.failed || (kind == LOG_ACCOUNT_ROW && !log->wants_account_rows) ||
 		(kind == LOG_TAKEN && !log->wants_taken) ||
-		(kind == LOG_NOTICE && !log->wants_notices))
+		(kind == LOG_NOTICE && !log->wants_notices) ||
+		(kind == LOG_JOURNAL && !log->wants_journal))
 		return false;
-	if (kind > LOG_NOTICE) {
+	if (kind > LOG_JOURNAL) {
 		if (!(stored & LOG_OPTIONAL))
 			log->err = op_fail(log->op, ERR_UNAVAILABLE,
 				"the account's log has a required item of kind %u, which this "

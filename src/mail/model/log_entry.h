@@ -30,6 +30,9 @@ enum log_item_kind {
 	LOG_TAKEN = 10,
 	/* Describes the change for webhooks. Returned only to readers that ask for it. */
 	LOG_NOTICE = 11,
+	/* Who made the change, and what it replaced: log_journal.h. Returned only to readers that
+	 * ask for it. */
+	LOG_JOURNAL = 12,
 };
 
 /* Set in the stored kind of an item that a node may skip if it does not know the kind. */
@@ -113,6 +116,8 @@ struct log_item {
 	uint64_t pass;
 	/* LOG_NOTICE */
 	struct log_notice notice;
+	/* LOG_JOURNAL */
+	struct slice journal;
 };
 
 /* Begins an entry; items are appended to it. */
@@ -142,6 +147,7 @@ void log_entry_account_row(
 void log_entry_taken(struct buf *entry, struct account_id generation, uint64_t pass);
 
 void log_entry_notice(struct buf *entry, struct mailbox_id mailbox, struct log_notice notice);
+void log_entry_journal(struct buf *entry, struct mailbox_id mailbox, struct slice fields);
 
 /* Walks an entry: false at its end. Slices borrow from it. `err` is ERR_CORRUPT for damage, and
  * ERR_UNAVAILABLE for a required item that only a newer version knows. */
@@ -153,6 +159,7 @@ struct log_reader {
 	bool wants_account_rows; /* the caller may set it */
 	bool wants_taken;        /* and this */
 	bool wants_notices;      /* and this */
+	bool wants_journal;      /* and this */
 };
 struct log_reader log_entry_read(struct op *op, struct slice entry);
 bool log_reader_next(struct log_reader *log, struct log_item *ret_item);

@@ -3,6 +3,7 @@ sources += files(
   'flags.c',
   'keywords.c',
   'log_entry.c',
+  'log_journal.c',
   'message.c',
   'projections.c',
   'uid_set.c',

@@ -302,6 +302,7 @@ struct error *derive_projections(struct op *op, struct account_id account,
 		case LOG_METADATA:
 		case LOG_ACCOUNT_ROW:
 		case LOG_NOTICE:
+		case LOG_JOURNAL:
 			break;
 		}
 	if (log->row.once_key.len && !reader.err)

@@ -473,6 +473,7 @@ struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 		case LOG_ACCOUNT_ROW:
 		case LOG_TAKEN:
 		case LOG_NOTICE:
+		case LOG_JOURNAL:
 			break;
 		}
 	}

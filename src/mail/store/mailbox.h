@@ -255,6 +255,7 @@ struct append_request {
 	uint64_t internal_date_us;  /* 0: now */
 	struct slice once_key;      /* ONCE_KEY_SIZE bytes, or empty: whoever repeats means two */
 	struct slice smtp_envelope; /* kept beside the message: mta/envelope/smtp_envelope.h */
+	struct message_id origin;   /* of a restored message: messages/origin.h. Else nil */
 	/* The content from `own_length` on; NULL: nothing is shared. */
 	struct shared_content *shared;
 	size_t own_length;

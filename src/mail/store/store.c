@@ -7,6 +7,7 @@
 #include "base/metric.h"
 #include "mail/model/projections.h"
 #include "mail/store/account/account_rows.h"
+#include "mail/store/account/attribution.h"
 #include "mail/store/messages/recent.h"
 #include "mail/store/content/resend.h"
 
@@ -28,7 +29,7 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
 {
-	static const struct commit_rules rules = {.describe = account_rows_describe,
+	static const struct commit_rules rules = {.describe = attribution_describe,
 		.derive = derive_projections,
 		.map = map_refresh,
 		.undo = undo_append,

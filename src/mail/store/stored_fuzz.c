@@ -1,6 +1,7 @@
 /* Stored bytes may be damaged: whatever they are, decoding them ends in a value or an error. The
  * first byte chooses the decoder. */
 
+#include "mail/model/log_journal.h"
 #include "mail/store/folders/acl.h"
 #include "mail/snapshot/map.h"
 
@@ -10,9 +11,11 @@ static void read_log_entry(struct op *op, struct slice bytes)
 {
 	struct log_reader log = log_entry_read(op, bytes);
 	struct log_item item;
-	log.wants_account_rows = true;
+	struct log_journal journal;
+	log.wants_account_rows = log.wants_journal = true;
 	while (log_reader_next(&log, &item))
-		;
+		if (item.kind == LOG_JOURNAL && log_journal_read(op, item.journal, &journal))
+			return;
 }
 
 static void read_chunk(struct op *op, struct slice bytes)

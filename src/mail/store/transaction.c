@@ -48,7 +48,12 @@ static struct error *plan_step(
 	}
 	if (step->path.len && !plan_find_path(plan, canonical_path(op, step->path), &step->to))
 		return op_fail(op, ERR_NOT_FOUND, "no mailbox " SLICE_FMT, SLICE_ARG(step->path));
-	if (step->of_append) {
+	if (step->of_append && step->of_append->kind == MAIL_COPY) {
+		for (size_t i = 0; i < step->of_append->copied.count; i++)
+			uid_set_add(&appended, step->of_append->copied.to[i]);
+		scope.mailbox = step->of_append->to;
+		scope.uids = &appended;
+	} else if (step->of_append) {
 		uid_set_add(&appended, step->of_append->appended.uid);
 		scope.mailbox = step->of_append->appended.mailbox;
 		scope.uids = &appended;
@@ -83,7 +88,7 @@ static struct error *check_steps(struct op *op, const struct mail_transaction *t
 		const struct mail_step *step = &transaction->steps[i];
 		const struct mail_step *source = step->of_append;
 		if (source && (source < transaction->steps || source >= step ||
-				      source->kind != MAIL_APPEND))
+				      (source->kind != MAIL_APPEND && source->kind != MAIL_COPY)))
 			return op_fail(op, ERR_INVALID, "a step refers to no earlier append");
 		if (step->kind != MAIL_REQUIRE)
 			messages += step->kind == MAIL_APPEND || !step->uids

@@ -28,7 +28,8 @@ struct mail_step {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
 	/* Instead of the two above: the message that this earlier step appends. Copying it is how
-	 * one message goes into several folders and is stored once. */
+	 * one message goes into several folders and is stored once. The step may also be a
+	 * MAIL_COPY, and then stands for its copies. */
 	const struct mail_step *of_append;
 	struct flag_change flags; /* MAIL_CHANGE_FLAGS */
 	struct mailbox_id to;     /* MAIL_COPY, MAIL_MOVE; nil: the folder at `path` */

@@ -1,6 +1,7 @@
 #pragma once
 
-/* What repair needs to know about the vault's rows. Only folders under mail/ include this. */
+/* What repair, undo and backups need to know about the vault's rows. Only folders under mail/
+ * include this. */
 
 #include "mail/store/internal.h"
 
@@ -18,3 +19,18 @@ struct slice vault_mark_key(
 
 /* The candidate that does not wait for the grace period. */
 void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone);
+
+/* Is a message with this deletion in the vault, unless it is in a mailbox? */
+bool vault_keeps(const struct message_gone *gone, bool is_on_hold);
+
+/* No deletion before this time is in the vault. */
+uint64_t vault_reach_us(struct account_id account, bool is_on_hold);
+
+struct message_rows;
+
+/* The two halves of vault_restore. The request has no mailbox yet. */
+MUST_CHECK struct error *vault_request(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, const struct message_rows *rows,
+	struct append_request *ret_request);
+void vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
+	const struct message_rows *rows);

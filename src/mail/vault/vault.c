@@ -11,11 +11,14 @@
 #include "format/search/envelope_texts.h"
 #include "format/search/find_text.h"
 #include "format/header.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/folders/namespaces.h"
+#include "mail/store/folders/uidvalidity.h"
 #include "mail/store/messages/message_rows.h"
 #include "engine/reserve.h"
 #include "engine/sites.h"
 #include "mail/model/projections.h"
+#include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
 #include "schema/content.h"
 
@@ -30,14 +33,17 @@ METRIC_COUNTER(
 
 /* ---- One message ---- */
 
-static bool is_in_vault(const struct message_rows *rows, struct account_id account)
+bool vault_keeps(const struct message_gone *gone, bool is_on_hold)
 {
 	uint64_t retention_us = mail_settings.vault_ms * 1000;
-	if (retention_us && rows->has_gone &&
-		rows->gone.modseq + retention_us < clock_realtime_us())
-		return false;
-	return rows->has_gone && !rows->places.len && rows->gone.in_vault &&
-	       rows->gone.state == GONE_KEPT && uuid_equal(rows->gone.account_id, account.uuid);
+	return gone->in_vault && gone->state == GONE_KEPT &&
+	       (is_on_hold || !retention_us || gone->modseq + retention_us >= clock_realtime_us());
+}
+
+static bool is_in_vault(const struct message_rows *rows, struct account_id account, bool is_on_hold)
+{
+	return rows->has_gone && !rows->places.len && vault_keeps(&rows->gone, is_on_hold) &&
+	       uuid_equal(rows->gone.account_id, account.uuid);
 }
 
 /* A summary that is missing or damaged hides nothing: the content tells. ERR_NOT_FOUND: that has
@@ -72,13 +78,22 @@ static struct error *not_there(struct op *op, struct message_id id)
 		op, ERR_NOT_FOUND, "no message %s in the vault", uuid_text(&op->arena, id.uuid));
 }
 
+/* The hold is read only where it decides. */
+static struct error *require_in_vault(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, const struct message_rows *rows)
+{
+	bool is_on_hold = false;
+	if (!is_in_vault(rows, account, false) && is_in_vault(rows, account, true))
+		TRY(account_is_on_hold(op, store, account, &is_on_hold));
+	return is_in_vault(rows, account, is_on_hold) ? NULL : not_there(op, id);
+}
+
 struct error *vault_get(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, struct vault_message *ret_message)
 {
 	struct message_rows rows;
 	TRY(message_rows_now(op, store, account, id, &rows));
-	if (!is_in_vault(&rows, account))
-		return not_there(op, id);
+	TRY(require_in_vault(op, store, account, id, &rows));
 	return describe(op, store, id, &rows, ret_message);
 }
 
@@ -98,8 +113,8 @@ struct error *vault_find(struct op *op, struct mail_store *store, struct account
 {
 	struct message_rows rows;
 	TRY(rows_healed(op, store, account, id, &rows));
-	return is_in_vault(&rows, account) ? describe(op, store, id, &rows, ret_message)
-					   : not_there(op, id);
+	TRY(require_in_vault(op, store, account, id, &rows));
+	return describe(op, store, id, &rows, ret_message);
 }
 
 struct error *vault_content(struct op *op, struct mail_store *store,
@@ -187,6 +202,7 @@ struct listing {
 	struct mail_store *store;
 	struct account_id account;
 	const struct vault_filter *filter;
+	bool is_on_hold;
 	struct owed owed;
 	uint64_t examined_from; /* deletions from this MODSEQ on have been examined; 0: none */
 	struct buf entries;     /* struct entry */
@@ -212,11 +228,19 @@ static struct error *add_entry(struct op *op, struct listing *l, struct slice ke
 }
 
 /* Reclaim may be late, and a clock ahead: one period more than the grace period on both sides. */
+uint64_t vault_reach_us(struct account_id account, bool is_on_hold)
+{
+	uint64_t now_us = clock_realtime_us();
+	uint64_t from_us = now_us - MIN_OF(deleted_mail_kept_ms() * 1000, now_us);
+	if (is_on_hold)
+		from_us = MIN_OF(from_us, uuid_made_at_us(account.uuid));
+	return from_us - MIN_OF(VAULT_PERIOD_US, from_us);
+}
+
 static struct error *find_entries(struct op *op, struct listing *l)
 {
 	uint64_t now_us = clock_realtime_us();
-	uint64_t back_us = deleted_mail_kept_ms() * 1000 + VAULT_PERIOD_US;
-	uint64_t from_us = now_us > back_us ? now_us - back_us : 0;
+	uint64_t from_us = vault_reach_us(l->account, l->is_on_hold);
 	from_us = MAX_OF(from_us, l->filter->since_us);
 	for (uint64_t at = from_us / VAULT_PERIOD_US; at <= now_us / VAULT_PERIOD_US + 1; at++) {
 		struct engine_rows rows;
@@ -281,7 +305,7 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 	bool matches = false;
 	struct arena_mark before = arena_mark(&op->arena);
 	TRY(message_rows_read(op, l->store, &l->owed, entry->id, &rows));
-	if (is_in_vault(&rows, l->account) && rows.gone.modseq == entry->modseq &&
+	if (is_in_vault(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
 		/* What was read to find that out is not kept: it may be all that was deleted. */
@@ -292,7 +316,7 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 		if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 			return err;
 		message.is_unreadable = err != NULL;
-		matches |= message.is_unreadable && !is_expired(entry);
+		matches |= message.is_unreadable && (l->is_on_hold || !is_expired(entry));
 	}
 	if (!matches) {
 		arena_release(&op->arena, before);
@@ -377,6 +401,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 	/* What is applied is read before the rows are, so that nothing falls between. */
 	TRY(commit_read_state(op, l->store->commit, l->account, &state));
 	TRY(owed_find(op, l->store, l->account, &state, &l->owed));
+	TRY(account_is_on_hold(op, l->store, l->account, &l->is_on_hold));
 	/* After a failover, the vault also has deletions from the logs of other generations. */
 	if (l->filter->limit != SIZE_MAX && !sites_are_several(l->store->engine->sites))
 		TRY(list_from_log(op, l));
@@ -499,43 +524,83 @@ static struct error *make_mailbox(
 	return err && err->kind == ERR_EXISTS ? NULL : err;
 }
 
-struct error *vault_restore(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct account_id target, struct slice path,
-	struct append_result *ret_result)
+void vault_mark_restored(struct op *op, struct mail_store *store, struct message_id id,
+	const struct message_rows *rows)
 {
-	struct message_rows rows;
-	struct vault_message message;
-	struct slice content;
 	struct mutations marked;
-	TRY(rows_healed(op, store, account, id, &rows));
-	if (!is_in_vault(&rows, account))
-		return not_there(op, id);
-	TRY(describe(op, store, id, &rows, &message));
-	TRY(vault_content(op, store, &message, &content));
+	metric_add(&restored, 1);
+	mutations_init(&marked, &op->arena);
+	mark(op, id, rows, GONE_RESTORED, &marked);
+	/* The mail is back; a mark that cannot be set leaves it listed, and does no harm. */
+	struct error *err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
+	if (err)
+		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
+			FIELD_ERROR(op, err));
+}
+
+struct error *vault_request(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, const struct message_rows *rows, struct append_request *ret_request)
+{
+	struct vault_message message;
 	struct keyword_names keywords;
-	if (!keyword_names_decode(&op->arena, rows.gone.keywords, &keywords))
+	struct slice content;
+	TRY(require_in_vault(op, store, account, id, rows));
+	TRY(describe(op, store, id, rows, &message));
+	TRY(vault_content(op, store, &message, &content));
+	if (!keyword_names_decode(&op->arena, rows->gone.keywords, &keywords))
 		return op_fail(op, ERR_CORRUPT, "the keywords of a deleted message cannot be read");
-	path = path_unreserved(&op->arena, path);
-	TRY(make_mailbox(op, store, target, path));
-	struct append_request request = {.account = target,
-		.path = path,
+	bool was_restored = rows->has_summary && !uuid_is_nil(rows->summary.origin_id);
+	*ret_request = (struct append_request){.account = account,
 		.content = content,
 		.flags = message.flags & (uint16_t)~FLAG_DELETED,
 		.keywords = keywords.names,
 		.keyword_count = keywords.count,
 		.internal_date_us = message.internal_date_us,
 		.once_key = vault_once_key(op, id, message.deleted_us),
-		.smtp_envelope = message.smtp_envelope};
-	TRY(mailbox_append(op, store, &request, ret_result));
-	metric_add(&restored, 1);
-	mutations_init(&marked, &op->arena);
-	mark(op, id, &rows, GONE_RESTORED, &marked);
-	/* The mail is back; a mark that cannot be set leaves it listed, and does no harm. */
-	struct error *err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
-	if (err)
-		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
-			FIELD_ERROR(op, err));
-	if (!ID_EQUAL(account, target))
+		.smtp_envelope = message.smtp_envelope,
+		.origin.uuid = was_restored ? rows->summary.origin_id : id.uuid};
+	return NULL;
+}
+
+/* A backup may have restored it already. */
+static struct error *find_restored(struct op *op, struct mail_store *store,
+	const struct append_request *request, struct append_result *ret_result)
+{
+	struct uidvalidity_history history;
+	struct date_key copy;
+	bool found;
+	*ret_result = (struct append_result){0};
+	TRY(message_find_by_origin(op, store, request->account, request->origin,
+		request->internal_date_us, &found, &copy));
+	if (!found)
+		return NULL;
+	TRY(uidvalidity_history_get(op, store, request->account, copy.mailbox, &history));
+	*ret_result = (struct append_result){.mailbox = copy.mailbox,
+		.message = copy.message,
+		.uidvalidity = history.current,
+		.uid = copy.uid,
+		.was_done_before = true};
+	return NULL;
+}
+
+struct error *vault_restore(struct op *op, struct mail_store *store, struct account_id account,
+	struct message_id id, struct account_id target, struct slice path,
+	struct append_result *ret_result)
+{
+	struct message_rows rows;
+	struct append_request request;
+	TRY(rows_healed(op, store, account, id, &rows));
+	TRY(vault_request(op, store, account, id, &rows, &request));
+	request.account = target;
+	request.path = path_unreserved(&op->arena, path);
+	TRY(find_restored(op, store, &request, ret_result));
+	bool was_there = ret_result->was_done_before;
+	if (!was_there) {
+		TRY(make_mailbox(op, store, target, request.path));
+		TRY(mailbox_append(op, store, &request, ret_result));
+	}
+	vault_mark_restored(op, store, id, &rows);
+	if (was_there || !ID_EQUAL(account, target))
 		log_mark(op, store, id, &rows.gone, GONE_RESTORED);
 	return NULL;
 }
@@ -557,12 +622,16 @@ struct error *vault_purge(
 	struct message_rows rows;
 	struct mutations marked;
 	TRY(rows_healed(op, store, account, id, &rows));
+	bool is_on_hold;
+	TRY(account_is_on_hold(op, store, account, &is_on_hold));
+	if (is_on_hold)
+		return op_fail(
+			op, ERR_DENIED, "the account is on legal hold, so nothing can be purged");
 	/* Repeated, in case the first try did only a part. */
 	bool was_purged = rows.gone.state == GONE_PURGED;
 	if (was_purged)
 		rows.gone.state = GONE_KEPT;
-	if (!is_in_vault(&rows, account))
-		return not_there(op, id);
+	TRY(require_in_vault(op, store, account, id, &rows));
 	mutations_init(&marked, &op->arena);
 	mark(op, id, &rows, GONE_PURGED, &marked);
 	put_purged(&marked, id, &rows.gone);

@@ -373,7 +373,7 @@ static struct error *run_scripts(struct work *w)
 }
 
 /* The scripts are chosen by the cached head, and the commit checks that they are still current. */
-struct error *filing_run(struct op *op, const struct filing *filing,
+static struct error *file_message(struct op *op, const struct filing *filing,
 	struct append_result *ret_result, struct delivery_result *ret_outcome)
 {
 	struct filters *filters = filing->service->filters;
@@ -388,11 +388,26 @@ struct error *filing_run(struct op *op, const struct filing *filing,
 		if (filters)
 			TRY(document_find(op, w.store, w.account, w.guard.name,
 				attempt ? DOCUMENT_CURRENT : DOCUMENT_KNOWN, &w.guard.version));
-		struct error *err = filters && filters_apply(filters, w.guard.version)
-					    ? run_scripts(&w)
-					    : keep(&w);
+		bool has_scripts = filters && filters_apply(filters, w.guard.version);
+		op->actor.kind = filing->recipient->folder.len ? ACTOR_RULE : ACTOR_DELIVERY;
+		if (has_scripts)
+			op->actor.kind = ACTOR_SCRIPT;
+		struct error *err = has_scripts ? run_scripts(&w) : keep(&w);
 		if (!err || !w.guard.is_stale)
 			return err;
 	}
 	return op_fail(op, ERR_UNAVAILABLE, "the user's Sieve scripts keep changing");
+}
+
+struct error *filing_run(struct op *op, const struct filing *filing,
+	struct append_result *ret_result, struct delivery_result *ret_outcome)
+{
+	const struct actor sender = op->actor;
+	/* The recipient's journal does not show how the sender logs in. */
+	op->actor.credential = SLICE_NONE;
+	if (sender.name.len)
+		op->actor.address = SLICE_NONE;
+	struct error *err = file_message(op, filing, ret_result, ret_outcome);
+	op->actor = sender;
+	return err;
 }

@@ -9,6 +9,7 @@ sources += files(
   'manage.c',
   'outcome.c',
   'queue.c',
+  'restore.c',
   'scan.c',
   'schedule.c',
   'slots.c',

@@ -192,19 +192,35 @@ struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, str
 		"the object " SLICE_FMT " already exists with different content", SLICE_ARG(key));
 }
 
+static const char *md5_header(struct op *op, struct slice body)
+{
+	uint8_t digest[EVP_MAX_MD_SIZE];
+	unsigned int length = 0;
+	char text[2 * EVP_MAX_MD_SIZE];
+	if (EVP_Digest(body.ptr, body.len, digest, &length, EVP_md5(), NULL) != 1)
+		return NULL; /* forbidden on this machine; newer stores do without */
+	EVP_EncodeBlock((unsigned char *)text, digest, (int)length);
+	return arena_printf(&op->arena, "content-md5: %s", text);
+}
+
 struct error *s3_put(
 	struct op *op, struct s3 *s3, struct slice key, struct slice content, struct slice sha256)
 {
 	if (content.len > s3->config.part_bytes)
 		return s3_put_parts(op, s3, key, content, sha256);
-	const char *const headers[] = {
-		arena_printf(&op->arena, "x-amz-meta-sha256: %s", s3_hex(&op->arena, sha256)),
-		"if-none-match: *"};
+	const char *md5 = s3->config.sends_md5 ? md5_header(op, content) : NULL;
+	const char *headers[3] = {
+		arena_printf(&op->arena, "x-amz-meta-sha256: %s", s3_hex(&op->arena, sha256))};
+	size_t header_count = 1;
+	if (s3->config.create_only)
+		headers[header_count++] = "if-none-match: *";
+	if (md5)
+		headers[header_count++] = md5;
 	struct s3_request request = {.method = S3_PUT,
 		.proof = S3_PROOF_ETAG,
 		.url = s3_url(&op->arena, s3->base_url, key, NULL, 0),
 		.headers = headers,
-		.header_count = s3->config.create_only ? 2 : 1,
+		.header_count = header_count,
 		.body = content,
 		.sha256 = sha256,
 		.answer_max = S3_LIST_BODY_MAX};
@@ -304,17 +320,6 @@ struct error *s3_remove(struct op *op, struct s3 *s3, struct slice key)
 		return confirm_removed(op, s3, key);
 	bool is_gone = request.status == 404 && slice_equal(request.code, SLICE("NoSuchKey"));
 	return s3_is_good(&request) || is_gone ? NULL : s3_fail(op, &request, true);
-}
-
-static const char *md5_header(struct op *op, struct slice body)
-{
-	uint8_t digest[EVP_MAX_MD_SIZE];
-	unsigned int length = 0;
-	char text[2 * EVP_MAX_MD_SIZE];
-	if (EVP_Digest(body.ptr, body.len, digest, &length, EVP_md5(), NULL) != 1)
-		return NULL; /* forbidden on this machine; newer stores do without */
-	EVP_EncodeBlock((unsigned char *)text, digest, (int)length);
-	return arena_printf(&op->arena, "content-md5: %s", text);
 }
 
 static struct error *remove_page(

@@ -33,6 +33,7 @@ struct s3_config {
 	const char *ca_file;                 /* NULL: the system's */
 	int style;                           /* enum s3_style */
 	bool create_only;                    /* a put never replaces an object (If-None-Match: *) */
+	bool sends_md5;                      /* with each put, as Object Lock requires */
 	uint64_t connect_ms;                 /* for a connection to be made */
 	uint64_t stall_ms;   /* a transfer that does not move for so long is given up */
 	uint64_t tries;      /* of one request at most, the first included */

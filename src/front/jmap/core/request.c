@@ -235,6 +235,8 @@ struct jmap_reply jmap_run(struct op *op, const struct jmap_service *service,
 			arena_printf(&op->arena, "Unsupported capability: %.200s", unknown));
 	if (json_array_size(json_object_get(request, "methodCalls")) > jmap_limits.calls)
 		return jmap_problem("limit", "maxCallsInRequest", "The request has too many calls");
+	op->actor = (struct actor){
+		ACTOR_USER, user->address, user->credential_name, SLICE("jmap"), user->peer};
 	jmap_call_begin(op, service, user, user->who.account, &call);
 	struct jmap_reply reply = run_request(&call, request);
 	jmap_call_end(&call);

@@ -77,6 +77,7 @@ static void admit(struct exchange *exchange, const struct auth_identity *identit
 	user->is_tls = exchange->is_tls;
 	user->auth = exchange->server->auth;
 	user->credential = identity->credential;
+	user->credential_name = arena_dup(&exchange->arena, identity->credential_name);
 	exchange->login_expires_us = identity->expires_us;
 	exchange->is_logged_in = true;
 }

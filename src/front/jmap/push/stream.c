@@ -40,6 +40,7 @@ struct push_stream *push_stream_new(const struct protocol *protocol,
 			.peer = copy(user->peer),
 			.is_tls = user->is_tls,
 			.auth = user->auth,
+			.credential_name = copy(user->credential_name),
 			.credential = user->credential}};
 	metric_add(&streams, 1);
 	return stream;
@@ -48,6 +49,7 @@ struct push_stream *push_stream_new(const struct protocol *protocol,
 void push_stream_free(struct push_stream *stream)
 {
 	free((char *)stream->user.address.ptr);
+	free((char *)stream->user.credential_name.ptr);
 	free((char *)stream->user.base_url.ptr);
 	free((char *)stream->user.peer.ptr);
 	free(stream->head);

@@ -20,6 +20,7 @@ struct error *jmap_in_own_op(struct jmap_call *call,
 	AUTO_OP(own, "jmap submit");
 	struct op *outer = call->op;
 	own.deadline_ns = outer->deadline_ns;
+	own.actor = outer->actor;
 	call->op = &own;
 	const struct error *err = send(call, context);
 	struct error *copy = err ? op_error_copy(outer, err) : NULL;

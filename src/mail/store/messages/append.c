@@ -7,11 +7,13 @@
 #include "base/steps.h"
 #include "base/world.h"
 #include "blob/blob_by_size.h"
+#include "mail/model/log_journal.h"
 #include "mail/store/messages/by_date.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/messages/threads.h"
 #include "schema/content.h"
 #include "mail/store/steps.h"
+#include "schema/feature_level.h"
 
 METRIC_COUNTER(appended, "messages_appended_total", "Messages added to a mailbox");
 METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppressed");
@@ -154,6 +156,8 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 	struct mailbox_message stored;
 	message_to_row(&op->arena, &message, &stored);
 	log_entry_append(entry, mailbox, message.uid, row->uidvalidity, &stored, thread->new_keys);
+	if (!ID_IS_NIL(request->origin) && features_allow(FEATURE_LEVEL_2))
+		log_journal_origin(entry, mailbox, message.uid, request->origin);
 	append->result[index] = (struct append_result){.mailbox = mailbox,
 		.thread_id = message.thread_id,
 		.message = message.id,
@@ -315,6 +319,8 @@ static struct error *stage_rows(struct op *op, struct mail_store *store, const s
 		.size = request->content.len,
 		.sha256 = sha256,
 		.smtp_envelope = request->smtp_envelope};
+	if (features_allow(FEATURE_LEVEL_2))
+		columns.origin_id = request->origin.uuid;
 	TRY(summary_to_columns(op, store, &part->message, part->summary, &columns));
 	mutations_put(staged, &message_table, key_id(arena, part->message.id.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY),

@@ -2,7 +2,9 @@
 #include "mail/store/internal.h"
 
 #include "engine/reserve.h"
+#include "mail/model/log_journal.h"
 #include "mail/store/steps.h"
+#include "schema/feature_level.h"
 
 struct flagging {
 	struct mail_store *store;
@@ -136,6 +138,37 @@ static void log_results(struct op *op, const struct flagging *f, const struct sn
 			&groups[i].keywords, &groups[i].uids, toggled);
 }
 
+static struct error *log_former_flags(struct op *op, const struct flagging *f,
+	const struct snapshot *snapshot, const struct account_mailbox *row,
+	const struct keyword_set *wanted, struct buf *entry)
+{
+	struct flag_transition *groups = NULL;
+	struct keyword_names slots;
+	size_t count = 0;
+	for (uint32_t uid = uid_set_from(&f->changed, 1); uid;
+		uid = uid_set_from(&f->changed, uid + 1)) {
+		struct snapshot_message message =
+			snapshot_at(snapshot, snapshot_lower_bound(snapshot, uid));
+		const struct flag_state before = {
+			message.flags, *snapshot_keywords(snapshot, &message)};
+		size_t at = 0;
+		while (at < count &&
+			(groups[at].before.flags != before.flags ||
+				!keyword_set_equal(&groups[at].before.keywords, &before.keywords)))
+			at++;
+		if (at == count) {
+			struct flag_transition *added = ARENA_PUSH(&op->arena, groups, count);
+			*added = (struct flag_transition){before, before, {.arena = &op->arena}};
+			flag_change_apply(
+				f->change, wanted, &added->after.flags, &added->after.keywords);
+		}
+		uid_set_add(&groups[at].uids, uid);
+	}
+	TRY(mailbox_keyword_slots(op, row, &slots));
+	log_journal_flags(entry, f->mailbox, &slots, groups, count);
+	return NULL;
+}
+
 /* The bits of the keywords that the change names. Removing an unknown keyword takes no slot. */
 static struct error *plan_wanted(struct op *op, const struct flagging *f, struct commit_plan *plan,
 	struct keyword_set *ret_wanted)
@@ -190,6 +223,8 @@ static struct error *plan_on_snapshot(struct op *op, struct flagging *f, struct 
 	else
 		log_entry_flags(&entry, f->mailbox, f->change->mode, f->change->flags & FLAGS_ALL,
 			&wanted, &f->changed, toggled);
+	if (features_allow(FEATURE_LEVEL_2))
+		TRY(log_former_flags(op, f, snapshot, row, &wanted, &entry));
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }

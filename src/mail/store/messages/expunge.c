@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "engine/reserve.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/keywords.h"
 #include "mail/store/steps.h"
 
@@ -59,13 +60,20 @@ static struct expunged_message expunged_of(const struct message *message)
 		.keywords = message->keywords};
 }
 
-static struct error *log_deletion(struct op *op, struct buf *entry, struct mailbox_id mailbox,
-	const struct account_mailbox *row, const struct expunged_message *expunged, size_t count)
+static struct error *log_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,
+	struct buf *entry, struct mailbox_id mailbox, const struct expunged_message *expunged,
+	size_t count)
 {
+	const struct account_mailbox *row = plan_mailbox(plan, mailbox);
 	struct keyword_names slots;
+	struct slice scopes[RETENTION_SCOPES];
+	bool in_vault = mail_settings.keeps_vault;
+	if (!in_vault) {
+		retention_scopes(&op->arena, plan_account(plan), plan_state(plan)->address, scopes);
+		TRY(legal_hold_find(op, store->engine, scopes, RETENTION_SCOPES, &in_vault));
+	}
 	TRY(mailbox_keyword_slots(op, row, &slots));
-	log_entry_deletion(
-		entry, mailbox, row->path, &slots, mail_settings.keeps_vault, expunged, count);
+	log_entry_deletion(entry, mailbox, row->path, &slots, in_vault, expunged, count);
 	return NULL;
 }
 
@@ -94,7 +102,7 @@ static struct error *delete_removed(struct op *op, struct expunging *e, struct c
 			at += is_there;
 		}
 	row->highest_modseq = plan_modseq(plan);
-	return log_deletion(op, entry, e->mailbox, row, expunged, gone);
+	return log_deletion(op, e->store, plan, entry, e->mailbox, expunged, gone);
 }
 
 static struct error *delete_messages(struct op *op, struct mail_store *store,
@@ -115,7 +123,7 @@ static struct error *delete_messages(struct op *op, struct mail_store *store,
 		state->used_count--;
 	}
 	row->highest_modseq = plan_modseq(plan);
-	return log_deletion(op, entry, mailbox, row, expunged, count);
+	return log_deletion(op, store, plan, entry, mailbox, expunged, count);
 }
 
 struct error *plan_deletion(struct op *op, struct mail_store *store, struct commit_plan *plan,

@@ -1,0 +1,15 @@
+sources += files(
+  'directory.c',
+  'indexer.c',
+  'pack.c',
+  'part.c',
+  'prune.c',
+  'record.c',
+  'restore.c',
+  'restore_account.c',
+  'runs.c',
+  'settings.c',
+  'store.c',
+  'tables.c',
+  'take.c',
+)

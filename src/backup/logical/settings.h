@@ -1,0 +1,26 @@
+#pragma once
+
+/* The settings of the logical backup. */
+
+#include "base/setting.h"
+#include "wire/s3/s3.h"
+
+struct backup_config {
+	const char *directory;
+	struct s3_config s3;
+	const char *s3_prefix;
+	const char *key_file;
+	uint64_t interval_ms, max_age_ms, repack_ms;
+	uint64_t keep_last, keep_daily, keep_weekly, keep_monthly;
+	uint64_t pack_bytes;
+};
+
+extern struct backup_config backup_config;
+extern const struct setting backup_settings[];
+extern const size_t backup_setting_count;
+
+bool backup_is_configured(void);
+
+/* `data` is the data directory. ERR_INVALID: *ret_setting is the one at fault. */
+MUST_CHECK struct error *backup_config_check(
+	struct op *op, const char *data, const char **ret_setting);

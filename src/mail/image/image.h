@@ -1,0 +1,56 @@
+#pragma once
+
+/* An account at one moment of its log, as rows that any engine can take. */
+
+#include "engine/engine.h"
+#include "mail/store/store.h"
+
+enum image_content_kind {
+	IMAGE_MESSAGE, /* under a message's id, which also has a summary row */
+	IMAGE_SHARED,  /* other messages, also of other accounts, may have it too */
+	IMAGE_HELD,    /* a document, or mail in the outbox */
+};
+
+struct image_content {
+	struct blob_id id;
+	enum image_content_kind kind;
+};
+
+struct account_image {
+	struct slice address;
+	uint64_t modseq;
+	bool is_removed;
+	uint64_t messages;
+	uint64_t expires_us; /* when the first of its deleted mail leaves the vault; 0: never */
+	const char *home;    /* for op->via */
+	/* Those that image_writer_add needs, in the order that it needs. It derives the others. */
+	struct mutations rows;
+	struct image_content *contents; /* each once */
+	size_t content_count;
+	const char **problems; /* what is damaged and left out */
+	size_t problem_count;
+};
+
+/* The image is in the arena. ERR_NOT_FOUND: no such account. */
+MUST_CHECK struct error *account_image_read(struct op *op, struct mail_store *store,
+	struct account_id account, struct account_image *ret_image);
+
+/* Waits a few seconds for the mail that is in an outbox now to reach the queue. */
+MUST_CHECK struct error *image_await_outboxes(struct op *op, struct mail_store *store);
+
+/* Creates an account from the rows of an image and the summaries of its messages. */
+struct image_writer;
+
+struct image_writer *image_writer_new(struct mail_store *store, struct account_id account);
+void image_writer_free(struct image_writer *writer);
+
+/* Adds the plain rows that this row stands for to `out`. They borrow from it. */
+MUST_CHECK struct error *image_writer_add(struct op *op, struct image_writer *writer,
+	const struct mutation *row, struct mutations *out);
+
+/* When all of those are written: writes the head, and the account exists. It can be repeated. */
+MUST_CHECK struct error *image_writer_finish(struct op *op, struct image_writer *writer);
+
+/* Writes plain rows of a restore, which are durable at the latest with the next CAS. */
+MUST_CHECK struct error *image_write_rows(
+	struct op *op, struct engine *engine, const struct mutations *rows);

@@ -1,0 +1,14 @@
+#pragma once
+
+/* Adds the actor of each change, and the folder states that it replaced, to its log entry. */
+
+#include "base/setting.h"
+#include "commit/commit.h"
+
+/* journal.* */
+extern const struct setting attribution_settings[];
+extern const size_t attribution_setting_count;
+
+/* commit_rules.describe: account_rows_describe, and from feature level 2 on the journal's items. */
+MUST_CHECK struct error *attribution_describe(
+	struct op *op, const struct account_diff *diff, struct slice *inout_entry);

@@ -1,0 +1,71 @@
+/* Reads and writes legal holds. */
+
+#include "mail/store/account/legal_hold.h"
+
+#include "base/clock.h"
+#include "mail/store/follow.h"
+#include "schema/feature_level.h"
+
+void retention_scopes(struct arena *arena, struct account_id account, struct slice address,
+	struct slice ret_scopes[static RETENTION_SCOPES])
+{
+	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
+	ret_scopes[0] = slice_from_cstr(uuid_text(arena, account.uuid));
+	ret_scopes[1] = domain.len ? domain : RETENTION_SERVER;
+	ret_scopes[2] = RETENTION_SERVER;
+}
+
+struct error *legal_hold_set(struct op *op, struct engine *engine, struct slice scope, bool is_held)
+{
+	const struct legal_hold hold = {clock_realtime_us()};
+	struct mutation row = {.table = &retention_table,
+		.partition = scope,
+		.key = key_kind_row(&op->arena, RETENTION_HOLD),
+		.version = hold.since_us,
+		.is_delete = !is_held};
+	struct engine_row before;
+	bool found;
+	if (!features_allow(FEATURE_LEVEL_2))
+		return op_fail(
+			op, ERR_INVALID, "a legal hold requires that every node is upgraded");
+	TRY(engine_get(engine, op, row.table, scope, row.key, READ_NORMAL, &found, &before));
+	if (found)
+		row.version = MAX_OF(row.version, before.version + 1);
+	if (is_held)
+		row.value = row_encode_in(&op->arena, &legal_hold_row, &hold);
+	TRY(engine_write(engine, op, &row, 1, DURABLE_EVERYWHERE));
+	TRY(legal_hold_find(op, engine, &scope, 1, &found));
+	return found == is_held
+		       ? NULL
+		       : op_fail(op, ERR_INVALID,
+				 "a later change of this hold has won; check the clocks of "
+				 "the nodes, and try again");
+}
+
+/* A damaged row counts as a hold. */
+struct error *legal_hold_find(struct op *op, struct engine *engine, const struct slice *scopes,
+	size_t count, bool *ret_is_held)
+{
+	struct engine_read reads[RETENTION_SCOPES];
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){
+			&retention_table, scopes[i], key_kind_row(&op->arena, RETENTION_HOLD)};
+	TRY(engine_get_many(engine, op, reads, count, READ_NORMAL));
+	*ret_is_held = false;
+	for (size_t i = 0; i < count; i++)
+		*ret_is_held |= reads[i].found;
+	return NULL;
+}
+
+struct error *account_is_on_hold(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held)
+{
+	struct account_facts facts;
+	struct slice scopes[RETENTION_SCOPES];
+	struct error *err = account_facts_get(op, store, account, &facts);
+	*ret_is_held = false;
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	retention_scopes(&op->arena, account, facts.address, scopes);
+	return legal_hold_find(op, mail_store_engine(store), scopes, RETENTION_SCOPES, ret_is_held);
+}

@@ -1,0 +1,25 @@
+#pragma once
+
+/* While the server, an account's domain or the account itself is on legal hold, nothing of the
+ * account leaves the vault. A scope is a partition key of schema/retention.h. */
+
+#include "mail/store/store.h"
+#include "schema/retention.h"
+
+#define RETENTION_SCOPES 3
+
+/* The scopes that apply to an account, the narrowest first. */
+void retention_scopes(struct arena *arena, struct account_id account, struct slice address,
+	struct slice ret_scopes[static RETENTION_SCOPES]);
+
+/* It fails unless every data centre has the change. */
+MUST_CHECK struct error *legal_hold_set(
+	struct op *op, struct engine *engine, struct slice scope, bool is_held);
+
+/* Is any of these scopes, of which there are at most RETENTION_SCOPES, on hold? */
+MUST_CHECK struct error *legal_hold_find(struct op *op, struct engine *engine,
+	const struct slice *scopes, size_t count, bool *ret_is_held);
+
+/* An account that does not exist is not on hold. */
+MUST_CHECK struct error *account_is_on_hold(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held);

@@ -1,0 +1,45 @@
+#pragma once
+
+/* Reads an account's log as sentences: who did what, and when. */
+
+#include "mail/undo/actors.h"
+#include "mail/undo/change.h"
+
+#define JOURNAL_TITLES_MAX 5
+
+struct journal_filter {
+	uint64_t since_us, until_us; /* from the first, and before the second; 0: no limit */
+	struct slice by;             /* for actor_matches */
+	struct slice folder;         /* this one or one below it, under its name at the time */
+	struct slice subject;        /* a message must have these words in its subject or sender */
+	struct slice viewer;         /* for actor_as_seen_by */
+	/* Not NULL: only what this other user has done, in folders that the user may still read. */
+	const struct acl_user *guest;
+	struct slice guest_login;
+	size_t limit; /* a change is never split, so there may be a few more */
+};
+
+/* Ends with NULL. */
+extern const char *const journal_action_names[];
+
+struct journal_event {
+	uint64_t at_us;
+	struct actor actor;
+	const char *action;
+	struct slice folder, target; /* the latter of a move or a rename */
+	uint64_t message_count;
+	struct message_title titles[JOURNAL_TITLES_MAX];
+	size_t title_count;
+	const char *text; /* what the actor did: "deleted 2 messages from INBOX" */
+};
+
+struct journal_page {
+	struct journal_event *events; /* the newest first */
+	size_t count;
+	bool has_more;
+	uint64_t begins_us; /* not 0: the log was read to its end, and has nothing from before */
+};
+
+MUST_CHECK struct error *account_journal(struct op *op, struct mail_store *store,
+	struct account_id account, const struct journal_filter *filter,
+	struct journal_page *ret_page);

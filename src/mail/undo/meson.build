@@ -1,0 +1,10 @@
+sources += files(
+  'actors.c',
+  'change.c',
+  'folders.c',
+  'journal.c',
+  'messages.c',
+  'replay.c',
+  'rights.c',
+  'undo.c',
+)

@@ -1,0 +1,62 @@
+#pragma once
+
+/* Takes back changes of an account with new commits. It works out from the log what is still to do,
+ * so it can be repeated and needs no cursor. docs/design/undo.md has the rules. */
+
+#include "mail/store/store.h"
+
+/* Of each kind. */
+#define UNDO_LINES_MAX 100
+
+struct undo_request {
+	uint64_t since_us;
+	uint64_t until_us;   /* a MODSEQ of the account: later changes are not taken back */
+	struct slice by;     /* for actor_matches */
+	struct slice folder; /* only changes of this one and those below it; empty: all */
+	struct slice viewer; /* for actor_as_seen_by */
+	/* The `grant_code` of a preview. Without the right one, nobody is given access. */
+	struct slice grant_code;
+	/* May wait. False: stop, with ERR_CANCELLED. May be NULL. */
+	bool (*pace)(void *context, size_t rows);
+	void *pace_context;
+};
+
+enum undo_count {
+	UNDO_RESTORED, /* messages */
+	UNDO_MOVED,
+	UNDO_FLAGS,   /* messages whose flags are set back */
+	UNDO_FOLDERS, /* restored or renamed */
+	UNDO_RIGHTS,  /* ACL entries that are set back */
+	UNDO_KEPT,    /* left as a later change has made them */
+	UNDO_LOST,    /* cannot be taken back */
+	UNDO_WITHHELD,
+	UNDO_COUNT_END,
+};
+
+/* Both end with NULL. */
+extern const char *const undo_count_names[], *const undo_line_names[];
+
+enum undo_line_kind { LINE_CHANGE, LINE_GRANT, LINE_KEPT, LINE_LOST, LINE_KIND_END };
+
+struct undo_line {
+	enum undo_line_kind kind;
+	const char *text;
+};
+
+/* The caller sets `arena` and `counts`, which has UNDO_COUNT_END elements and is added to. */
+struct undo_report {
+	struct arena *arena;
+	uint64_t *counts;
+	struct undo_line *lines;
+	size_t line_count;
+	size_t lines_of[LINE_KIND_END]; /* also those that were left out */
+	const char *grant_code;         /* NULL: it gives nobody access */
+};
+
+/* Reports what account_undo would do. It lists every grant. */
+MUST_CHECK struct error *account_undo_preview(struct op *op, struct mail_store *store,
+	struct account_id account, const struct undo_request *request, struct undo_report *report);
+
+/* The commits name op->actor's name as the requester. ERR_LIMIT: the quota is full. */
+MUST_CHECK struct error *account_undo(struct op *op, struct mail_store *store,
+	struct account_id account, const struct undo_request *request, struct undo_report *report);

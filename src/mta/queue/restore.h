@@ -1,0 +1,10 @@
+#pragma once
+
+/* Makes a queue of the `queue_mail` rows that a restore has written, before any node runs. Every
+ * mail goes into shard 0 of this data centre, on hold and marked as possibly sent. It can be
+ * repeated. */
+
+#include "engine/engine.h"
+
+MUST_CHECK struct error *queue_adopt_restored(
+	struct op *op, struct engine *engine, uint64_t *ret_mails);
