@@ -11,6 +11,7 @@
 #include "holdfastctl/storage/ctl_backup.h"
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_command.h"
+#include "holdfastctl/storage/ctl_backup_runs.h"
 #include "holdfastctl/storage/ctl_data_centres.h"
 #include "holdfastctl/mail/ctl_dkim.h"
 #include "holdfastctl/mail/ctl_domain_dns.h"
@@ -28,6 +29,7 @@
 #include "holdfastctl/storage/ctl_schema.h"
 #include "holdfastctl/users/ctl_sieve.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/users/ctl_undo.h"
 #include "holdfastctl/users/ctl_users.h"
 #include "holdfastctl/ctl_values.h"
 #include "holdfastctl/users/ctl_vault.h"
@@ -536,7 +538,19 @@ static void show(struct ctl *ctl, const struct ctl_command *command)
 
 static int run(struct ctl *ctl, const struct ctl_command *command);
 
+void ctl_announce_task(const char *id)
+{
+	fprintf(stderr, "Waiting for task %s. It continues if you interrupt this command.\n", id);
+}
+
 int ctl_await_task(struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply)
+{
+	if (!wants_json)
+		ctl_announce_task(json_string_value(json_object_get(reply->json, "id")));
+	return ctl_print_task(op, socket_path, wants_json, reply);
+}
+
+int ctl_print_task(struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply)
 {
 	static char task[] = "task", await[] = "await";
 	const char *id = json_string_value(json_object_get(reply->json, "id"));
@@ -547,10 +561,6 @@ int ctl_await_task(struct op *op, const char *socket_path, bool wants_json, stru
 		.arguments = words + 2,
 		.argument_count = 1};
 	json_decref(reply->json);
-	if (!wants_json)
-		fprintf(stderr,
-			"Waiting for task %s. It continues if you interrupt this command.\n",
-			words[2]);
 	op_init(&ctl.op, "holdfastctl");
 	int code = run(&ctl, find_command(words, 3));
 	op_done(&ctl.op);
@@ -604,6 +614,8 @@ static int print_requests(void)
 		printf("%s\n", ctl_domain_dns_requests[i]);
 	for (size_t i = 0; ctl_sieve_requests[i]; i++)
 		printf("%s\n", ctl_sieve_requests[i]);
+	for (size_t i = 0; ctl_undo_requests[i]; i++)
+		printf("%s\n", ctl_undo_requests[i]);
 	for (size_t i = 0; ctl_vault_requests[i]; i++)
 		printf("%s\n", ctl_vault_requests[i]);
 	for (size_t i = 0; ctl_letters_requests[i]; i++)
@@ -612,6 +624,8 @@ static int print_requests(void)
 		printf("%s\n", ctl_queue_requests[i]);
 	for (size_t i = 0; ctl_repository_requests[i]; i++)
 		printf("%s\n", ctl_repository_requests[i]);
+	for (size_t i = 0; ctl_backup_runs_requests[i]; i++)
+		printf("%s\n", ctl_backup_runs_requests[i]);
 	for (size_t i = 0; ctl_backup_requests[i]; i++)
 		printf("%s\n", ctl_backup_requests[i]);
 	for (size_t i = 0; ctl_import_requests[i]; i++)
@@ -701,6 +715,10 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_dkim(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "domain") == 0 && argc > 1 && strcmp(argv[1], "dns") == 0)
 		return ctl_domain_dns(op, ctl->socket_path, ctl->wants_json, argc - 2, argv + 2);
+	if (strcmp(word, "journal") == 0)
+		return ctl_journal(ctl, argc, argv);
+	if (strcmp(word, "undo") == 0)
+		return ctl_undo(ctl, argc, argv);
 	if (strcmp(word, "vault") == 0)
 		return ctl_vault(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "queue") == 0)
@@ -709,6 +727,8 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_repository(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "dead-letter") == 0)
 		return ctl_letters(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (ctl_backup_runs_has(argc, argv))
+		return ctl_backup_runs(ctl, argc, argv);
 	if (strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0)
 		return ctl_backup(
 			op, ctl->socket_path, ctl->config_path, ctl->wants_json, argc, argv);

@@ -40,6 +40,16 @@ extern const size_t ctl_account_command_count;
 /* From the last two arguments, BYTES and MESSAGES. */
 json_t *ctl_quota_body(struct ctl *ctl);
 
+/* Starts a task with a POST to `path`, shows one of its counts from `tasks_path`/ID while it runs,
+ * and then prints it as `task await` does. A task that counts failures has failed. */
+int ctl_run_task(struct ctl *ctl, const char *path, const char *tasks_path, json_t *body,
+	const char *shown_count);
+
 /* Waits for the task that the reply names, as `task await` does, and releases the reply. */
 int ctl_await_task(
+	struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply);
+
+/* The two halves of ctl_await_task. */
+void ctl_announce_task(const char *id);
+int ctl_print_task(
 	struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply);

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/logical/restore.h"
+#include "backup/logical/settings.h"
 #include "holdfastd/advice.h"
 #include "holdfastd/listed_domains.h"
 #include "holdfastd/mail_probe.h"
@@ -45,6 +47,7 @@
 #include "session/session.h"
 #include "migrate/import.h"
 #include "session/session_settings.h"
+#include "task/backup_watch.h"
 #include "task/runner.h"
 #include "holdfastd/storage_work.h"
 
@@ -65,6 +68,7 @@ struct server {
 	struct bus *bus;
 	struct neighbours *neighbours;
 	struct task_runner *tasks;
+	struct backup_watch *backup_watch;
 	struct mail_probe *mail_probe;
 	struct op lifetime; /* its arena holds the documents */
 	const struct http_document *documents;
@@ -154,6 +158,8 @@ static struct error *check_all(struct op *op, const struct config *config)
 	TRY(listeners_check(op, config));
 	const char *setting;
 	struct error *err = storage_check(op, &setting);
+	if (!err)
+		err = backup_config_check(op, app_config.data, &setting);
 	if (!err)
 		err = event_bus_check(op, &setting);
 	if (!err)
@@ -329,6 +335,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(answer_while_waiting(op, server));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
+	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
 	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
@@ -394,6 +401,10 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);
 	server->admin_context.tasks = server->tasks;
+	if (backup_is_configured())
+		task_runner_take_backups(server->tasks, server->storage.content.stored);
+	server->backup_watch =
+		backup_watch_start(server->storage.engine, server->tasks, server->data.path);
 	return NULL;
 }
 
@@ -481,6 +492,7 @@ void server_stop(struct server *server)
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
 	sending_close(&server->sending);
+	backup_watch_stop(server->backup_watch);
 	task_runner_stop(server->tasks);
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/logical/settings.h"
+#include "mail/store/account/attribution.h"
 #include "runtime/app_settings.h"
 #include "runtime/data_directory.h"
 #include "runtime/discovery.h"
@@ -92,6 +94,8 @@ static const struct setting_group groups[] = {
 	{search_index_settings, &search_index_setting_count},
 	{search_settings, &search_setting_count},
 	{opensearch_settings, &opensearch_setting_count},
+	{backup_settings, &backup_setting_count},
+	{attribution_settings, &attribution_setting_count},
 	{task_settings, &task_setting_count},
 	{import_settings, &import_setting_count},
 	{consumer_settings, &consumer_setting_count},

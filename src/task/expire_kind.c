@@ -3,6 +3,9 @@
 
 #include "task/expire_kind.h"
 
+#include "base/clock.h"
+#include "mail/store/account/legal_hold.h"
+#include "task/expiry_rules.h"
 #include "task/task_private.h"
 
 #define PAGE 1000
@@ -111,5 +114,66 @@ struct error *task_expire_step(struct op *op, struct task_run *run, bool *ret_mo
 		run->counts[MESSAGES] += expiry.expunged;
 	}
 	task_set_cursor(run, next.key);
+	return NULL;
+}
+
+/* ---- By the stored rules ---- */
+
+/* The narrowest scope decides, and in it a rule for the path before one for the special use. */
+static uint64_t age_for(const struct expiry_rules rules[static RETENTION_SCOPES],
+	const struct mailbox_status *folder)
+{
+	for (const struct expiry_rules *scope = rules; scope < rules + RETENTION_SCOPES; scope++) {
+		const struct folder_expiry *by_use = NULL;
+		for (const struct folder_expiry *rule = scope->items;
+			rule < scope->items + scope->count; rule++) {
+			if (slice_equal(rule->folder, folder->path))
+				return rule->age_s;
+			if (task_expire_special_use(rule->folder) & folder->special_use)
+				by_use = rule;
+		}
+		if (by_use)
+			return by_use->age_s;
+	}
+	return 0;
+}
+
+static struct error *apply_rules(struct op *op, struct expiry *expiry, struct slice address)
+{
+	struct mail_store *store = expiry->run->store;
+	struct expiry_rules rules[RETENTION_SCOPES];
+	struct slice scopes[RETENTION_SCOPES];
+	struct mailbox_list list;
+	uint64_t now_us = clock_realtime_us();
+	retention_scopes(&op->arena, expiry->account, address, scopes);
+	for (size_t i = 0; i < RETENTION_SCOPES; i++)
+		TRY(expiry_rules_get(op, mail_store_engine(store), scopes[i], &rules[i]));
+	TRY(mailbox_list(op, store, expiry->account, &list));
+	for (size_t i = 0; i < list.count; i++) {
+		uint64_t age_us = age_for(rules, &list.items[i]) * US_PER_S;
+		expiry->before_us = now_us - MIN_OF(age_us, now_us);
+		if (age_us && list.items[i].messages)
+			TRY(expire_folder(op, expiry, list.items[i].id));
+	}
+	return NULL;
+}
+
+struct error *task_retention_step(struct op *op, struct task_run *run, bool *ret_more)
+{
+	struct task_account next;
+	TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
+	*ret_more = next.found;
+	if (!next.found)
+		return NULL;
+	struct expiry expiry = {.run = run, .account = next.account};
+	if (next.is_here) {
+		TRY(task_account_failed(op, run, &next, apply_rules(op, &expiry, next.address),
+			&run->counts[FAILED]));
+		run->counts[ACCOUNTS]++;
+		run->counts[MESSAGES] += expiry.expunged;
+	}
+	task_set_cursor(run, next.key);
+	if (run->pace)
+		(void)run->pace(run->pace_context, RETENTION_SCOPES);
 	return NULL;
 }

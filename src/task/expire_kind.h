@@ -14,3 +14,6 @@ uint32_t task_expire_special_use(struct slice folder);
 
 extern const char *const task_expire_counts[];
 struct error *task_expire_step(struct op *op, struct task_run *run, bool *ret_more);
+
+/* The task `retention`, which does the same by the rules of expiry_rules.h. */
+struct error *task_retention_step(struct op *op, struct task_run *run, bool *ret_more);

@@ -9,10 +9,12 @@
 #include "mail/gc/gc.h"
 #include "schema/directory.h"
 #include "task/accept_loss_kind.h"
+#include "task/backup_kind.h"
 #include "task/expire_kind.h"
 #include "task/reconcile_kind.h"
 #include "task/restore_kind.h"
 #include "task/sieve_kind.h"
+#include "task/undo_kind.h"
 #include "task/upgrade_kind.h"
 
 /* ---- What is put into a report ---- */
@@ -476,6 +478,18 @@ const struct task_kind task_kinds[] = {
 		.takes_input = true,
 		.counts = task_expire_counts,
 		.step = task_expire_step},
+	{.name = "retention",
+		.help = "Deletes old mail by the rules of holdfastctl retention. It starts by "
+			"itself.",
+		.takes_account = true,
+		.counts = task_expire_counts,
+		.step = task_retention_step},
+	{.name = "undo",
+		.help = "Takes back changes of an account. Start it with holdfastctl undo.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = undo_count_names,
+		.step = task_undo_step},
 	{.name = "vault-restore",
 		.help = "Restores deleted mail. Start it with holdfastctl vault restore --all.",
 		.takes_account = true,
@@ -483,6 +497,27 @@ const struct task_kind task_kinds[] = {
 		.counts = task_restore_counts,
 		.step = task_restore_step,
 		.end = task_restore_end},
+	{.name = "backup",
+		.help = "Writes a run of the backup to its destination, and prunes old runs.",
+		.has_options = true,
+		.is_backup = true,
+		.counts = task_backup_counts,
+		.step = task_backup_step,
+		.end = task_backup_end},
+	{.name = "backup-part",
+		.help = "Copies a share of the accounts for a backup. It starts by itself.",
+		.takes_account = true,
+		.takes_input = true,
+		.is_backup = true,
+		.counts = task_backup_counts,
+		.step = task_backup_part_step,
+		.end = task_backup_end},
+	{.name = "restore-account",
+		.help = "Restores a user's mail from the backup (holdfastctl restore-account).",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_restore_account_counts,
+		.step = task_restore_account_step},
 	{.name = "usage",
 		.help = "Recomputes the figures for holdfastctl usage, after an upgrade or after "
 			"it was disabled.",

@@ -186,7 +186,7 @@ static struct error *check_request(struct op *op, const struct task_request *req
 		return op_fail(op, ERR_INVALID, "%s cannot run for a single account", kind->name);
 	if (task_subject_parse(request->subject).path.len && !kind->takes_mailbox)
 		return op_fail(op, ERR_INVALID, "%s runs only for whole accounts", kind->name);
-	if (kind->takes_input != (request->input.len != 0))
+	if (!kind->has_options && kind->takes_input != (request->input.len != 0))
 		return op_fail(op, ERR_INVALID,
 			"%s must be submitted through its own command or route", kind->name);
 	return NULL;
@@ -222,7 +222,10 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 /* The last one of the kind that nodes submit themselves tells when the next is due: it stays. */
 static bool may_be_forgotten(const struct listing *now, const struct task_entry *entry)
 {
-	bool is_last = slice_equal(entry->task.kind, SLICE("tidy")) || is_full_scrub(&entry->task);
+	bool is_last =
+		slice_equal(entry->task.kind, SLICE("tidy")) ||
+		(slice_equal(entry->task.kind, SLICE("retention")) && !entry->task.subject.len) ||
+		is_full_scrub(&entry->task);
 	for (size_t i = 0; i < now->count && is_last; i++)
 		is_last = !is_same_job(&now->tasks[i].task, &entry->task) ||
 			  now->tasks[i].task.created_us <= entry->task.created_us;
@@ -459,6 +462,8 @@ static struct error *plan_take(struct planning *plan, void *context)
 			entry->task.state == TASK_QUEUED || is_abandoned(&entry->task, taking);
 		/* A later program's task is left to its nodes. */
 		if (taking->found || !may_run || !task_kind_find(entry->task.kind) ||
+			task_kind_find(entry->task.kind)->is_backup !=
+				taking->holder->is_for_backups ||
 			is_full_scrub(&entry->task) != taking->holder->is_scrubber ||
 			runs_elsewhere(now, entry))
 			continue;

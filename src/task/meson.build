@@ -1,6 +1,9 @@
 sources += files(
   'accept_loss_kind.c',
+  'backup_kind.c',
+  'backup_watch.c',
   'expire_kind.c',
+  'expiry_rules.c',
   'import_kind.c',
   'index_kinds.c',
   'kinds.c',
@@ -12,6 +15,7 @@ sources += files(
   'scrub.c',
   'sieve_kind.c',
   'subject.c',
+  'undo_kind.c',
   'upgrade_kind.c',
 )
 

@@ -10,6 +10,7 @@
 #include "base/metric.h"
 #include "mail/repair/repair.h"
 #include "mail/store/follow.h"
+#include "task/expiry_rules.h"
 
 METRIC_GAUGE(running, "tasks_running", "Tasks running on this node");
 METRIC_COUNTER(rows_done, "task_rows_total", "Rows processed by tasks");
@@ -49,6 +50,7 @@ static struct {
 	uint64_t poll_ms;
 	uint64_t tidy_ms;
 	uint64_t scrub_ms;
+	uint64_t retention_ms;
 } config = {.workers = 2,
 	.rate = 5000,
 	.lease_ms = 30000,
@@ -71,6 +73,8 @@ const struct setting task_settings[] = {
 		"Polling interval for tasks submitted on other nodes."},
 	{"tasks.tidy_interval", SETTING_DURATION, &config.tidy_ms, "7 d", 0, 31536000000, NULL, true,
 		"Interval of the automatic task that collects content orphaned by a crash. 0 disables it."},
+	{"tasks.retention_interval", SETTING_DURATION, &config.retention_ms, "1 d", 0, 31536000000, NULL, true,
+		"How often the rules of holdfastctl retention are applied; 0: never."},
 	{"tasks.scrub_interval", SETTING_DURATION, &config.scrub_ms, "7 d", 0, 31536000000, NULL, true,
 		"How often the scrub task verifies and repairs all accounts; 0: never."},
 };
@@ -86,12 +90,15 @@ struct task_runner {
 	pthread_t workers[WORKERS_MOST];
 	unsigned worker_count;
 	pthread_t keeper;
-	pthread_t scrubber; /* a scrub can take days, so it does not occupy a worker */
+	pthread_t scrubber;        /* a scrub can take days, so it does not occupy a worker */
+	struct blob_store *stored; /* not NULL: there is a thread for backups */
+	pthread_t backup_thread;
 	struct mutex lock;  /* of what follows */
 	struct work *works; /* under way */
 	struct condition wake;
 	uint64_t look_ns;       /* none looks for tasks before */
 	uint64_t scrub_look_ns; /* the same for the scrubber */
+	uint64_t backup_look_ns;
 	bool is_stopping;
 };
 
@@ -244,6 +251,9 @@ static enum stepping run_step(struct work *work)
 {
 	AUTO_OP(op, "task");
 	bool more;
+	op.actor = (struct actor){.kind = ACTOR_TASK,
+		.name = work->entry.task.kind,
+		.credential = slice_from_cstr(uuid_text(&op.arena, work->entry.id))};
 	struct error *err = work->run.kind->step(&op, &work->run, &more);
 	health_record(&steps_fail, &op, err);
 	if (!err) {
@@ -365,12 +375,15 @@ static void begin_work(struct work *work)
 		.search = work->runner->search,
 		.kind = task_kind_find(task->kind),
 		.task = task,
+		.id = work->entry.id,
 		.cursor = buf_heap(),
 		.findings = buf_heap(),
 		.findings_left_out = task->findings_left_out,
 		.pace = pace,
 		.pace_context = work,
 		.rate = &work->rate};
+	if (run->kind && run->kind->is_backup)
+		run->stored = work->runner->stored;
 	buf_append(&run->cursor, task->cursor);
 	buf_append(&run->findings, task->findings);
 	task_counts(task, run->counts);
@@ -432,12 +445,15 @@ static bool may_look(struct task_runner *runner, uint64_t *look_ns, uint64_t int
 	return false;
 }
 
-static void look_for_work(struct task_runner *runner, bool is_scrubber)
+enum thread_role { WORKER, SCRUBBER, BACKUP_THREAD };
+
+static void look_for_work(struct task_runner *runner, enum thread_role role)
 {
 	struct work work = {.runner = runner};
 	struct task_holder holder = holder_now(runner);
 	bool found = false;
-	holder.is_scrubber = is_scrubber;
+	holder.is_scrubber = role == SCRUBBER;
+	holder.is_for_backups = role == BACKUP_THREAD;
 	op_init(&work.op, "task");
 	work.op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
 	struct error *err = task_take(&work.op, engine_of(runner), &holder, &work.entry, &found);
@@ -458,7 +474,7 @@ static void *run_worker(void *argument)
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
 	while (may_look(runner, &runner->look_ns, config.poll_ms))
-		look_for_work(runner, false);
+		look_for_work(runner, WORKER);
 	return NULL;
 }
 
@@ -467,7 +483,17 @@ static void *run_scrubber(void *argument)
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
 	while (may_look(runner, &runner->scrub_look_ns, config.poll_ms * SCRUB_POLL_FACTOR))
-		look_for_work(runner, true);
+		look_for_work(runner, SCRUBBER);
+	return NULL;
+}
+
+/* A backup can take days too. */
+static void *run_backups(void *argument)
+{
+	struct task_runner *runner = argument;
+	thread_be_nice(NICENESS);
+	while (may_look(runner, &runner->backup_look_ns, config.poll_ms))
+		look_for_work(runner, BACKUP_THREAD);
 	return NULL;
 }
 
@@ -506,6 +532,19 @@ static uint64_t submit_due(struct task_runner *runner, struct slice kind, uint64
 			log_debug(&op, "task-unwritten", FIELD_ERROR(&op, err));
 	}
 	return next_due_ns(interval_ms);
+}
+
+/* Returns when to check again. A list of rules that cannot be read is left to the task. */
+static uint64_t submit_retention(struct task_runner *runner)
+{
+	AUTO_OP(op, "task");
+	bool may_have_rules = config.retention_ms != 0;
+	op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
+	struct error *err =
+		may_have_rules ? expiry_rules_may_exist(&op, engine_of(runner), &may_have_rules)
+			       : NULL;
+	return err || may_have_rules ? submit_due(runner, SLICE("retention"), config.retention_ms)
+				     : next_due_ns(config.retention_ms);
 }
 
 /* Submits the repair of one account in which a read has found damage. */
@@ -557,6 +596,7 @@ static void *run_keeper(void *argument)
 	uint64_t tidy_ns = next_due_ns(config.tidy_ms);
 	uint64_t scrub_ns = next_due_ns(config.scrub_ms);
 	uint64_t upgrade_ns = runner->worker_count ? 0 : UINT64_MAX;
+	uint64_t retention_ns = next_due_ns(config.retention_ms);
 	uint64_t reconciled = 0;
 	while (!is_stopping(runner)) {
 		struct task_holder holder = holder_now(runner);
@@ -575,6 +615,8 @@ static void *run_keeper(void *argument)
 		if (now_ns >= scrub_ns)
 			scrub_ns = submit_due(runner, SLICE("scrub"),
 				task_scrub_is_enabled(runner->search) ? config.scrub_ms : 0);
+		if (now_ns >= retention_ns)
+			retention_ns = submit_retention(runner);
 		submit_repair(runner);
 		submit_reconcile(runner, &reconciled);
 		if (now_ns >= upgrade_ns)
@@ -611,12 +653,20 @@ struct task_runner *task_runner_start(struct mail_store *store, struct accounts 
 	return runner;
 }
 
+void task_runner_take_backups(struct task_runner *runner, struct blob_store *stored)
+{
+	if (!runner->worker_count)
+		return;
+	runner->stored = stored;
+	thread_start(&runner->backup_thread, "task-backup", run_backups, runner);
+}
+
 void task_runner_wake(struct task_runner *runner)
 {
 	if (!runner)
 		return;
 	AUTO_LOCK(&runner->lock);
-	runner->look_ns = runner->scrub_look_ns = 0;
+	runner->look_ns = runner->scrub_look_ns = runner->backup_look_ns = 0;
 	condition_broadcast(&runner->wake);
 }
 
@@ -632,6 +682,8 @@ void task_runner_stop(struct task_runner *runner)
 		thread_join(runner->workers[i]);
 	if (runner->worker_count)
 		thread_join(runner->scrubber);
+	if (runner->stored)
+		thread_join(runner->backup_thread);
 	thread_join(runner->keeper);
 	condition_done(&runner->wake);
 	mutex_done(&runner->lock);

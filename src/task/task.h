@@ -22,6 +22,8 @@ struct task_kind {
 	bool takes_account;                  /* its subject may be one account */
 	bool takes_mailbox;                  /* or a mailbox of it, or a message in that */
 	bool takes_input;                    /* it is submitted with what only it can read */
+	bool has_options;                    /* it may be submitted with an input or without */
+	bool is_backup;                      /* only a node's backup thread runs it */
 	const char *const *counts;           /* names of what its report counts; NULL-ended */
 	unsigned parts;                      /* of what the step can do */
 	void (*begin)(struct task_run *run); /* NULL: nothing to do, as with `end` */

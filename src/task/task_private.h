@@ -18,8 +18,9 @@ struct task_holder {
 	/* Of this process: what leases an earlier one of the same node had are nobody's. */
 	struct uuid born;
 	uint64_t lease_us;
-	uint64_t keep_us; /* ended tasks are kept so long */
-	bool is_scrubber; /* takes only the scrub of all accounts, which no other holder takes */
+	uint64_t keep_us;    /* ended tasks are kept so long */
+	bool is_scrubber;    /* takes only the scrub of all accounts, which no other holder takes */
+	bool is_for_backups; /* the same for the kinds with `is_backup` */
 };
 
 /* Takes the oldest task that may be run: one that waits or whose lease has run out, and of whose
@@ -51,7 +52,9 @@ struct task_run {
 	uint64_t counts[TASK_COUNTS_MOST];
 	struct buf findings;
 	uint32_t findings_left_out;
-	void *own; /* of the kind */
+	struct uuid id;
+	struct blob_store *stored; /* of a backup: content below compression and encryption */
+	void *own;                 /* of the kind */
 	/* See struct solve_scope. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;

@@ -20,6 +20,10 @@ OFFERED = {
     "GET /v1/users/{address}/forward",
     "PUT /v1/users/{address}/forward",
     "DELETE /v1/users/{address}/forward",
+    "GET /v1/users/{account}/journal",
+    "GET /v1/users/{address}/undo",
+    "POST /v1/users/{address}/undo",
+    "GET /v1/users/{address}/undo/{task}",
     "GET /v1/users/{account}/vault",
     "POST /v1/users/{account}/vault/{message}/restore",
 }

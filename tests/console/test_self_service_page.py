@@ -5,7 +5,7 @@ import pytest
 from support.console import MARKUP, admin, basic, call
 from support.server import PASSWORD
 from support.slapd import Slapd, serving
-from support.vault import expunge, fetch_all
+from support.vault import expunge, fetch_all, wait_for
 
 
 def sign_in(page, server, address, password=PASSWORD):
@@ -123,3 +123,20 @@ def test_an_ldap_user_has_no_password_form(page, bare_server, tmp_path):
             port("self_service"), basic(address), "PUT", f"/v1/users/{address}/password", {"password": "local"}
         )
         assert status == 422 and "LDAP" in answer["detail"]
+
+
+def test_the_activity_and_its_undo(own, site, user):
+    site.deliver(f"Subject: {MARKUP}\r\n\r\ntext\r\n", to=user)
+    client = site.imap(user)
+    expunge(client)
+    own.open("journal")
+    own.shows("deleted 1 message from INBOX")
+    own.shows(MARKUP)
+    own.look("self-journal")
+    own.press("undo")
+    own.press("dialog-submit")
+    own.shows("restore 1 message to INBOX", "dialog")
+    own.look("self-undo")
+    assert not fetch_all(client)
+    own.press("undo-submit")
+    wait_for(lambda: fetch_all(client))

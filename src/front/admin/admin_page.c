@@ -4,8 +4,8 @@
 
 static const char *const self_service_files[] = {"/self_service.html", "/self_service.js",
 	"/action.js", "/api.js", "/app.css", "/app_passwords.js", "/dialog.js", "/dom.js",
-	"/form.js", "/format.js", "/forward.js", "/icon.svg", "/progress.js", "/router.js",
-	"/table.js", "/vacation.js", "/vault.js"};
+	"/form.js", "/format.js", "/forward.js", "/icon.svg", "/journal.js", "/progress.js",
+	"/router.js", "/table.js", "/vacation.js", "/vault.js"};
 
 static bool is_self_service_file(const char *path)
 {

@@ -43,6 +43,7 @@ struct admin_history;
 struct engine;
 struct admin_tokens;
 struct task;
+struct task_entry;
 struct task_request;
 
 /* One request, from its first header to its answer. */
@@ -111,6 +112,7 @@ struct admin_routes {
 extern const struct admin_routes admin_account_routes;
 extern const struct admin_routes admin_acl_routes;
 extern const struct admin_routes admin_alias_routes;
+extern const struct admin_routes admin_backup_routes;
 extern const struct admin_routes admin_caller_routes;
 extern const struct admin_routes admin_checkpoint_routes;
 extern const struct admin_routes admin_consistency_routes;
@@ -121,10 +123,12 @@ extern const struct admin_routes admin_history_routes;
 extern const struct admin_routes admin_identity_routes;
 extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_index_routes;
+extern const struct admin_routes admin_journal_routes;
 extern const struct admin_routes admin_message_routes;
 extern const struct admin_routes admin_overview_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;
+extern const struct admin_routes admin_retention_routes;
 extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_status_routes;
@@ -132,6 +136,7 @@ extern const struct admin_routes admin_task_routes;
 extern const struct admin_routes admin_test_mail_routes;
 extern const struct admin_routes admin_token_routes;
 extern const struct admin_routes admin_trace_routes;
+extern const struct admin_routes admin_undo_routes;
 extern const struct admin_routes admin_user_record_routes;
 extern const struct admin_routes admin_vault_routes;
 
@@ -164,6 +169,13 @@ json_t *admin_levels_json(struct engine *engine);
 
 /* A task's counters by name; owned by the caller. */
 json_t *admin_task_counts_json(const struct task *task);
+
+/* ERR_INVALID: no destination is set, so no node would take the task. */
+MUST_CHECK struct error *admin_require_backup(struct admin_request *request);
+
+/* Answers as GET v1/tasks/{task} does. */
+void admin_answer_task(struct admin_request *request, const struct task_entry *entry);
+extern const struct admin_field admin_task_fields[];
 
 /* Submits the task, and answers {"id": …}. */
 extern const struct admin_field admin_task_id_fields[];

@@ -237,6 +237,16 @@ static struct error *check_form(struct admin_request *request)
 
 #define UNSENT "the change has not reached every data centre, so the old state still applies there"
 
+static struct actor actor_of(const struct admin_request *request)
+{
+	struct actor actor = {.kind = request->is_self_service ? ACTOR_USER : ACTOR_ADMIN,
+		.name = request->caller.name,
+		.protocol = request->is_self_service ? SLICE("self-service") : SLICE("admin")};
+	if (!request->is_local)
+		actor.address = slice_from_cstr(request->peer.text);
+	return actor;
+}
+
 static struct error *run_route(struct admin_request *request)
 {
 	const char *allow = NULL;
@@ -246,6 +256,7 @@ static struct error *run_route(struct admin_request *request)
 	TRY(self_service_check_body(request));
 	TRY(check_scope(request));
 	TRY(admin_check_pop3_profile(request));
+	request->op.actor = actor_of(request);
 	TRY(request->route->handler(request));
 	if (request->op.has_unsent_change)
 		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT

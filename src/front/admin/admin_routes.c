@@ -12,12 +12,13 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_alias_routes, &admin_vault_routes, &admin_index_routes, &admin_session_routes,
 	&admin_task_routes, &admin_consistency_routes, &admin_token_routes, &admin_overview_routes,
 	&admin_history_routes, &admin_trace_routes, &admin_consumer_routes,
-	&admin_checkpoint_routes, &admin_message_routes, &admin_import_routes,
+	&admin_checkpoint_routes, &admin_backup_routes, &admin_message_routes, &admin_import_routes,
 	&admin_user_record_routes, &admin_maintenance_routes, &admin_queue_routes,
 	&admin_dkim_routes, &admin_domain_dns_routes, &admin_data_centre_routes,
 	&admin_sieve_routes, &admin_rule_routes, &admin_rule_list_routes, &admin_repository_routes,
 	&admin_extension_routes, &admin_user_token_routes, &admin_delegate_routes,
-	&admin_acl_routes, &admin_expiry_routes, &admin_identity_routes, &admin_quota_routes,
+	&admin_acl_routes, &admin_expiry_routes, &admin_retention_routes, &admin_journal_routes,
+	&admin_undo_routes, &admin_identity_routes, &admin_quota_routes,
 	&admin_sending_limit_routes, &admin_rename_routes, &admin_test_mail_routes,
 	&admin_caller_routes};
 
@@ -35,6 +36,7 @@ static const char *const kinds[] = {"read", "write", "delete", NULL};
 
 static const struct admin_field path_fields[] = {
 	{"domain", ADMIN_TEXT, "A domain", 0, 1, 320},
+	{"scope", ADMIN_TEXT, "all, a domain, an address, or the id of an account", 0, 1, 320},
 	{"target", ADMIN_TEXT, "A target address", 0, 1, 320},
 	{"address", ADMIN_TEXT, "An address", 0, 1, 320},
 	{"account", ADMIN_TEXT, "An address, or the id of an account", 0, 1, 320},

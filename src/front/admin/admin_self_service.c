@@ -32,6 +32,11 @@ static const struct user_route user_routes[] = {
 	{"GET", "v1/users/{address}/forward"},
 	{"PUT", "v1/users/{address}/forward", {"targets", "keep_copy"}},
 	{"DELETE", "v1/users/{address}/forward"},
+	{"GET", "v1/users/{account}/journal"},
+	{"GET", "v1/users/{address}/undo"},
+	{"POST", "v1/users/{address}/undo",
+		{"since_us", "until_us", "by", "mailbox", "grant_code"}},
+	{"GET", "v1/users/{address}/undo/{task}"},
 	{"GET", "v1/users/{account}/vault"},
 	{"POST", "v1/users/{account}/vault/{message}/restore", {"mailbox"}},
 };

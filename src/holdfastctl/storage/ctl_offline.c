@@ -41,8 +41,7 @@ struct error *offline_open_storage(
 		op, &offline->data, (struct rocksdb_owner){0}, does_not_wait, &offline->storage);
 }
 
-/* New values depend on the clock's second, so the next renewal must not begin within this one. */
-static void wait_for_next_second(void)
+void offline_wait_for_next_second(void)
 {
 	uint64_t second = clock_realtime_us() / US_PER_S;
 	while (clock_realtime_us() / US_PER_S == second)
@@ -65,7 +64,7 @@ struct error *offline_renew(struct op *op, struct offline *offline)
 		offline->elsewhere += renewal.outcome == RENEWAL_ELSEWHERE;
 		offline->damaged += renewal.outcome == RENEWAL_DAMAGED;
 	}
-	wait_for_next_second();
+	offline_wait_for_next_second();
 	return data_directory_end_renewal(op, offline->data.path);
 }
 

@@ -24,6 +24,9 @@ MUST_CHECK struct error *offline_open(
 MUST_CHECK struct error *offline_open_storage(
 	struct op *op, struct offline *offline, const char *content_store);
 
+/* New values depend on the clock's second, so the next renewal must not begin within this one. */
+void offline_wait_for_next_second(void);
+
 /* Renews every account, then lets a server start on the directory again. */
 MUST_CHECK struct error *offline_renew(struct op *op, struct offline *offline);
 

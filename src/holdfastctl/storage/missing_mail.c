@@ -9,11 +9,13 @@
 #include "format/text/encoding.h"
 #include "holdfastctl/ctl_client.h"
 #include "mail/store/messages/keywords.h"
+#include "mail/store/messages/origin.h"
 
 /* A message on the server. Those with the same date and size are chained. */
 struct live_message {
 	const char *mailbox; /* percent-encoded */
 	json_int_t uid;
+	bool is_taken; /* by a message of the backup */
 	struct live_message *next;
 };
 
@@ -21,10 +23,12 @@ struct copying {
 	struct missing_mail *copy;
 	struct mail_store *store;
 	struct account_id account;
-	const char *user;     /* the path of the user's routes */
-	const char *mailbox;  /* that is being listed */
-	struct arena arena;   /* of the live messages */
-	struct hash_map live; /* date and size -> struct live_message */
+	const char *user;      /* the path of the user's routes */
+	const char *mailbox;   /* that is being listed */
+	struct arena arena;    /* of the live messages */
+	bool is_first_pass;    /* it only takes the copies that are in their own folders */
+	struct hash_map found; /* by the first pass: folder id and UID -> non-NULL */
+	struct hash_map live;  /* date and size -> struct live_message */
 };
 
 struct error *missing_mail_ask(struct op *op, const struct missing_mail *copy, const char *method,
@@ -76,25 +80,34 @@ static struct error *list_live(struct op *op, struct copying *c)
 }
 
 /* A candidate that the server cannot read does not count: the backup's copy is then wanted. */
-static bool is_present(
-	struct op *op, const struct copying *c, const struct message *message, struct slice content)
+static bool has_digest(
+	struct op *op, const struct copying *c, const struct live_message *live, const char *hex)
+{
+	json_auto_t *answer = NULL;
+	const char *path = arena_printf(&op->arena, "%s/messages/%lld?mailbox=%s", c->user,
+		(long long)live->uid, live->mailbox);
+	return !missing_mail_ask(op, c->copy, "GET", path, NULL, &answer) &&
+	       slice_equal(slice_from_cstr(json_string_value(json_object_get(answer, "sha256"))),
+		       slice_from_cstr(hex));
+}
+
+/* Each live message stands for one of the backup. `path` NULL: it may be in any folder. */
+static bool take_live_copy(struct op *op, const struct copying *c, const struct message *message,
+	struct slice content, const char *path)
 {
 	const uint64_t key[] = {message->internal_date_us, message->size};
+	const char *mailbox = path ? ctl_encode(&op->arena, path) : NULL;
 	uint8_t digest[SHA256_SIZE];
 	char hex[SHA256_HEX_SIZE + 1];
 	sha256_of(content, digest);
 	sha256_hex(digest, hex);
-	for (const struct live_message *live = hash_map_find(&c->live, slice_of(key, sizeof(key)));
-		live; live = live->next) {
-		json_auto_t *answer = NULL;
-		const char *path = arena_printf(&op->arena, "%s/messages/%lld?mailbox=%s", c->user,
-			(long long)live->uid, live->mailbox);
-		if (!missing_mail_ask(op, c->copy, "GET", path, NULL, &answer) &&
-			slice_equal(slice_from_cstr(
-					    json_string_value(json_object_get(answer, "sha256"))),
-				slice_from_cstr(hex)))
+	for (struct live_message *live = hash_map_find(&c->live, slice_of(key, sizeof(key))); live;
+		live = live->next)
+		if (!live->is_taken && (!mailbox || strcmp(live->mailbox, mailbox) == 0) &&
+			has_digest(op, c, live, hex)) {
+			live->is_taken = true;
 			return true;
-	}
+		}
 	return false;
 }
 
@@ -121,21 +134,30 @@ static struct error *copy_message(struct op *op, struct copying *c, const struct
 	struct message *message;
 	struct slice content;
 	size_t count;
+	struct message_id origin;
+	const struct slice place = key_place(&op->arena, snapshot_mailbox(snapshot), uid);
+	if (hash_map_find(&c->found, place))
+		return NULL;
 	uid_set_add(&uids, uid);
 	TRY(mailbox_messages(
 		op, c->store, c->account, snapshot_mailbox(snapshot), &uids, &message, &count));
 	if (!count)
 		return op_fail(op, ERR_CORRUPT, "the backup has no row for the message");
 	TRY(message_content(op, c->store, message, 0, UINT64_MAX, &content));
-	if (is_present(op, c, message, content)) {
+	if (take_live_copy(op, c, message, content, c->is_first_pass ? path : NULL)) {
+		hash_map_put(&c->found, place, c);
 		c->copy->present++;
 		return NULL;
 	}
+	if (c->is_first_pass)
+		return NULL;
+	TRY(message_origins(op, c->store, &message->id, 1, &origin));
 	base64_encode(&encoded, content);
 	json_auto_t *answer = NULL;
 	json_auto_t *body = json_pack("{s:s, s:s%, s:o, s:I}", "mailbox", path, "content",
 		encoded.ptr, encoded.len, "flags", flags_json(op, snapshot, message), "received_us",
 		(json_int_t)message->internal_date_us);
+	json_object_set_new(body, "origin", json_string(uuid_text(&op->arena, origin.uuid)));
 	TRY(missing_mail_ask(op, c->copy, "POST", arena_printf(&op->arena, "%s/messages", c->user),
 		body, &answer));
 	c->copy->restored++;
@@ -160,6 +182,9 @@ static struct error *copy_folder(
 		struct arena_mark mark = arena_mark(&op->arena);
 		uint32_t uid = snapshot_at(snapshot, at).uid;
 		err = copy_message(op, c, snapshot, uid, path);
+		/* The second pass meets the same error. */
+		if (c->is_first_pass)
+			err = NULL;
 		if (err)
 			fprintf(stderr, "holdfastctl: %s, UID %u: %s\n", path, uid,
 				error_chain(&op->arena, err));
@@ -181,9 +206,14 @@ struct error *missing_mail_copy(struct op *op, struct missing_mail *copy, struct
 	TRY(mailbox_list(op, store, account, &folders));
 	arena_init(&c.arena);
 	hash_map_init(&c.live);
+	hash_map_init(&c.found);
 	struct error *err = list_live(op, &c);
-	for (size_t i = 0; !err && i < folders.count; i++)
-		err = copy_folder(op, &c, &folders.items[i]);
+	for (int pass = 0; pass < 2; pass++) {
+		c.is_first_pass = !pass;
+		for (size_t i = 0; !err && i < folders.count; i++)
+			err = copy_folder(op, &c, &folders.items[i]);
+	}
+	hash_map_done(&c.found);
 	hash_map_done(&c.live);
 	arena_done(&c.arena);
 	return err;

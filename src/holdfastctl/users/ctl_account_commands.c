@@ -16,6 +16,13 @@ static json_t *expiry_body(struct ctl *ctl)
 		(json_int_t)ctl_days_argument("AGE", last[0]) * 86400);
 }
 
+static json_t *rule_body(struct ctl *ctl)
+{
+	const char *age = ctl->arguments[2];
+	return json_pack("{s:s, s:I}", "mailbox", ctl->arguments[1], "older_than_s",
+		strcmp(age, "never") == 0 ? 0 : (json_int_t)ctl_days_argument("AGE", age) * 86400);
+}
+
 static json_t *sending_limit_body(struct ctl *ctl)
 {
 	return json_pack("{s:I}", "recipients",
@@ -45,6 +52,8 @@ static const struct ctl_column use_columns[] = {{"USER", "address", CTL_TEXT},
 	{"PERCENT", "percent", CTL_NUMBER}, {"SIZE", "used.bytes", CTL_SIZE},
 	{"QUOTA", "limit.bytes", CTL_SIZE_LIMIT}, {"MESSAGES", "used.count", CTL_NUMBER},
 	{"MAX MESSAGES", "limit.count", CTL_LIMIT}, {0}};
+static const struct ctl_column retention_columns[] = {{"SCOPE", "scope", CTL_TEXT},
+	{"HOLD", "hold", CTL_TEXT}, {"RULES", "summary", CTL_TEXT}, {0}};
 static const struct ctl_column acl_columns[] = {
 	{"IDENTIFIER", "identifier", CTL_TEXT}, {"RIGHTS", "rights", CTL_TEXT}, {0}};
 static const struct ctl_column identity_columns[] = {{"IDENTITY", "id", CTL_TEXT},
@@ -67,6 +76,12 @@ const struct ctl_command ctl_account_commands[] = {
 	{"folder", "empty", 2, 2, "DELETE", "v1/users/{address}/messages", "mailbox"},
 	{"folder", "expire", 3, 3, "POST", "v1/users/{address}/expire", NULL, expiry_body, .starts_task = true},
 	{"folder", "expire-all", 2, 2, "POST", "v1/expire", NULL, expiry_body, .starts_task = true},
+	{"retention", "list", 0, 0, "GET", "v1/retention", NULL, NULL, "scopes", retention_columns},
+	{"retention", "show", 1, 1, "GET", "v1/retention/{scope}"},
+	{"retention", "expire", 3, 3, "PUT", "v1/retention/{scope}/rules", NULL, rule_body},
+	{"retention", "remove", 2, 2, "DELETE", "v1/retention/{scope}/rules", "mailbox"},
+	{"retention", "hold", 1, 1, "PUT", "v1/retention/{scope}/hold"},
+	{"retention", "release", 1, 1, "DELETE", "v1/retention/{scope}/hold"},
 	{"acl", "list", 2, 2, "GET", "v1/users/{address}/acl", "mailbox", NULL, "entries", acl_columns},
 	{"acl", "set", 4, 4, "PUT", "v1/users/{address}/acl", "mailbox", acl_body},
 	{"acl", "remove", 3, 3, "PUT", "v1/users/{address}/acl", "mailbox", acl_body},

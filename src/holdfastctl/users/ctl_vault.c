@@ -13,6 +13,7 @@
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_command.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/ctl_values.h"
 #include "holdfastctl/help.h"
 #include "migrate/mbox_file.h"
 #include "base/buf.h"
@@ -270,18 +271,9 @@ static int export(struct vault_call *call)
 /* A day, or a day and a time, of the local calendar. NULL: neither. */
 static const char *parse_date(struct op *op, const char *text)
 {
-	static const char *const formats[] = {
-		"%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S"};
-	for (size_t i = 0; i < ARRAY_SIZE(formats); i++) {
-		struct tm parts = {.tm_isdst = -1};
-		const char *end = strptime(text, formats[i], &parts);
-		if (!end || *end)
-			continue;
-		time_t seconds = mktime(&parts);
-		if (seconds >= 0)
-			return arena_printf(
-				&op->arena, "%lld", (long long)seconds * (long long)US_PER_S);
-	}
+	uint64_t us;
+	if (ctl_parse_date(text, &us))
+		return arena_printf(&op->arena, "%llu", (unsigned long long)us);
 	fprintf(stderr, "holdfastctl: invalid date %s; use 2026-01-31 or 2026-01-31 23:30\n", text);
 	return NULL;
 }

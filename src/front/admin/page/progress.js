@@ -30,13 +30,13 @@ export function progressOf(task) {
 
 /**
  * Follows a task in a dialog until it ends or the user closes the dialog.
- * @type {(title: string, id: string) => void}
+ * @type {(title: string, id: string, url?: string) => void}
  */
-export function follow(title, id) {
+export function follow(title, id, url = path`/v1/tasks/${id}`) {
 	const status = make("div", { class: "stack", role: "status" }, make("progress", { "aria-label": "Progress" }));
 	const dialog = openDialog(title, status, make("p", {}, "The task continues if you close this dialog."), buttons(closeButton("Close")));
 	const poll = async () => {
-		const task = await get(path`/v1/tasks/${id}`);
+		const task = await get(url);
 		fill(status, stateOf(task), progressOf(task));
 		if (!isOpen(task)) {
 			status.nextElementSibling?.remove();

@@ -5,6 +5,7 @@ import { appPasswordsPanel } from "./app_passwords.js";
 import { byId, fill, make, panel, say } from "./dom.js";
 import { form, submitButton } from "./form.js";
 import { forwardPanel } from "./forward.js";
+import { journalPanel } from "./journal.js";
 import { refresh, start, stop } from "./router.js";
 import { vacationPanel } from "./vacation.js";
 import { vaultPanel } from "./vault.js";
@@ -43,6 +44,7 @@ const SECTIONS = [
 	{ name: "app-passwords", title: "App passwords", view: () => appPasswordsPanel(caller.name), needs: "/v1/users/*/app-passwords" },
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },
+	{ name: "journal", title: "Activity", view: (route) => journalPanel(caller.name, route), needs: "/v1/users/*/journal" },
 	{ name: "vault", title: "Deleted mail", view: (route) => vaultPanel(caller.name, route), needs: "/v1/users/*/vault" },
 ];
 

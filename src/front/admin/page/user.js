@@ -10,6 +10,7 @@ import { foldersPanel } from "./folders.js";
 import { count, quota, size, time } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { identitiesPanel } from "./identities.js";
+import { journalPanel } from "./journal.js";
 import { quotaAction } from "./quotas.js";
 import { go, hashOf, link, tabs } from "./router.js";
 import { vacationPanel } from "./vacation.js";
@@ -78,6 +79,7 @@ export async function userView(route) {
 		["delivery", "Delivery", () => Promise.all([forwardPanel(address), vacationPanel(address), dropListPanel(url, "this user")])],
 		["identities", "Identities", () => identitiesPanel(address)],
 		["access", "Access", () => accessPanels(address)],
+		may("GET", `${url}/journal`) && ["journal", "Activity", () => journalPanel(address, route)],
 		may("GET", `${url}/vault`) && ["vault", "Deleted mail", () => vaultPanel(address, route)],
 	])];
 }

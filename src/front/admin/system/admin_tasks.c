@@ -7,7 +7,7 @@
 
 static const char *const states[] = {"queued", "running", "done", "failed", "cancelled", NULL};
 
-static const struct admin_field task_fields[] = {
+const struct admin_field admin_task_fields[] = {
 	{"id", ADMIN_UUID, "The task"},
 	{"kind", ADMIN_TEXT, "What the task does"},
 	{"subject", ADMIN_TEXT, "The subject; empty means all accounts"},
@@ -29,7 +29,7 @@ static const struct admin_field task_fields[] = {
 	{0},
 };
 static const struct admin_field tasks_fields[] = {
-	{"tasks", ADMIN_LIST, "Oldest first", .fields = task_fields}, {0}};
+	{"tasks", ADMIN_LIST, "Oldest first", .fields = admin_task_fields}, {0}};
 static const struct admin_field kind_fields[] = {
 	{"kind", ADMIN_TEXT, "The name"},
 	{"account", ADMIN_BOOL, "Whether it can run for a single account"},
@@ -142,12 +142,17 @@ static struct error *parse_id(struct admin_request *request, struct uuid *ret_id
 	return op_fail(&request->op, ERR_NOT_FOUND, "the task id must be a UUID");
 }
 
+void admin_answer_task(struct admin_request *request, const struct task_entry *entry)
+{
+	request->answer = task_json(&request->op, entry);
+}
+
 static struct error *answer_task(struct admin_request *request, struct uuid id)
 {
 	struct task_entry entry;
 	TRY(task_get(&request->op, engine_of(request), id, &entry));
 	TRY(admin_may_see(request, task_subject_parse(entry.task.subject).address));
-	request->answer = task_json(&request->op, &entry);
+	admin_answer_task(request, &entry);
 	return NULL;
 }
 
@@ -202,6 +207,8 @@ static struct error *submit_task(struct admin_request *request)
 {
 	struct task_request task;
 	TRY(read_request(request, &task));
+	if (slice_equal(task.kind, SLICE("backup")))
+		TRY(admin_require_backup(request));
 	return admin_submit_task(request, &task);
 }
 
@@ -217,7 +224,7 @@ static const struct admin_route routes[] = {
 	{"GET", "v1/task-kinds", ADMIN_READ, ADMIN_SERVER, 200, list_kinds, "Lists the kinds of task", NULL, NULL, kinds_fields},
 	{"GET", "v1/tasks", ADMIN_READ, ADMIN_SERVER, 200, list_tasks, "Lists queued, running and finished tasks", NULL, NULL, tasks_fields, NULL, true},
 	{"POST", "v1/tasks", ADMIN_OPERATE, ADMIN_SERVER, 201, submit_task, "Submits a background task", NULL, new_task_fields, admin_task_id_fields},
-	{"GET", "v1/tasks/{task}", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, show_task, "Shows a task", NULL, NULL, task_fields},
+	{"GET", "v1/tasks/{task}", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, show_task, "Shows a task", NULL, NULL, admin_task_fields},
 	{"POST", "v1/tasks/{task}/cancel", ADMIN_OPERATE, ADMIN_SERVER, 204, cancel_task, "Cancels a task; finished work is kept"},
 };
 /* clang-format on */

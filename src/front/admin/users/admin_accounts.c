@@ -14,6 +14,7 @@
 #include "mail/store/store.h"
 #include "session/session.h"
 #include "mail/repair/repair.h"
+#include "task/expiry_rules.h"
 
 /* Where the name stands in "v1/users/{address}" and the like. */
 #define NAME(request) ((request)->parts[2])
@@ -154,6 +155,8 @@ static struct error *delete_domain(struct admin_request *request)
 	TRY(domain_delete(&request->op, request->context->accounts, domain.name));
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
 	TRY(revoke_tokens(request, domain.name));
+	TRY(expiry_rules_remove(
+		&request->op, mail_store_engine(request->context->store), domain.name, SLICE_NONE));
 	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
 	TRY(sending_limit_set(&request->op, request->context->accounts,
 		(struct limit_owner){.domain = domain.name}, 0));
@@ -426,6 +429,9 @@ static struct error *delete_user(struct admin_request *request)
 	if (!err)
 		err = sending_limit_set(
 			op, request->context->accounts, (struct limit_owner){account}, 0);
+	if (!err)
+		err = expiry_rules_remove(op, mail_store_engine(request->context->store),
+			slice_from_cstr(uuid_text(&op->arena, account.uuid)), SLICE_NONE);
 	if (!err)
 		err = admin_purge_credentials(request, account);
 	if (!err)

@@ -17,6 +17,10 @@ static const struct admin_field new_message_fields[] = {
 	{"content", ADMIN_BASE64, "The message content"},
 	{"flags", ADMIN_TEXTS, "System flags such as \\Seen, and keywords", ADMIN_OPTIONAL, 1, 128},
 	{"received_us", ADMIN_TIME, "The internal date; default: now", ADMIN_OPTIONAL},
+	{"origin", ADMIN_UUID,
+		"Of a message from a backup: the id that it had first, so that the vault does not "
+		"restore it again",
+		ADMIN_OPTIONAL},
 	{"source", ADMIN_TEXT,
 		"Idempotency key: the same bytes with the same key are stored in the mailbox once "
 		"within 7 days",
@@ -125,6 +129,7 @@ static struct error *add_message(struct admin_request *request)
 	TRY(read_flags(request, &append));
 	if (json_object_get(request->body, "received_us"))
 		append.internal_date_us = admin_number_field(request, "received_us");
+	uuid_parse(admin_text_field(request, "origin"), &append.origin.uuid);
 	TRY(put_once(request, &append));
 	TRY(mailbox_append(&request->op, request->context->store, &append, &result));
 	request->answer = json_pack("{s:o, s:I, s:I, s:b}", "mailbox", admin_json_text(append.path),

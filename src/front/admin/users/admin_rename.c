@@ -4,6 +4,7 @@
 #include "directory/rename.h"
 #include "front/admin/admin_private.h"
 #include "front/admin/users/admin_user_tokens.h"
+#include "mail/store/account/legal_hold.h"
 
 static const struct admin_field rename_fields[] = {
 	{"to", ADMIN_TEXT, "The new address", 0, 3, 320}, {0}};
@@ -17,6 +18,19 @@ static struct error *move_usage(struct admin_request *request, const struct user
 	return usage_note(&request->op, request->context->store, user->account);
 }
 
+/* An account that leaves a domain on legal hold takes the hold along. */
+static struct error *keep_hold(
+	struct admin_request *request, const struct user_info *user, struct slice domain)
+{
+	struct engine *engine = mail_store_engine(request->context->store);
+	struct slice scopes[RETENTION_SCOPES];
+	bool is_held = false;
+	retention_scopes(&request->op.arena, user->account, user->address, scopes);
+	if (!slice_equal(scopes[1], domain))
+		TRY(legal_hold_find(&request->op, engine, &scopes[1], 1, &is_held));
+	return is_held ? legal_hold_set(&request->op, engine, scopes[0], true) : NULL;
+}
+
 static struct error *rename_user(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -28,6 +42,7 @@ static struct error *rename_user(struct admin_request *request)
 	TRY(admin_may_see(request, to.text));
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	TRY(keep_hold(request, &user, to.domain));
 	TRY(user_rename(op, request->context->accounts, user.address, to.text));
 	admin_made(request, "/v1/users/", to.text);
 	struct error *err = move_usage(request, &user);

@@ -169,6 +169,18 @@ static struct error *find_target(
 	return user_get(&request->op, request->context->accounts, to, ret_target);
 }
 
+/* A message that a backup has restored already stays where it is. */
+static struct error *find_path(struct admin_request *request, struct account_id account,
+	struct mailbox_id mailbox, struct slice *inout_path)
+{
+	struct mailbox_list list;
+	TRY(mailbox_list(&request->op, request->context->store, account, &list));
+	for (size_t i = 0; i < list.count; i++)
+		if (ID_EQUAL(list.items[i].id, mailbox))
+			*inout_path = list.items[i].path;
+	return NULL;
+}
+
 static struct error *restore(struct admin_request *request)
 {
 	struct account_id account;
@@ -180,6 +192,8 @@ static struct error *restore(struct admin_request *request)
 	TRY(find_target(request, &target, &path));
 	TRY(vault_restore(
 		&request->op, request->context->store, account, id, target.account, path, &result));
+	if (result.was_done_before)
+		TRY(find_path(request, target.account, result.mailbox, &path));
 	request->answer = json_pack("{s:s, s:o, s:I, s:I}", "id",
 		uuid_text(&request->op.arena, id.uuid), "mailbox", admin_json_text(path),
 		"uidvalidity", (json_int_t)result.uidvalidity, "uid", (json_int_t)result.uid);
