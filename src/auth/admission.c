@@ -55,7 +55,8 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 		last_login_record(&op->arena, actor->account, actor->credential,
 			session_protocol(terms->session)->name, session_peer(terms->session));
 	if (terms->session)
-		session_set_actor(terms->session, actor->account.uuid);
+		session_set_actor(terms->session, actor->account.uuid, actor->address,
+			actor->credential_name);
 	return NULL;
 }
 

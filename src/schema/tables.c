@@ -23,6 +23,8 @@
 #include "schema/quota_warning.h"
 #include "schema/recent.h"
 #include "schema/repository.h"
+#include "schema/restore_mark.h"
+#include "schema/retention.h"
 #include "schema/rules.h"
 #include "schema/sending.h"
 #include "schema/sieve.h"
@@ -48,7 +50,8 @@ static const struct table *const all_tables[] = {&account_table, &account_log_ta
 	&repository_day_table, &repository_mail_table, &upload_table, &delegation_table,
 	&ldap_binding_table, &ldap_account_table, &delegated_to_table, &sts_policy_table,
 	&sending_limit_table, &sent_count_table, &mail_log_table, &mail_count_table,
-	&last_login_table, &sender_report_table, &totp_table};
+	&last_login_table, &sender_report_table, &totp_table, &retention_table,
+	&restore_mark_table};
 
 const struct table *const *table_all(size_t *ret_count)
 {

@@ -82,7 +82,8 @@ struct session {
 	bool is_compressed;
 	struct proxy *proxy; /* the reactor's once `is_proxied` is set */
 	struct uuid account;
-	struct uuid actor; /* under the registry's lock; nil: none */
+	char *login, *credential_name; /* of the actor */
+	struct uuid actor;             /* under the registry's lock; nil: none */
 
 	struct mutex lock;
 	/* Under lock */

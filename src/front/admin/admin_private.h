@@ -43,6 +43,7 @@ struct admin_history;
 struct engine;
 struct admin_tokens;
 struct task;
+struct task_entry;
 struct task_request;
 
 /* One request, from its first header to its answer. */
@@ -112,6 +113,7 @@ struct admin_routes {
 extern const struct admin_routes admin_account_routes;
 extern const struct admin_routes admin_acl_routes;
 extern const struct admin_routes admin_alias_routes;
+extern const struct admin_routes admin_backup_routes;
 extern const struct admin_routes admin_caller_routes;
 extern const struct admin_routes admin_certificate_routes;
 extern const struct admin_routes admin_checkpoint_routes;
@@ -126,6 +128,7 @@ extern const struct admin_routes admin_import_routes;
 extern const struct admin_routes admin_index_routes;
 extern const struct admin_routes admin_leaver_routes;
 extern const struct admin_routes admin_mail_log_routes;
+extern const struct admin_routes admin_journal_routes;
 extern const struct admin_routes admin_message_routes;
 extern const struct admin_routes admin_move_routes;
 extern const struct admin_routes admin_overview_routes;
@@ -134,6 +137,7 @@ extern const struct admin_routes admin_preview_routes;
 extern const struct admin_routes admin_quota_routes;
 extern const struct admin_routes admin_rename_routes;
 extern const struct admin_routes admin_report_routes;
+extern const struct admin_routes admin_retention_routes;
 extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_status_routes;
@@ -142,6 +146,7 @@ extern const struct admin_routes admin_test_mail_routes;
 extern const struct admin_routes admin_token_routes;
 extern const struct admin_routes admin_totp_routes;
 extern const struct admin_routes admin_trace_routes;
+extern const struct admin_routes admin_undo_routes;
 extern const struct admin_routes admin_user_record_routes;
 extern const struct admin_routes admin_user_summary_routes;
 extern const struct admin_routes admin_vault_routes;
@@ -178,6 +183,13 @@ extern const char *const admin_certificate_states[];
 
 /* A task's counters by name; owned by the caller. */
 json_t *admin_task_counts_json(const struct task *task);
+
+/* ERR_INVALID: no destination is set, so no node would take the task. */
+MUST_CHECK struct error *admin_require_backup(struct admin_request *request);
+
+/* Answers as GET v1/tasks/{task} does. */
+void admin_answer_task(struct admin_request *request, const struct task_entry *entry);
+extern const struct admin_field admin_task_fields[];
 
 /* Submits the task, and answers {"id": …}. */
 extern const struct admin_field admin_task_id_fields[];

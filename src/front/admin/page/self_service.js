@@ -8,6 +8,7 @@ import { form, submitButton } from "./form.js";
 import { count, quota, size } from "./format.js";
 import { forwardPanel } from "./forward.js";
 import { ownQuarantinePanel } from "./own_quarantine.js";
+import { journalPanel } from "./journal.js";
 import { refresh, start, stop } from "./router.js";
 import { basic, passwordField, passwordForm } from "./sign_in.js";
 import { totpPanel } from "./totp.js";
@@ -52,6 +53,7 @@ const SECTIONS = [
 	{ name: "vacation", title: "Vacation reply", view: () => vacationPanel(caller.name), needs: "/v1/users/*/vacation" },
 	{ name: "forward", title: "Forwarding", view: () => forwardPanel(caller.name), needs: "/v1/users/*/forward" },
 	{ name: "quarantine", title: "Quarantine", view: (route) => ownQuarantinePanel(caller.name, route), needs: "/v1/users/*/quarantine" },
+	{ name: "journal", title: "Activity", view: (route) => journalPanel(caller.name, route), needs: "/v1/users/*/journal" },
 	{ name: "vault", title: "Deleted mail", view: (route) => vaultPanel(caller.name, route), needs: "/v1/users/*/vault" },
 ];
 
