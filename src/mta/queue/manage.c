@@ -1,6 +1,7 @@
 /* Walks the queue for administrators, and stores their orders. */
 
 #include "base/clock.h"
+#include "base/hash_map.h"
 #include "base/log.h"
 #include "engine/reserve.h"
 #include "mta/queue/internal.h"
@@ -17,6 +18,7 @@ struct walk {
 	bool keeps_items;
 	size_t room; /* visits that are left */
 	uint64_t until_ns;
+	struct hash_map visited; /* a group that is postponed during the walk comes up again */
 	struct buf items;
 
 	enum queue_action action;
@@ -74,6 +76,14 @@ static bool stands_for_group(const struct page_rest *rest, uint64_t due_us)
 	return true;
 }
 
+static bool is_first_visit(struct walk *walk, struct position at)
+{
+	struct buf key = buf_in(&walk->op->arena);
+	buf_append(&key, slice_of(&at.mail, sizeof(at.mail)));
+	buf_append(&key, slice_of(&at.group, sizeof(at.group)));
+	return !hash_map_put(&walk->visited, buf_as_slice(&key), walk);
+}
+
 static struct error *visit_entry(struct walk *walk, const struct page_rest *rest)
 {
 	struct position at = rest->entries[0].at;
@@ -83,7 +93,7 @@ static struct error *visit_entry(struct walk *walk, const struct page_rest *rest
 	TRY(item_read(walk->op, walk->queue->engine, at.mail, at.group, false, &item, &presence));
 	bool matches = presence == ITEM_PRESENT &&
 		       (item.is_damaged || stands_for_group(rest, item.group.due_us)) &&
-		       is_selected(walk->filter, &item);
+		       is_selected(walk->filter, &item) && is_first_visit(walk, at);
 	if (matches) {
 		walk->room--;
 		TRY(walk->visit(walk, &item));
@@ -153,7 +163,11 @@ static struct error *walk_page(struct walk *walk, struct queue_page *page)
 			continue;
 		if (slot_of(MIN_OF(at.due_us, end_us)) < state->low)
 			at = (struct position){.due_us = state->low * QUEUE_SLOT_US};
-		TRY(walk_shard(walk, shard, end_us, &at));
+		hash_map_init(&walk->visited);
+		struct error *err = walk_shard(walk, shard, end_us, &at);
+		hash_map_done(&walk->visited);
+		if (err)
+			return err;
 		if (at.due_us <= end_us) {
 			page->next = format_cursor(&walk->op->arena, shard, at);
 			break;

@@ -168,6 +168,17 @@ static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
 
 static struct world *racing;
 static const struct engine_ops *plain_ops;
+static bool has_read_entries;
+
+static struct error *work_once(struct engine *engine)
+{
+	engine->ops = plain_ops;
+	struct queue_job *job = queue_take(racing->queue, 0);
+	assert_non_null(job);
+	AUTO_OP(work, "test");
+	assert_null(queue_work(&work, racing->queue, job));
+	return NULL;
+}
 
 /* The waiting job runs just after the first entries have been read. */
 static struct error *scan_then_work(struct engine *engine, struct op *op, const struct table *table,
@@ -178,12 +189,38 @@ static struct error *scan_then_work(struct engine *engine, struct op *op, const 
 		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
 	if (table != &queue_slot_table || !ret_rows->count)
 		return NULL;
-	engine->ops = plain_ops;
-	struct queue_job *job = queue_take(racing->queue, 0);
-	assert_non_null(job);
-	AUTO_OP(work, "test");
-	assert_null(queue_work(&work, racing->queue, job));
+	return work_once(engine);
+}
+
+/* The waiting job runs after the first entries have been visited. */
+static struct error *work_then_scan(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
+{
+	if (table == &queue_slot_table && has_read_entries)
+		TRY(work_once(engine));
+	TRY(plain_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
+	has_read_entries |= table == &queue_slot_table && ret_rows->count;
 	return NULL;
+}
+
+static void mail_that_is_postponed_during_a_listing_is_listed_once(void **state)
+{
+	struct world *w = racing = *state;
+	struct engine_ops racing_ops = *(plain_ops = w->mail.engine->ops);
+	struct queue_page page = {.limit = 10};
+	struct queue_item *items;
+	size_t count;
+	racing_ops.scan = work_then_scan;
+	queue_config.retry_min_ms = queue_config.retry_max_ms = 2 * QUEUE_SLOT_US / 1000;
+	w->defers = true;
+	assert_null(add(w, uuid_v7()));
+	w->mail.engine->ops = &racing_ops;
+	assert_null(queue_list(
+		&w->mail.op, w->queue, &(struct queue_filter){0}, &page, &items, &count));
+	assert_ptr_equal(w->mail.engine->ops, plain_ops);
+	assert_int_equal(count, 1);
 }
 
 static void mail_that_is_rescheduled_during_a_listing_is_listed(void **state)
@@ -259,6 +296,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(sent_mail_leaves_no_rows_once_its_slot_has_passed),
 		TEST(mail_that_is_rescheduled_during_a_listing_is_listed),
+		TEST(mail_that_is_postponed_during_a_listing_is_listed_once),
 		TEST(late_writes_of_a_former_owner_lose),
 		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
