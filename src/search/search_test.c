@@ -210,7 +210,14 @@ static void short_needles_are_not_narrowed(void **state)
 	catch_up(w);
 	assert_true(is_proposed(w, "INBOX", 1, "zz"));
 	assert_true(is_proposed(w, "INBOX", 1, ""));
-	assert_false(is_proposed(w, "INBOX", 1, "zzz"));
+	/* Three bytes are one bit of a signature, and up to 40% of the bits are set. */
+	unsigned proposed = 0;
+	for (int letter = 'a'; letter <= 'z'; letter++) {
+		struct search_narrowing narrowing = narrow(
+			w, "INBOX", 1U << TEXT_BODY, slice_of((char[]){'z', 'z', (char)letter}, 3));
+		proposed += !search_is_left_out(&narrowing, 1);
+	}
+	assert_in_range(proposed, 0, 13);
 }
 
 static void copies_and_moves_read_nothing(void **state)
