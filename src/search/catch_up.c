@@ -18,6 +18,8 @@ METRIC_COUNTER(rebuilds, "index_rebuilds_total",
 /* A cursor that lags behind what means nothing to the index is moved now and then, before the log
  * forgets where it stood. */
 #define CURSOR_LAG_US (3600 * US_PER_S)
+/* It is also moved after so many rows, because each turn and each search reads them again. */
+#define CURSOR_LAG_ROWS 32
 
 /* How often it is looked for what is dead, by the account's MODSEQ. */
 #define LOOK_EVERY_US CURSOR_LAG_US
@@ -49,6 +51,11 @@ static bool is_gone_known(const struct index_state *state, const struct account_
 	return covered && gone->uid < covered->uidnext;
 }
 
+static bool cursor_lags(const struct index_state *state, const struct account_news *news)
+{
+	return news->modseq - state->cursor >= CURSOR_LAG_US || news->log_rows >= CURSOR_LAG_ROWS;
+}
+
 /* Takes out what has gone, and moves the cursor: the messages below it that have come are not there
  * yet, and not covered. */
 static struct error *follow_log(struct op *op, const struct catch_up *work,
@@ -76,7 +83,7 @@ static struct error *follow_log(struct op *op, const struct catch_up *work,
 				(struct index_place){gone->mailbox, gone->uid};
 	}
 	bool means_nothing = !batch.forgotten_count && !batch.removed_count && state->cursor;
-	if (means_nothing && news->modseq - state->cursor < CURSOR_LAG_US)
+	if (means_nothing && !cursor_lags(state, news))
 		return NULL;
 	metric_add(&removals, (int64_t)batch.removed_count);
 	TRY(index_apply(work->index, op, work->account, &batch));
@@ -392,7 +399,7 @@ static bool is_due(const struct index_state *state, const struct account_news *n
 {
 	if (!state->cursor)
 		return has_had_messages(news);
-	bool is_due = !news->is_complete || news->modseq - state->cursor >= CURSOR_LAG_US;
+	bool is_due = !news->is_complete || cursor_lags(state, news);
 	for (size_t i = 0; i < state->covered_count && !is_due; i++)
 		is_due = !is_listed(&news->mailboxes, &state->covered[i]);
 	for (size_t i = 0; i < news->gone_count && !is_due; i++)

@@ -220,6 +220,46 @@ static void short_needles_are_not_narrowed(void **state)
 	assert_in_range(proposed, 0, 13);
 }
 
+static void the_cursor_keeps_up_with_deliveries(void **state)
+{
+	struct world *w = *state;
+	struct account_news news;
+	for (int i = 0; i < 100; i++) {
+		append(w, "INBOX", mail(w, "again", "text"));
+		catch_up(w);
+	}
+	check(w, account_news_since(&w->m.op, w->m.store, w->m.account, status(w).cursor, &news));
+	assert_true(news.is_complete);
+	assert_in_range(news.log_rows, 0, 32);
+}
+
+static void an_account_that_searches_often_gets_a_word_table(void **state)
+{
+	struct world *w = *state;
+	struct index *index;
+	const struct fts5_options options = {.folder = w->folder,
+		.open_files = 4,
+		.rules = search_texts_rules(),
+		.has_words = true};
+	search_free(w->search);
+	check(w, fts5_open(&w->m.op, &options, &index));
+	w->search = search_new(w->m.store, index);
+	for (int i = 0; i < 50; i++)
+		append(w, "INBOX", mail(w, "fruit", "apples"));
+	uint32_t inside = append(w, "INBOX", mail(w, "fruit", "pineapples"));
+	catch_up(w);
+	struct search_narrowing found = narrow(w, "INBOX", 1U << TEXT_BODY, SLICE("apples"));
+	assert_false(uid_set_contains(&found.sure, 1));
+	search_start(w->search);
+	for (int ms = 0; ms < 60000 && !uid_set_contains(&found.sure, 1); ms += 5) {
+		usleep(5000);
+		found = narrow(w, "INBOX", 1U << TEXT_BODY, SLICE("apples"));
+		assert_false(search_is_left_out(&found, 1) || search_is_left_out(&found, inside));
+	}
+	assert_true(uid_set_contains(&found.sure, 1));
+	assert_false(uid_set_contains(&found.sure, inside));
+}
+
 static void copies_and_moves_read_nothing(void **state)
 {
 	struct world *w = *state;
@@ -947,6 +987,10 @@ int main(void)
 			an_account_without_mail_has_no_index, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(what_has_just_come_is_proposed, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(short_needles_are_not_narrowed, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			the_cursor_keeps_up_with_deliveries, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			an_account_that_searches_often_gets_a_word_table, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(copies_and_moves_read_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(expunged_mail_leaves_the_index, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

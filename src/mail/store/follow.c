@@ -92,6 +92,7 @@ struct error *account_news_since(struct op *op, struct mail_store *store, struct
 		return NULL;
 	if (count)
 		ret_news->modseq = rows[count - 1].modseq;
+	ret_news->log_rows = count;
 	TRY(collect_gone(op, rows, count, &places));
 	ret_news->gone = places.items;
 	ret_news->gone_count = places.count;

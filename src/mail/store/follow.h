@@ -17,6 +17,7 @@ struct account_news {
 	/* False: `since` is no point of this account's history (it was restored from an older
 	 * copy), or the log does not reach back so far. What was made of it is of no use. */
 	bool is_complete;
+	size_t log_rows;            /* that were read for this */
 	struct account_place *gone; /* left their mailboxes since */
 	size_t gone_count;
 	struct mailbox_list mailboxes; /* that there are, at that moment or later */
