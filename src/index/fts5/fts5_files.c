@@ -25,6 +25,8 @@ static const char set_up[] = "PRAGMA page_size=4096;"
 			     "PRAGMA locking_mode=EXCLUSIVE;"
 			     "PRAGMA journal_mode=WAL;"
 			     "PRAGMA synchronous=NORMAL;"
+			     "PRAGMA wal_autocheckpoint=250;"
+			     "PRAGMA journal_size_limit=1048576;"
 			     "PRAGMA trusted_schema=OFF;"
 			     "PRAGMA cache_size=-" CACHE_KIB ";";
 
