@@ -33,6 +33,7 @@ def described(tmp_path_factory):
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.full
 def test_answers_are_what_the_description_says(described):
     program = pathlib.Path(sys.executable).parent / "schemathesis"
     options = ["--checks=all", "--mode=all", "--phases=examples,coverage,fuzzing,stateful", "--max-examples=4", "--seed=1"]

@@ -38,6 +38,7 @@ def test_a_command_has_its_own_help(words):
     assert lines[-1] == "    Example: holdfastctl user add alice@example.org"
 
 
+@pytest.mark.full
 def test_every_example_is_accepted(tmp_path):
     """No server runs here, so each example stops at the missing socket or file."""
     examples = re.findall(r"Example: holdfastctl (.*?)(?: > .*)?$", run("help", "all").stdout, re.M)

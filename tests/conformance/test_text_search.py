@@ -93,6 +93,7 @@ def needles(sentence):
     return [" ".join(words[:2]), words[-1].upper() if words[-1].upper().lower() == words[-1].lower() else words[-1]]
 
 
+@pytest.mark.full
 def test_a_multilingual_corpus_is_searched_as_by_dovecot(searched, dovecot):
     mails = dict(enumerate(corpus(), 1))
     contents = [mail.content for mail in mails.values()]

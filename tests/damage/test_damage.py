@@ -173,6 +173,7 @@ def test_a_read_that_finds_damage_queues_a_repair_of_the_account(world):
     then_sound(world)
 
 
+@pytest.mark.full
 def test_lists_are_healed_by_tasks(world):
     """Of deleted mail, of what others share, of users and of what they hold."""
     share(world.server, READ, COLD)
@@ -188,6 +189,7 @@ def test_lists_are_healed_by_tasks(world):
     end_sharing(world.server, READ, COLD)
 
 
+@pytest.mark.full
 def test_what_comes_back_into_lists_goes_again(empty):
     then_what_comes_back_goes_again(empty.server, empty.rows, empty.run, empty.stopped)
 
@@ -209,6 +211,7 @@ def test_what_accounts_hold_is_written_down_anew_though_they_have_not_changed(wo
     assert world.server.ctl_json("usage") == before
 
 
+@pytest.mark.full
 def test_names_for_listing_are_healed(world):
     world.server.stop()
     rows = world.rows.dump("directory")

@@ -171,6 +171,7 @@ def test_a_hung_host_is_failed_over_and_reported(opensearch_engine, tmp_path):
         wait_until_healthy(mailbox.server)
 
 
+@pytest.mark.full
 def test_reindex_moves_to_the_configured_number_of_shards(opensearch_engine, tmp_path):
     with indexed(tmp_path, "sharded", URL) as mailbox:
         for shards in "3", "3", "1":

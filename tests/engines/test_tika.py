@@ -94,6 +94,7 @@ def wait_for_attachments(mailbox):
     until(lambda: index(mailbox)["owed"] == 0)
 
 
+@pytest.mark.full
 def test_words_of_attachments_are_found(tika, index_settings, tmp_path):
     with serve(tmp_path, URL, index_settings) as server:
         mailbox = Mailbox(server, "alice@example.org")

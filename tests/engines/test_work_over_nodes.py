@@ -18,7 +18,7 @@ from test_webhooks import KEY, MAIL, fail, letters, settings_telling, test_what_
 from test_webhooks import wait_for_consumers
 
 # The first test's time includes the start of every engine.
-pytestmark = [pytest.mark.usefixtures("cassandra_3"), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.full, pytest.mark.usefixtures("cassandra_3"), pytest.mark.timeout(600)]
 
 
 class EitherNode:

@@ -114,7 +114,8 @@ def pooler(server, mode):
             process.kill()
 
 
-@pytest.mark.parametrize("mode", ["transaction", pytest.param("session", marks=pytest.mark.full)])
+@pytest.mark.full
+@pytest.mark.parametrize("mode", ["transaction", "session"])
 def test_nodes_work_through_a_pooler_and_notice_a_switch_behind_it(postgresql, tmp_path, mode):
     with pooler(postgresql, mode) as address, postgresql.keyspace() as database:
         settings = PATIENT_POSTGRESQL | {"postgresql.connection": f"postgresql://holdfast@{address}/{database}"}

@@ -46,6 +46,7 @@ def test_more_orphans_are_kept_until_the_operator_forces_collection(filed):
     wait_until_healthy(filed)
 
 
+@pytest.mark.full
 def test_many_orphans_are_collected_if_they_are_a_small_share(filed):
     with filed.imap() as client:
         for number in range(910):
