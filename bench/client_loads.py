@@ -78,6 +78,13 @@ def mixed(text: Text) -> Load:
     return load
 
 
+def append(text: Text) -> Load:
+    mail = text.mail("user@example.org").decode()
+    escaped = mail.replace("\r\n", r"\r\n")
+    setup = [step("* OK", kind="setup"), imap("LOGIN to%u@example.org holdfast", "setup")]
+    return Load("APPEND", "imap", [*setup, imap(rf"APPEND INBOX {{{len(mail)}+}}\r\n{escaped}")], writes=True)
+
+
 def delivery(service: str = "lmtp") -> Load:
     header = (
         r"Received: from a.example.net by mx.example.org with ESMTP id %n; 1 Mar 2024 12:00:00 +0000\r\n"
@@ -108,5 +115,6 @@ def loads(text: Text) -> list[Load]:
         in_folder("SEARCH SUBJECT", [f"SEARCH SUBJECT {word}" for word in text.words[5:55:5]]),
         in_folder("FETCH one body", [f"FETCH %r{FOLDER_MAILS}; (BODY.PEEK[])"]),
         mixed(text),
+        append(text),
         delivery(),
     ]

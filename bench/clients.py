@@ -76,19 +76,19 @@ def fill(server: AnyServer, users: int = USERS) -> None:
 
 
 @contextlib.contextmanager
-def holdfast(folder: pathlib.Path, has_index: bool = True) -> Iterator[Server]:
+def holdfast(folder: pathlib.Path, has_index: bool = True, users: int = USERS) -> Iterator[Server]:
     is_new = not folder.exists()
     folder.mkdir(exist_ok=True)
     with Server(folder, SETTINGS if has_index else SETTINGS | {"search.index": "none"}).start() as server:
         server.name = "Holdfast"
         if is_new:
-            add_users(server)
-            fill(server)
+            add_users(server, users)
+            fill(server, users)
         yield server
 
 
 @contextlib.contextmanager
-def dovecot(folder: pathlib.Path, password: str) -> Iterator[Dovecot]:
+def dovecot(folder: pathlib.Path, password: str, users: int = USERS) -> Iterator[Dovecot]:
     is_new = not folder.exists()
     server = Dovecot(folder, free_port_base())
     server.password = password
@@ -96,7 +96,7 @@ def dovecot(folder: pathlib.Path, password: str) -> Iterator[Dovecot]:
     server.start()
     try:
         if is_new:
-            fill(server)
+            fill(server, users)
         yield server
     finally:
         server.stop()

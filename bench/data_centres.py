@@ -1,7 +1,7 @@
 """What a cut link between two data centres costs: delivers mail by LMTP on one connection while the link is whole, cut
 and whole again, notes how long each mail took and at which level writes went out, prints the figures and draws them.
 
-    build-venv/bin/python bench/data_centres.py [--build build] [--svg docs/data-centres.svg]
+    build-venv/bin/python bench/data_centres.py [--build build] [--svg build/data-centres.svg]
 
 Starts two data centres of three Cassandra nodes (tests/engines/README.md; as root, for the cut) and a server in the
 first, and ends them. Nothing else should run on the machine. The JVMs have their first compiler only: the second
@@ -201,7 +201,7 @@ def draw(seen, levels, events, caption):
 def main():
     arguments = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     arguments.add_argument("--build", default=ROOT / "build", type=pathlib.Path)
-    arguments.add_argument("--svg", default=ROOT / "docs/data-centres.svg", type=pathlib.Path)
+    arguments.add_argument("--svg", default=ROOT / "build/data-centres.svg", type=pathlib.Path)
     for phase, seconds in (("before", 30), ("cut", 45), ("after", 20)):
         arguments.add_argument(f"--{phase}", default=seconds, type=float, help="seconds")
     options = arguments.parse_args()

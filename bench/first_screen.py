@@ -93,7 +93,8 @@ def run_client(target: Target, seconds: int) -> int:
     return done
 
 
-def measure(target: Target, count: int, options: argparse.Namespace) -> None:
+def measure(target: Target, count: int, options: argparse.Namespace) -> tuple[float, float]:
+    """Screens per second, and the CPU time for one in µs."""
     await_quiet(target.pid, seconds=1200)
     check_screen(target, count)
     await_quiet(target.pid)
@@ -103,9 +104,10 @@ def measure(target: Target, count: int, options: argparse.Namespace) -> None:
     rate = done / (time.monotonic() - begun)
     cost = (cpu_seconds(target.pid) - cpu) / done * 1e3
     print(f"{target.name}, {count} messages: {rate:.0f} screens per second, {cost:.2f} ms of CPU each", flush=True)
+    return rate, cost * 1e3
 
 
-def measure_holdfast(count: int, options: argparse.Namespace) -> None:
+def measure_holdfast(count: int, options: argparse.Namespace) -> tuple[float, float]:
     """Without a text index, like Cyrus."""
     address, settings = "alice@example.org", {"log.level": "warning", "search.index": "none"}
     with tempfile.TemporaryDirectory() as folder, Server(folder, settings).start() as server:
@@ -121,17 +123,18 @@ def measure_holdfast(count: int, options: argparse.Namespace) -> None:
             f"and the catalog has {server.metric('catalog_cache_bytes') / 2**20:.0f} MiB",
             flush=True,
         )
-        measure(
+        return measure(
             Target("Holdfast", server.process.pid, server.port("jmap"), "/jmap/api", address, request), count, options
         )
 
 
-def measure_cyrus(count: int, options: argparse.Namespace) -> None:
+def measure_cyrus(count: int, options: argparse.Namespace) -> tuple[float, float]:
     with Cyrus() as cyrus:
         fill(cyrus.port("imap"), "alice", count)
         [inbox] = cyrus.call("alice", "Mailbox/query", filter={"role": "inbox"})["ids"]
         request = screen_request("alice", inbox)
-        measure(Target("Cyrus", cyrus.process.pid, cyrus.port("jmap"), "/jmap/", "alice", request), count, options)
+        target = Target("Cyrus", cyrus.process.pid, cyrus.port("jmap"), "/jmap/", "alice", request)
+        return measure(target, count, options)
 
 
 def main() -> None:

@@ -46,8 +46,8 @@ def received(counts: pathlib.Path) -> int:
     return int(found[-1]) if found else 0
 
 
-def measure(name: str, port: int, pid: int, counts: pathlib.Path, seconds: int) -> None:
-    """The time runs until the sink has every message."""
+def measure(name: str, port: int, pid: int, counts: pathlib.Path, seconds: int) -> tuple[float, float]:
+    """Messages per second, and the CPU time for one in µs. The time runs until the sink has every message."""
     begun, cpu, sent = time.monotonic(), cpu_seconds(pid), 0
     while time.monotonic() < begun + seconds:
         send(port, BATCH, "user@example.net")
@@ -55,6 +55,7 @@ def measure(name: str, port: int, pid: int, counts: pathlib.Path, seconds: int) 
     until(lambda: received(counts) >= sent, 1800)
     rate, cost = sent / (time.monotonic() - begun), (cpu_seconds(pid) - cpu) / sent * 1e6
     print(f"{name}: {rate:.0f} messages per second, {cost:.0f} µs of CPU each", flush=True)
+    return rate, cost
 
 
 def holdfast(folder: pathlib.Path, relay: str) -> Server:
@@ -81,19 +82,23 @@ def measure_deferred(folder: pathlib.Path, count: int) -> None:
         print(f"{count} deferred: {grown} MiB more memory; slowest of 20 fresh messages: {slowest * 1000:.0f} ms")
 
 
+def compare(folder: pathlib.Path, seconds: int) -> list[tuple[float, float]]:
+    port, counts = free_port(), folder / "counts"
+    with sink(port, counts), holdfast(folder / "relay", f"127.0.0.1:{port}") as server:
+        ours = measure("Holdfast", server.port("smtp"), server.process.pid, counts, seconds)
+    with sink(port, counts), Postfix({"example.net": port}, in_flow_delay="0") as postfix:
+        return [ours, measure("Postfix", postfix.port, postfix.process.pid, counts, seconds)]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--seconds", type=int, default=60)
     parser.add_argument("--deferred", type=int, default=1_000_000)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
-        folder, port = pathlib.Path(name), free_port()
-        counts = folder / "counts"
+        folder = pathlib.Path(name)
         if options.seconds:
-            with sink(port, counts), holdfast(folder / "relay", f"127.0.0.1:{port}") as server:
-                measure("Holdfast", server.port("smtp"), server.process.pid, counts, options.seconds)
-            with sink(port, counts), Postfix({"example.net": port}, in_flow_delay="0") as postfix:
-                measure("Postfix", postfix.port, postfix.process.pid, counts, options.seconds)
+            compare(folder, options.seconds)
         if options.deferred:
             measure_deferred(folder / "deferred", options.deferred)
 

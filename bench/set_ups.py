@@ -31,8 +31,8 @@ def embedded(settings: Mapping[str, object]) -> Iterator[SetUp]:
 
 
 @contextlib.contextmanager
-def over_cassandra(settings: Mapping[str, object], count: int = 1) -> Iterator[SetUp]:
-    """One Cassandra node. Several Holdfast nodes get a bus."""
+def over_cassandra(settings: Mapping[str, object], count: int = 1, started: int | None = None) -> Iterator[SetUp]:
+    """One Cassandra node. Several Holdfast nodes get a bus. With `started`, only so many are started."""
     os.environ.update(JVM)
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp")))
@@ -42,7 +42,10 @@ def over_cassandra(settings: Mapping[str, object], count: int = 1) -> Iterator[S
             store.up()
         common = S3.settings(folder, "bench/") | dict(settings) | ({"bus.hosts": RabbitMQ.HOST} if count > 1 else {})
         nodes = stack.enter_context(Nodes(folder, cluster, KEYSPACE))
-        yield SetUp(folder, [nodes.start(**common, server__name=f"n{n}.example.org") for n in range(count)], cluster)
+        servers = [nodes.new(**common, server__name=f"n{n}.example.org") for n in range(count)]
+        for server in servers[:started]:
+            server.start()
+        yield SetUp(folder, servers, cluster)
 
 
 @contextlib.contextmanager

@@ -63,7 +63,7 @@ class Meter:
 def operations(text: Text) -> list[Load]:
     flags = in_folder("STORE one flag", [rf"STORE 1 {sign}FLAGS.SILENT (\\Flagged)" for sign in "+-"])
     poll = in_folder("NOOP", ["NOOP"])
-    usual = [load for load in loads(text) if not re.match("SEARCH BODY|POP3|Mixed", load.name)]
+    usual = [load for load in loads(text) if not re.match("SEARCH BODY|POP3|Mixed|APPEND", load.name)]
     return [dataclasses.replace(load, users=USERS, connections=USERS) for load in [*usual, flags, poll]]
 
 

@@ -72,7 +72,7 @@ def free_port_base():
         base = FIRST_PORT + (os.getpid() * 7 + step * 125) % 5000
         if base not in given_out and all(is_free(base + offset) for offset in OFFSETS.values()):
             given_out.append(base)
-            del given_out[:-10]  # a long run of tests comes back to the first ones
+            del given_out[:-20]  # a long run of tests comes back to the first ones
             return base
     raise RuntimeError("no free ports")
 
