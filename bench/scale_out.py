@@ -113,6 +113,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=400)
     parser.add_argument("--idle-seconds", type=int, default=30)
     options = parser.parse_args()
+    set_ups.JVM["HOLDFAST_CASSANDRA_JIT"] = "quick"  # nothing is timed
     sizes, columns = [int(size) for size in options.nodes.split(",")], []
     with contextlib.ExitStack() as stack:
         remote = stack.enter_context(Remote())

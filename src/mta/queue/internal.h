@@ -130,6 +130,7 @@ struct queue {
 
 	struct inheritance inheritance;
 	struct sighting sightings[SHARDS_MAX]; /* queue_keep_leases only */
+	uint64_t surveyed_ns;                  /* likewise: when it last read every shard */
 };
 
 static inline uint32_t slot_of(uint64_t shard_us)

@@ -130,18 +130,24 @@ static struct error *replace_shard(struct op *op, struct engine *engine, uint32_
 	return err;
 }
 
-static struct error *append_command(
-	struct op *op, struct engine *engine, uint32_t shard, struct slice command)
+static struct error *read_shard(
+	struct op *op, struct engine *engine, uint32_t shard, struct shard_row *ret_row)
 {
 	struct engine_row stored;
-	struct shard_row row;
 	bool found;
 	TRY(engine_get(engine, op, &queue_shard_table,
 		key_queue_shard(&op->arena, shard, engine->datacenter), SLICE_NONE, READ_NORMAL,
 		&found, &stored));
 	if (!found)
 		return op_fail(op, ERR_CORRUPT, "queue shard %u does not exist", shard);
-	TRY(decode_shard(op, stored.value, &row));
+	return decode_shard(op, stored.value, ret_row);
+}
+
+static struct error *append_command(
+	struct op *op, struct engine *engine, uint32_t shard, struct slice command)
+{
+	struct shard_row row;
+	TRY(read_shard(op, engine, shard, &row));
 	for (int i = 0; i < COMMAND_TRIES && row.state.commands.len < COMMANDS_MAX_BYTES; i++) {
 		struct queue_shard next = row.state;
 		struct buf commands = buf_in(&op->arena);
@@ -351,13 +357,30 @@ static bool should_acquire(struct queue *queue, uint32_t shard, const struct que
 	return is_silent && !state->is_empty;
 }
 
+/* If each node read all shards at every step, the load would grow with the square of their number.
+ * One that has only its own shard looks at the others five times per lease. */
+static struct lease *find_only_lease(struct queue *queue, uint64_t now_ns)
+{
+	AUTO_LOCK(&queue->lock);
+	bool is_only = queue->own && queue->leases == queue->own && !queue->own->next;
+	bool may_wait = queue->engine->is_shared && now_ns < queue->surveyed_ns + lease_ns() / 5;
+	return is_only && may_wait ? queue->own : NULL;
+}
+
 struct error *queue_keep_leases(struct op *op, struct queue *queue)
 {
 	struct shard_row *rows;
 	struct error *first = NULL;
 	uint32_t count;
 	uint64_t begun_ns = clock_boottime_ns();
+	struct lease *only = find_only_lease(queue, begun_ns);
+	if (only) {
+		struct shard_row row;
+		TRY(read_shard(op, queue->engine, only->shard, &row));
+		return renew(op, queue, only, &row, false);
+	}
 	TRY(shards_read(op, queue->engine, &rows, &count));
+	queue->surveyed_ns = begun_ns;
 	for (uint32_t shard = 0; shard < count; shard++) {
 		struct lease *lease = find_lease(queue, shard);
 		struct error *err = NULL;
