@@ -235,6 +235,7 @@ struct importing {
 	struct sync_state sync;
 	bool one_by_one;           /* a batch had a message that is too large or refused */
 	uint64_t failing_since_ns; /* 0: the source answers */
+	uint64_t step_began_ns;    /* a step decides only once whether to give up */
 };
 
 /* Opens the target, and finds what is not there yet. Counts what is, above the UID `after`. */

@@ -117,16 +117,17 @@ void import_note(struct op *op, struct import_report *report, enum import_count 
 
 /* ---- The source ---- */
 
-static bool may_wait_longer(const struct importing *importing)
+static bool has_waited_enough(const struct importing *importing)
 {
-	return !importing->failing_since_ns || clock_monotonic_ns() - importing->failing_since_ns <
-						       import_limits.give_up_ms * NS_PER_MS;
+	return importing->failing_since_ns &&
+	       importing->step_began_ns >=
+		       importing->failing_since_ns + import_limits.give_up_ms * NS_PER_MS;
 }
 
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err)
 {
 	return err->kind == ERR_NOT_FOUND ||
-	       (imap_client_was_put_off(importing->source.client) && !may_wait_longer(importing));
+	       (imap_client_was_put_off(importing->source.client) && has_waited_enough(importing));
 }
 
 /* A source that fails is asked again, for as long as the setting says. */
@@ -138,7 +139,7 @@ static struct error *source_failed(struct op *op, struct importing *importing, s
 		return err;
 	if (!importing->failing_since_ns)
 		importing->failing_since_ns = clock_monotonic_ns();
-	if (may_wait_longer(importing))
+	if (!has_waited_enough(importing))
 		return err;
 	return op_fail(op, ERR_INVALID, "abandoned after %llu s: %s",
 		(unsigned long long)(import_limits.give_up_ms / 1000), err->message);
@@ -556,6 +557,7 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 	struct import_report before = *report;
 	bool of_source = false;
 	TRY(read_cursor(op, inout_cursor, &position));
+	importing->step_began_ns = clock_monotonic_ns();
 	struct error *err = step(op, importing, &position, report, ret_more, &of_source);
 	if (err) {
 		memcpy(report->counts, before.counts, sizeof(before.counts));
