@@ -4,9 +4,11 @@
 
 #include <stdatomic.h>
 
+#include "activity/last_login.h"
 #include "auth/guess_limit.h"
 #include "auth/login_name.h"
 #include "auth/password.h"
+#include "auth/password_login.h"
 #include "auth/token.h"
 #include "base/clock.h"
 #include "base/digest.h"
@@ -146,6 +148,28 @@ static struct error *create_user(struct op *op, struct accounts *accounts, struc
 	return residence_get(op, accounts, user->address, user);
 }
 
+/* The old server knows neither that the owner of a password is disabled here, nor of their TOTP. */
+static struct error *check_actor(
+	struct op *op, const struct auth_backend *backend, const struct residence *actor)
+{
+	const struct auth_identity identity = {
+		.account = actor->account, .address = actor->address};
+	bool suffices = !actor->is_disabled;
+	if (suffices && actor->has_user)
+		TRY(password_suffices(op, backend, &identity, &suffices));
+	return suffices ? NULL : op_fail(op, ERR_DENIED, "the login is refused");
+}
+
+/* Disabling the actor then ends the session. A master user need not exist here. */
+static void note_login(struct op *op, struct session *session, const struct residence *actor)
+{
+	if (!actor->has_user)
+		return;
+	last_login_record(&op->arena, actor->account, (struct uuid){0},
+		session_protocol(session)->name, session_peer(session));
+	session_set_actor(session, actor->account.uuid, actor->address, SLICE(""));
+}
+
 /* ERR_DENIED: the login is refused. */
 static struct error *log_in(struct op *op, const struct sasl_terms *terms,
 	const struct old_server_attempt *attempt, struct residence *user)
@@ -158,15 +182,21 @@ static struct error *log_in(struct op *op, const struct sasl_terms *terms,
 		.client_address = session_peer(terms->session)};
 	enum remote_protocol protocol;
 	struct remote *remote;
+	struct residence other, *actor = attempt->other.len ? &other : user;
 	bool wants_proxy = is_proxied(terms->session, &protocol);
 	if (user->is_disabled || !attempt->password.len ||
 		(attempt->other.len && looks_like_app_password(attempt->password)))
 		return op_fail(op, ERR_DENIED, "the login is refused");
+	if (attempt->other.len)
+		TRY(residence_get(op, accounts, login_name_qualify(op, attempt->name), actor));
+	TRY(check_actor(op, terms->backend, actor));
 	TRY(old_server_locate(op, protocol, &login));
 	TRY(remote_open(op, &login, &remote));
 	struct error *err = user->has_user ? NULL : create_user(op, accounts, user);
 	if (!err && !user->has_user)
 		err = op_fail(op, ERR_DENIED, "the name is an alias here");
+	if (!err)
+		note_login(op, terms->session, actor);
 	if (!err && wants_proxy)
 		hand_over(op, terms, protocol, user->address, remote);
 	else

@@ -39,7 +39,7 @@ const struct setting password_settings[] = {
 	{"password.scram_iterations", SETTING_NUMBER, &config.scram_iterations, "10000", 4096, 10000000, NULL, true,
 		"Iteration count for new SCRAM keys. Clients repeat this work at every login."},
 	{"password.offer_scram", SETTING_BOOL, &config.offers_scram, "yes", 0, 0, NULL, true,
-		"Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have."},
+		"Offer SCRAM-SHA-256. A user with an imported password hash must first log in once without it, so leave it off until most have. It is not offered while move.imap is set."},
 };
 const size_t password_setting_count = ARRAY_SIZE(password_settings);
 /* clang-format on */
