@@ -150,6 +150,10 @@ static struct error *apply_rules(struct op *op, struct expiry *expiry, struct sl
 	struct slice scopes[RETENTION_SCOPES];
 	struct mailbox_list list;
 	uint64_t now_us = clock_realtime_us();
+	bool is_locked;
+	TRY(account_is_locked(op, store, expiry->account, &is_locked));
+	if (is_locked)
+		return NULL;
 	retention_scopes(&op->arena, expiry->account, address, scopes);
 	for (size_t i = 0; i < RETENTION_SCOPES; i++)
 		TRY(expiry_rules_get(op, mail_store_engine(store), scopes[i], &rules[i]));

@@ -11,6 +11,7 @@
 #include "mail/repair/repair.h"
 #include "mail/store/follow.h"
 #include "directory/old_server.h"
+#include "schema/feature_level.h"
 #include "task/expiry_rules.h"
 
 METRIC_GAUGE(running, "tasks_running", "Tasks running on this node");
@@ -627,7 +628,7 @@ static void *run_keeper(void *argument)
 			tidy_ns = submit_due(runner, SLICE("tidy"), config.tidy_ms);
 		if (now_ns >= scrub_ns)
 			scrub_ns = keep_scrubbing(runner);
-		if (now_ns >= follow_ns)
+		if (now_ns >= follow_ns && features_allow(FEATURE_LEVEL_2))
 			follow_ns = submit_due(runner, SLICE("move-follow"), old_server.follow_ms);
 		if (now_ns >= retention_ns)
 			retention_ns = submit_retention(runner);

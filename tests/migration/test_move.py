@@ -2,19 +2,25 @@
 
 import imaplib
 import itertools
+import json
 import poplib
 import signal
 import smtplib
+import socket
+import time
 
 import pytest
 
-from support import certificates, control, old_servers
+from support import certificates, control, old_servers, totp
+from support.backups import assert_sound, back_up, backing_up, restored
+from support.importing import submit
 from support.moving import await_phase, devices_running, fill, start_move, state, subjects
 from support.old_servers import MASTER, MASTER_PASSWORD
 from support.patience import until
 from support.remembered import account, ask, mail, messages, names, numbers, ok, uidls
-from support.server import Server
+from support.server import PASSWORD, Server
 from support.sieve import ManageSieve, listening, literal
+from support.tasks import run_task
 
 serial = itertools.count()
 
@@ -26,7 +32,8 @@ def old():
 
 
 def holdfast(folder, settings):
-    server = Server(folder, {"move.store_passwords": "yes", "import.max_message": "1 MiB"} | settings)
+    own = {"move.store_passwords": "yes", "import.max_message": "1 MiB", "auth.failure_delay": "0", "compatibility_level": 2}
+    server = Server(folder, own | settings)
     server.settings |= listening(server)
     return server
 
@@ -78,11 +85,30 @@ def test_logins_are_proxied_and_mail_is_relayed(old, new, stranger):
     with ManageSieve(new, stranger) as sieve, ManageSieve(old, stranger) as direct:
         assert sieve.status("PUTSCRIPT", '"main"', literal("keep;")).startswith("OK")
         assert direct.ask("LISTSCRIPTS")[0] == ['"main"']
-    new.submission(stranger).sendmail(stranger, ["local@example.org", stranger.replace("@", "+tag@")], mail("third"))
+    own = mail("third").replace(b"sender@example.net", stranger.encode())
+    new.submission(stranger).sendmail(stranger, ["local@example.org", stranger.replace("@", "+tag@")], own)
     until(lambda: len(subjects(client)) == 3)
     assert "third" in subjects(new.imap("local@example.org"))
     assert state(new, stranger) == "old-server"
     assert new.folders(stranger)["INBOX"]["messages"] == 0
+    log = f"/v1/mail-log?recipient={stranger}"
+    until(lambda: ("first", "sent") in {(one["subject"], one["outcome"]) for one in control.get(new.data, log)["events"]})
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    ("protocol", "commands", "reply"),
+    [
+        ("imap", 'a LOGIN {} "{}"\r\nb SELECT INBOX\r\nc LOGOUT\r\n', b"* 2 EXISTS"),
+        ("pop3", "USER {}\r\nPASS {}\r\nSTAT\r\nQUIT\r\n", b"+OK 2 "),
+    ],
+)
+def test_commands_behind_a_login_go_to_the_old_server(old, new, user, protocol, commands, reply):
+    fill(old.imap(user), "INBOX", 2)
+    with socket.create_connection(("127.0.0.1", new.port(protocol)), 60) as client, client.makefile("rb") as replies:
+        replies.readline()
+        client.sendall(commands.format(user, PASSWORD).encode())
+        assert reply in replies.read()
 
 
 def test_only_the_old_server_decides_a_login(old, new, stranger):
@@ -99,6 +125,39 @@ def test_only_the_old_server_decides_a_login(old, new, stranger):
         until(lambda: not client.noop())
     with pytest.raises(imaplib.IMAP4.error):
         new.imap(stranger)
+
+
+def test_two_step_login_is_not_bypassed(new, user):
+    path = f"/v1/users/{user}/totp"
+    offer = json.loads(control.succeed(new.data, "POST", path))
+    control.succeed(new.data, "PUT", path, {"key": offer["key"], "code": totp.code(offer["secret"])})
+    for log_in, error in (new.imap, imaplib.IMAP4.error), (new.submission, smtplib.SMTPAuthenticationError):
+        with pytest.raises(error):
+            log_in(user)
+    control.succeed(new.data, "DELETE", path)
+    new.imap(user).logout()
+
+
+@pytest.mark.full
+def test_a_master_user_who_is_disabled_here_is_refused(old, user, tmp_path):
+    with holdfast(tmp_path, old.settings()) as server:
+        server.start()
+        server.add_domain("example.org")
+        server.add_user(MASTER)
+        server.ctl("move", "mark", user)
+        client = server.imap(f"{user}*{MASTER}", MASTER_PASSWORD)
+        server.ctl("user", "disable", MASTER)
+        with pytest.raises((imaplib.IMAP4.abort, OSError)):
+            until(lambda: not client.noop())
+        with pytest.raises(imaplib.IMAP4.error):
+            server.imap(f"{user}*{MASTER}", MASTER_PASSWORD)
+
+        server.imap(user).logout()
+        for guess in range(10):
+            with pytest.raises(imaplib.IMAP4.error):
+                server.imap(user, f"guess {guess}")
+        with pytest.raises(imaplib.IMAP4.error):
+            server.imap(user)
 
 
 def test_a_masters_password_is_not_stored(old, new, stranger):
@@ -257,6 +316,66 @@ def test_a_failed_last_pass_leaves_the_user_on_the_old_server(old, new, user):
     new.ctl("move", "unmark", user)
     assert numbers(new.imap(user), "INBOX")[0] != numbers(there, "INBOX")[0]
     assert subjects(new.imap(user)) == ["seed 0"]
+
+
+@pytest.mark.full
+def test_other_work_leaves_the_copy_alone(old, new, user):
+    there, since_us = old.imap(user), time.time_ns() // 1000
+    path = f"/v1/users/{user}"
+    fill(there, "INBOX", 2)
+    fill(there, "Work", 2)
+    ok(there.setacl("Work", "local@example.org", "lr"))
+    ok(there.append("INBOX", None, None, mail("large", "a line\r\n" * 150_000)))
+    assert new.ctl("move", user, check=False).returncode == 1
+
+    control.succeed(new.data, "PUT", f"/v1/retention/{user}/rules", {"mailbox": "INBOX", "older_than_s": 1})
+    run_task(new, "retention")
+    new.ctl("retention", "remove", user, "INBOX")
+    task = submit(new, user, old.port("imap_tls"), "--ca", old.folder / "ca.pem", name=user)
+    imported = new.ctl("task", "await", task, check=False)
+    assert imported.returncode == 1 and "still lives on the old server" in imported.stdout + imported.stderr
+    for method, route, body in ("GET", f"undo?since_us={since_us}", None), ("POST", "leave", {"new_mail": "keep"}):
+        status, text = control.request(new.data, method, f"{path}/{route}", body)
+        assert status == 422 and "still lives on the old server" in text
+    assert new.folders(user)["INBOX"]["messages"] == 2
+
+    ok(there.select("INBOX"))
+    ok(there.uid("STORE", "3", "+FLAGS", r"(\Deleted)"))
+    ok(there.uid("STORE", "1", "+FLAGS", r"(\Flagged)"))
+    ok(there.close())
+    ok(there.rename("Work", "Renamed"))
+    new.ctl("move", user)
+    assert control.get(new.data, f"{path}/undo?since_us={since_us}")["lines"] == []
+    assert account(new.imap(user)) == account(there)
+
+
+@pytest.mark.full
+def test_moves_go_on_after_a_restore(old, tmp_path):
+    moved, away = users = "moved@example.org", "away@example.org"
+    settings = old.settings() | backing_up(tmp_path)
+    (tmp_path / "first").mkdir()
+    with Server(tmp_path / "first", settings) as server:
+        server.start()
+        server.add_domain("example.org")
+        for user in users:
+            old.add_user(user)
+            fill(old.imap(user), "INBOX", 3)
+        server.add_user(moved)
+        server.ctl("move", moved)
+        assert "no password here" in server.ctl("move", away, check=False).stdout
+        known = uidls(server.pop3(moved))
+        back_up(server)
+    with restored(tmp_path / "second", settings) as server:
+        assert (state(server, moved), state(server, away)) == ("moved", "old-server")
+        assert uidls(server.pop3(moved)) == known
+        server.ctl("move", away, "--accept")
+        server.ctl("user", "password", away, text=PASSWORD + "\n")
+        assert account(server.imap(away)) == account(old.imap(away))
+        assert uidls(server.pop3(away)) == uidls(old.pop3(away))
+        old.deliver(mail("late"), moved)
+        server.ctl("move", "finish", moved)
+        assert subjects(server.imap(moved)) == ["late", "seed 0", "seed 1", "seed 2"]
+        assert_sound(server)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import imaplib
+import json
 import poplib
 import re
 import smtplib
@@ -33,7 +34,7 @@ def fill(client, box, count):
 
 def start_move(server, who, accept=False):
     """The task's id."""
-    return control.succeed(server.data, "POST", f"/v1/moves/{who}/run", {"accept": accept})["id"]
+    return json.loads(control.succeed(server.data, "POST", f"/v1/moves/{who}/run", {"accept": accept}))["id"]
 
 
 def state(server, user):

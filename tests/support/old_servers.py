@@ -72,6 +72,11 @@ plugin {{
   quota_vsizes = yes
   quota_rule = *:storage=3G
 }}
+service anvil {{
+  unix_listener anvil-auth-penalty {{
+    mode = 0
+  }}
+}}
 service imap-login {{
   service_count = 0
   inet_listener imap {{
@@ -275,7 +280,7 @@ class Cyrus(OldServer):
 class Holdfast(OldServer):
     def start(self):
         self.prepare()
-        self.server = Server(self.folder, {"tls.self_sign": "no", "login.administrators": MASTER})
+        self.server = Server(self.folder, {"tls.self_sign": "no", "auth.administrators": MASTER})
         self.base = self.server.base
         self.server.settings["managesieve.listen"] = f"127.0.0.1:{self.port('managesieve')}"
         self.server.everywhere = {}

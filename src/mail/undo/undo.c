@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "mail/store/account/mover.h"
 #include "mail/undo/actors.h"
 #include "mail/undo/internal.h"
 #include "schema/feature_level.h"
@@ -83,8 +84,12 @@ static struct error *run(struct op *op, struct undoing *u)
 static struct error *load_and_run(struct op *op, struct mail_store *store,
 	struct account_id account, const struct undo_request *request, struct undoing *u)
 {
+	bool is_locked;
 	if (!features_allow(FEATURE_LEVEL_2))
 		return op_fail(op, ERR_INVALID, "undo requires that every node is upgraded");
+	TRY(account_is_locked(op, store, account, &is_locked));
+	if (is_locked)
+		return op_fail(op, ERR_INVALID, "the user still lives on the old server");
 	struct error *err = history_load(op, store, account, request, &u->history);
 	if (!err)
 		err = run(op, u);

@@ -364,11 +364,15 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 		.differences = buf_heap(),
 		.positions = buf_heap()};
 	const char *name = op->name;
+	const enum actor_kind kind = op->actor.kind;
+	/* Undo leaves the server's changes alone, and so does not take the copy apart. */
+	op->actor.kind = ACTOR_SERVER;
 	arena_init(&mover.source.arena);
 	hash_map_init(&mover.rebuilt);
 	hash_map_init(&mover.listed);
 	struct error *err = act(op, &mover, request, report);
 	op->name = name;
+	op->actor.kind = kind;
 	report->counts[IMPORT_ADDED] += mover.report.counts[IMPORT_ADDED];
 	report->counts[IMPORT_BYTES] += mover.report.counts[IMPORT_BYTES];
 	source_close(&mover.source);

@@ -71,7 +71,7 @@ static bool is_home_away(
 /* The queue logs the other results. */
 static void log_filed(struct op *op, const struct queue_item *item,
 	const struct delivery_mail *mail, const struct queue_recipient *recipient,
-	const struct delivery_result *result)
+	struct account_id account, const struct delivery_result *result)
 {
 	static const enum mail_outcome outcomes[] = {[DELIVERY_STORED] = MAIL_FILED,
 		[DELIVERY_REDIRECTED] = MAIL_REDIRECTED,
@@ -84,7 +84,7 @@ static void log_filed(struct op *op, const struct queue_item *item,
 		.sender = mail->sender,
 		.recipient = recipient->original,
 		.target = recipient->address,
-		.account = recipient->account,
+		.account = account.uuid,
 		.message = result->message,
 		.user = mail->login,
 		.place = slice_from_cstr(is_discarded ? result->script : result->folders),
@@ -117,7 +117,7 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 	bool may_fail = !outbound->options.is_local_only;
 	op->deadline_ns = 0;
 	if (!err)
-		log_filed(op, item, mail, recipient, &result);
+		log_filed(op, item, mail, recipient, account, &result);
 	if (!err)
 		queue_set_result(recipient, QUEUE_DELIVERED, "2.0.0", "Delivered to the mailbox");
 	else if (is_unknown && may_fail)
@@ -283,6 +283,19 @@ static void relay_to_old_server(struct op *op, struct outbound *outbound,
 	sending.recipient_count = 1;
 	transport_send(op, outbound->transport, &sending);
 	take_result(&op->arena, recipient, &to);
+	if (recipient->state != QUEUE_DELIVERED || !mail_log_is_on())
+		return;
+	struct mail_event event = {.outcome = MAIL_SENT,
+		.mail = item->id,
+		.sender = envelope->sender,
+		.recipient = recipient->original,
+		.target = recipient->address,
+		.account = recipient->account,
+		.user = envelope->login,
+		.place = recipient->peer,
+		.reason = recipient->reply};
+	mail_event_describe(&op->arena, content, &event);
+	mail_log_add(&op->arena, event);
 }
 
 /* Each attempt asks where the user lives, because queued mail outlasts a switch. */

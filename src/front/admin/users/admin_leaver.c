@@ -5,6 +5,7 @@
 #include "auth/password.h"
 #include "directory/forward_policy.h"
 #include "directory/ldap_users.h"
+#include "directory/residence.h"
 #include "directory/rewriting.h"
 #include "front/admin/users/admin_disable.h"
 #include "front/admin/users/admin_user_summary.h"
@@ -56,6 +57,19 @@ static PRINTF_LIKE(2, 3) void describe(struct leaver *l, const char *format, ...
 
 /* ---- Checks, which all come before the first change ---- */
 
+/* Scripts and rights on the old server are out of reach. */
+static struct error *check_lives_here(struct leaver *l, struct slice address)
+{
+	struct residence user;
+	TRY(residence_get(l->op, l->accounts, address, &user));
+	if (lives_on_old_server(user.state))
+		return op_fail(l->op, ERR_INVALID,
+			SLICE_FMT " still lives on the old server; disable the leaver now, and "
+				  "repeat this after the move",
+			SLICE_ARG(address));
+	return NULL;
+}
+
 static struct error *check_forward(struct leaver *l)
 {
 	struct delivery_target *targets;
@@ -98,6 +112,7 @@ static struct error *choose_colleague(struct leaver *l)
 		return op_fail(l->op, ERR_INVALID, "a maildrop cannot be shared");
 	TRY(admin_may_see(l->request, name));
 	TRY(user_get(l->op, l->accounts, name, &l->colleague));
+	TRY(check_lives_here(l, l->colleague.address));
 	TRY(access_is_barred(l->op, (struct principal){l->user.account, l->store, l->accounts},
 		l->user.account, l->colleague.address, &is_barred));
 	if (is_barred || ID_EQUAL(l->colleague.account, l->user.account))
@@ -228,6 +243,7 @@ static struct error *leave(struct admin_request *request)
 		.is_preview = json_is_true(json_object_get(request->body, "preview")),
 		.steps = texts};
 	TRY(admin_path_user(request, &l.user));
+	TRY(check_lives_here(&l, l.user.address));
 	TRY(choose_target(&l));
 	TRY(choose_colleague(&l));
 	for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {

@@ -23,6 +23,6 @@ MUST_CHECK struct error *account_is_locked(
 /* Makes `op` a mover, whose changes fail unless it holds the account's lock. */
 void op_become_mover(struct op *op);
 
-/* For plan functions. ERR_UNAVAILABLE: the account is locked. ERR_CANCELLED: `op` is a mover that
- * has lost the lock. */
+/* For plan functions. ERR_UNAVAILABLE, or ERR_DENIED for a task: the account is locked.
+ * ERR_CANCELLED: `op` is a mover that has lost the lock. */
 MUST_CHECK struct error *plan_check_writable(struct op *op, struct commit_plan *plan);

@@ -1,4 +1,5 @@
 #include "mail/store/documents/shelf.h"
+#include "mail/store/account/mover.h"
 #include "mail/store/internal.h"
 
 #include <stdlib.h>
@@ -129,6 +130,7 @@ static struct error *plan_metadata(struct op *op, struct commit_plan *plan, void
 	struct buf names = buf_in(&op->arena);
 	bool only_removes = true;
 	change->fault = METADATA_FITS;
+	TRY(plan_check_writable(op, plan));
 	if (!uuid_is_nil(change->mailbox.uuid) && !change->is_elsewhere) {
 		TRY(plan_live_mailbox(op, plan, change->mailbox, &row));
 		/* RFC 7162 3.2 */
