@@ -44,7 +44,11 @@ def time_mbsync(old: old_servers.Dovecot, new: Server, user: str) -> float:
     configuration.write_text(
         "".join(
             MBSYNC_STORE.format(
-                name=name, port=server.port("imap_tls"), user=user, password=PASSWORD, certificate=server.folder / trusted
+                name=name,
+                port=server.port("imap_tls"),
+                user=user,
+                password=PASSWORD,
+                certificate=server.folder / trusted,
             )
             for name, server, trusted in stores
         )
@@ -92,7 +96,9 @@ def main() -> None:
         for user in ("moved@example.org", "synced@example.org"):
             add_user(old, new, user, options.compared, is_small=False)
         seconds = time_mbsync(old, new, "synced@example.org")
-        print(f"mbsync: {new.folders('synced@example.org')['INBOX']['messages']} messages in {seconds:.1f} s", flush=True)
+        print(
+            f"mbsync: {new.folders('synced@example.org')['INBOX']['messages']} messages in {seconds:.1f} s", flush=True
+        )
         began = time.monotonic()
         added = new.ctl_json("move", "moved@example.org", seconds=3600)["counts"]["added"]
         print(f"move: {added} messages in {time.monotonic() - began:.1f} s, with UIDLs and the switch", flush=True)

@@ -204,7 +204,9 @@ def test_names_round_trip_with_dots_and_a_prefix(new, user):
         new.ctl("folder", "add", user, path)
     assert ok(here.namespace()) == [b'(("INBOX." ".")) (("Other Users." ".")) NIL']
     assert names(here, pattern="%") == ['"INBOX"'] and b"HasChildren" in ok(here.list('""', "INBOX"))[0]
-    assert '"INBOX.Sent"' in names(here, pattern="INBOX.%") and names(here, pattern="INBOX.a%.%") == ['"INBOX.a&,w4-b.c"']
+    assert '"INBOX.Sent"' in names(here, pattern="INBOX.%") and names(here, pattern="INBOX.a%.%") == [
+        '"INBOX.a&,w4-b.c"'
+    ]
     for name in names(here):
         ok(here.append(name, None, None, mail(name)))
     assert set(paths) <= new.folders(user).keys() and {one["messages"] for one in new.folders(user).values()} == {1}

@@ -32,7 +32,13 @@ def old():
 
 
 def holdfast(folder, settings):
-    own = {"move.store_passwords": "yes", "import.max_message": "1 MiB", "auth.failure_delay": "0", "compatibility_level": 2}
+    own = {
+        "move.store_passwords": "yes",
+        "import.max_message": "1 MiB",
+        "auth.failure_delay": "0",
+        "auth.failures_per_name": 10,
+        "activity.mail_log": "yes",
+    }
     server = Server(folder, own | settings)
     server.settings |= listening(server)
     return server
@@ -92,7 +98,9 @@ def test_logins_are_proxied_and_mail_is_relayed(old, new, stranger):
     assert state(new, stranger) == "old-server"
     assert new.folders(stranger)["INBOX"]["messages"] == 0
     log = f"/v1/mail-log?recipient={stranger}"
-    until(lambda: ("first", "sent") in {(one["subject"], one["outcome"]) for one in control.get(new.data, log)["events"]})
+    until(
+        lambda: ("first", "sent") in {(one["subject"], one["outcome"]) for one in control.get(new.data, log)["events"]}
+    )
 
 
 @pytest.mark.full
@@ -380,7 +388,10 @@ def test_moves_go_on_after_a_restore(old, tmp_path):
 
 @pytest.mark.parametrize(
     "phase",
-    ["last-pass", *(pytest.param(one, marks=pytest.mark.full) for one in ("copying", "holding", "switching", "switched"))],
+    [
+        "last-pass",
+        *(pytest.param(one, marks=pytest.mark.full) for one in ("copying", "holding", "switching", "switched")),
+    ],
 )
 def test_devices_keep_running_through_a_crash(old, new, user, phase, tmp_path):
     fill(old.imap(user), "INBOX", 20)

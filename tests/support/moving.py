@@ -15,6 +15,7 @@ from support.patience import until
 from support.remembered import mail, messages, ok, resync
 from support.server import PASSWORD
 
+PHASES = ("copying", "holding", "last-pass", "switching")
 INTERRUPTIONS = (OSError, EOFError, imaplib.IMAP4.error, poplib.error_proto, smtplib.SMTPException)
 
 
@@ -43,12 +44,33 @@ def state(server, user):
 
 def await_phase(server, user, phase, seconds=120):
     """Returns within a millisecond or so, because some phases are short."""
-    wanted, end = re.compile(rf'move-phase.*{re.escape(user)}.*phase\W+{phase}\b'), time.monotonic() + seconds
+    wanted, end = (re.compile(rf"move-phase.*{re.escape(user)}.*phase\W+{phase}\b"), time.monotonic() + seconds)
     with server.log.open(errors="replace") as log:
         text = ""
         while not wanted.search(text := text.rpartition("\n")[2] + log.read()):
             assert time.monotonic() < end, server.log_text()
             time.sleep(0.001)
+
+
+def prepare(old, new, user):
+    old.add_user(user)
+    fill(old.imap(user), "INBOX", 20)
+    fill(old.imap(user), old.box("Work/2024"), 100)
+    new.add_user(user)
+    new.ctl("move", "mark", user)
+
+
+def move(server, user, crashes):
+    """A restarted server resumes the move, so one move meets every crash."""
+    if crashes:
+        start_move(server, user)
+        for phase in PHASES:
+            await_phase(server, user, phase)
+            server.kill()
+            server.check_log()
+            server.log.unlink()
+            server.start()
+    server.ctl("move", user, seconds=180)
 
 
 class Device(threading.Thread):
@@ -59,7 +81,7 @@ class Device(threading.Thread):
     def __init__(self, server, user):
         super().__init__(daemon=True)
         self.server, self.user = server, user
-        self.stopping, self.rounds, self.failure, self.interruption = threading.Event(), 0, None, None
+        self.stopping, self.rounds, self.failure, self.interruption = (threading.Event(), 0, None, None)
 
     def run(self):
         while not self.stopping.wait(self.pause):
@@ -139,7 +161,7 @@ class Mbsync(Device):
 
 
 class QresyncClient(Device):
-    """It stays connected, and learns of changes only through QRESYNC. It flags mail in INBOX and expunges in `other`."""
+    """It stays connected, learns of changes only through QRESYNC, flags mail in INBOX and expunges in `other`."""
 
     def __init__(self, server, user, other):
         super().__init__(server, user)
@@ -153,7 +175,7 @@ class QresyncClient(Device):
 
     def synchronise(self, box):
         modseq, changed, vanished = resync(self.client, box, *self.known[box])
-        uidvalidity, cache = int(self.client.response("UIDVALIDITY")[1][-1]), self.cache[box]
+        uidvalidity, cache = (int(self.client.response("UIDVALIDITY")[1][-1]), self.cache[box])
         if self.known[box] == (1, 1):
             self.known[box] = uidvalidity, 1
             return self.synchronise(box)
@@ -188,7 +210,7 @@ def devices_running(folder, servers, user, other, may_duplicate=False):
     `may_duplicate`: a crash can make the queue relay a mail twice."""
     first, last = servers[0], servers[-1]
     sender, phone = Sender(last, user), QresyncClient(last, user, other)
-    readers = pop3, synchroniser, _ = Pop3Client(first, user), Mbsync(first, user, folder), phone
+    readers = pop3, synchroniser, _ = (Pop3Client(first, user), Mbsync(first, user, folder), phone)
     devices = (sender, *readers)
     try:
         for device in devices:
@@ -211,7 +233,7 @@ def devices_running(folder, servers, user, other, may_duplicate=False):
     for device in readers:
         device.stop()
     client = first.imap(user)
-    inbox, rest, stored = messages(client, "INBOX"), messages(client, other), subjects(client)
+    inbox, rest, stored = (messages(client, "INBOX"), messages(client, other), subjects(client))
     assert set(sender.accepted) <= set(stored)
     assert may_duplicate or max(collections.Counter(stored).values()) == 1
     assert sorted(phone.downloaded) == sorted(pop3.downloaded.values()) == sorted(synchroniser.files.values()) == stored

@@ -257,8 +257,9 @@ class Cyrus(OldServer):
         programs, conf = root / "usr/lib/cyrus/bin", self.folder / "imapd.conf"
         conf.write_text(CYRUS.format(**places))
         services = "".join(
-            f'{name.replace("_", "")} cmd="{programs}/{program} -C {conf}" listen="127.0.0.1:{places[name]}" proto="tcp4"\n'
-            for name, program in zip(SERVICES, CYRUS_PROGRAMS)
+            f'{name.replace("_", "")} cmd="{programs}/{program} -C {conf}"'
+            f' listen="127.0.0.1:{places[name]}" proto="tcp4"\n'
+            for name, program in zip(SERVICES, CYRUS_PROGRAMS, strict=True)
         )
         (self.folder / "cyrus.conf").write_text(
             f'START {{\nrecover cmd="{programs}/ctl_cyrusdb -C {conf} -r"\n}}\nSERVICES {{\n{services}}}\n'

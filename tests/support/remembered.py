@@ -63,9 +63,12 @@ def resync(client, box, uidvalidity, modseq):
     """SELECT with QRESYNC: (HIGHESTMODSEQ, {UID: flags}, vanished ranges). The client has enabled it."""
     ok(client.select(f"{box} (QRESYNC ({uidvalidity} {modseq}))"))
     changed = {
-        int(re.search(rb"UID (\d+)", line)[1]): set(re.search(rb"FLAGS \(([^)]*)\)", line)[1].decode().split()) - {r"\Recent"}
+        int(re.search(rb"UID (\d+)", line)[1]): set(re.search(rb"FLAGS \(([^)]*)\)", line)[1].decode().split())
+        - {r"\Recent"}
         for line in client.response("FETCH")[1]
         if line
     }
-    spans = [span.split(b":") for line in client.response("VANISHED")[1] if line for span in line.split()[-1].split(b",")]
+    spans = [
+        span.split(b":") for line in client.response("VANISHED")[1] if line for span in line.split()[-1].split(b",")
+    ]
     return int(client.response("HIGHESTMODSEQ")[1][-1]), changed, [range(int(s[0]), int(s[-1]) + 1) for s in spans]
