@@ -1,26 +1,55 @@
-/* Unpacks a report with libarchive, and chooses its parser. */
+/* Unpacks a report, and chooses its parser. */
 
 #include <archive.h>
+#define ZLIB_CONST
+#include <zlib.h>
 
 #include "activity/recorder.h"
 #include "activity/report.h"
 
+#define PIECE KIB(16)
 #define SOURCE_MAX 100
 #define DETAIL_MAX 200
 /* Sums of such counts cannot overflow. */
 #define COUNT_MAX UINT64_C(1000000000)
 
-static struct error *read_first_file(struct op *op, struct archive *archive, struct buf *out)
+/* The other methods of zip let the file choose how much memory they take. */
+static bool is_stored_or_deflated(struct archive *archive)
 {
+	const char *format = archive_format_name(archive);
+	return strstr(format, "(deflation)") || strstr(format, "(uncompressed)");
+}
+
+/* Both stop soon after REPORT_BYTES_MAX, and return whether they have reached the end. */
+static bool unzip_first_file(struct slice bytes, struct buf *out)
+{
+	struct archive *archive = archive_read_new();
 	struct archive_entry *entry;
 	la_ssize_t len = -1;
-	if (archive_read_next_header(archive, &entry) >= ARCHIVE_WARN)
+	if (archive_read_support_format_zip(archive) == ARCHIVE_OK &&
+		archive_read_open_memory(archive, bytes.ptr, bytes.len) == ARCHIVE_OK &&
+		archive_read_next_header(archive, &entry) >= ARCHIVE_WARN &&
+		is_stored_or_deflated(archive))
 		while (out->len <= REPORT_BYTES_MAX &&
-			(len = archive_read_data(archive, buf_reserve(out, KIB(16)), KIB(16))) > 0)
+			(len = archive_read_data(archive, buf_reserve(out, PIECE), PIECE)) > 0)
 			out->len += (size_t)len;
-	if (out->len > REPORT_BYTES_MAX)
-		return op_fail(op, ERR_INVALID, "it unpacks to more than 4 MiB");
-	return len == 0 ? NULL : op_fail(op, ERR_INVALID, "its archive is damaged");
+	archive_read_free(archive);
+	return len == 0;
+}
+
+/* libarchive would also unpack gzip within gzip, which can work for hours without any output. */
+static bool gunzip(struct slice bytes, struct buf *out)
+{
+	z_stream stream = {.next_in = (const Bytef *)bytes.ptr, .avail_in = (uInt)bytes.len};
+	int status = inflateInit2(&stream, MAX_WBITS + 16);
+	while (status == Z_OK && out->len <= REPORT_BYTES_MAX) {
+		stream.next_out = (Bytef *)buf_reserve(out, PIECE);
+		stream.avail_out = PIECE;
+		status = inflate(&stream, Z_NO_FLUSH);
+		out->len += PIECE - stream.avail_out;
+	}
+	inflateEnd(&stream);
+	return status == Z_STREAM_END;
 }
 
 static struct error *unpack(struct op *op, struct slice *inout_bytes)
@@ -29,17 +58,13 @@ static struct error *unpack(struct op *op, struct slice *inout_bytes)
 	if (!is_zip && !slice_starts_with(*inout_bytes, SLICE("\x1f\x8b")))
 		return NULL;
 	struct buf out = buf_in(&op->arena);
-	struct archive *archive = archive_read_new();
-	bool is_open =
-		(is_zip ? archive_read_support_format_zip(archive)
-			: archive_read_support_filter_gzip(archive) |
-					archive_read_support_format_raw(archive)) == ARCHIVE_OK &&
-		archive_read_open_memory(archive, inout_bytes->ptr, inout_bytes->len) == ARCHIVE_OK;
-	struct error *err = is_open ? read_first_file(op, archive, &out)
-				    : op_fail(op, ERR_INVALID, "its archive is damaged");
-	archive_read_free(archive);
+	bool is_whole = (is_zip ? unzip_first_file : gunzip)(*inout_bytes, &out);
+	if (out.len > REPORT_BYTES_MAX)
+		return op_fail(op, ERR_INVALID, "it unpacks to more than 4 MiB");
+	if (!is_whole)
+		return op_fail(op, ERR_INVALID, "its archive is damaged, or of an unusual kind");
 	*inout_bytes = buf_as_slice(&out);
-	return err;
+	return NULL;
 }
 
 struct error *report_parse(struct op *op, struct slice bytes, struct report *ret_report)

@@ -5,6 +5,9 @@
 
 #include "activity/report.h"
 
+/* Parsed JSON can take a hundred times the memory of its text. */
+#define JSON_BYTES_MAX KIB(256)
+
 static struct slice text_of(struct op *op, const json_t *object, const char *name)
 {
 	const char *text = json_string_value(json_object_get(object, name));
@@ -53,6 +56,8 @@ static void add_policy(struct op *op, struct report *report, const json_t *polic
 struct error *report_parse_tls(struct op *op, struct slice json, struct report *report)
 {
 	json_error_t fault;
+	if (json.len > JSON_BYTES_MAX)
+		return op_fail(op, ERR_INVALID, "its JSON has more than 256 KiB");
 	json_auto_t *root = json_loadb(json.ptr, json.len, 0, &fault);
 	if (!root)
 		return op_fail(op, ERR_INVALID, "its JSON is invalid in line %d", fault.line);

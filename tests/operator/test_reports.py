@@ -23,9 +23,9 @@ def domain(site):
     return name
 
 
-def zipped(text):
+def zipped(text, method=zipfile.ZIP_DEFLATED):
     out = io.BytesIO()
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+    with zipfile.ZipFile(out, "w", method) as archive:
         archive.writestr("report.xml", text)
     return out.getvalue()
 
@@ -77,6 +77,9 @@ def test_bad_reports_are_delivered_and_ignored(site, domain):
         "unpacks to more": gzip.compress(xml.encode() + b" " * 50_000_000),
         "to more than 4 MiB": zipped(xml + " " * 50_000_000),
         "archive is damaged": gzip.compress(xml.encode())[:-40],
+        "unusual kind": zipped(xml, zipfile.ZIP_LZMA),
+        "XML is invalid": gzip.compress(gzip.compress(xml.encode())),
+        "more than 256 KiB": gzip.compress(b'{"a": [' + b"{}," * 1_000_000 + b"0]}"),
         "document type": xml.replace("<feedback>", '<!DOCTYPE f [<!ENTITY a "aaaa">]><feedback>&a;'),
         "nested too deeply": "<a>" * 100_000,
         "another domain": report("dmarc", "not" + domain),
