@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/sync.h"
 #include "directory/accounts.h"
 #include "engine/engine.h"
 #include "format/text/base64url.h"
@@ -24,6 +25,9 @@ struct stored {
 	struct totp_use use;
 	uint64_t versions[2];
 };
+
+/* Requests that come at once would otherwise share one failure, or one code. */
+static struct mutex code_lock = MUTEX_INIT;
 
 static struct engine *engine_of(struct accounts *accounts)
 {
@@ -160,6 +164,7 @@ static struct error *verify_code(struct op *op, struct accounts *accounts,
 	struct account_id account, struct stored *stored, struct slice code,
 	enum totp_verdict *ret_verdict)
 {
+	AUTO_LOCK(&code_lock);
 	uint64_t now_us = clock_realtime_us();
 	TRY(read_row(op, accounts, account, TOTP_ROW_USE, stored));
 	uint32_t failures =

@@ -24,7 +24,7 @@ def shared_site(tmp_path_factory):
                 "admin.listen": f"127.0.0.1:{server.port('admin')}",
                 "admin.self_service_listen": f"127.0.0.1:{server.port('self_service')}",
                 "admin.self_service_listen_tls": f"127.0.0.1:{server.port('self_service_tls')}",
-                "admin.users": "Boss@example.org",
+                "admin.users": "Boss@example.org, chief@example.org",
                 "auth.failure_delay": "0",
                 "dkim.key_for_new_domains": "no",
             }

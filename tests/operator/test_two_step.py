@@ -1,6 +1,7 @@
 """TOTP on the web pages, and what it means for mail programs."""
 
 import base64
+import concurrent.futures
 import http.client
 import json
 
@@ -71,7 +72,9 @@ def test_codes_cannot_be_guessed(site):
     [user] = site.users(1)
     port = site.port("self_service")
     secret, _, given = enrol(site, user)
-    assert [ask(port, basic(user), totp.code(secret, 10 + number))[0] for number in range(5)] == [401] * 5
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        statuses = pool.map(lambda step: ask(port, basic(user), totp.code(secret, step))[0], range(10, 22))
+    assert sorted(statuses) == [401] * 5 + [429] * 7
     assert ask(port, basic(user), totp.code(secret, 1))[0] == 429
     assert ask(port, basic(user), given)[0] == 200
 
@@ -91,3 +94,19 @@ def test_only_a_listed_user_with_totp_enters_the_console(site):
     site.api("DELETE", f"/v1/users/{boss}")
     site.add_user(boss)
     assert ask(port, basic(boss), given)[0] == 403
+
+
+def test_a_domains_administrator_cannot_become_the_servers(site):
+    [user], port = site.users(1), site.port("admin")
+    token = site.api("POST", "/v1/tokens", {"name": "desk", "role": "admin", "domain": "example.org"})["token"]
+    password = {"password": "another password"}
+
+    def status(method, path, body=None):
+        return ask(port, f"Bearer {token}", "", method, f"/v1/users{path}", body)[0]
+
+    assert status("POST", "", {"address": "Chief@example.org"} | password) == 403
+    assert status("POST", f"/{user}/rename", {"to": "chief@example.org"}) == 403
+    site.add_user("chief@example.org")
+    assert status("PUT", "/CHIEF@example.org/password", password) == status("DELETE", "/chief@example.org/totp") == 403
+    assert status("PUT", "/chief+x@example.org/password", password) in (403, 404)
+    assert (status("GET", "/chief@example.org"), status("PUT", f"/{user}/password", password)) == (200, 204)

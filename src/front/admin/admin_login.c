@@ -101,6 +101,17 @@ static bool is_administrator(struct admin_request *request, struct slice address
 	return false;
 }
 
+struct error *admin_may_change_user(struct admin_request *request, struct slice name)
+{
+	struct address address;
+	if (request->is_self_service || !request->caller.domain.len ||
+		address_normalise(&request->op, request->context->accounts, name, &address) ||
+		!is_administrator(request, address.text))
+		return NULL;
+	return op_fail(&request->op, ERR_DENIED,
+		"a token for one domain cannot change an administrator of the server");
+}
+
 struct error *admin_log_in(struct admin_request *request, struct auth_identity *ret_identity)
 {
 	struct slice name, password;

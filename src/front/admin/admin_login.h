@@ -20,3 +20,7 @@ MUST_CHECK struct error *admin_log_in(
 /* Sets the caller if the request has the credentials of a user in admin.users, who must have TOTP.
  */
 MUST_CHECK struct error *admin_log_in_administrator(struct admin_request *request);
+
+/* ERR_DENIED if the user is in admin.users and the caller has only one domain. The caller could
+ * otherwise replace the password and the TOTP key, and so get the whole server. */
+MUST_CHECK struct error *admin_may_change_user(struct admin_request *request, struct slice name);

@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "format/text/encoding.h"
 #include "front/admin/system/admin_pop3_profile.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/admin_login.h"
 #include "front/admin/admin_self_service.h"
 #include "schema/feature_level.h"
 
@@ -155,13 +155,24 @@ static struct error *fill_in_domain(struct admin_request *request)
 	return NULL;
 }
 
+static bool changes_something(const struct admin_request *request)
+{
+	return strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0;
+}
+
+static struct error *check_name(struct admin_request *request, struct slice name)
+{
+	TRY(admin_may_see(request, name));
+	return changes_something(request) ? admin_may_change_user(request, name) : NULL;
+}
+
 static struct error *check_scope(struct admin_request *request)
 {
 	switch (request->route->scope) {
 	case ADMIN_PATH_DOMAIN:
-		return admin_may_see(request, request->parts[2]);
+		return check_name(request, request->parts[2]);
 	case ADMIN_BODY_DOMAIN:
-		return admin_may_see(request, admin_text_field(request, "address"));
+		return check_name(request, admin_text_field(request, "address"));
 	case ADMIN_QUERY_DOMAIN:
 		return fill_in_domain(request);
 	case ADMIN_SCOPE_IS_OWN:
@@ -313,11 +324,6 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 	write_problem(request, detail);
 	json_object_set_new(request->answer, "kind", json_string(error_kind_name(err->kind)));
 	write_json(request, "application/problem+json");
-}
-
-static bool changes_something(const struct admin_request *request)
-{
-	return strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0;
 }
 
 static const char *path_text(struct admin_request *request)

@@ -2,7 +2,7 @@
 
 #include "consumer/usage.h"
 #include "directory/rename.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/admin_login.h"
 #include "front/admin/users/admin_user_tokens.h"
 #include "mail/store/account/legal_hold.h"
 
@@ -40,6 +40,7 @@ static struct error *rename_user(struct admin_request *request)
 	TRY(address_normalise(
 		op, request->context->accounts, admin_text_field(request, "to"), &to));
 	TRY(admin_may_see(request, to.text));
+	TRY(admin_may_change_user(request, to.text));
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
 	TRY(keep_hold(request, &user, to.domain));
