@@ -1,6 +1,7 @@
 """The mail log says what happened to a message, and only to those who may know."""
 
 import json
+import re
 import time
 import urllib.parse
 
@@ -44,6 +45,26 @@ def test_each_outcome_has_its_words(site):
     assert said[3] == "Taken for spam, and filed in Junk"
     assert said[4].startswith("Set aside in the repository quarantine: ")
     assert said[5].startswith("Refused by the rule no-virus: " + refusal[:9])
+
+
+def test_it_tells_who_moved_or_deleted_the_mail(site):
+    user, other = site.users(2)
+    site.ctl("alias", "set", "pair@example.org", user, other)
+    for subject in ("fate: kept", "fate: lost"):
+        site.send("pair@example.org", mail(subject))
+    with site.imap(user, site.ctl_json("app-password", "create", user, "Phone")["password"]) as client:
+        client.select()
+        client.xatom("MOVE", "2", "Trash")
+        client.select("Trash")
+        client.store("1", "+FLAGS", r"(\Deleted)")
+        client.expunge()
+    by = rf'on [\d-]+ at [\d:]+ UTC by {user} with "Phone" \(imap from 127.0.0.1\)'
+    kept, lost = find(site, 2, recipient=user, subject="fate")
+    assert kept == f"Passed on to {user}. Filed in INBOX"
+    assert re.fullmatch(rf"{kept}\. Moved to Trash {by}\. Deleted from Trash {by}", lost)
+    assert sum("Deleted" in text for text in find(site, 4, subject="fate")) == 1
+    site.ctl("undo", user, "--since", "1h")
+    assert "Restored to " in site.ctl("find-mail", "--recipient", user, "--subject", "lost").stdout
 
 
 def test_refusals_before_the_content_count(site):
@@ -92,6 +113,13 @@ def test_a_domain_sees_its_own_mail_alone(site):
     assert {(one["subject"][9:], one["outcome"]) for one in events} == {("theirs", "filed"), ("sent", "accepted")}
     assert "secret@" not in json.dumps(events) and ask("recipient=secret")[1]["events"] == []
     assert ask("domain=example.org")[0] == 403
+
+    site.ctl("alias", "set", "probe@tenant.test", user, "own@far.test")
+    site.send("probe@tenant.test", mail("probing"))
+    find(site, 6, subject="probing")
+    said = [one["text"] for one in ask("subject=probing")[1]["events"]]
+    assert {"Forwarded to own@far.test. Queued", "Forwarded. Delivered"} < set(said) and "secret@" not in str(said)
+    assert ask("recipient=secret")[1]["events"] == []
 
 
 def test_pages_and_times_leave_nothing_out_across_a_restart(site):

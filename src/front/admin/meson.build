@@ -16,6 +16,7 @@ sources += files(
   'mail/admin_dkim.c',
   'mail/admin_domain_dns.c',
   'mail/admin_extensions.c',
+  'mail/admin_mail_history.c',
   'mail/admin_mail_log.c',
   'mail/admin_preview.c',
   'mail/admin_queue.c',

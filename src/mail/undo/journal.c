@@ -108,6 +108,14 @@ static struct error *add_titles(struct walk *w, const struct folder *folder,
 	return NULL;
 }
 
+static bool add_ids(struct walk *w, struct subjects subjects, struct journal_event *event)
+{
+	for (size_t i = 0; subjects.ids && i < subjects.count; i++)
+		if (hash_map_find(w->filter->messages, ID_SLICE(subjects.ids[i])))
+			*ARENA_PUSH(w->kept, event->ids, event->id_count) = subjects.ids[i];
+	return event->id_count > 0;
+}
+
 static struct error *add_event(struct walk *w, enum action action, const struct folder *folder,
 	struct slice target, struct subjects subjects, const char *text)
 {
@@ -118,7 +126,10 @@ static struct error *add_event(struct walk *w, enum action action, const struct 
 		.message_count = subjects.count};
 	if (!is_wanted(w, folder, target))
 		return NULL;
-	TRY(add_titles(w, folder, subjects, &event));
+	if (!w->filter->messages)
+		TRY(add_titles(w, folder, subjects, &event));
+	else if (!add_ids(w, subjects, &event))
+		return NULL;
 	if (w->words.len && !event.title_count)
 		return NULL;
 	event.actor = (struct actor){actor->kind, arena_dup(w->kept, actor->name),
@@ -189,8 +200,12 @@ static struct error *tell_appends(struct walk *w)
 	if (change->is_merge || change->actor.kind == ACTOR_UNDO ||
 		!ID_IS_NIL(change_origin(change, change->appends->uid)))
 		action = RESTORED;
-	for (size_t i = 0; i < change->append_count; i++)
-		ids[i].uuid = change->appends[i].row.message_id;
+	for (size_t i = 0; i < change->append_count; i++) {
+		ids[i] = w->filter->messages ? change_origin(change, change->appends[i].uid)
+					     : (struct message_id){0};
+		if (ID_IS_NIL(ids[i]))
+			ids[i].uuid = change->appends[i].row.message_id;
+	}
 	return add_event(w, action, folder, SLICE_NONE,
 		(struct subjects){ids, change->append_count},
 		SENTENCE(w, "%s %s to " SLICE_FMT, verbs[action],

@@ -2,6 +2,7 @@
 
 /* Reads an account's log as sentences: who did what, and when. */
 
+#include "base/hash_map.h"
 #include "mail/undo/actors.h"
 #include "mail/undo/change.h"
 
@@ -16,6 +17,9 @@ struct journal_filter {
 	/* Not NULL: only what this other user has done, in folders that the user may still read. */
 	const struct acl_user *guest;
 	struct slice guest_login;
+	/* Not NULL: only what brought or took a message whose id is a key. A restored message goes
+	 * by the id that it had. */
+	const struct hash_map *messages;
 	size_t limit; /* a change is never split, so there may be a few more */
 };
 
@@ -30,6 +34,8 @@ struct journal_event {
 	uint64_t message_count;
 	struct message_title titles[JOURNAL_TITLES_MAX];
 	size_t title_count;
+	struct message_id *ids; /* those in filter->messages, instead of the titles */
+	size_t id_count;
 	const char *text; /* what the actor did: "deleted 2 messages from INBOX" */
 };
 

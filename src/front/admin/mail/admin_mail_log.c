@@ -2,8 +2,9 @@
 
 #include "activity/mail_log.h"
 #include "activity/recorder.h"
+#include "directory/rewriting.h"
 #include "format/text/charset.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/mail/admin_mail_history.h"
 #include "mail/store/store.h"
 
 /* In the order of enum mail_outcome. The last is for what the caller may not see. */
@@ -36,11 +37,13 @@ static const struct admin_field event_fields[] = {
 	{"message_id", ADMIN_TEXT, "The Message-ID"},
 	{"recipient", ADMIN_TEXT,
 		"The recipient as given; empty if the mail was refused before it had one"},
-	{"target", ADMIN_TEXT, "The address that it led to"},
+	{"target", ADMIN_TEXT, "The address that it led to; empty if the caller may not see it"},
 	{"client_address", ADMIN_TEXT, "The client's IP address; empty for a step of the queue"},
 	{"login", ADMIN_TEXT, "The user who submitted or redirected the mail"},
 	{"outcome", ADMIN_TEXT, "What happened", .choices = outcomes},
-	{"text", ADMIN_TEXT, "The same as a sentence, with the reason"},
+	{"text", ADMIN_TEXT,
+		"The same in words, with the reason, and who has since moved or deleted the "
+		"message"},
 	{0},
 };
 static const struct admin_field events_fields[] = {
@@ -50,11 +53,15 @@ static const struct admin_field events_fields[] = {
 };
 
 struct finding {
+	struct admin_request *request;
 	struct arena *arena;
 	struct slice sender, recipient, subject; /* folded */
 	struct slice domain;
 	size_t limit;
 	json_t *events;
+	struct arena *kept; /* outlasts a page of the log */
+	struct filed_mail *filed;
+	size_t filed_count;
 };
 
 static bool is_in(struct slice address, struct slice domain)
@@ -64,14 +71,37 @@ static bool is_in(struct slice address, struct slice domain)
 	       slice_equal_nocase(slice_from(address, start), domain);
 }
 
+/* The log does not say whose forward it was, and an alias may lead to one in another domain. */
+static bool is_own_forward(const struct finding *f, const struct mail_event *event)
+{
+	struct admin_request *request = f->request;
+	struct resolve_step *steps;
+	size_t count;
+	struct error *err = account_explain(
+		&request->op, request->context->accounts, event->recipient, &steps, &count);
+	if (error_is_temporary(err))
+		request->warning = "the targets of some forwards cannot be shown now";
+	for (size_t i = 0; !err && i < count; i++)
+		if (is_in(steps[i].address, f->domain) &&
+			slice_equal_nocase(steps[i].result, event->target))
+			return true;
+	return false;
+}
+
 /* The sender does not count, because anyone can forge it. What becomes of the mail in another local
  * domain is that domain's affair. False: nothing of the event may be shown. */
-static bool confine(struct mail_event *event, struct slice domain)
+static bool confine(const struct finding *f, struct mail_event *event)
 {
+	struct slice domain = f->domain;
 	bool is_to_them = is_in(event->recipient, domain);
 	bool is_outside = uuid_is_nil(event->account);
-	if (is_in(event->target, domain) || (is_to_them && is_outside))
+	if (is_in(event->target, domain))
 		return true;
+	if (is_to_them && is_outside) {
+		if (!is_own_forward(f, event))
+			event->target = event->place = event->reason = SLICE("");
+		return true;
+	}
 	if (!is_to_them && !is_in(event->user, domain))
 		return false;
 	if (is_outside && slice_equal(event->recipient, event->target) &&
@@ -124,7 +154,9 @@ static struct slice sentence_of(struct arena *arena, const struct mail_event *ev
 		[MAIL_ACCEPTED] = {"Accepted by another domain on this server"},
 	};
 	struct buf out = buf_in(arena);
-	if (!slice_equal_nocase(event->target, event->recipient))
+	if (event->recipient.len && !event->target.len)
+		buf_printf(&out, "Forwarded. ");
+	else if (!slice_equal_nocase(event->target, event->recipient))
 		buf_printf(&out, "%s " SLICE_FMT ". ",
 			uuid_is_nil(event->account) ? "Forwarded to" : "Passed on to",
 			SLICE_ARG(event->target));
@@ -140,18 +172,21 @@ static struct slice sentence_of(struct arena *arena, const struct mail_event *ev
 static bool take_event(void *context, uint64_t at_us, struct mail_event *event)
 {
 	struct finding *f = context;
-	if ((f->domain.len && !confine(event, f->domain)) || !matches(f, event))
+	/* What is hidden must not match either. */
+	if (!matches(f, event) || (f->domain.len && !(confine(f, event) && matches(f, event))))
 		return true;
-	json_array_append_new(f->events,
-		json_pack("{s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:o}", "at_us",
-			(json_int_t)at_us, "mail", uuid_text(f->arena, event->mail), "sender",
-			admin_json_text(event->sender), "author", admin_json_text(event->author),
-			"subject", admin_json_text(event->subject), "message_id",
-			admin_json_text(event->message_id), "recipient",
-			admin_json_text(event->recipient), "target", admin_json_text(event->target),
-			"client_address", admin_json_text(event->client), "login",
-			admin_json_text(event->user), "outcome", outcomes[event->outcome], "text",
-			admin_json_text(sentence_of(f->arena, event))));
+	json_t *json = json_pack("{s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:s, s:o}",
+		"at_us", (json_int_t)at_us, "mail", uuid_text(f->arena, event->mail), "sender",
+		admin_json_text(event->sender), "author", admin_json_text(event->author), "subject",
+		admin_json_text(event->subject), "message_id", admin_json_text(event->message_id),
+		"recipient", admin_json_text(event->recipient), "target",
+		admin_json_text(event->target), "client_address", admin_json_text(event->client),
+		"login", admin_json_text(event->user), "outcome", outcomes[event->outcome], "text",
+		admin_json_text(sentence_of(f->arena, event)));
+	json_array_append_new(f->events, json);
+	if (!uuid_is_nil(event->message))
+		*ARENA_PUSH(f->kept, f->filed, f->filed_count) =
+			(struct filed_mail){{event->account}, {event->message}, at_us, json};
 	return json_array_size(f->events) < f->limit;
 }
 
@@ -166,9 +201,10 @@ static struct error *search(struct admin_request *request)
 	struct op *op = &request->op;
 	struct admin_page page = admin_page_begin(request);
 	json_auto_t *events = page.items;
-	struct finding f = {&op->arena, needle_of(request, "sender"),
+	AUTO_OP(keeper, "mail log");
+	struct finding f = {request, &op->arena, needle_of(request, "sender"),
 		needle_of(request, "recipient"), needle_of(request, "subject"),
-		admin_argument(request, "domain"), page.limit, events};
+		admin_argument(request, "domain"), page.limit, events, &keeper.arena};
 	struct mail_search query = {admin_number_argument(request, "since_us"),
 		admin_number_argument(request, "until_us"), take_event, &f};
 	if (f.domain.len)
@@ -176,6 +212,7 @@ static struct error *search(struct admin_request *request)
 	if (page.after.len && !uuid_parse(page.after, &query.position))
 		return op_fail(op, ERR_INVALID, "\"after\" must be the \"next\" of a response");
 	TRY(mail_log_search(op, mail_store_engine(request->context->store), &query));
+	admin_add_mail_history(request, f.filed, f.filed_count);
 	if (!activity_config.logs_mail)
 		request->warning = "activity.mail_log is off, so new mail is not recorded";
 	request->answer = json_pack("{s:O, s:s?}", "events", events, "next",

@@ -124,7 +124,8 @@ static void warn_of_dead_end(struct admin_request *request)
 		return; /* the alias is set, and showing it reports this */
 	for (size_t i = 0; i < count; i++)
 		if (strcmp(steps[i].rule, "unknown") == 0)
-			request->warning = slice_is_ascii(steps[i].address)
+			request->warning = slice_is_ascii(steps[i].address) &&
+							   !admin_may_see(request, steps[i].address)
 						   ? arena_printf(&request->op.arena,
 							     "mail to " SLICE_FMT " reaches nobody",
 							     SLICE_ARG(steps[i].address))
