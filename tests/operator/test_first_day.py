@@ -12,6 +12,7 @@ import xml.etree.ElementTree as ET
 
 import pytest
 
+from support import control
 from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
@@ -30,7 +31,7 @@ def names():
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory, names):
-    with NewServer(tmp_path_factory.mktemp("new"), names) as server:
+    with NewServer(tmp_path_factory.mktemp("new"), names, {"health.probe_interval": "200 ms"}) as server:
         server.said = server.init()
         server.start().add_user(ALICE)
         yield server
@@ -58,6 +59,12 @@ def test_the_printed_records_and_the_ptr_record_pass_the_check(node, names):
     assert node.ctl_json("alias", "show", "abuse@example.org")["accounts"] == 1
     node.add_domain("second.test")
     assert node.ctl_json("domain", "dns", "second.test")["signs"]
+
+
+def test_the_first_backup_is_made_unasked(node):
+    until(lambda: control.get(node.data, "/v1/overview")["backup_age_s"] is not None)
+    assert f"{node.data}-backup" in node.said
+    assert [run["state"] for run in node.ctl_json("backup", "list")["runs"]] == ["complete"]
 
 
 def test_outlook_and_apple_get_the_settings(node):

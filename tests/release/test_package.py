@@ -202,6 +202,13 @@ redis-server --bind 127.0.0.1 --save '' --dir /tmp &
 install -d -o _rspamd /run/rspamd
 exec rspamd --no-fork -u _rspamd -g _rspamd
 """
+# As ProtectSystem=strict does, this lets the server write only where the unit says.
+STRICT = r"""
+for path in /tmp $(sed -n 's|^StateDirectory=|/var/lib/|p; s|^ReadWritePaths=-||p' /lib/systemd/system/holdfast.service)
+do mount --bind $path $path; done
+mount -o remount,bind,ro /
+export HOLDFAST__TLS__CHECK_INTERVAL=1s
+"""
 LETTER = (
     "Dear Alice, here are twenty different words, so that the classifier of the spam filter has enough to learn.\r\n"
 )
@@ -268,6 +275,14 @@ def work_through_the_day(system, trust):
         assert client.xatom("MOVE", "1", "Junk")[0] == "OK"
     until(lambda: " mail-learned " in system.path("/root/server.log").read_text(), 120)
 
+    with phone(trust, "alice@example.org", password) as client:
+        client.select()
+        client.store("1", "+FLAGS", r"(\Deleted)")
+        client.expunge()
+    found = system.run("holdfastctl find-mail --subject contract")
+    assert re.search(r"Filed in INBOX\. Deleted from INBOX on .* by alice@example.org with", found), found
+    system.run("holdfastctl undo alice@example.org --since 1h --folder INBOX")
+
     system.run("holdfastctl user leave alice@example.org --forward bob@example.org --share-with bob@example.org")
     send_from_outside("alice@example.org", "Are you there?")
     with pytest.raises(imaplib.IMAP4.error), phone(trust, "alice@example.org", password):
@@ -280,11 +295,15 @@ def assert_bob_has_everything(trust):
         assert client.select('"Other Users/alice@example.org/INBOX"', readonly=True)[1] == [b"1"]
 
 
+def commands_to_restore():
+    page = (ROOT / "docs/start/one-server.md").read_text()
+    return re.search(r"put both directories back, and run:\n\n(.*?)\n\n", page, re.S)[1].splitlines()
+
+
 def test_a_companys_first_day(system, tmp_path):
     system.apt("install /root/holdfast.deb /root/holdfast-sendmail.deb certbot rspamd redis-server")
     system.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
     system.write("/etc/mailname", "example.org\n")
-    quick = "export HOLDFAST__TLS__CHECK_INTERVAL=1s"
     with inside(system.network):
         names = NameServer(['far.test. TXT "v=spf1 ip4:127.0.0.1 -all"', "far.test. A 127.0.0.1"], strips=True)
         pebble = Pebble(tmp_path / "pebble", names, http_port=80)
@@ -292,11 +311,15 @@ def test_a_companys_first_day(system, tmp_path):
         with names, pebble:
             said = system.run(f"holdfastctl init example.org {HOST}")
             records = [line.replace(" IN ", " ", 1) for line in said.splitlines() if " IN " in line]
-            with spam_filter(system), running(system, quick):
+            with spam_filter(system), running(system, STRICT):
                 trust = get_the_certificate(system, names, pebble, records)
                 work_through_the_day(system, trust)
                 assert_bob_has_everything(trust)
-                system.run("holdfastctl health; holdfastctl backup /root/backup")
-            system.run("find /var/lib/holdfast -mindepth 1 -delete; holdfastctl restore /root/backup /var/lib/holdfast")
-            with running(system):
+                assert "complete" in system.run("holdfastctl backup list")
+                system.run("holdfastctl health; holdfastctl backup run")
+            system.run("find /var/lib/holdfast -mindepth 1 -delete; chown -R root: /var/backups/holdfast")
+            owners, restore, _, take_over = commands_to_restore()
+            system.run(f"{owners}\n{restore}")
+            with running(system, STRICT):
                 assert_bob_has_everything(trust)
+                system.run(take_over)

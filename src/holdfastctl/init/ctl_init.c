@@ -143,6 +143,12 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	TRY(init_write_config(op, plan));
 	printf("Wrote %s.\n", plan->config_path);
 	TRY(config_load(op, offline->config, plan->config_path));
+	if (plan->backup_path)
+		printf("A daily backup goes to %s. Keep a copy off this machine.\n",
+			plan->backup_path);
+	else
+		puts("To get a daily backup, set backup.s3_bucket, or a backup.directory that all "
+		     "nodes share.");
 	TRY(probe_resolver(op, plan));
 	TRY(init_prepare_rspamd(op, plan));
 	init_explain_certificate(op, plan);

@@ -19,6 +19,9 @@
 
 #define CONFIG_MAX MIB(16)
 #define TOKEN_LENGTH 40
+/* holdfast.service lets the server write to these two. */
+#define USUAL_DATA "/var/lib/holdfast"
+#define USUAL_BACKUP "/var/backups/holdfast"
 
 const char *init_secret(struct arena *arena, size_t length)
 {
@@ -37,7 +40,7 @@ static bool has_settings(struct slice text)
 	struct slice line;
 	while (slice_split(&text, '\n', &line)) {
 		bool is_usual = slice_starts_with(line, SLICE("user:")) ||
-				slice_equal(line, SLICE("data: /var/lib/holdfast"));
+				slice_equal(line, SLICE("data: " USUAL_DATA));
 		line = slice_trim(line);
 		if (line.len && line.ptr[0] != '#' && !slice_ends_with(line, SLICE(":")) &&
 			!is_usual)
@@ -127,6 +130,36 @@ static struct error *prepare_database(
 	return NULL;
 }
 
+/* With PostgreSQL, all nodes must see the same destination, which only the operator can name. */
+static struct error *prepare_backup(struct op *op, struct init_plan *plan)
+{
+	const struct passwd *user = getpwnam(plan->user);
+	if (plan->connection)
+		return NULL;
+	char *data = realpath(plan->data, NULL);
+	if (!data)
+		return file_fail(op, "resolve", plan->data);
+	bool is_usual = strcmp(plan->data, USUAL_DATA) == 0 || strcmp(data, USUAL_DATA) == 0;
+	const char *path = is_usual ? USUAL_BACKUP : arena_printf(&op->arena, "%s-backup", data);
+	free(data);
+	plan->backup_path = path;
+	if (mkdir(path, 0700) != 0)
+		return errno == EEXIST ? NULL : file_fail(op, "create", path);
+	if (geteuid() == 0 && user && chown(path, user->pw_uid, user->pw_gid) != 0)
+		return file_fail(op, "change the owner of", path);
+	return NULL;
+}
+
+static const char *backup_settings_of(struct op *op, const struct init_plan *plan)
+{
+	if (!plan->backup_path)
+		return "";
+	return arena_printf(&op->arena,
+		"# A backup is made daily. Keep a copy of it off this machine.\n"
+		"backup:\n  directory: %s\n",
+		quoted(op, plan->backup_path));
+}
+
 #define RSPAMD_SETTINGS "rspamd:\n  url: http://127.0.0.1:11333\n"
 
 /* rspamd asks no password of a client on loopback. */
@@ -163,7 +196,7 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 	return arena_printf(&op->arena,
 		"# holdfast.conf(5) describes every setting.\n"
 		"compatibility_level: 2\n"
-		"user: %s\ndata: %s\n%s"
+		"user: %s\ndata: %s\n%s%s"
 		"server:\n  name: " SLICE_FMT "\n"
 		"tls:\n  certificate: %s\n  key: %s\n"
 		"smtp:\n  listen: \"*:25\"\n"
@@ -179,9 +212,10 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"mta_sts:\n  mode: testing\n"
 		"admin:\n  listen: 127.0.0.1:8080\n  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
-		quoted(op, plan->user), quoted(op, plan->data), database, SLICE_ARG(plan->host),
-		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
-		rspamd_settings(plan), quoted(op, plan->token_path));
+		quoted(op, plan->user), quoted(op, plan->data), database,
+		backup_settings_of(op, plan), SLICE_ARG(plan->host), quoted(op, certificate),
+		quoted(op, key), plan->has_sendmail ? "" : "# ", rspamd_settings(plan),
+		quoted(op, plan->token_path));
 }
 
 struct error *init_write_config(struct op *op, struct init_plan *plan)
@@ -211,6 +245,7 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 			op, plan, plan->token_path, init_secret(arena, TOKEN_LENGTH), 0640));
 	const char *database;
 	TRY(prepare_database(op, plan, folder, &database));
+	TRY(prepare_backup(op, plan));
 	return init_write_file(op, plan, plan->config_path,
 		config_text(op, plan, certificate, key, database), 0644);
 }

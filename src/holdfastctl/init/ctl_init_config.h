@@ -16,7 +16,8 @@ struct init_plan {
 	bool has_rspamd, has_redis, has_sendmail;
 	/* Set by init_write_config(). */
 	const char *token_path;
-	const char *acme_path; /* NULL: the server gets no certificate by itself */
+	const char *backup_path; /* NULL: the server makes no backups */
+	const char *acme_path;   /* NULL: the server gets no certificate by itself */
 };
 
 /* ERR_EXISTS: the file has settings of its own, and the plan is not forced. Existing certificates

@@ -12,7 +12,7 @@ export const open = (href, label) => make("a", { class: "button", href }, label)
 
 /** @type {(overview: {findings: string[], concerns: string[]}, cards: Card[]) => (Card & {findings: string[]})[]} */
 export const withFindings = ({ findings, concerns }, cards) => cards.map((card) => {
-	const own = findings.filter((_, at) => concerns[at] === card.concern);
+	const own = findings.filter((text, at) => (text.startsWith("backup:") ? "backup" : concerns[at]) === card.concern);
 	return { ...card, findings: own, isWell: card.isWell !== false && !own.length };
 });
 
