@@ -75,7 +75,7 @@ def test_a_dialog_by_keyboard_alone(console, site, domain):
     assert focused() == "add-user"
     keys(Keys.ENTER, "dropped", Keys.ESCAPE)
     until(console.browser, lambda: not console.all("dialog") and focused() == "add-user")
-    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, "secret", Keys.ENTER)
+    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, Keys.TAB, "secret", Keys.ENTER)
     console.shows(f"keys@{domain}", "h2")
     console.open(f"users/keys@{domain}/folders")
     console.press("empty-INBOX")

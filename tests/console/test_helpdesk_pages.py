@@ -16,7 +16,7 @@ from support.remote import Remote
 from support.reports import attached, report
 from support.ruled import Ruled
 from support.sending import message, send_with, sending_to
-from support.server import PASSWORD, needs
+from support.server import PASSWORD, Server, needs
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
 RULES = """
@@ -46,7 +46,11 @@ def work_a_day(server):
     server.send(ALICE, message(f"Invoice {MARKUP}", "bills@example.net", f"Open {MARKUP}\r\n", "X-Hold: 1\r\n"))
     server.send("postmaster@example.org", attached(report("dmarc")))
     server.send("postmaster@example.org", attached(report("tls"), "tlsrpt+json"))
-    server.ctl("backup", server.folder / "backup")
+    with server.imap() as client:
+        client.select()
+        client.store("*", "+FLAGS", r"(\Deleted)")
+        client.expunge()
+    server.ctl("backup", "run")
 
 
 @pytest.fixture(scope="module")
@@ -63,6 +67,8 @@ def office(tmp_path_factory):
                 "admin.users": "boss@example.org",
                 "auth.failure_delay": "0",
                 "accounts.quota_size": "2 GiB",
+                "backup.directory": folder / "backup",
+                "backup.interval": "0",
             }
             records = server.begin().ctl_json("domain", "dns", "example.org")["records"]
             names.add(*(record["zone_line"].replace(" IN ", " ") for record in records))
@@ -110,6 +116,7 @@ def test_the_overview_shows_the_day(desk, office):
 def test_a_lost_mail_is_found_and_previewed(desk):
     desk.open("find")
     desk.shows("Unknown recipient")
+    desk.shows("Deleted from INBOX on ")
     desk.look("day-find")
     desk.press("find-next")
     desk.shows("Page 2")
@@ -124,6 +131,40 @@ def test_a_lost_mail_is_found_and_previewed(desk):
     desk.look("day-preview")
     desk.open("find?to=2001-01-01")
     desk.shows("Nothing was found")
+
+
+def test_the_journal_names_who_deleted_a_mail(desk):
+    desk.open(f"users/{ALICE}/journal")
+    desk.shows("deleted 1 message from INBOX")
+    desk.look("day-journal")
+
+
+def test_a_failed_move_says_why(page, tmp_path):
+    (tmp_path / "token").write_text(TOKEN)
+    with Server(tmp_path) as server:
+        nowhere = f"127.0.0.1:{server.port('webmail')}"
+        server.settings = {
+            "domains": "example.org",
+            "admin.listen": f"127.0.0.1:{server.port('admin')}",
+            "admin.token_file": tmp_path / "token",
+            "outbound.enabled": "yes",
+            "outbound.hold": "yes",
+            "move.imap": f"imaps://{nowhere}",
+            "move.mail_host": nowhere,
+            "move.master_user": "master",
+            "move.master_password_file": tmp_path / "token",
+        }
+        server.start().add_user(ALICE)
+        server.add_user(BOB)
+        server.ctl("move", "mark", "example.org")
+        sign_in(page.browser, server)
+        page.open("moves")
+        page.do(f"move-{ALICE}")
+        until(lambda: admin(server, "GET", "/v1/moves")["moves"][0]["error"])
+        page.open("moves")
+        page.shows("on the old server")
+        assert page.text("main td .problem")
+        page.look("day-moves")
 
 
 def test_a_user_joins_and_leaves(desk, office):

@@ -38,7 +38,7 @@ const actionsOf = ({ address, state }) => (state === "old-server"
 export async function movesView(route) {
 	const { moves, next } = await get(query("/v1/moves", pageOf(route)));
 	return [heading("Moves", "Users who live on the old server, or have been moved from it."), table("Moves", [
-		["User", (move) => move.address],
+		["User", (move) => move.address, "wide"],
 		["State", (move) => badge(...STATES[move.state])],
 		["Progress", progressOf],
 		["Switched", (move) => (move.switched_us ? time(move.switched_us) : "–"), "time"],

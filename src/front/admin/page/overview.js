@@ -64,15 +64,21 @@ const backupCard = ({ backup_age_s: age }) => ({ concern: "backup", title: "Back
 /** @type {{at: number, card: Partial<Card>}} */
 const dns = { at: 0, card: { value: "checking…" } };
 
+/** A check occupies an admin thread, for long if lookups fail. So one runs at a time, and the first such failure ends them. */
 async function checkDns() {
 	const { domains, next } = await get(`/v1/domains?limit=${DOMAINS_MAX}`);
-	const lines = await Promise.all(domains.map(async (/** @type {{name: string}} */ { name }) => {
+	const list = [];
+	let checked = 0;
+	for (const { name } of domains) {
 		const { wrong } = await dnsFaults(name);
-		return wrong.length > 0 && `${name}: ${wrong.map(({ text }) => text).join(", ")}`;
-	}));
-	const list = lines.filter(Boolean);
+		checked++;
+		if (wrong.length)
+			list.push(`${name}: ${wrong.map(({ text }) => text).join(", ")}`);
+		if (wrong.some(({ status }) => status === "lookup_failed"))
+			break;
+	}
 	return { value: list.length ? `${count(list.length, "domain")} to correct` : "in order", isWell: !list.length, list,
-		detail: `Checked ${next ? "the first " : ""}${count(domains.length, "domain")}.` };
+		detail: `Checked ${next || checked < domains.length ? "the first " : ""}${count(checked, "domain")}.` };
 }
 
 /**
