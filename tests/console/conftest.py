@@ -23,6 +23,7 @@ def site(tmp_path_factory):
         "admin.token_file": server.folder / "token",
         "admin.failure_delay": "1 ms",
         "auth.failure_delay": "0",
+        "activity.mail_log": "yes",
         "dns.timeout": "100 ms",
         "outbound.enabled": "yes",
         "outbound.hold": "yes",

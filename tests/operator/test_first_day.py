@@ -64,7 +64,7 @@ def test_the_printed_records_and_the_ptr_record_pass_the_check(node, names):
 def test_the_first_backup_is_made_unasked(node):
     until(lambda: control.get(node.data, "/v1/overview")["backup_age_s"] is not None)
     assert f"{node.data}-backup" in node.said
-    assert [run["state"] for run in node.ctl_json("backup", "list")["runs"]] == ["complete"]
+    assert [run["state"] for run in node.ctl_json("--config", node.config, "backup", "list")["runs"]] == ["complete"]
 
 
 def test_outlook_and_apple_get_the_settings(node):
