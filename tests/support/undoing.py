@@ -8,8 +8,9 @@ import urllib.parse
 
 from support import control
 from support.everything import names, ok
+from support.patience import until
 from support.sending import message
-from support.tasks import end_of
+from support.tasks import end_of, run_task
 
 numbers = itertools.count()
 
@@ -65,6 +66,11 @@ class Account:
         """{folder: [(subject, flags)]}, sorted."""
         return {folder: sorted(entry[1:] for entry in listing(self.desk, folder)) for folder in names(self.desk)}
 
+    def shared(self, folder):
+        """The name of another user's folder, once it is listed."""
+        until(lambda: any(name.endswith(f"/{folder}") for name in names(self.desk)))
+        return next(name for name in names(self.desk) if name.endswith(f"/{folder}"))
+
     def subjects(self, folder):
         return sorted(subject for _, subject, _ in listing(self.desk, folder))
 
@@ -94,3 +100,11 @@ def act(client, folder, subject, command, *arguments):
         command = "EXPUNGE"
     ok(client.uid(command, uid, *arguments))
     ok(client.select())
+
+
+def collect_later(server, days):
+    """Restarts the server with its clock so far ahead, and collects garbage."""
+    server.settings["tests.clock_ahead"] = f"{days} d"
+    server.restart()
+    for kind in ("gc", "tidy"):
+        run_task(server, kind)

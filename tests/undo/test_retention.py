@@ -8,6 +8,7 @@ from support.everything import ok
 from support.patience import until
 from support.sending import message
 from support.tasks import run_task
+from support.undoing import collect_later
 from support.vault import expunge, listed
 
 CAROL = "carol@example.net"
@@ -39,12 +40,6 @@ def test_the_narrowest_rule_is_applied_on_a_schedule(server):
 
 @pytest.mark.parametrize("scope", [ALICE, *(pytest.param(s, marks=pytest.mark.full) for s in ("example.org", "all"))])
 def test_nothing_leaves_the_vault_under_a_hold(tmp_path, scope):
-    def later(days):
-        server.settings["tests.clock_ahead"] = f"{days} d"
-        server.restart()
-        for kind in ("gc", "tidy"):
-            run_task(server, kind)
-
     settings = backing_up(tmp_path, content__vault_retention="2 d")
     with with_users(tmp_path / "server", settings) as server:
         for subject in ("deleted", "in the inbox"):
@@ -56,16 +51,31 @@ def test_nothing_leaves_the_vault_under_a_hold(tmp_path, scope):
         identity = server.ctl_json("user", "show", ALICE)["account"]
         server.ctl("retention", "hold", scope)
         assert "legal hold" in server.ctl("vault", "purge", ALICE, "--all", check=False).stderr
-        later(10)
+        collect_later(server, 10)
         assert len(listed(server)) == 1
         server.ctl("user", "remove", ALICE)
         until(lambda: len(listed(server, account=identity)) == 2)
-        later(20)
+        collect_later(server, 20)
         back_up(server)
         with restored(tmp_path / "new", server.settings) as new:
             assert len(listed(new, account=identity)) == 2
-            new.ctl("vault", "restore", identity, "--all", "--to", BOB)
-            assert sum(folder["messages"] for folder in new.folders(BOB).values()) == 2
+            for _ in range(2):
+                new.ctl("vault", "restore", identity, "--all", "--to", BOB)
+                assert sum(folder["messages"] for folder in new.folders(BOB).values()) == 2
+                assert len(listed(new, account=identity)) == 2
         server.ctl("retention", "release", identity if scope == ALICE else scope)
-        later(30)
+        collect_later(server, 30)
         assert server.ctl_json("retention", "list")["scopes"] == [] == listed(server, account=identity)
+
+
+def test_a_hold_follows_a_user_out_of_the_domain_and_overrides_content_vault(account):
+    server, renamed = account.server, "renamed@example.org"
+    server.add_domain("held.example")
+    server.ctl("user", "rename", account.address, "user@held.example")
+    server.ctl("retention", "hold", "held.example")
+    server.ctl("user", "rename", "user@held.example", renamed)
+    server.deliver(message(), to=renamed)
+    with server.reloaded({"content.vault": "no"}):
+        expunge(server.imap(renamed))
+        until(lambda: listed(server, account=renamed))
+    assert "legal hold" in server.ctl("vault", "purge", renamed, "--all", check=False).stderr

@@ -141,12 +141,18 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 
 /* An account's vault list is read whole, so it must not collect a tombstone per message. Every
  * entry up to this candidate is past its grace period, and one partition delete removes them all.
- * An entry that a repair rewrote later, or that is purged before its time, is deleted by itself. */
-static struct error *forget_in_vault(struct op *op, struct engine *engine,
+ * An entry that a repair rewrote later, or that is purged before its time, is deleted by itself. So
+ * is every entry under a legal hold, which keeps the others. */
+static struct error *forget_in_vault(struct op *op, struct mail_store *store,
 	const struct candidate *c, struct slice partition, uint64_t version, struct mutations *out)
 {
 	struct slice key = key_id_row(&op->arena, 0, c->message.uuid);
-	if (engine->drops_partitions && !c->is_purged) {
+	struct engine *engine = store->engine;
+	const bool may_drop = engine->drops_partitions && !c->is_purged;
+	bool is_on_hold = false;
+	if (may_drop)
+		TRY(account_is_on_hold(op, store, c->account, &is_on_hold));
+	if (may_drop && !is_on_hold) {
 		struct engine_row row;
 		bool found;
 		TRY(engine_get(
@@ -173,7 +179,7 @@ static struct error *forget_gone(
 		key_kind_row(arena, MESSAGE_GONE), version);
 	struct slice earlier = key_vault(arena, c->account, c->version);
 	struct slice latest = key_vault(arena, c->account, c->gone.modseq);
-	TRY(forget_in_vault(op, store->engine, c, earlier, version, &rows));
+	TRY(forget_in_vault(op, store, c, earlier, version, &rows));
 	if (!slice_equal(earlier, latest))
 		mutations_delete(&rows, &vault_table, latest, key_id_row(arena, 0, c->message.uuid),
 			version);

@@ -593,12 +593,18 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
 	request.path = path_unreserved(&op->arena, path);
+	/* Another account gets only a copy of held mail, because it could purge that. */
+	bool stays = false;
+	if (!ID_EQUAL(account, target))
+		TRY(account_is_on_hold(op, store, account, &stays));
 	TRY(find_restored(op, store, &request, ret_result));
 	bool was_there = ret_result->was_done_before;
 	if (!was_there) {
 		TRY(make_mailbox(op, store, target, request.path));
 		TRY(mailbox_append(op, store, &request, ret_result));
 	}
+	if (stays)
+		return NULL;
 	vault_mark_restored(op, store, id, &rows);
 	if (was_there || !ID_EQUAL(account, target))
 		log_mark(op, store, id, &rows.gone, GONE_RESTORED);

@@ -66,8 +66,11 @@ static struct error *find_scope(
 	struct user_info user;
 	struct domain_info domain;
 	*ret_scope = (struct scope){WHOLE_SERVER, {RETENTION_SERVER, RETENTION_SERVER}, 1};
+	/* The route's own check takes the word for the name of a domain. */
 	if (slice_equal(name, WHOLE_SERVER))
-		return NULL;
+		return request->caller.domain.len
+			       ? op_fail(op, ERR_DENIED, "this token is restricted to one domain")
+			       : NULL;
 	if (uuid_parse(name, &user.account.uuid))
 		return account_scope(request, user.account, ret_scope);
 	if (slice_find_char(name, '@') < name.len) {
