@@ -5,6 +5,7 @@
 
 #include "blob/blob_sealed.h"
 #include "mail/model/keywords.h"
+#include "mail/store/account/mover.h"
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/messages/origin.h"
 #include "mail/store/transaction.h"
@@ -179,6 +180,7 @@ struct user_search {
 	struct arena *arena;
 	struct uuid account;
 	struct user user;
+	bool has_damage;
 };
 
 static struct error *take_user(struct op *op, void *context, const struct backup_chunk *chunk,
@@ -188,6 +190,7 @@ static struct error *take_user(struct op *op, void *context, const struct backup
 	struct backup_records records = backup_records_of(op, bytes);
 	struct backup_record record;
 	struct user user;
+	search->has_damage |= damage != NULL;
 	while (backup_record_next(&records, &record))
 		if (is_of(&record, &user_table) &&
 			!row_decode(op, &user_row, record.row.value, &user) &&
@@ -209,6 +212,10 @@ static struct error *add_user(struct op *op, struct restoring *r, struct account
 		TRY(chunks_of_entry(op, r->store, tables.items, &chunks));
 	TRY(chunks_visit(op, r->store, rows_among(&op->arena, chunks),
 		&(struct chunk_visitor){take_user, NULL, &search}));
+	if (!user->password.len && search.has_damage)
+		return op_fail(op, ERR_CORRUPT,
+			"the backup's list of users is damaged; add " SLICE_FMT ", or use --to",
+			SLICE_ARG(entry->address));
 	if (!user->password.len)
 		return op_fail(op, ERR_NOT_FOUND,
 			"neither the server nor the backup has the user " SLICE_FMT
@@ -233,7 +240,7 @@ static struct error *find_target(struct op *op, struct restoring *r, struct acco
 		return add_user(op, r, accounts, manifest, entry);
 	TRY(err);
 	r->target = user.account;
-	return NULL;
+	return account_require_unlocked(op, r->server->mails, r->target);
 }
 
 /* ---- The live account ---- */

@@ -1,6 +1,8 @@
 /* Takes back renames and deletions of folders, one folder in each commit. */
 
 #include "base/clock.h"
+#include "mail/store/account/mover.h"
+#include "mail/store/folders/uidvalidity.h"
 #include "mail/store/internal.h"
 #include "mail/undo/internal.h"
 
@@ -42,8 +44,11 @@ static struct error *plan_rename(
 	TRY(plan_live_mailbox(op, plan, folder->id, &row));
 	if (!slice_equal(row->path, folder->path))
 		return op_fail(op, ERR_NOT_FOUND, "the folder has just been renamed");
+	const bool is_uidvalidity_shared = row->is_uidvalidity_shared;
 	plan_change_mailbox(plan, folder->id)->path = naming->path;
 	log_entry_mailbox(entry, folder->id);
+	if (is_uidvalidity_shared)
+		plan_renew_mailbox(op, plan, entry, folder->id);
 	log_entry_notice(
 		entry, folder->id, (struct log_notice){NOTICE_RENAMED, naming->path, folder->path});
 	return NULL;
@@ -80,6 +85,7 @@ static struct error *plan_naming(struct op *op, struct commit_plan *plan, void *
 	const struct slice former = naming->folder->path;
 	struct buf entry = log_entry_begin(&op->arena);
 	struct mailbox_id other;
+	TRY(plan_check_writable(op, plan));
 	if (plan_find_path(plan, naming->path, &other))
 		return op_fail(op, ERR_EXISTS, "another folder has the name");
 	TRY(check_path(op, naming->path));

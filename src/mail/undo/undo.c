@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "mail/store/account/mover.h"
 #include "mail/undo/actors.h"
 #include "mail/undo/internal.h"
 #include "schema/feature_level.h"
@@ -85,6 +86,7 @@ static struct error *load_and_run(struct op *op, struct mail_store *store,
 {
 	if (!features_allow(FEATURE_LEVEL_2))
 		return op_fail(op, ERR_INVALID, "undo requires that every node is upgraded");
+	TRY(account_require_unlocked(op, store, account));
 	struct error *err = history_load(op, store, account, request, &u->history);
 	if (!err)
 		err = run(op, u);

@@ -60,6 +60,15 @@ struct error *account_is_locked(
 	return NULL;
 }
 
+struct error *account_require_unlocked(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	bool is_locked;
+	TRY(account_is_locked(op, store, account, &is_locked));
+	return is_locked ? op_fail(op, ERR_INVALID, "the user still lives on the old server")
+			 : NULL;
+}
+
 void op_become_mover(struct op *op)
 {
 	op->name = mover_name;

@@ -20,6 +20,10 @@ MUST_CHECK struct error *account_unlock(
 MUST_CHECK struct error *account_is_locked(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_locked);
 
+/* For a task, which would else wait for the end of the move. ERR_INVALID: the account is locked. */
+MUST_CHECK struct error *account_require_unlocked(
+	struct op *op, struct mail_store *store, struct account_id account);
+
 /* Makes `op` a mover, whose changes fail unless it holds the account's lock. */
 void op_become_mover(struct op *op);
 
