@@ -619,7 +619,7 @@ const struct help_command help_commands[] = {
 	{"backup", "list", "[FOLDER]",
 		"Lists the runs at the destination in the settings, or the complete checkpoint backups in FOLDER.",
 		""},
-	{"backup", "verify", "[--run N] [--jobs N] | FOLDER [BACKUP]",
+	{"backup", "verify", "FOLDER [BACKUP] | [--run N] [--jobs N]",
 		"Reads a run (by default the last complete one), or the checkpoint backups in FOLDER, and verifies every checksum. Exits with 1 if anything is damaged or missing.",
 		""},
 	{"backup", "remove", "FOLDER BACKUP",

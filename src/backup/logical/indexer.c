@@ -12,6 +12,8 @@
 #define PARTITIONS_PER_CHUNK 256
 #define CHUNK_BYTES_MAX MIB(4)
 #define READ_BATCH 8
+/* This bounds a part's memory. Further shared content is copied for each account that has it. */
+#define SHARED_MAX 1000000
 
 struct error *backup_keep_pace(struct op *op, const struct backup_source *source, size_t rows)
 {
@@ -202,7 +204,7 @@ static struct error *copy_batch(struct op *op, struct indexer *indexer,
 			continue;
 		TRY(pack_writer_add(op, &output->writer, records, &chunk));
 		list_chunk(indexer, &chunk);
-		if (batch[i]->kind == IMAGE_SHARED)
+		if (batch[i]->kind == IMAGE_SHARED && output->shared.count < SHARED_MAX)
 			remember(&output->arena, &output->shared, &chunk);
 	}
 	return backup_keep_pace(op, &output->source, count);

@@ -13,3 +13,7 @@ sources += files(
   'tables.c',
   'take.c',
 )
+
+fuzz_targets += {
+  'backup_record': files('record_fuzz.c'),
+}

@@ -53,8 +53,7 @@ static struct error *require_empty(struct op *op, struct engine *engine)
 		if (count)
 			return op_fail(op, ERR_EXISTS,
 				"the store that the settings name is not empty; to restore one "
-				"user into "
-				"it, use holdfastctl restore-account");
+				"user into it, use holdfastctl restore-account");
 	}
 	return NULL;
 }
@@ -68,8 +67,7 @@ static struct error *begin_restore(
 	if (run->has_sealed_content && !blob_sealed_is_wanted(&blob_sealed_config))
 		return op_fail(op, ERR_INVALID,
 			"the backup's content is compressed or encrypted; set content.compression "
-			"and "
-			"content.key_file as on the server that it is from");
+			"and content.key_file as on the server that it is from");
 	TRY(read_mark(op, engine, &found, &row));
 	if (found) {
 		TRY(row_decode(op, &restore_mark_row, row.value, &mark));
@@ -77,8 +75,7 @@ static struct error *begin_restore(
 			       ? NULL
 			       : op_fail(op, ERR_EXISTS,
 					 "the store has an incomplete restore of run %u; finish it "
-					 "with "
-					 "--run %u, or empty the store",
+					 "with --run %u, or empty the store",
 					 mark.run_number, mark.run_number);
 	}
 	TRY(require_empty(op, engine));

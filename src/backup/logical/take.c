@@ -23,9 +23,8 @@ struct error *backup_run_check_owner(
 			return NULL;
 	return op_fail(op, ERR_INVALID,
 		"another installation or data centre wrote the last run at the destination; set "
-		"another destination or, if that one no longer makes backups, run holdfastctl "
-		"backup "
-		"run --take-over");
+		"another destination or, if that one no longer makes backups, run "
+		"holdfastctl backup run --take-over");
 }
 
 static const char *plan_name(struct arena *arena, uint32_t number, struct uuid id)

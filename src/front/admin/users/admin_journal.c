@@ -15,8 +15,7 @@ static const struct admin_field journal_query[] = {
 	{"until_us", ADMIN_TIME, "Changes before this time", ADMIN_OPTIONAL},
 	{"by", ADMIN_TEXT,
 		"A login, the name of an app password or token, a protocol, an IP address, a task, "
-		"or a "
-		"kind of actor",
+		"or a kind of actor",
 		ADMIN_OPTIONAL, 1, 320},
 	{"mailbox", ADMIN_TEXT, "Changes in this folder or below it", ADMIN_OPTIONAL, 1, 1000},
 	{"subject", ADMIN_TEXT, "Changes of messages with these words in the subject or sender",

@@ -23,8 +23,7 @@ static const struct admin_field undo_fields[] = {
 static const struct admin_field line_fields[] = {
 	{"kind", ADMIN_TEXT,
 		"A change that it makes, access that it gives again, something that a later change "
-		"keeps, or "
-		"something that cannot be taken back",
+		"keeps, or something that cannot be taken back",
 		.choices = undo_line_names},
 	{"text", ADMIN_TEXT, "In words"},
 	{0},
