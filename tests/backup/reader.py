@@ -102,7 +102,11 @@ class Backup:
         chunks = list(records(self.chunk(*entry[6:]), CHUNK))
         places = {place[0]: place for kind, *place in chunks if kind == 1}
         rows = [row for kind, *place in chunks if kind == 0 for row in records(self.chunk(*place), ROW)]
-        paths = {key[1:]: columns(value, "b")[0] for table, _, key, _, value in rows if table == b"account" and key[:1] == b"\1"}
+        paths = {
+            key[1:]: columns(value, "b")[0]
+            for table, _, key, _, value in rows
+            if table == b"account" and key[:1] == b"\1"
+        }
         mail = {}
         for table, partition, key, _, value in rows:
             if table == b"mailbox_message":

@@ -76,6 +76,7 @@ def test_everything_comes_back_without_the_old_server(tmp_path):
         old.ctl("identity", "add", ALICE, ALICE, "Alice", "Regards")
         old.ctl("app-password", "create", ALICE, "phone")
         old.ctl("retention", "hold", BOB)
+        old.ctl("identity", "list", ALICE)  # the first listing stores the default ones
         first = back_up(old)
         change(old, ALICE)
         deliver_to_both(old)
@@ -127,7 +128,7 @@ def test_the_queue_and_the_repositories_come_back(tmp_path):
         remote.replies.clear()
         with restored(tmp_path / "new", settings) as new:
             assert new.ctl_json("repository", "list", "quarantine") == stored
-            assert len(new.ctl_json("queue", "list", "--state", "held")["queue"]) == 1 and not remote.mails
+            assert len(new.ctl_json("queue", "list", "--state", "held")["recipients"]) == 1 and not remote.mails
             new.ctl("queue", "release", "--all")
             new.ctl("repository", "release", "quarantine", "--all")
             until(lambda: remote.mails and new.folders(user)["INBOX"]["messages"] == 1)
@@ -189,7 +190,11 @@ def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
 
         server.deliver(noise("lost", 300_000))
         server.stop()
-        [path] = [path for path in server.data.rglob("*") if path.is_file() and b"Subject: lost" in path.read_bytes()[:999] and path.stat().st_size < 320_000]
+        [path] = [
+            path
+            for path in server.data.rglob("*")
+            if path.is_file() and b"Subject: lost" in path.read_bytes()[:999] and path.stat().st_size < 320_000
+        ]
         path.unlink()
         server.start()
         for number in (2, 3):
@@ -284,13 +289,19 @@ def test_kills_during_backup_pruning_and_restore(tmp_path):
     with new_server(tmp_path / "new", settings) as new:
         new.write_configuration()
         # The restore blocks when it opens this pack.
-        pack = max((tmp_path / "backup/packs").iterdir(), key=lambda path: (path.stat().st_size > 4500, path.stat().st_mtime))
+        pack = max(
+            (tmp_path / "backup/packs").iterdir(), key=lambda path: (path.stat().st_size > 4500, path.stat().st_mtime)
+        )
         whole = pack.read_bytes()
         pack.unlink()
         os.mkfifo(pack)
         with subprocess.Popen([HOLDFASTCTL, "--data", new.data, "--config", new.config, "restore"]) as process:
             threads = f"/proc/{process.pid}/task"
-            until(lambda: any("partner" in pathlib.Path(threads, name, "wchan").read_text() for name in os.listdir(threads)))
+            until(
+                lambda: any(
+                    "partner" in pathlib.Path(threads, name, "wchan").read_text() for name in os.listdir(threads)
+                )
+            )
             process.kill()
         pack.unlink()
         pack.write_bytes(whole)

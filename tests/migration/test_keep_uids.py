@@ -2,10 +2,12 @@
 
 import itertools
 import re
+import time
 
 import pytest
 
 from support import old_servers
+from support.backups import back_up, backing_up, restored
 from support.importing import submit
 from support.jmap import Jmap
 from support.old_servers import MASTER, MASTER_PASSWORD
@@ -25,7 +27,8 @@ def old():
 
 @pytest.fixture(scope="module")
 def new(tmp_path_factory, old):
-    with Server(tmp_path_factory.mktemp("new"), old.naming() | {"import.max_message": "4 KiB"}) as running:
+    settings = old.naming() | backing_up(tmp_path_factory.mktemp("backup")) | {"import.max_message": "4 KiB"}
+    with Server(tmp_path_factory.mktemp("new"), settings) as running:
         running.start()
         running.add_domain("example.org")
         running.add_user("carol.c@example.org")
@@ -143,7 +146,7 @@ def test_a_later_sync_keeps_uids_too(old, new, user):
     assert account(new.imap(user), names(there)) == account(there)
 
 
-def test_sparse_uids_and_shared_high_uidvalidities(old, new, user):
+def test_sparse_uids_and_shared_high_uidvalidities(old, new, user, tmp_path):
     there = old.imap(user)
     for box in ("INBOX", "INBOX.A", "INBOX.B"):
         there.create(box)
@@ -164,6 +167,16 @@ def test_sparse_uids_and_shared_high_uidvalidities(old, new, user):
     assert ok(here.uid("SEARCH", "BODY text")) == [b"1 4294960000 4294960001"]
 
     known = uidls(new.pop3(user))
+    back_up(new)
+    with restored(tmp_path / "restored", new.settings, "--keep-uidvalidity") as other:
+        assert (account(other.imap(user), names(there)), uidls(other.pop3(user))) == (account(there), known)
+        other.deliver(mail("later"), user)
+        assert list(messages(other.imap(user), "INBOX"))[-1] == 4294960002
+        client, since = other.imap(user), time.time_ns() // 1000
+        ok(client.select("INBOX"))
+        ok(client.uid("STORE", "1:*", "+FLAGS", "(\\Deleted)"))
+        ok(client.close())
+        assert other.ctl_json("undo", user, "--since", f"@{since}")["counts"]["restored"] == 4
     for box in ("INBOX.A", "INBOX.B"):
         ok(here.select(box))
         ok(here.uid("MOVE", "1", "INBOX"))

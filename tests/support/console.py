@@ -20,9 +20,10 @@ def basic(name, password=PASSWORD):
     return "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()
 
 
-def call(port, authorization, method, path, body=None):
+def call(port, authorization, method, path, body=None, code=None):
     """The status, and the body as JSON if it is JSON."""
     headers = {"Content-Type": "application/json"} | ({"Authorization": authorization} if authorization else {})
+    headers |= {"Holdfast-Code": code} if code else {}
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
     connection.request(method, path, None if body is None else json.dumps(body), headers)
     response = connection.getresponse()

@@ -142,7 +142,9 @@ class History:
             )
             for folder in self.folders()
         }
-        assert self.account.state() == wanted, self.account.server.ctl("journal", self.account.address, "--limit", "999").stdout
+        assert self.account.state() == wanted, self.account.server.ctl(
+            "journal", self.account.address, "--limit", "999"
+        ).stdout
         for folder in self.folders(self.fixed):
             assert self.account.rights(self.name(folder), GUEST) == (values.get(("rights", folder)) or "")
         self.values = mine

@@ -1,5 +1,7 @@
 """Who did what."""
 
+import concurrent.futures
+
 import pytest
 
 from support import control
@@ -7,7 +9,7 @@ from support.everything import ok
 from support.jmap import Jmap
 from support.patience import until
 from support.sending import message
-from support.tasks import end_of
+from support.tasks import run_task
 from support.undoing import Account, act
 
 
@@ -40,7 +42,13 @@ def test_each_kind_of_change_is_told_with_its_client(account):
         (phone.replace("imap", "pop3"), "deleted 1 message from INBOX"),
         (phone, "deleted the folder New with 1 message"),
     ]
-    assert [len(events(account, by=by)) for by in ("phone", "password", "pop3", "127.0.0.1", "nobody")] == [4, 3, 1, 7, 0]
+    assert [len(events(account, by=by)) for by in ("phone", "password", "pop3", "127.0.0.1", "nobody")] == [
+        4,
+        3,
+        1,
+        7,
+        0,
+    ]
     assert len(events(account, subject="INVOICE")) == 3 and len(events(account, mailbox="Old")) == 3
     said = account.server.ctl("journal", account.address, "--since", "2h", "--by", "pop3").stdout
     assert '(pop3 from 127.0.0.1) deleted 1 message from INBOX\n    "other" from alice@example.org' in said
@@ -60,12 +68,14 @@ def test_administrators_scripts_tokens_and_tasks_are_named(account, tmp_path):
     assert last()["kind"] == "script"
     server.ctl("folder", "add", account.address, "Made")
     assert last()["text"].startswith("the administrator socket")
-    client = Jmap(server, account.address)
-    client.headers = {"Authorization": "Bearer " + account.post("tokens", name="robot")["token"]}
-    client.call("Mailbox/set", create={"a": {"name": "ByToken"}})
-    assert (last()["credential"], last()["protocol"]) == ("robot", "jmap")
-    control.succeed(server.data, "PUT", f"/v1/retention/{account.address}/rules", {"mailbox": "Trash", "older_than_s": 1})
-    until(lambda: end_of(server, server.ctl_json("task", "start", "retention", account.address)["id"])["counts"]["messages"])
+    token = account.post("tokens", name="robot")["token"]
+    for name, login in (("robot", {"token": token}), ("phone", {"password": account.app_password})):
+        Jmap(server, account.address, **login).call("Mailbox/set", create={"a": {"name": name}})
+        assert (last()["credential"], last()["protocol"]) == (name, "jmap")
+    control.succeed(
+        server.data, "PUT", f"/v1/retention/{account.address}/rules", {"mailbox": "Trash", "older_than_s": 1}
+    )
+    until(lambda: run_task(server, "retention", account.address)["counts"]["messages"])
     assert (last()["kind"], last()["name"]) == ("task", "retention")
 
 
@@ -74,12 +84,23 @@ def test_a_change_in_a_shared_folder_is_in_both_journals(account):
     account.add("Team", "shared")
     ok(account.desk.setacl("Team", guest.address, "lrswte"))
     account.mark()
-    guest.mark()
-    until(lambda: any("Team" in name for name in guest.state()))
-    act(guest.phone, next(name for name in guest.state() if "Team" in name), "shared", "DELETE")
+    act(guest.phone, guest.shared("Team"), "shared", "DELETE")
     wanted = (f'{guest.address} with "phone" (imap from 127.0.0.1)', "deleted 1 message from Team")
     assert events(account)[-1] == events(guest)[-1] == wanted
     assert account.undo(by=guest.address) == {"restored": 1}
+
+
+def test_changes_in_one_group_commit_keep_their_own_actors(account):
+    def create(name):
+        client = account.server.imap(account.address, account.post("app-passwords", name=name)["password"])
+        for number in range(15):
+            ok(client.create(f"{name}{number}"))
+
+    account.mark()
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(create, "wxyz"))
+    listed = account.get("journal", since_us=account.since)["events"]
+    assert len(listed) == 60 and all(event["actor"]["credential"] == event["mailbox"][0] for event in listed)
 
 
 def test_a_setting_leaves_addresses_out(account):

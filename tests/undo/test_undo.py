@@ -34,7 +34,9 @@ def test_an_inbox_that_pop3_has_emptied(account):
     server.ctl(*command)
     assert "nothing to take back" in server.ctl(*command).stdout
     assert account.state()["INBOX"] == [("new", ""), *before["INBOX"]]
-    assert [uid for uid, _, _ in listing(account.phone, "INBOX")] == [3, 4, 5] and not listed(server, account=account.address)
+    assert [uid for uid, _, _ in listing(account.phone, "INBOX")] == [3, 4, 5] and not listed(
+        server, account=account.address
+    )
 
 
 def delete_clients(account):
@@ -66,7 +68,9 @@ def test_a_folder_returns_whole_and_access_only_after_it_was_shown(account):
     assert account.rights("Clients", BOB) == "lr"
 
 
-@pytest.mark.parametrize("order", ["uvb", "vub", "buv", *(pytest.param(o, marks=pytest.mark.full) for o in ("ubv", "vbu", "bvu"))])
+@pytest.mark.parametrize(
+    "order", ["uvb", "vub", "buv", *(pytest.param(o, marks=pytest.mark.full) for o in ("ubv", "vbu", "bvu"))]
+)
 def test_undo_vault_and_backup_duplicate_nothing(account, order):
     server = account.server
     before = delete_clients(account)
@@ -140,7 +144,9 @@ def test_swapped_names_and_a_renamed_tree(account):
 def test_a_bad_filter_run(account, tmp_path):
     account.add("INBOX", "one", "two")
     account.add("Wrong")
-    (tmp_path / "script").write_text('require "fileinto"; if header :is "subject" "one" { fileinto "Wrong"; } else { discard; }')
+    (tmp_path / "script").write_text(
+        'require "fileinto"; if header :is "subject" "one" { fileinto "Wrong"; } else { discard; }'
+    )
     account.server.ctl("sieve", "put", account.address, "bad", tmp_path / "script")
     before = account.mark()
     account.server.ctl("sieve", "apply", account.address, "bad", "INBOX", "--discard")
