@@ -1,0 +1,94 @@
+"""Measures the size of a backup's runs, and the CPU time of commits with and without the journal: see bench/backup."""
+
+import argparse
+import contextlib
+import json
+import pathlib
+import statistics
+import tempfile
+import time
+
+from mail_text import Text
+from support import control
+from support.backups import backing_up, with_users
+from support.server import Server
+from support.tasks import end_of
+
+QUIET = {"search.index": "none", "content.watch_rate": 0, "tasks.rate": 1000000, "log.level": "warning"}
+ROUNDS = 10
+
+
+def sizes(folder: pathlib.Path) -> dict[pathlib.Path, int]:
+    return {path: path.stat().st_size for path in (folder / "backup").rglob("*") if path.is_file()}
+
+
+def timed_run(server: Server, folder: pathlib.Path) -> tuple[int, int, float]:
+    """Bytes, objects and seconds. Every object is one PUT."""
+    before, began = sizes(folder), time.monotonic()
+    task = end_of(server, json.loads(control.succeed(server.data, "POST", "/v1/backup", {}))["id"], 86400)
+    assert task["state"] == "done", task
+    written = [size for path, size in sizes(folder).items() if path not in before]
+    return sum(written), len(written), time.monotonic() - began
+
+
+def measure_runs(folder: pathlib.Path, accounts: int, mails: int) -> None:
+    text, users = Text(), [f"user{number}@example.org" for number in range(accounts)]
+    with with_users(folder / "server", backing_up(folder) | QUIET) as server, server.lmtp() as client:
+        for user in users:
+            server.add_user(user)
+            for _ in range(mails):
+                client.sendmail("sender@example.net", [user], text.mail(user))
+        first, objects, seconds = timed_run(server, folder)
+        print(f"first run: {accounts * mails} messages, {first} bytes in {objects} objects, {seconds:.1f} s")
+        for user in users[::100]:
+            client.sendmail("sender@example.net", [user], text.mail(user))
+        second, objects, seconds = timed_run(server, folder)
+        print(f"1% changed: {second} bytes ({second / first:.2%}) in {objects} objects, {seconds:.1f} s", flush=True)
+
+
+def cpu_ns(server: Server) -> int:
+    assert server.process
+    threads = pathlib.Path(f"/proc/{server.process.pid}/task").iterdir()
+    return sum(int((thread / "schedstat").read_text().split()[0]) for thread in threads)
+
+
+def measure_commits(folder: pathlib.Path, commits: int) -> None:
+    """Feature level 1 writes no journal. STORE is the cheapest commit, and gets the most items."""
+    with contextlib.ExitStack() as stack:
+        levels = [{"tests.feature_level": 1}, {}]
+        servers = [stack.enter_context(with_users(folder / f"level{n}", QUIET | more)) for n, more in enumerate(levels)]
+        clients = [server.imap() for server in servers]
+        costs: list[list[float]] = [[], []]
+        for client in clients:
+            client.append("INBOX", None, None, b"Subject: flagged\r\n\r\ntext\r\n")
+            client.select()
+        count = commits // ROUNDS // 2 * 2
+        for _ in range(ROUNDS):
+            for server, client, cost in zip(servers, clients, costs, strict=True):
+                before = cpu_ns(server)
+                for number in range(count):
+                    assert client.store("1", "+-"[number % 2] + "FLAGS.SILENT", "(\\Flagged)")[0] == "OK"
+                cost.append((cpu_ns(server) - before) / count / 1000)
+        ratios = sorted(after / before - 1 for before, after in zip(*costs, strict=True))
+        without, with_journal = map(statistics.median, costs)
+        print(f"STORE: {without:.0f} us of CPU without the journal, {with_journal:.0f} with it")
+        print(
+            f"difference: {statistics.median(ratios):+.1%} ({ratios[0]:+.1%} to {ratios[-1]:+.1%} in {ROUNDS} rounds)"
+        )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--accounts", type=int, default=100_000)
+    parser.add_argument("--mails", type=int, default=5)
+    parser.add_argument("--commits", type=int, default=20_000)
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder:
+        if options.accounts:
+            measure_runs(pathlib.Path(folder), options.accounts, options.mails)
+        if options.commits:
+            measure_commits(pathlib.Path(folder), options.commits)
+
+
+if __name__ == "__main__":
+    main()
