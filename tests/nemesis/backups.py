@@ -29,7 +29,8 @@ class Run:
 
 
 class BackupTrack(Track):
-    """One run after another, each through whichever node answers."""
+    """One run after another, each through whichever node answers. On a slow machine the faults may let no run finish,
+    so they end when there have been enough, and the runs continue under the clients' load."""
 
     calm = (0.5, 1.5)
     least = 2
@@ -37,13 +38,17 @@ class BackupTrack(Track):
     def __init__(self, world, seed):
         super().__init__(world, seed)
         self.complete = []
+        self.others = []
 
     def faults(self):
         return [self.back_up]
 
     def ask(self, method, path, body=None):
         """None when the track is stopped."""
-        while not self.stopping.wait(0.1):
+        while not self.stopping.wait(0.3):
+            if all(track.injected >= track.least for track in self.others):
+                for track in self.others:
+                    track.stopping.set()
             try:
                 status, text = control.request(self.random.choice(self.world.servers).data, method, path, body, 10)
             except OSError:
@@ -66,8 +71,9 @@ class BackupTrack(Track):
 
 def backing_up_in(world):
     """Adds the track to those of a world that has yet to run."""
-    track, others = BackupTrack(world, world.seed), world.make_tracks
-    world.make_tracks = lambda: [*others(), track]
+    track = BackupTrack(world, world.seed)
+    track.others = world.make_tracks()
+    world.make_tracks = lambda: [*track.others, track]
     return track
 
 

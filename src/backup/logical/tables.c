@@ -3,12 +3,15 @@
 
 #include "backup/logical/tables.h"
 
+#include "base/clock.h"
 #include "schema/keys.h"
 #include "schema/maildrop.h"
 #include "schema/queue.h"
 #include "schema/repository.h"
 
 #define PAGE 256
+#define PAUSE_NS (500 * NS_PER_MS)
+#define TRIES 60
 
 /* clang-format off */
 static const char *const left_out[] = {
@@ -52,6 +55,28 @@ static struct uuid content_of(
 	return id;
 }
 
+/* The tables are one step of the task, which an error would make start again. So a read that may
+ * succeed later is repeated here. */
+static bool tries_again(struct op *op, const struct indexer *indexer, const struct error *err,
+	unsigned *inout_tries)
+{
+	if (!err || !error_is_passing(err) || indexer->output->writer.has_failed ||
+		++*inout_tries == TRIES)
+		return false;
+	clock_sleep_ns(PAUSE_NS);
+	return !backup_keep_pace(op, &indexer->output->source, 0);
+}
+
+#define TRY_PATIENTLY(op, indexer, call)                                \
+	do {                                                            \
+		struct error *last_err;                                 \
+		unsigned tries = 0;                                     \
+		do                                                      \
+			last_err = (call);                              \
+		while (tries_again((op), (indexer), last_err, &tries)); \
+		TRY(last_err);                                          \
+	} while (0)
+
 /* `next` is the key to begin at, and is left empty after the last page. A partition of a CAS table
  * is read at once, so that it is one moment. */
 static struct error *copy_page(struct op *op, struct indexer *indexer, const struct table *table,
@@ -62,8 +87,9 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 	struct image_content *contents = NULL;
 	struct engine_rows found;
 	size_t count = 0;
-	TRY(engine_scan(mail_store_engine(source->mails), op, table, partition, buf_as_slice(next),
-		SLICE_NONE, limit, false, READ_NORMAL, &found));
+	TRY_PATIENTLY(op, indexer,
+		engine_scan(mail_store_engine(source->mails), op, table, partition,
+			buf_as_slice(next), SLICE_NONE, limit, false, READ_NORMAL, &found));
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++) {
 		if (row->is_damaged) {
 			indexer_add_problem(indexer,
@@ -83,7 +109,8 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 		buf_append(next, found.rows[limit - 1].key);
 		buf_u8(next, 0);
 	}
-	TRY(indexer_add_contents(op, indexer, contents, count));
+	/* A repeated attempt may list some content twice, which does no harm. */
+	TRY_PATIENTLY(op, indexer, indexer_add_contents(op, indexer, contents, count));
 	return backup_keep_pace(op, source, found.count / PAGE);
 }
 
@@ -94,8 +121,9 @@ static struct error *copy_partitions(struct op *op, struct indexer *indexer,
 	const struct backup_source *source = &indexer->output->source;
 	struct slice *partitions;
 	size_t count;
-	TRY(engine_partitions(mail_store_engine(source->mails), op, table, buf_as_slice(after),
-		PAGE, &partitions, &count));
+	TRY_PATIENTLY(op, indexer,
+		engine_partitions(mail_store_engine(source->mails), op, table, buf_as_slice(after),
+			PAGE, &partitions, &count));
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < count; i++)
 		do
@@ -125,7 +153,7 @@ struct error *tables_copy_before_accounts(struct op *op, struct indexer *indexer
 {
 	size_t count;
 	const struct table *const *tables = table_all(&count);
-	TRY(image_await_outboxes(op, indexer->output->source.mails));
+	TRY_PATIENTLY(op, indexer, image_await_outboxes(op, indexer->output->source.mails));
 	for (size_t i = 0; i < ARRAY_SIZE(with_mail); i++)
 		TRY(copy_table(op, indexer, with_mail[i]));
 	for (size_t i = 0; i < count; i++)
