@@ -53,8 +53,8 @@ char *arena_vprintf(struct arena *arena, const char *format, va_list args) PRINT
 void *arena_make_room(struct arena *arena, void *array, size_t count, size_t element_size);
 
 /* Appends an element to such an array, and yields its address. */
-#define ARENA_PUSH(arena, array, count)                                          \
-	((array) = arena_make_room((arena), (array), (count), sizeof(*(array))), \
+#define ARENA_PUSH(arena, array, count)                                                      \
+	((array) = arena_make_room((arena), (array), (count), sizeof(__typeof__(*(array)))), \
 		&(array)[(count)++])
 
 /* malloc and friends that abort instead of returning NULL; for what lives longer than an operation.
