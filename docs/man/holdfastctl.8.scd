@@ -43,8 +43,8 @@ Options may appear anywhere on the command line.
 ; tools/generate-reference writes the lines from here to the next comment.
 ## Users and mail
 
-*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --force replaces an edited configuration.
+*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--no-acme] [--force]
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -53,7 +53,7 @@ Options may appear anywhere on the command line.
 	Shows one domain.
 
 *domain add* DOMAIN
-	Starts accepting mail for a domain.
+	Starts accepting mail for a domain. With dkim.key\_for\_new\_domains, it also gets a DKIM key.
 
 *domain remove* DOMAIN
 	Stops accepting mail for a domain.
@@ -64,8 +64,11 @@ Options may appear anywhere on the command line.
 *domain quota* DOMAIN BYTES MESSAGES
 	Sets the default quota of each user in a domain. BYTES may have a unit. 0 means unlimited.
 
+*domain reports* DOMAIN [DAYS]
+	Sums up the DMARC and TLS reports of the last 30 days: who sends in the name of the domain, and what fails.
+
 *domain dns* DOMAIN [--check]
-	Prints the MX, SPF, DKIM and DMARC records to publish, in zone file syntax. With --check, compares them with DNS, explains each difference, and exits with 1 if there is one.
+	Prints the MX, SPF, DKIM and DMARC records to publish, and the optional ones, in zone file syntax. With --check, compares the former and the PTR record with DNS, explains each difference, and exits with 1 if there is one.
 
 *user list* [DOMAIN]
 	Lists users and their own quotas.
@@ -96,6 +99,18 @@ Options may appear anywhere on the command line.
 
 *user sending-limit* ADDRESS [RECIPIENTS]
 	Shows or sets how many recipients a user may send to in a day, with today's count. 0 uses the domain's limit.
+
+*user phone* ADDRESS [NAME]
+	Creates an app password, and prints a QR code that sets up a phone with it.
+
+*user summary* ADDRESS
+	Shows a user's last logins, forwards, Sieve redirects and shared folders.
+
+*user quarantine* ADDRESS
+	Lists the quarantined mail for a user.
+
+*user leave* ADDRESS [--forward ADDRESS|--refuse] [--share-with ADDRESS] [--access read|write|full] [--dry-run]
+	Ends a user's access, and lists the steps. New mail stays in the mailbox unless it is forwarded or refused. --share-with gives a colleague all folders.
 
 *user enable* ADDRESS
 	Allows a user to log in again, and undoes what disabling did to their mail.
@@ -132,6 +147,18 @@ Options may appear anywhere on the command line.
 
 *app-password revoke* ADDRESS ID
 	Revokes the app password with the id that *app-password list* shows, and closes the user's sessions.
+
+*totp show* ADDRESS
+	Shows whether a user has two-step login.
+
+*totp offer* ADDRESS
+	Prints a new key, with a QR code for an authenticator app. It changes nothing.
+
+*totp enable* ADDRESS KEY CODE
+	Turns two-step login on, with an offered key and its current code. Mail programs then need app passwords.
+
+*totp disable* ADDRESS
+	Turns two-step login off, as for a user who has lost the phone.
 
 *delegate list* ADDRESS
 	Lists the users who may log in as this user.
@@ -343,6 +370,9 @@ Options may appear anywhere on the command line.
 *test-mail* FROM TO
 	Sends a test mail as the user FROM, and prints an id for *trace*.
 
+*find-mail* [--sender TEXT] [--recipient TEXT] [--subject TEXT] [--since AGE] [--older-than AGE] [--domain DOMAIN]
+	Searches the mail log of the last 30 days, newest first, and says what happened for each recipient. Each TEXT may be a part, in any case.
+
 *queue list* [--sender ADDRESS|DOMAIN] [--login ADDRESS|DOMAIN] [--recipient ADDRESS|DOMAIN] [--state STATE] [--older-than AGE]
 	Lists each recipient that queued mail has yet to reach, with the last reply and the next attempt. STATE is new, deferred, held, scheduled or damaged.
 
@@ -369,6 +399,9 @@ Options may appear anywhere on the command line.
 
 *repository show* NAME ID
 	Shows the envelope of one mail, and why it was stored.
+
+*repository preview* NAME ID
+	Prints the text of a mail and the names of its attachments.
 
 *repository download* NAME ID
 	Writes the mail to standard output, which must not be a terminal.
@@ -406,6 +439,30 @@ Options may appear anywhere on the command line.
 *vault purge* ACCOUNT MESSAGE...|--all
 	Removes messages from the vault. They cannot be restored afterwards.
 
+*journal* ACCOUNT [--since TIME] [--until TIME] [--by ACTOR] [--folder PATH] [--subject WORDS] [--limit N]
+	Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.
+
+*undo* ADDRESS --since TIME [--until TIME] [--by ACTOR] [--folder PATH] [--dry-run] [--grant CODE]
+	Takes back deletions, moves, flag changes, and deletions, renames and ACL changes of folders. New mail and later changes by other actors stay. It gives access again only after a confirmation, or with the CODE that it has shown.
+
+*retention list*
+	Lists every scope that has expiry rules or a legal hold.
+
+*retention show* SCOPE
+	Shows the expiry rules and the legal hold of a SCOPE: all, a domain, an address, or the id of an account.
+
+*retention expire* SCOPE FOLDER AGE|never
+	Deletes mail daily that has been in FOLDER for AGE days. FOLDER is a path or a special use. A narrower scope overrides a wider one.
+
+*retention remove* SCOPE FOLDER
+	Removes an expiry rule.
+
+*retention hold* SCOPE
+	Sets a legal hold: nothing leaves the vault by purge, expiry or the removal of the user.
+
+*retention release* SCOPE
+	Releases the legal hold that is set on this scope.
+
 *usage* [DOMAIN]
 	Shows accounts, messages and bytes per domain. The figures lag by usage.delay.
 
@@ -428,6 +485,9 @@ Options may appear anywhere on the command line.
 
 *health*
 	Lists problems that need attention. Exits with 1 if there are any.
+
+*certificate*
+	Lists the names that clients and other servers use for this server, whether a certificate covers each, and whether its DNS record leads here.
 
 *alive*
 	Exits with 0 if the server process responds.
@@ -520,23 +580,26 @@ Options may appear anywhere on the command line.
 
 ## Backup and migration
 
+*backup run* [--full] [--take-over]
+	Writes a run to the destination in the settings (backup.directory or backup.s3\_bucket), and prunes old runs. --full copies everything again. --take-over continues the backup of another installation, such as the one that this was restored from.
+
 *backup* FOLDER [--full]
-	Backs up a running embedded server. Files already in FOLDER are not copied again unless --full is given.
+	Copies a checkpoint of a running embedded server to FOLDER. Files already there are not copied again unless --full is given.
 
-*backup list* FOLDER
-	Lists the complete backups in a folder.
+*backup list* [FOLDER]
+	Lists the runs at the destination in the settings, or the complete checkpoint backups in FOLDER.
 
-*backup verify* FOLDER [BACKUP]
-	Verifies the SHA-256 of every file. Exits with 1 if one is damaged or missing.
+*backup verify* FOLDER [BACKUP] | [--run N] [--jobs N]
+	Reads a run (by default the last complete one), or the checkpoint backups in FOLDER, and verifies every checksum. Exits with 1 if anything is damaged or missing.
 
 *backup remove* FOLDER BACKUP
 	Deletes a backup and the files that no other backup needs.
 
-*restore* FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
-	Restores a backup (by default the latest) into an empty directory and verifies every message. Mailboxes get a new UIDVALIDITY; use --keep-uidvalidity only if the server accepted no change after the backup.
+*restore* [--run N] [--jobs N] [--keep-uidvalidity] | FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
+	Restores a run (by default the last complete one) into the empty stores that the settings name, or a checkpoint backup from FOLDER into an empty DIRECTORY, and verifies every message. Mailboxes get a new UIDVALIDITY; use --keep-uidvalidity only if the server accepted no change after the backup.
 
-*restore-account* FOLDER ADDRESS [BACKUP] [--to ADDRESS] [--into PATH] [--scratch DIRECTORY]
-	Copies the user's mail that is missing from the running server out of a backup (by default the latest). It first unpacks the whole backup below --scratch (/var/tmp).
+*restore-account* ADDRESS [--run N] [--folder PATH] [--to ADDRESS] [--into PATH] | FOLDER ADDRESS [BACKUP] [--to ADDRESS] [--into PATH] [--scratch DIRECTORY]
+	Copies the user's mail that is missing from the running server out of a run (by default the last complete one). With FOLDER, it first unpacks a whole checkpoint backup below --scratch (/var/tmp).
 
 *checkpoint list*
 	Lists the checkpoints.
@@ -553,14 +616,32 @@ Options may appear anywhere on the command line.
 *salvage* DIRECTORY
 	Discards every change after the damage in the write-ahead log, including acknowledged mail. It keeps a copy of the log and assigns new UIDVALIDITY values.
 
-*import maildir* FOLDER ADDRESS --manifest FILE [--into PATH] [--sync]
-	Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. --sync also applies flag changes and moves.
+*move* ADDRESS|DOMAIN [--accept]
+	Copies a user, or each marked user of a domain, from the old server and switches them over. --accept tolerates the differences that the last attempt listed.
+
+*move mark* ADDRESS|DOMAIN
+	Marks users as living on the old server, so that their logins are proxied and their mail is relayed.
+
+*move unmark* ADDRESS|DOMAIN
+	Makes users live here without copying anything, and stops fetching their mail from the old server.
+
+*move list* [DOMAIN]
+	Lists the marked and moved users with their progress.
+
+*move show* ADDRESS
+	Shows where a user lives, and all differences of the last move.
+
+*move finish* ADDRESS|DOMAIN
+	Fetches mail from the old server for the last time. For a domain, unknown addresses are no longer relayed.
+
+*import maildir* FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--keep-uids] [--uidl-format FORMAT]
+	Imports a Maildir tree (Maildir++ or nested directories) with flags, keywords and dates. Messages listed in the manifest are skipped, so the command can be repeated. --sync also applies flag changes and moves. --keep-uids takes UIDs and POP3 UIDLs from dovecot-uidlist; --uidl-format does the same with Dovecot's pop3\_uidl\_format.
 
 *import mbox* FILE|FOLDER ADDRESS --manifest FILE [--into PATH] [--sync] [--format NAME] [--mboxo]
 	Imports an mbox file into INBOX or PATH, or a directory of mbox files as a folder tree, with flags, keywords and Gmail labels. The format is auto, mboxrd, mboxo, mboxcl or mboxcl2; --mboxo means --format mboxo. --sync also applies flag changes and moves.
 
-*import imap* HOST USER ADDRESS [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--into PATH] [--mailbox PATTERN]... [--compare|--sync] [--rate N]
-	Starts a task that copies mail from another IMAP server. The password is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves.
+*import imap* HOST USER ADDRESS [--port N] [--starttls|--clear] [--ca FILE] [--act-as USER] [--into PATH] [--mailbox PATTERN]... [--compare|--sync] [--keep-uids [--pop3-port N|--no-pop3]] [--rate N]
+	Starts a task that copies mail, ACLs and METADATA from another IMAP server. The password is read from standard input. The default is TLS on port 993. A pattern that starts with ! excludes mailboxes; --compare only reports differences; --sync also applies flag changes and moves; --keep-uids keeps UIDVALIDITY, UIDs and POP3 UIDLs.
 
 *import verify* MANIFEST ADDRESS [--maildir FOLDER|--mbox FILE] [--into PATH] [--format NAME]
 	Compares the account with the manifest and with the source, and names every message or folder that is missing or differs. Exits with 1 if there is any. The options name a source that has moved, or that the manifest does not record.
