@@ -14,9 +14,11 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "base/random.h"
+#include "directory/accounts.h"
 #include "directory/ldap_users.h"
 #include "directory/old_server.h"
 #include "directory/residence.h"
+#include "mail/store/account/mover.h"
 #include "session/proxy.h"
 
 #define HOLD_WAIT_NS (10 * NS_PER_S)
@@ -137,6 +139,15 @@ static struct error *await_switch(struct op *op, struct accounts *accounts, stru
 		       : NULL;
 }
 
+/* The move unlocks the account just after the switch. A login may come first, or a crash between.
+ */
+static struct error *unlock(struct op *op, struct mail_store *store, struct account_id account)
+{
+	bool is_locked;
+	TRY(account_is_locked(op, store, account, &is_locked));
+	return is_locked ? account_unlock(op, store, account) : NULL;
+}
+
 /* The old server knows a user who is unknown here. LDAP may know them too. */
 static struct error *create_user(struct op *op, struct accounts *accounts, struct residence *user)
 {
@@ -217,6 +228,8 @@ struct error *old_server_admit(
 		attempt->other.len ? login_name_qualify(op, attempt->other) : name, &user));
 	if (user.state == LIVES_HELD && is_proxied(terms->session, &protocol))
 		TRY(await_switch(op, accounts, &user));
+	if (user.state == LIVES_FOLLOWED)
+		TRY(unlock(op, accounts_store(accounts), user.account));
 	attempt->is_decided = lives_on_old_server(user.state);
 	attempt->outcome = SASL_LIMITED;
 	const struct guesser who = {session_peer(terms->session), name};
