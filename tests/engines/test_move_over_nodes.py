@@ -9,14 +9,9 @@ from support.nodes import PATIENT_DATABASE, nodes_over
 USER = "carol@example.org"
 
 
-@pytest.mark.parametrize(
-    ("database", "crashes"),
-    [
-        ("postgresql", False),
-        pytest.param("postgresql", True, marks=pytest.mark.full),
-        pytest.param("cassandra", False, marks=pytest.mark.full),
-    ],
-)
+@pytest.mark.full
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("database", "crashes"), [("postgresql", False), ("postgresql", True), ("cassandra", False)])
 def test_from_a_single_server_to_a_cluster(request, database, crashes, tmp_path):
     engine = request.getfixturevalue(database)
     with old_servers.running(old_servers.Holdfast) as old, engine.keyspace() as keyspace:
