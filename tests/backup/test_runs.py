@@ -209,6 +209,7 @@ def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
         assert b"sound" in ok(client.uid("FETCH", "1", "BODY.PEEK[]"))[0][1]
 
 
+@pytest.mark.full
 def test_the_schedule_and_health(tmp_path):
     def health():
         return server.ctl("health", check=False).stdout
@@ -267,6 +268,7 @@ def kill_when(server, condition):
     server.kill()
 
 
+@pytest.mark.full
 def test_kills_during_backup_pruning_and_restore(tmp_path):
     def packs(run):
         return len(list((tmp_path / "backup").glob(f"packs/{run:08}-*")))

@@ -14,7 +14,7 @@ from support.vault import listed
 BOB = "bob@example.org"
 
 
-@pytest.mark.parametrize("seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(3, 41))])
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.full) for seed in range(2, 41))])
 def test_a_random_history_against_the_model(node, seed):
     check_random_history(node, seed)
 
@@ -155,6 +155,7 @@ def test_a_bad_filter_run(account, tmp_path):
     assert account.state() == before
 
 
+@pytest.mark.full
 @pytest.mark.settings({"tasks.rate": "20", "tasks.lease": "1 s"})
 def test_it_resumes_after_a_crash(server):
     account = Account(server)
