@@ -72,6 +72,11 @@ plugin {{
   quota_vsizes = yes
   quota_rule = *:storage=3G
 }}
+service anvil {{
+  unix_listener anvil-auth-penalty {{
+    mode = 0
+  }}
+}}
 service imap-login {{
   service_count = 0
   inet_listener imap {{
@@ -252,8 +257,9 @@ class Cyrus(OldServer):
         programs, conf = root / "usr/lib/cyrus/bin", self.folder / "imapd.conf"
         conf.write_text(CYRUS.format(**places))
         services = "".join(
-            f'{name.replace("_", "")} cmd="{programs}/{program} -C {conf}" listen="127.0.0.1:{places[name]}" proto="tcp4"\n'
-            for name, program in zip(SERVICES, CYRUS_PROGRAMS)
+            f'{name.replace("_", "")} cmd="{programs}/{program} -C {conf}"'
+            f' listen="127.0.0.1:{places[name]}" proto="tcp4"\n'
+            for name, program in zip(SERVICES, CYRUS_PROGRAMS, strict=True)
         )
         (self.folder / "cyrus.conf").write_text(
             f'START {{\nrecover cmd="{programs}/ctl_cyrusdb -C {conf} -r"\n}}\nSERVICES {{\n{services}}}\n'
@@ -275,7 +281,7 @@ class Cyrus(OldServer):
 class Holdfast(OldServer):
     def start(self):
         self.prepare()
-        self.server = Server(self.folder, {"tls.self_sign": "no", "login.administrators": MASTER})
+        self.server = Server(self.folder, {"tls.self_sign": "no", "auth.administrators": MASTER})
         self.base = self.server.base
         self.server.settings["managesieve.listen"] = f"127.0.0.1:{self.port('managesieve')}"
         self.server.everywhere = {}
