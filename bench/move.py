@@ -17,8 +17,8 @@ Host 127.0.0.1
 Port {port}
 User {user}
 Pass {password}
-SSLType IMAPS
-CertificateFile {certificate}
+SSLType None
+AuthMechs LOGIN
 
 """
 
@@ -39,18 +39,12 @@ def add_user(old: old_servers.Dovecot, new: Server, user: str, count: int, is_sm
 
 
 def time_mbsync(old: old_servers.Dovecot, new: Server, user: str) -> float:
-    stores = (("far", old, "ca.pem"), ("near", new, "certificate.pem"))
+    """Without TLS, which favours mbsync: it cannot verify a certificate for an IP address."""
     configuration = new.folder / "mbsyncrc"
     configuration.write_text(
         "".join(
-            MBSYNC_STORE.format(
-                name=name,
-                port=server.port("imap_tls"),
-                user=user,
-                password=PASSWORD,
-                certificate=server.folder / trusted,
-            )
-            for name, server, trusted in stores
+            MBSYNC_STORE.format(name=name, port=server.port("imap"), user=user, password=PASSWORD)
+            for name, server in (("far", old), ("near", new))
         )
         + f"Channel all\nFar :far:\nNear :near:\nSync Pull\nSyncState {new.folder}/state-\n"
     )
