@@ -11,7 +11,7 @@ USER = "carol@example.org"
 
 @pytest.mark.full
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize(("database", "crashes"), [("postgresql", False), ("postgresql", True), ("cassandra", False)])
+@pytest.mark.parametrize(("database", "crashes"), [("postgresql", False), ("postgresql", True), ("cassandra_3", False)])
 def test_from_a_single_server_to_a_cluster(request, database, crashes, tmp_path):
     engine = request.getfixturevalue(database)
     with old_servers.running(old_servers.Holdfast) as old, engine.keyspace() as keyspace:
