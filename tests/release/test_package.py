@@ -260,7 +260,7 @@ def work_through_the_day(system, trust):
     for name in ("alice", "bob"):
         system.run(f"echo a long password | holdfastctl user add {name}@example.org")
     password = re.search(r"hfa-[a-z0-9-]+", system.run("holdfastctl user phone alice@example.org"))[0]
-    system.run("echo 'Subject: From cron' | sendmail -i root")
+    system.run(r"printf 'To: root\nSubject: From cron\n\nThe job has failed.\n' | sendmail -i root")
     until(lambda: "Filed in" in system.run("holdfastctl find-mail --recipient postmaster --subject cron"))
 
     # A lost mail: one was misaddressed, and the user has moved another to Junk, which teaches rspamd.
