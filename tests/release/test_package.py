@@ -146,8 +146,13 @@ def guide_command(start, password):
 
 def send_and_get_a_reply(system, password):
     command = [*system.network, sys.executable, "-c", REMOTE]
-    with subprocess.Popen(command, cwd=ROOT / "tests", stdout=subprocess.PIPE, text=True) as remote:
-        with running(system, f"export HOLDFAST__OUTBOUND__RELAY={remote.stdout.readline()}"):
+    with (
+        inside(system.network),
+        NameServer(['example.net. TXT "v=spf1 ip4:127.0.0.1 -all"', "example.net. A 127.0.0.1"], strips=True) as names,
+        subprocess.Popen(command, cwd=ROOT / "tests", stdout=subprocess.PIPE, text=True) as remote,
+    ):
+        resolver = f"HOLDFAST__DNS__RESOLVERS=127.0.0.1:{names.port} HOLDFAST__DNS__TRUST_ANCHOR=off"
+        with running(system, f"export {resolver} HOLDFAST__OUTBOUND__RELAY={remote.stdout.readline()}"):
             system.run(guide_command("curl [^\n]*smtps:", password))
             sent = remote.stdout.read()
             assert sent.startswith("DKIM-Signature:") and "d=example.org" in sent
