@@ -107,7 +107,8 @@ def test_init_connects_rspamd_and_names_who_has_a_port(tmp_path, names):
         assert f"{own_name.read().strip()} listens on port {server.port('smtp')}" in said
     assert "systemctl try-restart rspamd" in said and not (server.folder / "acme.ini").exists()
     assert "127.0.0.1" in (tmp_path / "rspamd/local.d/classifier-bayes.conf").read_text()
-    assert re.search(r"rspamd:\n  url: .*11333\n  learn_url: .*11334\n", server.config.read_text())
+    rspamd = r"rspamd:\n  url: .*11333\n  clients: untrusted\n  learn_url: .*11334\n"
+    assert re.search(rspamd, server.config.read_text())
 
 
 def test_health_reports_a_certificate_for_another_name(server):

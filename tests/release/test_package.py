@@ -297,7 +297,8 @@ def work_through_the_day(system, trust):
 def assert_bob_has_everything(trust):
     with phone(trust, "bob@example.org", "a long password") as client:
         assert client.select()[1] == [b"1"]
-        assert client.select('"Other Users/alice@example.org/INBOX"', readonly=True)[1] == [b"1"]
+        # Undo has taken back both the move and the deletion.
+        assert client.select('"Other Users/alice@example.org/INBOX"', readonly=True)[1] == [b"2"]
 
 
 def commands_to_restore():

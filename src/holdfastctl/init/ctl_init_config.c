@@ -160,7 +160,8 @@ static const char *backup_settings_of(struct op *op, const struct init_plan *pla
 		quoted(op, plan->backup_path));
 }
 
-#define RSPAMD_SETTINGS "rspamd:\n  url: http://127.0.0.1:11333\n"
+/* rspamd takes cron's terse mail for spam. */
+#define RSPAMD_SETTINGS "rspamd:\n  url: http://127.0.0.1:11333\n  clients: untrusted\n"
 
 /* rspamd asks no password of a client on loopback. */
 static const char *rspamd_settings(const struct init_plan *plan)
