@@ -58,7 +58,7 @@ def test_every_example_is_accepted(tmp_path):
 def test_backup_help_creates_no_backup(shared_server, tmp_path):
     done = run("--data", shared_server.data, "backup", "help", cwd=tmp_path)
     assert done.returncode == 0
-    assert "holdfastctl backup verify " in done.stdout
+    assert "holdfastctl backup verify FOLDER" in done.stdout
     assert list(tmp_path.iterdir()) == []
 
 
