@@ -243,6 +243,7 @@ def test_the_scrub_lists_lost_names_again(world):
 def test_a_damaged_row_of_the_log_is_told_and_the_rest_is_healed(world):
     """Of the account that nobody reads: its rows are damaged at the same time, but for those that only that row tells."""
     account = bytes.fromhex(world.server.ctl_json("user", "show", COLD)["account"].replace("-", ""))
+    world.run("solve")  # what earlier tests have damaged may need those rows
     world.server.stop()
     log = sorted(row for row in world.rows.dump("account_log") if row.partition.startswith(account))
     assert len(log) > 60
