@@ -102,7 +102,7 @@ def renew(server, days):
     subprocess.run(
         ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
         + ["-subj", "/CN=new", "-days", str(days), "-keyout", server.folder / "key.pem"]
-        + ["-out", server.folder / "certificate.pem"],
+        + ["-addext", "subjectAltName=DNS:mail.example.org", "-out", server.folder / "certificate.pem"],
         check=True,
         capture_output=True,
     )

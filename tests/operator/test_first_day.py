@@ -117,9 +117,9 @@ def test_health_reports_a_certificate_for_another_name(server):
     assert "no certificate covers renamed.example.org" in server.ctl_json("health")["findings"][0]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as another user")
 @pytest.mark.parametrize(("name", "warning"), [("holdfast.conf", "holdfast.conf"), ("secret", "ldap.password_file")])
 def test_check_reads_files_as_the_servers_user(name, warning):
+    assert os.geteuid() == 0, "only root can act as another user"
     with tempfile.TemporaryDirectory() as folder:
         top = pathlib.Path(folder)
         top.chmod(0o755)
