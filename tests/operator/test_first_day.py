@@ -119,7 +119,7 @@ def test_health_reports_a_certificate_for_another_name(server):
 
 @pytest.mark.parametrize(("name", "warning"), [("holdfast.conf", "holdfast.conf"), ("secret", "ldap.password_file")])
 def test_check_reads_files_as_the_servers_user(name, warning):
-    assert os.geteuid() == 0, "only root can act as another user"
+    as_root = [] if os.geteuid() == 0 else ["sudo", "-n"]
     with tempfile.TemporaryDirectory() as folder:
         top = pathlib.Path(folder)
         top.chmod(0o755)
@@ -127,7 +127,8 @@ def test_check_reads_files_as_the_servers_user(name, warning):
         ldap = f"{{urls: ldaps://127.0.0.1:9, base: dc=test, bind_dn: cn=a, password_file: {top}/secret}}"
         (top / "holdfast.conf").write_text(f"user: nobody\nldap: {ldap}\n")
         (top / name).chmod(0o600)
-        done = subprocess.run([HOLDFASTD, "--config", top / "holdfast.conf", "--check"], capture_output=True, text=True)
+        command = [*as_root, HOLDFASTD, "--config", top / "holdfast.conf", "--check"]
+        done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0 and re.search(f"started as nobody.*{warning}.*denied", done.stderr)
 
 
