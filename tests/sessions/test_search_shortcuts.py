@@ -55,6 +55,14 @@ def reads(server):
     return server.metric("search_content_reads_total")
 
 
+def get_a_word_table(mailbox):
+    client = mailbox.server.imap(mailbox.address)
+    client.select("INBOX", readonly=True)
+    assert client.search(None, "FUZZY BODY anything")[0] == "OK"
+    client.logout()
+    wait_for_index(mailbox)
+
+
 def test_an_index_gives_the_results_of_a_scan(mailbox):
     rng = random.Random(30)
     append(mailbox, [wordy(rng) for _ in range(40)])
@@ -65,11 +73,14 @@ def test_an_index_gives_the_results_of_a_scan(mailbox):
     wait_for_index(mailbox)
     assert index(mailbox)["documents"] == 40
     assert search_all(mailbox) == scanned
+    get_a_word_table(mailbox)
+    assert search_all(mailbox) == scanned
 
 
 def test_a_match_that_the_index_proves_is_not_read(mailbox):
     append(mailbox, [mail(number) for number in range(1, 121)])
     wait_for_index(mailbox)
+    get_a_word_table(mailbox)
     client = mailbox.server.imap(mailbox.address)
     client.select("INBOX", readonly=True)
     before = reads(mailbox.server)
