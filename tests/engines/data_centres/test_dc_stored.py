@@ -108,7 +108,7 @@ def test_a_cut_converges_and_shows_nothing_stale(centres):
 
     # The survivor ends access without a majority, while the old home revokes an ACL.
     set_acl(one, user, guest, None)
-    assert "has not reached" in two.ctl("user", "passwd", user, text="changed password\n").stderr
+    assert "has not reached" in two.ctl("user", "password", user, text="changed password\n").stderr
     two.ctl("user", "disable", guest)
     assert two.ctl("user", "quota", user, "0", "5", check=False).returncode != 0
     assert may_log_in(two, user, "changed password")
