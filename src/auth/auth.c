@@ -11,9 +11,11 @@
 #include "auth/oauth_message.h"
 #include "auth/oidc.h"
 #include "auth/password.h"
+#include "auth/password_login.h"
 #include "base/digest.h"
 #include "base/random.h"
 #include "base/sync.h"
+#include "directory/old_server.h"
 #include "format/text/encoding.h"
 #include "session/session.h"
 
@@ -157,7 +159,8 @@ const char *const *sasl_mechanisms(const struct sasl_terms *terms)
 		"LOGIN", "OAUTHBEARER", "XOAUTH2", NULL};
 	static const char *const in_the_open[] = {"SCRAM-SHA-256", NULL};
 	const char *const *all = terms->backend->oidc ? with_oauth : for_passwords;
-	if (!terms->backend->find_scram_keys || !password_offers_scram())
+	/* SCRAM cannot be proxied, and clients that choose it do not try another mechanism. */
+	if (!terms->backend->find_scram_keys || !password_offers_scram() || old_server_is_set())
 		return terms->is_private ? all + 2 : in_the_open + 1;
 	if (!terms->is_private)
 		return in_the_open;
@@ -270,8 +273,11 @@ static struct error *finish_scram(
 {
 	const struct auth_identity actor = {.account = exchange->scram_account,
 		.address = slice_from_cstr(exchange->scram_address)};
+	bool suffices = false;
 	*ret_outcome = SASL_WRONG;
 	if (exchange->scram_address)
+		TRY(password_suffices(op, exchange->terms.backend, &actor, &suffices));
+	if (suffices)
 		TRY(admit_identity(op, &exchange->terms, &actor,
 			property_of(exchange, GSASL_AUTHZID), &exchange->account, ret_outcome));
 	exchange->is_last_word = exchange->has_account = *ret_outcome == SASL_SIGNED_IN;

@@ -14,11 +14,13 @@ sources += files(
   'oidc.c',
   'oidc_claims.c',
   'oidc_provider.c',
+  'old_server_login.c',
   'passwd_line.c',
   'password.c',
   'password_login.c',
   'settings.c',
   'token.c',
+  'totp.c',
 )
 
 unit_tests += {

@@ -1,6 +1,7 @@
 sources += files(
   'address.c',
   'attachments.c',
+  'client_setup.c',
   'date.c',
   'encoded_name.c',
   'header.c',
@@ -22,6 +23,7 @@ sources += files(
   'search/find_text.c',
   'search/search_texts.c',
   'search/search_words.c',
+  'search/signature.c',
   'text/base64url.c',
   'text/casemap.c',
   'text/charset.c',
@@ -49,6 +51,7 @@ unit_tests += {
   'format_preview': files('text/preview_test.c'),
   'format_search_texts': files('search/search_texts_test.c'),
   'format_search_words': files('search/search_words_test.c'),
+  'format_signature': files('search/signature_test.c'),
   'format_section': files('imap/section_test.c'),
   'format_summary': files('summary_test.c'),
   'format_text': files('text/text_test.c'),
@@ -57,6 +60,7 @@ unit_tests += {
 
 fuzz_targets += {
   'attachments': files('attachments_fuzz.c'),
+  'autodiscover': files('client_setup_fuzz.c'),
   'find_text': files('search/find_text_fuzz.c'),
   'html': files('text/html_fuzz.c'),
   'mbox': files('mbox_fuzz.c'),

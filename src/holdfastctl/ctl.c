@@ -11,6 +11,7 @@
 #include "holdfastctl/storage/ctl_backup.h"
 #include "holdfastctl/ctl_client.h"
 #include "holdfastctl/ctl_command.h"
+#include "holdfastctl/storage/ctl_backup_runs.h"
 #include "holdfastctl/storage/ctl_data_centres.h"
 #include "holdfastctl/mail/ctl_dkim.h"
 #include "holdfastctl/mail/ctl_domain_dns.h"
@@ -22,12 +23,14 @@
 #include "holdfastctl/ctl_password.h"
 #include "holdfastctl/mail/ctl_queue.h"
 #include "holdfastctl/mail/ctl_rules.h"
+#include "holdfastctl/mail/sendmail.h"
 #include "holdfastctl/mail/ctl_repository.h"
 #include "holdfastctl/storage/ctl_restore_account.h"
 #include "holdfastctl/storage/ctl_salvage.h"
 #include "holdfastctl/storage/ctl_schema.h"
 #include "holdfastctl/users/ctl_sieve.h"
 #include "holdfastctl/ctl_table.h"
+#include "holdfastctl/users/ctl_undo.h"
 #include "holdfastctl/users/ctl_users.h"
 #include "holdfastctl/ctl_values.h"
 #include "holdfastctl/users/ctl_vault.h"
@@ -49,6 +52,13 @@ json_t *ctl_quota_body(struct ctl *ctl)
 		exit(EX_USAGE);
 	}
 	return json_pack("{s:I, s:I}", "bytes", (json_int_t)bytes, "count", (json_int_t)count);
+}
+
+static json_t *accept_body(struct ctl *ctl)
+{
+	if (ctl->argument_count > 1 && strcmp(ctl->arguments[1], "--accept") != 0)
+		exit(help_usage_error(ctl->noun, NULL));
+	return json_pack("{s:b}", "accept", ctl->argument_count > 1);
 }
 
 static json_t *targets_body(struct ctl *ctl)
@@ -226,6 +236,10 @@ static const struct ctl_column node_columns[] = {{"NODE", "id", CTL_TEXT},
 	{"VERSION", "version", CTL_TEXT}, {"SINCE", "started_us", CTL_DATE},
 	{"SILENT FOR (S)", "silent_s", CTL_NUMBER}, {0}};
 
+static const struct ctl_column certificate_columns[] = {{"NAME", "name", CTL_TEXT},
+	{"CERTIFICATE", "certificate", CTL_TEXT}, {"DNS", "dns", CTL_TEXT},
+	{"EXPIRES", "expires_us", CTL_DATE}, {0}};
+
 static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 	{"NAME", "name", CTL_TEXT}, {"ROLE", "role", CTL_TEXT}, {"DOMAIN", "domain", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"UNTIL", "expires_us", CTL_DATE},
@@ -251,6 +265,10 @@ static const struct ctl_column task_columns[] = {{"TASK", "id", CTL_TEXT},
 	{"KIND", "kind", CTL_TEXT}, {"SUBJECT", "subject", CTL_TEXT}, {"STATE", "state", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"NODE", "node", CTL_TEXT}, {"ERROR", "error", CTL_TEXT},
 	{0}};
+static const struct ctl_column move_columns[] = {{"USER", "address", CTL_TEXT},
+	{"STATE", "state", CTL_TEXT}, {"HERE", "messages", CTL_NUMBER},
+	{"OLD SERVER", "total", CTL_NUMBER}, {"SWITCHED", "switched_us", CTL_DATE},
+	{"ERROR", "error", CTL_TEXT}, {0}};
 static const struct ctl_column kind_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"PER ACCOUNT", "account", CTL_TEXT}, {"DESCRIPTION", "help", CTL_TEXT}, {0}};
 
@@ -278,6 +296,7 @@ static const struct ctl_command commands[] = {
 	{"health", NULL, 0, 0, "GET", "v1/health", NULL, NULL, NULL, NULL},
 	{"overview", NULL, 0, 0, "GET", "v1/overview", NULL, NULL, NULL, NULL},
 	{"history", NULL, 0, 1, "GET", "v1/history", "minutes", NULL, "series", series_columns},
+	{"certificate", NULL, 0, 0, "GET", "v1/certificate", NULL, NULL, "names", certificate_columns},
 	{"ready", NULL, 0, 0, "GET", "ready", NULL, NULL, NULL, NULL},
 	{"metrics", NULL, 0, 0, "GET", "metrics", NULL, NULL, NULL, NULL},
 	{"uncertain", "list", 0, 0, "GET", "v1/uncertain", NULL, NULL, "uncertain", uncertain_columns},
@@ -331,6 +350,12 @@ static const struct ctl_command commands[] = {
 	{"index", "status", 1, 1, "GET", "v1/users/{address}/index", NULL, NULL, NULL, NULL},
 	{"index", "rebuild", 1, 1, "POST", "v1/users/{address}/index/rebuild", NULL, NULL, NULL, NULL},
 	{"import", "forget", 1, 1, "DELETE", "v1/users/{address}/imports", NULL, NULL, NULL, NULL},
+	{"move", "mark", 1, 1, "POST", "v1/moves/{who}/mark", .starts_task = true},
+	{"move", "unmark", 1, 1, "POST", "v1/moves/{who}/unmark", .starts_task = true},
+	{"move", "finish", 1, 1, "POST", "v1/moves/{who}/finish", .starts_task = true},
+	{"move", "list", 0, 1, "GET", "v1/moves", "domain", NULL, "moves", move_columns},
+	{"move", "show", 1, 1, "GET", "v1/moves/{address}", NULL, NULL, NULL, NULL},
+	{"move", NULL, 1, 2, "POST", "v1/moves/{who}/run", NULL, accept_body, .starts_task = true},
 	{"check", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
 	{"repair", NULL, 0, 3, "POST", "v1/tasks", NULL, repair_body, .starts_task = true},
 	{"gc", NULL, 0, 2, "POST", "v1/tasks", NULL, maintenance_body, NULL, NULL},
@@ -378,6 +403,9 @@ static const struct ctl_command *command_at(size_t n)
 	if (n < ARRAY_SIZE(commands))
 		return &commands[n];
 	n -= ARRAY_SIZE(commands);
+	if (n < ctl_helpdesk_command_count)
+		return &ctl_helpdesk_commands[n];
+	n -= ctl_helpdesk_command_count;
 	return n < ctl_account_command_count ? &ctl_account_commands[n] : NULL;
 }
 
@@ -420,6 +448,8 @@ static const char *request_path(struct ctl *ctl, const struct ctl_command *comma
 	else if (command->argument && next < ctl->argument_count)
 		buf_printf(&path, "?%s=%s", command->argument,
 			ctl_encode(arena, ctl->arguments[next]));
+	if (command->query)
+		command->query(ctl, &path);
 	return arena_cstr(arena, buf_as_slice(&path));
 }
 
@@ -433,6 +463,8 @@ static void print_reply(
 		ctl_print_json_part(&ctl->parts, command->list, list, reply->json);
 	else if (ctl->wants_json || strcmp(command->noun, "openapi") == 0)
 		ctl_print_json(reply->json);
+	else if (command->print)
+		command->print(reply->json);
 	else if (command->list)
 		ctl_print_table_part(&ctl->parts, list, command->columns);
 	else if (json_object_size(reply->json))
@@ -443,6 +475,15 @@ static bool says(const struct ctl_reply *reply, const char *name, const char *va
 {
 	const char *said = json_string_value(json_object_get(reply->json, name));
 	return said && strcmp(said, value) == 0;
+}
+
+/* An import or export is done when it has tried everything, whatever it has left behind. */
+static bool has_succeeded(const struct ctl_reply *task)
+{
+	const json_t *counts = json_object_get(task->json, "counts");
+	return says(task, "state", "done") &&
+	       !json_integer_value(json_object_get(counts, "failed")) &&
+	       !json_integer_value(json_object_get(counts, "differences"));
 }
 
 #define AWAIT_EVERY_NS (200 * NS_PER_MS)
@@ -526,7 +567,19 @@ static void show(struct ctl *ctl, const struct ctl_command *command)
 
 static int run(struct ctl *ctl, const struct ctl_command *command);
 
+void ctl_announce_task(const char *id)
+{
+	fprintf(stderr, "Waiting for task %s. It continues if you interrupt this command.\n", id);
+}
+
 int ctl_await_task(struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply)
+{
+	if (!wants_json)
+		ctl_announce_task(json_string_value(json_object_get(reply->json, "id")));
+	return ctl_print_task(op, socket_path, wants_json, reply);
+}
+
+int ctl_print_task(struct op *op, const char *socket_path, bool wants_json, struct ctl_reply *reply)
 {
 	static char task[] = "task", await[] = "await";
 	const char *id = json_string_value(json_object_get(reply->json, "id"));
@@ -537,10 +590,6 @@ int ctl_await_task(struct op *op, const char *socket_path, bool wants_json, stru
 		.arguments = words + 2,
 		.argument_count = 1};
 	json_decref(reply->json);
-	if (!wants_json)
-		fprintf(stderr,
-			"Waiting for task %s. It continues if you interrupt this command.\n",
-			words[2]);
 	op_init(&ctl.op, "holdfastctl");
 	int code = run(&ctl, find_command(words, 3));
 	op_done(&ctl.op);
@@ -570,7 +619,7 @@ static int run(struct ctl *ctl, const struct ctl_command *command)
 	if (!fault && command->shows)
 		show(ctl, command);
 	bool is_good = reply.status < 300 && !says(&reply, "status", "ailing") &&
-		       (!command->awaits || says(&reply, "state", "done"));
+		       (!command->awaits || has_succeeded(&reply));
 	json_decref(reply.json);
 	return is_good ? EXIT_SUCCESS : EXIT_FAILURE;
 }
@@ -594,6 +643,8 @@ static int print_requests(void)
 		printf("%s\n", ctl_domain_dns_requests[i]);
 	for (size_t i = 0; ctl_sieve_requests[i]; i++)
 		printf("%s\n", ctl_sieve_requests[i]);
+	for (size_t i = 0; ctl_undo_requests[i]; i++)
+		printf("%s\n", ctl_undo_requests[i]);
 	for (size_t i = 0; ctl_vault_requests[i]; i++)
 		printf("%s\n", ctl_vault_requests[i]);
 	for (size_t i = 0; ctl_letters_requests[i]; i++)
@@ -602,6 +653,8 @@ static int print_requests(void)
 		printf("%s\n", ctl_queue_requests[i]);
 	for (size_t i = 0; ctl_repository_requests[i]; i++)
 		printf("%s\n", ctl_repository_requests[i]);
+	for (size_t i = 0; ctl_backup_runs_requests[i]; i++)
+		printf("%s\n", ctl_backup_runs_requests[i]);
 	for (size_t i = 0; ctl_backup_requests[i]; i++)
 		printf("%s\n", ctl_backup_requests[i]);
 	for (size_t i = 0; ctl_import_requests[i]; i++)
@@ -691,14 +744,20 @@ static int dispatch(struct ctl *ctl, int argc, char **argv)
 		return ctl_dkim(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "domain") == 0 && argc > 1 && strcmp(argv[1], "dns") == 0)
 		return ctl_domain_dns(op, ctl->socket_path, ctl->wants_json, argc - 2, argv + 2);
+	if (strcmp(word, "journal") == 0)
+		return ctl_journal(ctl, argc, argv);
+	if (strcmp(word, "undo") == 0)
+		return ctl_undo(ctl, argc, argv);
 	if (strcmp(word, "vault") == 0)
 		return ctl_vault(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "queue") == 0)
 		return ctl_queue(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
-	if (strcmp(word, "repository") == 0)
+	if (strcmp(word, "repository") == 0 && (argc < 2 || strcmp(argv[1], "preview") != 0))
 		return ctl_repository(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
 	if (strcmp(word, "dead-letter") == 0)
 		return ctl_letters(op, ctl->socket_path, ctl->wants_json, argc - 1, argv + 1);
+	if (ctl_backup_runs_has(argc, argv))
+		return ctl_backup_runs(ctl, argc, argv);
 	if (strcmp(word, "backup") == 0 || strcmp(word, "restore") == 0)
 		return ctl_backup(
 			op, ctl->socket_path, ctl->config_path, ctl->wants_json, argc, argv);
@@ -748,6 +807,8 @@ static int start(struct ctl *ctl, int count, char **words)
 int main(int argc, char **argv)
 {
 	struct ctl ctl = {0};
+	if (sendmail_is_program(argv[0]))
+		return sendmail_main(argc, argv);
 	/* Without it the tables print everything beyond ASCII as \x… */
 	setlocale(LC_ALL, "");
 	op_init(&ctl.op, "holdfastctl");

@@ -6,10 +6,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/logical/restore.h"
+#include "backup/logical/settings.h"
 #include "holdfastd/advice.h"
 #include "holdfastd/listed_domains.h"
 #include "holdfastd/mail_probe.h"
 #include "holdfastd/sending.h"
+#include "net/certificate.h"
 #include "net/renewal.h"
 #include "runtime/app_settings.h"
 #include "runtime/data_directory.h"
@@ -22,6 +25,7 @@
 #include "runtime/privileges.h"
 #include "runtime/search_index.h"
 #include "runtime/storage_postgresql.h"
+#include "activity/recorder.h"
 #include "auth/password.h"
 #include "auth/settings.h"
 #include "base/clock.h"
@@ -45,6 +49,7 @@
 #include "session/session.h"
 #include "migrate/import.h"
 #include "session/session_settings.h"
+#include "task/backup_watch.h"
 #include "task/runner.h"
 #include "holdfastd/storage_work.h"
 
@@ -65,8 +70,10 @@ struct server {
 	struct bus *bus;
 	struct neighbours *neighbours;
 	struct task_runner *tasks;
+	struct backup_watch *backup_watch;
 	struct mail_probe *mail_probe;
 	struct op lifetime; /* its arena holds the documents */
+	struct client_setup clients;
 	const struct http_document *documents;
 	atomic_bool is_serving;
 	atomic_bool has_old_settings; /* the last reload has failed */
@@ -154,6 +161,8 @@ static struct error *check_all(struct op *op, const struct config *config)
 	TRY(listeners_check(op, config));
 	const char *setting;
 	struct error *err = storage_check(op, &setting);
+	if (!err)
+		err = backup_config_check(op, app_config.data, &setting);
 	if (!err)
 		err = event_bus_check(op, &setting);
 	if (!err)
@@ -257,6 +266,17 @@ static void add_texts(
 		texts->len / sizeof(struct slice));
 }
 
+static const char *find_uncovered_name(struct op *op, const struct server *server)
+{
+	struct slice host = server->clients.host;
+	if (!host.len || net_certificate_for(server->net, host).state != CERTIFICATE_MISSING)
+		return NULL;
+	return arena_printf(&op->arena,
+		"no certificate covers " SLICE_FMT ", the name that mail programs are given; get "
+		"one that does (tls.certificate), or correct server.name or autoconfig.host",
+		SLICE_ARG(host));
+}
+
 static void find_faults(struct op *op, void *context, struct health_report *report)
 {
 	struct server *server = context;
@@ -267,6 +287,7 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 		health_report_add(report, HEALTH_SERVICE,
 			arena_printf(&op->arena,
 				"a certificate %s (tls.certificate); renew it and reload", end));
+	health_report_add(report, HEALTH_SERVICE, find_uncovered_name(op, server));
 	if (server->has_old_settings)
 		health_report_add(report, HEALTH_SERVICE,
 			"the last reload failed (reload-failed in the log), so "
@@ -329,6 +350,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(answer_while_waiting(op, server));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
+	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
 	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
@@ -360,6 +382,9 @@ static struct error *open_storage(struct op *op, struct server *server)
 		.signer = server->sending.signer,
 		.rules = server->sending.rules,
 		.delivery = &server->sending.delivery,
+		.net = server->net,
+		.clients = &server->clients,
+		.documents = server->documents,
 		.version = HOLDFAST_VERSION,
 		.engine = storage_engine_name(),
 		.durability = storage_durability(&server->storage),
@@ -394,6 +419,10 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);
 	server->admin_context.tasks = server->tasks;
+	if (backup_is_configured())
+		task_runner_take_backups(server->tasks, server->storage.content.stored);
+	server->backup_watch =
+		backup_watch_start(server->storage.engine, server->tasks, server->data.path);
 	return NULL;
 }
 
@@ -403,6 +432,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	listed_domains_create(server->storage.accounts);
 	bus_start(server->bus);
 	storage_start(&server->storage);
+	recorder_start(mail_store_engine(server->storage.mails));
 	sending_start(&server->sending);
 	lanes_start(mail_store_engine(server->storage.mails)->is_shared);
 	struct error *err = jmap_server_start(
@@ -422,7 +452,9 @@ struct error *server_start(struct op *op, const struct config *config,
 	server->fail = fail;
 	server->data.lock = -1;
 	op_init(&server->lifetime, "server");
-	struct error *err = discovery_documents(&server->lifetime, config, &server->documents);
+	struct error *err = discovery_setup(&server->lifetime, config, &server->clients);
+	if (!err)
+		err = discovery_documents(&server->lifetime, &server->clients, &server->documents);
 	err = err ? op_error_copy(op, err) : bind_and_drop(op, server);
 	if (!err)
 		err = open_storage(op, server);
@@ -480,8 +512,10 @@ void server_stop(struct server *server)
 	jmap_pusher_stop(server->jmap.pusher);
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
-	sending_close(&server->sending);
+	backup_watch_stop(server->backup_watch);
 	task_runner_stop(server->tasks);
+	sending_close(&server->sending);
+	recorder_stop();
 	bus_stop(server->bus);
 	neighbours_stop(server->neighbours);
 	storage_stop_working(&server->storage);

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "backup/logical/settings.h"
+#include "mail/store/account/attribution.h"
 #include "runtime/app_settings.h"
 #include "runtime/data_directory.h"
 #include "runtime/discovery.h"
@@ -29,6 +31,7 @@
 #include "consumer/webhook.h"
 #include "directory/forward_policy.h"
 #include "directory/ldap_settings.h"
+#include "directory/old_server.h"
 #include "engine/cassandra/cassandra.h"
 #include "engine/postgresql/postgresql.h"
 #include "extension/extension.h"
@@ -44,6 +47,7 @@
 #include "migrate/import.h"
 #include "session/session_settings.h"
 #include "task/runner.h"
+#include "activity/recorder.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/limits/limits.h"
 #include "mta/mailauth/inbound.h"
@@ -72,6 +76,7 @@ static const struct setting_group groups[] = {
 	{transport_settings, &transport_setting_count},
 	{repository_settings, &repository_setting_count},
 	{undeliverable_settings, &undeliverable_setting_count},
+	{activity_settings, &activity_setting_count},
 	{safeguard_settings, &safeguard_setting_count},
 	{sending_limit_settings, &sending_limit_setting_count},
 	{dns_settings, &dns_setting_count},
@@ -94,8 +99,12 @@ static const struct setting_group groups[] = {
 	{search_index_settings, &search_index_setting_count},
 	{search_settings, &search_setting_count},
 	{opensearch_settings, &opensearch_setting_count},
+	{backup_settings, &backup_setting_count},
+	{attribution_settings, &attribution_setting_count},
 	{task_settings, &task_setting_count},
 	{import_settings, &import_setting_count},
+	{old_server_settings, &old_server_setting_count},
+	{old_route_settings, &old_route_setting_count},
 	{consumer_settings, &consumer_setting_count},
 	{usage_settings, &usage_setting_count},
 	{quota_warning_settings, &quota_warning_setting_count},

@@ -65,9 +65,12 @@ void session_unref(struct session *session)
 	queued_free(session->current);
 	queued_free(session->framing);
 	free_chunks(session);
+	proxy_free(session);
 	buf_done(&session->output);
 	free(session->framer);
 	free(session->state);
+	free(session->login);
+	free(session->credential_name);
 	mutex_done(&session->lock);
 	free(session);
 }
@@ -221,6 +224,20 @@ uint64_t command_deadline_ns(void)
 	return clock_monotonic_ns() + session_config.command_deadline_ms * NS_PER_MS;
 }
 
+/* A client that has not logged in can change an account only by sending it mail. */
+static struct actor actor_of(const struct session *session)
+{
+	struct actor actor = {.kind = ACTOR_DELIVERY,
+		.protocol = slice_from_cstr(session->protocol->name),
+		.address = slice_from_cstr(session->peer.text)};
+	if (session->signed_in) {
+		actor.kind = ACTOR_USER;
+		actor.name = slice_from_cstr(session->login);
+		actor.credential = slice_from_cstr(session->credential_name);
+	}
+	return actor;
+}
+
 static enum step run_command(struct session *session, struct queued *queued)
 {
 	struct op *op = &queued->op;
@@ -229,6 +246,7 @@ static enum step run_command(struct session *session, struct queued *queued)
 		queued->begun = true;
 	}
 	op->deadline_ns = command_deadline_ns();
+	op->actor = actor_of(session);
 	op->may_not_wait = queued->may_not_wait;
 	op->has_to_wait = queued->may_not_wait = false;
 	return queued->handler(op, session, &queued->command);
@@ -329,6 +347,7 @@ static struct queued *settle(struct session *session, enum work work, enum step 
 	session->is_compressed =
 		(session->is_compressed || step == STEP_COMPRESS) && step != STEP_END_COMPRESSION;
 	session->idle_is_known = session->signed_in;
+	session->is_proxied = session->signed_in && session->proxy;
 	if ((work != WORK_COMMAND && work != WORK_MORE) || step == STEP_MORE)
 		return NULL;
 	struct queued *ended = session->current;
@@ -598,8 +617,10 @@ bool session_sign_in(struct session *session, struct uuid account, struct slice 
 	struct slice mechanism)
 {
 	assert(!session->signed_in);
-	if (!registry_sign_in(session, account))
+	if (!registry_sign_in(session, account)) {
+		proxy_free(session);
 		return false;
+	}
 	session->signed_in = true;
 	log_sign_in(session, user_name, mechanism);
 	return true;

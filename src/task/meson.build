@@ -1,10 +1,14 @@
 sources += files(
   'accept_loss_kind.c',
+  'backup_kind.c',
+  'backup_watch.c',
   'expire_kind.c',
+  'expiry_rules.c',
   'import_kind.c',
   'index_kinds.c',
   'kinds.c',
   'list.c',
+  'move_kind.c',
   'phases.c',
   'reconcile_kind.c',
   'restore_kind.c',
@@ -12,6 +16,7 @@ sources += files(
   'scrub.c',
   'sieve_kind.c',
   'subject.c',
+  'undo_kind.c',
   'upgrade_kind.c',
 )
 

@@ -144,12 +144,13 @@ def test_a_domain_token_sees_its_domain_until_it_is_revoked(console, site, user,
     token = console.secret()
     console.look("tokens")
     sign_in(console.browser, site, token=token)
-    assert console.texts("#nav a") == ["Users", "Domains", "Aliases", "Quotas", "Deleted mail"]
+    assert console.texts("#nav a") == ["Users", "Domains", "Aliases", "Quotas", "Find a mail", "Deleted mail", "Moves"]
     assert console.texts("tbody a") == [own]
     console.look("domain-token")
     for view in (
         "aliases",
         "quotas",
+        "find",
         "vault",
         "domains",
         *(f"users/{own}/{tab}" for tab in ("folders", "access", "vault")),
@@ -179,7 +180,7 @@ def test_read_and_operate_tokens_are_offered_only_what_they_may_do(page, site, u
         sections = [link.get_attribute("hash")[1:] for link in page.all("#nav a")]
         assert not {"tokens", "vault"} & set(sections) and ("repositories" in sections) == (role == "operate")
         offered[role] = set()
-        for view in [*(one for one in sections if one != "overview"), *tabs]:
+        for view in [*(one for one in sections if one not in ("overview", "storage")), *tabs]:
             page.open(view)
             assert not page.all("main > .problem"), view
             offered[role] |= set(page.texts("main button[type=button]"))

@@ -75,7 +75,7 @@ def test_a_dialog_by_keyboard_alone(console, site, domain):
     assert focused() == "add-user"
     keys(Keys.ENTER, "dropped", Keys.ESCAPE)
     until(console.browser, lambda: not console.all("dialog") and focused() == "add-user")
-    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, "secret", Keys.ENTER)
+    keys(Keys.ENTER, f"keys@{domain}", Keys.TAB, Keys.TAB, "secret", Keys.ENTER)
     console.shows(f"keys@{domain}", "h2")
     console.open(f"users/keys@{domain}/folders")
     console.press("empty-INBOX")
@@ -93,7 +93,7 @@ def test_folders_and_acls(console, site, user, new_user):
     console.press(f"acl-{name}")
     console.shows(f"Sharing of {name}")
     console.do("add-acl", identifier=other)
-    console.do(f"edit-acl-{other}", rights="lr")
+    console.do(f"edit-acl-{other}", rights="lrswite")
     with site.imap(other) as client:
         assert any(b"100%" in line for line in client.list()[1])
     console.look("acl")

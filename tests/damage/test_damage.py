@@ -173,6 +173,7 @@ def test_a_read_that_finds_damage_queues_a_repair_of_the_account(world):
     then_sound(world)
 
 
+@pytest.mark.full
 def test_lists_are_healed_by_tasks(world):
     """Of deleted mail, of what others share, of users and of what they hold."""
     share(world.server, READ, COLD)
@@ -188,6 +189,7 @@ def test_lists_are_healed_by_tasks(world):
     end_sharing(world.server, READ, COLD)
 
 
+@pytest.mark.full
 def test_what_comes_back_into_lists_goes_again(empty):
     then_what_comes_back_goes_again(empty.server, empty.rows, empty.run, empty.stopped)
 
@@ -209,6 +211,7 @@ def test_what_accounts_hold_is_written_down_anew_though_they_have_not_changed(wo
     assert world.server.ctl_json("usage") == before
 
 
+@pytest.mark.full
 def test_names_for_listing_are_healed(world):
     world.server.stop()
     rows = world.rows.dump("directory")
@@ -240,6 +243,7 @@ def test_the_scrub_lists_lost_names_again(world):
 def test_a_damaged_row_of_the_log_is_told_and_the_rest_is_healed(world):
     """Of the account that nobody reads: its rows are damaged at the same time, but for those that only that row tells."""
     account = bytes.fromhex(world.server.ctl_json("user", "show", COLD)["account"].replace("-", ""))
+    world.run("solve")  # what earlier tests have damaged may need those rows
     world.server.stop()
     log = sorted(row for row in world.rows.dump("account_log") if row.partition.startswith(account))
     assert len(log) > 60
@@ -331,18 +335,21 @@ def test_searches_find_the_same_whatever_becomes_of_the_index(world):
         assert searching.answers(sought) == found, mistreat
 
 
-HIDDEN = """INSERT INTO {0}({0}, rowid, {1}) SELECT 'delete', document, 'pears' FROM place WHERE uid = 10;
-INSERT INTO {0}(rowid, {1}) SELECT document, 'fruit' FROM place WHERE uid = 10"""
+HIDDEN = {
+    "text": "UPDATE signature_body SET bits = zeroblob(64) WHERE id = (SELECT document FROM place WHERE uid = 10)",
+    "body": """INSERT INTO words(words, rowid, body) SELECT 'delete', document, 'pears' FROM place WHERE uid = 10;
+INSERT INTO words(rowid, body) SELECT document, 'fruit' FROM place WHERE uid = 10""",
+}
 
 
 @pytest.mark.parametrize(
-    "table, column, ask, query",
+    "column, ask, query",
     [
-        ("text_body", "text", searching.answers, 'BODY "pears"'),
-        ("words", "body", searching.fuzzy_answers, 'FUZZY TEXT "paers"'),
+        ("text", searching.answers, 'BODY "pears"'),
+        ("body", searching.fuzzy_answers, 'FUZZY TEXT "paers"'),
     ],
 )
-def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, table, column, ask, query):
+def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, column, ask, query):
     """Neither seals nor counts tell of it, so a search misses the message until its index has been looked at."""
     hidden = Mailbox(world.server, f"{column}@example.org")
     searching.fill(hidden, 12)
@@ -351,7 +358,7 @@ def test_text_that_was_altered_unseen_is_repaired_by_the_scrub(world, table, col
     assert b"10" in found[query].split()
     file = index_file(world.server, hidden.address)
     world.server.stop()
-    change_index(file, HIDDEN.format(table, column))
+    change_index(file, HIDDEN[column])
     world.server.start()
     assert b"10" not in ask(hidden)[query].split()
     # The scrub probes each message with a random part of its text.

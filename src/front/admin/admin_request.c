@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "format/text/encoding.h"
 #include "front/admin/system/admin_pop3_profile.h"
-#include "front/admin/admin_private.h"
+#include "front/admin/admin_login.h"
 #include "front/admin/admin_self_service.h"
 #include "schema/feature_level.h"
 
@@ -155,13 +155,24 @@ static struct error *fill_in_domain(struct admin_request *request)
 	return NULL;
 }
 
+static bool changes_something(const struct admin_request *request)
+{
+	return strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0;
+}
+
+static struct error *check_name(struct admin_request *request, struct slice name)
+{
+	TRY(admin_may_see(request, name));
+	return changes_something(request) ? admin_may_change_user(request, name) : NULL;
+}
+
 static struct error *check_scope(struct admin_request *request)
 {
 	switch (request->route->scope) {
 	case ADMIN_PATH_DOMAIN:
-		return admin_may_see(request, request->parts[2]);
+		return check_name(request, request->parts[2]);
 	case ADMIN_BODY_DOMAIN:
-		return admin_may_see(request, admin_text_field(request, "address"));
+		return check_name(request, admin_text_field(request, "address"));
 	case ADMIN_QUERY_DOMAIN:
 		return fill_in_domain(request);
 	case ADMIN_SCOPE_IS_OWN:
@@ -237,6 +248,16 @@ static struct error *check_form(struct admin_request *request)
 
 #define UNSENT "the change has not reached every data centre, so the old state still applies there"
 
+static struct actor actor_of(const struct admin_request *request)
+{
+	struct actor actor = {.kind = request->is_self_service ? ACTOR_USER : ACTOR_ADMIN,
+		.name = request->caller.name,
+		.protocol = request->is_self_service ? SLICE("self-service") : SLICE("admin")};
+	if (!request->is_local)
+		actor.address = slice_from_cstr(request->peer.text);
+	return actor;
+}
+
 static struct error *run_route(struct admin_request *request)
 {
 	const char *allow = NULL;
@@ -246,6 +267,7 @@ static struct error *run_route(struct admin_request *request)
 	TRY(self_service_check_body(request));
 	TRY(check_scope(request));
 	TRY(admin_check_pop3_profile(request));
+	request->op.actor = actor_of(request);
 	TRY(request->route->handler(request));
 	if (request->op.has_unsent_change)
 		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT
@@ -302,11 +324,6 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 	write_problem(request, detail);
 	json_object_set_new(request->answer, "kind", json_string(error_kind_name(err->kind)));
 	write_json(request, "application/problem+json");
-}
-
-static bool changes_something(const struct admin_request *request)
-{
-	return strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0;
 }
 
 static const char *path_text(struct admin_request *request)

@@ -6,6 +6,7 @@
 #include "base/world.h"
 #include "commit/homes.h"
 #include "commit/unread.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/follow.h"
@@ -140,12 +141,18 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 
 /* An account's vault list is read whole, so it must not collect a tombstone per message. Every
  * entry up to this candidate is past its grace period, and one partition delete removes them all.
- * An entry that a repair rewrote later, or that is purged before its time, is deleted by itself. */
-static struct error *forget_in_vault(struct op *op, struct engine *engine,
+ * An entry that a repair rewrote later, or that is purged before its time, is deleted by itself. So
+ * is every entry under a legal hold, which keeps the others. */
+static struct error *forget_in_vault(struct op *op, struct mail_store *store,
 	const struct candidate *c, struct slice partition, uint64_t version, struct mutations *out)
 {
 	struct slice key = key_id_row(&op->arena, 0, c->message.uuid);
-	if (engine->drops_partitions && !c->is_purged) {
+	struct engine *engine = store->engine;
+	const bool may_drop = engine->drops_partitions && !c->is_purged;
+	bool is_on_hold = false;
+	if (may_drop)
+		TRY(account_is_on_hold(op, store, c->account, &is_on_hold));
+	if (may_drop && !is_on_hold) {
 		struct engine_row row;
 		bool found;
 		TRY(engine_get(
@@ -172,7 +179,7 @@ static struct error *forget_gone(
 		key_kind_row(arena, MESSAGE_GONE), version);
 	struct slice earlier = key_vault(arena, c->account, c->version);
 	struct slice latest = key_vault(arena, c->account, c->gone.modseq);
-	TRY(forget_in_vault(op, store->engine, c, earlier, version, &rows));
+	TRY(forget_in_vault(op, store, c, earlier, version, &rows));
 	if (!slice_equal(earlier, latest))
 		mutations_delete(&rows, &vault_table, latest, key_id_row(arena, 0, c->message.uuid),
 			version);
@@ -384,6 +391,24 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
+/* Held mail becomes a candidate of today, so that its old bucket can be retired. */
+static struct error *postpone_if_held(
+	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_is_held)
+{
+	struct buf detail = buf_in(&op->arena);
+	*ret_is_held = false;
+	if (!c->has_gone || c->gone.state == GONE_PURGED)
+		return NULL;
+	TRY(account_is_on_hold(op, store, c->account, ret_is_held));
+	if (!*ret_is_held)
+		return NULL;
+	metric_add(&candidates_kept, 1);
+	buf_append(&detail, ID_SLICE(c->message));
+	buf_append(&detail, ID_SLICE(c->blob));
+	buf_append(&detail, ID_SLICE(c->account));
+	return undo_append(op, store->engine, buf_as_slice(&detail));
+}
+
 static bool is_running(void *context, size_t rows)
 {
 	(void)rows;
@@ -437,6 +462,10 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 	}
 	if (!is_due(c, before_us))
 		return c->is_purged ? NULL : forget_gone(op, store, c, c->version);
+	bool is_held;
+	TRY(postpone_if_held(op, store, c, &is_held));
+	if (is_held)
+		return NULL;
 	/* A failover or a merge may have begun, or ended, while the rows were read. */
 	TRY(may_collect(op, store, c, &homes_after, ret_settled));
 	*ret_settled &= homes_after == homes_before;

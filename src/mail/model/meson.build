@@ -3,8 +3,10 @@ sources += files(
   'flags.c',
   'keywords.c',
   'log_entry.c',
+  'log_journal.c',
   'message.c',
   'projections.c',
+  'uid_gaps.c',
   'uid_set.c',
 )
 

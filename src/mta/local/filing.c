@@ -38,6 +38,14 @@ static void note(const struct work *w, const char *outcome, struct slice detail)
 	steps_note_detail(w->op, w->account.uuid, "sieve", outcome, detail);
 }
 
+static void note_folder(const struct work *w, struct slice path)
+{
+	char *list = w->outcome->folders;
+	size_t used = strlen(list);
+	snprintf(list + used, sizeof(w->outcome->folders) - used, "%s" SLICE_FMT, used ? ", " : "",
+		SLICE_ARG(path));
+}
+
 static void report_failure(const struct work *w, const char *text)
 {
 	metric_add(&failures, 1);
@@ -139,6 +147,8 @@ static struct error *file_shared(struct work *w, struct append_request request, 
 	if (service->filters)
 		TRY(confirm_scripts(w));
 	struct error *err = access_file_shared(w->op, user, request.path, creates, request);
+	if (!err)
+		note_folder(w, request.path);
 	if (!err || error_is_temporary(err))
 		return err;
 	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
@@ -189,7 +199,7 @@ static struct error *plan_store(struct work *w, const struct sieve_action *actio
 
 /* ---- Committing ---- */
 
-static struct error *commit(struct work *w)
+static struct error *commit_steps(struct work *w)
 {
 	struct mail_transaction *transaction = &w->transaction;
 	struct mail_step *steps = transaction->steps;
@@ -203,6 +213,17 @@ static struct error *commit(struct work *w)
 	for (size_t i = 0; i < transaction->count && !w->result->uid; i++)
 		*w->result = steps[i].appended;
 	w->result->was_done_before = transaction->was_done_before;
+	return NULL;
+}
+
+static struct error *commit(struct work *w)
+{
+	TRY(commit_steps(w));
+	for (size_t i = 0; i < w->transaction.count; i++) {
+		const struct mail_step *step = &w->transaction.steps[i];
+		if (step->kind == MAIL_APPEND || step->kind == MAIL_COPY)
+			note_folder(w, step->kind == MAIL_APPEND ? step->append.path : step->path);
+	}
 	return NULL;
 }
 
@@ -376,7 +397,7 @@ static struct error *run_scripts(struct work *w)
 }
 
 /* The scripts are chosen by the cached head, and the commit checks that they are still current. */
-struct error *filing_run(struct op *op, const struct filing *filing,
+static struct error *file_message(struct op *op, const struct filing *filing,
 	struct append_result *ret_result, struct delivery_result *ret_outcome)
 {
 	struct filters *filters = filing->service->filters;
@@ -391,11 +412,26 @@ struct error *filing_run(struct op *op, const struct filing *filing,
 		if (filters)
 			TRY(document_find(op, w.store, w.account, w.guard.name,
 				attempt ? DOCUMENT_CURRENT : DOCUMENT_KNOWN, &w.guard.version));
-		struct error *err = filters && filters_apply(filters, w.guard.version)
-					    ? run_scripts(&w)
-					    : keep(&w);
+		bool has_scripts = filters && filters_apply(filters, w.guard.version);
+		op->actor.kind = filing->recipient->folder.len ? ACTOR_RULE : ACTOR_DELIVERY;
+		if (has_scripts)
+			op->actor.kind = ACTOR_SCRIPT;
+		struct error *err = has_scripts ? run_scripts(&w) : keep(&w);
 		if (!err || !w.guard.is_stale)
 			return err;
 	}
 	return op_fail(op, ERR_UNAVAILABLE, "the user's Sieve scripts keep changing");
+}
+
+struct error *filing_run(struct op *op, const struct filing *filing,
+	struct append_result *ret_result, struct delivery_result *ret_outcome)
+{
+	const struct actor sender = op->actor;
+	/* The recipient's journal does not show how the sender logs in. */
+	op->actor.credential = SLICE_NONE;
+	if (sender.name.len)
+		op->actor.address = SLICE_NONE;
+	struct error *err = file_message(op, filing, ret_result, ret_outcome);
+	op->actor = sender;
+	return err;
 }

@@ -130,6 +130,7 @@ struct queue {
 
 	struct inheritance inheritance;
 	struct sighting sightings[SHARDS_MAX]; /* queue_keep_leases only */
+	uint64_t surveyed_ns;                  /* likewise: when it last read every shard */
 };
 
 static inline uint32_t slot_of(uint64_t shard_us)
@@ -316,6 +317,9 @@ void schedule_forget_failures(struct queue *queue);
 /* ---- outcome.c ---- */
 
 /* Counts and logs what an attempt has recorded. */
+/* Adds the results to the mail log. `content` is empty if it was not read. */
+void outcome_log(struct op *op, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, struct slice content);
 void outcome_announce(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice tls);
 void outcome_count_stall(struct op *op, const struct queue_item *item);

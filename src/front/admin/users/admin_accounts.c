@@ -1,10 +1,13 @@
+#include "activity/recorder.h"
 #include "auth/ldap_backend.h"
 #include "auth/password.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "cluster/nodes.h"
 #include "directory/quota_policy.h"
 #include "directory/rename.h"
 #include "front/admin/mail/admin_rules.h"
+#include "front/admin/users/admin_user_summary.h"
 #include "front/admin/users/admin_user_tokens.h"
 #include "front/admin/admin_token.h"
 #include "mta/limits/limits.h"
@@ -12,8 +15,10 @@
 #include "migrate/import.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
+#include "schema/activity.h"
 #include "session/session.h"
 #include "mail/repair/repair.h"
+#include "task/expiry_rules.h"
 
 /* Where the name stands in "v1/users/{address}" and the like. */
 #define NAME(request) ((request)->parts[2])
@@ -129,6 +134,18 @@ static struct error *revoke_tokens(struct admin_request *request, struct slice d
 	return NULL;
 }
 
+/* The domain exists by now, so a failure is only a warning. */
+static void add_first_key(struct admin_request *request, struct slice domain)
+{
+	struct dkim_key_info key;
+	struct error *err = dkim_keys_add(
+		&request->op, request->context->signer, domain, &(struct dkim_new_key){0}, &key);
+	if (!err)
+		return;
+	log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
+	request->warning = "the domain has no DKIM key yet; run `holdfastctl dkim generate`";
+}
+
 static struct error *post_domain(struct admin_request *request)
 {
 	struct domain_info domain;
@@ -142,6 +159,8 @@ static struct error *post_domain(struct admin_request *request)
 	TRY(domain_create(&request->op, request->context->accounts, name));
 	TRY(read_back(
 		&request->op, domain_get(&request->op, request->context->accounts, name, &domain)));
+	if (dkim_new_domains_get_key)
+		add_first_key(request, domain.name);
 	admin_made(request, "/v1/domains/", domain.name);
 	request->answer = domain_json(&domain);
 	return NULL;
@@ -154,6 +173,10 @@ static struct error *delete_domain(struct admin_request *request)
 	TRY(domain_delete(&request->op, request->context->accounts, domain.name));
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
 	TRY(revoke_tokens(request, domain.name));
+	TRY(recorder_forget(&request->op, mail_store_engine(request->context->store),
+		&sender_report_table, domain.name));
+	TRY(expiry_rules_remove(
+		&request->op, mail_store_engine(request->context->store), domain.name, SLICE_NONE));
 	TRY(admin_purge_rule_lists(request, domain.name, (struct account_id){0}));
 	TRY(sending_limit_set(&request->op, request->context->accounts,
 		(struct limit_owner){.domain = domain.name}, 0));
@@ -176,6 +199,11 @@ static const struct admin_field user_fields[] = {
 	{"enabled", ADMIN_BOOL, "Whether the user may log in"},
 	{"quota", ADMIN_OBJECT, "The account's own quota", .fields = admin_quota_fields},
 	{"created_us", ADMIN_TIME, "Creation time"},
+	{"name", ADMIN_TEXT, "With details: the name of the default identity", ADMIN_OPTIONAL},
+	{"used", ADMIN_OBJECT, "With details: current storage use", ADMIN_OPTIONAL,
+		.fields = admin_quota_fields},
+	{"last_login_us", ADMIN_TIME, "With details: the last login; null if none is recorded",
+		ADMIN_OPTIONAL | ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field users_fields[] = {
@@ -196,6 +224,8 @@ static const struct admin_field whole_user_fields[] = {
 	{0},
 };
 static const struct admin_field list_query[] = {
+	{"details", ADMIN_NUMBER, "1 adds details, for which each account is read", ADMIN_OPTIONAL,
+		0, 1},
 	{"domain", ADMIN_TEXT, "Only this domain", ADMIN_OPTIONAL, 1, 255},
 	{"contains", ADMIN_TEXT, "Only addresses that contain this text", ADMIN_OPTIONAL, 1, 255},
 	{0},
@@ -283,8 +313,15 @@ static struct error *list_users(struct admin_request *request)
 	struct list_part part = admin_list_part(request, &page);
 	struct error *err =
 		user_list(&request->op, request->context->accounts, &part, &users, &count);
-	for (size_t i = 0; !err && i < count; i++)
-		admin_page_add(&page, users[i].address, user_json(&request->op, &users[i]));
+	for (size_t i = 0; !err && i < count; i++) {
+		json_t *entry = user_json(&request->op, &users[i]);
+		/* An account that cannot be read, such as one that is being removed, stays listed.
+		 */
+		if (admin_number_argument(request, "details") &&
+			admin_add_user_details(request, &users[i], entry))
+			request->warning = "the details of some users cannot be read";
+		admin_page_add(&page, users[i].address, entry);
+	}
 	page.has_more = part.has_more;
 	page.last = part.last;
 	admin_page_end(request, &page, "users");
@@ -425,7 +462,13 @@ static struct error *delete_user(struct admin_request *request)
 		err = sending_limit_set(
 			op, request->context->accounts, (struct limit_owner){account}, 0);
 	if (!err)
+		err = expiry_rules_remove(op, mail_store_engine(request->context->store),
+			slice_from_cstr(uuid_text(&op->arena, account.uuid)), SLICE_NONE);
+	if (!err)
 		err = admin_purge_credentials(request, account);
+	if (!err)
+		err = recorder_forget(op, mail_store_engine(request->context->store),
+			&last_login_table, ID_SLICE(account));
 	if (!err)
 		err = user_delete(op, request->context->accounts, NAME(request), account);
 	if (err)

@@ -17,10 +17,18 @@ static const struct admin_field new_message_fields[] = {
 	{"content", ADMIN_BASE64, "The message content"},
 	{"flags", ADMIN_TEXTS, "System flags such as \\Seen, and keywords", ADMIN_OPTIONAL, 1, 128},
 	{"received_us", ADMIN_TIME, "The internal date; default: now", ADMIN_OPTIONAL},
+	{"origin", ADMIN_UUID,
+		"Of a message from a backup: the id that it had first, so that the vault does not "
+		"restore it again",
+		ADMIN_OPTIONAL},
 	{"source", ADMIN_TEXT,
 		"Idempotency key: the same bytes with the same key are stored in the mailbox once "
 		"within 7 days",
 		ADMIN_OPTIONAL, 1, 1000},
+	{"uid", ADMIN_NUMBER,
+		"The UID to keep, in a mailbox that keeps a source's UIDs; if the mailbox is past "
+		"it, it gets a new UIDVALIDITY",
+		ADMIN_OPTIONAL, 1, UINT32_MAX},
 	{0},
 };
 static const struct admin_field added_fields[] = {
@@ -109,7 +117,8 @@ static struct error *put_once(struct admin_request *request, struct append_reque
 
 static struct error *add_message(struct admin_request *request)
 {
-	struct append_request append = {.path = admin_text_field(request, "mailbox")};
+	struct append_request append = {.path = admin_text_field(request, "mailbox"),
+		.uid = (uint32_t)admin_number_field(request, "uid")};
 	struct append_result result;
 	TRY(account_named(request, &append.account));
 	if (!base64_decode(
@@ -125,6 +134,7 @@ static struct error *add_message(struct admin_request *request)
 	TRY(read_flags(request, &append));
 	if (json_object_get(request->body, "received_us"))
 		append.internal_date_us = admin_number_field(request, "received_us");
+	uuid_parse(admin_text_field(request, "origin"), &append.origin.uuid);
 	TRY(put_once(request, &append));
 	TRY(mailbox_append(&request->op, request->context->store, &append, &result));
 	request->answer = json_pack("{s:o, s:I, s:I, s:b}", "mailbox", admin_json_text(append.path),

@@ -1,5 +1,6 @@
 /* Authenticates a request by its password or token. */
 
+#include "activity/last_login.h"
 #include "auth/oidc.h"
 #include "auth/password_login.h"
 #include "auth/token.h"
@@ -77,8 +78,11 @@ static void admit(struct exchange *exchange, const struct auth_identity *identit
 	user->is_tls = exchange->is_tls;
 	user->auth = exchange->server->auth;
 	user->credential = identity->credential;
+	user->credential_name = arena_dup(&exchange->arena, identity->credential_name);
 	exchange->login_expires_us = identity->expires_us;
 	exchange->is_logged_in = true;
+	last_login_record(&exchange->arena, identity->account, identity->credential, "jmap",
+		exchange->peer.text);
 }
 
 enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
