@@ -156,7 +156,7 @@ prepare_server_tests() {
 
 # The server tests are two parts, so that they can run side by side.
 transfer_folders() {
-	printf '%s\n' "$1"tests/{filtering,filters,mailauth,migration,path,repositories,rules,sending,sieve,transport}
+	printf '%s\n' "$1"tests/{directory,filtering,filters,internet,mail,mailauth,migration,path,repositories,rules,sending,sieve,transport}
 }
 
 part_server() {
