@@ -151,11 +151,15 @@ def wait_for_empty_ledger(server, seconds):
 
 
 def wait_for_no_orphans(server, seconds):
-    """Where a mail lies, and that content is nobody's, is noted in the background: again and again until it can be."""
+    """Places and candidates for removal are written in the background. An audit is slow through the proxy, so only
+    one that began after the time limit can fail the test."""
     end = time.monotonic() + seconds
-    # An audit asks for each mail several times, one after the other, through the proxy.
-    while (audit := server.ctl_json("blobs", "audit", seconds=60 + LOSSES / 10))["orphaned"]:
-        assert time.monotonic() < end, audit
+    while True:
+        is_last = time.monotonic() > end
+        audit = server.ctl_json("blobs", "audit", seconds=120 + LOSSES / 10)
+        if not audit["orphaned"]:
+            return
+        assert not is_last, audit
         time.sleep(0.5)
 
 
