@@ -20,7 +20,7 @@ INBOX, WORK, DONE = "INBOX", "Work", "Done"
 MAILBOXES = (INBOX, WORK, DONE)
 BROKEN = (OSError, EOFError, imaplib.IMAP4.abort, smtplib.SMTPServerDisconnected)
 # Told when a message is gone meanwhile, or when the store cannot be had.
-NOT_NOW = (b"[UNAVAILABLE]", b"[EXPUNGEISSUED]", b"[SYS/TEMP]", b"[IN-USE]")
+NOT_NOW = (b"[UNAVAILABLE]", b"[EXPUNGEISSUED]", b"[SYS/TEMP]", b"[IN-USE]", b"deleted by another session")
 
 
 class Refused(Exception):
