@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "mail/store/messages/details.h"
 
 #define PAGE_SIZE 200
 #define KEPT_BYTES_MAX MIB(512)
@@ -39,6 +40,8 @@ static struct error *read_keys(struct op *op, const struct query_scope *scope, u
 		return NULL;
 	TRY(mailbox_messages(
 		op, scope->store, scope->account, scope->mailbox, uids, &rows, &count));
+	if (sort_keys_need_summary(wanted))
+		TRY(summaries_read_ahead(op, scope->store, rows, count));
 	for (size_t at = 0, row = 0; at < page->count && row < count; at++) {
 		struct sort_keys keys;
 		if (page->entries[at].uid != rows[row].uid)

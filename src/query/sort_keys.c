@@ -125,6 +125,11 @@ unsigned sort_keys_wanted(const struct sort_order *request)
 	return wanted;
 }
 
+bool sort_keys_need_summary(unsigned wanted)
+{
+	return wanted & (text_keys | SORT_KNOWS(SORT_DATE));
+}
+
 /* RFC 5957: the name that is shown, or the address where there is none. */
 static struct slice display(struct arena *arena, const struct envelope_address *address)
 {
@@ -138,9 +143,12 @@ static struct slice display(struct arena *arena, const struct envelope_address *
 
 static void take_texts(struct op *op, struct slice envelope, struct sort_keys *keys)
 {
-	struct envelope_texts texts;
+	struct envelope_texts texts = {0};
 	struct arena *arena = &op->arena;
-	envelope_texts_read(arena, envelope, &texts);
+	if (keys->known & text_keys & ~SORT_KNOWS(SORT_SUBJECT))
+		envelope_texts_read(arena, envelope, &texts);
+	else
+		texts.subject = envelope_subject(arena, envelope);
 	const struct slice read[SORT_KEY_COUNT] = {
 		[SORT_SUBJECT] = base_subject(arena, texts.subject, &keys->is_reply),
 		[SORT_FROM] = texts.first_from.local,
@@ -161,7 +169,7 @@ static struct error *take_summary(struct op *op, const struct query_scope *scope
 	struct message_summary summary;
 	keys->sent_at = (int64_t)(row->internal_date_us / US_PER_S);
 	*ret_is_current = true;
-	if (!(keys->known & (text_keys | SORT_KNOWS(SORT_DATE))))
+	if (!sort_keys_need_summary(keys->known))
 		return NULL;
 	TRY(message_summary_get(op, scope->store, scope->account, row, &summary));
 	if (summary.sent_at)

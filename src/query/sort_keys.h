@@ -23,6 +23,8 @@ struct sort_keys {
 /* All that the request asks of a message, but for its score. */
 unsigned sort_keys_wanted(const struct sort_order *request);
 
+bool sort_keys_need_summary(unsigned wanted);
+
 /* In the arena. False: `wanted` is not in memory; *ret_keys says what is known all the same. */
 bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid, unsigned wanted,
 	struct sort_keys *ret_keys);
