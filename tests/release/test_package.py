@@ -6,9 +6,11 @@ records and denies what the maintainer scripts request."""
 import contextlib
 import email.utils
 import imaplib
+import os
 import pathlib
 import re
 import shutil
+import signal
 import smtplib
 import ssl
 import subprocess
@@ -101,7 +103,10 @@ def running(system, variables=""):
     """Yields the server's process id."""
     log = system.path("/root/server.log")
     command = system.command(f"{variables}\n{AS_THE_UNIT}")
-    with log.open("w") as output, subprocess.Popen(command, env=ENVIRONMENT, stdout=output, stderr=output) as parent:
+    with (
+        log.open("w") as output,
+        subprocess.Popen(command, env=ENVIRONMENT, stdout=output, stderr=output, start_new_session=True) as parent,
+    ):
         try:
             until(lambda: parent.poll() is not None or succeeds(system, "holdfastctl ready"))
             assert parent.poll() is None, log.read_text()
@@ -110,7 +115,8 @@ def running(system, variables=""):
             checked(["kill", "-TERM", pid])
             assert parent.wait(60) == 0, log.read_text()
         finally:
-            parent.kill()
+            if parent.poll() is None:
+                os.killpg(parent.pid, signal.SIGKILL)
 
 
 def requests_of(system, apt_arguments):
