@@ -272,7 +272,8 @@ MUST_CHECK struct error *sync_flags(struct op *op, struct importing *importing,
 MUST_CHECK struct error *sync_move(struct op *op, struct importing *importing,
 	const struct source_message *message, struct import_report *report, bool *ret_is_done);
 
-/* The same for a message that has been imported anew to keep its UID: expunges the vanished one. */
+/* The same for a message that has been imported again to keep its UID: expunges the vanished one.
+ */
 MUST_CHECK struct error *sync_remove_moved(struct op *op, struct importing *importing,
 	struct slice sha256, struct import_report *report);
 

@@ -420,7 +420,7 @@ struct error *backup_part_step(struct op *op, struct backup_part *part, bool *re
 	struct error *err = has_accounts(part) ? copy_accounts(op, part) : copy_tables(op, part);
 	if (!err)
 		err = write_segment(op, part);
-	/* Another node was faster, or a pack's random id was taken. The next attempt starts anew.
+	/* Another node was faster, or a pack's random id was taken. The next attempt starts over.
 	 */
 	if (err && err->kind == ERR_EXISTS)
 		err->kind = ERR_CONFLICT;

@@ -1,7 +1,7 @@
 #pragma once
 
 /* An index in SQLite: signatures of folded text, and FTS5 for words; one file an account. A file
- * that is missing, damaged or of other rules is made anew, empty. */
+ * that is missing, damaged or of other rules is recreated empty. */
 
 #include "index/index.h"
 

@@ -39,7 +39,7 @@ const char *actor_text(struct arena *arena, const struct actor *actor)
 		[ACTOR_RULE] = {"a rule", "a rule, on mail from "},
 		[ACTOR_TASK] = {"a task", "the task "},
 		[ACTOR_UNDO] = {"an undo", "an undo by "},
-		[ACTOR_UNKNOWN] = {"somebody whom an earlier release did not record", ""}};
+		[ACTOR_UNKNOWN] = {"an actor that an earlier release did not record", ""}};
 	struct buf text = buf_in(arena);
 	buf_printf(&text, "%s",
 		actor->name.len ? words[actor->kind].before_name : words[actor->kind].alone);

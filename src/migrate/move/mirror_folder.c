@@ -102,7 +102,7 @@ static struct error *note_readable(
 	return NULL;
 }
 
-/* A message below UIDNEXT cannot be added. If one has become readable, the folder is copied anew,
+/* A message below UIDNEXT cannot be added. If one has become readable, the folder is copied again,
  * which no client has seen yet. Once is enough: the store may refuse the message again. */
 static struct error *check_holes(
 	struct folder_mirror *m, const uint32_t *holes, size_t count, bool *ret_needs_new)

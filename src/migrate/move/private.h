@@ -20,7 +20,7 @@ struct mover {
 	struct import_request login; /* as the master user */
 	struct source source;
 	struct import_report report; /* its lines become differences */
-	struct hash_map rebuilt;     /* names of folders that have been copied anew */
+	struct hash_map rebuilt;     /* names of folders that have been copied again */
 
 	/* Of the current pass. */
 	bool is_last;
