@@ -112,8 +112,13 @@ def test_the_mail_path_has_no_lightweight_transaction(sites):
     assert list(listed) == ["lmtp", "submitted"]
     assert read_all(sites.two, user) == listed
     texts = [" ".join(request.statements) for request in requests]
-    for verb in ("INSERT", "SELECT", "DELETE"):
-        assert any(text.startswith(verb) and ".maildrop_message " in text for text in texts), verb
+    listing = [text for text in texts if ".maildrop_message " in text]
+    # In this table a delete is a marker that expires.
+    assert {(text.split()[0], "AND TTL" in text) for text in listing} >= {
+        ("INSERT", False),
+        ("SELECT", False),
+        ("INSERT", True),
+    }
     serial = [text for request, text in zip(requests, texts, strict=True) if is_serial(request)]
     assert [text for text in serial if not any(table in text for table in TIMERS)] == []
 
