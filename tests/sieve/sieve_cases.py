@@ -15,6 +15,7 @@ import random
 import re
 from dataclasses import dataclass, field
 
+RESET_CAPTURES = 'if string :matches "" "*" { }'
 REQUIRE = (
     'require ["fileinto", "envelope", "encoded-character", "body", "variables", "relational", "subaddress", "copy", '
     '"comparator-i;ascii-numeric", "imap4flags", "mailbox", "special-use", "date", "index", "regex", "reject", '
@@ -261,7 +262,7 @@ class Generator(random.Random):
             f"{self.choice(['set', 'add', 'remove'])}flag {self.maybe(quoted('f'), 0.3)} {self.some_of(FLAGS)};",
             f"addheader {quoted(self.choice(TEXT_FIELDS))} {quoted(self.words())};",
             f"deleteheader {self.index()} {quoted(self.choice([*TEXT_FIELDS, 'Received']))};",
-            f'deleteheader {self.index()} {tags} "X-Tag" {keys};',
+            f'deleteheader {self.index()} {tags} "X-Tag" {keys}; {RESET_CAPTURES}',
             f'include {self.maybe(":once")} "other";',
         ])  # fmt: skip
 
@@ -277,11 +278,10 @@ class Generator(random.Random):
         report = f'set :encodeurl "c" "${{c}}"; fileinto :copy "{number} ${{c}}";'
         if self.random() < 0.1:
             return f"{self.loop()} {report}"
-        reset = 'if string :matches "" "*" { }'
         # sieve-test fails when a script asks for the same duplicate twice.
         handles = itertools.count()
         test = re.sub("duplicate", lambda _: f'duplicate :handle "{number}.{next(handles)}"', self.test())
-        return f'{reset} if {test} {{ set "c" "${{1}}|${{2}}|${{a}}"; {report} }}'
+        return f'{RESET_CAPTURES} if {test} {{ set "c" "${{1}}|${{2}}|${{a}}"; {report} }}'
 
     def action(self):
         flags = self.maybe(f":flags {self.some_of(FLAGS)}", 0.3)
@@ -320,6 +320,11 @@ class Generator(random.Random):
 
     def actions_case(self):
         lines = [self.choice([self.action, self.action, self.change])() for _ in range(self.randint(1, 5))]
+        # Pigeonhole merges the tags of a repeated action by other rules.
+        if any(line.startswith("redirect  ") and line.replace("  ", " :copy ") in lines for line in lines):
+            lines = [line.replace("redirect :copy", "redirect") for line in lines]
+        if sum(":specialuse" in line for line in lines) > 1:
+            lines = [line.replace(":create", "") for line in lines]
         return self.case([self.choice([line, line, f"if {self.header_test()} {{ {line} }}"]) for line in lines])
 
     def vacation_case(self):
