@@ -28,6 +28,7 @@ unit_tests += {
   'account_passwd_line': files('passwd_line_test.c'),
   'auth': files('auth_test.c'),
   'credentials_across_sites': files('across_sites_test.c'),
+  'totp': files('totp_test.c'),
 }
 
 fuzz_targets += {

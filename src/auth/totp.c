@@ -98,8 +98,8 @@ static struct error *read_row(struct op *op, struct accounts *accounts, struct a
 	struct engine_row row;
 	bool found = false;
 	if (features_allow(FEATURE_LEVEL_2))
-		TRY(engine_get(engine_of(accounts), op, &totp_table, ID_SLICE(account),
-			key_kind_row(&op->arena, (uint8_t)kind), READ_NORMAL, &found, &row));
+		TRY(engine_get_to_show(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+			key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
 	if (!found)
 		return NULL;
 	stored->versions[kind] = row.version;
