@@ -108,7 +108,8 @@ class Appender(threading.Thread):
         try:
             client, number = None, 0
             while not self.stop.is_set():
-                client = client or self.sign_in()
+                if not (client := client or self.sign_in()):
+                    continue
                 number += 1
                 token = f"{self.address}-{number}"
                 try:
@@ -126,13 +127,13 @@ class Appender(threading.Thread):
             self.problem = error
 
     def sign_in(self):
-        while True:
-            try:
-                return self.server.imap(self.address)
-            except Exception:
-                if self.stop.is_set():
-                    raise
-                time.sleep(0.05)
+        """None after a temporary failure."""
+        try:
+            return self.server.imap(self.address)
+        except imaplib.IMAP4.error as error:
+            assert "AUTHENTICATIONFAILED" not in str(error), error
+            time.sleep(0.05)
+            return None
 
 
 def subjects(server, address):
@@ -214,7 +215,7 @@ def lose_answers(server, proxy, losses):
     proxy.clear()
     fired = sum(fault.fired for fault in faults)
     print(f"{fired} answers and requests lost, {sum(client.retries for client in clients[:CLIENTS // 2])} retries")
-    assert fired >= losses and not any(client.problem for client in clients)
+    assert fired >= losses and not any(client.problem for client in clients), [client.problem for client in clients]
 
     began, left = time.monotonic(), len(server.ctl_json("uncertain", "list")["uncertain"])
     wait_for_empty_ledger(server, 30)
