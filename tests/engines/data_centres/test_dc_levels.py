@@ -58,7 +58,8 @@ class Wire:
         """Those that are no probes, as texts. The applier keeps trying to send content and the log to every data
         centre; a delivery that did the same would show in consistency_fallbacks_total."""
         sent = [request.statements for request in self.at_primary(kind, since, until) if not request.is_probe]
-        return [texts for texts in sent if not all(".blob " in text or ".account_log " in text for text in texts)]
+        resent = (".blob ", ".message ", ".message_name ", ".account_log ")
+        return [texts for texts in sent if not all(any(table in text for table in resent) for text in texts)]
 
 
 @pytest.fixture
