@@ -28,7 +28,7 @@ static struct error *limit_deleted(
 IMAP_HANDLER(imap_expunge)
 {
 	struct expunge_result result;
-	struct uid_set uids;
+	struct uid_set uids = {0};
 	if (args->is_uid) {
 		struct imap_sequence messages;
 		TRY(imap_space(op, args));
