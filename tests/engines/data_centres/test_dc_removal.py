@@ -47,6 +47,7 @@ def test_a_dropped_data_centre_is_added_back_with_its_disks(cassandra_2x3_no_hin
         lose_touch(centres.cluster)
         send(dropped, user, "only in dc2")
         dropped.kill()
+        left.stop()  # or it would fetch that mail as soon as the link is back
         centres.cluster.make_whole()
         drop_dc2(centres)
 
