@@ -56,12 +56,14 @@ END $$;
 
 -- Every request calls this, because a pooler can switch servers behind an open connection.
 CREATE OR REPLACE FUNCTION holdfast.check_term(known bigint) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+  s holdfast.state;
 BEGIN
   IF pg_is_in_recovery() THEN
     RAISE 'the server is a standby' USING ERRCODE = 'HF001';
   END IF;
-  PERFORM FROM holdfast.state WHERE is_only AND term = known AND timeline = holdfast.timeline();
-  IF NOT FOUND THEN
+  SELECT * INTO STRICT s FROM holdfast.state;
+  IF s.term <> known OR s.timeline <> holdfast.timeline() THEN
     RAISE 'the database has failed over' USING ERRCODE = 'HF001';
   END IF;
 END $$;
