@@ -201,7 +201,7 @@ static struct error *match_page(struct op *op, const struct query_pace *pace,
 {
 	struct message *rows;
 	size_t count;
-	TRY(mailbox_messages(op, run->query.scope.store, run->query.scope.account,
+	TRY(mailbox_known_messages(op, run->query.scope.store, run->query.scope.account,
 		run->query.scope.mailbox, page, &rows, &count));
 	for (size_t i = 0; i < count; i++) {
 		TRY(match_one(op, pace, now, run, &rows[i], &matched->scores[i]));
