@@ -66,7 +66,9 @@ static struct error *send_pieces(
 		wants_more = pop3_stuff(&retrieval->stuffing, out, piece);
 		retrieval->offset += piece.len;
 		arena_release(&op->arena, mark);
-		session_flush(pop3->session);
+		/* The last piece goes out in one write with the final dot. */
+		if (wants_more && retrieval->offset < retrieval->message.size)
+			session_flush(pop3->session);
 	}
 	announce(pop3, retrieval);
 	pop3_stuff_end(&retrieval->stuffing, session_output(pop3->session));
