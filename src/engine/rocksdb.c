@@ -119,22 +119,21 @@ static void locks_release(struct held_locks *locks)
 
 /* ---- reading ---- */
 
-static void free_bytes(char **bytes)
-{
-	rocksdb_free(*bytes);
-}
-
 /* The stored bytes of one key, copied; *ret_bytes.ptr NULL when there are none. */
 static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 	const struct table *table, struct slice key, struct slice *ret_bytes)
 {
 	char *status = NULL;
 	size_t len;
-	__attribute__((cleanup(free_bytes))) char *bytes = rocksdb_get_cf(
-		rocks->db, rocks->read, family_of(rocks, table), key.ptr, key.len, &len, &status);
-	TRY(rocksdb_status(op, status, false, "read a row"));
-	*ret_bytes = bytes ? arena_dup(&op->arena, slice_of(bytes, len)) : SLICE_NONE;
-	return NULL;
+	rocksdb_pinnableslice_t *pinned = rocksdb_get_pinned_cf(
+		rocks->db, rocks->read, family_of(rocks, table), key.ptr, key.len, &status);
+	*ret_bytes = SLICE_NONE;
+	if (pinned) {
+		const char *bytes = rocksdb_pinnableslice_value(pinned, &len);
+		*ret_bytes = arena_dup(&op->arena, slice_of(bytes, len));
+		rocksdb_pinnableslice_destroy(pinned);
+	}
+	return rocksdb_status(op, status, false, "read a row");
 }
 
 /* What a reader sees of stored bytes; *ret_found false for a tombstone or an expired row. */
