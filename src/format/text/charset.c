@@ -9,6 +9,8 @@
 #include "format/text/charset_label.h"
 
 #define PIECE_SIZE KIB(64)
+/* A shorter run of ASCII is not worth another call of ICU. */
+#define ASCII_RUN_MIN 32
 
 bool charset_is_known(struct slice charset)
 {
@@ -230,17 +232,44 @@ static struct slice fold_ascii(struct arena *arena, struct slice text)
 	return slice_of(folded, text.len);
 }
 
-/* At most a piece. */
-static struct slice fold_piece(struct arena *arena, struct slice text)
+static struct slice fold_unicode(struct arena *arena, struct slice text)
 {
-	if (is_ascii(text))
-		return fold_ascii(arena, text);
 	UErrorCode status = U_ZERO_ERROR;
 	const UNormalizer2 *form = unorm2_getNFKCCasefoldInstance(&status);
 	const UNormalizer2 *decomposed = unorm2_getNFDInstance(&status);
 	struct slice folded;
 	if (U_FAILURE(status) || !normalise(arena, form, decomposed, text, &folded))
 		return fold_ascii(arena, text);
+	return folded;
+}
+
+/* Up to the first long run of ASCII. */
+static size_t unicode_length(struct slice text)
+{
+	size_t end = 0;
+	for (size_t at = 0; at < text.len && at < end + ASCII_RUN_MIN; at++)
+		if ((unsigned char)text.ptr[at] >= 0x80)
+			end = at + 1;
+	return end;
+}
+
+/* At most a piece. ICU gets only the runs that need it. That changes nothing, because the result is
+ * decomposed and no mark moves across an ASCII character. */
+static struct slice fold_piece(struct arena *arena, struct slice text)
+{
+	if (is_ascii(text))
+		return fold_ascii(arena, text);
+	struct buf all = buf_heap();
+	while (text.len) {
+		struct arena_mark mark = arena_mark(arena);
+		const size_t ascii = ascii_length(text);
+		const struct slice run = slice_range(text, 0, ascii ? ascii : unicode_length(text));
+		buf_append(&all, ascii ? fold_ascii(arena, run) : fold_unicode(arena, run));
+		arena_release(arena, mark);
+		text = slice_from(text, run.len);
+	}
+	struct slice folded = arena_dup(arena, buf_as_slice(&all));
+	buf_done(&all);
 	return folded;
 }
 

@@ -67,7 +67,7 @@ static bool is_name_char(char c)
 static bool is_listed(struct slice name, const struct slice *names, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-		if (slice_equal_nocase(name, names[i]))
+		if (name.len == names[i].len && slice_equal_nocase(name, names[i]))
 			return true;
 	return false;
 }

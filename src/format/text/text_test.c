@@ -1,5 +1,10 @@
 #include "testing/test.h"
 
+#include <unicode/unorm2.h>
+#include <unicode/ustring.h>
+
+#include "base/buf.h"
+#include "base/random.h"
 #include "format/text/charset.h"
 #include "format/text/encoded_word.h"
 #include "format/text/encoding.h"
@@ -158,6 +163,39 @@ static void searching_folds_case_and_forms(void **state)
 			cases[i].found);
 }
 
+static struct slice folded_by_icu(struct slice text)
+{
+	enum { ROOM = 1024 };
+	static char utf8[ROOM];
+	UChar wide[ROOM], folded[ROOM];
+	UErrorCode status = U_ZERO_ERROR;
+	const UNormalizer2 *casefold = unorm2_getNFKCCasefoldInstance(&status);
+	const UNormalizer2 *decomposed = unorm2_getNFDInstance(&status);
+	int32_t len;
+	u_strFromUTF8WithSub(wide, ROOM, &len, text.ptr, (int32_t)text.len, 0xfffd, NULL, &status);
+	len = unorm2_normalize(casefold, wide, len, folded, ROOM, &status);
+	len = unorm2_normalize(decomposed, folded, len, wide, ROOM, &status);
+	u_strToUTF8(utf8, ROOM, &len, wide, len, &status);
+	assert_true(U_SUCCESS(status));
+	return slice_of(utf8, (size_t)len);
+}
+
+/* Stored indexes depend on it. */
+static void folding_in_runs_gives_what_icu_makes_of_the_whole(void **state)
+{
+	static const char *const parts[] = {"A", "I", "<", " ", "\r\n",
+		"A long run of ASCII that ends with an E", "\u0301", "\u0307", "\u0323", "\u0338",
+		"\u0345", "\u00ad", "\u00df", "\u0130", "\u1100", "\u1161", "\uff21", "\ufdfa",
+		"\U0001d400", "\xe2\x82", "\x80", "\xff"};
+	uint64_t seed = 1;
+	for (int round = 0; round < 5000; round++) {
+		struct buf text = buf_in(&arena);
+		for (int i = 0; i < 12; i++)
+			buf_printf(&text, "%s", parts[random_seeded(&seed) % ARRAY_SIZE(parts)]);
+		expect(utf8_fold(&arena, buf_as_slice(&text)), folded_by_icu(buf_as_slice(&text)));
+	}
+}
+
 static void a_needle_is_found_across_pieces_of_a_long_text(void **state)
 {
 	(void)state;
@@ -204,6 +242,7 @@ int main(void)
 		cmocka_unit_test(encoded_words_become_text),
 		cmocka_unit_test(mailbox_names_go_through_utf7),
 		cmocka_unit_test(searching_folds_case_and_forms),
+		cmocka_unit_test(folding_in_runs_gives_what_icu_makes_of_the_whole),
 		cmocka_unit_test(a_needle_is_found_across_pieces_of_a_long_text),
 		cmocka_unit_test(names_are_brought_to_nfc),
 		cmocka_unit_test(charsets_are_converted_if_they_are_known),
