@@ -118,7 +118,9 @@ static struct error *locate(struct op *op, struct imap_session *session, struct 
 static void write_literal(struct buf *out, struct slice bytes, bool is_binary)
 {
 	bool has_nul = bytes.len && memchr(bytes.ptr, 0, bytes.len);
-	buf_printf(out, "%s{%zu}\r\n", has_nul && is_binary ? "~" : "", bytes.len);
+	buf_append(out, has_nul && is_binary ? SLICE("~{") : SLICE("{"));
+	buf_decimal(out, bytes.len);
+	buf_append(out, SLICE("}\r\n"));
 	size_t start = out->len;
 	buf_append(out, bytes);
 	for (size_t i = start; has_nul && !is_binary && i < out->len; i++)
