@@ -31,7 +31,7 @@ const struct setting queue_settings[] = {
 	{"queue.overdue_after", SETTING_DURATION, &queue_config.overdue_ms, "1 d", 0, 100 * DAY_MS, NULL, true,
 		"Age at which health reports a message that is still being retried. 0 disables this."},
 	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, "10 s", 2000, 600000, NULL, false,
-		"With Cassandra, how long a node may be silent before another takes over its queue. It must be the same on every node."},
+		"In a cluster, how long a node may be silent before another takes over its queue. It must be the same on every node."},
 };
 const size_t queue_setting_count = ARRAY_SIZE(queue_settings);
 /* clang-format on */
