@@ -11,16 +11,17 @@ from delivery_cost import deliver
 from support.nodes import is_live
 from support.patience import until
 from support.postgresql import PORT, PostgreSQL, run
+from support.server import Server
 
 CONNECTIONS = 16  # postgresql.connections
 TABLE = """CREATE TABLE bare (LIKE holdfast.records INCLUDING ALL);
-INSERT INTO bare SELECT int4send(n), '', 0, false FROM generate_series(1, 1000) n"""
-# One transaction: the account's head, the content and the other new rows.
+INSERT INTO bare SELECT int4send(n), '', 0, false FROM generate_series(1, 2000) n"""
+# One transaction: the head, the counters of a folder, the content, and the other new rows, of which one expires.
 SCRIPT = """\\set account random(1, 1000)
 WITH head AS (UPDATE bare SET value = repeat('h', 200)::bytea, version = version + 1
-  WHERE key = int4send(:account::int))
+  WHERE key IN (int4send(:account::int), int4send(:account::int + 1000)))
 INSERT INTO bare SELECT int4send(n) || int4send(:account::int) || uuid_send(gen_random_uuid()),
-  CASE n WHEN 1 THEN repeat('lorem ipsum ', {size} / 12) ELSE repeat('r', 150) END::bytea, 1, false
+  CASE n WHEN 1 THEN textsend(:content) ELSE repeat('r', 150)::bytea END, 1, false, CASE n WHEN 2 THEN now() END
 FROM generate_series(1, {rows}) n;
 """
 
@@ -29,14 +30,20 @@ def count_rows(database: PostgreSQL) -> int:
     return int(database.sql("SELECT count(*) FROM holdfast.records", set_ups.KEYSPACE))
 
 
-def write_bare(database: PostgreSQL, rows: int, seconds: int) -> float:
+def delivered_mail(server: Server) -> str:
+    for number in range(over_cassandra.ACCOUNTS):
+        with server.imap(f"user{number}@example.org") as client:
+            if client.select("INBOX")[1] != [b"0"]:
+                return str(client.fetch("1", "BODY.PEEK[]")[1][0][1].decode())
+    raise RuntimeError("nothing was delivered")
+
+
+def write_bare(database: PostgreSQL, rows: int, content: str, seconds: int) -> float:
     script = database.folder / "delivery.sql"
-    script.write_text(SCRIPT.format(size=over_cassandra.MAIL, rows=rows))
+    script.write_text(SCRIPT.format(rows=rows))
+    load = ["-M", "prepared", "-c", str(CONNECTIONS), "-T", str(seconds), "-D", f"content={content}", "-f", script]
     where = ["-h", database.address, "-p", str(PORT), "-U", "postgres", set_ups.KEYSPACE]
-    said = run(
-        "pgbench", "-n", "-M", "prepared", "-c", str(CONNECTIONS), "-T", str(seconds), "-f", script, *where
-    ).stdout
-    return float(re.findall(r"tps = ([\d.]+)", said)[0])
+    return float(re.findall(r"tps = ([\d.]+)", run("pgbench", "-n", *load, *where).stdout)[0])
 
 
 def measure_deliveries(seconds: int) -> None:
@@ -48,12 +55,11 @@ def measure_deliveries(seconds: int) -> None:
         before = count_rows(database)
         deliver(set_up, seconds)
         rows = round((count_rows(database) - before) / server.metric("deliveries_total"))
-        runs = [(*deliver(set_up, seconds), write_bare(database, rows, seconds)) for _ in range(3)]
+        content = delivered_mail(server)
+        runs = [(*deliver(set_up, seconds), write_bare(database, rows, content, seconds)) for _ in range(3)]
     rates, costs, bare = (summary(list(column)) for column in zip(*runs, strict=True))
-    print(
-        f"| Holdfast over PostgreSQL | {rates} | {costs} |\n| pgbench, {rows} new rows and one update | {bare} | |",
-        flush=True,
-    )
+    print(f"| Holdfast over PostgreSQL | {rates} | {costs} |")
+    print(f"| pgbench, {rows} new rows and two updates | {bare} | |", flush=True)
 
 
 def measure_cassandra(seconds: int, warm_up: float) -> None:
