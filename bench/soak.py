@@ -19,6 +19,15 @@ BURST_SECONDS = 2
 REPORTS = 10
 # Purged mail is collected at once, so that the rows and objects that it leaves behind are part of the load.
 SOAK_SETTINGS = SETTINGS | {"content.purge_after": "0 s", "content.reclaim_interval": "30 s"}
+# Tombstones and the log stay for weeks. Over PostgreSQL they stay for two minutes, so that a run outlasts them.
+SHORT_LIVES = """CREATE FUNCTION shorten() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  NEW.expires := least(NEW.expires, now() + interval '2 min');
+  RETURN NEW;
+END $$;
+CREATE TRIGGER shorten BEFORE INSERT ON holdfast.records
+  FOR EACH ROW WHEN (NEW.expires IS NOT NULL) EXECUTE FUNCTION shorten()"""
+LARGEST_TABLES = """SELECT string_agg(count || ' in table ' || id, ', ')
+FROM (SELECT get_byte(key, 0) id, count(*) FROM holdfast.records GROUP BY 1 ORDER BY 2 DESC LIMIT 8) largest"""
 
 
 def use_jmap(server: Server, user: str) -> int:
@@ -51,7 +60,8 @@ def empty_inboxes(server: Server) -> None:
         ):
             client.imap(command.encode())
         client.close()
-        server.ctl("vault", "purge", f"to{number}@example.org", "--all", seconds=600)
+        for name in ("to", "user"):
+            server.ctl("vault", "purge", f"{name}{number}@example.org", "--all", seconds=600)
 
 
 def run_round(set_up: set_ups.SetUp, number: int, scripts: list[Load], text: Text) -> int:
@@ -78,7 +88,7 @@ def describe_store(set_up: set_ups.SetUp) -> str:
     """PostgreSQL's size, or the p99 of tombstones per read in the Cassandra tables that have the most."""
     if set_up.database:
         size = "pg_size_pretty(pg_total_relation_size('holdfast.records'))"
-        text = f"SELECT {size} || ', ' || count(*) || ' rows' FROM holdfast.records"
+        text = f"SELECT {size} || ', ' || count(*) || ' rows: ' || ({LARGEST_TABLES}) FROM holdfast.records"
         return str(set_up.database.sql(text, set_ups.KEYSPACE))
     if not set_up.cluster:
         return ""
@@ -93,6 +103,8 @@ def describe_store(set_up: set_ups.SetUp) -> str:
 def soak(set_up: set_ups.SetUp, minutes: float, rest: float) -> None:
     servers, text = set_up.servers, Text()
     (set_up.folder / "corpus").write_bytes(text.corpus.encode())
+    if set_up.database:
+        set_up.database.sql(SHORT_LIVES, set_ups.KEYSPACE)
     add_users(servers[0], USERS)
     fill(servers[0], USERS)
     scripts = [dataclasses.replace(load, users=USERS, connections=2) for load in [*loads(text), delivery("smtp")]]
