@@ -66,8 +66,9 @@ def main() -> None:
     parser.add_argument("--s3-ms", type=float, default=20, help="added to each request")
     parser.add_argument("--runs", type=int, default=3)
     options = parser.parse_args()
+    settings = SETTINGS | {"compatibility_level": 2}
     with (
-        set_ups.over_cassandra(SETTINGS) if options.cassandra else set_ups.embedded(SETTINGS) as set_up,
+        set_ups.over_cassandra(settings) if options.cassandra else set_ups.embedded(settings) as set_up,
         SlowProxy(S3_PORT) as proxy,
     ):
         server = set_up.servers[0]
@@ -76,6 +77,7 @@ def main() -> None:
             server.settings["s3.endpoint"] = f"http://127.0.0.1:{proxy.port}"
             proxy.delay_s = options.s3_ms / 1000
         runs = [sync(server, options.mails) for _ in range(options.runs)]
+        print(f"Holdfast had at most {server.peak_kib() // 1024} MiB in the last run.\n")
     print("| Phase | ms | S3 requests |\n|---|---|---|")
     for name in runs[0]:
         requests = statistics.median(run[name][1] for run in runs)
