@@ -25,6 +25,7 @@ struct threading {
 
 static void unlink_node(struct thread_node *node)
 {
+	/* NOLINTNEXTLINE(*NullDereference): a linked node has a parent. */
 	*(node->previous ? &node->previous->next : &node->parent->first) = node->next;
 	if (node->next)
 		node->next->previous = node->previous;

@@ -97,6 +97,7 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 		TRY(begin(op, run));
 	struct restoring *own = run->own;
 	const struct vault_restoration *request = &own->request;
+	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
 	*ret_more = own->left != 0;
 	if (!own->left)
 		return NULL;

@@ -320,6 +320,7 @@ void model_repair(struct model *model)
 	model->repaired_us = clock_realtime_us();
 	/* The first replica gets everything, and then gives it to the others. */
 	for (unsigned turn = 1; turn < 2 * model->replica_count; turn++) {
+		/* NOLINTNEXTLINE(*DivideZero): without replicas, the loop does not run. */
 		struct model_replica *other = &model->replicas[turn % model->replica_count];
 		bool gathers = turn < model->replica_count;
 		if (other != model->replicas)

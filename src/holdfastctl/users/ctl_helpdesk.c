@@ -14,6 +14,7 @@ static const char *option_value(const struct ctl *ctl, int *inout_at, const char
 {
 	const char *given = ctl->arguments[*inout_at];
 	size_t len = strlen(name);
+	/* NOLINTNEXTLINE(*NonNullParamChecker): no argument is NULL. */
 	if (strncmp(given, "--", 2) != 0 || strncmp(given + 2, name, len) != 0)
 		return NULL;
 	if (given[2 + len] == '=')

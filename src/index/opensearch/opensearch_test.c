@@ -410,9 +410,10 @@ static void who_is_silent_is_waited_for_once(void **state)
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_TIMEOUT);
 	/* A stall may outlast the pause after a timeout. Each further timeout doubles it. */
-	for (int tries = 0; err && err->kind == ERR_TIMEOUT && tries < 5; tries++)
+	for (int tries = 0; err->kind == ERR_TIMEOUT && tries < 5; tries++) {
 		err = index_get_state(index, &op, account, &known);
-	assert_non_null(err);
+		assert_non_null(err);
+	}
 	assert_int_equal(err->kind, ERR_UNAVAILABLE);
 	assert_non_null(strstr(error_chain(&op.arena, err), "timed out recently"));
 	index_close(index);

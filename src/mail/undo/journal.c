@@ -336,7 +336,9 @@ static struct error *read_page(struct walk *w, struct log_rewind *rewind)
 			break;
 		}
 		TRY(change_decode(w->op, &rows[i], &change));
-		TRY(tell_change(w, &change));
+		struct error *err = tell_change(w, &change);
+		w->change = NULL;
+		TRY(err);
 	}
 	return NULL;
 }

@@ -294,6 +294,7 @@ static struct uid_set pending_uids(
 	struct uid_set uids = {.arena = &op->arena};
 	for (size_t i = 0; i < group->count; i++) {
 		const struct copy *copy = group->copies[i];
+		/* NOLINTNEXTLINE(*NullDereference): groups of moves and flags have `from`. */
 		if (!copy->is_deleted && ID_EQUAL(copy->mailbox, group->from->id) &&
 			(group->to ? wanted_folder(history, copy) == group->to
 				   : needs_flag_change(history, copy, group)))
@@ -335,6 +336,7 @@ static struct error *turn_flag_back(struct op *op, struct undoing *u, const stru
 			.has_unchanged_since = true,
 			.unchanged_since = history->modseq};
 		struct flag_result result;
+		/* NOLINTNEXTLINE(*NullDereference): a group of flags has `from`. */
 		TRY(mailbox_change_flags(op, history->store, history->account, group->from->id,
 			&uids, &change, &result));
 		TRY(undo_go_on(op, u, group->count));

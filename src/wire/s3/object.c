@@ -390,7 +390,7 @@ struct error *s3_list(struct op *op, struct s3 *s3, struct slice prefix, struct 
 {
 	struct slice token = SLICE_NONE;
 	for (unsigned pages = 0; pages < EMPTY_PAGES_MAX; pages++) {
-		struct s3_listing listing;
+		struct s3_listing listing = {0};
 		TRY(list_page(op, s3, prefix, after, token, limit, &listing));
 		if (listing.count || !listing.is_truncated) {
 			*ret_keys = listing.keys;
