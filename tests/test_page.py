@@ -9,6 +9,7 @@ from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from support.name_server import NameServer
 from support.page import TOKEN, browser, cards_without_action, confirm, picture, scheme, sign_in, text_of, until
 from support.patience import until as wait_until
 from support.receiver import Receiver
@@ -29,8 +30,9 @@ def watched(tmp_path_factory, receiver):
     (folder / "token").write_text(TOKEN)
     (folder / "key").write_text("key")
     (folder / "hooks").write_text(f"shop {receiver.url}/ {folder}/key delivered\n")
-    with Server(folder) as made:
+    with NameServer() as dns, Server(folder) as made:
         made.settings = {
+            **dns.settings(),
             "admin.listen": f"127.0.0.1:{made.port('admin')}",
             "admin.listen_tls": f"127.0.0.1:{made.port('admin_tls')}",
             "admin.token_file": folder / "token",

@@ -23,6 +23,8 @@ def test_levels_repair_and_an_uncertain_write_have_their_cards(browser, cassandr
             client.append("INBOX", None, None, b"Subject: lost\r\n\r\nx\r\n")
         (entry,) = server.ctl_json("uncertain", "list")["uncertain"]
         sign_in(browser, server)
+        browser.execute_script("location.hash = '#storage'")
+        until(browser, lambda: text_of(browser, "#card-nodes"))
         shown = text_of(browser, ".cards")
         for text in ("Consistency of reads", "Consistency of writes", "Consistency of deletes", "primary level: local_quorum", "Last repair", "never",
                      "nodetool repair", "nodetool status", "The oldest has been unresolved for", f"Resolve {entry['operation'][:8]}"):

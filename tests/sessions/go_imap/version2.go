@@ -80,7 +80,7 @@ func mailboxes(c *imapclient.Client) {
 		check(slices.Contains(one.Attrs, imap.MailboxAttrSubscribed), "\\Subscribed is told: %v", one.Attrs)
 	}
 	done(c.Create("Reisen & Spaß/Süden", nil).Wait())
-	refused(c.Create("Mine", &imap.CreateOptions{SpecialUse: []imap.MailboxAttr{imap.MailboxAttrImportant}}).Wait(), "USEATTR")
+	refused(c.Create("Mine", &imap.CreateOptions{SpecialUse: []imap.MailboxAttr{"\\Unheard"}}).Wait(), "USEATTR")
 	equal(names(c, "Reisen*", nil), []string{"Reisen & Spaß", "Reisen & Spaß/Süden"})
 	equal(names(c, "Reisen%", nil), []string{"Reisen & Spaß"})
 	equal(names(c, "*", &imap.ListOptions{SelectSpecialUse: true}), []string{"Archive", "Drafts", "Junk", "Sent", "Trash"})
