@@ -8,6 +8,8 @@ import uuid
 
 from support import control
 from support.nodes import Nodes
+from support.patience import until
+from support.server import PASSWORD
 
 PATIENCE_S = 240
 
@@ -79,9 +81,17 @@ class Centres(Nodes):
         return {"dc1": self.one, "dc2": self.two}[centre]
 
     def add_user(self, home):
-        """The address of a new user."""
+        """The address of a new user. A replica that has just restarted can time out, with the user written or not."""
         address = f"user-{uuid.uuid4().hex[:8]}@example.org"
-        self.server_in(home).add_user(address)
+        data, user = self.server_in(home).data, {"address": address, "password": PASSWORD}
+        codes = []
+
+        def is_answered():
+            codes.append(control.request(data, "POST", "/v1/users", user)[0])
+            return codes[-1] != 503
+
+        until(is_answered, PATIENCE_S)
+        assert codes[-1] == 201 or codes[-2:] == [503, 409], codes
         return address
 
     def cut(self):

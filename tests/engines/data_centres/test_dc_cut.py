@@ -87,10 +87,13 @@ def test_cold_accounts_are_read_without_a_local_quorum(centres):
     for user in users:
         send(centres.one, user, "one")
         send(centres.two, user, "two")
+    other = centres.add_user("dc1")
     centres.start_both(consistency__read_fallback_consistency="quorum")
     for node in (2, 3):
         centres.cluster.kill(node)
     until(lambda: not {2, 3} & centres.cluster.sees(1))
+    # The surviving replica stalls until its requests to the others time out. Probing another account keeps ours cold.
+    eventually(lambda: centres.one.imap(other).logout())
     for user in users:
         for server in centres.servers:
             with server.imap(user) as client:
