@@ -4,6 +4,8 @@
 #include "backup/logical/tables.h"
 
 #include "base/clock.h"
+#include "schema/delegation.h"
+#include "schema/directory.h"
 #include "schema/keys.h"
 #include "schema/maildrop.h"
 #include "schema/queue.h"
@@ -39,6 +41,18 @@ static bool is_copied_plainly(const struct table *table)
 		if (table == with_mail[i])
 			return false;
 	return !table->ttl_s && !table->short_lived;
+}
+
+/* Replaces a damaged value in an index whose readers use only the keys. Empty for other tables. */
+static struct slice blank_value(struct arena *arena, const struct table *table)
+{
+	if (table == &directory_table)
+		return row_encode_in(arena, &directory_row, &(struct directory){0});
+	if (table == &delegated_to_table)
+		return row_encode_in(arena, &delegation_row, &(struct delegation){0});
+	if (table == &repository_day_table)
+		return row_encode_in(arena, &repository_day_row, &(struct repository_day){0});
+	return SLICE_NONE;
 }
 
 /* Nil: the row names none. */
@@ -91,14 +105,15 @@ static struct error *copy_page(struct op *op, struct indexer *indexer, const str
 		engine_scan(mail_store_engine(source->mails), op, table, partition,
 			buf_as_slice(next), SLICE_NONE, limit, false, READ_NORMAL, &found));
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++) {
-		if (row->is_damaged) {
+		struct slice value = row->is_damaged ? blank_value(&op->arena, table) : row->value;
+		if (row->is_damaged && !value.len) {
 			indexer_add_problem(indexer,
 				arena_printf(&op->arena, "a row of %s is damaged", table->name));
 			continue;
 		}
 		TRY(indexer_add_row(op, indexer,
 			&(struct mutation){
-				table, partition, row->key, row->value, row->version, false}));
+				table, partition, row->key, value, row->version, false}));
 		struct uuid content = content_of(op, table, row);
 		if (!uuid_is_nil(content))
 			*ARENA_PUSH(&op->arena, contents, count) =
