@@ -100,7 +100,9 @@ class OverPostgreSQL(World):
 
     def restart_outdated(self):
         for server in self.servers:
-            if server.process.poll() == 74 and not self.cluster.is_synchronous:
+            code = server.process.poll()
+            start_was_interrupted = code == 1 and "PostgreSQL" in server.log_text().splitlines()[-1]
+            if (code == 74 or start_was_interrupted) and not self.cluster.is_synchronous:
                 server.start(wait=False)
 
     def find_unrest(self):
