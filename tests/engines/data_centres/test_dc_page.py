@@ -16,6 +16,7 @@ def test_the_page_shows_a_cut_and_the_mail_in_one_data_centre(browser, centres, 
     server.restart()
     users = [centres.add_user(home) for home in ("dc1", "dc2")]
     sign_in(browser, server)
+    browser.execute_script("location.hash = '#storage'")
 
     def shows(*texts):
         until(browser, lambda: all(text in text_of(browser, ".cards") for text in texts), 120)
