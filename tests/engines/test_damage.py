@@ -71,7 +71,8 @@ class World:
         # Some are copied before they go, and are read where they still stand.
         tail = {row.key[1:] for row in self.rows.dump("account") if row.partition[:16] == log[0].partition[:16]}
         newest = max(row.version for row in log if row.key[1:] not in tail)
-        until(lambda: max(row.version for row in self.rows.dump("mailbox_map")) >= newest)
+        own = ids_of_mailboxes(self.one, user, 0)
+        until(lambda: any(row.partition in own and row.version >= newest for row in self.rows.dump("mailbox_map")))
         # That they do is written with the next change on the node that wrote them.
         for server in (self.one, self.other):
             server.deliver(mail(0), to=user)
