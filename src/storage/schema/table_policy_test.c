@@ -16,7 +16,7 @@ static const char *fault_of(const struct table *table)
 		return "cannot be cleared by an account's id";
 	if (policy.owner == OWNER_EXPIRY && !table->ttl_s)
 		return "never expires";
-	if (policy.owner <= OWNER_DOMAIN && strcmp(key[0].name, "account_id") == 0)
+	if (policy.owner <= OWNER_DOMAIN && key[0].name && strcmp(key[0].name, "account_id") == 0)
 		return "has rows of accounts, which would outlast their users";
 	if (policy.backup == BACKUP_COPIED && table->ttl_s)
 		return "would get a new lifetime from a restore";
