@@ -182,6 +182,8 @@ replay = static_library('fuzz_replay', 'testing/fuzz_replay.c', build_by_default
 # One input may take 8 MiB plus 64 times its size. These unpack or hash, and have a limit of their own.
 fuzz_base_mib = {
   'seal': 96,
+  # A valid file's header may ask for a window of up to 256 MiB, however short the mail is.
+  'unpack': 264,
 }
 fuzz_programs = []
 foreach name, file : fuzz_targets
