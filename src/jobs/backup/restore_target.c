@@ -14,11 +14,14 @@ static struct error *find_user(struct op *op, const struct restore_target *t, st
 {
 	struct user_info user;
 	struct error *err = user_get(op, t->accounts, address, &user);
-	*ret_account = err ? (struct account_id){0} : user.account;
-	if (!err && user.is_leaving)
+	*ret_account = (struct account_id){0};
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	*ret_account = user.account;
+	if (user.is_leaving)
 		return op_fail(op, ERR_INVALID, SLICE_FMT " is being removed; finish that first",
 			SLICE_ARG(address));
-	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+	return NULL;
 }
 
 struct error *restore_find_source(
