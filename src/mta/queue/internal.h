@@ -53,8 +53,9 @@ struct lease {
 	struct position cursor;      /* earlier entries were loaded */
 	uint64_t scanned_to_us;      /* a scan may have missed entries that are due by this time */
 	uint32_t low, stored_low, dropped;
-	uint32_t checked_slot; /* when it was last checked for being drained */
-	struct hash_map jobs;  /* by mail and group */
+	uint32_t checked_slot;    /* when it was last checked for being drained */
+	uint64_t empty_before_us; /* how far an unfinished check has come */
+	struct hash_map jobs;     /* by mail and group */
 	struct wake *wakes;
 
 	/* cut.c */

@@ -289,6 +289,86 @@ static void a_command_is_sent_again_if_its_outcome_is_unknown(void **state)
 	assert_int_equal(w->sent, 1);
 }
 
+static unsigned slot_reads_left;
+
+/* So slow that a step's deadline passes after some reads of the index. */
+static struct error *scan_slowly(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice from, struct slice to, size_t limit, bool backwards,
+	enum read_level level, struct engine_rows *ret_rows)
+{
+	if (table == &queue_slot_table && !slot_reads_left)
+		return op_fail(op, ERR_TIMEOUT, "no answer in time");
+	slot_reads_left -= table == &queue_slot_table;
+	return plain_ops->scan(
+		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
+}
+
+/* Leaves w->queue with its own shard and `count` that it has adopted. */
+static void adopt_shards(struct world *w, unsigned count, void (*fill)(struct world *w))
+{
+	struct op *op = &w->mail.op;
+	struct queue *heir = w->queue;
+	w->mail.engine->is_shared = true;
+	for (unsigned i = 0; i < count; i++) {
+		start(w);
+		if (fill)
+			fill(w);
+		queue_free(w->queue);
+	}
+	w->queue = heir;
+	heir->surveyed_ns = 0;
+	assert_null(queue_keep_leases(op, heir));
+	for (unsigned shard = 1; shard <= count; shard++)
+		heir->sightings[shard].since_ns -= queue_config.lease_ms * NS_PER_MS;
+	heir->surveyed_ns = 0;
+	assert_null(queue_keep_leases(op, heir));
+	assert_int_equal(heir->leases->shard, count);
+}
+
+static unsigned count_empty_shards(struct world *w)
+{
+	struct shard_row *rows;
+	uint32_t count, empty = 0;
+	assert_null(shards_read(&w->mail.op, w->mail.engine, &rows, &count));
+	for (uint32_t i = 0; i < count; i++)
+		empty += rows[i].state.is_empty;
+	return empty;
+}
+
+static void adopted_shards_are_released_although_the_store_is_slow(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	struct engine_ops slow_ops = *(plain_ops = w->mail.engine->ops);
+	slow_ops.scan = scan_slowly;
+	adopt_shards(w, 8, NULL);
+	w->mail.engine->ops = &slow_ops;
+	for (bool has_more = true; has_more;) {
+		slot_reads_left = 40;
+		assert_null(queue_scan(op, w->queue, &has_more));
+	}
+	w->mail.engine->ops = plain_ops;
+	assert_null(queue_keep_leases(op, w->queue));
+	assert_int_equal(count_empty_shards(w), 8);
+}
+
+static void defer_one(struct world *w)
+{
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+}
+
+static void an_adopted_shard_is_kept_while_it_has_mail(void **state)
+{
+	struct world *w = *state;
+	queue_config.retry_min_ms = queue_config.retry_max_ms = 3 * 3600 * 1000;
+	w->defers = true;
+	adopt_shards(w, 1, defer_one);
+	run_until_idle(w);
+	assert_false(w->queue->leases->is_drained);
+	assert_int_equal(count_empty_shards(w), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -298,6 +378,8 @@ int main(void)
 		TEST(mail_that_is_rescheduled_during_a_listing_is_listed),
 		TEST(mail_that_is_postponed_during_a_listing_is_listed_once),
 		TEST(late_writes_of_a_former_owner_lose),
+		TEST(adopted_shards_are_released_although_the_store_is_slow),
+		TEST(an_adopted_shard_is_kept_while_it_has_mail),
 		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
 		TEST(damaged_mail_is_reported_and_kept_until_it_is_deleted),

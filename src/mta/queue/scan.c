@@ -10,6 +10,8 @@
 /* While so many jobs exist a command goes on slowly, so that its jobs do not overflow. */
 #define COMMAND_JOBS_MAX 9000
 #define COMMAND_PAUSE_NS NS_PER_S
+/* A slow store must not use up the step's time before any progress is kept. */
+#define SLOTS_PER_STEP 16
 
 enum offer { OFFER_DUE, OFFER_CHANGED, OFFER_FLUSHED };
 
@@ -27,6 +29,8 @@ static void offer(struct op *op, struct queue *queue, struct lease *lease,
 		job->is_forced |= why == OFFER_FLUSHED;
 		return;
 	}
+	/* The job may write an entry into a slot that check_drained has passed. */
+	lease->empty_before_us = 0;
 	job = job_new(queue, lease, entry->at, &route, entry->row.priority);
 	job->is_forced = why == OFFER_FLUSHED;
 	schedule_admit(queue, job);
@@ -119,9 +123,8 @@ static struct error *wake_some(struct op *op, struct queue *queue, struct lease 
 		return NULL;
 	}
 	struct position from = wake->from;
-	/* A slow store must not use up the step's time before any progress is kept. */
 	count = 0;
-	for (unsigned slots = 0; !count && from.due_us <= end_us && slots < 16; slots++)
+	for (unsigned slots = 0; !count && from.due_us <= end_us && slots < SLOTS_PER_STEP; slots++)
 		TRY(entries_read(op, queue->engine, lease->shard, &from, end_us, &entries, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -183,24 +186,33 @@ static struct error *drop_slot(
 
 /* Nothing adds entries to an adopted shard that has no jobs, and only this thread makes its jobs.
  * If it becomes the node's own shard meanwhile, it stays that and is never released as drained. */
-static struct error *check_drained(struct op *op, struct queue *queue, struct lease *lease)
+static struct error *check_drained(
+	struct op *op, struct queue *queue, struct lease *lease, unsigned *inout_reads_left)
 {
 	mutex_lock(&queue->lock);
 	uint64_t now_us = lease_now_us(lease);
 	struct position from = lease->cursor;
-	bool is_quiet = queue->own && queue->own != lease && !lease->jobs.count && !lease->wakes &&
-			slot_of(from.due_us) == slot_of(now_us) &&
+	if (lease->empty_before_us > from.due_us)
+		from = (struct position){.due_us = lease->empty_before_us};
+	bool is_quiet = lease_holds(queue, lease) && queue->own && queue->own != lease &&
+			!lease->jobs.count && !lease->wakes &&
+			slot_of(lease->cursor.due_us) == slot_of(now_us) &&
 			lease->checked_slot != slot_of(now_us);
 	mutex_unlock(&queue->lock);
 	if (!is_quiet)
 		return NULL;
 	size_t count = 0;
 	uint64_t end_us = now_us + HORIZON_US + 10 * QUEUE_SLOT_US;
-	while (!count && from.due_us <= end_us) {
+	for (; !count && from.due_us <= end_us && *inout_reads_left; --*inout_reads_left) {
 		struct entry *entries;
 		TRY(entries_read(op, queue->engine, lease->shard, &from, end_us, &entries, &count));
 	}
 	AUTO_LOCK(&queue->lock);
+	if (!count && from.due_us <= end_us) {
+		lease->empty_before_us = from.due_us;
+		return NULL;
+	}
+	lease->empty_before_us = 0;
 	lease->checked_slot = slot_of(now_us);
 	lease->is_drained = !count;
 	return NULL;
@@ -236,8 +248,7 @@ static struct error *scan_lease(
 		return NULL;
 	TRY(load_due(op, queue, lease, inout_has_more));
 	TRY(run_commands(op, queue, lease, inout_has_more));
-	TRY(drop_slot(op, queue, lease, inout_has_more));
-	return check_drained(op, queue, lease);
+	return drop_slot(op, queue, lease, inout_has_more);
 }
 
 struct error *queue_scan(struct op *op, struct queue *queue, bool *ret_has_more)
@@ -245,9 +256,17 @@ struct error *queue_scan(struct op *op, struct queue *queue, bool *ret_has_more)
 	struct error *first = NULL;
 	*ret_has_more = false;
 	cut_watch(op, queue);
-	for (struct lease *lease = sweep(queue); lease; lease = lease->next) {
+	struct lease *leases = sweep(queue);
+	for (struct lease *lease = leases; lease; lease = lease->next) {
 		struct error *err = scan_lease(op, queue, lease, ret_has_more);
 		first = first ? first : err;
 	}
+	/* This comes last, so that no due mail waits for it. */
+	unsigned reads_left = SLOTS_PER_STEP;
+	for (struct lease *lease = leases; lease && reads_left; lease = lease->next) {
+		struct error *err = check_drained(op, queue, lease, &reads_left);
+		first = first ? first : err;
+	}
+	*ret_has_more |= !reads_left && !first;
 	return first;
 }
