@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from support import mbsync
 from support.engines import S3
 from support.findings import QUICK_PROBES, findings, wait_for_finding, wait_until_healthy
 from support.mailbox import Mailbox
@@ -246,6 +247,25 @@ def test_cached_content_is_served_while_the_store_hangs(s3, tmp_path):
             assert body(client, 1).endswith(mail(1))
             kind, data = client.fetch("2", "(BODY.PEEK[])")
             assert kind == "NO" and b"UNAVAILABLE" in data[0]
+
+
+def test_mbsync_gets_the_mail_that_it_asked_for_during_an_outage(s3, tmp_path):
+    """The second mail is cached, so its success would move mbsync past the first."""
+    more = {"content.cache": "16 MiB", "s3.stall_timeout": "2 s", "compatibility_level": 3}
+    with Server(tmp_path, settings(tmp_path, **more)) as server:
+        server.start()
+        server.add_domain("example.org")
+        server.add_user("alice@example.org")
+        server.deliver(mail(1, size=1 << 20))
+        server.deliver(mail(2))
+        set_deadline(server, "3 s")
+        s3.pause()
+        said, _ = mbsync.start(tmp_path, server).communicate(timeout=120)
+        s3.resume()
+        set_deadline(server, "60 s")
+        mbsync.synchronise(tmp_path, server)
+        assert len(list((tmp_path / "near/INBOX/new").iterdir())) == 2
+        assert "BYE" in said and "[UNAVAILABLE]" in said, said
 
 
 @pytest.mark.full

@@ -4,6 +4,7 @@
 
 #include "users/access/sharing.h"
 #include "base/log.h"
+#include "base/memory.h"
 #include "base/metric.h"
 #include "front/imap/imap_limit.h"
 #include "front/imap/imap_live.h"
@@ -23,7 +24,7 @@ METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered wit
 
 static uint64_t idle_timeout_ms;
 static uint64_t unknown_idle_timeout_ms;
-static bool allows_stale_copies = true;
+static bool allows_stale_copies = true, allows_skipped_messages = true;
 
 const struct setting imap_settings[] = {
 	{
@@ -35,6 +36,19 @@ const struct setting imap_settings[] = {
 		.max = LINE_BYTES_MAX,
 		.reloadable = true,
 		.help = "Maximum length of an IMAP command, excluding the message of an APPEND.",
+	},
+	{
+		.name = "imap.risk_skipped_messages",
+		.type = SETTING_BOOL,
+		.target = &allows_skipped_messages,
+		.default_value = "yes",
+		.reloadable = true,
+		.help = "Answer a FETCH with NO while the store is unavailable. Clients such as "
+			"mbsync "
+			"then never ask for that message again. With no, the server ends the "
+			"session "
+			"with BYE, and they resume where they were.",
+		.level_3_default = "no",
 	},
 	{
 		.name = "imap.risk_stale_mailboxes",
@@ -311,6 +325,20 @@ static struct error *finish(
 	return NULL;
 }
 
+/* NO to a FETCH tells a client that the message cannot be had. That is true of one that is damaged
+ * or needs too much memory, but not during an outage. */
+static void fail(struct op *op, struct imap_session *imap, const struct imap_command *row,
+	const struct imap_args *args, const struct error *err)
+{
+	if (row->handler == imap_fetch && !allows_skipped_messages && error_is_passing(err) &&
+		!memory_refusal(err)) {
+		imap_write_outage(op, imap, err);
+		imap->next_step = STEP_CLOSE;
+	} else {
+		imap_write_error(op, imap, args, err);
+	}
+}
+
 static void answer(struct op *op, struct imap_session *imap, const struct imap_command *row,
 	struct imap_args *args, struct error *err)
 {
@@ -328,7 +356,7 @@ static void answer(struct op *op, struct imap_session *imap, const struct imap_c
 	imap_limit_tell(op, imap, args, !err);
 	if (err) {
 		metric_add(&imap_failures, 1);
-		imap_write_error(op, imap, args, err);
+		fail(op, imap, row, args, err);
 	} else if (!leaves) {
 		imap_write_ok(imap, args, row->name);
 	}
@@ -394,8 +422,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 			return STEP_CLOSE;
 		if (!err)
 			return run(op, imap, command, row, command->cursor);
-		imap_write_error(op, imap, command->cursor, err);
-		return STEP_DONE;
+		fail(op, imap, row, command->cursor, err);
+		return imap->next_step;
 	}
 
 	metric_add(&imap_commands, 1);
@@ -423,8 +451,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	if (imap->next_step == STEP_CLOSE)
 		return STEP_CLOSE;
 	if (err) {
-		imap_write_error(op, imap, args, err);
-		return STEP_DONE;
+		fail(op, imap, row, args, err);
+		return imap->next_step;
 	}
 	/* A CLOSE that was sent for a read-only mailbox must not expunge. */
 	if (!(row->flags & IMAP_NO_UPDATE))

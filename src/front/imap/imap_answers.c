@@ -81,6 +81,13 @@ void imap_write_uncertain(struct op *op, struct imap_session *session, const str
 		uuid_text(&op->arena, op->id));
 }
 
+void imap_write_outage(struct op *op, struct imap_session *session, const struct error *err)
+{
+	log_failure(op, answers[err->kind].level, err);
+	buf_printf(session->out, "* BYE [UNAVAILABLE] %s (%s)\r\n", answers[err->kind].text,
+		uuid_text(&op->arena, op->id));
+}
+
 void imap_write_error(struct op *op, struct imap_session *session, const struct imap_args *args,
 	const struct error *err)
 {

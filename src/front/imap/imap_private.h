@@ -75,6 +75,8 @@ void imap_write_error(struct op *op, struct imap_session *session, const struct 
 	const struct error *err);
 /* Says BYE for a command whose outcome is unknown; the caller closes the session. */
 void imap_write_uncertain(struct op *op, struct imap_session *session, const struct error *err);
+/* The same for a command that failed because the store is unavailable. */
+void imap_write_outage(struct op *op, struct imap_session *session, const struct error *err);
 void imap_write_bad(struct imap_session *session, struct slice tag, const char *text);
 
 /* ---- imap_capability.c ---- */
