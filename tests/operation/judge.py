@@ -106,6 +106,9 @@ class Judge:
         if self.certificate_days() < 14:
             broken.add("certificates are renewed")
         is_at_risk = self.may_break("backup") or self.may_break("backup is intact")
+        if self.needs_drill and not is_at_risk:
+            # The first run after the mishap may not have ended yet, and until then health says so.
+            self.soon(lambda: not self.has_finding(["^backup"]))
         if (is_at_risk or self.needs_drill or self.day % DRILL_DAYS == 0) and not self.can_restore():
             broken.add("backup is intact" if self.may_break("backup is intact") else "backup")
         self.needs_drill = False
