@@ -21,8 +21,8 @@
 #include "latencies.h"
 #include "wire/cql/cql.h"
 
-#define LATENCIES_MOST (1u << 20)
-#define THREADS_MOST 1024
+#define LATENCIES_MAX (1u << 20)
+#define THREADS_MAX 1024
 
 static struct cql_cluster *cluster;
 static struct blob_store *blobs;
@@ -161,7 +161,7 @@ static void note(uint64_t begun, uint64_t ended)
 	if (begun < begin_ns || ended >= stop_ns)
 		return;
 	size_t slot = latency_count++;
-	if (slot < LATENCIES_MOST)
+	if (slot < LATENCIES_MAX)
 		latencies[slot] = (uint32_t)((ended - begun) / 1000);
 }
 
@@ -276,7 +276,7 @@ int main(int argc, char **argv)
 	run_seconds = atof(argv[3]);
 	partition_count = (unsigned)atoi(argv[4]);
 	bytes = (unsigned)atoi(argv[5]);
-	if (!thread_count || thread_count > THREADS_MOST || partition_count < thread_count ||
+	if (!thread_count || thread_count > THREADS_MAX || partition_count < thread_count ||
 		bytes > sizeof(content))
 		fail("usage", "threads, partitions or bytes out of range");
 	char **more = argv + 6;
@@ -285,15 +285,15 @@ int main(int argc, char **argv)
 	if (strstr(what, "put"))
 		open_s3(more[0], more[1], more[2], more[3]);
 	memset(content, 'x', sizeof(content));
-	latencies = calloc(LATENCIES_MOST, sizeof(*latencies));
+	latencies = calloc(LATENCIES_MAX, sizeof(*latencies));
 	begin_ns = clock_monotonic_ns() + 2 * NS_PER_S;
 	stop_ns = begin_ns + (uint64_t)(run_seconds * 1e9);
-	pthread_t threads[THREADS_MOST];
+	pthread_t threads[THREADS_MAX];
 	for (unsigned i = 0; i < thread_count; i++)
 		pthread_create(&threads[i], NULL, work, (void *)(uintptr_t)i);
 	for (unsigned i = 0; i < thread_count; i++)
 		pthread_join(threads[i], NULL);
-	size_t noted = MIN((size_t)latency_count, (size_t)LATENCIES_MOST);
+	size_t noted = MIN((size_t)latency_count, (size_t)LATENCIES_MAX);
 	latencies_report(latencies, noted, errors, run_seconds);
 	if (cluster)
 		cql_cluster_close(cluster);

@@ -33,17 +33,17 @@
 #include "base/random.h"
 #include "latencies.h"
 
-#define STEPS_MOST 32
-#define BODY_MOST (4 << 20)
-#define LINE_MOST 1024
-#define LATENCIES_MOST (1u << 24)
+#define STEPS_MAX 32
+#define BODY_MAX (4 << 20)
+#define LINE_BYTES_MAX 1024
+#define LATENCIES_MAX (1u << 24)
 
 struct step {
 	char *expected, *text;
 };
 
 struct script {
-	struct step steps[STEPS_MOST];
+	struct step steps[STEPS_MAX];
 	size_t count, first_of_loop;
 };
 
@@ -53,7 +53,7 @@ struct connection {
 	size_t step;
 	bool is_ready; /* its setup is done */
 	uint64_t begun_ns;
-	char line[LINE_MOST]; /* the beginning of the line that is coming */
+	char line[LINE_BYTES_MAX]; /* the beginning of the line that is coming */
 	size_t line_length;
 };
 
@@ -89,7 +89,7 @@ static void read_script(void)
 		line[strcspn(line, "\n")] = 0;
 		char *at = line;
 		const char *kind = strsep(&at, "\t"), *expected = strsep(&at, "\t");
-		if (!at || script.count == STEPS_MOST)
+		if (!at || script.count == STEPS_MAX)
 			fail("not a step", line);
 		bool is_loop = strcmp(kind, "loop") == 0;
 		if (!is_loop)
@@ -106,7 +106,7 @@ static void read_script(void)
 static char *append_body(char *out, size_t bytes)
 {
 	static const char words[] = "lorem ipsum dolor sit amet lorem ipsum dolor sit amet";
-	static char body[BODY_MOST / 2];
+	static char body[BODY_MAX / 2];
 	static size_t made_for, length;
 	if (made_for != bytes)
 		length = 0;
@@ -121,7 +121,7 @@ static void read_corpus(const char *path)
 	FILE *file = fopen(path, "re");
 	size_t capacity = 0;
 	ssize_t length = file ? getdelim(&corpus, &capacity, '\0', file) : -1;
-	if (length < BODY_MOST / 2)
+	if (length < BODY_MAX / 2)
 		fail(path, "must be a text of 2 MiB or more");
 	corpus_length = (size_t)length;
 	fclose(file);
@@ -132,7 +132,8 @@ static char *append_text(char *out, size_t bytes)
 {
 	if (!corpus)
 		fail("%w", "needs --text");
-	const char *from = corpus + random_below(corpus_length - bytes - 2 * (size_t)LINE_MOST);
+	const char *from =
+		corpus + random_below(corpus_length - bytes - 2 * (size_t)LINE_BYTES_MAX);
 	from = strchr(from, '\n') + 1;
 	return mempcpy(out, from, (size_t)(strchr(from + bytes, '\n') + 1 - from));
 }
@@ -153,8 +154,8 @@ static char *append_special(char *out, const char **at, const struct connection 
 		if (kind == 'r')
 			return out + sprintf(out, "%" PRIu64, 1 + random_below(bytes));
 		if (kind == 'w')
-			return append_text(out, MIN(bytes, (size_t)BODY_MOST / 4));
-		return append_body(out, MIN(bytes, (size_t)BODY_MOST / 2));
+			return append_text(out, MIN(bytes, (size_t)BODY_MAX / 4));
+		return append_body(out, MIN(bytes, (size_t)BODY_MAX / 2));
 	}
 	*out = kind;
 	return out + 1;
@@ -247,7 +248,7 @@ static void begin_anew(struct connection *connection, int poll)
 static void end_loop(struct connection *connection, int poll)
 {
 	uint64_t now = clock_monotonic_ns();
-	if (is_measuring && latency_count < LATENCIES_MOST)
+	if (is_measuring && latency_count < LATENCIES_MAX)
 		latencies[latency_count++] =
 			(uint32_t)MIN((now - connection->begun_ns) / 1000, UINT32_MAX);
 	connection->step = script.first_of_loop;
@@ -264,7 +265,7 @@ static void end_loop(struct connection *connection, int poll)
 static void take_answer(struct connection *connection, int poll)
 {
 	const struct step *step = &script.steps[connection->step];
-	connection->line[MIN(connection->line_length, (size_t)LINE_MOST - 1)] = 0;
+	connection->line[MIN(connection->line_length, (size_t)LINE_BYTES_MAX - 1)] = 0;
 	if (strncmp(connection->line, step->expected, strlen(step->expected)) != 0) {
 		if (!connection->is_ready)
 			fail(step->text, connection->line);
@@ -300,7 +301,7 @@ static void read_some(struct connection *connection, int poll)
 	for (char *at = bytes, *end = bytes + count; at < end && connection->fd == fd;) {
 		char *newline = memchr(at, '\n', (size_t)(end - at));
 		size_t length = (size_t)((newline ? newline + 1 : end) - at);
-		size_t room = LINE_MOST - connection->line_length;
+		size_t room = LINE_BYTES_MAX - connection->line_length;
 		memcpy(connection->line + connection->line_length, at, MIN(length, room));
 		connection->line_length += MIN(length, room);
 		at += length;
@@ -365,8 +366,8 @@ int main(int argc, char **argv)
 		fail("usage", "load --port P [--connections N] [--seconds S] [--users U] <script");
 	read_script();
 	number = clock_realtime_us();
-	message = malloc(BODY_MOST);
-	latencies = malloc(sizeof(*latencies) * (size_t)LATENCIES_MOST);
+	message = malloc(BODY_MAX);
+	latencies = malloc(sizeof(*latencies) * (size_t)LATENCIES_MAX);
 	connections = calloc(connection_count, sizeof(*connections));
 	int poll = epoll_create1(0);
 	for (unsigned i = 0; i < connection_count; i++) {

@@ -33,8 +33,8 @@
 #define UPLOAD_NS (60 * NS_PER_S)
 /* The first line and the headers of a request must have room in this. */
 #define HEAD_BYTES KIB(96)
-#define CONNECTIONS_MOST 256
-#define CONNECTIONS_OF_ADDRESS_MOST 64
+#define CONNECTIONS_MAX 256
+#define CONNECTIONS_OF_ADDRESS_MAX 64
 
 static struct {
 	const char *listen, *listen_tls;
@@ -411,8 +411,8 @@ static void init_door(struct door *door, struct admin *admin)
 		.end = end_request,
 		.context = door,
 		.head_bytes = HEAD_BYTES,
-		.connections = CONNECTIONS_MOST,
-		.connections_per_address = CONNECTIONS_OF_ADDRESS_MOST,
+		.connections = CONNECTIONS_MAX,
+		.connections_per_address = CONNECTIONS_OF_ADDRESS_MAX,
 		.is_behind_proxies = is_self_service};
 	*door = (struct door){.admin = admin,
 		.is_local = door == &admin->local,

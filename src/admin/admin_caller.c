@@ -16,7 +16,7 @@
 METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
 
 /* The wait before a wrong token's answer is doubled so often at the most. */
-#define DOUBLINGS_MOST 6
+#define DOUBLINGS_MAX 6
 
 static struct slice bearer(struct slice header)
 {
@@ -45,7 +45,7 @@ static void refuse(struct admin_request *request)
 	metric_add(&refused, 1);
 	uint64_t failures = peer_failed(&request->peer);
 	request->hold_ms = admin_failure_delay_ms()
-			   << MIN_OF(failures ? failures - 1 : 0, DOUBLINGS_MOST);
+			   << MIN_OF(failures ? failures - 1 : 0, DOUBLINGS_MAX);
 	log_info(&request->op, "admin-token-refused", FIELD_TEXT("peer", request->peer.text));
 }
 

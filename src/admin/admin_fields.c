@@ -9,8 +9,7 @@ static uint64_t most_of(const struct admin_field *field)
 {
 	if (field->max)
 		return field->max;
-	return field->type == ADMIN_TEXT || field->type == ADMIN_TEXTS ? ADMIN_TEXT_MOST
-								       : INT64_MAX;
+	return field->type == ADMIN_TEXT || field->type == ADMIN_TEXTS ? ADMIN_TEXT_MAX : INT64_MAX;
 }
 
 /* ---- checks ---- */
@@ -103,17 +102,17 @@ static struct error *check_texts(
 	struct op *op, const struct admin_field *field, const json_t *value)
 {
 	size_t count = json_array_size(value);
-	if (!json_is_array(value) || count > ADMIN_LIST_MOST ||
+	if (!json_is_array(value) || count > ADMIN_LIST_MAX ||
 		(!count && field->flags & ADMIN_NOT_EMPTY))
 		return op_fail(op, ERR_INVALID, "\"%s\" must be an array of %s to %d strings",
-			field->name, field->flags & ADMIN_NOT_EMPTY ? "1" : "0", ADMIN_LIST_MOST);
+			field->name, field->flags & ADMIN_NOT_EMPTY ? "1" : "0", ADMIN_LIST_MAX);
 	for (size_t i = 0; i < count; i++)
 		TRY(check_json_text(op, field, json_array_get(value, i)));
 	return NULL;
 }
 
 /* Beyond this not every whole number is a double. */
-#define EXACT_MOST 9007199254740992.0
+#define EXACT_MAX 9007199254740992.0
 
 bool admin_whole_number(const json_t *value, uint64_t *ret_number)
 {
@@ -121,7 +120,7 @@ bool admin_whole_number(const json_t *value, uint64_t *ret_number)
 	*ret_number = json_is_integer(value) ? (uint64_t)json_integer_value(value) : 0;
 	if (json_is_integer(value))
 		return json_integer_value(value) >= 0;
-	if (!json_is_real(value) || real < 0 || real > EXACT_MOST)
+	if (!json_is_real(value) || real < 0 || real > EXACT_MAX)
 		return false;
 	*ret_number = (uint64_t)real;
 	return (double)*ret_number == real;
@@ -130,9 +129,9 @@ bool admin_whole_number(const json_t *value, uint64_t *ret_number)
 static struct error *check_list(struct op *op, const struct admin_field *field, const json_t *value)
 {
 	size_t count = json_array_size(value);
-	if (!json_is_array(value) || count > ADMIN_LIST_MOST)
+	if (!json_is_array(value) || count > ADMIN_LIST_MAX)
 		return op_fail(op, ERR_INVALID, "\"%s\" must be an array of 0 to %d objects",
-			field->name, ADMIN_LIST_MOST);
+			field->name, ADMIN_LIST_MAX);
 	for (size_t i = 0; i < count; i++)
 		TRY(admin_check_object(op, field->fields, json_array_get(value, i)));
 	return NULL;
@@ -244,7 +243,7 @@ static json_t *list_schema(const struct admin_field *field, json_t *items, bool 
 	if (field->flags & ADMIN_NOT_EMPTY)
 		json_object_set_new(schema, "minItems", json_integer(1));
 	if (is_request)
-		json_object_set_new(schema, "maxItems", json_integer(ADMIN_LIST_MOST));
+		json_object_set_new(schema, "maxItems", json_integer(ADMIN_LIST_MAX));
 	return schema;
 }
 

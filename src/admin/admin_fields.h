@@ -41,8 +41,8 @@ struct admin_field {
 	const struct admin_field *fields;
 };
 
-#define ADMIN_TEXT_MOST 1000
-#define ADMIN_LIST_MOST 1000
+#define ADMIN_TEXT_MAX 1000
+#define ADMIN_LIST_MAX 1000
 
 /* ERR_INVALID says which field and what it must be. */
 MUST_CHECK struct error *admin_check_object(

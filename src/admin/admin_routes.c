@@ -26,11 +26,11 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
-#define PAGE_MOST 10000
+#define PAGE_MAX 10000
 
 const struct admin_field admin_page_fields[] = {
 	{"limit", ADMIN_NUMBER, "Maximum number of items; default 1000", ADMIN_OPTIONAL, 1,
-		PAGE_MOST},
+		PAGE_MAX},
 	{"after", ADMIN_TEXT, "The \"next\" of the previous page", ADMIN_OPTIONAL},
 	{0},
 };

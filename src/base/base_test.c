@@ -227,18 +227,18 @@ static void an_errand_is_run_once_and_by_the_deadline_it_was_given_with(void **s
 	(void)state;
 	AUTO_OP(op, "test");
 	uint64_t seen_ns = 0;
-	struct op_errand errand = {.run = note_deadline, .context = &seen_ns};
+	struct overlapped_work overlapped = {.run = note_deadline, .context = &seen_ns};
 	op.deadline_ns = 1000;
-	op_give_errand(&op, &errand);
+	op_set_overlapped(&op, &overlapped);
 	op.deadline_ns = 10; /* of a request within it */
-	op_run_errand(&op);
+	op_run_overlapped(&op);
 	assert_int_equal(op.deadline_ns, 1000); /* its time is not the request's, up to there */
-	op_run_errand(&op);
+	op_run_overlapped(&op);
 	assert_int_equal(seen_ns, 1000);
 	op.deadline_ns = 0;
-	op_give_errand(&op, &errand);
+	op_set_overlapped(&op, &overlapped);
 	op.deadline_ns = 10;
-	op_run_errand(&op);
+	op_run_overlapped(&op);
 	assert_true(op.deadline_ns >= 10 + NS_PER_MS);
 }
 
@@ -259,11 +259,11 @@ static void steps_are_found_by_operation_and_by_name_until_they_are_overwritten(
 {
 	struct uuid mine = uuid_v7();
 	struct uuid other = uuid_v7();
-	struct step_note *notes;
+	struct step_event *notes;
 	AUTO_OP(op, "test");
-	steps_note(&(struct step_note){.op = mine, .step = "first"});
-	steps_note(&(struct step_note){.op = other, .step = "of another"});
-	steps_note(&(struct step_note){.op = mine, .step = "second", .name_hash = 7});
+	steps_record(&(struct step_event){.op = mine, .step = "first"});
+	steps_record(&(struct step_event){.op = other, .step = "of another"});
+	steps_record(&(struct step_event){.op = mine, .step = "second", .name_hash = 7});
 	assert_int_equal(steps_find(&op.arena, &mine, 0, &notes), 2);
 	assert_string_equal(notes[0].step, "first");
 	assert_string_equal(notes[1].step, "second");
@@ -272,10 +272,10 @@ static void steps_are_found_by_operation_and_by_name_until_they_are_overwritten(
 	assert_int_equal(steps_find(&op.arena, NULL, 7, &notes), 2);
 	assert_int_equal(steps_find(&op.arena, NULL, 0, &notes), 0);
 	for (size_t i = 0; i < STEPS_HELD - 1; i++)
-		steps_note(&(struct step_note){.op = other, .step = "of another"});
+		steps_record(&(struct step_event){.op = other, .step = "of another"});
 	assert_int_equal(steps_find(&op.arena, &mine, 0, &notes), 1);
 	assert_string_equal(notes[0].step, "second");
-	steps_note(&(struct step_note){.op = other, .step = "of another"});
+	steps_record(&(struct step_event){.op = other, .step = "of another"});
 	assert_int_equal(steps_find(&op.arena, &mine, 0, &notes), 0);
 }
 

@@ -36,7 +36,7 @@ const char *error_kind_name(enum error_kind kind);
 bool error_nothing_written(const struct error *err);
 
 /* True when it could not be tried at all, which says nothing of what was to be done. */
-bool error_is_passing(const struct error *err);
+bool error_is_outage(const struct error *err);
 
 /* True if trying again later may succeed, or if the outcome is unknown. False for NULL. */
 bool error_is_temporary(const struct error *err);

@@ -27,7 +27,7 @@ bool error_nothing_written(const struct error *err)
 	return err->kind != ERR_UNCERTAIN && err->kind != ERR_INTERNAL && err->kind != ERR_CORRUPT;
 }
 
-bool error_is_passing(const struct error *err)
+bool error_is_outage(const struct error *err)
 {
 	return err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
 	       err->kind == ERR_UNCERTAIN || err->kind == ERR_CANCELLED;
@@ -52,7 +52,7 @@ void op_done(struct op *op)
 	arena_done(&op->arena);
 }
 
-void op_look_again(struct op *op)
+void op_require_fresh_reads(struct op *op)
 {
 	op->begun_ns = clock_monotonic_ns();
 }
@@ -73,24 +73,24 @@ struct error *op_wait(struct op *op)
 	return op_fail(op, ERR_UNAVAILABLE, "this thread must not block");
 }
 
-void op_give_errand(struct op *op, struct op_errand *errand)
+void op_set_overlapped(struct op *op, struct overlapped_work *overlapped)
 {
-	errand->deadline_ns = op->deadline_ns;
-	op->errand = errand;
+	overlapped->deadline_ns = op->deadline_ns;
+	op->overlapped = overlapped;
 }
 
-void op_run_errand(struct op *op)
+void op_run_overlapped(struct op *op)
 {
-	struct op_errand *errand = op->errand;
+	struct overlapped_work *overlapped = op->overlapped;
 	uint64_t deadline_ns = op->deadline_ns, begun_ns = clock_monotonic_ns();
-	if (!errand)
+	if (!overlapped)
 		return;
-	op->errand = NULL;
-	op->deadline_ns = errand->deadline_ns;
-	errand->run(op, errand->context);
+	op->overlapped = NULL;
+	op->deadline_ns = overlapped->deadline_ns;
+	overlapped->run(op, overlapped->context);
 	/* What it took is not taken from whoever waits. */
 	uint64_t spent_ns = clock_monotonic_ns() - begun_ns;
-	uint64_t most_ns = errand->deadline_ns ? errand->deadline_ns : UINT64_MAX;
+	uint64_t most_ns = overlapped->deadline_ns ? overlapped->deadline_ns : UINT64_MAX;
 	op->deadline_ns = deadline_ns ? MIN_OF(deadline_ns + spent_ns, most_ns) : 0;
 }
 

@@ -10,7 +10,7 @@
 struct op;
 
 /* What an operation has to do that need not wait for what it asks of a store next. */
-struct op_errand {
+struct overlapped_work {
 	void (*run)(struct op *op, void *context);
 	void *context;
 	bool asks_soon; /* the same store, before anybody else: both requests may go together */
@@ -26,30 +26,31 @@ struct op_sent {
 };
 
 /* Is told between the parts of what is done in many, on the operation's thread. */
-struct op_watcher {
-	void (*part_done)(struct op_watcher *watcher, uint64_t done);
+struct op_progress {
+	void (*part_done)(struct op_progress *watcher, uint64_t done);
 };
 
 struct op {
 	struct arena arena;
-	struct uuid id;       /* names the operation in logs and answers */
-	uint64_t begun_ns;    /* monotonic clock */
-	uint64_t deadline_ns; /* monotonic clock; 0: none */
-	const char *name;     /* static text: "imap FETCH", "sweeper" */
-	bool only_shows;      /* what it reads a client is shown; nothing is decided by it */
-	bool takes_known;     /* nothing that may have changed is shown: nobody is asked for news */
-	bool asks_store;      /* whether content is there and whole is asked: no cache knows */
-	bool may_not_wait;    /* its thread serves others: what would wait for a store fails */
-	bool has_to_wait;     /* and something did */
-	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
+	struct uuid id;           /* names the operation in logs and answers */
+	uint64_t begun_ns;        /* monotonic clock */
+	uint64_t deadline_ns;     /* monotonic clock; 0: none */
+	const char *name;         /* static text: "imap FETCH", "sweeper" */
+	bool allows_stale_read;   /* what it reads a client is shown; nothing is decided by it */
+	bool accepts_cached_head; /* nothing that may have changed is shown: nobody is asked for
+				     news */
+	bool bypasses_cache;      /* whether content is there and whole is asked: no cache knows */
+	bool may_not_wait;        /* its thread serves others: what would wait for a store fails */
+	bool has_to_wait;         /* and something did */
+	bool may_use_reserve;     /* it may write to a nearly full disk: engine/reserve.h */
 	bool defers_takeover; /* it does not wait while an account is taken over by another home */
 	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
 	bool reads_all_replicas; /* a read fails unless every replica answers */
 	bool has_unsent_change;  /* result: a change has not reached every data centre */
 	/* The data centre whose coordinators must take its requests; NULL: the engine chooses. */
 	const char *via;
-	struct op_errand *errand;   /* NULL: none, or it is run */
-	struct op_watcher *watcher; /* NULL: nobody wants to know how far it is */
+	struct overlapped_work *overlapped; /* NULL: none, or it is run */
+	struct op_progress *watcher;        /* NULL: nobody wants to know how far it is */
 	struct actor actor;
 	struct op_sent sent; /* the last request */
 };
@@ -59,7 +60,7 @@ void op_done(struct op *op);
 
 /* One look at an account serves all that an operation reads for a second. What was read since is to
  * be held against a later one: from here on nothing counts that was known before. */
-void op_look_again(struct op *op);
+void op_require_fresh_reads(struct op *op);
 
 /* Nanoseconds left before the deadline; UINT64_MAX without one. */
 uint64_t op_time_left_ns(const struct op *op);
@@ -68,7 +69,7 @@ uint64_t op_time_left_ns(const struct op *op);
  * operation may not: whoever began it does so again where it may, if has_to_wait is set. */
 MUST_CHECK struct error *op_wait(struct op *op);
 
-static inline void op_tell_part(struct op *op, uint64_t done)
+static inline void op_report_progress(struct op *op, uint64_t done)
 {
 	if (op->watcher)
 		op->watcher->part_done(op->watcher, done);
@@ -77,8 +78,8 @@ static inline void op_tell_part(struct op *op, uint64_t done)
 /* Whoever is the first to wait for an answer runs the errand meanwhile: a store that is a network
  * away, once its requests are sent. Who gives it runs it himself afterwards, in case nobody had to
  * wait. Each errand is run once. */
-void op_give_errand(struct op *op, struct op_errand *errand);
-void op_run_errand(struct op *op);
+void op_set_overlapped(struct op *op, struct overlapped_work *overlapped);
+void op_run_overlapped(struct op *op);
 
 struct error *op_error(struct op *op, enum error_kind kind, const char *file, int line,
 	const char *format, ...) PRINTF_LIKE(5, 6);

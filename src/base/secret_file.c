@@ -2,7 +2,7 @@
 
 #include "base/text_file.h"
 
-#define LENGTH_MOST 1023
+#define LENGTH_MAX 1023
 #define FILE_MAX MIB(1)
 #define TOKEN_MIN 16
 
@@ -12,7 +12,7 @@ struct error *secret_file_read(struct op *op, const char *path, const char **ret
 	*ret_secret = NULL;
 	TRY(text_file_read(op, path, FILE_MAX, &text));
 	size_t length = strcspn(text.ptr, "\n");
-	if (length && length <= LENGTH_MOST)
+	if (length && length <= LENGTH_MAX)
 		*ret_secret = arena_cstr(&op->arena, slice_range(text, 0, length));
 	text_wipe(text);
 	return *ret_secret ? NULL

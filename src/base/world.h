@@ -20,9 +20,9 @@ enum planted_bug {
 	BUG_HASTY_VERDICT,   /* an account that stands where it stood: not applied, it is said */
 	BUG_RESENT_CAS,      /* a CAS that failed is sent again at the fallback level */
 	BUG_APPLIED_ALONE,   /* each change is applied by itself, not on top of those before it */
-	BUG_FORGOTTEN_PLACE, /* content is removed although another place shares it */
-	BUG_LATE_COMMIT,     /* a commit is sent however old its content is */
-	BUG_MIXED_BATCH,     /* a trim's deletes reach as far as the row that its CAS inserts */
+	BUG_FORGOTTEN_LOCATION, /* content is removed although another place shares it */
+	BUG_LATE_COMMIT,        /* a commit is sent however old its content is */
+	BUG_MIXED_BATCH,        /* a trim's deletes reach as far as the row that its CAS inserts */
 	/* These need the scenarios with failover. */
 	BUG_KEPT_UIDVALIDITY, /* a takeover keeps the folders' UIDVALIDITYs */
 	BUG_MERGED_OPEN,      /* an old generation is merged from the copy, not from its home */

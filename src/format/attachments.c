@@ -39,7 +39,7 @@ void attachments_visit(struct arena *arena, struct slice message,
 	const struct mime_part *root = mime_scan(arena, message);
 	const struct mime_part *part = next_attached(root, root, rules);
 	bool goes_on = true;
-	for (size_t i = 0; part && goes_on && i < ATTACHMENTS_MOST; i++) {
+	for (size_t i = 0; part && goes_on && i < ATTACHMENTS_MAX; i++) {
 		struct arena_mark round = arena_mark(arena);
 		goes_on = visit(context, arena,
 			transfer_decode(arena, transfer_encoding_of(part->encoding),

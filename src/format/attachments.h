@@ -13,7 +13,7 @@ struct attachment_rules {
 };
 
 /* Of one message; what comes behind them is left out. */
-#define ATTACHMENTS_MOST 20
+#define ATTACHMENTS_MAX 20
 
 /* Takes the decoded content of one, which lives as long as the call; false: no more are wanted. */
 typedef bool (*attachment_visitor)(void *context, struct arena *arena, struct slice content);

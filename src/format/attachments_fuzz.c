@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	slice_split(&message, '\n', &line);
 	const struct attachment_rules rules = {arena_cstr(&arena, line), 2000};
 	attachments_visit(&arena, message, &rules, see, &seen);
-	if (seen.count > ATTACHMENTS_MOST || seen.bytes > message.len ||
+	if (seen.count > ATTACHMENTS_MAX || seen.bytes > message.len ||
 		(seen.count > 0) != attachments_are_there(&arena, message, &rules))
 		abort();
 	arena_done(&arena);

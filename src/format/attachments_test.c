@@ -71,9 +71,9 @@ static void of_very_many_some_are_attached(void **state)
 	struct buf many = buf_heap();
 	(void)state;
 	buf_append(&many, SLICE("Content-Type: multipart/mixed; boundary=b\r\n\r\n"));
-	for (int i = 0; i < 3 * ATTACHMENTS_MOST; i++)
+	for (int i = 0; i < 3 * ATTACHMENTS_MAX; i++)
 		buf_append(&many, SLICE("--b\r\nContent-Type: application/pdf\r\n\r\nx\r\n"));
-	assert_int_equal(visit(buf_as_slice(&many), &rules, SIZE_MAX).count, ATTACHMENTS_MOST);
+	assert_int_equal(visit(buf_as_slice(&many), &rules, SIZE_MAX).count, ATTACHMENTS_MAX);
 	buf_done(&many);
 }
 

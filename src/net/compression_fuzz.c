@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-#define PLAIN_MOST MIB(1) /* looked at, of what an input makes */
+#define PLAIN_MAX MIB(1) /* looked at, of what an input makes */
 
 static void check_unpacked(enum unpacked unpacked, size_t len)
 {
@@ -21,8 +21,7 @@ static struct evbuffer *unpack_all(struct slice bytes, size_t at_a_time)
 	struct evbuffer *packed = evbuffer_new();
 	struct evbuffer *plain = evbuffer_new();
 	enum unpacked unpacked = UNPACKED_NOTHING;
-	while (bytes.len && unpacked != UNPACKED_BROKEN &&
-		evbuffer_get_length(plain) < PLAIN_MOST) {
+	while (bytes.len && unpacked != UNPACKED_BROKEN && evbuffer_get_length(plain) < PLAIN_MAX) {
 		struct slice some = slice_range(bytes, 0, at_a_time);
 		evbuffer_add(packed, some.ptr, some.len);
 		bytes = slice_from(bytes, some.len);
@@ -30,7 +29,7 @@ static struct evbuffer *unpack_all(struct slice bytes, size_t at_a_time)
 			size_t before = evbuffer_get_length(plain);
 			unpacked = compression_unpack(compression, packed, plain);
 			check_unpacked(unpacked, evbuffer_get_length(plain) - before);
-		} while (unpacked == UNPACKED_SOME && evbuffer_get_length(plain) < PLAIN_MOST);
+		} while (unpacked == UNPACKED_SOME && evbuffer_get_length(plain) < PLAIN_MAX);
 	}
 	compression_free(compression);
 	evbuffer_free(packed);
@@ -40,7 +39,7 @@ static struct evbuffer *unpack_all(struct slice bytes, size_t at_a_time)
 static void check_same(struct evbuffer *one, struct evbuffer *other)
 {
 	size_t len = MIN_OF(evbuffer_get_length(one), evbuffer_get_length(other));
-	assert(len >= PLAIN_MOST || evbuffer_get_length(one) == evbuffer_get_length(other));
+	assert(len >= PLAIN_MAX || evbuffer_get_length(one) == evbuffer_get_length(other));
 	assert(!len || !memcmp(evbuffer_pullup(one, (ssize_t)len),
 			       evbuffer_pullup(other, (ssize_t)len), len));
 }

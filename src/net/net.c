@@ -114,7 +114,7 @@ struct awaited {
 	int fd;
 	uint64_t until_ns;
 	size_t len; /* of the part of the header that has been read */
-	char bytes[PROXY_HEADER_MOST];
+	char bytes[PROXY_HEADER_MAX];
 };
 
 struct net {
@@ -312,7 +312,7 @@ static void on_header(evutil_socket_t fd, short what, void *argument)
 	const struct listener *listener = awaited->listener;
 	char *end = awaited->bytes + awaited->len;
 	bool is_silent = !(what & EV_READ);
-	ssize_t came = is_silent ? 0 : recv(fd, end, PROXY_HEADER_MOST - awaited->len, MSG_PEEK);
+	ssize_t came = is_silent ? 0 : recv(fd, end, PROXY_HEADER_MAX - awaited->len, MSG_PEEK);
 	struct slice bytes = slice_of(awaited->bytes, awaited->len + (size_t)MAX_OF(came, 0));
 	size_t len = proxy_header(bytes, &peer);
 	if (!len && came > 0 && proxy_header_is_partial(bytes) &&
@@ -505,7 +505,7 @@ void net_start(struct net *net)
 }
 
 /* Runs `what` on a reactor's thread and waits for it. */
-struct errand {
+struct overlapped {
 	struct reactor_task task;
 	void (*what)(struct net *net, size_t reactor);
 	struct net *net;
@@ -515,28 +515,29 @@ struct errand {
 	bool is_done;
 };
 
-static void run_errand(struct reactor_task *task)
+static void run_overlapped(struct reactor_task *task)
 {
-	struct errand *errand = (struct errand *)((char *)task - offsetof(struct errand, task));
-	errand->what(errand->net, errand->reactor);
-	AUTO_LOCK(&errand->lock);
-	errand->is_done = true;
-	condition_signal(&errand->done);
+	struct overlapped *overlapped =
+		(struct overlapped *)((char *)task - offsetof(struct overlapped, task));
+	overlapped->what(overlapped->net, overlapped->reactor);
+	AUTO_LOCK(&overlapped->lock);
+	overlapped->is_done = true;
+	condition_signal(&overlapped->done);
 }
 
 static void run_there(struct net *net, size_t reactor, void (*what)(struct net *, size_t))
 {
-	struct errand errand = {
-		.task.run = run_errand, .what = what, .net = net, .reactor = reactor};
-	mutex_init(&errand.lock);
-	condition_init(&errand.done);
-	reactor_post(net->reactors[reactor], &errand.task);
-	mutex_lock(&errand.lock);
-	while (!errand.is_done)
-		condition_wait(&errand.done, &errand.lock);
-	mutex_unlock(&errand.lock);
-	condition_done(&errand.done);
-	mutex_done(&errand.lock);
+	struct overlapped overlapped = {
+		.task.run = run_overlapped, .what = what, .net = net, .reactor = reactor};
+	mutex_init(&overlapped.lock);
+	condition_init(&overlapped.done);
+	reactor_post(net->reactors[reactor], &overlapped.task);
+	mutex_lock(&overlapped.lock);
+	while (!overlapped.is_done)
+		condition_wait(&overlapped.done, &overlapped.lock);
+	mutex_unlock(&overlapped.lock);
+	condition_done(&overlapped.done);
+	mutex_done(&overlapped.lock);
 }
 
 static void close_listeners(struct net *net, size_t reactor)

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 
 /* With CRLF. */
-#define LINE_MOST 107
+#define LINE_BYTES_MAX 107
 
 static const char signature[] = "\r\n\r\n\0\r\nQUIT\n";
 
@@ -61,7 +61,7 @@ size_t proxy_header(struct slice bytes, struct peer_address *inout_peer)
 {
 	if (slice_starts_with(bytes, slice_of(signature, sizeof(signature) - 1)))
 		return read_binary(bytes, inout_peer);
-	struct slice line = slice_range(bytes, 0, LINE_MOST);
+	struct slice line = slice_range(bytes, 0, LINE_BYTES_MAX);
 	const char *end = line.len ? memmem(line.ptr, line.len, "\r\n", 2) : NULL;
 	if (!end || !slice_starts_with(line, SLICE("PROXY ")))
 		return 0;
@@ -77,10 +77,10 @@ static bool agree(struct slice bytes, struct slice start)
 bool proxy_header_is_partial(struct slice bytes)
 {
 	if (agree(bytes, SLICE("PROXY ")))
-		return bytes.len < LINE_MOST && slice_find_char(bytes, '\n') == bytes.len;
+		return bytes.len < LINE_BYTES_MAX && slice_find_char(bytes, '\n') == bytes.len;
 	struct reader reader = reader_of(bytes);
 	reader_bytes(&reader, sizeof(signature) - 1 + 2);
 	reader_bytes(&reader, reader_u16(&reader));
 	return agree(bytes, slice_of(signature, sizeof(signature) - 1)) && reader.failed &&
-	       bytes.len < PROXY_HEADER_MOST;
+	       bytes.len < PROXY_HEADER_MAX;
 }

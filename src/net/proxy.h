@@ -7,7 +7,7 @@
 #include "net/peer.h"
 
 /* A header that is longer, with what it has beside the addresses, is none. */
-#define PROXY_HEADER_MOST 4096
+#define PROXY_HEADER_MAX 4096
 
 /* How long the header at the beginning is; 0: there is none, or not all of it. *inout_peer becomes
  * the client, and stays who has connected where the balancer speaks for itself. */

@@ -5,8 +5,8 @@
 #include "testing/test.h"
 #include "storage/bus/slots.h"
 
-#define HEARD_MOST 8192
-#define NODES_MOST 3
+#define HEARD_MAX 8192
+#define NODES_MAX 3
 #define PATIENCE_NS (120 * NS_PER_S)
 #define PUBLISHERS 4
 #define HINTS_EACH 500
@@ -16,7 +16,7 @@ static struct bus *(*open_bus)(void);
 static size_t prefetch_most;
 
 struct heard {
-	struct bus_hint hint;
+	struct bus_notification hint;
 	struct bus_work work;
 };
 
@@ -24,21 +24,21 @@ struct heard {
 struct node {
 	struct bus *bus;
 	struct mutex lock; /* of what follows */
-	struct heard changed[HEARD_MOST], taken[HEARD_MOST];
+	struct heard changed[HEARD_MAX], taken[HEARD_MAX];
 	size_t changed_count, taken_count, missed_count;
 	bool does_at_once; /* work is done as soon as it is taken */
 };
 
 struct world {
 	struct arena arena;
-	struct node nodes[NODES_MOST];
+	struct node nodes[NODES_MAX];
 };
 
 static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	arena_init(&w->arena);
-	for (size_t i = 0; i < NODES_MOST; i++)
+	for (size_t i = 0; i < NODES_MAX; i++)
 		mutex_init(&w->nodes[i].lock);
 	renew_bus();
 	*state = w;
@@ -48,7 +48,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
 	struct world *w = *state;
-	for (size_t i = 0; i < NODES_MOST; i++) {
+	for (size_t i = 0; i < NODES_MAX; i++) {
 		bus_close(w->nodes[i].bus);
 		mutex_done(&w->nodes[i].lock);
 	}
@@ -59,11 +59,11 @@ static int tear_down(void **state)
 
 /* ---- What the bus calls ---- */
 
-static void on_changed(void *context, const struct bus_hint *hint)
+static void on_changed(void *context, const struct bus_notification *hint)
 {
 	struct node *node = context;
 	AUTO_LOCK(&node->lock);
-	if (node->changed_count < HEARD_MOST)
+	if (node->changed_count < HEARD_MAX)
 		node->changed[node->changed_count++] = (struct heard){.hint = *hint};
 }
 
@@ -74,11 +74,11 @@ static void on_missed(void *context)
 	node->missed_count++;
 }
 
-static void on_take(void *context, const struct bus_hint *hint, struct bus_work work)
+static void on_take(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct node *node = context;
 	mutex_lock(&node->lock);
-	if (node->taken_count < HEARD_MOST)
+	if (node->taken_count < HEARD_MAX)
 		node->taken[node->taken_count++] = (struct heard){*hint, work};
 	mutex_unlock(&node->lock);
 	if (node->does_at_once)
@@ -130,7 +130,7 @@ static struct account_id account_of(unsigned number)
 
 static void publish(struct world *w, size_t i, unsigned number, uint64_t modseq)
 {
-	const struct bus_hint hint = {.account = account_of(number), .modseq = modseq};
+	const struct bus_notification hint = {.account = account_of(number), .modseq = modseq};
 	bus_publish(w->nodes[i].bus, &hint);
 }
 

@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "base/sync.h"
 
-#define HELD_MOST 32
+#define HELD_MAX 32
 
 struct fault_bus {
 	struct bus bus;
@@ -13,7 +13,7 @@ struct fault_bus {
 	struct bus_faults faults;
 	struct mutex lock; /* of what follows */
 	uint64_t random;
-	struct bus_hint held[HELD_MOST];
+	struct bus_notification held[HELD_MAX];
 	size_t held_count;
 };
 
@@ -36,13 +36,13 @@ static void fault_start(struct bus *bus)
 	bus_start(fault->inner);
 }
 
-static void fault_publish(struct bus *bus, const struct bus_hint *hint)
+static void fault_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	struct fault_bus *fault = fault_of(bus);
 	AUTO_LOCK(&fault->lock);
 	if (falls(fault, fault->faults.lost))
 		return;
-	if (fault->held_count < HELD_MOST && falls(fault, fault->faults.held_back)) {
+	if (fault->held_count < HELD_MAX && falls(fault, fault->faults.held_back)) {
 		fault->held[fault->held_count++] = *hint;
 		return;
 	}

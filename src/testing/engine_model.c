@@ -6,7 +6,7 @@
 #include "base/random.h"
 #include "base/world.h"
 
-#define STOP_AFTER_MOST 24
+#define STOP_AFTER_MAX 24
 #define HINTED 500 /* of the writes that a replica missed */
 
 /* ---- The cluster ---- */
@@ -373,7 +373,7 @@ static bool begin_call(struct model_call *call, struct model_store *store, struc
 	else if (model_happens(model, model->rates.refused))
 		ret_failure->code = refusals[model_random(model) % ARRAY_SIZE(refusals)];
 	if (model_happens(model, model->rates.stopped))
-		call->messages_left = 1 + (unsigned)(model_random(model) % STOP_AFTER_MOST);
+		call->messages_left = 1 + (unsigned)(model_random(model) % STOP_AFTER_MAX);
 	return ret_failure->code == FAILURE_NONE;
 }
 
@@ -463,9 +463,9 @@ struct range {
 static void read_range(struct model_call *call, enum level level, const struct range *range,
 	struct failure *ret_failure, struct model_rows *ret_rows)
 {
-	struct model_replica *targets[MODEL_MOST];
-	struct model_rows copies[MODEL_MOST];
-	struct model_replica *heard[MODEL_MOST];
+	struct model_replica *targets[MODEL_MAX];
+	struct model_rows copies[MODEL_MAX];
+	struct model_replica *heard[MODEL_MAX];
 	struct model_tally tally = {0};
 	size_t count = 0;
 	if (!model_is_alive(call, level)) {

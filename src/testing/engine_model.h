@@ -7,8 +7,8 @@
 
 #include "storage/engine/replicated.h"
 
-#define MODEL_CENTRES_MOST 2
-#define MODEL_REPLICAS_MOST 5 /* of one data centre */
+#define MODEL_CENTRES_MAX 2
+#define MODEL_REPLICAS_MAX 5 /* of one data centre */
 
 struct model;
 

@@ -6,19 +6,19 @@
  * progress, bring those who promised up to the latest commit, read, propose, commit. The version of
  * every row of a commit is its ballot. */
 
-#define CONTENTION_MOST_NS (1 * NS_PER_S)
+#define CONTENTION_MAX_NS (1 * NS_PER_S)
 #define ATTEMPTS_UNHEARD 6
 
 struct round {
 	struct model_call *call;
 	struct slice partition;
-	struct model_replica *scope[MODEL_MOST];
+	struct model_replica *scope[MODEL_MAX];
 	size_t scope_count;
 	size_t quorum;
 	uint64_t ballot;
 	/* Of the last prepare, by place in scope. */
-	bool has_promised[MODEL_MOST];
-	struct paxos_state states[MODEL_MOST];
+	bool has_promised[MODEL_MAX];
+	struct paxos_state states[MODEL_MAX];
 };
 
 static void begin_round(
@@ -149,7 +149,7 @@ static void back_off(struct model_call *call)
 /* True: a quorum has promised, knows the latest commit, and nothing older is in progress. */
 static bool prepare(struct round *round)
 {
-	uint64_t until_ns = clock_monotonic_ns() + CONTENTION_MOST_NS;
+	uint64_t until_ns = clock_monotonic_ns() + CONTENTION_MAX_NS;
 	int unheard = 0;
 	while (!round->call->is_stopped && op_time_left_ns(round->call->op) &&
 		clock_monotonic_ns() < until_ns) {
@@ -172,7 +172,7 @@ static bool prepare(struct round *round)
 static bool read_promised(
 	struct round *round, struct slice low, struct slice high, struct model_rows *ret_rows)
 {
-	struct model_rows copies[MODEL_MOST];
+	struct model_rows copies[MODEL_MAX];
 	size_t count = 0;
 	struct arena *arena = &round->call->op->arena;
 	for (size_t i = 0; i < round->scope_count; i++) {

@@ -7,7 +7,7 @@
 #include "testing/engine_model.h"
 #include "storage/engine/stored_key.h"
 
-#define MODEL_MOST (MODEL_CENTRES_MOST * MODEL_REPLICAS_MOST)
+#define MODEL_MAX (MODEL_CENTRES_MAX * MODEL_REPLICAS_MAX)
 
 struct model_row {
 	struct slice key; /* stored_key() */
@@ -91,7 +91,7 @@ struct model {
 	size_t references;
 	unsigned centres;
 	unsigned replica_count;
-	struct model_replica replicas[MODEL_MOST];
+	struct model_replica replicas[MODEL_MAX];
 	uint64_t repaired_us;
 	bool is_cut;
 	struct model_rates rates;
@@ -123,7 +123,7 @@ struct model_call {
 
 /* How many replicas have answered, by data centre. */
 struct model_tally {
-	unsigned by_centre[MODEL_CENTRES_MOST];
+	unsigned by_centre[MODEL_CENTRES_MAX];
 };
 
 /* ---- model_replica.c ---- */

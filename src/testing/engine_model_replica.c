@@ -256,7 +256,7 @@ static const struct model_row *next_merged(
 struct model_rows model_merge(
 	struct arena *arena, const struct model_rows *copies, size_t copy_count)
 {
-	size_t positions[MODEL_MOST] = {0};
+	size_t positions[MODEL_MAX] = {0};
 	size_t most = 0;
 	for (size_t i = 0; i < copy_count; i++)
 		most += copies[i].count;

@@ -81,7 +81,7 @@ static struct message_id add(
 
 static void remove_place(struct world *w, struct mailbox_id mailbox, uint32_t uid, uint64_t cursor)
 {
-	struct index_place place = {mailbox, uid};
+	struct index_location place = {mailbox, uid};
 	apply(w, (struct index_batch){.removed = &place, .removed_count = 1, .cursor = cursor});
 }
 
@@ -626,8 +626,8 @@ static struct index_entry *owed(struct world *w, size_t count)
 {
 	struct index_entry *entries;
 	size_t owed;
-	struct error *err =
-		index_owed(w->index, &w->op, w->account, w->inbox, 1, 10, &entries, &owed);
+	struct error *err = index_pending_attachments(
+		w->index, &w->op, w->account, w->inbox, 1, 10, &entries, &owed);
 	if (err)
 		fail_msg("%s", error_chain(&w->op.arena, err));
 	assert_int_equal(owed, count);
@@ -637,7 +637,7 @@ static struct index_entry *owed(struct world *w, size_t count)
 static struct search_texts owing(const char *text)
 {
 	struct search_texts texts = body(text);
-	texts.attached_state = INDEX_ATTACHED_OWED;
+	texts.attached_state = INDEX_ATTACHED_PENDING;
 	return texts;
 }
 
@@ -682,7 +682,7 @@ static void what_is_attached_comes_later_and_is_found_by_its_words(void **state)
 	struct index_entry *entries = owed(w, 1);
 	assert_int_equal(entries[0].uid, 5);
 	assert_true(ID_EQUAL(entries[0].message, message));
-	assert_int_equal(entries[0].attached, INDEX_ATTACHED_OWED);
+	assert_int_equal(entries[0].attached, INDEX_ATTACHED_PENDING);
 	assert_int_equal(only_ranked(w, both, "pelican", false), 0);
 	attach(w, &entries[0], "a letter", "the pelican and the ostrich", INDEX_ATTACHED_WHOLE);
 	owed(w, 0);
@@ -709,9 +709,9 @@ static void what_cannot_be_read_is_tried_again_and_then_given_up(void **state)
 	struct index_size size;
 	size_t count;
 	add_texts(w, w->inbox, 5, &texts);
-	attach(w, owed(w, 1), "a letter", "", INDEX_ATTACHED_OWED + 1);
+	attach(w, owed(w, 1), "a letter", "", INDEX_ATTACHED_PENDING + 1);
 	entries = owed(w, 1);
-	assert_int_equal(entries[0].attached, INDEX_ATTACHED_OWED + 1);
+	assert_int_equal(entries[0].attached, INDEX_ATTACHED_PENDING + 1);
 	assert_null(index_measure(w->index, &w->op, w->account, &size));
 	assert_int_equal(size.owed, 1);
 	attach(w, &entries[0], "a letter", "half", INDEX_ATTACHED_GIVEN_UP);

@@ -61,18 +61,18 @@ static void read_places(struct mail_world *w, struct message_id message, struct 
 {
 	struct arena *arena = &w->op.arena;
 	assert_null(engine_scan(w->engine, &w->op, &message_table, key_id(arena, message.uuid),
-		key_kind_row(arena, MESSAGE_PLACE), key_kind_row(arena, MESSAGE_PLACE + 1),
+		key_kind_row(arena, MESSAGE_LOCATION), key_kind_row(arena, MESSAGE_LOCATION + 1),
 		SIZE_MAX, false, READ_NORMAL, rows));
 }
 
-size_t mail_world_places(struct mail_world *w, struct message_id message)
+size_t mail_world_locations(struct mail_world *w, struct message_id message)
 {
 	struct engine_rows rows;
 	read_places(w, message, &rows);
 	return rows.count;
 }
 
-void mail_world_lose_place(struct mail_world *w, struct message_id message)
+void mail_world_lose_location(struct mail_world *w, struct message_id message)
 {
 	struct mutations gone;
 	struct engine_rows rows;
@@ -82,5 +82,5 @@ void mail_world_lose_place(struct mail_world *w, struct message_id message)
 	mutations_delete(&gone, &message_table, key_id(&w->op.arena, message.uuid),
 		rows.rows[0].key, rows.rows[0].version);
 	assert_null(engine_write(w->engine, &w->op, gone.items, gone.count, DURABLE));
-	assert_int_equal(mail_world_places(w, message), 0);
+	assert_int_equal(mail_world_locations(w, message), 0);
 }

@@ -32,5 +32,5 @@ void mail_world_commit_nothing(struct mail_world *w);
 struct mailbox_status mail_world_status(struct mail_world *w, const char *path);
 
 /* So many places are stored for the message; the one that it has is lost. */
-size_t mail_world_places(struct mail_world *w, struct message_id message);
-void mail_world_lose_place(struct mail_world *w, struct message_id message);
+size_t mail_world_locations(struct mail_world *w, struct message_id message);
+void mail_world_lose_location(struct mail_world *w, struct message_id message);

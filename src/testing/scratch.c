@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DESCRIPTORS_MOST 16
+#define DESCRIPTORS_MAX 16
 
 static char folder[] = "/tmp/holdfast-test-XXXXXX";
 static bool is_made;
@@ -35,5 +35,5 @@ static int remove_one(const char *path, const struct stat *status, int type, str
 
 int scratch_remove(void)
 {
-	return is_made && nftw(folder, remove_one, DESCRIPTORS_MOST, FTW_DEPTH | FTW_PHYS) != 0;
+	return is_made && nftw(folder, remove_one, DESCRIPTORS_MAX, FTW_DEPTH | FTW_PHYS) != 0;
 }

@@ -11,17 +11,17 @@
 #include "base/sync.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
 
-#define TAKEN_MOST 100000
+#define TAKEN_MAX 100000
 
 struct program {
 	struct bus *bus;
 	struct mutex lock; /* of what follows, and of what is said */
-	struct bus_work taken[TAKEN_MOST];
+	struct bus_work taken[TAKEN_MAX];
 	size_t taken_count;
 	bool keeps_work; /* it is not done before it is told so */
 };
 
-static void say_hint(struct program *program, const char *what, const struct bus_hint *hint)
+static void say_hint(struct program *program, const char *what, const struct bus_notification *hint)
 {
 	char text[UUID_TEXT_LENGTH + 1];
 	uuid_format(&hint->account.uuid, text);
@@ -30,7 +30,7 @@ static void say_hint(struct program *program, const char *what, const struct bus
 	fflush(stdout);
 }
 
-static void on_changed(void *context, const struct bus_hint *hint)
+static void on_changed(void *context, const struct bus_notification *hint)
 {
 	say_hint(context, "changed", hint);
 }
@@ -43,7 +43,7 @@ static void on_missed(void *context)
 	fflush(stdout);
 }
 
-static void on_take(void *context, const struct bus_hint *hint, struct bus_work work)
+static void on_take(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct program *program = context;
 	say_hint(program, "take", hint);
@@ -52,7 +52,7 @@ static void on_take(void *context, const struct bus_hint *hint, struct bus_work 
 		return;
 	}
 	AUTO_LOCK(&program->lock);
-	if (program->taken_count < TAKEN_MOST)
+	if (program->taken_count < TAKEN_MAX)
 		program->taken[program->taken_count++] = work;
 }
 
@@ -82,7 +82,7 @@ static void obey(struct program *program, const char *line)
 	char verb[16];
 	char text[64] = "";
 	unsigned long long modseq = 0;
-	struct bus_hint hint = {0};
+	struct bus_notification hint = {0};
 	if (sscanf(line, "%15s %63s %llu", verb, text, &modseq) < 1)
 		return;
 	hint.modseq = modseq;

@@ -143,7 +143,8 @@ void check_vault(struct sim_world *w, struct mail_store *store)
 		else if (i % 2)
 			works(w, "vault", vault_purge(&op, store, w->account, messages[i].id));
 	}
-	works(w, "purge", mail_store_reclaim(&op, store, DAY_NS / 1000, NULL, NULL, &removed));
+	works(w, "purge",
+		mail_store_collect_garbage(&op, store, DAY_NS / 1000, NULL, NULL, &removed));
 	check_world(w, store, "after a purge");
 }
 
@@ -173,7 +174,8 @@ void check_reclaim(struct sim_world *w, struct mail_store *store)
 	AUTO_OP(op, "reclaim");
 	size_t removed;
 	clock_sleep_ns(2 * DAY_NS);
-	works(w, "reclaim", mail_store_reclaim(&op, store, DAY_NS / 1000, NULL, NULL, &removed));
+	works(w, "reclaim",
+		mail_store_collect_garbage(&op, store, DAY_NS / 1000, NULL, NULL, &removed));
 	count_notes_elsewhere(w, &op);
 }
 
@@ -184,7 +186,8 @@ static void check_tidy(struct sim_world *w, struct op *op, struct mail_store *st
 	struct audit_report report;
 	size_t removed;
 	for (int round = 0; round < TIDY_ROUNDS; round++) {
-		if (!works(w, "tidy", mail_store_tidy(op, store, DAY_NS / 1000, &report)))
+		if (!works(w, "tidy",
+			    mail_store_collect_orphans(op, store, DAY_NS / 1000, &report)))
 			return;
 		for (int turn = 0; turn < 4; turn++) {
 			AUTO_OP(work, "work");
@@ -192,7 +195,8 @@ static void check_tidy(struct sim_world *w, struct op *op, struct mail_store *st
 			mail_store_work(&work, store);
 		}
 		if (!works(w, "tidy",
-			    mail_store_reclaim(op, store, DAY_NS / 1000, NULL, NULL, &removed)) ||
+			    mail_store_collect_garbage(
+				    op, store, DAY_NS / 1000, NULL, NULL, &removed)) ||
 			!works(w, "tidy", mail_store_audit(op, store, &report)) ||
 			report.live == report.blobs)
 			return;

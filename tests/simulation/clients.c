@@ -74,9 +74,9 @@ static bool find_box(struct client *c, struct op *op, int box, struct mailbox_id
 	return !err;
 }
 
-static void make_once_key(const struct sim_message *m, char key[ONCE_KEY_SIZE])
+static void make_once_key(const struct sim_message *m, char key[IDEMPOTENCY_KEY_SIZE])
 {
-	memset(key, 'k', ONCE_KEY_SIZE);
+	memset(key, 'k', IDEMPOTENCY_KEY_SIZE);
 	size_t len = m->own_length ? m->own_length : strlen(m->content);
 	memcpy(key, m->content + len - MIN_OF(len, (size_t)24), MIN_OF(len, (size_t)24));
 }
@@ -116,7 +116,7 @@ static struct sim_message *append_message(struct client *c, bool with_once_key)
 		return NULL;
 	for (int attempt = 0; attempt < 40; attempt++) {
 		AUTO_OP(op, "append");
-		char key[ONCE_KEY_SIZE];
+		char key[IDEMPOTENCY_KEY_SIZE];
 		struct append_result result;
 		struct append_request request = {.account = w->account,
 			.path = w->boxes[box],

@@ -109,7 +109,7 @@ static int64_t uncertain_commits(void)
 static bool deliver_once(struct sim_node *node, struct mail *mail, size_t path)
 {
 	AUTO_OP(op, "deliver");
-	char key[ONCE_KEY_SIZE] = {0};
+	char key[IDEMPOTENCY_KEY_SIZE] = {0};
 	struct append_result result;
 	const struct append_request request = {.account = sim.accounts[mail->account],
 		.path = paths[path],
@@ -240,7 +240,7 @@ static void start_node(int number)
 {
 	struct sim_node *node = &sim.world->nodes[number];
 	sim.world->blobs[number] = blob_inline_new(
-		blob_engine_new(node->engine), node->engine, number ? BLOB_INLINE_MOST : 0);
+		blob_engine_new(node->engine), node->engine, number ? BLOB_INLINE_MAX : 0);
 	node->store = mail_store_new(node->engine, node->ledger, sim.world->blobs[number]);
 	mail_repair_attach(node->store);
 	mail_merge_attach(node->store);
@@ -282,7 +282,8 @@ static void tend_once(struct op *op, int number)
 	if (draw == 0)
 		tries(op, "a planned move", account_move(op, store, account, sim_below(2)));
 	else if (draw == 1)
-		tries(op, "reclaim", mail_store_reclaim(op, store, GRACE_US, NULL, NULL, &removed));
+		tries(op, "reclaim",
+			mail_store_collect_garbage(op, store, GRACE_US, NULL, NULL, &removed));
 	else
 		tries(op, "reconcile", account_reconcile(op, store, account, &report));
 }
@@ -447,8 +448,9 @@ static void check_mail(struct mail_store *store)
 	}
 	for (int i = 0; i < sim.mail_count; i++) {
 		const struct mail *mail = &sim.mails[i];
-		bool is_promised = sim.is_one_lost ? mail->is_everywhere : mail->is_acknowledged;
-		if (!mail->found && is_promised && !mail->was_expunged)
+		bool commits_if_noop =
+			sim.is_one_lost ? mail->is_everywhere : mail->is_acknowledged;
+		if (!mail->found && commits_if_noop && !mail->was_expunged)
 			sim_fail(sim.world, "acknowledged mail %d is lost", i);
 		if (mail->found > 1 &&
 			!(sim.has_failed_over && (mail->was_retried || mail->was_moved)))
@@ -468,7 +470,8 @@ static void check_node(struct sim_node *node)
 			!homes_are_settled(node->engine->sites, &homes))
 			sim_fail(sim.world, "an old generation is left");
 	}
-	works(&op, "reclaim", mail_store_reclaim(&op, node->store, GRACE_US, NULL, NULL, &removed));
+	works(&op, "reclaim",
+		mail_store_collect_garbage(&op, node->store, GRACE_US, NULL, NULL, &removed));
 	check_mail(node->store);
 	if (!sim.is_one_lost)
 		belongings_check(

@@ -149,7 +149,7 @@ static void repeat(struct error *(*step)(struct op *op, struct queue *queue, boo
 			node->busy++;
 			const struct error *err = step(&op, sim.queues[fiber_node()], &has_more);
 			node->busy--;
-			if (err && !error_is_passing(err) && err->kind != ERR_NOT_FOUND)
+			if (err && !error_is_outage(err) && err->kind != ERR_NOT_FOUND)
 				sim_fail(sim.world, "%s", error_chain(&op.arena, err));
 		}
 		clock_sleep_ns(

@@ -61,7 +61,7 @@ static void set_up(struct sim_world *w)
 	for (int i = 0; i < w->node_count; i++) {
 		/* The nodes may be told differently: each reads what the other has stored. */
 		w->blobs[i] = blob_inline_new(blob_engine_new(w->nodes[i].engine),
-			w->nodes[i].engine, sim_below(2) ? BLOB_INLINE_MOST : 0);
+			w->nodes[i].engine, sim_below(2) ? BLOB_INLINE_MAX : 0);
 		must(ledger_open(&op, NULL, &w->nodes[i].ledger));
 		fibers_set_skew(i, (int64_t)sim_below(2000000) - 1000000);
 		start_node(w, i);
@@ -157,9 +157,10 @@ static void janitor_run(void *argument)
 		size_t removed;
 		node->busy++;
 		/* What fails is done the next time. */
-		struct error *err = mail_store_tidy(&op, node->store, GRACE_US, &report);
+		struct error *err = mail_store_collect_orphans(&op, node->store, GRACE_US, &report);
 		if (!err)
-			err = mail_store_reclaim(&op, node->store, GRACE_US, NULL, NULL, &removed);
+			err = mail_store_collect_garbage(
+				&op, node->store, GRACE_US, NULL, NULL, &removed);
 		node->busy--;
 		(void)err;
 	}
@@ -171,14 +172,14 @@ static void tend_run(void *argument)
 {
 	struct worker *worker = argument;
 	struct sim_world *w = worker->world;
-	const struct solve_scope scope = {0};
+	const struct repair_scope scope = {0};
 	while (w->clients_left > 0) {
 		clock_sleep_ns((10 + sim_below(200)) * NS_PER_MS);
 		struct sim_node *node = &w->nodes[worker->node];
 		if (node->is_down)
 			continue;
 		AUTO_OP(op, "tend");
-		struct solve_report solved = {0};
+		struct account_repair_report solved = {0};
 		struct fill_report filled = {0};
 		node->busy++;
 		/* What fails is done the next time. */
@@ -201,7 +202,7 @@ static void move_run(void *argument)
 		AUTO_OP(op, "move");
 		node->busy++;
 		struct error *err = account_move(&op, node->store, w->account, sim_below(2));
-		if (err && !error_is_passing(err))
+		if (err && !error_is_outage(err))
 			sim_fail(w, "a move fails: %s", error_chain(&op.arena, err));
 		node->busy--;
 	}
@@ -390,7 +391,7 @@ static int show_planted(uint64_t seed, unsigned scenarios)
 		[BUG_HASTY_VERDICT] = {"hasty verdict", 127},
 		[BUG_RESENT_CAS] = {"CAS sent again at the fallback"},
 		[BUG_APPLIED_ALONE] = {"change applied by itself", 24},
-		[BUG_FORGOTTEN_PLACE] = {"shared content removed"},
+		[BUG_FORGOTTEN_LOCATION] = {"shared content removed"},
 		[BUG_LATE_COMMIT] = {"commit sent after its content's grace", 1850},
 		[BUG_MIXED_BATCH] = {"row deleted and inserted in one batch"},
 		[BUG_KEPT_UIDVALIDITY] = {"UIDVALIDITY kept across a failover"},

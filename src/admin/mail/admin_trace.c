@@ -19,10 +19,10 @@
 /* An answer comes in this time. If it has not found the mail by then it says where to go on. */
 #define TRACE_MS 800
 #define PAGE_UIDS 256U
-#define ACCOUNTS_MOST 16
-#define FOUND_MOST 16
+#define ACCOUNTS_MAX 16
+#define FOUND_MAX 16
 /* Between the id in an answer and the mail's place in a mailbox. */
-#define DELIVERY_MOST_US (3600 * US_PER_S)
+#define DELIVERY_MAX_US (3600 * US_PER_S)
 
 /* Where an answer ended: what is to be looked at next. */
 struct trace_position {
@@ -89,7 +89,7 @@ static const char *with_levels(struct arena *arena, const char *detail, const st
 	return detail;
 }
 
-static void tell_notes(struct trace *trace, const struct step_note *notes, size_t count)
+static void tell_notes(struct trace *trace, const struct step_event *notes, size_t count)
 {
 	struct arena *arena = &trace->request->op.arena;
 	for (size_t i = 0; i < count; i++) {
@@ -114,7 +114,7 @@ static void tell_notes(struct trace *trace, const struct step_note *notes, size_
 }
 
 /* What the nodes have told each other of an operation. */
-static size_t find_told(struct trace *trace, struct uuid operation, struct step_note **ret_notes)
+static size_t find_told(struct trace *trace, struct uuid operation, struct step_event **ret_notes)
 {
 	struct op *op = &trace->request->op;
 	struct engine *engine = mail_store_engine(trace->request->context->store);
@@ -149,7 +149,7 @@ static bool find_operation(struct slice received, struct uuid *ret_operation)
 
 static void tell_tries_of(struct trace *trace, struct uuid operation)
 {
-	struct step_note *notes = NULL;
+	struct step_event *notes = NULL;
 	if (trace->has_tries)
 		return;
 	size_t count = find_told(trace, operation, &notes);
@@ -181,7 +181,7 @@ static bool may_be(const struct trace *trace, const struct message *message)
 	if (!trace->is_operation)
 		return true;
 	return message->save_date_us + US_PER_S >= begun_us &&
-	       message->save_date_us <= begun_us + DELIVERY_MOST_US;
+	       message->save_date_us <= begun_us + DELIVERY_MAX_US;
 }
 
 static struct error *is_it(
@@ -292,7 +292,7 @@ static bool is_over(struct trace *trace, struct trace_position next)
 {
 	if (!trace->is_cut)
 		trace->next = next;
-	trace->is_cut = trace->is_cut || trace->found >= FOUND_MOST ||
+	trace->is_cut = trace->is_cut || trace->found >= FOUND_MAX ||
 			(trace->has_moved && clock_monotonic_ns() > trace->until_ns);
 	return trace->is_cut;
 }
@@ -438,7 +438,7 @@ static struct error *narrow_by_time(struct trace *trace, struct account_id accou
 	if (!trace->is_operation || uids->count == 0)
 		return NULL;
 	TRY(first_saved(trace, account, snapshot, begun_us - MIN_OF(begun_us, US_PER_S), &from));
-	TRY(first_saved(trace, account, snapshot, begun_us + DELIVERY_MOST_US + 1, &to));
+	TRY(first_saved(trace, account, snapshot, begun_us + DELIVERY_MAX_US + 1, &to));
 	uid_set_init(&within, &trace->request->op.arena);
 	for (; from < to; from++)
 		if (uid_set_contains(uids, snapshot_at(snapshot, from).uid))
@@ -539,7 +539,7 @@ static struct error *look_at_named(struct trace *trace, const struct named_messa
 				uuid_text(&op->arena, named->operation)));
 		tell_tries_of(trace, named->operation);
 	}
-	TRY(message_places(op, store, named->account, named->id, FOUND_MOST, &places, &count));
+	TRY(message_locations(op, store, named->account, named->id, FOUND_MAX, &places, &count));
 	if (!count)
 		return tell_deleted(trace, named);
 	TRY(mailbox_list(op, store, named->account, &mailboxes));
@@ -554,7 +554,7 @@ static struct error *look_at_named(struct trace *trace, const struct named_messa
 /* ---- asking ---- */
 
 struct accounts {
-	struct account_id ids[ACCOUNTS_MOST];
+	struct account_id ids[ACCOUNTS_MAX];
 	size_t count;
 };
 
@@ -563,7 +563,7 @@ static void add_account(struct accounts *accounts, struct uuid id)
 	for (size_t i = 0; i < accounts->count; i++)
 		if (uuid_equal(accounts->ids[i].uuid, id))
 			return;
-	if (accounts->count < ACCOUNTS_MOST)
+	if (accounts->count < ACCOUNTS_MAX)
 		accounts->ids[accounts->count++].uuid = id;
 }
 
@@ -577,13 +577,13 @@ static struct error *look_by_name(struct trace *trace, const struct account_id *
 	if (trace->is_operation)
 		return NULL;
 	TRY(messages_named(&trace->request->op, trace->request->context->store, trace->name_hash,
-		account, FOUND_MOST, &named, &count));
+		account, FOUND_MAX, &named, &count));
 	for (size_t i = 0; i < count; i++) {
-		if (!trace->goes_on && trace->found < FOUND_MOST)
+		if (!trace->goes_on && trace->found < FOUND_MAX)
 			TRY(look_at_named(trace, &named[i]));
 		add_account(accounts, named[i].account.uuid);
 	}
-	trace->has_room = count < FOUND_MOST && trace->found < FOUND_MOST;
+	trace->has_room = count < FOUND_MAX && trace->found < FOUND_MAX;
 	*ret_is_done = trace->found || trace->is_deleted;
 	return NULL;
 }
@@ -603,7 +603,7 @@ static struct error *no_account(struct trace *trace)
 			  "recording, give the recipient's address");
 }
 
-static struct error *look(struct trace *trace, const struct step_note *notes, size_t count)
+static struct error *look(struct trace *trace, const struct step_event *notes, size_t count)
 {
 	bool is_done;
 	struct user_info user;
@@ -636,7 +636,7 @@ static struct error *look(struct trace *trace, const struct step_note *notes, si
 		if (!trace->goes_on ||
 			compare_accounts(&accounts.ids[i], &trace->after.account) >= 0)
 			TRY(look_in_account(trace, accounts.ids[i]));
-	trace->has_room = accounts.count < ACCOUNTS_MOST;
+	trace->has_room = accounts.count < ACCOUNTS_MAX;
 	return NULL;
 }
 
@@ -706,7 +706,7 @@ static json_t *next_json(struct trace *trace)
 			(unsigned long long)trace->looked_at));
 }
 
-static void tell_beginning(struct trace *trace, const struct step_note *notes, size_t count)
+static void tell_beginning(struct trace *trace, const struct step_event *notes, size_t count)
 {
 	if (trace->is_operation)
 		tell(trace, uuid_made_at_us(trace->operation), "accepted", "begun",
@@ -716,7 +716,7 @@ static void tell_beginning(struct trace *trace, const struct step_note *notes, s
 
 static struct error *get_trace(struct admin_request *request)
 {
-	struct step_note *notes;
+	struct step_event *notes;
 	struct trace trace = {.request = request, .id = request->parts[2]};
 	trace.is_operation = uuid_parse(trace.id, &trace.operation);
 	trace.name_hash = message_id_hash(trace.id);

@@ -63,13 +63,13 @@ static const struct admin_field letter_whole_fields[] = {
 	{0},
 };
 static const struct admin_field filter_fields[] = {
-	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
+	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MAX},
 	{"domain", ADMIN_TEXT, "Only accounts in this domain", ADMIN_OPTIONAL, 1, 320},
 	{"address", ADMIN_TEXT, "Only this account", ADMIN_OPTIONAL, 1, 320},
 	{0},
 };
 static const struct admin_field group_fields[] = {
-	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MOST},
+	{"consumer", ADMIN_TEXT, "Only this consumer", ADMIN_OPTIONAL, 1, CONSUMER_NAME_MAX},
 	{"domain", ADMIN_TEXT, "Only accounts in this domain", ADMIN_OPTIONAL, 1, 320},
 	{"address", ADMIN_TEXT, "Only this account", ADMIN_OPTIONAL, 1, 320},
 	{"after", ADMIN_TEXT, "The \"next\" of the previous response", ADMIN_OPTIONAL, 1, 320},

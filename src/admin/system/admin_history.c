@@ -11,9 +11,9 @@
 
 #define PERIOD_S 10
 #define SAMPLES (6 * 3600 / PERIOD_S)
-#define POINTS_MOST 360
+#define POINTS_MAX 360
 #define MINUTES_DEFAULT 60
-#define MINUTES_MOST (SAMPLES * PERIOD_S / 60)
+#define MINUTES_MAX (SAMPLES * PERIOD_S / 60)
 
 enum series_kind { SERIES_RATE, SERIES_GAUGE, SERIES_P50, SERIES_P99 };
 
@@ -170,7 +170,7 @@ static struct error *get_history(struct admin_request *request)
 	json_t *list = json_array();
 	AUTO_LOCK(&history->lock);
 	size_t count = MIN_OF(wanted, history->count);
-	size_t width = (wanted + POINTS_MOST - 1) / POINTS_MOST;
+	size_t width = (wanted + POINTS_MAX - 1) / POINTS_MAX;
 	for (size_t i = 0; i < SERIES_COUNT; i++)
 		json_array_append_new(list, series_json(history, i, count, width));
 	request->answer = json_pack("{s:I, s:I, s:o}", "period_s", (json_int_t)width * PERIOD_S,
@@ -179,8 +179,7 @@ static struct error *get_history(struct admin_request *request)
 }
 
 static const struct admin_field query_fields[] = {
-	{"minutes", ADMIN_NUMBER, "Minutes of history; default 60", ADMIN_OPTIONAL, 1,
-		MINUTES_MOST},
+	{"minutes", ADMIN_NUMBER, "Minutes of history; default 60", ADMIN_OPTIONAL, 1, MINUTES_MAX},
 	{0}};
 static const struct admin_field series_fields[] = {
 	{"name", ADMIN_TEXT, "The name"},

@@ -58,7 +58,7 @@ static struct engine *engine_of(struct admin_request *request)
 
 json_t *admin_task_counts_json(const struct task *task)
 {
-	uint64_t counts[TASK_COUNTS_MOST];
+	uint64_t counts[TASK_COUNTS_MAX];
 	const struct task_kind *kind = task_kind_find(task->kind);
 	json_t *object = json_object();
 	task_counts(task, counts);

@@ -322,12 +322,13 @@ static struct error *get_user(struct admin_request *request)
 {
 	struct user_info user;
 	struct quota quota;
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
 	TRY(mailbox_quota(&request->op, request->context->store, user.account, &quota));
 	/* A maildrop has no head, and no home. */
 	if (!mail_store_maildrops(request->context->store))
-		TRY(account_facts_get(&request->op, request->context->store, user.account, &facts));
+		TRY(account_status_get(
+			&request->op, request->context->store, user.account, &facts));
 	request->answer = user_json(&request->op, &user);
 	json_object_set_new(request->answer, "used",
 		json_pack("{s:I, s:I}", "bytes", (json_int_t)quota.used_bytes, "count",
@@ -355,13 +356,14 @@ static bool may_go_on(void *context, size_t rows)
 static struct error *solve_user(struct admin_request *request)
 {
 	struct user_info user;
-	struct solve_report report = {0};
-	const struct solve_scope scope = {.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS |
-						   SOLVE_CONTENT | SOLVE_PLACES | SOLVE_STRAYS,
+	struct account_repair_report report = {0};
+	const struct repair_scope scope = {.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS |
+						    REPAIR_CONTENT | REPAIR_LOCATIONS |
+						    REPAIR_STRAYS,
 		.pace = may_go_on,
 		.pace_context = request->work};
 	TRY(user_get(&request->op, request->context->accounts, NAME(request), &user));
-	TRY(mail_store_solve_parts(
+	TRY(mail_store_repair_parts(
 		&request->op, request->context->store, user.account, &scope, &report));
 	request->answer = json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}",
 		"mailboxes", (json_int_t)report.mailboxes, "checked",

@@ -28,7 +28,7 @@ static const struct admin_field request_fields[] = {
 	{"security", ADMIN_TEXT, "Default tls; clear sends the password unencrypted",
 		ADMIN_OPTIONAL, .choices = securities},
 	{"certificates", ADMIN_TEXT, "CA certificates in PEM format; default: the system's",
-		ADMIN_OPTIONAL, 1, IMPORT_CA_MOST},
+		ADMIN_OPTIONAL, 1, IMPORT_CA_MAX},
 	{"user", ADMIN_TEXT, "The user name on the remote server", 0, 1, 320},
 	{"act_as", ADMIN_TEXT, "The account to access, if the user may act for others",
 		ADMIN_OPTIONAL, 1, 320},

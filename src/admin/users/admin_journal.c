@@ -86,10 +86,10 @@ static struct error *add_guest_events(struct admin_request *request, const struc
 	struct op *op = &request->op;
 	const struct principal who = {
 		user->account, request->context->store, request->context->accounts};
-	struct account_facts facts;
+	struct account_status facts;
 	struct journal_page page;
 	struct acl_user guest;
-	TRY(account_facts_get(op, who.store, owner, &facts));
+	TRY(account_status_get(op, who.store, owner, &facts));
 	if (!request->is_self_service && admin_may_see(request, facts.address))
 		return NULL;
 	TRY(access_acl_user(op, who, owner, &guest));

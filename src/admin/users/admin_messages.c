@@ -11,7 +11,7 @@
 
 #define ADDRESS(request) ((request)->parts[2])
 #define UID(request) ((request)->parts[4])
-#define FLAGS_MOST 64
+#define FLAGS_MAX 64
 
 static const struct admin_field new_message_fields[] = {
 	{"mailbox", ADMIN_TEXT, "The destination mailbox, which must exist", 0, 1, 1000},
@@ -73,9 +73,9 @@ static struct error *account_named(struct admin_request *request, struct account
 static struct error *read_flags(struct admin_request *request, struct append_request *append)
 {
 	json_t *list = json_object_get(request->body, "flags");
-	struct slice *keywords = ARENA_ARRAY(&request->op.arena, struct slice, FLAGS_MOST);
-	if (json_array_size(list) > FLAGS_MOST)
-		return op_fail(&request->op, ERR_INVALID, "more than %d flags", FLAGS_MOST);
+	struct slice *keywords = ARENA_ARRAY(&request->op.arena, struct slice, FLAGS_MAX);
+	if (json_array_size(list) > FLAGS_MAX)
+		return op_fail(&request->op, ERR_INVALID, "more than %d flags", FLAGS_MAX);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		json_t *item = json_array_get(list, i);
 		struct slice name = slice_of(json_string_value(item), json_string_length(item));

@@ -148,8 +148,8 @@ static struct error *read_excluded(struct admin_request *request, struct slice *
 	struct op *op = &request->op;
 	const json_t *list = json_object_get(request->body, "exclude");
 	struct buf lines = buf_in(&op->arena);
-	if (json_array_size(list) > IMPORT_PATTERNS_MOST)
-		return op_fail(op, ERR_INVALID, "more than %d patterns", IMPORT_PATTERNS_MOST);
+	if (json_array_size(list) > IMPORT_PATTERNS_MAX)
+		return op_fail(op, ERR_INVALID, "more than %d patterns", IMPORT_PATTERNS_MAX);
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		struct slice pattern = slice_from_cstr(json_string_value(json_array_get(list, i)));
 		if (!pattern.len || slice_find_char(pattern, '\n') < pattern.len)

@@ -47,9 +47,9 @@ static struct error *account_scope(
 	struct admin_request *request, struct account_id account, struct scope *ret_scope)
 {
 	struct op *op = &request->op;
-	struct account_facts facts;
+	struct account_status facts;
 	struct user_info user;
-	TRY(account_facts_get(op, request->context->store, account, &facts));
+	TRY(account_status_get(op, request->context->store, account, &facts));
 	retention_scopes(&op->arena, account, facts.address, ret_scope->keys);
 	ret_scope->key_count = RETENTION_SCOPES;
 	struct error *err = user_get(op, request->context->accounts, facts.address, &user);

@@ -40,12 +40,12 @@ static const struct admin_field preview_fields[] = {
 static struct error *complete_request(
 	struct admin_request *request, struct undo_request *undo, struct user_info *ret_user)
 {
-	struct account_facts facts;
+	struct account_status facts;
 	if (!features_allow(FEATURE_LEVEL_2))
 		return op_fail(
 			&request->op, ERR_INVALID, "undo requires that every node is upgraded");
 	TRY(admin_path_user(request, ret_user));
-	TRY(account_facts_get(&request->op, request->context->store, ret_user->account, &facts));
+	TRY(account_status_get(&request->op, request->context->store, ret_user->account, &facts));
 	if (!undo->until_us || undo->until_us > facts.modseq)
 		undo->until_us = facts.modseq;
 	if (slice_equal_nocase(undo->folder, SLICE("INBOX")))

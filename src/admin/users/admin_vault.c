@@ -10,7 +10,7 @@
 #define ACCOUNT(request) ((request)->parts[2])
 #define MESSAGE(request) ((request)->parts[4])
 
-#define TERMS_MOST 32
+#define TERMS_MAX 32
 
 static const struct admin_field list_query[] = {
 	{"limit", ADMIN_NUMBER, "Maximum number of messages; default: all", ADMIN_OPTIONAL, 1},
@@ -94,12 +94,12 @@ static struct error *terms_argument(struct admin_request *request, struct vault_
 {
 	struct slice rest = admin_argument(request, "terms");
 	struct slice text;
-	struct vault_term *terms = ARENA_ARRAY(&request->op.arena, struct vault_term, TERMS_MOST);
+	struct vault_term *terms = ARENA_ARRAY(&request->op.arena, struct vault_term, TERMS_MAX);
 	while (slice_split(&rest, '\n', &text)) {
 		if (!text.len)
 			continue;
-		if (filter->term_count == TERMS_MOST)
-			return op_fail(&request->op, ERR_INVALID, "more than %d terms", TERMS_MOST);
+		if (filter->term_count == TERMS_MAX)
+			return op_fail(&request->op, ERR_INVALID, "more than %d terms", TERMS_MAX);
 		terms[filter->term_count++] = vault_term_parse(&request->op.arena, text);
 	}
 	filter->terms = terms;

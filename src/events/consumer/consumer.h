@@ -40,7 +40,7 @@ struct consumer_outcome {
 	uint64_t retry_after_ms; /* not earlier than that; 0: as the consumer's turn comes */
 };
 
-#define CONSUMER_NAME_MOST 64
+#define CONSUMER_NAME_MAX 64
 
 struct consumer {
 	const char *name; /* "usage", "webhook-crm": small letters, digits and '-', for ever */
@@ -58,7 +58,7 @@ struct consumer {
 	void *context;
 };
 
-#define CONSUMERS_MOST 32
+#define CONSUMERS_MAX 32
 
 /* Borrows the store. It holds the notes in `dirty` of accounts that a consumer is behind with. */
 struct consumers *consumers_new(struct mail_store *store);

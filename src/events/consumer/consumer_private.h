@@ -21,7 +21,7 @@ struct consumer_config {
 
 extern struct consumer_config consumer_config;
 
-#define REASON_MOST 500 /* bytes of why an event failed, as it is kept */
+#define REASON_MAX 500 /* bytes of why an event failed, as it is kept */
 
 /* ---- One consumer at work ---- */
 
@@ -39,7 +39,7 @@ struct lane {
 struct consumers {
 	struct mail_store *store;
 	struct engine *engine;
-	struct lane lanes[CONSUMERS_MOST];
+	struct lane lanes[CONSUMERS_MAX];
 	size_t lane_count;
 	struct bus *bus;          /* NULL: none */
 	_Atomic bool is_prepared; /* each lane knows when it was born */

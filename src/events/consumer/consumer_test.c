@@ -12,7 +12,7 @@
 #include "testing/mail_world.h"
 
 #define PATIENCE_NS (120 * NS_PER_S)
-#define SEEN_MOST 500
+#define SEEN_MAX 500
 
 /* A receiver, as a consumer has one. */
 struct receiver {
@@ -21,7 +21,7 @@ struct receiver {
 		struct account_id account;
 		uint64_t modseq;
 		struct uuid operation;
-	} seen[SEEN_MOST];
+	} seen[SEEN_MAX];
 	size_t count; /* of tries */
 	/* Fails so many tries of this account (nil: of any). */
 	unsigned failures;
@@ -48,7 +48,7 @@ static struct error *receive(struct op *op, void *context, const struct consumer
 {
 	struct receiver *receiver = context;
 	AUTO_LOCK(&receiver->lock);
-	assert_true(receiver->count < SEEN_MOST);
+	assert_true(receiver->count < SEEN_MAX);
 	receiver->seen[receiver->count++] =
 		(struct seen){event->account, event->modseq, event->operation_id};
 	assert_true(event->entry.len && event->address.len);
@@ -222,7 +222,7 @@ static void what_was_not_told_is_found_after_a_kill(void **state)
 	append(w);
 	restart(w);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 1);
 }
 
@@ -682,7 +682,7 @@ static bool is_noted(struct world *w)
 {
 	struct account_id *accounts;
 	size_t count;
-	check(w, mail_store_noted(&w->m.op, w->m.store, &accounts, &count));
+	check(w, mail_store_dirty_accounts(&w->m.op, w->m.store, &accounts, &count));
 	for (size_t i = 0; i < count; i++)
 		if (ID_EQUAL(accounts[i], w->m.account))
 			return true;
@@ -718,7 +718,7 @@ static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 	append(w);
 	restart(w);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 1);
 	struct account_id found;
 	assert_true(backlog_take(&lane(w)->backlog, &found, NULL));
@@ -726,7 +726,7 @@ static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 	struct turn turn = turn_of(w, found);
 	backlog_give_back(&lane(w)->backlog, found, &turn);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 0);
 }
 
@@ -751,7 +751,7 @@ static void a_damaged_cursor_stops_nobody(void **state)
 	check(w, engine_write(w->engine, op, rows.items, rows.count, DURABLE));
 	restart(w);
 	check(w, consumers_sweep(op, w->consumers));
-	backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 2);
 	assert_int_equal(turn(w).end, TURN_DONE);
 	size_t count = w->receiver.count;
@@ -764,7 +764,7 @@ static void a_damaged_cursor_stops_nobody(void **state)
 static void announce(void *context, struct account_id account, uint64_t modseq)
 {
 	struct world *w = context;
-	const struct bus_hint hint = {account, modseq};
+	const struct bus_notification hint = {account, modseq};
 	bus_publish(w->speaker, &hint);
 }
 
@@ -796,7 +796,7 @@ static void hints_doubled_and_reordered_make_each_event_come_once_and_in_order(v
 	uint64_t last = 0;
 	for (int i = 0; i < 100; i++)
 		last = append(w);
-	const struct bus_hint hint = {w->m.account, UINT64_MAX};
+	const struct bus_notification hint = {w->m.account, UINT64_MAX};
 	bus_publish(w->speaker, &hint);
 	assert_true(comes_to(w, last));
 	AUTO_LOCK(&w->receiver.lock);
@@ -834,7 +834,7 @@ static void accounts_that_fail_hold_up_no_other(void **state)
 	begin(w, &none);
 	append_to(w, w->other);
 	for (uint64_t i = 0; i < 150; i++) {
-		const struct bus_hint hint = {w->other, i + 1};
+		const struct bus_notification hint = {w->other, i + 1};
 		bus_publish(w->speaker, &hint);
 	}
 	assert_true(comes_to(w, append(w)));
@@ -842,7 +842,7 @@ static void accounts_that_fail_hold_up_no_other(void **state)
 	uint64_t oldest_ns;
 	uint64_t until_ns = clock_monotonic_ns() + PATIENCE_NS;
 	do
-		backlog_look(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+		backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
 	while (!(waiting == 1 && retrying == 1) && clock_monotonic_ns() < until_ns);
 	assert_int_equal(retrying, 1);
 	assert_true(oldest_ns);

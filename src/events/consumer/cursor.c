@@ -36,7 +36,7 @@ static struct error *read_cursor(struct op *op, const struct engine_rows *rows,
 	if (!row)
 		return NULL;
 	struct error *err = row_decode(op, &cursor_row, row->value, &cursor);
-	if (engine_passes_over(op, &cursor_table, err))
+	if (engine_skip_damaged(op, &cursor_table, err))
 		return NULL;
 	TRY(err);
 	*ret_modseq = cursor.modseq;
@@ -57,7 +57,7 @@ struct error *position_read(struct op *op, const struct lane *lane, struct accou
 	if (retry) {
 		struct error *err =
 			row_decode(op, &cursor_retry_row, retry->value, &position.retry);
-		if (engine_passes_over(op, &cursor_table, err))
+		if (engine_skip_damaged(op, &cursor_table, err))
 			position.retry = (struct cursor_retry){0};
 		else
 			TRY(err);

@@ -45,11 +45,11 @@ static struct error *name_message(struct op *op, struct consumers *consumers, st
 /* What cannot be read of the account may be why it is not indexed. */
 static struct error *name_account(struct op *op, struct consumers *consumers, struct letter *letter)
 {
-	struct account_facts facts = {0};
-	struct error *err = account_facts_get(op, consumers->store, letter->account, &facts);
+	struct account_status facts = {0};
+	struct error *err = account_status_get(op, consumers->store, letter->account, &facts);
 	if (!err)
 		letter->row.address = facts.address;
-	bool is_in_the_way = err && (error_is_passing(err) || err->kind == ERR_NOT_FOUND);
+	bool is_in_the_way = err && (error_is_outage(err) || err->kind == ERR_NOT_FOUND);
 	return is_in_the_way ? err : NULL;
 }
 
@@ -66,14 +66,14 @@ static struct error *put(struct op *op, struct consumers *consumers,
 		.row = {.attempts = attempts,
 			.first_failed_us = now_us,
 			.failed_us = now_us,
-			.last_error = slice_range(slice_from_cstr(reason), 0, REASON_MOST)}};
+			.last_error = slice_range(slice_from_cstr(reason), 0, REASON_MAX)}};
 	TRY(name_account(op, consumers, &letter));
 	if (!ID_IS_NIL(subject->mailbox))
 		TRY(name_message(op, consumers, &letter));
 	struct error *err = letter_read(op, consumers, &letter, &before);
 	if (!err)
 		return letter_keep(op, consumers, &before, attempts, reason);
-	if (err->kind != ERR_NOT_FOUND && !engine_passes_over(op, &dead_letter_table, err))
+	if (err->kind != ERR_NOT_FOUND && !engine_skip_damaged(op, &dead_letter_table, err))
 		return err;
 	log_warn(op, "dead-letter", FIELD_SLICE("consumer", letter.consumer),
 		FIELD_ID("account", op, letter.account.uuid),
@@ -135,7 +135,7 @@ static struct error *settle_page(struct op *op, struct consumers *consumers)
 	for (size_t i = 0; i < count; i++) {
 		struct error *err = settle(op, consumers, &letters[i]);
 		/* One account's trouble is in no other's way. */
-		if (err && error_is_passing(err))
+		if (err && error_is_outage(err))
 			return err;
 	}
 	at->len = 0;

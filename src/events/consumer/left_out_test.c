@@ -208,7 +208,7 @@ static void what_the_index_has_is_no_letter_when_its_content_is_lost(void **stat
 	append(w, "apples");
 	catch_up(w);
 	lose_content(w);
-	assert_int_equal(verify(w, VERIFY_MENDS).unreadable, 1);
+	assert_int_equal(verify(w, VERIFY_REPAIRS).unreadable, 1);
 	assert_int_equal(letter_count(w), 0);
 	assert_false(is_proposed(w, 1, SLICE("nowhere")));
 }
@@ -306,7 +306,7 @@ static void a_letter_that_was_deleted_is_not_written_again(void **state)
 	struct world *w = *state;
 	struct letter letter = given_a_letter(w);
 	check(w, letter_delete(&w->m.op, w->consumers, &letter));
-	struct verify_report report = verify(w, VERIFY_MENDS);
+	struct verify_report report = verify(w, VERIFY_REPAIRS);
 	assert_int_equal(report.checked, 3);
 	assert_int_equal(report.fixed, 0);
 	assert_int_equal(letter_count(w), 0);
@@ -314,7 +314,7 @@ static void a_letter_that_was_deleted_is_not_written_again(void **state)
 	assert_int_equal(letter_count(w), 1);
 }
 
-static void lose_places(struct world *w, const struct index_place *lost, size_t count)
+static void lose_places(struct world *w, const struct index_location *lost, size_t count)
 {
 	struct index_state known;
 	check(w, index_get_state(w->index, &w->m.op, w->m.account, &known));
@@ -331,7 +331,7 @@ static void what_is_refused_while_it_is_mended_is_a_letter(void **state)
 	append(w, "apples");
 	append(w, "poison");
 	catch_up(w);
-	const struct index_place lost[] = {{mail_world_status(&w->m, "INBOX").id, 1},
+	const struct index_location lost[] = {{mail_world_status(&w->m, "INBOX").id, 1},
 		{mail_world_status(&w->m, "INBOX").id, 2}};
 	lose_places(w, lost, ARRAY_SIZE(lost));
 	picky = POISON;
@@ -389,7 +389,7 @@ static void an_account_that_cannot_be_mended_is_left_alone(void **state)
 	uint64_t until_ns = clock_monotonic_ns() + PATIENCE_NS;
 	append(w, "apples");
 	catch_up(w);
-	const struct index_place lost = {mail_world_status(&w->m, "INBOX").id, 1};
+	const struct index_location lost = {mail_world_status(&w->m, "INBOX").id, 1};
 	lose_places(w, &lost, 1);
 	picky = THIS_ACCOUNT;
 	search_start(w->search);

@@ -37,7 +37,7 @@ static bool parse_name(struct slice name, struct letter *ret_letter)
 	struct slice account, modseq;
 	return slice_split(&name, ':', &letter.consumer) && slice_split(&name, ':', &account) &&
 	       slice_split(&name, ':', &modseq) && letter.consumer.len &&
-	       letter.consumer.len <= CONSUMER_NAME_MOST &&
+	       letter.consumer.len <= CONSUMER_NAME_MAX &&
 	       uuid_parse(account, &letter.account.uuid) &&
 	       slice_parse_u64(modseq, &letter.modseq) &&
 	       (!name.ptr || parse_message(name, &letter)) && (*ret_letter = letter, true);
@@ -211,7 +211,7 @@ static struct error *list_rows(struct op *op, const struct engine_rows *rows, st
 	for (size_t i = 0; i < rows->count && !listing->is_full; i++) {
 		struct letter letter = {.consumer = consumer};
 		struct error *err = decode(op, &rows->rows[i], &letter);
-		if (engine_passes_over(op, &dead_letter_table, err))
+		if (engine_skip_damaged(op, &dead_letter_table, err))
 			continue;
 		TRY(err);
 		if (!is_wanted(listing->filter, &letter))
@@ -305,7 +305,7 @@ struct error *letters_count(struct op *op, struct consumers *consumers)
 {
 	struct slice *partitions;
 	size_t count;
-	uint64_t of_lane[CONSUMERS_MOST] = {0};
+	uint64_t of_lane[CONSUMERS_MAX] = {0};
 	uint64_t all = 0;
 	TRY(list_partitions(op, consumers, &partitions, &count));
 	for (size_t i = 0; i < count; i++) {
@@ -332,7 +332,7 @@ struct error *letter_keep(struct op *op, struct consumers *consumers, const stru
 	struct letter again = *letter;
 	again.row.attempts += attempts;
 	again.row.failed_us = clock_realtime_us();
-	again.row.last_error = slice_range(slice_from_cstr(reason), 0, REASON_MOST);
+	again.row.last_error = slice_range(slice_from_cstr(reason), 0, REASON_MAX);
 	return write_letter(op, consumers, &again, false);
 }
 

@@ -107,7 +107,7 @@ static struct error *warn(struct op *op, struct mail_store *store,
 	const struct consumer_event *event, struct slice content, uint32_t threshold,
 	uint64_t row_version)
 {
-	uint8_t key[ONCE_KEY_SIZE];
+	uint8_t key[IDEMPOTENCY_KEY_SIZE];
 	struct append_result result;
 	sha256_of(slice_from_cstr(arena_printf(&op->arena, "quota warning %u %llu", threshold,
 			  (unsigned long long)row_version)),
@@ -143,7 +143,7 @@ static struct error *check_account(
 	TRY(engine_get(
 		engine, op, write.table, write.partition, write.key, READ_NORMAL, &is_found, &row));
 	struct error *err = is_found ? row_decode(op, &quota_warning_row, row.value, &told) : NULL;
-	if (!engine_passes_over(op, write.table, err))
+	if (!engine_skip_damaged(op, write.table, err))
 		TRY(err);
 	uint64_t version = is_found ? row.version : 0;
 	if (reached > told.threshold)

@@ -68,11 +68,11 @@ struct lane *find_lane(struct consumers *consumers, struct slice name)
 
 /* By two small reads: of accounts that are another node's no head is loaded. */
 static struct error *find_behind(struct op *op, struct consumers *consumers,
-	struct account_id account, bool ret_behind[static CONSUMERS_MOST])
+	struct account_id account, bool ret_behind[static CONSUMERS_MAX])
 {
 	uint64_t modseq;
-	uint64_t cursors[CONSUMERS_MOST];
-	memset(ret_behind, 0, CONSUMERS_MOST * sizeof(bool));
+	uint64_t cursors[CONSUMERS_MAX];
+	memset(ret_behind, 0, CONSUMERS_MAX * sizeof(bool));
 	if (!consumers->lane_count)
 		return NULL;
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
@@ -89,7 +89,7 @@ static bool is_behind(void *context, struct account_id account)
 {
 	AUTO_OP(op, "consumers");
 	struct consumers *consumers = context;
-	bool behind[CONSUMERS_MOST];
+	bool behind[CONSUMERS_MAX];
 	/* Of a server that stops the sweeper is not to ask for long. */
 	if (!consumers->is_prepared || consumers->sweeper.is_stopping)
 		return consumers->lane_count > 0;
@@ -105,12 +105,12 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 	struct account_id *accounts;
 	size_t count;
 	uint64_t delay_ns = consumers->engine->is_shared ? FOUND_DELAY_NS : 0;
-	TRY(mail_store_noted(op, consumers->store, &accounts, &count));
+	TRY(mail_store_dirty_accounts(op, consumers->store, &accounts, &count));
 	for (size_t i = 0; i < count && !consumers->sweeper.is_stopping; i++) {
-		bool behind[CONSUMERS_MOST];
+		bool behind[CONSUMERS_MAX];
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err = find_behind(op, consumers, accounts[i], behind);
-		if (engine_passes_over(op, &account_table, err))
+		if (engine_skip_damaged(op, &account_table, err))
 			continue;
 		TRY(err);
 		for (size_t n = 0; n < consumers->lane_count; n++) {
@@ -132,7 +132,8 @@ void consumers_forget(struct consumers *consumers)
 	periodic_wake(&consumers->sweeper);
 }
 
-static void put(struct consumers *consumers, struct account_id account, struct held_hint *hint)
+static void put(
+	struct consumers *consumers, struct account_id account, struct held_notification *hint)
 {
 	bool has_room = true;
 	for (size_t i = 0; i < consumers->lane_count; i++) {
@@ -149,12 +150,12 @@ void consumers_account_changed(struct consumers *consumers, struct account_id ac
 	put(consumers, account, NULL);
 }
 
-static void take_work(void *context, const struct bus_hint *hint, struct bus_work work)
+static void take_work(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct consumers *consumers = context;
-	struct held_hint *held = held_hint_new(consumers->bus, work);
+	struct held_notification *held = held_notification_new(consumers->bus, work);
 	put(consumers, hint->account, held);
-	held_hint_end(held);
+	held_notification_end(held);
 }
 
 static void look_for_missed(void *context)
@@ -292,7 +293,7 @@ struct consumers *consumers_new(struct mail_store *store)
 
 void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 {
-	assert(consumers->lane_count < CONSUMERS_MOST);
+	assert(consumers->lane_count < CONSUMERS_MAX);
 	struct lane *lane = &consumers->lanes[consumers->lane_count++];
 	lane->consumers = consumers;
 	lane->consumer = *consumer;
@@ -354,7 +355,7 @@ void consumers_status(struct op *op, struct consumers *consumers,
 		struct lane *lane = &consumers->lanes[i];
 		size_t waiting, retrying;
 		uint64_t oldest_ns;
-		backlog_look(&lane->backlog, &waiting, &retrying, &oldest_ns);
+		backlog_status(&lane->backlog, &waiting, &retrying, &oldest_ns);
 		list[i] = (struct consumer_status){.name = lane->consumer.name,
 			.waiting = waiting,
 			.retrying = retrying,

@@ -28,7 +28,7 @@ struct error *event_take(struct op *op, struct lane *lane, const struct consumer
 {
 	*ret_outcome = (struct consumer_outcome){0};
 	struct error *err = lane->consumer.take(op, lane->consumer.context, event, ret_outcome);
-	if (err && error_is_passing(err))
+	if (err && error_is_outage(err))
 		return err;
 	if (err)
 		*ret_outcome = (struct consumer_outcome){
@@ -92,7 +92,7 @@ static struct error *note_failure(struct op *op, struct at_work *work,
 	struct cursor_retry failed = {.modseq = event->modseq,
 		.attempts = is_again ? position->retry.attempts + 1 : 1,
 		.first_failed_us = is_again ? position->retry.first_failed_us : now_us,
-		.last_error = slice_range(slice_from_cstr(outcome->reason), 0, REASON_MOST)};
+		.last_error = slice_range(slice_from_cstr(outcome->reason), 0, REASON_MAX)};
 	uint64_t pause_ms = MAX_OF(retry_pause_ms(failed.attempts),
 		MIN_OF(outcome->retry_after_ms, consumer_config.retry_most_ms));
 	failed.next_try_us = now_us + pause_ms * 1000;
@@ -192,11 +192,11 @@ static struct error *read_news(
 {
 	struct mail_store *store = work->lane->consumers->store;
 	const struct position *position = &work->position;
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	if (!work->lane->consumer.only_last)
 		return account_log_since(
 			op, store, work->account, position->modseq, position->is_stored, ret_part);
-	TRY(account_facts_get(op, store, work->account, &facts));
+	TRY(account_status_get(op, store, work->account, &facts));
 	uint64_t since = facts.modseq ? MAX_OF(position->modseq, facts.modseq - 1) : 0;
 	return account_log_since(op, store, work->account, since, false, ret_part);
 }

@@ -36,9 +36,9 @@ static struct slice partition_of(struct op *op, struct account_id account, struc
 static struct error *write_usage(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t least)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct mutations list;
-	struct error *err = account_facts_get(op, store, account, &facts);
+	struct error *err = account_status_get(op, store, account, &facts);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	const struct usage row = {
@@ -59,11 +59,11 @@ struct error *usage_note(struct op *op, struct mail_store *store, struct account
 struct error *usage_renew(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct usage stored = {0};
 	struct engine_row row;
 	bool found;
-	struct error *err = account_facts_get(op, store, account, &facts);
+	struct error *err = account_status_get(op, store, account, &facts);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	TRY(engine_get(mail_store_engine(store), op, &usage_table,
@@ -98,12 +98,12 @@ static struct error *read_usage(struct op *op, struct mail_store *store,
 	const struct engine_row *row, struct usage *ret_usage)
 {
 	struct account_id account;
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct error *err = row_decode(op, &usage_row, row->value, ret_usage);
-	if (!engine_passes_over(op, &usage_table, err) ||
+	if (!engine_skip_damaged(op, &usage_table, err) ||
 		!uuid_from_slice(slice_from(row->key, 1), &account.uuid))
 		return err;
-	err = account_facts_get(op, store, account, &facts);
+	err = account_status_get(op, store, account, &facts);
 	*ret_usage = (struct usage){.bytes = facts.used_bytes, .messages = facts.used_count};
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
@@ -120,7 +120,7 @@ static struct error *visit_shard(struct op *op, struct mail_store *store, struct
 		count = rows.count;
 		for (size_t i = 0; i < count; i++) {
 			struct error *err = read_usage(op, store, &rows.rows[i], &usage);
-			if (engine_passes_over(op, &usage_table, err))
+			if (engine_skip_damaged(op, &usage_table, err))
 				continue;
 			TRY(err);
 			struct account_id account;
@@ -165,9 +165,9 @@ struct error *usage_of_domain(
 struct error *usage_forget(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice address)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct mutations list;
-	TRY(account_facts_get(op, store, account, &facts));
+	TRY(account_status_get(op, store, account, &facts));
 	struct slice former = partition_of(op, account, address);
 	if (slice_equal(former, partition_of(op, account, facts.address)))
 		return NULL;

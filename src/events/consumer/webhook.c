@@ -11,7 +11,7 @@
 #include "wire/http/http.h"
 
 /* What a receiver says is of no interest beyond its status. */
-#define ANSWER_MOST KIB(16)
+#define ANSWER_MAX KIB(16)
 #define KEY_NAME_BYTES 4
 
 struct webhook {
@@ -88,7 +88,7 @@ static struct error *post(struct op *op, struct webhook *webhook,
 		.headers = headers,
 		.header_count = ARRAY_SIZE(headers),
 		.body = body,
-		.answer_max = ANSWER_MOST,
+		.answer_max = ANSWER_MAX,
 		.is_cancelled = &webhook->is_stopping};
 	http_send(op, webhook->client, &request);
 	judge(op, &request, ret_outcome);

@@ -11,7 +11,7 @@
 extern const struct setting webhook_settings[];
 extern const size_t webhook_setting_count;
 
-#define WEBHOOKS_MOST 16
+#define WEBHOOKS_MAX 16
 
 enum webhook_event {
 	WEBHOOK_DELIVERED = 1, /* a message has come: delivered, appended or copied */
@@ -38,11 +38,11 @@ struct webhook_options {
 /* Reads lines of "name url secret-file event,event…"; empty ones and those with '#' are passed
  * over. Borrows the text. ERR_INVALID names the line. */
 MUST_CHECK struct error *webhooks_parse(struct op *op, struct slice text,
-	struct webhook_options ret_options[static WEBHOOKS_MOST], size_t *ret_count);
+	struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count);
 
 /* The file that webhook.hooks names, and its secrets; none when it names none. ERR_INVALID. */
 MUST_CHECK struct error *webhooks_read(
-	struct op *op, struct webhook_options ret_options[static WEBHOOKS_MOST], size_t *ret_count);
+	struct op *op, struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count);
 
 /* Borrows the store. The consumer owns what it makes. */
 void webhook_consumer(struct mail_store *store, const struct webhook_options *options,

@@ -5,7 +5,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	AUTO_OP(op, "fuzz");
-	struct webhook_options hooks[WEBHOOKS_MOST];
+	struct webhook_options hooks[WEBHOOKS_MAX];
 	size_t count = 0;
 	struct error *err = webhooks_parse(&op, slice_of(data, size), hooks, &count);
 	for (size_t i = 0; !err && i < count; i++)

@@ -22,8 +22,8 @@ const struct setting webhook_settings[] = {
 const size_t webhook_setting_count = ARRAY_SIZE(webhook_settings);
 /* clang-format on */
 
-#define HOOKS_FILE_MOST KIB(64)
-#define NAME_MOST 40
+#define HOOKS_FILE_MAX KIB(64)
+#define NAME_BYTES_MAX 40
 
 static const struct {
 	struct slice name;
@@ -41,7 +41,7 @@ static bool is_name(struct slice name)
 		if (!(c >= 'a' && c <= 'z') && !ascii_is_digit(c) && c != '-')
 			return false;
 	}
-	return name.len && name.len <= NAME_MOST;
+	return name.len && name.len <= NAME_BYTES_MAX;
 }
 
 unsigned webhook_event_named(struct slice name)
@@ -103,7 +103,7 @@ static struct error *parse_line(
 }
 
 struct error *webhooks_parse(struct op *op, struct slice text,
-	struct webhook_options ret_options[static WEBHOOKS_MOST], size_t *ret_count)
+	struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count)
 {
 	struct slice line;
 	size_t count = 0;
@@ -111,9 +111,9 @@ struct error *webhooks_parse(struct op *op, struct slice text,
 		line = slice_trim(line);
 		if (!line.len || line.ptr[0] == '#')
 			continue;
-		if (count == WEBHOOKS_MOST)
+		if (count == WEBHOOKS_MAX)
 			return op_fail(op, ERR_INVALID, "line %zu: more than %d webhooks", number,
-				WEBHOOKS_MOST);
+				WEBHOOKS_MAX);
 		TRY(parse_line(op, line, number, &ret_options[count]));
 		for (size_t i = 0; i < count; i++)
 			if (slice_equal(ret_options[i].name, ret_options[count].name))
@@ -125,14 +125,14 @@ struct error *webhooks_parse(struct op *op, struct slice text,
 }
 
 struct error *webhooks_read(
-	struct op *op, struct webhook_options ret_options[static WEBHOOKS_MOST], size_t *ret_count)
+	struct op *op, struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count)
 {
 	struct slice text;
 	const char *path = webhook_config.hooks;
 	*ret_count = 0;
 	if (!path || !*path)
 		return NULL;
-	TRY(text_file_read(op, path, HOOKS_FILE_MOST, &text));
+	TRY(text_file_read(op, path, HOOKS_FILE_MAX, &text));
 	struct error *err = webhooks_parse(op, text, ret_options, ret_count);
 	for (size_t i = 0; !err && i < *ret_count; i++) {
 		const char *secret;

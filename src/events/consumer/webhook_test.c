@@ -41,7 +41,7 @@ static void check(struct world *w, struct error *err)
 static void lines_are_read_and_wrong_ones_told(void **state)
 {
 	struct world *w = *state;
-	struct webhook_options hooks[WEBHOOKS_MOST];
+	struct webhook_options hooks[WEBHOOKS_MAX];
 	size_t count;
 	check(w, webhooks_parse(&w->m.op,
 			 SLICE("# who\n\ncrm https://crm.example.org/mail?x=1 /etc/key delivered\n"
@@ -65,7 +65,7 @@ static void lines_are_read_and_wrong_ones_told(void **state)
 			strstr(err->message, i + 1 < ARRAY_SIZE(wrong) ? "line 1" : "line 2"));
 	}
 	struct buf many = buf_in(&w->m.op.arena);
-	for (int i = 0; i <= WEBHOOKS_MOST; i++)
+	for (int i = 0; i <= WEBHOOKS_MAX; i++)
 		buf_printf(&many, "h%d http://b /k delivered\n", i);
 	assert_non_null(webhooks_parse(&w->m.op, buf_as_slice(&many), hooks, &count));
 }
@@ -213,8 +213,8 @@ static void usage_counts_each_account_once_however_often_it_is_told(void **state
 	check(w, engine_get(w->m.engine, &w->m.op, &usage_table,
 			 key_usage(&w->m.op.arena, first, SLICE("example.org")),
 			 key_id_row(&w->m.op.arena, 0, first.uuid), READ_NORMAL, &found, &row));
-	struct account_facts facts = {0};
-	check(w, account_facts_get(&w->m.op, w->m.store, first, &facts));
+	struct account_status facts = {0};
+	check(w, account_status_get(&w->m.op, w->m.store, first, &facts));
 	assert_true(found && row.version == facts.modseq);
 	assert_int_equal(usage(w).accounts, 2);
 	assert_int_equal(usage(w).messages, 4);

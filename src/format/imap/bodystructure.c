@@ -16,11 +16,11 @@ static void print_part(struct printer *printer, const struct mime_part *part);
 
 /* A structure is to be smaller than its message, not larger: past this the parts are told, and no
  * words of theirs. */
-#define WORDS_MOST MIB(4)
+#define WORDS_MAX MIB(4)
 
 static bool is_full(const struct buf *out)
 {
-	return out->len > WORDS_MOST;
+	return out->len > WORDS_MAX;
 }
 
 static void print_parameters(struct buf *out, const struct mime_parameter *first)

@@ -44,12 +44,12 @@ void envelope_read(struct slice header, struct envelope *ret_envelope)
 }
 
 /* A field of a message that nobody has held to a limit: the rest is in the message. */
-#define FIELD_MOST MIB(1)
+#define FIELD_MAX MIB(1)
 
 static void print_text(struct buf *out, struct arena *scratch, struct slice value)
 {
 	if (value.ptr)
-		imap_print_string(out, header_unfold(scratch, slice_range(value, 0, FIELD_MOST)));
+		imap_print_string(out, header_unfold(scratch, slice_range(value, 0, FIELD_MAX)));
 	else
 		buf_append(out, SLICE("NIL"));
 }
@@ -79,7 +79,7 @@ static void print_addresses(struct buf *out, struct slice value)
 {
 	struct arena scratch = {0};
 	struct address_list list;
-	address_list_parse(&scratch, slice_range(value, 0, FIELD_MOST), &list);
+	address_list_parse(&scratch, slice_range(value, 0, FIELD_MAX), &list);
 	buf_append(out, list.count ? SLICE("(") : SLICE("NIL"));
 	for (size_t i = 0; i < list.count; i++)
 		print_address(out, &list.items[i]);

@@ -7,7 +7,7 @@
 #include "format/search/find_text.h"
 
 /* Style sheets may stand before the first word. */
-#define TEXT_BYTES_MOST KIB(256)
+#define TEXT_BYTES_MAX KIB(256)
 #define TEXT_BYTES_FIRST KIB(2)
 /* A character or an entity at the end of a cut text may be incomplete. */
 #define CUT_MARGIN 64
@@ -70,12 +70,12 @@ static bool is_read(const struct mime_part *part)
 static struct slice words_of(
 	struct arena *arena, struct slice message, const struct mime_part *part)
 {
-	for (size_t most = TEXT_BYTES_FIRST;; most = MIN_OF(most * 8, TEXT_BYTES_MOST)) {
+	for (size_t most = TEXT_BYTES_FIRST;; most = MIN_OF(most * 8, TEXT_BYTES_MAX)) {
 		size_t unread;
 		struct slice words =
 			first_words(arena, part_shown_text(arena, message, part, most), &unread);
 		if (unread > CUT_MARGIN || most >= part->body_end - part->body_start ||
-			most == TEXT_BYTES_MOST)
+			most == TEXT_BYTES_MAX)
 			return words;
 	}
 }

@@ -307,13 +307,13 @@ static struct error *finish(
 	struct op *op, struct imap_session *imap, const struct imap_command *row, bool is_uid)
 {
 	struct error *left =
-		imap->notify && imap_notify_has_left(imap) ? imap_notify_tell(op, imap) : NULL;
+		imap->notify && imap_notify_has_left(imap) ? imap_notify_report(op, imap) : NULL;
 	/* The command is done, and the news comes later. */
 	if (left)
 		log_warn(op, "imap-notify-failed", FIELD_ERROR(op, left));
 	if (row->flags & IMAP_NO_UPDATE || imap->state == IMAP_NOT_AUTHED)
 		return NULL;
-	TRY(imap_metadata_tell(op, imap));
+	TRY(imap_metadata_report(op, imap));
 	if (imap->state != IMAP_SELECTED || (imap->is_idle && imap_notify_silences_idle(imap)))
 		return NULL;
 	bool may_expunge = is_uid || !(row->flags & IMAP_KEEPS_SEQUENCE);
@@ -330,7 +330,7 @@ static struct error *finish(
 static void fail(struct op *op, struct imap_session *imap, const struct imap_command *row,
 	const struct imap_args *args, const struct error *err)
 {
-	if (row->handler == imap_fetch && !allows_skipped_messages && error_is_passing(err) &&
+	if (row->handler == imap_fetch && !allows_skipped_messages && error_is_outage(err) &&
 		!memory_refusal(err)) {
 		imap_write_outage(op, imap, err);
 		imap->next_step = STEP_CLOSE;
@@ -366,8 +366,8 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 	const struct imap_command *row, struct imap_args *args)
 {
 	args->wants_more = false;
-	op->only_shows = row->flags & IMAP_ONLY_SHOWS;
-	op->takes_known = false;
+	op->allows_stale_read = row->flags & IMAP_ONLY_SHOWS;
+	op->accepts_cached_head = false;
 	op->refuses_copies = imap_refuses_copies();
 	struct error *err = row->handler(op, imap, args);
 	if (!err && args->wants_more) {
@@ -468,14 +468,14 @@ static enum step woken(struct op *op, struct session *session)
 	bool may_expunge;
 	struct error *err = NULL;
 	op->refuses_copies = imap_refuses_copies();
-	bool tells_selected = imap_notify_tells_selected(imap, &may_expunge) ||
+	bool tells_selected = imap_notify_reports_selected(imap, &may_expunge) ||
 			      (imap->is_idle && !imap_notify_silences_idle(imap));
 	if (tells_selected && imap->state == IMAP_SELECTED)
 		err = imap_sync(op, imap, may_expunge || imap->is_idle);
 	if (!err && imap->notify)
-		err = imap_notify_tell(op, imap);
+		err = imap_notify_report(op, imap);
 	if (!err)
-		err = imap_metadata_tell(op, imap);
+		err = imap_metadata_report(op, imap);
 	if (err)
 		log_warn(op, "imap-idle-sync-failed", FIELD_ERROR(op, err));
 	return imap->next_step;

@@ -114,43 +114,43 @@ const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 /* A mailbox name as this client reads it. */
 void imap_write_name(struct op *op, struct imap_session *session, struct slice path);
 
-/* ---- imap_place.c: whose mailbox a name means (RFC 2342, RFC 4314) ---- */
+/* ---- imap_mailbox_ref.c: whose mailbox a name means (RFC 2342, RFC 4314) ---- */
 
 extern bool imap_unauthenticate_is_offered;
 
-struct imap_place {
+struct imap_mailbox_ref {
 	struct account_id account;
 	struct slice prefix; /* of its names as this client sees them; empty: one's own */
 	struct slice path;   /* in the account; empty: the root of a namespace */
 	struct slice name;   /* as the client gave it */
 };
 
-static inline struct access_name imap_access_name(const struct imap_place *place)
+static inline struct access_name imap_access_name(const struct imap_mailbox_ref *place)
 {
 	return (struct access_name){
 		.owner = place->account, .path = place->path, .shown = place->name};
 }
 
 /* ERR_NOT_FOUND: nobody's. */
-MUST_CHECK struct error *imap_place_of(struct op *op, struct imap_session *session,
-	struct slice name, struct imap_place *ret_place);
+MUST_CHECK struct error *imap_resolve_mailbox(struct op *op, struct imap_session *session,
+	struct slice name, struct imap_mailbox_ref *ret_place);
 
 /* The account of imap.shared_account; `prefix` is empty when its mailboxes are shown nowhere. */
-MUST_CHECK struct error *imap_shared_place(
-	struct op *op, struct imap_session *session, struct imap_place *ret_place);
+MUST_CHECK struct error *imap_shared_root(
+	struct op *op, struct imap_session *session, struct imap_mailbox_ref *ret_place);
 
 /* Other users who share something with this one, a thousand at the most. */
 MUST_CHECK struct error *imap_sharers(struct op *op, struct imap_session *session,
-	struct imap_place **ret_places, size_t *ret_count);
+	struct imap_mailbox_ref **ret_places, size_t *ret_count);
 
 /* Another's mailboxes that one may look up, by their whole names, and one's rights to each. None
  * where the account is gone or damaged: another's damage is not this user's. */
 MUST_CHECK struct error *imap_mailboxes_of(struct op *op, struct imap_session *session,
-	const struct imap_place *place, struct mailbox_list *ret_list,
+	const struct imap_mailbox_ref *place, struct mailbox_list *ret_list,
 	struct access_mailbox **ret_access);
 
 struct imap_found {
-	struct imap_place place;
+	struct imap_mailbox_ref place;
 	struct mailbox_status status; /* its path is the whole name */
 	struct access_mailbox access;
 };
@@ -227,7 +227,7 @@ static inline bool imap_names_uid(const struct imap_session *session, bool by_ui
 }
 
 /* The flags that NOTIFY has kept from the client. */
-void imap_tell_held_back(struct imap_session *session);
+void imap_report_held_back(struct imap_session *session);
 
 /* Brings what the client knows of the selected mailbox up to date. */
 MUST_CHECK struct error *imap_sync(struct op *op, struct imap_session *session, bool may_expunge);
@@ -320,7 +320,7 @@ struct imap_pace {
 struct imap_pace imap_pace_begin(struct imap_session *session, struct imap_progress *progress);
 
 /* If it is time to, between two steps. `goal` 0: it is not known. */
-void imap_progress_tell(struct imap_session *session, const struct imap_args *args,
+void imap_progress_report(struct imap_session *session, const struct imap_args *args,
 	struct imap_progress *progress, uint64_t done, uint64_t goal);
 
 /* ---- Handlers ---- */

@@ -58,7 +58,7 @@ struct imap_pace imap_pace_begin(struct imap_session *session, struct imap_progr
 	return (struct imap_pace){{pace_ends_step, pace_check}, session, progress};
 }
 
-void imap_progress_tell(struct imap_session *session, const struct imap_args *args,
+void imap_progress_report(struct imap_session *session, const struct imap_args *args,
 	struct imap_progress *progress, uint64_t done, uint64_t goal)
 {
 	uint64_t now_ns = clock_monotonic_ns();

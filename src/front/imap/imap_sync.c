@@ -131,7 +131,7 @@ static void hold_back(
 			view->flags_told_to = snapshot_highest_modseq(view->shown);
 }
 
-void imap_tell_held_back(struct imap_session *session)
+void imap_report_held_back(struct imap_session *session)
 {
 	const struct snapshot *shown = session->view->shown;
 	uint64_t from = session->view->flags_told_to;
@@ -241,7 +241,7 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 	}
 	/* All of it waits, else: the numbers stand or move together. */
 	bool tells_expunges;
-	if (imap_notify_tells_selected(session, &tells_expunges) && !tells_expunges)
+	if (imap_notify_reports_selected(session, &tells_expunges) && !tells_expunges)
 		tell_all_but_expunges(op, session, takes, &difference, told);
 	snapshot_unref(takes);
 }

@@ -29,7 +29,7 @@ sources += files(
   'imap_limit.c',
   'imap_live.c',
   'imap_name.c',
-  'imap_place.c',
+  'imap_mailbox_ref.c',
   'imap_progress.c',
   'imap_recent.c',
   'imap_registry.c',

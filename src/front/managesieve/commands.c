@@ -73,7 +73,7 @@ enum step managesieve_listscripts(
 	(void)command;
 	struct buf *out = session_output(client->session);
 	struct script_set set;
-	op->only_shows = true;
+	op->allows_stale_read = true;
 	struct error *err = scripts_read(op, client->service->store, client->account, &set);
 	if (err)
 		return managesieve_reply_error(op, client, "NO", err);
@@ -90,7 +90,7 @@ enum step managesieve_getscript(
 	struct buf *out = session_output(client->session);
 	struct script_set set;
 	struct slice name;
-	op->only_shows = true;
+	op->allows_stale_read = true;
 	struct error *err = script_name_normalise(op, command->words[1].text, &name);
 	if (!err)
 		err = scripts_read(op, client->service->store, client->account, &set);

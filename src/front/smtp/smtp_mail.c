@@ -74,14 +74,14 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 /* ---- RCPT ---- */
 
 /* What is put before a mail's own header, and was not in the size that its sender knows. */
-#define TRACE_BYTES_MOST KIB(2)
+#define TRACE_BYTES_MAX KIB(2)
 
 /* SMTP has one answer to the mail for all who are named. Would one of them be too full for it, the
  * others would have it, and its sender would hear that nobody has. */
 static struct error *needs_own_answer(struct op *op, struct smtp *smtp,
 	const struct delivery_target *targets, size_t count, bool *ret_needs)
 {
-	uint64_t size = smtp->envelope->given.declared_size + TRACE_BYTES_MOST;
+	uint64_t size = smtp->envelope->given.declared_size + TRACE_BYTES_MAX;
 	*ret_needs = false;
 	/* With sending on, a bounce tells the sender instead. */
 	if (smtp->kind == SMTP_LMTP || smtp_sends(smtp))

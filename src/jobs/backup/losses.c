@@ -107,7 +107,7 @@ static struct error *search_older(struct op *op, struct losses *losses)
 		saved_account_init(&older);
 		struct error *err = search_run(op, losses, &runs.items[i], &older);
 		saved_account_done(&older);
-		TRY(op_release(op, mark, err && error_is_passing(err) ? err : NULL));
+		TRY(op_release(op, mark, err && error_is_outage(err) ? err : NULL));
 	}
 	if (losses->count)
 		REPORT(op, losses, "no older run has %zu of these messages", losses->count);

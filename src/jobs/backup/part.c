@@ -357,7 +357,7 @@ static struct error *copy_account(
 			return err;
 		if (err->kind == ERR_CONFLICT && may_repeat) {
 			may_repeat = false;
-		} else if (error_is_passing(err) && part->waited_ns < PATIENCE_NS) {
+		} else if (error_is_outage(err) && part->waited_ns < PATIENCE_NS) {
 			clock_sleep_ns(PAUSE_NS);
 			part->waited_ns += PAUSE_NS;
 			TRY(backup_keep_pace(op, &part->output.source, 0));

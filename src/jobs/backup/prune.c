@@ -96,7 +96,7 @@ static struct error *read_run(struct op *op, struct pruning *pruning, const stru
 	*ret_is_readable = !err;
 	for (size_t i = 0; !err && packs && i < manifest.pack_count; i++)
 		hash_map_put(packs, pack_key(&manifest.packs[i].id), pruning);
-	return op_release(op, mark, err && error_is_passing(err) ? err : NULL);
+	return op_release(op, mark, err && error_is_outage(err) ? err : NULL);
 }
 
 static struct error *apply_rule(struct op *op, struct pruning *pruning)

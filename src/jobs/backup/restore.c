@@ -26,7 +26,7 @@
 bool restore_tries_again(
 	const struct run_reading *reading, const struct error *err, uint64_t *inout_since_ns)
 {
-	if (!err || !error_is_passing(err))
+	if (!err || !error_is_outage(err))
 		return false;
 	if (!*inout_since_ns) {
 		AUTO_OP(op, "restore");
@@ -58,7 +58,7 @@ struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *eng
 	read.deadline_ns = clock_monotonic_ns() + MARK_TIMEOUT_NS;
 	struct error *err = read_mark(&read, engine, &found, &row);
 	if (err)
-		return error_is_passing(err) ? NULL : op_error_copy(op, err);
+		return error_is_outage(err) ? NULL : op_error_copy(op, err);
 	return found ? op_fail(op, ERR_INVALID,
 			       "a restore into this store is incomplete; run holdfastctl restore "
 			       "again")
@@ -415,7 +415,7 @@ static struct error *check_both_copies(struct op *op, const struct run_reading *
 	for (size_t i = 0; i < ARRAY_SIZE(names) && reading->manifest->run.has_copies; i++) {
 		struct slice plain;
 		struct error *err = backup_store_load_one(op, reading->store, names[i], &plain);
-		if (err && error_is_passing(err))
+		if (err && error_is_outage(err))
 			return err;
 		if (err)
 			note_spare_damage(op, reading, counts, err);

@@ -104,7 +104,7 @@ static struct error *find_damage(
 {
 	AUTO_OP(read, "restore-account");
 	struct slice bytes;
-	read.asks_store = true;
+	read.bypasses_cache = true;
 	struct error *err =
 		message_content(&read, r->server->mails, message, 0, UINT64_MAX, &bytes);
 	*ret_is_damaged = backup_error_is_damage(err);
@@ -346,7 +346,7 @@ static struct error *restore_scripts(struct op *op, struct restoring *r)
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < saved.count; i++) {
 		struct error *err = restore_script(op, r, &saved.scripts[i]);
-		if (err && error_is_passing(err))
+		if (err && error_is_outage(err))
 			return err;
 		if (err)
 			add_failure(op, r,

@@ -362,5 +362,5 @@ struct error *backup_store_load(
 		return NULL;
 	struct error *again =
 		backup_store_load_one(op, store, backup_copy_name(&op->arena, name), ret_plain);
-	return !again || error_is_passing(again) ? again : err;
+	return !again || error_is_outage(again) ? again : err;
 }

@@ -33,7 +33,7 @@ static struct error *read_state(struct op *op, struct engine *engine, struct sli
 	TRY(engine_get(
 		engine, op, &backup_state_table, partition, STATE_KEY, READ_NORMAL, &found, &row));
 	*ret_version = found ? row.version : 0;
-	if (!found || engine_passes_over(op, &backup_state_table,
+	if (!found || engine_skip_damaged(op, &backup_state_table,
 			      row_decode(op, &backup_state_row, row.value, ret_state)))
 		*ret_state = (struct backup_state){0};
 	return NULL;
@@ -118,7 +118,7 @@ static struct error *adopt_newest(struct op *op, struct backup_store *store, str
 			"backup.key_file, set another destination, or add runs beside it "
 			"with " TAKE_OVER " (%s)",
 			newest->number, err->message);
-		return error_is_passing(err) ? err : NULL;
+		return error_is_outage(err) ? err : NULL;
 	}
 	TRY(names_us(op, engine, &manifest.run, &is_ours));
 	if (is_ours) {
@@ -153,7 +153,7 @@ static struct error *require_empty(struct op *op, struct backup_store *store, st
 		if (!slice_ends_with(slice_from_cstr(names.items[i].name), SLICE(".plan")))
 			continue;
 		struct error *err = run_plan_read(op, store, names.items[i].name, &plan);
-		if (err && error_is_passing(err))
+		if (err && error_is_outage(err))
 			return err;
 		is_ours = false;
 		if (!err && plan.number == 1)
@@ -182,7 +182,7 @@ static struct error *take_over(struct op *op, struct backup_store *store, struct
 	struct error *err = run_manifest_read(op, store, origin->object, &manifest);
 	if (!err)
 		adopt_up_to(survey->runs, &manifest.run);
-	return err && error_is_passing(err) ? err : NULL;
+	return err && error_is_outage(err) ? err : NULL;
 }
 
 /* ---- The survey ---- */

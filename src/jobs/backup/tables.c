@@ -53,7 +53,7 @@ static struct uuid content_of(
 static bool tries_again(struct op *op, const struct indexer *indexer, const struct error *err,
 	unsigned *inout_tries)
 {
-	if (!err || !error_is_passing(err) || indexer->output->writer.has_failed ||
+	if (!err || !error_is_outage(err) || indexer->output->writer.has_failed ||
 		++*inout_tries == TRIES)
 		return false;
 	clock_sleep_ns(PAUSE_NS);

@@ -27,7 +27,7 @@ struct error *lifecycle_end_sessions(
 	struct engine *engine = mail_store_engine(store);
 	const struct ended_account ended = {account.uuid, clock_realtime_us()};
 	uint64_t until_ns = clock_monotonic_ns() + WAIT_FOR_COMMANDS_NS;
-	struct error *err = engine->is_shared ? node_tell_ended(op, engine, &ended) : NULL;
+	struct error *err = engine->is_shared ? node_announce_ended(op, engine, &ended) : NULL;
 	while (session_disconnect_account(account.uuid, ended.at_us) &&
 		clock_monotonic_ns() < until_ns)
 		clock_sleep_ns(5 * NS_PER_MS);
@@ -92,8 +92,8 @@ struct error *lifecycle_remove(
 {
 	USE_DISK_RESERVE(op);
 	const struct user_info *user = &life->user;
-	struct account_facts facts;
-	struct error *err = account_facts_get(op, life->store, user->account, &facts);
+	struct account_status facts;
+	struct error *err = account_status_get(op, life->store, user->account, &facts);
 	if (!err)
 		TRY(user_must_be_sole_name(op, life->accounts, user->address, user->account));
 	/* The user is shut out first, also if the account cannot be read: what a session still made

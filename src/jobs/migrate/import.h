@@ -8,8 +8,8 @@
 #include "mail/store/store.h"
 #include "wire/imap/client.h"
 
-#define IMPORT_PATTERNS_MOST 64
-#define IMPORT_CA_MOST KIB(16)
+#define IMPORT_PATTERNS_MAX 64
+#define IMPORT_CA_MAX KIB(16)
 
 /* import.* */
 extern const struct setting import_settings[];

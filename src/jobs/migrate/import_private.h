@@ -269,7 +269,7 @@ MUST_CHECK struct error *record_each(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *record_drop_others(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, uint32_t uidvalidity);
 
-/* ---- take.c, compare.c ---- */
+/* ---- import_batch.c, compare.c ---- */
 
 /* The mailbox that is being worked on. */
 struct mailbox_work {
@@ -397,7 +397,7 @@ MUST_CHECK struct error *uidls_fetch(struct op *op, const struct import_config *
 MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *config,
 	const struct source_uidls *uidls, bool mirrors, struct import_report *report);
 
-/* ---- give.c ---- */
+/* ---- export_batch.c ---- */
 
 /* Lists the account's mailboxes, and where each of them goes. */
 MUST_CHECK struct error *give_list(struct op *op, struct importing *importing);

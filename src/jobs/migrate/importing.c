@@ -438,7 +438,8 @@ static struct error *finish(struct op *op, struct importing *importing,
 }
 
 /* An import that has copied nothing must not look like a success. */
-static void tell_left_out(struct op *op, const struct source *source, struct import_report *report)
+static void report_left_out(
+	struct op *op, const struct source *source, struct import_report *report)
 {
 	bool has_chosen = false;
 	for (size_t i = 0; i < source->count; i++)
@@ -472,7 +473,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	struct source_mailbox *mailbox = next_mailbox(importing, position);
 	*ret_more = mailbox != NULL;
 	if (!mailbox && !importing->config.goes_out)
-		tell_left_out(op, &importing->source, report);
+		report_left_out(op, &importing->source, report);
 	if (!mailbox)
 		return NULL;
 	if (!slice_equal(mailbox->key, position->key))

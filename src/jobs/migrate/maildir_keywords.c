@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "jobs/migrate/files.h"
 
-#define FILE_MOST 16384
+#define FILE_MAX 16384
 
 const struct maildir_letter maildir_letters[MAILDIR_LETTER_COUNT] = {{'D', SLICE_INIT("\\Draft")},
 	{'F', SLICE_INIT("\\Flagged")}, {'P', SLICE_INIT("$Forwarded")},
@@ -15,7 +15,7 @@ struct error *maildir_keywords_read(
 {
 	struct slice text;
 	*ret_keywords = (struct maildir_keywords){0};
-	TRY(file_read_text(op, folder, MAILDIR_KEYWORDS_FILE, FILE_MOST, &text));
+	TRY(file_read_text(op, folder, MAILDIR_KEYWORDS_FILE, FILE_MAX, &text));
 	maildir_keywords_parse(text, ret_keywords->names);
 	return NULL;
 }

@@ -6,7 +6,7 @@ sources += files(
   'files.c',
   'flag_list.c',
   'folder_names.c',
-  'give.c',
+  'export_batch.c',
   'gmail_labels.c',
   'importing.c',
   'maildir_keywords.c',
@@ -34,7 +34,7 @@ sources += files(
   'source_fetch.c',
   'source_view.c',
   'sync.c',
-  'take.c',
+  'import_batch.c',
   'unpack.c',
 )
 

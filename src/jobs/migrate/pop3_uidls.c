@@ -256,7 +256,7 @@ struct error *uidls_match(struct op *op, const struct import_config *config,
 {
 	struct matching m = {.config = config};
 	struct mailbox_status inbox;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_find(op, config->store, config->account, SLICE("INBOX"), &inbox));
 	TRY(uidvalidity_history_get(op, config->store, config->account, inbox.id, &m.history));
 	TRY(kept_uidls_read(op, config->store, config->account, &m.kept));

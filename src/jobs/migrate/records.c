@@ -81,7 +81,7 @@ struct error *record_find(struct op *op, struct mail_store *store, struct accoun
 		key_imported_message(&op->arena, uidvalidity, uid), READ_NORMAL, ret_found, &row));
 	struct error *err =
 		*ret_found ? row_decode(op, &imported_message_row, row.value, ret_message) : NULL;
-	if (!engine_passes_over(op, &imported_table, err))
+	if (!engine_skip_damaged(op, &imported_table, err))
 		return err;
 	*ret_found = false;
 	return NULL;
@@ -150,7 +150,7 @@ static struct error *visit_page(struct op *op, void *context, struct engine_rows
 	for (size_t i = 0; i < page.count; i++) {
 		struct record record;
 		struct error *err = read_record(op, &page.rows[i], &record);
-		if (engine_passes_over(op, &imported_table, err))
+		if (engine_skip_damaged(op, &imported_table, err))
 			continue;
 		TRY(err);
 		TRY(walk->visit(op, walk->context, &record));
@@ -217,7 +217,7 @@ struct error *record_sources(struct op *op, struct mail_store *store, struct acc
 				rows.rows[i].key.len);
 		struct error *err =
 			row_decode(op, &imported_source_row, rows.rows[i].value, &one->source);
-		if (engine_passes_over(op, &imported_table, err))
+		if (engine_skip_damaged(op, &imported_table, err))
 			one->source = (struct imported_source){0};
 		else
 			TRY(err);
@@ -235,7 +235,7 @@ static struct error *release_key(struct op *op, void *context, const struct reco
 {
 	const struct forgetting *forgetting = context;
 	struct arena_mark mark = arena_mark(&op->arena);
-	TRY(mailbox_once_release(op, forgetting->store, forgetting->account,
+	TRY(mailbox_release_idempotency_key(op, forgetting->store, forgetting->account,
 		record_once_key(&op->arena, forgetting->account, forgetting->id, record)));
 	arena_release(&op->arena, mark);
 	return NULL;

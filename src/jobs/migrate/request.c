@@ -50,7 +50,7 @@ bool import_request_decode(
 	ret_request->password = reader_slice(&reader);
 	ret_request->into = reader_slice(&reader);
 	uint64_t count = reader_varint(&reader);
-	if (reader.failed || count > IMPORT_PATTERNS_MOST || ret_request->security > IMAP_CLEAR)
+	if (reader.failed || count > IMPORT_PATTERNS_MAX || ret_request->security > IMAP_CLEAR)
 		return false;
 	ret_request->patterns = ARENA_ARRAY(arena, struct slice, count + 1);
 	for (uint64_t i = 0; i < count; i++)
@@ -112,9 +112,9 @@ struct error *import_request_check(struct op *op, const struct import_request *r
 	if (request->is_oauth && (request->act_as.len || request->pop3_port))
 		return op_fail(op, ERR_INVALID,
 			"an access token works only for IMAP, and the user must name the mailbox");
-	if (request->ca_pem.len > IMPORT_CA_MOST)
+	if (request->ca_pem.len > IMPORT_CA_MAX)
 		return op_fail(op, ERR_INVALID, "the certificates have more than %zu bytes",
-			IMPORT_CA_MOST);
+			IMPORT_CA_MAX);
 	if (request->ca_pem.len &&
 		(memchr(request->ca_pem.ptr, 0, request->ca_pem.len) ||
 			slice_find(request->ca_pem, SLICE("-----BEGIN CERTIFICATE-----")) ==
@@ -122,7 +122,7 @@ struct error *import_request_check(struct op *op, const struct import_request *r
 		return op_fail(op, ERR_INVALID, "the certificates are not in the PEM format");
 	if (request->ca_pem.len && request->security == IMAP_CLEAR)
 		return op_fail(op, ERR_INVALID, "certificates cannot be used without TLS");
-	if (request->pattern_count > IMPORT_PATTERNS_MOST)
-		return op_fail(op, ERR_INVALID, "more than %d patterns", IMPORT_PATTERNS_MOST);
+	if (request->pattern_count > IMPORT_PATTERNS_MAX)
+		return op_fail(op, ERR_INVALID, "more than %d patterns", IMPORT_PATTERNS_MAX);
 	return NULL;
 }

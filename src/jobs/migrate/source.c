@@ -7,8 +7,8 @@
 #include "jobs/migrate/nul_bytes.h"
 
 /* What one source may have: more is no mail server of a person. */
-#define MAILBOXES_MOST 10000
-#define UIDS_MOST 4000000
+#define SOURCE_MAILBOXES_MAX 10000
+#define UIDS_MAX 4000000
 
 static struct error *broken(struct op *op, const struct source *source, const char *what)
 {
@@ -129,9 +129,9 @@ static struct source_mailbox describe(
 static struct error *keep_listed(
 	struct op *op, struct listing *listing, const struct imap_listed *listed)
 {
-	if (listing->source->count == MAILBOXES_MOST)
-		return op_fail(
-			op, ERR_INVALID, "the source has more than %d mailboxes", MAILBOXES_MOST);
+	if (listing->source->count == SOURCE_MAILBOXES_MAX)
+		return op_fail(op, ERR_INVALID, "the source has more than %d mailboxes",
+			SOURCE_MAILBOXES_MAX);
 	const struct source_mailbox mailbox = describe(listing, &listing->source->arena, listed);
 	*add_mailbox(listing) = mailbox;
 	return NULL;
@@ -408,7 +408,7 @@ static struct error *note_strings(
 		return NULL;
 	if (!imap_strings_parse(
 		    &op->arena, arena_dup(&op->arena, response->rest), &items, &count) ||
-		strings->count > IMAP_STRINGS_MOST)
+		strings->count > IMAP_STRINGS_MAX)
 		return broken(op, strings->source, strings->response);
 	for (size_t i = 1; i < count; i++)
 		*ARENA_PUSH(&op->arena, strings->items, strings->count) = items[i];
@@ -463,9 +463,9 @@ static struct error *note_found(struct op *op, void *context, const struct imap_
 	if (!slice_equal_nocase(response->name, SLICE("SEARCH")))
 		return NULL;
 	while (imap_search_next(&rest, &uid)) {
-		if (found->count == UIDS_MOST)
+		if (found->count == UIDS_MAX)
 			return op_fail(
-				op, ERR_INVALID, "a mailbox has more than %d messages", UIDS_MOST);
+				op, ERR_INVALID, "a mailbox has more than %d messages", UIDS_MAX);
 		if (found->count == found->capacity) {
 			size_t capacity = found->capacity ? found->capacity * 2 : 1024;
 			found->items = arena_grow(&op->arena, found->items,

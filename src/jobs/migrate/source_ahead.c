@@ -48,7 +48,7 @@ static struct error *note_answer(struct op *op, void *context, const struct imap
 		if (!slice_equal_nocase(one->response, response->name) ||
 			!slice_equal(one->mailbox, strings[0]))
 			continue;
-		if (one->count > IMAP_STRINGS_MOST)
+		if (one->count > IMAP_STRINGS_MAX)
 			return op_fail(op, ERR_INVALID, "the source sent too many responses");
 		for (size_t k = 1; k < count; k++)
 			*ARENA_PUSH(window->arena, one->strings, one->count) = strings[k];

@@ -11,7 +11,7 @@ const char *const task_accept_loss_counts[] = {
 
 struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	const struct solve_scope pace = {.pace = run->pace, .pace_context = run->pace_context};
+	const struct repair_scope pace = {.pace = run->pace, .pace_context = run->pace_context};
 	struct loss_report report;
 	struct task_account next;
 	*ret_more = false;

@@ -240,7 +240,7 @@ static struct error *claim(
 	if (!*ret_is_ours || !helper || task_has_ended(&helper->task))
 		return NULL;
 	struct error *err = task_cancel(op, mail_store_engine(work->task->store), helper->id);
-	return err && error_is_passing(err) ? err : NULL;
+	return err && error_is_outage(err) ? err : NULL;
 }
 
 /* The tables come before all accounts, and the last part after them. */
@@ -391,7 +391,7 @@ struct error *task_backup_step(struct op *op, struct task_run *run, bool *ret_mo
 	const bool only_prunes = request_of(run).only_prunes;
 	*ret_more = false;
 	struct error *err = only_prunes ? step_prune(op, run) : step_run(op, run, ret_more);
-	const bool has_failed = err && !error_is_passing(err) && err->kind != ERR_CONFLICT;
+	const bool has_failed = err && !error_is_outage(err) && err->kind != ERR_CONFLICT;
 	const struct error *left = has_failed && !only_prunes ? abandon(op, run, err) : NULL;
 	if (left)
 		log_warn(op, "task-left-something", FIELD_TEXT("kind", run->kind->name),

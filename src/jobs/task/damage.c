@@ -10,7 +10,7 @@
  * of it raises the finding again. */
 static bool answers_damage(const struct task *task)
 {
-	uint64_t counts[TASK_COUNTS_MOST];
+	uint64_t counts[TASK_COUNTS_MAX];
 	task_counts(task, counts);
 	if (slice_equal(task->kind, SLICE("check")) && !task->subject.len)
 		return !counts[task_count_index(task_kind_find(task->kind), "content_lost")];

@@ -23,7 +23,7 @@ enum {
 	INDEXED_FIXED,
 	INDEXED_COUNT
 };
-static_assert(INDEXED_COUNT <= TASK_COUNTS_MOST, "a task has room for its counts");
+static_assert(INDEXED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 const char *const task_index_counts[] = {"accounts", "failed", "rebuilt", "mailboxes", "checked",
 	"missing", "stale", "orphaned", "unreadable", "behind", "fixed", NULL};
@@ -157,7 +157,7 @@ static struct error *fill_account(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
 	struct fill_report report = {0};
-	const struct solve_scope scope = {.pace = run->pace, .pace_context = run->pace_context};
+	const struct repair_scope scope = {.pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
 		mail_store_fill_summaries(op, run->store, account->account, &scope, &report);
 	TRY(task_account_failed(op, run, account, err, &run->counts[FILLED_FAILED]));

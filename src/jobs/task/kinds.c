@@ -67,7 +67,7 @@ enum {
 	SOLVED_LOG_DAMAGED,
 	SOLVED_COUNT
 };
-static_assert(SOLVED_COUNT <= TASK_COUNTS_MOST, "a task has room for its counts");
+static_assert(SOLVED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 static const char *const solved_counts[] = {"accounts", "failed", "mailboxes", "checked", "missing",
 	"stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "content_lost",
@@ -118,7 +118,7 @@ static struct error *find_subject(
 struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	if (run->task->subject.len)
 		TRY(find_subject(op, run, after, ret_next));
 	else
@@ -133,7 +133,7 @@ struct error *task_next_account(
 		return op_fail(op, ERR_INVALID,
 			"the account's home is %s; run the command on a node there", home);
 	if (!err && !home)
-		err = account_facts_get(op, run->store, ret_next->account, &facts);
+		err = account_status_get(op, run->store, ret_next->account, &facts);
 	/* The step meets the damage itself, tells it, and others go on. */
 	if (err && err->kind == ERR_CORRUPT) {
 		ret_next->is_here = true;
@@ -148,7 +148,7 @@ struct error *task_next_account(
 	return NULL;
 }
 
-static void count_solved(struct task_run *run, const struct solve_report *report)
+static void count_solved(struct task_run *run, const struct account_repair_report *report)
 {
 	uint64_t *counts = run->counts;
 	counts[SOLVED_MAILBOXES] += report->mailboxes;
@@ -166,7 +166,7 @@ static void count_solved(struct task_run *run, const struct solve_report *report
 	counts[SOLVED_LOG_DAMAGED] += report->log_damaged;
 }
 
-static bool has_solved(const struct solve_report *report)
+static bool has_solved(const struct account_repair_report *report)
 {
 	const struct repair_report *rows = &report->rows;
 	return rows->missing || rows->stale || rows->orphaned || report->maps_fixed ||
@@ -175,7 +175,7 @@ static bool has_solved(const struct solve_report *report)
 }
 
 static void tell_solved(struct op *op, struct task_run *run, const struct task_account *account,
-	const struct solve_report *report)
+	const struct account_repair_report *report)
 {
 	if (!has_solved(report))
 		return;
@@ -202,7 +202,7 @@ struct error *task_account_failed(struct op *op, struct task_run *run,
 {
 	if (!err || err->kind == ERR_NOT_FOUND)
 		return NULL;
-	if (error_is_passing(err))
+	if (error_is_outage(err))
 		return err;
 	++*failed;
 	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
@@ -210,10 +210,11 @@ struct error *task_account_failed(struct op *op, struct task_run *run,
 	return NULL;
 }
 
-struct error *task_report_solved(struct op *op, struct task_run *run,
-	const struct task_account *account, const struct solve_report *report, struct error *err)
+struct error *task_report_repairs(struct op *op, struct task_run *run,
+	const struct task_account *account, const struct account_repair_report *report,
+	struct error *err)
 {
-	if (err && error_is_passing(err))
+	if (err && error_is_outage(err))
 		return err;
 	run->counts[SOLVED_ACCOUNTS]++;
 	count_solved(run, report);
@@ -224,12 +225,12 @@ struct error *task_report_solved(struct op *op, struct task_run *run,
 static struct error *solve_account(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
-	struct solve_report report = {0};
-	struct solve_scope scope = {
+	struct account_repair_report report = {0};
+	struct repair_scope scope = {
 		.parts = run->kind->parts, .pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
-		mail_store_solve_parts(op, run->store, account->account, &scope, &report);
-	return task_report_solved(op, run, account, &report, err);
+		mail_store_repair_parts(op, run->store, account->account, &scope, &report);
+	return task_report_repairs(op, run, account, &report, err);
 }
 
 static struct error *solve_step(struct op *op, struct task_run *run, bool *ret_more)
@@ -422,24 +423,25 @@ const struct task_kind task_kinds[] = {
 		PHASES(repair_counts, task_scrub_phases)},
 	{.name = "solve",
 		.help = "Verifies and repairs message rows, locations, maps and counts.",
-		SOLVES(SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS)},
+		SOLVES(REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS |
+			REPAIR_STRAYS)},
 	{.name = "solve-rows",
 		.help = "Verifies and repairs message rows and locations against the log.",
-		SOLVES(SOLVE_ROWS)},
+		SOLVES(REPAIR_ROWS)},
 	{.name = "solve-maps",
 		.help = "Verifies and repairs mailbox maps against the message rows.",
-		SOLVES(SOLVE_MAPS)},
+		SOLVES(REPAIR_MAPS)},
 	{.name = "recount",
 		.help = "Verifies mailbox counts against the message rows. It changes nothing; any "
 			"finding is a bug.",
-		SOLVES(SOLVE_COUNTS)},
+		SOLVES(REPAIR_COUNTS)},
 	{.name = "directory",
 		.help = "Verifies and repairs the listings of domains, users and aliases.",
 		.counts = listed_counts,
 		.step = directory_step},
 	{.name = "content",
 		.help = "Reads every message and reports lost content. It changes nothing.",
-		SOLVES(SOLVE_CONTENT)},
+		SOLVES(REPAIR_CONTENT)},
 	{.name = "audit",
 		.help = "Counts referenced and orphaned content. It changes nothing.",
 		AUDITS(audited_counts, AUDIT_TELLS)},
@@ -538,10 +540,10 @@ const struct task_kind task_kinds[] = {
 		.step = task_usage_step},
 	{.name = "index-audit",
 		.help = "Verifies the search index against every message. It changes nothing.",
-		INDEXES(VERIFY_TELLS)},
+		INDEXES(VERIFY_REPORTS)},
 	{.name = "reindex-stale",
 		.help = "Like index-audit, and reindexes the messages that differ.",
-		INDEXES(VERIFY_MENDS)},
+		INDEXES(VERIFY_REPAIRS)},
 	{.name = "reindex-failed",
 		.help = "Reindexes the messages that could not be read during indexing.",
 		INDEXES(VERIFY_RETRIES)},

@@ -11,7 +11,7 @@
  * says that none do. So an uncertain CAS needs no other way to be found out than to plan again. */
 
 #define ATTEMPTS 16
-#define ABANDONED_MOST 10
+#define ABANDONED_MAX 10
 #define REPAIR_AGAIN_US (600 * US_PER_S)
 #define FAILED_AGAIN_US (86400 * US_PER_S)
 #define CONFLICT_PAUSE_NS (20 * NS_PER_MS)
@@ -43,10 +43,10 @@ const char *task_state_name(enum task_state state)
 	return (size_t)state < ARRAY_SIZE(names) ? names[state] : "unknown";
 }
 
-void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MOST])
+void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MAX])
 {
 	struct reader reader = reader_of(task->counts);
-	for (size_t i = 0; i < TASK_COUNTS_MOST; i++)
+	for (size_t i = 0; i < TASK_COUNTS_MAX; i++)
 		ret_counts[i] = reader_varint(&reader);
 }
 
@@ -65,7 +65,7 @@ static struct error *read_row(struct op *op, const struct engine_row *row, struc
 			op, ERR_CORRUPT, "a row of task has a key of %zu bytes", row->key.len);
 	/* One that is damaged is no task any more, and takes none of the others with it. */
 	struct error *err = row_decode(op, &task_row, row->value, &entry->task);
-	if (engine_passes_over(op, &task_table, err)) {
+	if (engine_skip_damaged(op, &task_table, err)) {
 		listing->damaged = entry->id;
 		return NULL;
 	}
@@ -248,14 +248,14 @@ static struct error *plan_submit(struct planning *plan, void *context)
 	plan_put(plan, submitting->id, &submitting->task);
 	if (!uuid_is_nil(now->damaged))
 		plan_delete(plan, now->damaged);
-	if (now->count < TASKS_MOST)
+	if (now->count < TASKS_MAX)
 		return NULL;
 	for (size_t i = 0; i < now->count; i++)
 		if (may_be_forgotten(now, &now->tasks[i])) {
 			plan_delete(plan, now->tasks[i].id);
 			return NULL;
 		}
-	return op_fail(plan->op, ERR_LIMIT, "the limit of %d queued tasks is reached", TASKS_MOST);
+	return op_fail(plan->op, ERR_LIMIT, "the limit of %d queued tasks is reached", TASKS_MAX);
 }
 
 struct error *task_submit(struct op *op, struct engine *engine, const struct task_request *request,
@@ -429,7 +429,7 @@ static void tidy_task(struct planning *plan, struct task_entry *entry, struct ta
 	if (task->is_cancelling) {
 		end_task(task, TASK_CANCELLED);
 		plan_put(plan, entry->id, task);
-	} else if (task->abandoned + 1 >= ABANDONED_MOST) {
+	} else if (task->abandoned + 1 >= ABANDONED_MAX) {
 		give_up(plan, entry);
 	}
 }

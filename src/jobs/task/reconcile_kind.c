@@ -54,11 +54,11 @@ struct error *task_reconcile_is_finished(
 static void tell(struct op *op, struct task_run *run, struct account_id account,
 	const struct reconcile_report *report)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	if (!report->merged_messages && !report->dropped_changes && !report->unreadable_messages)
 		return;
 	/* The id will do if the address cannot be read. */
-	if (account_facts_get(op, run->store, account, &facts))
+	if (account_status_get(op, run->store, account, &facts))
 		facts.address = slice_from_cstr(uuid_text(&op->arena, account.uuid));
 	task_add_finding(run,
 		slice_from_cstr(arena_printf(&op->arena,

@@ -108,7 +108,7 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 	struct error *err =
 		vault_restore(op, run->store, request->account, message->id, request->target,
 			request->destination.len ? request->destination : message->path, &result);
-	if (err && (error_is_passing(err) || err->kind == ERR_UNCERTAIN || err->kind == ERR_LIMIT))
+	if (err && (error_is_outage(err) || err->kind == ERR_UNCERTAIN || err->kind == ERR_LIMIT))
 		return err;
 	if (err)
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "%s: %s",

@@ -26,7 +26,7 @@ HEALTH_SIGNAL(
 HEALTH_SIGNAL(
 	steps_fail, HEALTH_TASKS, 6, "a task keeps retrying the same step (holdfastctl task list)");
 
-#define WORKERS_MOST 16
+#define WORKERS_MAX 16
 /* What a cancelled task has left is removed in this time, or stays until it is made again. */
 #define CLEAN_UP_NS (10 * NS_PER_S)
 /* Progress is written, and cancellation seen, so often; sooner where leases are short. */
@@ -51,7 +51,7 @@ static struct {
 
 /* clang-format off */
 const struct setting task_settings[] = {
-	{"tasks.at_once", SETTING_NUMBER, &config.workers, "2", 0, WORKERS_MOST, NULL, false,
+	{"tasks.at_once", SETTING_NUMBER, &config.workers, "2", 0, WORKERS_MAX, NULL, false,
 		"Maximum concurrent tasks on this node. 0 leaves tasks to other nodes."},
 	{"tasks.rate", SETTING_NUMBER, &config.rate, "5000", 0, 10000000, NULL, true,
 		"Default maximum rows per second for a task. 0 means unlimited."},
@@ -81,7 +81,7 @@ struct task_runner {
 	struct search *search;
 	struct op node_op; /* its arena holds the node's texts */
 	struct task_holder holder;
-	pthread_t workers[WORKERS_MOST];
+	pthread_t workers[WORKERS_MAX];
 	unsigned worker_count;
 	struct periodic keeper;
 	struct task_schedule schedule; /* with the next two, the keeper's */
@@ -150,7 +150,7 @@ static struct task_holder holder_now(struct task_runner *runner)
 static struct slice encode_counts(struct arena *arena, const uint64_t *counts)
 {
 	struct buf encoded = buf_in(arena);
-	for (size_t i = 0; i < TASK_COUNTS_MOST; i++)
+	for (size_t i = 0; i < TASK_COUNTS_MAX; i++)
 		buf_varint(&encoded, counts[i]);
 	return buf_as_slice(&encoded);
 }
@@ -516,12 +516,12 @@ static bool find_unrenewed(
 static void submit_repair(struct task_runner *runner)
 {
 	struct account_id account;
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	if (!mail_repair_take_damaged(runner->store, &account))
 		return;
 	AUTO_OP(op, "task");
 	op.deadline_ns = clock_monotonic_ns() + WRITE_TIMEOUT_NS;
-	struct error *err = account_facts_get(&op, runner->store, account, &facts);
+	struct error *err = account_status_get(&op, runner->store, account, &facts);
 	if (!err && facts.is_here)
 		err = task_submit_repair(&op, engine_of(runner), facts.address);
 	if (!err)

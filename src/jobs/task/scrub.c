@@ -51,9 +51,9 @@ static int64_t seconds_running(const struct task_run *run)
 static struct error *scrub_rows(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
-	struct solve_report solved = {0};
+	struct account_repair_report solved = {0};
 	struct fill_report filled = {0};
-	const struct solve_scope pace = {.pace = run->pace, .pace_context = run->pace_context};
+	const struct repair_scope pace = {.pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
 		mail_store_scrub(op, run->store, account->account, &pace, &solved, &filled);
 	if (solved.rows.fixed || solved.maps_fixed || filled.fixed)
@@ -68,7 +68,7 @@ static struct error *scrub_rows(
 	solved.rows.fixed += filled.fixed;
 	metric_add(&rows_verified, (int64_t)solved.rows.checked);
 	metric_add(&accounts_verified, !err);
-	return task_report_solved(op, run, account, &solved, err);
+	return task_report_repairs(op, run, account, &solved, err);
 }
 
 static struct error *scrub_index(

@@ -161,16 +161,16 @@ static void count_steps(
 }
 
 /* A step that is repeated after a crash must not copy the message again. */
-static struct slice once_key_of(
+static struct slice idempotency_key_of(
 	struct op *op, const struct task_run *run, const struct place *place)
 {
 	struct buf name = buf_in(&op->arena);
-	uint8_t *key = arena_alloc(&op->arena, ONCE_KEY_SIZE);
+	uint8_t *key = arena_alloc(&op->arena, IDEMPOTENCY_KEY_SIZE);
 	buf_append(&name, ID_SLICE(place->folder));
 	buf_u32(&name, place->uid);
 	buf_u64(&name, run->task->created_us);
 	sha256_of(buf_as_slice(&name), key);
-	return slice_of(key, ONCE_KEY_SIZE);
+	return slice_of(key, IDEMPOTENCY_KEY_SIZE);
 }
 
 /* Appends the message to the shared folders that the script names. An action whose folder refuses
@@ -232,7 +232,7 @@ static struct error *apply(struct op *op, struct task_run *run, const struct pla
 		return op_fail(
 			op, ERR_INVALID, "line %u: %s", result.problem.line, result.problem.text);
 	struct mail_transaction transaction = {.account = own->account,
-		.once_key = once_key_of(op, run, place),
+		.once_key = idempotency_key_of(op, run, place),
 		.steps = ARENA_ARRAY(&op->arena, struct mail_step, 3 * result.count + 1)};
 	const struct append_request copy = {.content = filter.input.content,
 		.flags = message->flags,
@@ -280,7 +280,7 @@ struct error *task_sieve_step(struct op *op, struct task_run *run, bool *ret_mor
 	if (run->pace && !run->pace(run->pace_context, 1))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
 	struct error *err = apply(op, run, &place);
-	if (err && (error_is_passing(err) || err->kind == ERR_UNCERTAIN))
+	if (err && (error_is_outage(err) || err->kind == ERR_UNCERTAIN))
 		return err;
 	if (err)
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "UID %u: %s",

@@ -7,9 +7,9 @@
 #include "storage/engine/engine.h"
 #include "storage/schema/admin.h"
 
-#define TASK_COUNTS_MOST 16
+#define TASK_COUNTS_MAX 16
 /* Tasks in the list, ended ones among them. */
-#define TASKS_MOST 256
+#define TASKS_MAX 256
 /* Of one task's report. */
 #define TASK_FINDINGS_BYTES 4096
 
@@ -103,7 +103,7 @@ MUST_CHECK struct error *task_get(
 MUST_CHECK struct error *task_cancel(struct op *op, struct engine *engine, struct uuid id);
 
 /* What a row's counts are, in the order of its kind's names; zeros for what is not there. */
-void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MOST]);
+void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MAX]);
 
 static inline bool task_has_ended(const struct task *task)
 {

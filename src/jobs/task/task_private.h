@@ -50,13 +50,13 @@ struct task_run {
 	const struct task *task; /* kind and subject; what changes is below */
 	/* What a step goes on from, and leaves behind when it returns NULL; heap. */
 	struct buf cursor;
-	uint64_t counts[TASK_COUNTS_MOST];
+	uint64_t counts[TASK_COUNTS_MAX];
 	struct buf findings;
 	uint32_t findings_left_out;
 	struct uuid id;
 	struct blob_store *stored; /* of a backup: content below compression and encryption */
 	void *own;                 /* of the kind */
-	/* See struct solve_scope. */
+	/* See struct repair_scope. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
@@ -83,11 +83,12 @@ MUST_CHECK struct error *task_next_account(
 MUST_CHECK struct error *task_account_failed(struct op *op, struct task_run *run,
 	const struct task_account *account, struct error *err, uint64_t *failed);
 
-struct solve_report;
+struct account_repair_report;
 
 /* Adds the repair of one account to the report of a `solve` run. `err` is its outcome. */
-MUST_CHECK struct error *task_report_solved(struct op *op, struct task_run *run,
-	const struct task_account *account, const struct solve_report *report, struct error *err);
+MUST_CHECK struct error *task_report_repairs(struct op *op, struct task_run *run,
+	const struct task_account *account, const struct account_repair_report *report,
+	struct error *err);
 
 /* The position of a count in the kind's report; -1 if the kind has no such count. */
 int task_count_index(const struct task_kind *kind, const char *name);

@@ -262,7 +262,7 @@ static void the_list_is_bounded(void **state)
 	struct world *w = *state;
 	struct uuid id = submit(w, "audit", "");
 	struct task_request request = {.kind = SLICE("audit")};
-	for (int i = 1; i < TASKS_MOST; i++) {
+	for (int i = 1; i < TASKS_MAX; i++) {
 		struct arena_mark mark = arena_mark(&w->mail.op.arena);
 		submit(w, "audit", "");
 		arena_release(&w->mail.op.arena, mark);
@@ -391,7 +391,7 @@ static void many_tasks_do_not_make_it_due_again(void **state)
 	assert_true(take(w, &w->one, &entry));
 	entry.task.state = TASK_DONE;
 	assert_true(write_task(w, &w->one, &entry));
-	for (int i = 0; i < TASKS_MOST + 1; i++) {
+	for (int i = 0; i < TASKS_MAX + 1; i++) {
 		struct arena_mark mark = arena_mark(&w->mail.op.arena);
 		assert_null(task_cancel(&w->mail.op, w->mail.engine, submit(w, "usage", "")));
 		arena_release(&w->mail.op.arena, mark);
@@ -532,7 +532,7 @@ static struct task wait_for(struct world *w, struct uuid id, enum task_state sta
 
 static uint64_t count_of(const struct task *task, const char *name)
 {
-	uint64_t counts[TASK_COUNTS_MOST];
+	uint64_t counts[TASK_COUNTS_MAX];
 	const struct task_kind *kind = task_kind_find(task->kind);
 	task_counts(task, counts);
 	for (size_t i = 0; kind->counts[i]; i++)
@@ -567,7 +567,7 @@ static void run_and_be_killed(struct world *w, struct uuid id, unsigned steps)
 	for (unsigned i = 0; i < steps; i++)
 		assert_null(run.kind->step(&w->mail.op, &run, &more));
 	struct buf counts = buf_in(&w->mail.op.arena);
-	for (size_t i = 0; i < TASK_COUNTS_MOST; i++)
+	for (size_t i = 0; i < TASK_COUNTS_MAX; i++)
 		buf_varint(&counts, run.counts[i]);
 	entry.task.cursor = buf_as_slice(&run.cursor);
 	entry.task.counts = buf_as_slice(&counts);

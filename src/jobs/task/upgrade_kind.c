@@ -48,7 +48,7 @@ static struct error *is_current(
 static struct error *upgrade_account(struct op *op, struct task_run *run, struct account_id account,
 	struct fill_report *summaries, struct backfill *threads)
 {
-	const struct solve_scope scope = {.pace = run->pace, .pace_context = run->pace_context};
+	const struct repair_scope scope = {.pace = run->pace, .pace_context = run->pace_context};
 	bool is_done;
 	TRY(is_current(op, run->store, account, &is_done));
 	if (is_done)

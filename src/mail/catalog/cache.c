@@ -121,7 +121,7 @@ static struct error *update(struct op *op, struct catalog *catalog, struct acl_u
 		catalog->is_loaded ? catalog->account_modseq : 0, &head));
 	if (!catalog->is_loaded && head.state.basis == catalog->key.basis) {
 		TRY(catalog_load(op, catalog, &head));
-		op_look_again(op);
+		op_require_fresh_reads(op);
 		/* Until it has followed the log, the catalog matches no MODSEQ. */
 		catalog->is_loaded = false;
 		TRY(catalog_head_read(op, catalog->store, catalog->owner, reader,

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "storage/blob/blob_owner.h"
-#include "storage/commit/unread.h"
+#include "storage/commit/unreadable.h"
 #include "mail/store/follow.h"
 #include "mail/store/content/held_content.h"
 #include "mail/gc/orphan_guard.h"
@@ -40,7 +40,7 @@ struct audit {
 	uint64_t leave_before_us;   /* what was put earlier and is nobody's is left; 0: only tell */
 	bool is_forced;
 	bool is_collecting; /* in the second pass of tidy */
-	struct unread_accounts unread;
+	struct unreadable_accounts unread;
 
 	/* Of the page, in the operation's arena. */
 	struct audit_report report;
@@ -173,8 +173,9 @@ static struct error *look_at_places(
 	struct engine_rows rows;
 	*ret_has = false;
 	TRY(engine_scan(a->store->engine, op, &message_table, message,
-		key_kind_row(&op->arena, MESSAGE_PLACE),
-		key_kind_row(&op->arena, MESSAGE_PLACE + 1), SIZE_MAX, false, READ_NORMAL, &rows));
+		key_kind_row(&op->arena, MESSAGE_LOCATION),
+		key_kind_row(&op->arena, MESSAGE_LOCATION + 1), SIZE_MAX, false, READ_NORMAL,
+		&rows));
 	for (size_t i = 0; i < rows.count && (out || !*ret_has); i++) {
 		bool has_gone;
 		TRY(place_has_gone(op, a, message, &rows.rows[i], &has_gone));
@@ -199,7 +200,7 @@ static struct error *pass_over(struct op *op, struct audit *a, struct account_id
 {
 	if (!err || err->kind != ERR_CORRUPT)
 		return err;
-	if (unread_note(&a->unread, account))
+	if (unreadable_add(&a->unread, account))
 		log_error(op, "audit-account-unread", FIELD_ID("account", op, account.uuid),
 			FIELD_ERROR(op, err));
 	*inout_has_owner = true;
@@ -220,7 +221,8 @@ static struct error *may_have_owner(struct op *op, struct audit *a, struct messa
 		return NULL;
 	*ret_account = summary.account_id;
 	struct account_id account = {summary.account_id};
-	return pass_over(op, a, account, account_owes(op, a->store, account, ret_may), ret_may);
+	return pass_over(
+		op, a, account, account_has_unapplied(op, a->store, account, ret_may), ret_may);
 }
 
 /* No commit takes the content any more, since none is sent long after it was put. But one that was
@@ -229,9 +231,9 @@ static struct error *may_have_owner(struct op *op, struct audit *a, struct messa
 static struct error *end_earlier_commits(
 	struct op *op, struct audit *a, struct account_id account, bool *ret_may)
 {
-	struct account_facts facts = {.is_here = true};
+	struct account_status facts = {.is_here = true};
 	uint64_t modseq;
-	struct error *err = account_facts_get(op, a->store, account, &facts);
+	struct error *err = account_status_get(op, a->store, account, &facts);
 	*ret_may = !facts.is_here;
 	if (!err && facts.is_here)
 		err = step_modseq(op, a->store, account, &modseq);
@@ -295,7 +297,7 @@ static struct error *find_owned(
 		if (uuid_equal(a->orphans[i].account, account.uuid))
 			hash_map_put(&wanted, ID_SLICE(a->orphans[i].message), a);
 	struct error *err = pass_over(op, a, account,
-		restore_places(op, a->store, account, &wanted, inout_owned), &owns_all);
+		restore_locations(op, a->store, account, &wanted, inout_owned), &owns_all);
 	struct hash_cursor cursor = {0};
 	struct slice message;
 	while (owns_all && hash_map_next(&wanted, &cursor, &message, NULL))
@@ -343,7 +345,7 @@ static struct error *leave_content(
 	log_warn(op, "content-orphaned", FIELD_ID("blob", op, orphans->blob.uuid));
 	a->report.left++;
 	TRY(engine_write(a->store->engine, op, places.items, places.count, DURABLE));
-	return undo_append(op, a->store->engine, buf_as_slice(&detail));
+	return gc_add_candidates(op, a->store->engine, buf_as_slice(&detail));
 }
 
 static struct error *leave_orphans(struct op *op, struct audit *a)
@@ -403,16 +405,17 @@ static struct error *restore_note(
 	bool is_committed = is_live;
 	if (!is_live)
 		TRY(engine_get(a->store->engine, op, &message_table, ID_SLICE(message),
-			key_kind_row(&op->arena, MESSAGE_GONE), READ_NORMAL, &is_committed, &gone));
+			key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &is_committed,
+			&gone));
 	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->leave_before_us))
 		return NULL; /* it was given up, or may be on its way */
-	TRY(sharer_is_noted(op, a->store->engine, shared, message, &found));
+	TRY(sharer_is_recorded(op, a->store->engine, shared, message, &found));
 	if (found)
 		return NULL;
 	log_warn(op, "reference-restored", FIELD_ID("message", op, message.uuid));
 	if (is_committed)
 		TRY(sharers_doubt(op, a->store->engine, shared, account));
-	return sharer_note(op, a->store->engine, shared, message, account);
+	return sharer_record(op, a->store->engine, shared, message, account);
 }
 
 static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id blob)
@@ -511,9 +514,9 @@ static struct error *tidy_page(struct op *op, struct audit *a, const struct audi
 
 static void ask_store(struct op *op, struct audit *a, struct blob_part *parts, size_t count)
 {
-	op->asks_store = true;
+	op->bypasses_cache = true;
 	blob_read_many(a->store->blobs, op, parts, count);
-	op->asks_store = false;
+	op->bypasses_cache = false;
 }
 
 static bool is_missed(const struct blob_part *part)
@@ -534,7 +537,7 @@ static struct error *is_held_and_lost(
 	if (!err && *ret_is)
 		err = read_content(op, a->store, (struct message_id){blob.uuid}, blob, 0, 1, &byte);
 	*ret_is = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
-	return *ret_is || !err || error_is_passing(err) ? NULL : err;
+	return *ret_is || !err || error_is_outage(err) ? NULL : err;
 }
 
 /* Rows may be there before their content, a place never: so it is asked for once more. */
@@ -720,7 +723,7 @@ struct error *mail_store_audit(
 	return audit_all(op, store, 0, ret_report);
 }
 
-struct error *mail_store_tidy(
+struct error *mail_store_collect_orphans(
 	struct op *op, struct mail_store *store, uint64_t grace_us, struct audit_report *ret_report)
 {
 	return audit_all(op, store, grace_us, ret_report);

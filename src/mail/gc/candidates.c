@@ -77,7 +77,7 @@ struct error *candidates_retire(struct op *op, struct mail_store *store, uint64_
 {
 	struct error *err = retire(op, store, before_us);
 	/* While a data centre is cut off the buckets stay, and the next round is soon enough. */
-	if (!err || !mail_store_engine(store)->has_remote_datacenters || !error_is_passing(err))
+	if (!err || !mail_store_engine(store)->has_remote_datacenters || !error_is_outage(err))
 		return err;
 	log_info(op, "buckets-kept", FIELD_TEXT("table", blob_candidate_table.name),
 		FIELD_ERROR(op, err));

@@ -19,8 +19,8 @@ MUST_CHECK struct error *mail_store_audit(
 
 /* As mail_store_audit, and leaves to reclaim what is nobody's since it was put `grace_us` ago or
  * longer: that must be well above the age at which a commit still takes content. */
-MUST_CHECK struct error *mail_store_tidy(struct op *op, struct mail_store *store, uint64_t grace_us,
-	struct audit_report *ret_report);
+MUST_CHECK struct error *mail_store_collect_orphans(struct op *op, struct mail_store *store,
+	uint64_t grace_us, struct audit_report *ret_report);
 
 /* The same page by page, for who has time. `grace_us` 0: only tell, as mail_store_audit. One thread
  * at a time. */
@@ -49,5 +49,5 @@ MUST_CHECK struct error *audit_page(struct op *op, struct audit *audit,
 /* Removes content that nothing refers to since `grace_us` ago or longer. Returns how many. What
  * cannot be dealt with is left for the next round, and does not keep others from their turn: the
  * error is then of the first such. `goes_on` false: so is all the rest; NULL: it does. */
-MUST_CHECK struct error *mail_store_reclaim(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store,
 	uint64_t grace_us, bool (*goes_on)(void *context), void *context, size_t *ret_removed);

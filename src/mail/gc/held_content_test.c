@@ -21,7 +21,7 @@ static struct blob_id put(struct mail_world *w, uint64_t until_us, bool writes_h
 static struct audit_report collect(struct mail_world *w)
 {
 	struct audit_report report;
-	assert_null(mail_store_tidy(&w->op, w->store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->op, w->store, 1, &report));
 	return report;
 }
 
@@ -68,10 +68,12 @@ static void a_release_leaves_the_content_to_gc_and_can_be_repeated(void **state)
 	assert_null(held_content_release(&w.op, w.store, id));
 	assert_null(content_is_held(&w.op, w.engine, id, &is_held));
 	assert_false(is_held);
-	assert_null(mail_store_reclaim(&w.op, w.store, 3600 * US_PER_S, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w.op, w.store, 3600 * US_PER_S, NULL, NULL, &removed));
 	assert_int_equal(removed, 0);
 	clock_set_skew_us(3 * 86400 * US_PER_S);
-	assert_null(mail_store_reclaim(&w.op, w.store, 3600 * US_PER_S, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w.op, w.store, 3600 * US_PER_S, NULL, NULL, &removed));
 	assert_int_equal(removed, 1);
 	assert_int_equal(collect(&w).blobs, 0);
 	clock_set_skew_us(0);

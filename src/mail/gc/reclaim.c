@@ -5,7 +5,7 @@
 #include "base/metric.h"
 #include "base/world.h"
 #include "storage/commit/homes.h"
-#include "storage/commit/unread.h"
+#include "storage/commit/unreadable.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/documents/shelf.h"
@@ -36,7 +36,7 @@ METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
 #define LOG_KEPT_US (account_log_table.ttl_s * US_PER_S - DAY_US)
 #define REMOVE_NS (10 * NS_PER_S)
 /* So many in a row that a store did not answer for end the round: it is down. */
-#define UNANSWERED_MOST 16
+#define UNANSWERED_MAX 16
 /* The content of so many candidates is removed by one request. */
 #define REMOVED_AT_ONCE 100
 
@@ -94,9 +94,9 @@ struct candidate {
 	bool is_purged;   /* it does not wait for the grace period */
 	bool has_place;
 	bool has_gone;
-	bool account_is_unread; /* that is why it failed */
+	bool account_is_unreadable; /* that is why it failed */
 	uint64_t gone_version;
-	struct message_gone gone;
+	struct message_deletion gone;
 	uint64_t name_hash; /* of its summary; 0: none */
 };
 
@@ -118,7 +118,7 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 	struct engine_rows rows;
 	c->has_place = c->has_gone = false;
 	TRY(engine_scan(store->engine, op, &message_table, key_id(arena, c->message.uuid),
-		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE + 1),
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		const struct engine_row *row = &rows.rows[i];
@@ -126,16 +126,16 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 			TRY(take_summary(op, row, c));
 			continue;
 		}
-		if (row->key.ptr[0] == MESSAGE_PLACE) {
+		if (row->key.ptr[0] == MESSAGE_LOCATION) {
 			c->has_place = true;
 			continue;
 		}
 		/* A damaged one says nothing but when it was written. */
-		struct error *err = row_decode(op, &message_gone_row, row->value, &c->gone);
+		struct error *err = row_decode(op, &message_deletion_row, row->value, &c->gone);
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
 		if (err)
-			c->gone = (struct message_gone){.modseq = row->version};
+			c->gone = (struct message_deletion){.modseq = row->version};
 		c->has_gone = true;
 		c->gone_version = row->version;
 	}
@@ -179,7 +179,7 @@ static struct error *forget_gone(
 		return NULL;
 	mutations_init(&rows, arena);
 	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
-		key_kind_row(arena, MESSAGE_GONE), version);
+		key_kind_row(arena, MESSAGE_DELETION), version);
 	struct slice earlier = key_vault(arena, c->account, c->version);
 	struct slice latest = key_vault(arena, c->account, c->gone.modseq);
 	TRY(forget_in_vault(op, store, c, earlier, version, &rows));
@@ -199,7 +199,7 @@ static struct error *keep_if_note_is_lost(
 {
 	bool is_noted;
 	bool is_lost = false;
-	TRY(sharer_is_noted(op, engine, c->blob, c->message, &is_noted));
+	TRY(sharer_is_recorded(op, engine, c->blob, c->message, &is_noted));
 	if (!is_noted && c->has_gone)
 		TRY(has_summary(op, engine, c->message.uuid, &is_lost));
 	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
@@ -273,12 +273,12 @@ static struct error *is_applied(
 		return NULL;
 	struct error *err = commit_read_state(op, store->commit, c->account, &state);
 	*ret_is = err || state.applied >= (c->is_purged ? c->gone.known_modseq : c->version);
-	c->account_is_unread = err && err->kind != ERR_NOT_FOUND;
+	c->account_is_unreadable = err && err->kind != ERR_NOT_FOUND;
 	if (err)
-		return c->account_is_unread ? err : NULL;
+		return c->account_is_unreadable ? err : NULL;
 	if (*ret_is)
 		return NULL;
-	TRY(account_owes(op, store, c->account, &owes));
+	TRY(account_has_unapplied(op, store, c->account, &owes));
 	*ret_is = !owes;
 	return NULL;
 }
@@ -309,7 +309,7 @@ static struct error *lives_by_rows(
 	hash_map_init(&wanted);
 	hash_map_init(&found);
 	hash_map_put(&wanted, ID_SLICE(c->message), store);
-	struct error *err = restore_places(op, store, c->account, &wanted, &found);
+	struct error *err = restore_locations(op, store, c->account, &wanted, &found);
 	*ret_lives = found.count != 0;
 	hash_map_done(&wanted);
 	hash_map_done(&found);
@@ -367,7 +367,7 @@ static struct error *is_unclaimed_everywhere(
 	struct engine_rows rows;
 	bool is_shared = false;
 	TRY(engine_scan(engine, op, &message_table, key_id(&op->arena, c->message.uuid), SLICE_NONE,
-		key_kind_row(&op->arena, MESSAGE_GONE + 1), 1, false, READ_EVERYWHERE, &rows));
+		key_kind_row(&op->arena, MESSAGE_DELETION + 1), 1, false, READ_EVERYWHERE, &rows));
 	/* A sharer must not wait for its own reference; remove_message looks for the others. */
 	if (ID_EQUAL(c->message, c->blob))
 		TRY(is_shared_anywhere(op, engine, c->blob, &is_shared));
@@ -382,7 +382,7 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 {
 	struct engine *engine = store->engine;
 	struct account_homes homes;
-	struct account_facts facts;
+	struct account_status facts;
 	*ret_may = sites_are_settled(engine->sites) && !sites_are_cut(engine->sites);
 	if (!*ret_may || !sites_are_several(engine->sites))
 		return NULL;
@@ -396,8 +396,8 @@ static struct error *may_collect(struct op *op, struct mail_store *store, const 
 					  homes_are_settled(engine->sites, &homes));
 	if (!*ret_may || !homes.live)
 		return NULL;
-	op_look_again(op);
-	struct error *err = account_facts_get(op, store, c->account, &facts);
+	op_require_fresh_reads(op);
+	struct error *err = account_status_get(op, store, c->account, &facts);
 	*ret_may = err || facts.is_here;
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
@@ -417,7 +417,7 @@ static struct error *postpone_if_held(
 	buf_append(&detail, ID_SLICE(c->message));
 	buf_append(&detail, ID_SLICE(c->blob));
 	buf_append(&detail, ID_SLICE(c->account));
-	return undo_append(op, store->engine, buf_as_slice(&detail));
+	return gc_add_candidates(op, store->engine, buf_as_slice(&detail));
 }
 
 static bool is_running(void *context, size_t rows)
@@ -442,19 +442,19 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 			return NULL;
 	}
 	struct error *err = may_collect(op, store, c, &homes_before, ret_settled);
-	c->account_is_unread = err != NULL;
+	c->account_is_unreadable = err != NULL;
 	TRY(err);
 	if (*ret_settled)
 		TRY(is_applied(op, store, c, ret_settled));
 	if (!*ret_settled)
 		return NULL;
 	TRY(look_at_places(op, store, c));
-	if (c->has_place && !is_planted(BUG_FORGOTTEN_PLACE)) {
+	if (c->has_place && !is_planted(BUG_FORGOTTEN_LOCATION)) {
 		metric_add(&candidates_kept, 1);
 		return forget_gone(op, store, c, c->version);
 	}
 	if (!c->has_gone && !c->has_place) {
-		struct solve_report report = {0};
+		struct account_repair_report report = {0};
 		bool lives = false;
 		/* The release of a document may come from a generation whose change was dropped. */
 		if (!ID_IS_NIL(c->account))
@@ -466,7 +466,7 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 		TRY(lives_by_log(op, store, c, &lives));
 		if (lives) {
 			metric_add(&candidates_kept, 1);
-			const struct solve_scope scope = {
+			const struct repair_scope scope = {
 				.pace = is_running, .pace_context = store};
 			return repair_by_log(op, store, c->account, &scope, &report);
 		}
@@ -494,10 +494,10 @@ struct round {
 	void *context;
 	size_t removed;
 	size_t left;
-	size_t unanswered;             /* in a row */
-	struct unread_accounts unread; /* what else is theirs is left with the first */
-	struct error *first;           /* why the first one was left */
-	struct candidate *last;        /* of one partition: their content is still to be removed */
+	size_t unanswered;                 /* in a row */
+	struct unreadable_accounts unread; /* what else is theirs is left with the first */
+	struct error *first;               /* why the first one was left */
+	struct candidate *last; /* of one partition: their content is still to be removed */
 	size_t last_count;
 };
 
@@ -553,15 +553,15 @@ static struct error *reclaim_row(struct op *op, struct round *round, struct slic
 		if (unknown || !is_ours)
 			return unknown;
 	}
-	if (unread_has(&round->unread, candidate.account)) {
+	if (unreadable_has(&round->unread, candidate.account)) {
 		metric_add(&candidates_left, 1);
 		round->left++;
 		return NULL;
 	}
 	struct error *err =
 		reclaim_one(op, round->store, &candidate, before_us, &was_last, &settled);
-	if (err && candidate.account_is_unread)
-		unread_note(&round->unread, candidate.account);
+	if (err && candidate.account_is_unreadable)
+		unreadable_add(&round->unread, candidate.account);
 	TRY(err);
 	if (was_last) {
 		round->last[round->last_count++] = candidate;
@@ -598,8 +598,8 @@ static struct error *end_step(
 		return err;
 	if (err)
 		leave(round, err);
-	if (round->unanswered == UNANSWERED_MOST)
-		return op_wrap(op, err, "%d consecutive content objects", UNANSWERED_MOST);
+	if (round->unanswered == UNANSWERED_MAX)
+		return op_wrap(op, err, "%d consecutive content objects", UNANSWERED_MAX);
 	/* The first error is told at the end. */
 	if (!err || round->first != err)
 		arena_release(&op->arena, mark);
@@ -691,7 +691,7 @@ static struct error *reclaim_all(struct op *op, struct round *round)
 	return candidates_retire(op, round->store, round->mail_before_us);
 }
 
-struct error *mail_store_reclaim(struct op *op, struct mail_store *store, uint64_t grace_us,
+struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store, uint64_t grace_us,
 	bool (*goes_on)(void *context), void *context, size_t *ret_removed)
 {
 	USE_DISK_RESERVE(op);

@@ -176,7 +176,7 @@ static struct slice row_name(struct arena *arena, struct mutation row)
 static void note_change(struct reading *r, const struct row_change *change)
 {
 	struct arena *arena = &r->op->arena;
-	bool is_gone = change->table == &message_table && change->key.ptr[0] == MESSAGE_GONE;
+	bool is_gone = change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
 	if (!is_gone && change->table != &mailbox_message_table &&
 		change->table != &thread_key_table && change->table != &vault_table)
 		return;
@@ -318,7 +318,7 @@ static void check_folders(struct reading *r)
 
 static void add_deletion(struct reading *r, const struct engine_read *read, struct mutation row)
 {
-	struct message_gone gone;
+	struct message_deletion gone;
 	struct uuid id;
 	if (read->found && read->row.version >= row.version) {
 		row.value = read->row.value;
@@ -327,7 +327,7 @@ static void add_deletion(struct reading *r, const struct engine_read *read, stru
 	}
 	if (row.is_delete || !uuid_from_slice(row.partition, &id))
 		return;
-	if (row_decode(r->op, &message_gone_row, row.value, &gone)) {
+	if (row_decode(r->op, &message_deletion_row, row.value, &gone)) {
 		ADD_PROBLEM(r, "the vault's row of message %s is damaged; run holdfastctl repair",
 			uuid_text(&r->op->arena, id));
 		return;
@@ -335,7 +335,7 @@ static void add_deletion(struct reading *r, const struct engine_read *read, stru
 	/* The image may not have the message that it was restored as. */
 	if (gone.state == GONE_RESTORED && row.version > r->head.state.modseq) {
 		gone.state = GONE_KEPT;
-		row.value = row_encode_in(&r->op->arena, &message_gone_row, &gone);
+		row.value = row_encode_in(&r->op->arena, &message_deletion_row, &gone);
 	}
 	uint64_t expires_us = gone.modseq + deleted_mail_kept_ms() * 1000;
 	if (!vault_keeps(&gone, r->is_on_hold) ||
@@ -357,7 +357,7 @@ static struct error *add_vault(struct reading *r, struct mutations page)
 		struct uuid id;
 		if (uuid_from_slice(key, &id) && !r->sink->has_content(r->sink->context, id))
 			*ARENA_PUSH(&r->op->arena, reads, count) = (struct engine_read){
-				&message_table, key, key_kind_row(&r->op->arena, MESSAGE_GONE)};
+				&message_table, key, key_kind_row(&r->op->arena, MESSAGE_DELETION)};
 	}
 	for (size_t at = 0; at < count; at += READ_BATCH)
 		TRY(engine_get_many(r->store->engine, r->op, reads + at,
@@ -485,14 +485,14 @@ static struct error *check_homes(struct reading *r)
 static struct error *read_image(struct reading *r)
 {
 	struct op *op = r->op;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_read(op, r->store->commit, r->account, copy_head, &r->head));
 	const struct head_copy first = r->head;
 	TRY(check_homes(r));
 	TRY(account_is_on_hold(op, r->store, r->account, &r->is_on_hold));
 	ROUTE_VIA(op, r->home);
 	TRY(scan_projections(r));
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_read(op, r->store->commit, r->account, copy_head, &r->head));
 	if (!epoch_equal(first.epoch, r->head.epoch))
 		return op_fail(op, ERR_UNAVAILABLE, "the account has changed its home");
@@ -538,7 +538,7 @@ static bool has_outbox(struct op *op, struct mail_store *store, struct account_i
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	bool is_empty;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	bool has = !outbox_is_empty(op, store, account, &is_empty) && !is_empty;
 	arena_release(&op->arena, mark);
 	return has;

@@ -101,8 +101,9 @@ static struct error *derive_from_message(struct op *op, struct image_writer *wri
 	TRY(message_row_decode(op, uid, row->value, &message));
 	count_in_folder(writer, mailbox, &message);
 	mutations_put(out, &message_table, key_id(arena, message.id.uuid),
-		key_place(arena, mailbox, uid),
-		row_encode_in(arena, &message_place_row, &(struct message_place){message.modseq}),
+		key_location(arena, mailbox, uid),
+		row_encode_in(
+			arena, &message_location_row, &(struct message_location){message.modseq}),
 		LOWEST_VERSION);
 	if (!ID_EQUAL(message.id, message.blob_id))
 		put_sharer(out, writer->account, message.id, message.blob_id, row->version);
@@ -122,8 +123,8 @@ static struct error *derive_from_deletion(struct op *op, const struct image_writ
 	struct message_id id, const struct mutation *row, struct mutations *out)
 {
 	struct arena *arena = &op->arena;
-	struct message_gone gone;
-	TRY(row_decode(op, &message_gone_row, row->value, &gone));
+	struct message_deletion gone;
+	TRY(row_decode(op, &message_deletion_row, row->value, &gone));
 	const struct blob_candidate candidate = {gone.blob_id, writer->account.uuid};
 	mutations_put(out, &vault_table, key_vault(arena, writer->account, gone.modseq),
 		key_id_row(arena, 0, id.uuid),
@@ -143,7 +144,7 @@ static struct error *derive_from_message_table(struct op *op, const struct image
 	struct message_id id;
 	if (!uuid_from_slice(row->partition, &id.uuid) || !row->key.len)
 		return bad_key(op, row);
-	if (row->key.ptr[0] == MESSAGE_GONE)
+	if (row->key.ptr[0] == MESSAGE_DELETION)
 		return derive_from_deletion(op, writer, id, row, out);
 	TRY(row_decode(op, &message_summary_row, row->value, &summary));
 	put_message_name(
@@ -156,7 +157,7 @@ static bool is_live_place(const struct image_writer *writer, struct slice key)
 	struct reader reader = reader_of(key);
 	struct keyword_set keywords;
 	uint16_t flags;
-	if (reader_u8(&reader) != MESSAGE_PLACE)
+	if (reader_u8(&reader) != MESSAGE_LOCATION)
 		return false;
 	const struct folder *folder =
 		hash_map_find(&writer->folders, reader_bytes(&reader, sizeof(struct mailbox_id)));
@@ -173,13 +174,14 @@ static struct error *derive_from_log(struct op *op, const struct image_writer *w
 	row_changes_init(&changes, &op->arena);
 	TRY(row_decode(op, &account_log_row, row->value, &log.row));
 	TRY(derive_projections(op, writer->account, &log, &changes));
-	bool is_recent = log.modseq + once_table.ttl_s * US_PER_S > clock_realtime_us();
+	bool is_recent = log.modseq + idempotency_table.ttl_s * US_PER_S > clock_realtime_us();
 	for (size_t i = 0; i < changes.count; i++) {
 		const struct row_change *change = &changes.items[i];
-		if (change->kind == ROW_PUT && ((change->table == &once_table && is_recent) ||
-						       change->table == &taken_table ||
-						       (change->table == &message_table &&
-							       is_live_place(writer, change->key))))
+		if (change->kind == ROW_PUT &&
+			((change->table == &idempotency_table && is_recent) ||
+				change->table == &taken_table ||
+				(change->table == &message_table &&
+					is_live_place(writer, change->key))))
 			mutations_put(out, change->table, change->partition, change->key,
 				change->value, change->modseq);
 	}
@@ -266,7 +268,7 @@ static void put_dirty_marker(struct op *op, struct account_id account, struct mu
 {
 	uint64_t now_us = clock_realtime_us();
 	mutations_put(out, &dirty_table,
-		key_shard(&op->arena, dirty_shard(account), (uint32_t)(now_us / DIRTY_SLICE_US)),
+		key_shard(&op->arena, dirty_shard(account), (uint32_t)(now_us / DIRTY_BUCKET_US)),
 		key_id_row(&op->arena, 0, account.uuid),
 		row_encode_in(&op->arena, &dirty_row, &(struct dirty){0}), now_us);
 }

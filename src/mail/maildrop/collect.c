@@ -88,7 +88,7 @@ static struct error *collect_some(struct op *op, struct maildrops *drops, struct
 		struct error *err = row_decode(op, &maildrop_deleted_row, row->value, &entry);
 		if (!err && !uuid_from_slice(slice_from(row->key, 1), &id.uuid))
 			err = op_fail(op, ERR_CORRUPT, "a key has %zu bytes", row->key.len);
-		if (engine_passes_over(op, &maildrop_deleted_table, err))
+		if (engine_skip_damaged(op, &maildrop_deleted_table, err))
 			continue;
 		TRY(err);
 		delete_row(&rows, (struct account_id){entry.account_id}, id);

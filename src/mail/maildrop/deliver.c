@@ -18,14 +18,14 @@ static struct error *find_earlier(struct op *op, struct maildrops *drops,
 	struct engine_row row;
 	struct once once;
 	bool found;
-	TRY(engine_get(drops->engine, op, &once_table,
-		key_once(&op->arena, request->account, request->once_key),
+	TRY(engine_get(drops->engine, op, &idempotency_table,
+		key_idempotency(&op->arena, request->account, request->once_key),
 		key_kind_row(&op->arena, 0), READ_NORMAL, &found, &row));
 	if (!found)
 		return NULL;
-	struct error *err = row_decode(op, &once_row, row.value, &once);
+	struct error *err = row_decode(op, &idempotency_row, row.value, &once);
 	if (err)
-		return engine_passes_over(op, &once_table, err) ? NULL : err;
+		return engine_skip_damaged(op, &idempotency_table, err) ? NULL : err;
 	result->was_done_before = true;
 	result->message.uuid = result->blob.uuid = once.message_id;
 	return NULL;
@@ -115,10 +115,10 @@ static struct error *write_key(struct op *op, struct maildrops *drops,
 	const struct append_request *request, struct message_id id)
 {
 	const struct once once = {.operation_id = op->id, .message_id = id.uuid};
-	const struct mutation row = {.table = &once_table,
-		.partition = key_once(&op->arena, request->account, request->once_key),
+	const struct mutation row = {.table = &idempotency_table,
+		.partition = key_idempotency(&op->arena, request->account, request->once_key),
 		.key = key_kind_row(&op->arena, 0),
-		.value = row_encode_in(&op->arena, &once_row, &once),
+		.value = row_encode_in(&op->arena, &idempotency_row, &once),
 		.version = uuid_made_at_us(id.uuid)};
 	return engine_write(drops->engine, op, &row, 1, DURABLE);
 }

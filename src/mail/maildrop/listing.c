@@ -38,7 +38,7 @@ static struct error *read_page(struct op *op, struct lister *lister, const struc
 		struct error *err = engine_scan(engine, op, table, partition, from, SLICE_NONE,
 			PAGE, false, level, ret_rows);
 		op->deadline_ns = deadline_ns;
-		if (!err || !may_fall_back || !error_is_passing(err))
+		if (!err || !may_fall_back || !error_is_outage(err))
 			return err;
 		lister->reach = LIST_HERE;
 	}
@@ -76,7 +76,7 @@ static struct error *read_item(struct op *op, struct lister *lister, const struc
 			op, ERR_CORRUPT, "a maildrop row has a key of %zu bytes", row->key.len);
 	struct error *err = row_decode(op, &maildrop_message_row, row->value, &stored);
 	ret_item->size = stored.size;
-	if (!engine_passes_over(op, &maildrop_message_table, err))
+	if (!engine_skip_damaged(op, &maildrop_message_table, err))
 		return err;
 	const struct message message = maildrop_message_of(*ret_item);
 	struct slice content;

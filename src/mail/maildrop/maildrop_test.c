@@ -114,7 +114,7 @@ static void heal(struct world *world)
 static struct error *try_deliver(struct world *world, struct node *node, const char *content,
 	char key, struct append_result *ret_result)
 {
-	char once_key[ONCE_KEY_SIZE] = {key};
+	char once_key[IDEMPOTENCY_KEY_SIZE] = {key};
 	const struct append_request request = {.account = world->account,
 		.content = slice_from_cstr(content),
 		.once_key = slice_of(once_key, key ? sizeof(once_key) : 0)};
@@ -164,7 +164,8 @@ static const char *contents(struct world *world, struct node *node)
 static size_t reclaim(struct node *node)
 {
 	size_t removed;
-	assert_null(mail_store_reclaim(&node->w.op, node->w.store, GRACE_US, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(
+		&node->w.op, node->w.store, GRACE_US, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -277,9 +278,9 @@ static void content_held_only_in_the_other_data_centre_is_no_orphan(void **state
 	model_set_cut(world->model, true);
 	deliver(world, &world->one, "a", 0);
 	advance(2 * GRACE_US);
-	assert_non_null(mail_store_tidy(&two->w.op, two->w.store, GRACE_US, &report));
+	assert_non_null(mail_store_collect_orphans(&two->w.op, two->w.store, GRACE_US, &report));
 	heal(world);
-	assert_null(mail_store_tidy(&two->w.op, two->w.store, GRACE_US, &report));
+	assert_null(mail_store_collect_orphans(&two->w.op, two->w.store, GRACE_US, &report));
 	assert_int_equal(report.live, 1);
 	assert_int_equal(report.orphaned + report.left, 0);
 	assert_null(mail_store_audit(&two->w.op, two->w.store, &report));
@@ -379,8 +380,8 @@ static void lost_requests_lose_no_acknowledged_mail(void **state)
 	for (int round = 0; round < 2; round++) {
 		advance(2 * GRACE_US);
 		collect_and_reclaim(&world->two);
-		assert_null(
-			mail_store_tidy(&world->two.w.op, world->two.w.store, GRACE_US, &report));
+		assert_null(mail_store_collect_orphans(
+			&world->two.w.op, world->two.w.store, GRACE_US, &report));
 	}
 	const char *all = contents(world, &world->two);
 	for (size_t i = 0; i < ARRAY_SIZE(is_acknowledged); i++)

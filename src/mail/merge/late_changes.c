@@ -149,7 +149,7 @@ static struct error *revoke_in_folder(
 {
 	struct live_folder live = {live_successor(late, folder->id), folder->row.path};
 	struct acl old = {0}, now;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_read(op, late->store->commit, late->account, read_live_folder, &live));
 	TRY(acl_read(op, live.acl, &now));
 	if (!folder->row.deleted_modseq)

@@ -35,7 +35,7 @@ struct world {
 	struct account_id account;
 };
 
-#define FOR_OP(node) (op_look_again(&(node)->op), &(node)->op)
+#define FOR_OP(node) (op_require_fresh_reads(&(node)->op), &(node)->op)
 
 static void open_node(struct world *w, unsigned site, bool is_alone)
 {
@@ -117,7 +117,7 @@ static void deliver(struct mail_world *node, const char *text)
 
 static struct mailbox_status status_of(struct mail_world *node, const char *path)
 {
-	op_look_again(&node->op);
+	op_require_fresh_reads(&node->op);
 	return mail_world_status(node, path);
 }
 
@@ -167,10 +167,10 @@ static void mark(struct mail_world *node, uint32_t uid)
 		status_of(node, "INBOX").id, &uids, &change, &(struct flag_result){0}));
 }
 
-static struct account_facts facts_of(struct mail_world *node)
+static struct account_status facts_of(struct mail_world *node)
 {
-	struct account_facts facts;
-	assert_null(account_facts_get(FOR_OP(node), node->store, node->account, &facts));
+	struct account_status facts;
+	assert_null(account_status_get(FOR_OP(node), node->store, node->account, &facts));
 	return facts;
 }
 
@@ -199,7 +199,7 @@ static size_t reclaim(struct mail_world *node)
 	reconcile(node);
 	mail_world_commit_nothing(node);
 	clock_sleep_ns(2 * NS_PER_MS);
-	assert_null(mail_store_reclaim(FOR_OP(node), node->store, 0, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(FOR_OP(node), node->store, 0, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -225,7 +225,7 @@ static void a_cut_leaves_a_copy_and_heals_without_hints(void **state)
 	set_cut(w, true);
 	for (int i = 0; i < 20; i++)
 		deliver(a, "x");
-	commit_apply_owed(&a->op, a->store->commit, NULL);
+	commit_apply_pending(&a->op, a->store->commit, NULL);
 	assert_int_equal(commit_backlog(a->store->commit).messages, 21);
 	assert_true(commit_backlog(a->store->commit).lag_us > 0);
 	assert_string_equal(texts(b, "INBOX"), "12");
@@ -238,7 +238,7 @@ static void a_cut_leaves_a_copy_and_heals_without_hints(void **state)
 	assert_false(facts_of(b).is_read_only);
 	while (commit_backlog(a->store->commit).messages) {
 		clock_sleep_ns(10 * NS_PER_MS);
-		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+		commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	}
 	set_cut(w, true);
 	restart(w, B, false);
@@ -271,12 +271,12 @@ static void a_copy_is_not_checked_for_damage(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
-	struct solve_report report;
+	struct account_repair_report report;
 	deliver(a, "1");
 	reconcile(a);
 	set_cut(w, true);
 	assert_string_equal(texts(b, "INBOX"), "1");
-	struct error *err = mail_store_solve(FOR_OP(b), b->store, w->account, false, &report);
+	struct error *err = mail_store_repair(FOR_OP(b), b->store, w->account, false, &report);
 	assert_true(err && err->kind == ERR_UNAVAILABLE);
 	assert_int_equal(report.rows.checked, 0);
 }
@@ -320,7 +320,7 @@ static void only_the_home_collects_and_not_during_a_cut(void **state)
 	reconcile(a);
 	assert_int_equal(reclaim(&w->nodes[B]), 0);
 	set_cut(w, true);
-	assert_null(mail_store_reclaim(FOR_OP(a), a->store, 0, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(FOR_OP(a), a->store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, 0);
 	set_cut(w, false);
 	assert_int_equal(reclaim(a), 1);
@@ -362,8 +362,8 @@ static void mail_that_was_taken_for_an_orphan_leaves_the_list(void **state)
 	deliver(a, "1");
 	assert_int_equal(list(a, "INBOX", &messages), 1);
 	const struct uuid without_account[3] = {messages->id.uuid, messages->blob_id.uuid};
-	assert_null(
-		undo_append(&a->op, a->engine, slice_of(without_account, sizeof(without_account))));
+	assert_null(gc_add_candidates(
+		&a->op, a->engine, slice_of(without_account, sizeof(without_account))));
 	assert_int_equal(count_candidates(a), 1);
 	assert_int_equal(reclaim(a), 0);
 	assert_int_equal(count_candidates(a), 0);
@@ -464,7 +464,7 @@ static void the_old_home_s_late_mail_is_merged_once(void **state)
 	assert_int_equal(reclaim(b), 1);
 	assert_string_equal(texts(a, "INBOX"), "2ba");
 	list(b, "INBOX", &messages);
-	assert_int_equal(mail_world_places(b, messages->id), 1);
+	assert_int_equal(mail_world_locations(b, messages->id), 1);
 	assert_int_equal(commit_backlog(b->store->commit).messages, 0);
 }
 
@@ -645,18 +645,18 @@ static void show_without_quorum(struct world *w, unsigned site, bool is_alone)
 {
 	struct mail_world *node = &w->nodes[site];
 	struct account_id *owners;
-	struct account_facts facts;
+	struct account_status facts;
 	size_t count;
 	restart(w, site, is_alone);
 	model_set_health(w->model, site, 0, MODEL_DOWN);
 	model_set_health(w->model, site, 1, MODEL_DOWN);
-	assert_non_null(account_facts_get(&node->op, node->store, w->account, &facts));
-	node->op.only_shows = true;
+	assert_non_null(account_status_get(&node->op, node->store, w->account, &facts));
+	node->op.allows_stale_read = true;
 	assert_int_equal(strlen(texts(node, "INBOX")), 20);
 	assert_null(mailbox_sharers(&node->op, node->store,
 		(struct acl_user){.account = w->account}, true, &owners, &count));
-	node->op.only_shows = false;
-	assert_true(error_is_passing(try_deliver(node, "INBOX", "no")));
+	node->op.allows_stale_read = false;
+	assert_true(error_is_outage(try_deliver(node, "INBOX", "no")));
 	model_set_health(w->model, site, 0, MODEL_UP);
 	model_set_health(w->model, site, 1, MODEL_UP);
 }
@@ -703,7 +703,7 @@ static void catch_up(struct mail_world *home)
 {
 	do {
 		clock_sleep_ns(10 * NS_PER_MS);
-		commit_apply_owed(FOR_OP(home), home->store->commit, NULL);
+		commit_apply_pending(FOR_OP(home), home->store->commit, NULL);
 	} while (commit_backlog(home->store->commit).lag_us);
 }
 
@@ -736,7 +736,7 @@ static void a_document_written_during_a_cut_reaches_the_other_data_centre(void *
 	set_cut(w, true);
 	const struct blob_id late = put_document(a, "late");
 	assert_string_equal(document_text(b, late), error_kind_name(ERR_UNAVAILABLE));
-	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	assert_true(commit_backlog(a->store->commit).lag_us > 0);
 	set_cut(w, false);
 	assert_string_equal(document_text(b, late), "late");
@@ -927,7 +927,7 @@ static void start_meter(struct engine *engine)
 static struct append_result deliver_numbered(struct mail_world *node, int number)
 {
 	AUTO_OP(op, "deliver");
-	char key[ONCE_KEY_SIZE] = {0};
+	char key[IDEMPOTENCY_KEY_SIZE] = {0};
 	struct append_result result;
 	snprintf(key, sizeof(key), "%d", number);
 	const struct append_request request = {.account = node->account,
@@ -939,9 +939,9 @@ static struct append_result deliver_numbered(struct mail_world *node, int number
 	if (err)
 		fail_msg("%s", error_chain(&op.arena, err));
 	if (number % 10 == 5)
-		assert_null(
-			mailbox_once_release(&op, node->store, node->account, request.once_key));
-	commit_apply_owed(&op, node->store->commit, NULL);
+		assert_null(mailbox_release_idempotency_key(
+			&op, node->store, node->account, request.once_key));
+	commit_apply_pending(&op, node->store->commit, NULL);
 	return result;
 }
 
@@ -986,7 +986,7 @@ static void catching_up_is_batched_and_saves_its_progress(void **state)
 	set_cut(w, true);
 	for (int i = 0; i < 300; i++)
 		deliver(a, "x");
-	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	assert_int_equal(commit_backlog(a->store->commit).messages, 300);
 	uint64_t before = applied_of(a);
 	set_cut(w, false);
@@ -994,7 +994,7 @@ static void catching_up_is_batched_and_saves_its_progress(void **state)
 	meter.requests = 0;
 	while (commit_backlog(a->store->commit).messages == 300) {
 		clock_sleep_ns(10 * NS_PER_MS);
-		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+		commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	}
 	assert_in_range(commit_backlog(a->store->commit).messages, 300 - 32, 300 - 14);
 	assert_true(meter.requests < 30);
@@ -1015,13 +1015,13 @@ static void a_slow_store_catches_up_in_smaller_pages(void **state)
 	set_cut(w, true);
 	for (int i = 0; i < 500; i++)
 		deliver(a, "x");
-	commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+	commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	set_cut(w, false);
 	start_meter(a->engine);
 	meter.write_max = 256;
 	for (int turn = 0; turn < 2000 && commit_backlog(a->store->commit).messages; turn++) {
 		clock_sleep_ns(10 * NS_PER_MS);
-		commit_apply_owed(FOR_OP(a), a->store->commit, NULL);
+		commit_apply_pending(FOR_OP(a), a->store->commit, NULL);
 	}
 	assert_int_equal(commit_backlog(a->store->commit).messages, 0);
 	set_cut(w, true);

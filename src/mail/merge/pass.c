@@ -131,7 +131,7 @@ static struct error *read_position(struct op *op, struct step *step)
 {
 	const struct pass *pass = step->pass;
 	struct position *at = &step->next;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_read(op, step->store->commit, pass->target, copy_position, &step->stored));
 	if (step->stored.len)
 		TRY(row_decode(op, &position_row, step->stored, at));

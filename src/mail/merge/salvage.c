@@ -217,7 +217,7 @@ struct error *source_pin_local(struct op *op, struct mail_store *store, struct a
 	bool has_copy = false;
 	struct error *err =
 		commit_read_copy(op, store->commit, account, epoch.generation, &rows, &has_copy);
-	if (err && !engine_passes_over(op, &account_copy_table, err))
+	if (err && !engine_skip_damaged(op, &account_copy_table, err))
 		return err;
 	if (takes_all || err || !has_copy) {
 		struct salvage s = {.op = op, .store = store};

@@ -126,7 +126,7 @@ static void derive_append(struct op *op, struct account_id account, const struct
 	const struct log_row *log, struct row_changes *out)
 {
 	struct arena *arena = &op->arena;
-	struct message_place place = {.modseq = log->modseq};
+	struct message_location place = {.modseq = log->modseq};
 	struct mailbox_message row = item->row;
 	row.modseq = log->modseq;
 	row_changes_add(
@@ -138,10 +138,10 @@ static void derive_append(struct op *op, struct account_id account, const struct
 			     .value = row_encode_in(arena, &mailbox_message_row, &row)});
 	row_changes_add(out, &(struct row_change){.table = &message_table,
 				     .partition = key_id(arena, row.message_id),
-				     .key = key_place(arena, item->mailbox, item->uid),
+				     .key = key_location(arena, item->mailbox, item->uid),
 				     .modseq = log->modseq,
 				     .kind = ROW_PUT,
-				     .value = row_encode_in(arena, &message_place_row, &place)});
+				     .value = row_encode_in(arena, &message_location_row, &place)});
 }
 
 /* `append`: the entry's last one, whose result a retry is told; all zero if it has none. */
@@ -155,12 +155,13 @@ static void derive_once(struct op *op, struct account_id account, const struct l
 		.uid = append->uid,
 		.uidvalidity = append->uidvalidity,
 		.message_id = append->row.message_id};
-	row_changes_add(out, &(struct row_change){.table = &once_table,
-				     .partition = key_once(arena, account, log->row.once_key),
-				     .key = key_kind_row(arena, 0),
-				     .modseq = log->modseq,
-				     .kind = ROW_PUT,
-				     .value = row_encode_in(arena, &once_row, &once)});
+	row_changes_add(
+		out, &(struct row_change){.table = &idempotency_table,
+			     .partition = key_idempotency(arena, account, log->row.once_key),
+			     .key = key_kind_row(arena, 0),
+			     .modseq = log->modseq,
+			     .kind = ROW_PUT,
+			     .value = row_encode_in(arena, &idempotency_row, &once)});
 }
 
 /* What the vault shows. Reclaim, a restore and a purge change and remove these rows later, so they
@@ -170,7 +171,7 @@ static void derive_gone(struct op *op, struct account_id account, const struct l
 {
 	struct arena *arena = &op->arena;
 	struct vault vault = {.modseq = modseq};
-	struct message_gone gone = {.modseq = modseq,
+	struct message_deletion gone = {.modseq = modseq,
 		.account_id = account.uuid,
 		.blob_id = message->blob.uuid,
 		.mailbox_id = item->mailbox.uuid,
@@ -183,10 +184,10 @@ static void derive_gone(struct op *op, struct account_id account, const struct l
 		gone.keywords = keyword_names_encode(arena, &keywords);
 	row_changes_add(out, &(struct row_change){.table = &message_table,
 				     .partition = key_id(arena, message->message.uuid),
-				     .key = key_kind_row(arena, MESSAGE_GONE),
+				     .key = key_kind_row(arena, MESSAGE_DELETION),
 				     .modseq = modseq,
 				     .kind = ROW_PUT,
-				     .value = row_encode_in(arena, &message_gone_row, &gone)});
+				     .value = row_encode_in(arena, &message_deletion_row, &gone)});
 	if (!item->in_vault)
 		return;
 	row_changes_add(out, &(struct row_change){.table = &vault_table,
@@ -216,7 +217,7 @@ static void derive_expunge(struct op *op, struct account_id account, const struc
 			continue;
 		row_changes_add(out, &(struct row_change){.table = &message_table,
 					     .partition = key_id(arena, gone->message.uuid),
-					     .key = key_place(arena, item->mailbox, gone->uid),
+					     .key = key_location(arena, item->mailbox, gone->uid),
 					     .modseq = modseq,
 					     .kind = ROW_DELETE});
 		row_changes_add(out,

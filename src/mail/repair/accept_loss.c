@@ -41,7 +41,7 @@ static struct error *recover(struct op *op, struct rebuild *r, struct message_id
 	struct engine_row gone;
 	bool was_deleted;
 	TRY(engine_get(r->store->engine, op, &message_table, ID_SLICE(id),
-		key_kind_row(&op->arena, MESSAGE_GONE), READ_NORMAL, &was_deleted, &gone));
+		key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &was_deleted, &gone));
 	if (was_deleted)
 		return NULL;
 	struct error *err = read_content(op, r->store, id, (struct blob_id){summary->blob_id}, 0,
@@ -86,7 +86,7 @@ static struct error *search_page(struct op *op, struct rebuild *r, uint64_t befo
 				recover(op, r, (struct message_id){*inout_last}, &summary,
 					reads[i].row.version)));
 	}
-	return solve_keep_pace(op, r->pace, *ret_count);
+	return repair_keep_pace(op, r->pace, *ret_count);
 }
 
 /* Only its summary says whose such a message is, so this reads the summaries of all accounts. */
@@ -110,21 +110,21 @@ static struct error *recover_strays(struct op *op, struct rebuild *r, uint64_t b
 static struct error *rebuild_mail(struct op *op, struct rebuild *r)
 {
 	uint64_t begun_us = clock_realtime_us();
-	struct solve_scope scope = *r->pace;
-	struct solve_report solved = {0};
+	struct repair_scope scope = *r->pace;
+	struct account_repair_report solved = {0};
 	struct renewal renewal;
 	TRY(rebuild_head(op, r));
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(uidvalidity_renew(op, r->store, r->account, &renewal));
 	if (renewal.outcome != RENEWAL_DONE)
 		return op_fail(op, ERR_CORRUPT, "the rebuilt account cannot be renewed");
 	ADD_FINDING(op, r->report, "every folder has a new UIDVALIDITY");
 	/* Until the maps are right, they must not be used to judge the rows. */
-	scope.parts = SOLVE_MAPS;
-	TRY(mail_store_solve_parts(op, r->store, r->account, &scope, &solved));
-	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS |
-		      SOLVE_CONTENT;
-	TRY(mail_store_solve_parts(op, r->store, r->account, &scope, &solved));
+	scope.parts = REPAIR_MAPS;
+	TRY(mail_store_repair_parts(op, r->store, r->account, &scope, &solved));
+	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS | REPAIR_STRAYS |
+		      REPAIR_CONTENT;
+	TRY(mail_store_repair_parts(op, r->store, r->account, &scope, &solved));
 	r->report->without_content = solved.content_lost;
 	return r->may_have_strays ? recover_strays(op, r, begun_us) : NULL;
 }
@@ -148,14 +148,14 @@ static struct error *reset_documents(struct op *op, struct rebuild *r)
 /* Then its clients need not download their mail again. */
 static struct error *has_lost_only_documents(struct op *op, struct rebuild *r, bool *ret_has)
 {
-	struct solve_scope scope = *r->pace;
-	struct solve_report solved = {0};
+	struct repair_scope scope = *r->pace;
+	struct account_repair_report solved = {0};
 	struct shelved *lost;
 	size_t count = 0;
-	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS;
+	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS;
 	struct error *err = documents_find_lost(op, r->store, r->account, &lost, &count);
 	if (!err && count)
-		err = mail_store_solve_parts(op, r->store, r->account, &scope, &solved);
+		err = mail_store_repair_parts(op, r->store, r->account, &scope, &solved);
 	*ret_has = !err && count && !solved.counts_wrong && !solved.rows_lost;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
@@ -180,7 +180,7 @@ static struct error *accept_loss(struct op *op, struct rebuild *r)
 }
 
 struct error *account_accept_loss(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *pace, struct loss_report *ret_report)
+	struct account_id account, const struct repair_scope *pace, struct loss_report *ret_report)
 {
 	struct rebuild rebuild = {store, account, pace, ret_report};
 	*ret_report = (struct loss_report){0};

@@ -19,14 +19,14 @@ struct loss_report {
 /* It must run in the account's home. A temporary error: not every replica has answered. Only the
  * pace of `pace` is used. The report is valid after an error too. */
 MUST_CHECK struct error *account_accept_loss(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *pace, struct loss_report *ret_report);
+	struct account_id account, const struct repair_scope *pace, struct loss_report *ret_report);
 
 /* ---- rebuild.c ---- */
 
 struct rebuild {
 	struct mail_store *store;
 	struct account_id account;
-	const struct solve_scope *pace;
+	const struct repair_scope *pace;
 	struct loss_report *report;
 	struct hash_map messages; /* result: message_id -> non-NULL, of those in its folders */
 	bool may_have_strays;     /* result: the folders had other messages than they counted */

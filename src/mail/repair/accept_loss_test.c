@@ -67,16 +67,16 @@ static void lose_last_trimmed_rows(struct mail_world *w, size_t count)
 
 static struct error *accept_loss(struct mail_world *w, struct loss_report *ret_report)
 {
-	op_look_again(&w->op);
+	op_require_fresh_reads(&w->op);
 	return account_accept_loss(
-		&w->op, w->store, w->account, &(struct solve_scope){0}, ret_report);
+		&w->op, w->store, w->account, &(struct repair_scope){0}, ret_report);
 }
 
 static void assert_sound(struct mail_world *w)
 {
-	struct solve_report report;
-	op_look_again(&w->op);
-	assert_null(mail_store_solve(&w->op, w->store, w->account, true, &report));
+	struct account_repair_report report;
+	op_require_fresh_reads(&w->op);
+	assert_null(mail_store_repair(&w->op, w->store, w->account, true, &report));
 	assert_int_equal(report.counts_wrong + report.rows_lost + report.content_lost +
 				 report.maps_fixed + report.rows.fixed,
 		0);
@@ -86,7 +86,7 @@ static void a_gap_in_the_log_loses_no_message_that_is_stored(void **state)
 {
 	struct two_sites *sites = *state;
 	struct mail_world *w = sites->nodes;
-	struct solve_report solved;
+	struct account_repair_report solved;
 	struct loss_report report;
 	deliver(w, 5);
 	apply(w);
@@ -94,7 +94,7 @@ static void a_gap_in_the_log_loses_no_message_that_is_stored(void **state)
 	uint32_t uidvalidity = mail_world_status(w, "INBOX").uidvalidity;
 	lose_last_trimmed_rows(w, 3);
 	assert_int_equal(
-		mail_store_solve(&w->op, w->store, w->account, false, &solved)->kind, ERR_CORRUPT);
+		mail_store_repair(&w->op, w->store, w->account, false, &solved)->kind, ERR_CORRUPT);
 
 	assert_int_equal(accept_loss(&sites->nodes[1], &report)->kind, ERR_INVALID);
 	model_set_health(sites->model, 1, 2, MODEL_DOWN);
@@ -111,7 +111,7 @@ static void a_gap_in_the_log_loses_no_message_that_is_stored(void **state)
 	two_sites_copy(sites, 0, w->account);
 	two_sites_cut(sites, true);
 	two_sites_fail_over(sites, 1);
-	op_look_again(&sites->nodes[1].op);
+	op_require_fresh_reads(&sites->nodes[1].op);
 	assert_int_equal(mail_world_status(&sites->nodes[1], "INBOX").messages, 28);
 }
 

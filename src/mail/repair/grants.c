@@ -74,8 +74,8 @@ static struct error *find_missing(struct op *op, struct granting *g)
 	return NULL;
 }
 
-struct error *solve_grants(struct op *op, struct mail_store *store, struct account_id account,
-	struct solve_report *inout_report)
+struct error *repair_grants(struct op *op, struct mail_store *store, struct account_id account,
+	struct account_repair_report *inout_report)
 {
 	struct granting g = {.store = store, .account = account};
 	uint64_t version;

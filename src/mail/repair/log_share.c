@@ -21,12 +21,12 @@ struct reading {
 	uint64_t newest;
 	uint64_t last; /* MODSEQ of the row before */
 	struct log_share *share;
-	struct solve_report *report;
+	struct account_repair_report *report;
 };
 
 static bool is_gone(const struct row_change *change)
 {
-	return change->table == &message_table && change->key.ptr[0] == MESSAGE_GONE;
+	return change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
 }
 
 static bool is_selected(const struct log_selection *only, const struct row_change *change)
@@ -37,10 +37,10 @@ static bool is_selected(const struct log_selection *only, const struct row_chang
 		       (change->table == &message_table && change->kind == ROW_DELETE);
 	if (uuid_is_nil(only->mailbox.uuid))
 		return change->table == &mailbox_message_table || change->table == &message_table ||
-		       change->table == &shared_to_table || change->table == &once_table ||
+		       change->table == &shared_to_table || change->table == &idempotency_table ||
 		       change->table == &thread_key_table;
 	struct reader key = reader_of(slice_from(change->key, 1));
-	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_PLACE;
+	bool is_place = change->table == &message_table && change->key.ptr[0] == MESSAGE_LOCATION;
 	if (!is_place && change->table != &mailbox_message_table)
 		return false;
 	struct slice mailbox =
@@ -71,7 +71,7 @@ static void keep_changes(struct op *op, const struct reading *r, const struct ro
 			!r->only->shares && share->change_count > mail_settings.compared_changes;
 		if (!is_kept || share->is_too_large)
 			continue;
-		bool is_other = is_vault || is_gone(change) || change->table == &once_table;
+		bool is_other = is_vault || is_gone(change) || change->table == &idempotency_table;
 		keep_derived(is_other ? &share->others : &share->rows, change);
 		if (is_vault)
 			vault_expect_marks(op, &share->marks, &share->arena, change);
@@ -123,12 +123,12 @@ static struct error *take_page(struct op *op, void *context, const struct log_wa
 		log_error(op, "log-row-damaged", FIELD_ID("account", op, r->account.uuid),
 			FIELD_U64("modseq", page->damaged[i]));
 	}
-	return solve_keep_pace(op, r->only->scope, page->count / SCANNED_AS_ONE);
+	return repair_keep_pace(op, r->only->scope, page->count / SCANNED_AS_ONE);
 }
 
 struct error *log_share_read(struct op *op, struct mail_store *store, struct account_id account,
 	const struct log_selection *only, uint64_t newest, struct log_share *ret_share,
-	struct solve_report *inout_report)
+	struct account_repair_report *inout_report)
 {
 	struct reading r = {.account = account,
 		.only = only,

@@ -13,7 +13,7 @@ struct log_selection {
 	uint64_t after; /* the log up to this MODSEQ is skipped */
 	uint32_t share;
 	uint32_t shares; /* 0: all of them if they are few, else they are only counted */
-	const struct solve_scope *scope; /* keeps the pace and may stop it; NULL: nobody does */
+	const struct repair_scope *scope; /* keeps the pace and may stop it; NULL: nobody does */
 };
 
 struct log_share {
@@ -22,7 +22,7 @@ struct log_share {
 	bool is_too_large;         /* changes are missing from it */
 	struct row_changes rows;   /* of messages, places and sharers */
 	struct row_changes others; /* of the vault, and of keys of deliveries */
-	struct hash_map marks;     /* for solve_vault */
+	struct hash_map marks;     /* for repair_vault */
 	uint64_t first;            /* MODSEQ of the log's first row; 0: it has none */
 	bool has_beginning;
 	/* The MODSEQ behind the last hole, 0 if there is none: what a row comes to is only known
@@ -34,5 +34,5 @@ struct log_share {
  * log_share_done is due even if it fails. */
 MUST_CHECK struct error *log_share_read(struct op *op, struct mail_store *store,
 	struct account_id account, const struct log_selection *only, uint64_t newest,
-	struct log_share *ret_share, struct solve_report *inout_report);
+	struct log_share *ret_share, struct account_repair_report *inout_report);
 void log_share_done(struct log_share *share);

@@ -1,20 +1,20 @@
 sources += files(
   'accept_loss.c',
   'grants.c',
-  'heal.c',
+  'read_repair.c',
   'log_share.c',
-  'places.c',
+  'restore_locations.c',
   'rebuild.c',
-  'solve.c',
-  'solve_dates.c',
-  'solve_mailbox.c',
-  'solve_once.c',
-  'solve_places.c',
-  'solve_vault.c',
+  'repair.c',
+  'repair_dates.c',
+  'repair_mailbox.c',
+  'repair_idempotency.c',
+  'repair_locations.c',
+  'repair_vault.c',
   'summaries.c',
 )
 
 unit_tests += {
   'accept_loss': files('accept_loss_test.c'),
-  'mailbox_solve': files('solve_test.c'),
+  'mailbox_repair': files('repair_test.c'),
 }

@@ -66,7 +66,7 @@ static struct error *apply_page(
 			rows.items[i].version > w->state.applied)
 			rows.items[kept++] = rows.items[i];
 	TRY(engine_write(w->engine, op, rows.items, kept, DURABLE_EVERYWHERE));
-	return solve_keep_pace(op, w->r->pace, kept);
+	return repair_keep_pace(op, w->r->pace, kept);
 }
 
 static struct error *apply_log(struct op *op, struct work *w)
@@ -96,7 +96,7 @@ static struct error *count_bucket(struct op *op, struct work *w, struct mailbox_
 	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
 		struct mailbox_message message;
 		struct reader key = reader_of(slice_from(row->key, 1));
-		if (engine_passes_over(op, &mailbox_message_table,
+		if (engine_skip_damaged(op, &mailbox_message_table,
 			    row_decode(op, &mailbox_message_row, row->value, &message)))
 			continue;
 		uint32_t next = reader_u32(&key) + 1;
@@ -111,7 +111,7 @@ static struct error *count_bucket(struct op *op, struct work *w, struct mailbox_
 		uid_set_add(&w->periods, date_period(message.internal_date_us));
 		hash_map_put(&w->r->messages, uuid_as_slice(&message.message_id), w);
 	}
-	return solve_keep_pace(op, w->r->pace, rows.count);
+	return repair_keep_pace(op, w->r->pace, rows.count);
 }
 
 static void report_folder(

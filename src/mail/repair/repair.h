@@ -6,7 +6,7 @@
 
 /* Compares everything that is derived with its truth, account by account, and puts right what
  * differs. Online. Drift found where none can be is a bug: it is counted and logged. */
-struct solve_report {
+struct account_repair_report {
 	struct repair_report rows;
 	uint64_t mailboxes;
 	uint64_t maps_fixed;
@@ -17,20 +17,20 @@ struct solve_report {
 	uint64_t rows_lost;    /* a message is known to be there, and nothing tells the rest */
 	uint64_t content_lost; /* a message whose content is missing; checked when asked for */
 };
-MUST_CHECK struct error *mail_store_solve(struct op *op, struct mail_store *store,
-	struct account_id account, bool with_content, struct solve_report *ret_report);
+MUST_CHECK struct error *mail_store_repair(struct op *op, struct mail_store *store,
+	struct account_id account, bool with_content, struct account_repair_report *ret_report);
 
-enum solve_part {
-	SOLVE_ROWS = 1,    /* message rows and places, against the log */
-	SOLVE_MAPS = 2,    /* mailbox_map, against the rows */
-	SOLVE_COUNTS = 4,  /* counts of mailboxes, against the rows */
-	SOLVE_CONTENT = 8, /* is the content of every message there? */
-	SOLVE_PLACES = 16, /* with SOLVE_ROWS: messages older than the log have their places */
-	SOLVE_STRAYS = 32, /* and no others: a read for each */
+enum repair_part {
+	REPAIR_ROWS = 1,       /* message rows and places, against the log */
+	REPAIR_MAPS = 2,       /* mailbox_map, against the rows */
+	REPAIR_COUNTS = 4,     /* counts of mailboxes, against the rows */
+	REPAIR_CONTENT = 8,    /* is the content of every message there? */
+	REPAIR_LOCATIONS = 16, /* with REPAIR_ROWS: messages older than the log have their places */
+	REPAIR_STRAYS = 32,    /* and no others: a read for each */
 };
 
-struct solve_scope {
-	unsigned parts; /* enum solve_part */
+struct repair_scope {
+	unsigned parts; /* enum repair_part */
 	/* Called for every page of rows read, with their number; may wait. False: stop, with
 	 * ERR_CANCELLED, what was put right until then stays so. NULL: as fast as it goes. */
 	bool (*pace)(void *context, size_t rows);
@@ -39,11 +39,11 @@ struct solve_scope {
 	bool keeps_old;      /* summaries of an older format */
 };
 
-/* As mail_store_solve, of some parts; adds to the report, to which an error has added what was done
- * before it. */
-MUST_CHECK struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
-	struct solve_report *inout_report);
+/* As mail_store_repair, of some parts; adds to the report, to which an error has added what was
+ * done before it. */
+MUST_CHECK struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *scope,
+	struct account_repair_report *inout_report);
 
 /* Makes the summaries that are missing or of an older format, out of the content. Adds to the
  * report. Of the scope only the pace. */
@@ -56,14 +56,14 @@ struct fill_report {
 	uint64_t fixed;
 };
 MUST_CHECK struct error *mail_store_fill_summaries(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
+	struct account_id account, const struct repair_scope *scope,
 	struct fill_report *inout_report);
 
 /* The scrub of one account: repairs rows, maps, message locations and missing summaries. It commits
  * nothing to a sound account. Only the pace of `pace` is used. Adds to the reports. */
 MUST_CHECK struct error *mail_store_scrub(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *pace,
-	struct solve_report *inout_solved, struct fill_report *inout_filled);
+	struct account_id account, const struct repair_scope *pace,
+	struct account_repair_report *inout_repaired, struct fill_report *inout_filled);
 
 /* Remembers that the account needs a full repair. The set is bounded and not durable; the periodic
  * scrub covers what it forgets. Does nothing while content.watch_rate is 0. */

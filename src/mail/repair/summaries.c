@@ -15,7 +15,7 @@ struct filling {
 	struct mail_store *store;
 	struct account_id account;
 	struct mailbox_id mailbox;
-	const struct solve_scope *scope;
+	const struct repair_scope *scope;
 	struct fill_report *report;
 };
 
@@ -155,7 +155,7 @@ static struct error *fill_vault_page(
 		if (!stored[i].envelope.len)
 			TRY(op_release(op, mark, fill_deleted(op, f, ids[i])));
 	f->report->checked += count;
-	return solve_keep_pace(op, f->scope, count);
+	return repair_keep_pace(op, f->scope, count);
 }
 
 static struct error *fill_vault(struct op *op, const struct filling *f)
@@ -171,7 +171,7 @@ static struct error *fill_vault(struct op *op, const struct filling *f)
 }
 
 struct error *mail_store_fill_summaries(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
+	struct account_id account, const struct repair_scope *scope,
 	struct fill_report *inout_report)
 {
 	struct filling f = {

@@ -132,7 +132,7 @@ static struct append_result append(struct mail_world *w, const char *path)
 static void apply(struct mail_world *w)
 {
 	AUTO_OP(op, "apply");
-	commit_apply_owed(&op, w->store->commit, NULL);
+	commit_apply_pending(&op, w->store->commit, NULL);
 }
 
 /* ---- Snapshots ---- */
@@ -290,7 +290,7 @@ static size_t reclaim_now(struct mail_world *w)
 	AUTO_OP(op, "reclaim");
 	size_t removed;
 	clock_sleep_ns(2 * NS_PER_MS);
-	assert_null(mail_store_reclaim(&op, w->store, 0, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(&op, w->store, 0, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -301,7 +301,7 @@ static void fail_delivery(struct mail_world *w, struct uuid account, bool is_sha
 	buf_append(&detail, uuid_as_slice(&message));
 	buf_append(&detail, uuid_as_slice(&content));
 	buf_append(&detail, uuid_as_slice(&account));
-	assert_null(undo_append(&w->op, w->engine, buf_as_slice(&detail)));
+	assert_null(gc_add_candidates(&w->op, w->engine, buf_as_slice(&detail)));
 }
 
 static void content_that_another_data_centre_shares_is_kept(void **state)
@@ -325,7 +325,7 @@ static void content_that_another_data_centre_shares_is_kept(void **state)
 static void apply_all(struct mail_world *w)
 {
 	w->engine->is_shared = false;
-	while (commit_apply_owed(&w->op, w->store->commit, NULL))
+	while (commit_apply_pending(&w->op, w->store->commit, NULL))
 		clock_sleep_ns(10 * NS_PER_MS);
 	w->engine->is_shared = true;
 }
@@ -436,7 +436,7 @@ static void steps_that_keep_failing_show_in_health(void **state)
 	shows_while_broken(w, &mailbox_message_table, "the projections of an account");
 	delete_folders(w, 2);
 	shows_while_broken(w, &mailbox_map_table, "the clean-up of deleted folders");
-	owe_undo(w->store, SLICE("message id......blob id.........account id......"));
+	schedule_gc_candidates(w->store, SLICE("message id......blob id.........account id......"));
 	shows_while_broken(w, &blob_candidate_table, "the content of failed deliveries");
 	struct ledger_entry open = {.operation.uuid = uuid_random(), .account = w->account};
 	assert_null(

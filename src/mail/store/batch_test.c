@@ -187,10 +187,10 @@ static void undoing_names_all_of_them(void **state)
 		buf_append(&detail, uuid_as_slice(&blob));
 		buf_append(&detail, ID_SLICE(w->account));
 	}
-	assert_null(undo_append(&w->op, w->engine, buf_as_slice(&detail)));
+	assert_null(gc_add_candidates(&w->op, w->engine, buf_as_slice(&detail)));
 	for (int i = 0; i < 3; i++)
 		assert_true(is_candidate(w, messages[i]));
-	struct error *err = undo_append(
+	struct error *err = gc_add_candidates(
 		&w->op, w->engine, slice_range(buf_as_slice(&detail), 0, detail.len - 1));
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_CORRUPT);

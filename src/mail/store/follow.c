@@ -40,7 +40,7 @@ static struct error *log_from(struct op *op, struct mail_store *store, struct ac
 
 struct places {
 	struct op *op;
-	struct account_place *items;
+	struct account_location *items;
 	size_t count, capacity;
 };
 
@@ -55,7 +55,7 @@ static void add_places(struct places *places, const struct log_item *item)
 			places->capacity = capacity;
 		}
 		places->items[places->count++] =
-			(struct account_place){item->mailbox, item->expunged[i].uid};
+			(struct account_location){item->mailbox, item->expunged[i].uid};
 	}
 }
 
@@ -72,12 +72,12 @@ static struct error *collect_gone(struct op *op, struct log_visit *visit, const 
 	return log.err;
 }
 
-struct error *account_news_since(struct op *op, struct mail_store *store, struct account_id account,
-	uint64_t since, struct account_news *ret_news)
+struct error *account_changes_since(struct op *op, struct mail_store *store,
+	struct account_id account, uint64_t since, struct account_changes *ret_news)
 {
 	struct places places = {.op = op};
 	struct log_visit visit = {collect_gone, &places};
-	*ret_news = (struct account_news){.modseq = since, .is_complete = true};
+	*ret_news = (struct account_changes){.modseq = since, .is_complete = true};
 	if (!since) {
 		TRY(commit_read(op, store->commit, account, read_modseq, &ret_news->modseq));
 		return mailbox_list(op, store, account, &ret_news->mailboxes);
@@ -133,14 +133,14 @@ struct error *account_has_stood_at(struct op *op, struct mail_store *store,
 
 struct facts_request {
 	const struct engine *engine;
-	struct account_facts *facts;
+	struct account_status *facts;
 };
 
 static struct error *copy_facts(struct op *op, const struct head *head, void *context)
 {
 	struct facts_request *request = context;
 	const struct account_static *state = &head->state;
-	*request->facts = (struct account_facts){.modseq = state->modseq,
+	*request->facts = (struct account_status){.modseq = state->modseq,
 		.address = arena_dup(&op->arena, state->address),
 		.used_bytes = state->used_bytes,
 		.used_count = state->used_count,
@@ -150,8 +150,8 @@ static struct error *copy_facts(struct op *op, const struct head *head, void *co
 	return NULL;
 }
 
-struct error *account_facts_get(struct op *op, struct mail_store *store, struct account_id account,
-	struct account_facts *ret_facts)
+struct error *account_status_get(struct op *op, struct mail_store *store, struct account_id account,
+	struct account_status *ret_facts)
 {
 	struct facts_request request = {store->engine, ret_facts};
 	return commit_read(op, store->commit, account, copy_facts, &request);
@@ -194,7 +194,7 @@ struct error *account_log_since(struct op *op, struct mail_store *store, struct 
 	struct part_reading reading = {&op->arena, part};
 	struct log_visit visit = {add_to_part, &reading};
 	*part = (struct account_log_part){0};
-	TRY(account_facts_get(op, store, account, &part->facts));
+	TRY(account_status_get(op, store, account, &part->facts));
 	TRY(is_point ? log_from(op, store, account, since, &visit)
 		     : commit_log_visit(op, store->commit, account, since, &visit));
 	const bool begins_later = part->count && visit.first_previous > since;
@@ -210,7 +210,7 @@ struct error *account_log_since(struct op *op, struct mail_store *store, struct 
 
 /* ---- Notes ---- */
 
-struct error *mail_store_noted(struct op *op, struct mail_store *store,
+struct error *mail_store_dirty_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count)
 {
 	return commit_list_dirty(op, store->commit, ret_accounts, ret_count);
@@ -242,8 +242,9 @@ struct error *mail_store_unsettled(struct op *op, struct mail_store *store,
 {
 	*ret_accounts = NULL;
 	*ret_count = 0;
-	return store->engine->is_shared ? NULL
-					: mail_store_noted(op, store, ret_accounts, ret_count);
+	return store->engine->is_shared
+		       ? NULL
+		       : mail_store_dirty_accounts(op, store, ret_accounts, ret_count);
 }
 
 void mail_store_follow(struct mail_store *store,

@@ -115,7 +115,7 @@ static struct error *read_history(struct op *op, const struct head *head, void *
 static struct error *empty_removed(struct op *op, struct driving *d, struct removal removal)
 {
 	struct history history = {.mailbox = removal.mailbox};
-	TRY(commit_read_known(op, d->store->commit, d->account, read_history, &history));
+	TRY(commit_read_cached(op, d->store->commit, d->account, read_history, &history));
 	struct error *err = history.was_never_used ? NULL : expunge_if_any(op, d, removal.mailbox);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;

@@ -39,14 +39,14 @@ struct vain_repair {
 	uint64_t until_ns; /* it is not tried again before */
 };
 
-/* How the store reaches mail/repair, which lies above it. *ret_healed: something was repaired, so
+/* How the store reaches mail/repair, which lies above it. *ret_repaired: something was repaired, so
  * the operation that failed should be retried. */
 struct repair_hook {
 	struct error *(*messages)(struct op *op, struct mail_store *store,
 		struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-		bool *ret_healed);
+		bool *ret_repaired);
 	struct error *(*account)(struct op *op, struct mail_store *store, struct account_id account,
-		bool with_maps, bool *ret_healed);
+		bool with_maps, bool *ret_repaired);
 	bool (*vault)(
 		struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
 };
@@ -73,15 +73,15 @@ struct mail_store {
 	struct mutex outbox_lock; /* held while the finisher runs */
 	outbox_finisher finish_outbox;
 	void *outbox_context;
-	struct uuid instance;         /* of this process: whose intents are its own */
-	struct mutex lock;            /* of what follows */
-	struct hash_map copying;      /* account_id -> how many large COPYs are under way */
-	struct hash_map owed_intents; /* account_id -> non-NULL: intents to be driven */
-	/* Content that no commit took, in undo_append's terms: its candidates are to be noted. A
-	 * crash forgets them, and the audit finds them. */
-	struct slice *owed_undos; /* on the heap */
-	size_t owed_undo_count;
-	size_t owed_undo_capacity;
+	struct uuid instance;            /* of this process: whose intents are its own */
+	struct mutex lock;               /* of what follows */
+	struct hash_map copying;         /* account_id -> how many large COPYs are under way */
+	struct hash_map pending_intents; /* account_id -> non-NULL: intents to be driven */
+	/* Content that no commit took, in gc_add_candidates's terms: its candidates are to be
+	 * noted. A crash forgets them, and the audit finds them. */
+	struct slice *pending_candidates; /* on the heap */
+	size_t pending_candidate_count;
+	size_t pending_candidate_capacity;
 	struct vain_repair vain_repairs[VAIN_REPAIRS];
 	uint64_t next_sweep_ns;
 	uint64_t next_intents_ns;
@@ -129,18 +129,18 @@ void summary_write_back(struct op *op, struct mail_store *store, struct account_
 	const struct message *message, const struct message_summary *summary, struct slice content);
 
 /* The two rows that say that the message shares the content, and keep reclaim from it.
- * sharer_note() writes them at once; put_blob_ref() is the first alone. */
+ * sharer_record() writes them at once; put_blob_ref() is the first alone. */
 void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
 void delete_sharer(
 	struct mutations *out, struct message_id message, struct blob_id blob, uint64_t version);
-MUST_CHECK struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id blob,
+MUST_CHECK struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account);
 /* By both. */
-MUST_CHECK struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
-	struct message_id message, bool *ret_is);
+MUST_CHECK struct error *sharer_is_recorded(struct op *op, struct engine *engine,
+	struct blob_id blob, struct message_id message, bool *ret_is);
 
 /* Where one note is lost, others may be. One in the content's own name keeps it until tidy, which
  * looks at all messages, finds that it is nobody's. */
@@ -194,11 +194,11 @@ MUST_CHECK struct error *read_known(struct op *op, struct mail_store *store,
 	struct message **ret_messages, size_t *ret_count, bool *ret_behind);
 
 /* Content is to be left to reclaim by mail_store_work; `detail` is copied. */
-void owe_undo(struct mail_store *store, struct slice detail);
+void schedule_gc_candidates(struct mail_store *store, struct slice detail);
 
 /* Intents of the account are to be looked at by mail_store_work. */
-void owe_intents(struct mail_store *store, struct account_id account);
-void note_copying(struct mail_store *store, struct account_id account, int change);
+void schedule_intents(struct mail_store *store, struct account_id account);
+void count_running_copy(struct mail_store *store, struct account_id account, int change);
 bool is_copying(struct mail_store *store, struct account_id account);
 
 /* A snapshot made of the map and the log alone, without the cache. */
@@ -216,25 +216,27 @@ MUST_CHECK struct error *step_modseq(
 MUST_CHECK struct error *commit_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
 
-/* Healing by those who meet damage. *ret_healed: something was put right, and what failed is to be
- * tried again. What cannot be healed is not tried again by each of many. */
-MUST_CHECK struct error *heal_messages(struct op *op, struct mail_store *store,
+/* Healing by those who meet damage. *ret_repaired: something was put right, and what failed is to
+ * be tried again. What cannot be healed is not tried again by each of many. */
+MUST_CHECK struct error *read_repair_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-	bool *ret_healed);
-MUST_CHECK struct error *heal_account(
-	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed);
+	bool *ret_repaired);
+MUST_CHECK struct error *read_repair_account(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_repaired);
 
 /* Verifies the deletions from this MODSEQ on, and returns whether it repaired any. What fails is
  * logged: the vault is then listed as it is. */
-bool heal_vault(struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
+bool read_repair_vault(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
 
 /* commit_run; a change that could not be planned because of damage is planned again when that was
  * healed. ERR_CORRUPT: healing did not bring it back, and will not; what kept it from trying is
  * told as that. *rows_are_behind: the plan's last read_known said so. */
-MUST_CHECK struct error *commit_healed(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *commit_with_repair(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_change *change, const bool *rows_are_behind);
 
-MUST_CHECK struct error *undo_append(struct op *op, struct engine *engine, struct slice detail);
+MUST_CHECK struct error *gc_add_candidates(
+	struct op *op, struct engine *engine, struct slice detail);
 
 /* Adds what the account's log above `modseq` means for other tables. */
 MUST_CHECK struct error *derive_since(struct op *op, struct mail_store *store,
@@ -320,8 +322,8 @@ MUST_CHECK struct error *expunge_for_intent(struct op *op, struct mail_store *st
 
 /* Has the account anything in its log that is not in its projections yet? No account owes nothing.
  */
-MUST_CHECK struct error *account_owes(
-	struct op *op, struct mail_store *store, struct account_id account, bool *ret_owes);
+MUST_CHECK struct error *account_has_unapplied(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending);
 
 enum intent_kind { INTENT_REMOVE_MAILBOX = 1, INTENT_UNDO_COPY = 2, INTENT_SEND = 3 };
 

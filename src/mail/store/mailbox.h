@@ -150,7 +150,7 @@ MUST_CHECK struct error *mailbox_change_metadata(struct op *op, struct mail_stor
 	struct account_id account, struct metadata_change *change);
 
 /* What others changed: the names, without their values. */
-struct metadata_news {
+struct metadata_changes {
 	uint64_t modseq; /* of the account, as of now */
 	struct metadata_change_seen {
 		uint64_t modseq;
@@ -160,7 +160,7 @@ struct metadata_news {
 	size_t count;
 };
 MUST_CHECK struct error *mailbox_metadata_since(struct op *op, struct mail_store *store,
-	struct account_id account, uint64_t modseq, struct metadata_news *ret_news);
+	struct account_id account, uint64_t modseq, struct metadata_changes *ret_news);
 
 /* ---- Reading ---- */
 
@@ -175,8 +175,8 @@ MUST_CHECK struct error *mailbox_messages(struct op *op, struct mail_store *stor
 	struct message **ret_messages, size_t *ret_count);
 
 /* The same for who wants to know what never changes: flags, keywords and mod-sequences may be old.
- * Of what was read before no store is asked, and who is gone may be there still; else `takes_known`
- * of the operation ends. */
+ * Of what was read before no store is asked, and who is gone may be there still; else
+ * `accepts_cached_head` of the operation ends. */
 MUST_CHECK struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count);
@@ -231,7 +231,7 @@ MUST_CHECK struct error *mailbox_changes_since(struct op *op, struct mail_store 
 
 /* ---- Changing ---- */
 
-#define ONCE_KEY_SIZE 32
+#define IDEMPOTENCY_KEY_SIZE 32
 
 /* Content that the messages of one delivery have in common: {0}, and the first of them stores it.
  */
@@ -254,8 +254,8 @@ struct append_request {
 	uint16_t flags;
 	const struct slice *keywords;
 	size_t keyword_count;
-	uint64_t internal_date_us;  /* 0: now */
-	struct slice once_key;      /* ONCE_KEY_SIZE bytes, or empty: whoever repeats means two */
+	uint64_t internal_date_us; /* 0: now */
+	struct slice once_key; /* IDEMPOTENCY_KEY_SIZE bytes, or empty: whoever repeats means two */
 	struct slice smtp_envelope; /* kept beside the message: mta/envelope/smtp_envelope.h */
 	struct message_id origin;   /* of a restored message: messages/origin.h. Else nil */
 	/* The content from `own_length` on; NULL: nothing is shared. */
@@ -300,7 +300,7 @@ MUST_CHECK struct error *mailbox_append_batch(struct op *op, struct mail_store *
 	struct append_batch *batch, struct append_result *ret_results);
 
 /* Forgets an idempotency key, for `import forget`. Deliveries never release theirs. */
-MUST_CHECK struct error *mailbox_once_release(
+MUST_CHECK struct error *mailbox_release_idempotency_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key);
 
 struct flag_result {

@@ -15,7 +15,7 @@ static int set_up(void **state)
 {
 	struct mail_world *w = HEAP_NEW(struct mail_world);
 	mail_world_open(w, memory_engine_new(!engine_is_weak), NULL,
-		content_is_inline ? BLOB_INLINE_MOST : 0);
+		content_is_inline ? BLOB_INLINE_MAX : 0);
 	mail_world_make_account(w, SLICE("alice@example.org"));
 	*state = w;
 	return 0;
@@ -342,7 +342,7 @@ static void a_deleted_mailbox_is_cleaned_up(void **state)
 	size_t removed;
 	mail_store_work(&w->op, w->store);
 	mail_world_commit_nothing(w);
-	assert_null(mail_store_reclaim(&w->op, w->store, 0, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(&w->op, w->store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, 1);
 	struct blob_id *blobs;
 	size_t count;
@@ -471,7 +471,8 @@ static void a_once_key_makes_one_of_two(void **state)
 	mail_store_work(&w->op, w->store);
 	assert_null(mailbox_append(&w->op, w->store, &request, &second));
 	assert_true(second.was_done_before);
-	assert_null(mailbox_once_release(&w->op, w->store, w->account, request.once_key));
+	assert_null(
+		mailbox_release_idempotency_key(&w->op, w->store, w->account, request.once_key));
 	assert_null(mailbox_append(&w->op, w->store, &request, &second));
 	assert_false(second.was_done_before);
 	assert_null(mailbox_append(&w->op, w->store, &request, &second));
@@ -635,7 +636,8 @@ static void the_same_mail_a_week_later_is_another_one(void **state)
 	assert_null(mailbox_append(&w->op, w->store, &request, &result));
 	clock_sleep_ns(commit_settings.projection_delay_ms * NS_PER_MS);
 	mail_store_work(&w->op, w->store);
-	assert_null(mailbox_once_release(&w->op, w->store, w->account, request.once_key));
+	assert_null(
+		mailbox_release_idempotency_key(&w->op, w->store, w->account, request.once_key));
 	clock_set_skew_us(8 * 24 * 3600 * (int64_t)US_PER_S);
 	assert_null(mailbox_append(&w->op, w->store, &request, &result));
 	clock_set_skew_us(0);

@@ -2,30 +2,32 @@
 
 #include "mail/store/internal.h"
 
-struct error *heal_messages(struct op *op, struct mail_store *store, struct account_id account,
-	struct mailbox_id mailbox, const struct uid_set *uids, bool *ret_healed)
+struct error *read_repair_messages(struct op *op, struct mail_store *store,
+	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
+	bool *ret_repaired)
 {
-	*ret_healed = false;
+	*ret_repaired = false;
 	return store->repair
-		       ? store->repair->messages(op, store, account, mailbox, uids, ret_healed)
+		       ? store->repair->messages(op, store, account, mailbox, uids, ret_repaired)
 		       : NULL;
 }
 
 static struct error *heal(struct op *op, struct mail_store *store, struct account_id account,
-	bool with_maps, bool *ret_healed)
+	bool with_maps, bool *ret_repaired)
 {
-	*ret_healed = false;
-	return store->repair ? store->repair->account(op, store, account, with_maps, ret_healed)
+	*ret_repaired = false;
+	return store->repair ? store->repair->account(op, store, account, with_maps, ret_repaired)
 			     : NULL;
 }
 
-struct error *heal_account(
-	struct op *op, struct mail_store *store, struct account_id account, bool *ret_healed)
+struct error *read_repair_account(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_repaired)
 {
-	return heal(op, store, account, true, ret_healed);
+	return heal(op, store, account, true, ret_repaired);
 }
 
-bool heal_vault(struct op *op, struct mail_store *store, struct account_id account, uint64_t from)
+bool read_repair_vault(
+	struct op *op, struct mail_store *store, struct account_id account, uint64_t from)
 {
 	return store->repair && store->repair->vault(op, store, account, from);
 }
@@ -40,7 +42,7 @@ static struct error *not_healed_yet(struct op *op, struct error *failure)
 	return err;
 }
 
-struct error *commit_healed(struct op *op, struct mail_store *store, struct account_id account,
+struct error *commit_with_repair(struct op *op, struct mail_store *store, struct account_id account,
 	struct commit_change *change, const bool *rows_are_behind)
 {
 	bool is_healed;

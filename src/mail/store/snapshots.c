@@ -365,7 +365,7 @@ struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct a
 	bool is_healed;
 	if (!err || err->kind != ERR_CORRUPT)
 		return err;
-	TRY(heal_account(op, store, account, &is_healed));
+	TRY(read_repair_account(op, store, account, &is_healed));
 	if (!is_healed)
 		return err;
 	TRY(snapshot_now(op, store, account, NULL, mailbox, NULL, ret_snapshot));

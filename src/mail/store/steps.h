@@ -11,7 +11,7 @@ struct step_scope {
 	struct commit_plan *plan;
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
-	bool *rows_are_behind; /* see commit_healed() */
+	bool *rows_are_behind; /* see commit_with_repair() */
 };
 
 MUST_CHECK struct error *plan_flags_step(

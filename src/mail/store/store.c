@@ -23,8 +23,8 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.compared_changes = 100000};
 
 /* A longer summary, of a message of very many parts, is read anew each time. */
-#define SUMMARY_KEPT_MOST KIB(64)
-#define PLACE_KEPT_MOST KIB(1)
+#define SUMMARY_KEPT_MAX KIB(64)
+#define PLACE_KEPT_MAX KIB(1)
 
 struct mail_store *mail_store_new(
 	struct engine *engine, struct ledger *ledger, struct blob_store *blobs)
@@ -32,7 +32,7 @@ struct mail_store *mail_store_new(
 	static const struct commit_rules rules = {.describe = attribution_describe,
 		.derive = derive_projections,
 		.map = map_refresh,
-		.undo = undo_append,
+		.undo = gc_add_candidates,
 		.replay = account_rows_advance,
 		.resend = resend_content,
 		.count_arrivals = count_arrivals};
@@ -40,10 +40,10 @@ struct mail_store *mail_store_new(
 	store->engine = engine;
 	store->blobs = blobs;
 	store->commit = commit_new(engine, ledger, &rules);
-	store->summaries = byte_cache_new(
-		mail_settings.summary_cache_bytes, SUMMARY_KEPT_MOST, &summary_bytes);
+	store->summaries =
+		byte_cache_new(mail_settings.summary_cache_bytes, SUMMARY_KEPT_MAX, &summary_bytes);
 	store->places = byte_cache_new(
-		mail_settings.summary_cache_bytes / 4, PLACE_KEPT_MOST, &summary_bytes);
+		mail_settings.summary_cache_bytes / 4, PLACE_KEPT_MAX, &summary_bytes);
 	store->recent = recent_markers_new();
 	store->instance = uuid_random();
 	store->own_helper = (struct mail_helper){.store = store, .parts = 1};
@@ -51,7 +51,7 @@ struct mail_store *mail_store_new(
 	mutex_init(&store->outbox_lock);
 	hash_map_init(&store->copying);
 	hash_map_init(&store->damaged);
-	hash_map_init(&store->owed_intents);
+	hash_map_init(&store->pending_intents);
 	snapshot_cache_init(store);
 	return store;
 }
@@ -67,10 +67,11 @@ void mail_store_free(struct mail_store *store)
 	commit_free(store->commit);
 	hash_map_done(&store->copying);
 	hash_map_done(&store->damaged);
-	hash_map_done(&store->owed_intents);
-	while (store->owed_undo_count)
-		free((void *)(uintptr_t)store->owed_undos[--store->owed_undo_count].ptr);
-	free(store->owed_undos);
+	hash_map_done(&store->pending_intents);
+	while (store->pending_candidate_count)
+		free((void *)(uintptr_t)store->pending_candidates[--store->pending_candidate_count]
+				.ptr);
+	free(store->pending_candidates);
 	mutex_done(&store->lock);
 	mutex_done(&store->outbox_lock);
 	free(store);
@@ -115,15 +116,15 @@ static struct error *read_owed(struct op *op, const struct head *head, void *con
 	return NULL;
 }
 
-struct error *account_owes(
-	struct op *op, struct mail_store *store, struct account_id account, bool *ret_owes)
+struct error *account_has_unapplied(
+	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending)
 {
-	*ret_owes = false;
-	struct error *err = commit_read(op, store->commit, account, read_owed, ret_owes);
+	*ret_has_pending = false;
+	struct error *err = commit_read(op, store->commit, account, read_owed, ret_has_pending);
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-void note_copying(struct mail_store *store, struct account_id account, int change)
+void count_running_copy(struct mail_store *store, struct account_id account, int change)
 {
 	AUTO_LOCK(&store->lock);
 	intptr_t count = (intptr_t)hash_map_find(&store->copying, ID_SLICE(account)) + change;

@@ -47,8 +47,8 @@ struct mail_step {
 
 struct mail_transaction {
 	struct account_id account;
-	struct slice
-		once_key; /* ONCE_KEY_SIZE bytes, or empty; used up only if something changes */
+	struct slice once_key; /* IDEMPOTENCY_KEY_SIZE bytes, or empty; used up only if something
+				  changes */
 	struct mail_step *steps;
 	size_t count;
 	struct document_guard *guard; /* NULL: none */

@@ -26,13 +26,13 @@ static void then_counts_are(struct mail_world *w, const char *expected)
 {
 	static const char *const paths[] = {"INBOX", "Archive", "Sent", "Drafts", "Junk"};
 	struct buf counts = buf_in(&w->op.arena);
-	struct solve_report report;
+	struct account_repair_report report;
 	for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
 		struct mailbox_status status = mail_world_status(w, paths[i]);
 		buf_printf(&counts, "%s%u/%u", i ? " " : "", status.messages, status.unseen);
 	}
 	assert_string_equal(arena_cstr(&w->op.arena, buf_as_slice(&counts)), expected);
-	assert_null(mail_store_solve(&w->op, w->store, w->account, true, &report));
+	assert_null(mail_store_repair(&w->op, w->store, w->account, true, &report));
 	assert_int_equal(
 		report.rows.fixed + report.maps_fixed + report.counts_wrong + report.content_lost,
 		0);

@@ -28,7 +28,7 @@ static int set_up(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	mail_world_open(&w->mail, fault_engine_new(memory_engine_new(false), 1), NULL,
-		content_is_inline ? BLOB_INLINE_MOST : 0);
+		content_is_inline ? BLOB_INLINE_MAX : 0);
 	mail_world_make_account(&w->mail, SLICE("a@example.org"));
 	saved_budget_ms = commit_settings.resolve_budget_ms;
 	commit_settings.resolve_budget_ms = LONG_BUDGET_MS;
@@ -81,7 +81,7 @@ static void when_the_engine_recovers(struct world *w)
 
 static void when_the_resolver_runs(struct world *w)
 {
-	assert_null(commit_resolve_owed(&w->mail.op, w->mail.store->commit, 0, 1));
+	assert_null(commit_resolve_pending(&w->mail.op, w->mail.store->commit, 0, 1));
 }
 
 static void then_the_mailbox_holds(struct world *w, uint32_t count)
@@ -106,7 +106,8 @@ static void when_everything_is_reclaimed(struct world *w)
 	for (int i = 0; i < 3; i++)
 		mail_store_work(&w->mail.op, w->mail.store);
 	mail_world_commit_nothing(&w->mail);
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 }
 
 static void an_uncertain_append_that_was_applied_is_ok(void **state)
@@ -285,16 +286,17 @@ static void content_that_is_nobodys_is_tidied_away(void **state)
 	assert_null(w->err);
 	assert_int_equal(blobs_stored(w), 2);
 
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 3600 * US_PER_S, &report));
+	assert_null(
+		mail_store_collect_orphans(&w->mail.op, w->mail.store, 3600 * US_PER_S, &report));
 	assert_int_equal(report.left, 0);
 	clock_sleep_ns(3 * NS_PER_MS);
 	/* The account owes rows: a commit may have taken what has no place yet. */
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	assert_int_equal(report.left, 0);
 	clock_sleep_ns(1200 * NS_PER_MS); /* quiet enough for `applied` to be moved by itself */
 	for (int i = 0; i < 3; i++)
-		commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+		commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	assert_int_equal(report.orphaned, 1);
 	assert_int_equal(report.left, 1);
 	when_everything_is_reclaimed(w);
@@ -306,9 +308,9 @@ static void content_that_is_nobodys_is_tidied_away(void **state)
 static void given_an_account_at_rest(struct world *w)
 {
 	struct commit *commit = w->mail.store->commit;
-	commit_apply_owed(&w->mail.op, commit, NULL);
+	commit_apply_pending(&w->mail.op, commit, NULL);
 	mail_world_commit_nothing(&w->mail);
-	while (commit_apply_owed(&w->mail.op, commit, NULL))
+	while (commit_apply_pending(&w->mail.op, commit, NULL))
 		;
 }
 
@@ -335,7 +337,7 @@ static void content_that_two_shared_and_nobody_has_is_tidied_away(void **state)
 	mail_world_restart(&w->mail);
 	when_the_engine_recovers(w);
 	clock_sleep_ns(3 * NS_PER_MS);
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	assert_int_equal(report.left, 2); /* each message's own part; what they share goes along */
 	when_everything_is_reclaimed(w);
 	assert_null(mail_store_audit(&w->mail.op, w->mail.store, &report));
@@ -393,7 +395,7 @@ static void reads_are_right_while_no_projection_can_be_written(void **state)
 	when_appended(w, NULL);
 	when_appended(w, NULL);
 	fault_set_rates(w->mail.engine, &(struct fault_rates){.refused_writes = 1000});
-	assert_int_not_equal(commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL), 0);
+	assert_int_not_equal(commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL), 0);
 	uid_set_add_range(&all, 1, UINT32_MAX);
 	assert_null(
 		mailbox_find(&w->mail.op, w->mail.store, w->mail.account, SLICE("INBOX"), &status));
@@ -403,8 +405,8 @@ static void reads_are_right_while_no_projection_can_be_written(void **state)
 	when_the_engine_recovers(w);
 	clock_sleep_ns(1200 * NS_PER_MS); /* quiet enough for `applied` to be moved by itself */
 	for (int i = 0; i < 4; i++)
-		commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
-	assert_int_equal(commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL), 0);
+		commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
+	assert_int_equal(commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL), 0);
 }
 
 static struct error *copy_state(struct op *op, const struct head *head, void *context)
@@ -433,7 +435,7 @@ static void what_was_copied_ahead_is_trimmed_without_a_write(void **state)
 	when_appended(w, NULL);
 	for (int i = 0; i < 7; i++)
 		mail_world_commit_nothing(&w->mail);
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	fault_set_rates(w->mail.engine, &(struct fault_rates){.refused_writes = 1000});
 	for (int i = 0; i < 5; i++)
 		mail_world_commit_nothing(&w->mail);
@@ -479,7 +481,7 @@ static void the_applier_does_not_read_back_what_was_just_trimmed(void **state)
 	struct world *w = *state;
 	given_a_busy_account(w, 20);
 	given_reads_fail(w);
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	when_the_engine_recovers(w);
 	mail_world_commit_nothing(&w->mail);
 	assert_true(state_of_account(w).applied >= w->result.modseq);
@@ -526,11 +528,11 @@ static void the_map_follows_once_an_account_is_quiet(void **state)
 	for (int i = 0; i < 4; i++)
 		when_appended(w, NULL);
 	uint64_t last = w->result.modseq;
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	mail_world_commit_nothing(&w->mail);
 	assert_true(state_of_account(w).mapped == 0);
 	clock_sleep_ns(1200 * NS_PER_MS);
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	/* It goes into the next commit. */
 	mail_world_commit_nothing(&w->mail);
 	commit_settings = saved;
@@ -541,11 +543,11 @@ static void the_map_follows_once_an_account_is_quiet(void **state)
 
 /* ---- Too few replicas for all but relaxed reads ---- */
 
-static void then_status_is(struct world *w, bool only_shows, enum error_kind wanted)
+static void then_status_is(struct world *w, bool allows_stale_read, enum error_kind wanted)
 {
 	AUTO_OP(op, "reader");
 	struct mailbox_status status;
-	op.only_shows = only_shows;
+	op.allows_stale_read = allows_stale_read;
 	struct error *err =
 		mailbox_find(&op, w->mail.store, w->mail.account, SLICE("INBOX"), &status);
 	if (wanted == ERR_KIND_COUNT) {
@@ -648,7 +650,7 @@ static void given_a_note_so_old_that_it_is_cleared(struct world *w)
 	mutations_init(&note, arena);
 	mutations_put(&note, &dirty_table,
 		key_shard(
-			arena, dirty_shard(w->mail.account), (uint32_t)(then_us / DIRTY_SLICE_US)),
+			arena, dirty_shard(w->mail.account), (uint32_t)(then_us / DIRTY_BUCKET_US)),
 		key_id_row(arena, 0, w->mail.account.uuid),
 		row_encode_in(arena, &dirty_row, &(struct dirty){0}), then_us);
 	assert_null(engine_write(w->mail.engine, &w->mail.op, note.items, note.count, DURABLE));
@@ -677,7 +679,7 @@ static void content_that_such_a_commit_took_is_not_tidied_away(void **state)
 	given_a_commit_by_a_node_that_is_killed(w);
 	clock_sleep_ns(3 * NS_PER_MS);
 	given_few_replicas(w);
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	w->mail.engine->ops = whole_ops;
 	assert_int_equal(report.left, 0);
 	when_everything_is_reclaimed(w);
@@ -742,7 +744,8 @@ static void accounts_that_cannot_be_read_do_not_end_a_round(void **state)
 	others = *whole_ops;
 	others.scan = scan_of_others;
 	w->mail.engine->ops = &others;
-	struct error *err = mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed);
+	struct error *err =
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed);
 	w->mail.engine->ops = whole_ops;
 	assert_int_equal(err->kind, ERR_TIMEOUT);
 	assert_int_equal(removed, 1);
@@ -840,7 +843,7 @@ static void a_commit_that_few_replicas_have_is_found_before_the_last_note_of_it_
 
 	given_few_replicas(w);
 	struct error *err = commit_sweep(&w->mail.op, w->mail.store->commit);
-	size_t owed = commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	size_t owed = commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	w->mail.engine->ops = whole_ops;
 	commit_settings.projection_delay_ms = saved_delay_ms;
 
@@ -894,7 +897,7 @@ static unsigned writes_for_two_accounts(struct world *w, enum fault fault)
 	counting.write = count_message_writes;
 	w->mail.engine->ops = &counting;
 	message_writes = 0;
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	w->mail.engine->ops = whole_ops;
 	commit_settings.projection_delay_ms = saved_delay_ms;
 	return message_writes;
@@ -1029,7 +1032,7 @@ static unsigned ms_until_applied(struct mail_world *mail)
 	unsigned ms = 0;
 	for (bool is_any = false; !is_any && ms < 5000; ms++) {
 		now_ns += NS_PER_MS;
-		commit_apply_owed(&mail->op, mail->store->commit, &is_any);
+		commit_apply_pending(&mail->op, mail->store->commit, &is_any);
 	}
 	return ms;
 }
@@ -1149,10 +1152,11 @@ static void when_reclaimed_amidst_a_commit(struct world *w, bool with_deletions)
 	some_ops.write = write_some;
 	engine->ops = &some_ops;
 	deletions_arrive = with_deletions;
-	commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL);
+	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	engine->ops = full_ops;
 	size_t removed;
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, 0);
 	clock_sleep_ns(200 * NS_PER_MS); /* past the pause of the retry */
 }
@@ -1171,7 +1175,7 @@ static void a_half_applied_move_is_not_reclaimed(void **state)
 	struct slice content;
 	size_t count;
 	when_appended(w, NULL);
-	while (commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL))
+	while (commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL))
 		clock_sleep_ns(100 * NS_PER_MS);
 	uid_set_add(&uids, w->result.uid);
 	assert_null(mailbox_move(&w->mail.op, w->mail.store, w->mail.account,
@@ -1192,7 +1196,7 @@ static void a_half_applied_expunge_leaves_nothing(void **state)
 	struct uid_set uids = {.arena = &w->mail.op.arena};
 	struct expunge_result expunged;
 	when_appended(w, NULL);
-	while (commit_apply_owed(&w->mail.op, w->mail.store->commit, NULL))
+	while (commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL))
 		clock_sleep_ns(100 * NS_PER_MS);
 	uid_set_add(&uids, w->result.uid);
 	assert_null(mailbox_expunge(&w->mail.op, w->mail.store, w->mail.account,

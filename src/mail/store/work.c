@@ -27,17 +27,17 @@ HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 	"the content of failed deliveries keeps failing to be marked for removal; check the row "
 	"store");
 
-#define OWED_UNDOS_MOST 100000
+#define OWED_UNDOS_MAX 100000
 #define SWEEP_EVERY_NS (30 * NS_PER_S)
 #define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after one that failed */
 #define RECENT_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
 
-void owe_intents(struct mail_store *store, struct account_id account)
+void schedule_intents(struct mail_store *store, struct account_id account)
 {
 	AUTO_LOCK(&store->lock);
-	hash_map_put(&store->owed_intents, ID_SLICE(account), store);
+	hash_map_put(&store->pending_intents, ID_SLICE(account), store);
 }
 
 void report_step(struct op *op, const char *step, struct error *err)
@@ -65,38 +65,40 @@ static uint64_t retry_at_ns(unsigned failures)
 	       MIN_OF(RETRY_FIRST_NS << MIN_OF(failures - 1, 8u), RETRY_MAX_NS);
 }
 
-void owe_undo(struct mail_store *store, struct slice detail)
+void schedule_gc_candidates(struct mail_store *store, struct slice detail)
 {
 	AUTO_LOCK(&store->lock);
-	if (store->owed_undo_count >= OWED_UNDOS_MOST)
+	if (store->pending_candidate_count >= OWED_UNDOS_MAX)
 		return; /* left to the audit */
-	if (store->owed_undo_count == store->owed_undo_capacity) {
-		store->owed_undo_capacity = store->owed_undo_capacity * 2 + 16;
-		store->owed_undos = heap_realloc(
-			store->owed_undos, store->owed_undo_capacity * sizeof(struct slice));
+	if (store->pending_candidate_count == store->pending_candidate_capacity) {
+		store->pending_candidate_capacity = store->pending_candidate_capacity * 2 + 16;
+		store->pending_candidates = heap_realloc(store->pending_candidates,
+			store->pending_candidate_capacity * sizeof(struct slice));
 	}
-	store->owed_undos[store->owed_undo_count++] = slice_of(heap_cstr(detail), detail.len);
+	store->pending_candidates[store->pending_candidate_count++] =
+		slice_of(heap_cstr(detail), detail.len);
 }
 
 static bool take_owed_undo(struct mail_store *store, struct slice *ret_detail)
 {
 	AUTO_LOCK(&store->lock);
-	if (!store->owed_undo_count)
+	if (!store->pending_candidate_count)
 		return false;
-	*ret_detail = store->owed_undos[--store->owed_undo_count];
+	*ret_detail = store->pending_candidates[--store->pending_candidate_count];
 	return true;
 }
 
 /* Behind the others: what cannot be done must not bar them. */
 static void owe_undo_again(struct mail_store *store, struct slice detail)
 {
-	owe_undo(store, detail);
+	schedule_gc_candidates(store, detail);
 	AUTO_LOCK(&store->lock);
-	if (!store->owed_undo_count)
+	if (!store->pending_candidate_count)
 		return;
-	struct slice last = store->owed_undos[store->owed_undo_count - 1];
-	store->owed_undos[store->owed_undo_count - 1] = store->owed_undos[0];
-	store->owed_undos[0] = last;
+	struct slice last = store->pending_candidates[store->pending_candidate_count - 1];
+	store->pending_candidates[store->pending_candidate_count - 1] =
+		store->pending_candidates[0];
+	store->pending_candidates[0] = last;
 }
 
 static void work_on_undos(struct op *op, struct mail_store *store)
@@ -105,7 +107,7 @@ static void work_on_undos(struct op *op, struct mail_store *store)
 	struct error *err = NULL;
 	while (!err && !store->is_stopping && take_owed_undo(store, &detail)) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		err = undo_append(op, store->engine, detail);
+		err = gc_add_candidates(op, store->engine, detail);
 		if (err)
 			owe_undo_again(store, detail);
 		report_step(op, "undo", err);
@@ -119,7 +121,7 @@ static void work_on_undos(struct op *op, struct mail_store *store)
 static bool take_owed_intents(struct mail_store *store, struct account_id *ret_account)
 {
 	AUTO_LOCK(&store->lock);
-	const struct hash_map *owed = &store->owed_intents;
+	const struct hash_map *owed = &store->pending_intents;
 	struct slice key;
 	if (!owed->count)
 		return false;
@@ -130,7 +132,7 @@ static bool take_owed_intents(struct mail_store *store, struct account_id *ret_a
 	}
 	if (!uuid_from_slice(key, &ret_account->uuid))
 		return false;
-	hash_map_remove(&store->owed_intents, ID_SLICE(*ret_account));
+	hash_map_remove(&store->pending_intents, ID_SLICE(*ret_account));
 	return true;
 }
 
@@ -158,7 +160,7 @@ static void work_on_intents(struct op *op, struct mail_store *store)
 	if (store->intent_failures > FAILURES_REPORTED)
 		store->next_intents_ns = retry_at_ns(store->intent_failures - FAILURES_REPORTED);
 	for (size_t i = 0; i < failures; i++)
-		owe_intents(store, failed[i]);
+		schedule_intents(store, failed[i]);
 }
 
 /* False when it could not be done to the end. */
@@ -170,7 +172,7 @@ static bool sweep(struct op *op, struct mail_store *store)
 	struct account_id *accounts;
 	size_t count = commit_list_unfinished(op, store->commit, &accounts);
 	for (size_t i = 0; i < count; i++)
-		owe_intents(store, accounts[i]);
+		schedule_intents(store, accounts[i]);
 	return !err;
 }
 
@@ -197,14 +199,14 @@ bool mail_helper_work(struct op *op, struct mail_helper *helper)
 {
 	struct commit *commit = helper->store->commit;
 	bool is_any;
-	commit_apply_owed(op, commit, &is_any);
+	commit_apply_pending(op, commit, &is_any);
 	if (!ledger_length(commit_ledger(commit))) {
 		note_resolved(op, helper, NULL);
 		return is_any;
 	}
 	if (clock_monotonic_ns() < helper->next_resolve_ns)
 		return true;
-	note_resolved(op, helper, commit_resolve_owed(op, commit, helper->part, helper->parts));
+	note_resolved(op, helper, commit_resolve_pending(op, commit, helper->part, helper->parts));
 	return true;
 }
 

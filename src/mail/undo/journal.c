@@ -106,8 +106,8 @@ static struct error *add_titles(struct walk *w, const struct folder *folder,
 		struct message_id id = subjects.ids ? subjects.ids[i] : (struct message_id){0};
 		uint32_t uid;
 		if (subjects.uids && uid_cursor_next(subjects.uids, &cursor, &uid)) {
-			const struct message_id *gone =
-				hash_map_find(&w->gone, key_place(&w->op->arena, folder->id, uid));
+			const struct message_id *gone = hash_map_find(
+				&w->gone, key_location(&w->op->arena, folder->id, uid));
 			if (gone)
 				id = *gone;
 			else
@@ -168,7 +168,7 @@ static struct subjects note_gone(struct walk *w, const struct log_item *item)
 	for (size_t i = 0; i < item->expunged_count; i++) {
 		ids[i] = item->expunged[i].message;
 		hash_map_put(&w->gone,
-			key_place(&w->op->arena, item->mailbox, item->expunged[i].uid), &ids[i]);
+			key_location(&w->op->arena, item->mailbox, item->expunged[i].uid), &ids[i]);
 	}
 	return (struct subjects){ids, item->expunged_count};
 }

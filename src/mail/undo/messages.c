@@ -207,7 +207,7 @@ static struct error *try_to_restore(struct op *op, struct undoing *u, const stru
 	TRY(check_source(op, history, &source, ret_why));
 	if (*ret_why || u->is_preview)
 		return NULL;
-	op->actor.note = key_place(&op->arena, copy->mailbox, copy->uid);
+	op->actor.note = key_location(&op->arena, copy->mailbox, copy->uid);
 	struct error *err = (ID_IS_NIL(source.mailbox) ? restore_from_vault : restore_by_copying)(
 		op, history, copy, &source, folder->id);
 	op->actor.note = SLICE_NONE;

@@ -177,13 +177,14 @@ static void put_at(struct replay *r, struct copy *copy, struct mailbox_id mailbo
 	copy->mailbox = mailbox;
 	copy->uid = uid;
 	copy->is_deleted = false;
-	hash_map_put(&r->history->places, key_place(&r->op->arena, mailbox, uid), copy);
+	hash_map_put(&r->history->places, key_location(&r->op->arena, mailbox, uid), copy);
 }
 
 static struct copy *copy_at(struct replay *r, struct mailbox_id mailbox, uint32_t uid)
 {
 	struct history *history = r->history;
-	struct copy *copy = hash_map_find(&history->places, key_place(&r->op->arena, mailbox, uid));
+	struct copy *copy =
+		hash_map_find(&history->places, key_location(&r->op->arena, mailbox, uid));
 	if (copy)
 		return copy;
 	copy = ARENA_NEW(&history->arena, struct copy);
@@ -507,7 +508,7 @@ struct error *history_catch_up(struct op *op, struct history *history)
 {
 	const struct log_taker taker = {LOG_PAGE, replay_page, history, true};
 	struct arena_mark mark = arena_mark(&op->arena);
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	return op_release(op, mark,
 		commit_log_each(
 			op, history->store->commit, history->account, history->modseq, &taker));
@@ -568,7 +569,7 @@ struct error *history_load(struct op *op, struct mail_store *store, struct accou
 	hash_map_init(&history->dead);
 	hash_map_init(&history->places);
 	hash_map_init(&history->families);
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_read(op, store->commit, account, take_head, &start));
 	TRY(finish_deletions(op, &start));
 	return history_catch_up(op, history);

@@ -10,7 +10,7 @@ MUST_CHECK struct error *vault_young(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id **ret_ids, size_t *ret_count);
 
 /* Of the append that restores: one deletion is restored once, whatever is repeated. */
-struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq);
+struct slice vault_idempotency_key(struct op *op, struct message_id id, uint64_t modseq);
 
 /* Of the empty commit that tells that a deletion was restored or purged: the same key, with the
  * state XORed into its first byte. */
@@ -18,10 +18,10 @@ struct slice vault_mark_key(
 	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
 
 /* The candidate that does not wait for the grace period. */
-void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone);
+void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone);
 
 /* Is a message with this deletion in the vault, unless it is in a mailbox? */
-bool vault_keeps(const struct message_gone *gone, bool is_on_hold);
+bool vault_keeps(const struct message_deletion *gone, bool is_on_hold);
 
 /* No deletion before this time is in the vault. */
 uint64_t vault_reach_us(struct account_id account, bool is_on_hold);

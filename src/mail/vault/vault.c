@@ -34,7 +34,7 @@ METRIC_COUNTER(
 
 /* ---- One message ---- */
 
-bool vault_keeps(const struct message_gone *gone, bool is_on_hold)
+bool vault_keeps(const struct message_deletion *gone, bool is_on_hold)
 {
 	uint64_t retention_us = mail_settings.vault_ms * 1000;
 	return gone->in_vault && gone->state == GONE_KEPT &&
@@ -105,7 +105,7 @@ static struct error *rows_healed(struct op *op, struct mail_store *store, struct
 	TRY(message_rows_now(op, store, account, id, ret_rows));
 	if (ret_rows->has_gone && !ret_rows->places.len)
 		return NULL;
-	heal_vault(op, store, account, 0);
+	read_repair_vault(op, store, account, 0);
 	return message_rows_now(op, store, account, id, ret_rows);
 }
 
@@ -423,7 +423,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 	struct account_static state;
 	/* What is applied is read before the rows are, so that nothing falls between. */
 	TRY(commit_read_state(op, l->store->commit, l->account, &state));
-	TRY(owed_find(op, l->store, l->account, &state, &l->owed));
+	TRY(pending_changes_find(op, l->store, l->account, &state, &l->owed));
 	TRY(account_is_on_hold(op, l->store, l->account, &l->is_on_hold));
 	/* After a failover, the vault also has deletions from the logs of other generations. */
 	if (l->filter->limit != SIZE_MAX && !l->filter->is_paged &&
@@ -455,13 +455,13 @@ struct error *vault_list(struct op *op, struct mail_store *store, struct account
 {
 	struct listing l = {.store = store, .account = account, .filter = filter};
 	if (filter->is_paged && !filter->after_us)
-		heal_vault(op, store, account, 0);
+		read_repair_vault(op, store, account, 0);
 	TRY(list(op, &l));
 	/* Only the period that the page covers is verified against the log, unless it is damaged.
 	 */
-	if (!filter->is_paged &&
-		heal_vault(op, store, account, l.has_more ? l.examined_from : filter->since_us)) {
-		heal_vault(op, store, account, 0);
+	if (!filter->is_paged && read_repair_vault(op, store, account,
+					 l.has_more ? l.examined_from : filter->since_us)) {
+		read_repair_vault(op, store, account, 0);
 		TRY(list(op, &l));
 	}
 	*ret_messages = l.messages;
@@ -495,16 +495,16 @@ struct error *vault_young(struct op *op, struct mail_store *store, struct accoun
 static void mark(struct op *op, struct message_id id, const struct message_rows *rows,
 	enum gone_state state, struct mutations *out)
 {
-	struct message_gone gone = rows->gone;
+	struct message_deletion gone = rows->gone;
 	gone.state = (uint8_t)state;
 	gone.known_modseq = rows->modseq;
 	mutations_put(out, &message_table, key_id(&op->arena, id.uuid),
-		key_kind_row(&op->arena, MESSAGE_GONE),
-		row_encode_in(&op->arena, &message_gone_row, &gone),
+		key_kind_row(&op->arena, MESSAGE_DELETION),
+		row_encode_in(&op->arena, &message_deletion_row, &gone),
 		MAX_OF(clock_realtime_us(), rows->gone_version + 1));
 }
 
-struct slice vault_once_key(struct op *op, struct message_id id, uint64_t modseq)
+struct slice vault_idempotency_key(struct op *op, struct message_id id, uint64_t modseq)
 {
 	struct buf text = buf_in(&op->arena);
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
@@ -519,7 +519,7 @@ struct slice vault_mark_key(
 	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state)
 {
 	struct buf key = buf_in(&op->arena);
-	struct slice once = vault_once_key(op, id, modseq);
+	struct slice once = vault_idempotency_key(op, id, modseq);
 	buf_u8(&key, (uint8_t)((uint8_t)once.ptr[0] ^ state));
 	buf_append(&key, slice_from(once, 1));
 	return buf_as_slice(&key);
@@ -527,7 +527,7 @@ struct slice vault_mark_key(
 
 /* Behind the mark, which counts without it: this is what a damaged mark is made anew of. */
 static void log_mark(struct op *op, struct mail_store *store, struct message_id id,
-	const struct message_gone *gone, enum gone_state state)
+	const struct message_deletion *gone, enum gone_state state)
 {
 	struct error *err = commit_key(op, store, (struct account_id){gone->account_id},
 		vault_mark_key(op, id, gone->modseq, state));
@@ -582,7 +582,7 @@ struct error *vault_request(struct op *op, struct mail_store *store, struct acco
 		.keywords = keywords.names,
 		.keyword_count = keywords.count,
 		.internal_date_us = message.internal_date_us,
-		.once_key = vault_once_key(op, id, message.deleted_us),
+		.once_key = vault_idempotency_key(op, id, message.deleted_us),
 		.smtp_envelope = message.smtp_envelope,
 		.origin.uuid = was_restored ? rows->summary.origin_id : id.uuid};
 	return NULL;
@@ -651,7 +651,7 @@ struct error *vault_mark_replaced(
 	return NULL;
 }
 
-void put_purged(struct mutations *out, struct message_id id, const struct message_gone *gone)
+void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone)
 {
 	struct blob_candidate candidate = {
 		.blob_id = gone->blob_id, .account_id = gone->account_id};

@@ -24,7 +24,7 @@ static int set_up(void **state)
 {
 	struct mail_world *w = HEAP_NEW(struct mail_world);
 	mail_world_open(w, memory_engine_new(!engine_is_weak), NULL,
-		content_is_inline ? BLOB_INLINE_MOST : 0);
+		content_is_inline ? BLOB_INLINE_MAX : 0);
 	mail_world_make_account(w, SLICE("alice@example.org"));
 	mail_settings.keeps_vault = true;
 	mail_settings.purge_after_ms = 0;
@@ -97,7 +97,7 @@ static void when_something_else_happens(struct mail_world *w)
 static size_t when_reclaimed(struct mail_world *w, uint64_t grace_us)
 {
 	size_t removed;
-	assert_null(mail_store_reclaim(&w->op, w->store, grace_us, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(&w->op, w->store, grace_us, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -289,19 +289,19 @@ static void a_message_is_restored_once(void **state)
 	/* The mark was lost: the once-key still knows. */
 	when_applied(w);
 	struct mutations lost;
-	struct message_gone gone = {.modseq = 1};
+	struct message_deletion gone = {.modseq = 1};
 	bool found;
 	struct engine_row row;
 	assert_null(engine_get(w->engine, &w->op, &message_table,
-		key_id(&w->op.arena, was.message.uuid), key_kind_row(&w->op.arena, MESSAGE_GONE),
-		READ_NORMAL, &found, &row));
+		key_id(&w->op.arena, was.message.uuid),
+		key_kind_row(&w->op.arena, MESSAGE_DELETION), READ_NORMAL, &found, &row));
 	assert_true(found);
-	assert_null(row_decode(&w->op, &message_gone_row, row.value, &gone));
+	assert_null(row_decode(&w->op, &message_deletion_row, row.value, &gone));
 	gone.state = GONE_KEPT;
 	mutations_init(&lost, &w->op.arena);
 	mutations_put(&lost, &message_table, key_id(&w->op.arena, was.message.uuid),
-		key_kind_row(&w->op.arena, MESSAGE_GONE),
-		row_encode_in(&w->op.arena, &message_gone_row, &gone), row.version + 1);
+		key_kind_row(&w->op.arena, MESSAGE_DELETION),
+		row_encode_in(&w->op.arena, &message_deletion_row, &gone), row.version + 1);
 	assert_null(engine_write(w->engine, &w->op, lost.items, lost.count, DURABLE));
 	assert_true(is_kept(w, was.message));
 	assert_null(restore(w, was.message, &is));
@@ -414,13 +414,13 @@ static void nothing_is_damaged_by_what_the_vault_does(void **state)
 	struct append_result restored = given(w, "INBOX", mail);
 	struct append_result purged = given(w, "INBOX", mail);
 	struct append_result is;
-	struct solve_report report;
+	struct account_repair_report report;
 	when_expunged(w, "INBOX");
 	assert_null(restore(w, restored.message, &is));
 	assert_null(vault_purge(&w->op, w->store, w->account, purged.message));
 	when_something_else_happens(w);
 	when_reclaimed(w, 0);
-	assert_null(mail_store_solve(&w->op, w->store, w->account, true, &report));
+	assert_null(mail_store_repair(&w->op, w->store, w->account, true, &report));
 	assert_int_equal(report.rows.fixed + report.counts_wrong + report.content_lost, 0);
 	then_vault_holds(w, 0);
 	assert_int_equal(contents(w), 1);
@@ -438,7 +438,7 @@ static void when_the_vault_is_damaged(struct mail_world *w, struct message_id me
 	struct slice partitions[] = {
 		key_id(arena, message.uuid), key_vault(arena, w->account, now_us)};
 	struct slice keys[] = {
-		key_kind_row(arena, MESSAGE_GONE), key_id_row(arena, 0, message.uuid)};
+		key_kind_row(arena, MESSAGE_DELETION), key_id_row(arena, 0, message.uuid)};
 	const struct table *tables[] = {&message_table, &vault_table};
 	mutations_init(&rows, arena);
 	for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
@@ -452,8 +452,8 @@ static void when_the_vault_is_damaged(struct mail_world *w, struct message_id me
 
 static uint64_t rows_that_solve_puts_right(struct mail_world *w)
 {
-	struct solve_report report;
-	assert_null(mail_store_solve(&w->op, w->store, w->account, false, &report));
+	struct account_repair_report report;
+	assert_null(mail_store_repair(&w->op, w->store, w->account, false, &report));
 	return report.rows.fixed;
 }
 
@@ -481,7 +481,7 @@ static void what_was_restored_is_not_listed_after_solving(void **state)
 	bool found;
 	struct message_id id = given(w, "INBOX", mail).message;
 	struct slice partition = key_id(&w->op.arena, id.uuid);
-	struct slice key = key_kind_row(&w->op.arena, MESSAGE_GONE);
+	struct slice key = key_kind_row(&w->op.arena, MESSAGE_DELETION);
 	given(w, "INBOX", mail);
 	when_expunged(w, "INBOX");
 	when_something_else_happens(w);
@@ -548,9 +548,9 @@ static void a_message_that_was_moved_keeps_its_content_though_its_place_is_lost(
 	struct append_result result = given(w, "INBOX", "x\r\n");
 	when_moved(w, "INBOX", "Archive", false);
 	when_something_else_happens(w);
-	mail_world_lose_place(w, result.message);
+	mail_world_lose_location(w, result.message);
 	assert_int_equal(when_reclaimed(w, 0), 0);
-	assert_int_equal(mail_world_places(w, result.message), 1);
+	assert_int_equal(mail_world_locations(w, result.message), 1);
 	when_expunged(w, "Archive");
 	when_something_else_happens(w);
 	assert_int_equal(when_reclaimed(w, 0), 1);
@@ -567,14 +567,14 @@ static void an_old_candidate_without_a_place_is_looked_for_in_its_mailboxes(void
 	struct blob_candidate candidate = {
 		.blob_id = result.message.uuid, .account_id = w->account.uuid};
 	when_something_else_happens(w);
-	mail_world_lose_place(w, result.message);
+	mail_world_lose_location(w, result.message);
 	mutations_init(&old, arena);
 	mutations_put(&old, &blob_candidate_table, key_candidates(arena, result.message, then_us),
 		key_id_row(arena, 0, result.message.uuid),
 		row_encode_in(arena, &blob_candidate_row, &candidate), then_us);
 	assert_null(engine_write(w->engine, &w->op, old.items, old.count, DURABLE));
 	assert_int_equal(when_reclaimed(w, 0), 0);
-	assert_int_equal(mail_world_places(w, result.message), 1);
+	assert_int_equal(mail_world_locations(w, result.message), 1);
 }
 
 static void tidying_gives_mail_its_lost_place_back(void **state)
@@ -584,13 +584,13 @@ static void tidying_gives_mail_its_lost_place_back(void **state)
 	struct append_result result = given(w, "INBOX", "x\r\n");
 	given(w, "INBOX", "y\r\n");
 	when_something_else_happens(w);
-	mail_world_lose_place(w, result.message);
+	mail_world_lose_location(w, result.message);
 	clock_sleep_ns(1200 * NS_PER_MS); /* until the account owes nothing */
 	when_applied(w);
-	assert_null(mail_store_tidy(&w->op, w->store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->op, w->store, 1, &report));
 	assert_int_equal(report.left + report.orphaned, 0);
 	assert_int_equal(report.live, 2);
-	assert_int_equal(mail_world_places(w, result.message), 1);
+	assert_int_equal(mail_world_locations(w, result.message), 1);
 	assert_int_equal(when_reclaimed(w, 0), 0);
 }
 
@@ -603,7 +603,7 @@ static void what_cannot_be_reclaimed_holds_up_no_other(void **state)
 	when_expunged(w, "INBOX");
 	when_something_else_happens(w);
 	when_a_candidate_is_damaged(w);
-	struct error *err = mail_store_reclaim(&w->op, w->store, 0, NULL, NULL, &removed);
+	struct error *err = mail_store_collect_garbage(&w->op, w->store, 0, NULL, NULL, &removed);
 	assert_int_equal(err->kind, ERR_CORRUPT);
 	assert_int_equal(removed, 4);
 }
@@ -621,7 +621,7 @@ static size_t live_places(
 	struct mail_world *w, struct message_id id, struct placed_message **ret_places)
 {
 	size_t count;
-	assert_null(message_places(&w->op, w->store, w->account, id, 4, ret_places, &count));
+	assert_null(message_locations(&w->op, w->store, w->account, id, 4, ret_places, &count));
 	return count;
 }
 
@@ -692,7 +692,7 @@ static void what_came_before_is_found_once_its_summary_is_made_anew(void **state
 	struct placed_message *where;
 	struct message_summary summary;
 	struct fill_report report = {0};
-	struct solve_scope scope = {0};
+	struct repair_scope scope = {0};
 	struct message_id id = given_unnoted(w, "Message-ID: <old@example.net>\r\n\r\n");
 	assert_int_equal(named(w, "<old@example.net>", NULL, &found), 0);
 	assert_int_equal(live_places(w, id, &where), 1);
@@ -722,7 +722,7 @@ static struct mutation gone_row(struct mail_world *w, struct message_id id)
 {
 	struct engine_read read = {.table = &message_table,
 		.partition = key_id(&w->op.arena, id.uuid),
-		.key = key_kind_row(&w->op.arena, MESSAGE_GONE)};
+		.key = key_kind_row(&w->op.arena, MESSAGE_DELETION)};
 	assert_null(engine_get_many(w->engine, &w->op, &read, 1, READ_NORMAL));
 	assert_true(read.found);
 	return (struct mutation){.table = read.table,
@@ -765,7 +765,7 @@ static void when_its_summary_is_damaged(struct mail_world *w, struct message_id 
 static uint64_t summaries_filled(struct mail_world *w)
 {
 	struct fill_report report = {0};
-	struct solve_scope scope = {0};
+	struct repair_scope scope = {0};
 	assert_null(mail_store_fill_summaries(&w->op, w->store, w->account, &scope, &report));
 	return report.fixed;
 }
@@ -834,8 +834,9 @@ static void a_place_that_comes_back_hides_nothing(void **state)
 	struct mail_world *w = *state;
 	struct message_id id = given_deleted(w);
 	struct mutation place = gone_row(w, id);
-	place.key = key_place(&w->op.arena, box(w, "INBOX"), 1);
-	place.value = row_encode_in(&w->op.arena, &message_place_row, &(struct message_place){0});
+	place.key = key_location(&w->op.arena, box(w, "INBOX"), 1);
+	place.value =
+		row_encode_in(&w->op.arena, &message_location_row, &(struct message_location){0});
 	when_it_comes_back(w, &place);
 	when_something_else_happens(w);
 	assert_false(is_kept(w, id));

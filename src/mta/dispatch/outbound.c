@@ -56,16 +56,16 @@ static bool is_home_away(
 	struct op *op, struct mail_store *store, struct account_id account, const struct error *err)
 {
 	struct engine *engine = mail_store_engine(store);
-	struct account_facts facts;
+	struct account_status facts;
 	if (!sites_are_several(engine->sites) || !error_is_temporary(err))
 		return false;
 	op->defers_takeover = true;
-	const struct error *unread = account_facts_get(op, store, account, &facts);
+	const struct error *unread = account_status_get(op, store, account, &facts);
 	op->defers_takeover = false;
 	if (!unread)
 		return facts.is_read_only;
 	/* It has no copy here. */
-	return error_is_passing(unread) &&
+	return error_is_outage(unread) &&
 	       (sites_are_cut(engine->sites) || !sites_are_settled(engine->sites));
 }
 

@@ -22,15 +22,15 @@ struct acceptance {
 
 /* A sender's retry has the same key if the mail has a Received id. Otherwise the key only joins our
  * own attempts. */
-struct slice once_key_of(
+struct slice idempotency_key_of(
 	struct op *op, const struct delivery_mail *mail, const struct delivery_recipient *recipient)
 {
-	uint8_t *key = arena_alloc(&op->arena, ONCE_KEY_SIZE);
+	uint8_t *key = arena_alloc(&op->arena, IDEMPOTENCY_KEY_SIZE);
 	struct delivery_mail named = *mail;
 	if (!named.has_received_id)
 		sha256_of(named.name.len ? named.name : uuid_as_slice(&op->id), named.digest);
-	delivery_once_key(&named, recipient, key);
-	return slice_of(key, ONCE_KEY_SIZE);
+	delivery_idempotency_key(&named, recipient, key);
+	return slice_of(key, IDEMPOTENCY_KEY_SIZE);
 }
 
 /* `reply` is an SMTP reply; one with a temporary code cannot be retried either. */
@@ -109,7 +109,7 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 	switch (from->kind) {
 	case TARGET_ACCOUNT:
 		target->recipient.account = from->account.uuid;
-		target->recipient.once_key = once_key_of(a->op, a->mail, recipient);
+		target->recipient.once_key = idempotency_key_of(a->op, a->mail, recipient);
 		target->recipient.folder = recipient->folder;
 		if (from->is_away &&
 			has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), from->address))

@@ -5,7 +5,7 @@
 #include "mta/intake/plan.h"
 
 /* The key that makes every attempt for this recipient give one copy. */
-struct slice once_key_of(struct op *op, const struct delivery_mail *mail,
+struct slice idempotency_key_of(struct op *op, const struct delivery_mail *mail,
 	const struct delivery_recipient *recipient);
 
 /* One write queues the mail for all of them or for none, and each gets its outcome. If all have

@@ -26,7 +26,7 @@ static void deliver_directly(struct op *op, const struct delivery_service *servi
 		[DELIVERY_DISCARDED] = OUTCOME_DISCARDED};
 	const struct delivery_recipient *recipient = &addressee->recipient;
 	struct intake_outcome *outcome = &addressee->outcome;
-	struct slice once_key = needs_key ? once_key_of(op, mail, recipient) : SLICE_NONE;
+	struct slice once_key = needs_key ? idempotency_key_of(op, mail, recipient) : SLICE_NONE;
 	struct delivery_result result = {0};
 	bool defers_takeover = op->defers_takeover;
 	op->defers_takeover |= service->local_queue != NULL;

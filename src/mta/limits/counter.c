@@ -116,7 +116,7 @@ static struct error *count_others(struct op *op, struct sent_counter *counter,
 	for (size_t i = 0; i < rows.count; i++) {
 		struct sent_count count;
 		struct error *err = row_decode(op, &sent_count_row, rows.rows[i].value, &count);
-		if (engine_passes_over(op, &sent_count_table, err))
+		if (engine_skip_damaged(op, &sent_count_table, err))
 			continue;
 		TRY(err);
 		if (slice_equal(rows.rows[i].key, own))

@@ -124,14 +124,14 @@ struct error *delivery_has_room(struct op *op, const struct delivery_service *se
 {
 	if (!service->local_queue)
 		return mailbox_has_room(op, service->store, account, size, ret_has_room);
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	bool defers_takeover = op->defers_takeover;
 	op->defers_takeover = true;
 	struct error *err = mailbox_has_room(op, service->store, account, size, ret_has_room);
 	if (!err && !*ret_has_room)
-		err = account_facts_get(op, service->store, account, &facts);
+		err = account_status_get(op, service->store, account, &facts);
 	op->defers_takeover = defers_takeover;
-	if (err && (op->has_to_wait || !error_is_passing(err)))
+	if (err && (op->has_to_wait || !error_is_outage(err)))
 		return err;
 	/* A copy may be out of date, and a refusal is final. */
 	if (err || facts.is_read_only)
@@ -185,7 +185,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		.once_key = once_key};
 	struct append_result result;
 	*ret_result = (struct delivery_result){0};
-	steps_note_detail(op, target->account.uuid, "accepted", "to be delivered",
+	steps_record_detail(op, target->account.uuid, "accepted", "to be delivered",
 		mail->login.len ? slice_from_cstr(arena_printf(
 					  &op->arena, "login " SLICE_FMT, SLICE_ARG(mail->login)))
 				: SLICE(""));

@@ -35,7 +35,7 @@ struct work {
 
 static void note(const struct work *w, const char *outcome, struct slice detail)
 {
-	steps_note_detail(w->op, w->account.uuid, "sieve", outcome, detail);
+	steps_record_detail(w->op, w->account.uuid, "sieve", outcome, detail);
 }
 
 static void note_folder(const struct work *w, struct slice path)
@@ -151,7 +151,7 @@ static struct error *file_shared(struct work *w, struct append_request request, 
 		note_folder(w, request.path);
 	if (!err || error_is_temporary(err))
 		return err;
-	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
+	steps_record_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
 	log_info(w->op, "shared-folder-refused", FIELD_SLICE("user", w->filing->target->address),
 		FIELD_SLICE("folder", request.path), FIELD_ERROR(w->op, err));
 	TRY(find_default_folder(w, &request.path));
@@ -245,7 +245,7 @@ static struct error *keep(struct work *w)
 	const struct mail_step *append = &w->transaction.steps[w->transaction.count - 1];
 	if (!may_fall_back(w, err) || slice_equal(append->append.path, SLICE("INBOX")))
 		return err;
-	steps_note_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
+	steps_record_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
 	request.path = SLICE("INBOX");
 	begin(w, 1);
 	plan_message(w, request);

@@ -69,10 +69,10 @@ static void add_part(struct sha256 *hash, struct slice part)
 	sha256_add(hash, part);
 }
 
-void delivery_once_key(const struct delivery_mail *mail, const struct delivery_recipient *recipient,
-	uint8_t ret_key[static ONCE_KEY_SIZE])
+void delivery_idempotency_key(const struct delivery_mail *mail,
+	const struct delivery_recipient *recipient, uint8_t ret_key[static IDEMPOTENCY_KEY_SIZE])
 {
-	static_assert(ONCE_KEY_SIZE == SHA256_SIZE, "a once-key is a SHA-256");
+	static_assert(IDEMPOTENCY_KEY_SIZE == SHA256_SIZE, "a once-key is a SHA-256");
 	struct sha256 *hash = sha256_new();
 	sha256_add(hash, SLICE("holdfast delivery 1"));
 	add_part(hash, mail->sender);

@@ -9,5 +9,5 @@
 bool content_has_received_id(struct slice content);
 
 /* SHA-256 over sender, recipient, their parameters as given, and every byte as received. */
-void delivery_once_key(const struct delivery_mail *mail, const struct delivery_recipient *recipient,
-	uint8_t ret_key[static ONCE_KEY_SIZE]);
+void delivery_idempotency_key(const struct delivery_mail *mail,
+	const struct delivery_recipient *recipient, uint8_t ret_key[static IDEMPOTENCY_KEY_SIZE]);

@@ -36,22 +36,23 @@ static void a_key_differs_when_anything_does(void **state)
 		.sender = SLICE("ab"), .content = SLICE("Received: id 1\r\n\r\nc")};
 	struct delivery_recipient recipient = {.address = SLICE("d"), .parameters = SLICE("e")};
 	delivery_prepare(&mail, 1);
-	uint8_t first[ONCE_KEY_SIZE], again[ONCE_KEY_SIZE], other[ONCE_KEY_SIZE];
-	delivery_once_key(&mail, &recipient, first);
-	delivery_once_key(&mail, &recipient, again);
-	assert_memory_equal(first, again, ONCE_KEY_SIZE);
+	uint8_t first[IDEMPOTENCY_KEY_SIZE], again[IDEMPOTENCY_KEY_SIZE],
+		other[IDEMPOTENCY_KEY_SIZE];
+	delivery_idempotency_key(&mail, &recipient, first);
+	delivery_idempotency_key(&mail, &recipient, again);
+	assert_memory_equal(first, again, IDEMPOTENCY_KEY_SIZE);
 
 	/* The parts do not run into each other. */
 	mail.sender = SLICE("a");
 	mail.sender_parameters = SLICE("b");
-	delivery_once_key(&mail, &recipient, other);
-	assert_memory_not_equal(first, other, ONCE_KEY_SIZE);
+	delivery_idempotency_key(&mail, &recipient, other);
+	assert_memory_not_equal(first, other, IDEMPOTENCY_KEY_SIZE);
 	mail.sender = SLICE("ab");
 	mail.sender_parameters = SLICE_NONE;
 	mail.content = SLICE("Received: id 1\r\n\r\nC");
 	delivery_prepare(&mail, 1);
-	delivery_once_key(&mail, &recipient, other);
-	assert_memory_not_equal(first, other, ONCE_KEY_SIZE);
+	delivery_idempotency_key(&mail, &recipient, other);
+	assert_memory_not_equal(first, other, IDEMPOTENCY_KEY_SIZE);
 }
 
 int main(void)

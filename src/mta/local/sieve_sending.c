@@ -19,7 +19,7 @@ static void add(struct buf *list, const struct outgoing *outgoing)
 
 static void note_skipped(struct op *op, const struct filing *filing, const char *why)
 {
-	steps_note_detail(
+	steps_record_detail(
 		op, filing->target->account.uuid, "sieve", "not sent", slice_from_cstr(why));
 }
 

@@ -74,7 +74,7 @@ static struct error *read_name(struct op *op, struct engine *engine, struct uuid
 		if (!err)
 			err = recipients_decode(
 				op, step.event.recipients, &step.recipients, &step.recipient_count);
-		if (engine_passes_over(op, &queue_event_table, err))
+		if (engine_skip_damaged(op, &queue_event_table, err))
 			continue;
 		TRY(err);
 		buf_append(steps, slice_of(&step, sizeof(step)));

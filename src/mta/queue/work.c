@@ -413,7 +413,7 @@ static struct error *hand_over_report(struct work *w)
 		w->item.group.crashes < SUSPECT_CRASHES_MAX - 1 && suspect_await(&guard);
 	if (is_safe && !w->content.ptr)
 		err = item_content(w->op, w->queue, &w->item, &w->content);
-	if (!err || !error_is_passing(err))
+	if (!err || !error_is_outage(err))
 		err = w->queue->carrier.report(w->op, w->queue->carrier.context, &w->item,
 			is_safe && !err ? w->content : SLICE_NONE);
 	suspect_leave(&guard);

@@ -108,9 +108,10 @@ static void expiry_spares_errors_and_frees_the_rest(void **state)
 	assert_int_equal(listed(w, "quarantine", 0).count, 1);
 	assert_int_equal(bucket_count(w), 2);
 	pass_days(3);
-	assert_null(mail_store_tidy(&w->op, w->store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->op, w->store, 1, &report));
 	assert_int_equal(report.live, 2);
-	assert_null(mail_store_reclaim(&w->op, w->store, 3600 * US_PER_S, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(
+		&w->op, w->store, 3600 * US_PER_S, NULL, NULL, &removed));
 	assert_int_equal(removed, 250);
 	struct repository_page errors = listed(w, "errors", 0);
 	assert_int_equal(errors.count, 1);

@@ -94,7 +94,7 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 	struct slice recipient)
 {
 	AUTO_OP(op, "trace");
-	struct step_note note = {.op = id,
+	struct step_event note = {.op = id,
 		.name_hash = name_hash,
 		.step = "rule",
 		.outcome = firing->actions ? "fired" : "failed"};
@@ -109,7 +109,7 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 	struct slice detail =
 		printable_text(&op.arena, buf_as_slice(&text), sizeof(note.detail) - 1);
 	memcpy(note.detail, detail.ptr, detail.len);
-	steps_note(&note);
+	steps_record(&note);
 }
 
 /* With it, a trace finds a mail by its Message-ID even if no mailbox has it. */

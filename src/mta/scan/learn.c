@@ -80,20 +80,20 @@ static struct error *was_in_junk(struct lesson *lesson, struct uuid message, boo
 	if (!uuid_is_nil(lesson->source))
 		return NULL;
 	TRY(engine_scan(mail_store_engine(lesson->learner->store), op, &message_table,
-		key_id(&op->arena, message), key_kind_row(&op->arena, MESSAGE_PLACE),
-		key_kind_row(&op->arena, MESSAGE_GONE + 1), LOCATIONS_MAX, false, READ_NORMAL,
+		key_id(&op->arena, message), key_kind_row(&op->arena, MESSAGE_LOCATION),
+		key_kind_row(&op->arena, MESSAGE_DELETION + 1), LOCATIONS_MAX, false, READ_NORMAL,
 		&rows));
 	for (const struct engine_row *row = rows.rows; row < rows.rows + rows.count; row++) {
-		struct message_gone gone;
-		struct message_place place;
+		struct message_deletion gone;
+		struct message_location place;
 		struct uuid mailbox;
-		if (row->key.ptr[0] == MESSAGE_GONE) {
-			TRY(row_decode(op, &message_gone_row, row->value, &gone));
+		if (row->key.ptr[0] == MESSAGE_DELETION) {
+			TRY(row_decode(op, &message_deletion_row, row->value, &gone));
 			*ret_was |= gone.modseq > lesson->event->modseq &&
 				    role_of(lesson, gone.mailbox_id) == ROLE_JUNK;
 		} else if (uuid_from_slice(
 				   slice_range(row->key, 1, 1 + sizeof(mailbox)), &mailbox)) {
-			TRY(row_decode(op, &message_place_row, row->value, &place));
+			TRY(row_decode(op, &message_location_row, row->value, &place));
 			*ret_was |= place.modseq < lesson->event->modseq &&
 				    role_of(lesson, mailbox) == ROLE_JUNK;
 		}

@@ -276,7 +276,7 @@ struct error *submission_track(
 	if (!err || err->kind == ERR_NOT_FOUND)
 		return NULL;
 	/* Repeating it cannot help, and would keep the finished mail in the queue for ever. */
-	if (error_is_passing(err) || err->kind == ERR_CONFLICT)
+	if (error_is_outage(err) || err->kind == ERR_CONFLICT)
 		return err;
 	log_warn(
 		op, "submission-not-updated", FIELD_ID("mail", op, item->id), FIELD_ERROR(op, err));

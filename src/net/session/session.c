@@ -11,9 +11,9 @@
 /* Of a name that is wrong; an address is shorter. */
 #define LOGGED_NAME_MAX 320
 /* Of one session, before others have their turn. */
-#define TURN_COMMANDS_MOST 64
-#define TURN_SHORT_MOST 8 /* on the reactor's thread */
-#define TURN_OUTPUT_MOST KIB(16)
+#define TURN_COMMANDS_MAX 64
+#define TURN_SHORT_MAX 8 /* on the reactor's thread */
+#define TURN_OUTPUT_MAX KIB(16)
 #define TURN_NS (NS_PER_MS / 2)
 
 METRIC_GAUGE(sessions_open, "sessions", "Open sessions of all protocols");
@@ -400,7 +400,7 @@ static bool is_quick_next(const struct command *done, const struct command *next
 static bool goes_on(const struct session *session, enum work work, enum step step, bool has_time)
 {
 	return work == WORK_COMMAND && step == STEP_DONE && !session->hold_ms &&
-	       session->output.len < TURN_OUTPUT_MOST && !session->closing && !session->draining &&
+	       session->output.len < TURN_OUTPUT_MAX && !session->closing && !session->draining &&
 	       !session->woken && !session->expected && session->first &&
 	       (is_next_short(session) || (has_time && is_quick_next(&session->current->command,
 							       &session->first->command)));
@@ -434,7 +434,7 @@ static void session_run(struct lane_task *task)
 	uint64_t until_ns = now_ns + TURN_NS;
 	enum step step = run_work(session, work, &now_ns);
 	for (unsigned i = 1;
-		i < TURN_COMMANDS_MOST && take_next(session, work, step, now_ns < until_ns); i++)
+		i < TURN_COMMANDS_MAX && take_next(session, work, step, now_ns < until_ns); i++)
 		step = run_work(session, work, &now_ns);
 	finish_step(session, work, step);
 	session_unref(session);
@@ -462,7 +462,7 @@ bool session_run_short(struct session *session)
 		return false;
 	uint64_t now_ns = clock_monotonic_ns();
 	enum step step = run_work(session, WORK_COMMAND, &now_ns);
-	for (unsigned i = 1; i < TURN_SHORT_MOST && take_next(session, WORK_COMMAND, step, false);
+	for (unsigned i = 1; i < TURN_SHORT_MAX && take_next(session, WORK_COMMAND, step, false);
 		i++)
 		step = run_work(session, WORK_COMMAND, &now_ns);
 	finish_step(session, WORK_COMMAND, step);

@@ -170,7 +170,7 @@ static bool frame_once(struct session *session)
 
 /* A compressed connection may hold a thousand times what arrived: after so many frames others have
  * their turn. */
-#define COMPRESSED_FRAMES_MOST 64
+#define COMPRESSED_FRAMES_MAX 64
 
 /* Commands that came together are given to a worker together: it would have done the first before
  * the second is cut, and be woken for each. True: there may be more. */
@@ -178,7 +178,7 @@ static bool cut_input(struct session *session)
 {
 	unsigned count = 0;
 	bool has_more = true;
-	while (has_more && count < COMPRESSED_FRAMES_MOST) {
+	while (has_more && count < COMPRESSED_FRAMES_MAX) {
 		has_more = frame_once(session);
 		count += has_more && connection_is_compressed(session->connection);
 	}

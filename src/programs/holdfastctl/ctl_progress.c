@@ -8,7 +8,7 @@
 
 #define TELL_EVERY_NS (500 * NS_PER_MS)
 
-void ctl_progress_tell(struct ctl_progress *progress, uint64_t number, const char *unit)
+void ctl_progress_report(struct ctl_progress *progress, uint64_t number, const char *unit)
 {
 	char text[80];
 	snprintf(text, sizeof(text), "%llu %s", (unsigned long long)number, unit);

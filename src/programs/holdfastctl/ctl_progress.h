@@ -11,7 +11,7 @@ struct ctl_progress {
 };
 
 /* "1234 messages": at most twice a second. */
-void ctl_progress_tell(struct ctl_progress *progress, uint64_t number, const char *unit);
+void ctl_progress_report(struct ctl_progress *progress, uint64_t number, const char *unit);
 void ctl_progress_show(struct ctl_progress *progress, const char *text);
 
 /* Before anything else is said there. */

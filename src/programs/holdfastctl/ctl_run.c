@@ -6,7 +6,7 @@
 #include "programs/holdfastctl/help.h"
 
 /* Rows of a list that are held at a time. */
-#define ROWS_MOST 2000
+#define ROWS_MAX 2000
 
 const char *ctl_text_of(const json_t *object, const char *name)
 {
@@ -202,7 +202,7 @@ static struct error *merge_page(struct op *op, json_t *page, void *context)
 	}
 	json_decref(reading->reply->json);
 	reading->reply->json = json_incref(page);
-	return json_array_size(list) < ROWS_MOST ? NULL : print_page(op, page, reading->ctl);
+	return json_array_size(list) < ROWS_MAX ? NULL : print_page(op, page, reading->ctl);
 }
 
 int ctl_run_request(struct ctl *ctl)

@@ -110,7 +110,7 @@ static struct libscols_table *table_new(bool has_titles)
 void ctl_print_table_part(struct ctl_parts *parts, json_t *list, const struct ctl_column *columns)
 {
 	struct arena arena;
-	struct libscols_column *made[CTL_COLUMNS_MOST];
+	struct libscols_column *made[CTL_COLUMNS_MAX];
 	size_t count = 0;
 	arena_init(&arena);
 	struct libscols_table *table = table_new(!parts->has_begun);
@@ -118,7 +118,7 @@ void ctl_print_table_part(struct ctl_parts *parts, json_t *list, const struct ct
 		const struct ctl_column *column = &columns[count];
 		if (column->is_for_terminal && !isatty(STDOUT_FILENO))
 			break;
-		assert(count < CTL_COLUMNS_MOST);
+		assert(count < CTL_COLUMNS_MAX);
 		made[count] = scols_table_new_column(table, column->title,
 			(double)parts->widths[count],
 			column->kind == CTL_TEXT || column->kind == CTL_DATE ? 0 : SCOLS_FL_RIGHT);

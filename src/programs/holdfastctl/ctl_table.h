@@ -19,10 +19,10 @@ struct ctl_column {
 void ctl_print_table(json_t *list, const struct ctl_column *columns);
 
 /* A list that is too long to be held is printed part by part. Zeroed before the first. */
-#define CTL_COLUMNS_MOST 16
+#define CTL_COLUMNS_MAX 16
 struct ctl_parts {
 	bool has_begun;
-	size_t widths[CTL_COLUMNS_MOST]; /* of the table's columns so far */
+	size_t widths[CTL_COLUMNS_MAX]; /* of the table's columns so far */
 };
 
 void ctl_print_table_part(struct ctl_parts *parts, json_t *list, const struct ctl_column *columns);

@@ -154,7 +154,7 @@ static const char *on_null(struct op *op, const struct config *config)
 		search.setting);
 }
 
-size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MOST])
+size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MAX])
 {
 	static const char *const for_signing_in[] = {
 		"submission.listen", "imap.listen", "pop3.listen"};

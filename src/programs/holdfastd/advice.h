@@ -4,10 +4,10 @@
 
 #include "base/config/config.h"
 
-#define ADVICE_MOST 16
+#define ADVICE_MAX 16
 
 /* One sentence each, in the arena. */
-size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MOST]);
+size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MAX]);
 
 /* "has ended on 2026-12-01" when a certificate ends so soon that somebody should know; else NULL.
  */

@@ -116,7 +116,7 @@ static int complain(struct op *op, const struct error *err)
 /* What is doubtful, but no fault. */
 static void advise(struct op *op, const struct config *config, bool is_starting)
 {
-	const char *lines[ADVICE_MOST];
+	const char *lines[ADVICE_MAX];
 	size_t count = advice_on(op, config, lines);
 	const char *busy = is_starting ? NULL : preflight_busy_port(op, config);
 	if (busy)

@@ -259,7 +259,7 @@ static struct error *bind_and_drop(struct op *op, struct server *server)
 static void account_changed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct server *server = context;
-	const struct bus_hint hint = {.account = account, .modseq = modseq};
+	const struct bus_notification hint = {.account = account, .modseq = modseq};
 	imap_account_changed(NULL, account);
 	bus_publish(server->bus, &hint);
 	jmap_pusher_account_changed(server->jmap.pusher, account);

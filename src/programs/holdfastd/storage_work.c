@@ -59,7 +59,7 @@ static struct error *reclaim(struct op *op, struct storage *storage)
 		return &periodic_not_due;
 	size_t unfinished = 0;
 	const uint64_t deadline_ns = op->deadline_ns;
-	struct error *err = mail_store_reclaim(
+	struct error *err = mail_store_collect_garbage(
 		op, storage->mails, mail_settings.grace_ms * 1000, may_reclaim, storage, &removed);
 	op->deadline_ns = clock_monotonic_ns() + CLEAN_UP_NS;
 	struct error *left =
@@ -121,8 +121,8 @@ static struct error *reclaim_now_and_then(struct op *op, void *argument, uint64_
 		storage->needs_compaction = true; /* the last process may have left some undone */
 	}
 	*ret_pause_ns = WORK_INTERVAL_NS;
-	if (app_config.role == ROLE_FRONT || clock_monotonic_ns() - storage->reclaimed_ns <
-						     storage_reclaim_interval_ms * NS_PER_MS)
+	if (app_config.role == ROLE_FRONT ||
+		clock_monotonic_ns() - storage->reclaimed_ns < storage_gc_interval_ms * NS_PER_MS)
 		return &periodic_not_due;
 	if (!clock_is_trusted())
 		return &periodic_not_due;

@@ -42,7 +42,7 @@ static struct error *record_usage(struct op *op, void *context, uint64_t *ret_pa
 
 static uint64_t collect_pause_ns(void)
 {
-	return MAX_OF(storage_reclaim_interval_ms * NS_PER_MS, TICK_NS);
+	return MAX_OF(storage_gc_interval_ms * NS_PER_MS, TICK_NS);
 }
 
 static struct error *collect(struct op *op, void *context, uint64_t *ret_pause_ns)

@@ -218,7 +218,7 @@ static struct error *tell_steps(struct op *op, struct neighbours *neighbours)
 	if (!engine->is_shared)
 		return NULL;
 	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
-	struct error *err = trail_tell(
+	struct error *err = trail_publish(
 		op, engine, neighbours->node.id, neighbours->node.name, &neighbours->told);
 	if (err)
 		log_debug(op, "steps-untold", FIELD_ERROR(op, err));
@@ -260,7 +260,7 @@ static void end_sessions(struct neighbours *neighbours)
 /* ---- What the bus tells ---- */
 
 /* What a poll has seen is left as it was: where rows come later than hints, it finds them then. */
-static void hear(void *context, const struct bus_hint *hint)
+static void hear(void *context, const struct bus_notification *hint)
 {
 	(void)context;
 	metric_add(&hints, 1);

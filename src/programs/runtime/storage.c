@@ -35,7 +35,7 @@ HEALTH_SIGNAL(waiting_for_postgresql, HEALTH_STORAGE, 1,
 	"the node is waiting for PostgreSQL; start the primary or, after promoting a standby by "
 	"force, run `holdfastctl schema adopt`");
 
-uint64_t storage_reclaim_interval_ms;
+uint64_t storage_gc_interval_ms;
 
 enum engine_kind { ENGINE_ROCKSDB, ENGINE_CASSANDRA, ENGINE_POSTGRESQL };
 
@@ -72,7 +72,7 @@ const struct setting storage_settings[] = {
 		"Size of the cache for messages of up to 256 KiB from S3, PostgreSQL or Cassandra. 0 disables it."},
 	{"content.summary_cache", SETTING_BYTES, &mail_settings.summary_cache_bytes, "32 MiB", 0, 1099511627776, NULL, false,
 		"Size of the cache for message summaries (about 2 KiB each). 0 disables it."},
-	{"content.inline_max", SETTING_BYTES, &content_inline_max, "0", 0, BLOB_INLINE_MOST, NULL, false,
+	{"content.inline_max", SETTING_BYTES, &content_inline_max, "0", 0, BLOB_INLINE_MAX, NULL, false,
 		"Store new messages up to this size in the row store instead of content.store. 0 disables this."},
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
 		"Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
@@ -84,7 +84,7 @@ const struct setting storage_settings[] = {
 		"Minimum age of purged content before it is removed. With PostgreSQL or Cassandra it counts from the purge, so that downloads on other nodes can end. Content shared by several recipients is kept for at least two hours, because its delivery may still be running."},
 	{"content.vault", SETTING_BOOL, &mail_settings.keeps_vault, "yes", 0, 0, NULL, true,
 		"Keep deleted mail in the vault, where holdfastctl vault can restore it until its content is removed. The pop3-multi-dc preset has no vault."},
-	{"content.reclaim_interval", SETTING_DURATION, &storage_reclaim_interval_ms, "1 h", 100, 604800000, NULL, true,
+	{"content.reclaim_interval", SETTING_DURATION, &storage_gc_interval_ms, "1 h", 100, 604800000, NULL, true,
 		"Interval of garbage collection for content past its grace period."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
 		"Rows per second that the periodic scrub verifies; a tenth of it in a cluster. 0: the scrub skips rows, and a read that finds damage queues no repair."},
@@ -114,7 +114,7 @@ const size_t storage_setting_count = ARRAY_SIZE(storage_settings);
 
 static struct error *check_webhooks(struct op *op, const char **ret_setting)
 {
-	struct webhook_options hooks[WEBHOOKS_MOST];
+	struct webhook_options hooks[WEBHOOKS_MAX];
 	size_t count;
 	*ret_setting = "webhook.hooks";
 	return webhooks_read(op, hooks, &count);
@@ -123,7 +123,7 @@ static struct error *check_webhooks(struct op *op, const char **ret_setting)
 static struct error *open_consumers(struct op *op, struct storage *storage)
 {
 	struct consumer consumer;
-	struct webhook_options hooks[WEBHOOKS_MOST];
+	struct webhook_options hooks[WEBHOOKS_MAX];
 	size_t count;
 	storage->consumers = consumers_new(storage->mails);
 	if (usage_is_wanted() && !storage->maildrops) {

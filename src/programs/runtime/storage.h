@@ -53,7 +53,7 @@ struct storage {
 	struct storage_helper helpers[STORAGE_HELPERS];
 };
 
-extern uint64_t storage_reclaim_interval_ms;
+extern uint64_t storage_gc_interval_ms;
 extern const struct setting storage_settings[];
 extern const size_t storage_setting_count;
 

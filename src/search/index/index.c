@@ -75,9 +75,9 @@ struct error *index_list(struct index *index, struct op *op, struct account_id a
 	return index->ops->list(index, op, account, mailbox, from, most, ret_entries, ret_count);
 }
 
-struct error *index_owed(struct index *index, struct op *op, struct account_id account,
-	struct mailbox_id mailbox, uint32_t from, size_t most, struct index_entry **ret_entries,
-	size_t *ret_count)
+struct error *index_pending_attachments(struct index *index, struct op *op,
+	struct account_id account, struct mailbox_id mailbox, uint32_t from, size_t most,
+	struct index_entry **ret_entries, size_t *ret_count)
 {
 	*ret_entries = NULL;
 	*ret_count = 0;

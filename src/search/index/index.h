@@ -22,16 +22,16 @@ struct index_coverage {
 	uint32_t uidnext;
 };
 
-struct index_place {
+struct index_location {
 	struct mailbox_id mailbox;
 	uint32_t uid;
 };
 
 /* What an index knows of the texts that are attached to a message (search_texts.h). */
 #define INDEX_ATTACHED_WHOLE 0 /* all that there is, or there are none */
-#define INDEX_ATTACHED_OWED \
+#define INDEX_ATTACHED_PENDING \
 	1 /* nobody has read them yet; more: as often as that less one it failed */
-#define INDEX_ATTACHED_OWED_MOST 254
+#define INDEX_ATTACHED_PENDING_MAX 254
 #define INDEX_ATTACHED_GIVEN_UP 255 /* something of them cannot be read */
 
 /* A message has come to a place. A nil `message`: it is not known what it holds, so every search
@@ -40,12 +40,12 @@ struct index_place {
  * attached, and what is attached comes now; nothing happens if the message has gone from there, or
  * become another `version`. */
 struct index_add {
-	struct index_place place;
+	struct index_location place;
 	struct message_id message;
 	const struct search_texts *texts;
 	bool replaces;
 	bool is_attached;
-	uint64_t version; /* as index_owed() told it */
+	uint64_t version; /* as index_pending_attachments() told it */
 };
 
 /* Applied at once or not at all, in this order; what is there already stays as it is. A mailbox
@@ -59,7 +59,7 @@ struct index_batch {
 	uint64_t expected_id;
 	const struct mailbox_id *forgotten;
 	size_t forgotten_count;
-	const struct index_place *removed;
+	const struct index_location *removed;
 	size_t removed_count;
 	const struct index_add *added;
 	size_t added_count;
@@ -238,9 +238,9 @@ MUST_CHECK struct error *index_list(struct index *index, struct op *op, struct a
 	size_t *ret_count);
 
 /* The same of places whose attachments are owed. */
-MUST_CHECK struct error *index_owed(struct index *index, struct op *op, struct account_id account,
-	struct mailbox_id mailbox, uint32_t from, size_t most, struct index_entry **ret_entries,
-	size_t *ret_count);
+MUST_CHECK struct error *index_pending_attachments(struct index *index, struct op *op,
+	struct account_id account, struct mailbox_id mailbox, uint32_t from, size_t most,
+	struct index_entry **ret_entries, size_t *ret_count);
 
 /* May others have altered documents of the account? To be asked before anything is applied: that
  * may hide it. */

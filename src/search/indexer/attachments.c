@@ -234,7 +234,7 @@ static struct error *read_if_owed(
 	struct index_entry *now;
 	size_t count = 1;
 	if (search_is_shared(o->search)) {
-		TRY(index_owed(
+		TRY(index_pending_attachments(
 			o->search->index, o->op, o->account, mailbox, entry->uid, 1, &now, &count));
 		count = count && now->uid == entry->uid && now->version == entry->version;
 	}
@@ -247,12 +247,12 @@ static struct error *read_mailbox(struct owing *o, struct mailbox_id mailbox)
 	struct index_entry *entries;
 	size_t count = PAGE_OWED;
 	for (uint32_t from = 1; count == PAGE_OWED && !is_over(o);) {
-		TRY(index_owed(o->search->index, o->op, o->account, mailbox, from, PAGE_OWED,
-			&entries, &count));
+		TRY(index_pending_attachments(o->search->index, o->op, o->account, mailbox, from,
+			PAGE_OWED, &entries, &count));
 		size_t first = count && search_is_shared(o->search) ? random_below(count) : 0;
 		for (size_t i = 0; i < count && !is_over(o); i++) {
 			const struct index_entry *entry = &entries[(first + i) % count];
-			if ((entry->attached > INDEX_ATTACHED_OWED) == o->takes_failed)
+			if ((entry->attached > INDEX_ATTACHED_PENDING) == o->takes_failed)
 				TRY(read_if_owed(o, mailbox, entry));
 		}
 		if (count)

@@ -28,7 +28,7 @@ METRIC_COUNTER(rebuilds, "index_rebuilds_total",
 #define LOOK_EVERY_US CURSOR_LAG_US
 
 /* An index is made anew when a third of at least so many messages is dead. */
-#define DEAD_MOST 1000
+#define DEAD_MAX 1000
 
 const struct index_coverage *find_coverage(
 	const struct index_state *state, struct mailbox_id mailbox)
@@ -48,13 +48,13 @@ static bool is_listed(const struct mailbox_list *list, const struct index_covera
 	return false;
 }
 
-static bool is_gone_known(const struct index_state *state, const struct account_place *gone)
+static bool is_gone_known(const struct index_state *state, const struct account_location *gone)
 {
 	const struct index_coverage *covered = find_coverage(state, gone->mailbox);
 	return covered && gone->uid < covered->uidnext;
 }
 
-static bool cursor_lags(const struct index_state *state, const struct account_news *news)
+static bool cursor_lags(const struct index_state *state, const struct account_changes *news)
 {
 	return news->modseq - state->cursor >= CURSOR_LAG_US || news->log_rows >= CURSOR_LAG_ROWS;
 }
@@ -62,12 +62,12 @@ static bool cursor_lags(const struct index_state *state, const struct account_ne
 /* Takes out what has gone, and moves the cursor: the messages below it that have come are not there
  * yet, and not covered. */
 static struct error *follow_log(struct op *op, const struct catch_up *work,
-	const struct account_news *news, struct index_state *state)
+	const struct account_changes *news, struct index_state *state)
 {
 	struct mailbox_id *forgotten =
 		ARENA_ARRAY(&op->arena, struct mailbox_id, state->covered_count + 1);
-	struct index_place *removed =
-		ARENA_ARRAY(&op->arena, struct index_place, news->gone_count + 1);
+	struct index_location *removed =
+		ARENA_ARRAY(&op->arena, struct index_location, news->gone_count + 1);
 	struct index_batch batch = {.forgotten = forgotten,
 		.removed = removed,
 		.expected_cursor = state->cursor,
@@ -80,10 +80,10 @@ static struct error *follow_log(struct op *op, const struct catch_up *work,
 		state->covered[i] = (struct index_coverage){0};
 	}
 	for (size_t i = 0; i < news->gone_count; i++) {
-		const struct account_place *gone = &news->gone[i];
+		const struct account_location *gone = &news->gone[i];
 		if (is_gone_known(state, gone))
 			removed[batch.removed_count++] =
-				(struct index_place){gone->mailbox, gone->uid};
+				(struct index_location){gone->mailbox, gone->uid};
 	}
 	bool means_nothing = !batch.forgotten_count && !batch.removed_count && state->cursor;
 	if (means_nothing && !cursor_lags(state, news))
@@ -135,7 +135,7 @@ static struct error *read_guarded(struct op *op, struct mail_store *store,
 		search_config.text_bytes, ret_texts);
 	if (index->has_attached &&
 		attachments_are_there(&op->arena, content.bytes, attachment_rules()))
-		ret_texts->attached_state = INDEX_ATTACHED_OWED;
+		ret_texts->attached_state = INDEX_ATTACHED_PENDING;
 	return NULL;
 }
 
@@ -160,7 +160,7 @@ static struct error *add_texts(struct op *op, const struct catch_up *work,
 		op, work->store, work->index, message, &page->guards[page->count], texts, &lost));
 	if (lost) {
 		const struct search_subject subject = {work->account, page->mailbox, message->uid};
-		return tell_left_out(op, work->keeper, &subject, 1, lost);
+		return report_left_out(op, work->keeper, &subject, 1, lost);
 	}
 	if (work->owes)
 		*work->owes |= texts->attached_state != INDEX_ATTACHED_WHOLE;
@@ -350,12 +350,12 @@ static struct error *look_for_dead(struct op *op, struct catch_up *work)
 {
 	struct index_size size;
 	TRY(index_measure(work->index, op, work->account, &size));
-	work->is_worn = size.dead >= DEAD_MOST && size.dead * 3 >= size.documents;
+	work->is_worn = size.dead >= DEAD_MAX && size.dead * 3 >= size.documents;
 	return NULL;
 }
 
 /* Each index takes room, however little is in it, and of many accounts most may be empty. */
-static bool has_had_messages(const struct account_news *news)
+static bool has_had_messages(const struct account_changes *news)
 {
 	for (size_t i = 0; i < news->mailboxes.count; i++)
 		if (news->mailboxes.items[i].uidnext > 1)
@@ -369,7 +369,7 @@ static uint64_t small_bytes(const struct index *index)
 	return index->ops->is_shared || index->has_attached ? 0 : search_config.small_bytes;
 }
 
-static bool is_small(const struct index *index, const struct account_news *news)
+static bool is_small(const struct index *index, const struct account_changes *news)
 {
 	uint64_t bytes = 0;
 	for (size_t i = 0; i < news->mailboxes.count; i++)
@@ -380,12 +380,12 @@ static bool is_small(const struct index *index, const struct account_news *news)
 struct error *catch_up_is_spared(struct op *op, struct mail_store *store, struct index *index,
 	struct account_id account, bool *ret_is_spared)
 {
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct index_state state;
 	*ret_is_spared = false;
 	if (!small_bytes(index))
 		return NULL;
-	TRY(account_facts_get(op, store, account, &facts));
+	TRY(account_status_get(op, store, account, &facts));
 	if (facts.used_bytes >= small_bytes(index))
 		return NULL;
 	TRY(index_get_state(index, op, account, &state));
@@ -396,11 +396,11 @@ struct error *catch_up_is_spared(struct op *op, struct mail_store *store, struct
 static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_more)
 {
 	struct index_state state;
-	struct account_news news;
+	struct account_changes news;
 	TRY(index_prepare(work->index, op));
 	TRY(index_get_state(work->index, op, work->account, &state));
 	uint64_t since = state.cursor;
-	struct error *err = account_news_since(op, work->store, work->account, since, &news);
+	struct error *err = account_changes_since(op, work->store, work->account, since, &news);
 	/* Only the account of a removed user has no folders. */
 	if (err ? err->kind == ERR_NOT_FOUND : since && news.is_complete && !news.mailboxes.count)
 		return index_drop(work->index, op, work->account);
@@ -433,7 +433,7 @@ struct error *catch_up_run(struct op *op, struct catch_up *work, bool *ret_more)
 	return is_behind ? NULL : err;
 }
 
-static bool is_due(const struct index_state *state, const struct account_news *news)
+static bool is_due(const struct index_state *state, const struct account_changes *news)
 {
 	if (!state->cursor)
 		return has_had_messages(news);
@@ -454,13 +454,13 @@ struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct in
 	struct account_id account, bool *ret_is_due, uint64_t *ret_progress)
 {
 	struct index_state state;
-	struct account_news news;
+	struct account_changes news;
 	TRY(index_prepare(index, op));
 	TRY(index_get_state(index, op, account, &state));
 	*ret_progress = state.id ^ state.cursor;
 	for (size_t i = 0; i < state.covered_count; i++)
 		*ret_progress = *ret_progress * 31 + state.covered[i].uidnext;
-	struct error *err = account_news_since(op, store, account, state.cursor, &news);
+	struct error *err = account_changes_since(op, store, account, state.cursor, &news);
 	bool is_deleted = err && err->kind == ERR_NOT_FOUND;
 	bool is_spared = !err && !state.cursor && is_small(index, &news);
 	*ret_is_due = is_deleted ? state.cursor != 0 : !err && !is_spared && is_due(&state, &news);

@@ -61,7 +61,7 @@ static int tear_down(void **state)
 static void announce(void *context, struct account_id account, uint64_t modseq)
 {
 	struct world *w = context;
-	const struct bus_hint hint = {account, modseq};
+	const struct bus_notification hint = {account, modseq};
 	bus_publish(w->speaker, &hint);
 }
 
@@ -134,7 +134,7 @@ static void hints_lost_doubled_and_reordered_leave_the_index_right(void **state)
 	/* Whatever is lost: what is not indexed is known, and read by searches. */
 	struct search_status now = status(w);
 	assert_true(now.indexed <= now.messages && now.messages == 100);
-	const struct bus_hint last = {w->m.account, UINT64_MAX};
+	const struct bus_notification last = {w->m.account, UINT64_MAX};
 	while (!is_indexed(w, 100))
 		bus_publish(w->speaker, &last);
 	assert_int_equal(size(w).documents, 100);
@@ -219,7 +219,7 @@ static void hints_are_followed_while_the_notes_cannot_be_read(void **state)
 	assert_true(is_indexed(w, 1));
 }
 
-static void count_taken(void *context, const struct bus_hint *hint, struct bus_work work)
+static void count_taken(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	(void)hint, (void)work;
 	__atomic_fetch_add((int *)context, 1, __ATOMIC_RELAXED);
@@ -294,7 +294,7 @@ static void an_account_that_fails_holds_up_no_other(void **state)
 	struct account_id other;
 	given_an_account_that_fails(w);
 	for (uint64_t i = 0; i < 150; i++) {
-		const struct bus_hint hint = {w->m.account, i + 1};
+		const struct bus_notification hint = {w->m.account, i + 1};
 		bus_publish(w->speaker, &hint);
 		clock_sleep_ns(NS_PER_MS); /* or they become one */
 	}
@@ -306,7 +306,7 @@ static void an_account_that_fails_holds_up_no_other(void **state)
 		.account = other, .path = SLICE("INBOX"), .content = SLICE("\r\napples\r\n")};
 	struct append_result result;
 	assert_null(mailbox_append(&w->m.op, w->m.store, &request, &result));
-	const struct bus_hint hint = {other, 1};
+	const struct bus_notification hint = {other, 1};
 	uint64_t until_ns = clock_monotonic_ns() + PATIENCE_NS;
 	struct search_status now = {0};
 	bus_publish(w->speaker, &hint);

@@ -13,7 +13,7 @@ void search_keep(struct search *search, struct search_keeper keeper)
 		search->keeper = keeper;
 }
 
-struct error *tell_left_out(struct op *op, const struct search_keeper *keeper,
+struct error *report_left_out(struct op *op, const struct search_keeper *keeper,
 	const struct search_subject *subject, unsigned attempts, const char *reason)
 {
 	return keeper && keeper->put ? keeper->put(op, keeper->context, subject, attempts, reason)
@@ -27,7 +27,7 @@ static struct error *leave_out(
 	const struct search_subject subject = {adding->account, add->place.mailbox, add->place.uid};
 	bool is_old = adding->is_old && adding->is_old[i];
 	if (!is_old) {
-		TRY(tell_left_out(op, adding->keeper, &subject, 1, error_chain(&op->arena, why)));
+		TRY(report_left_out(op, adding->keeper, &subject, 1, error_chain(&op->arena, why)));
 		log_warn(op, "index-refused", FIELD_ID("account", op, adding->account.uuid),
 			FIELD_ID("message", op, add->message.uuid), FIELD_ERROR(op, why));
 		metric_add(&refusals, 1);
@@ -183,7 +183,7 @@ struct error *search_try_again(struct op *op, struct search *search,
 {
 	*ret_reason = NULL;
 	struct error *err = index_again(op, search, subject, ret_reason);
-	if (err && error_is_passing(err))
+	if (err && error_is_outage(err))
 		return err;
 	if (err && err->kind != ERR_NOT_FOUND)
 		*ret_reason = error_chain(&op->arena, err);

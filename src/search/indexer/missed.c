@@ -23,7 +23,7 @@ HEALTH_SIGNAL(sweep_fails, HEALTH_INDEX, 3,
 /* An index that moves within this time is another node's work. */
 #define AT_WORK_NS (2 * NS_PER_S)
 /* After so many accounts in a row that cannot be read the store or the index is away. */
-#define UNREAD_MOST 20
+#define UNREAD_MAX 20
 #define RETRY_NS (10 * NS_PER_S)
 /* A look tells nothing of what may have been lost so long after it. Notes are kept for longer. */
 #define LOOK_LASTS_NS (90 * 60 * NS_PER_S)
@@ -150,11 +150,11 @@ static struct error *read_notes(struct look *look)
 		(!complete_ns || clock_monotonic_ns() - complete_ns > LOOK_LASTS_NS))
 		TRY(mail_store_all_accounts(look->op, search->store, &accounts, &count));
 	else
-		TRY(mail_store_noted(look->op, search->store, &accounts, &count));
+		TRY(mail_store_dirty_accounts(look->op, search->store, &accounts, &count));
 	look->items = ARENA_ARRAY(&look->op->arena, struct looked_at, count + 1);
 	size_t first = count ? random_below(count) : 0;
 	for (size_t i = 0; i < count && !missed_is_stopping(&look->search->missed); i++) {
-		if (look->unread == UNREAD_MOST)
+		if (look->unread == UNREAD_MAX)
 			return op_fail(look->op, ERR_UNAVAILABLE, "no account can be read");
 		struct looked_at now = {.account = accounts[(first + i) % count]};
 		if (is_read(look, &now))

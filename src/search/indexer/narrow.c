@@ -12,7 +12,7 @@ METRIC_COUNTER(failures, "search_index_failures_total",
 	"Index queries that failed, so that the search scanned the messages");
 
 /* More are not counted. */
-#define OWED_MOST 10000
+#define OWED_MAX 10000
 
 /* An index whose cursor is no point of the account's log belongs to other mail: data that was
  * restored from an older copy, say. */
@@ -168,7 +168,7 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 }
 
 /* It may change while it is asked, which seldom happens twice. */
-#define ASKED_MOST 2
+#define ASKED_MAX 2
 
 /* Did it say what is of use, and what of that is in doubt? *ret_again: it has changed meanwhile. */
 static bool is_known(struct op *op, struct search *search, struct account_id account,
@@ -200,7 +200,7 @@ void search_narrow(struct op *op, struct search *search, struct account_id accou
 			.fields = fields,
 			.needle = needle};
 		bool asks_again = true;
-		for (int i = 0; i < ASKED_MOST && asks_again; i++) {
+		for (int i = 0; i < ASKED_MAX && asks_again; i++) {
 			struct error *err = index_find(search->index, op, account, &query, &found);
 			has_answer = is_known(op, search, account, snapshot, err, found.cursor,
 				&found.coverage, &found.held, &ret_narrowing->below, &doubts,
@@ -250,7 +250,8 @@ static struct error *ask_what_is_owed(struct op *op, struct search *search,
 	size_t count;
 	TRY(index_get_state(search->index, op, account, &state));
 	const struct index_coverage *covered = find_coverage(&state, mailbox);
-	TRY(index_owed(search->index, op, account, mailbox, 1, OWED_MOST, &entries, &count));
+	TRY(index_pending_attachments(
+		search->index, op, account, mailbox, 1, OWED_MAX, &entries, &count));
 	if (count)
 		attachments_owed(search, account);
 	*ret_asked = (struct asked){state.id, count, covered ? covered->uidnext : 0};
@@ -321,7 +322,7 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 		if (unprepared)
 			tell_failure(op, unprepared);
 		bool asks_again = true;
-		for (int i = 0; i < ASKED_MOST && asks_again; i++) {
+		for (int i = 0; i < ASKED_MAX && asks_again; i++) {
 			struct error *err =
 				fields & INDEX_ATTACHED_FIELD
 					? rank_with_attached(
@@ -345,7 +346,8 @@ unsigned search_attached_field(const struct search *search, bool is_fuzzy)
 	return search && search->index->has_attached && is_asked ? INDEX_ATTACHED_FIELD : 0;
 }
 
-bool search_may_owe(struct op *op, const struct search *search, struct slice content)
+bool search_may_have_pending_attachments(
+	struct op *op, const struct search *search, struct slice content)
 {
 	return search && search->index->has_attached &&
 	       attachments_are_there(&op->arena, content, attachment_rules());

@@ -52,7 +52,7 @@ static const char *const attached_choices[] = {
 const struct setting search_settings[] = {
 	{"search.rate", SETTING_NUMBER, &search_config.rate, "1000", 0, 1000000, NULL, true,
 		"Maximum messages indexed per second. 0 means unlimited."},
-	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MOST, NULL, false,
+	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MAX, NULL, false,
 		"With OpenSearch, the number of accounts that a node indexes concurrently."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
@@ -152,12 +152,12 @@ bool search_is_shared(const struct search *search)
 	return search && search->index->ops->is_shared;
 }
 
-static void take_work(void *context, const struct bus_hint *hint, struct bus_work work)
+static void take_work(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct search *search = context;
-	struct held_hint *held = held_hint_new(search->bus, work);
+	struct held_notification *held = held_notification_new(search->bus, work);
 	backlog_put(&search->queue, hint->account, DELAY_NS, held);
-	held_hint_end(held);
+	held_notification_end(held);
 }
 
 static void look_for_missed(void *context)
@@ -172,7 +172,7 @@ void search_join(struct search *search, struct bus *bus)
 	bus_join(bus, (struct bus_worker){"index", take_work, look_for_missed, search});
 }
 
-static void hear_of_change(void *search, const struct bus_hint *hint)
+static void hear_of_change(void *search, const struct bus_notification *hint)
 {
 	search_account_changed(search, hint->account);
 }
@@ -297,7 +297,7 @@ static bool gives_up(
 	if (attempts < TRIES || !search->keeper.put)
 		return false;
 	struct error *failed =
-		tell_left_out(op, &search->keeper, &all, attempts, error_chain(&op->arena, err));
+		report_left_out(op, &search->keeper, &all, attempts, error_chain(&op->arena, err));
 	if (failed)
 		log_warn(op, "index-fault-untold", FIELD_ID("account", op, account.uuid),
 			FIELD_ERROR(op, failed));
@@ -332,7 +332,7 @@ static enum turn_end work_on(struct search *search, struct account_id account)
 	else
 		log_warn(&op, "index-behind", FIELD_ID("account", &op, account.uuid),
 			FIELD_ERROR(&op, err));
-	if (error_is_passing(err) || !gives_up(&op, search, account, err))
+	if (error_is_outage(err) || !gives_up(&op, search, account, err))
 		return TURN_FAILED;
 	search->failures = 0;
 	return TURN_DONE;
@@ -478,12 +478,12 @@ static struct error *add_words(struct op *op, struct search *search, struct acco
 		.account = account,
 		.until_ns = UINT64_MAX,
 		.keeper = &search->keeper};
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	bool lacks;
 	TRY(index_want_words(search->index, op, account, &lacks));
 	if (!lacks || is_rebuilt(search, account))
 		return NULL;
-	TRY(account_facts_get(op, search->store, account, &facts));
+	TRY(account_status_get(op, search->store, account, &facts));
 	if (facts.used_bytes > WAIT_FOR_WORDS_BYTES)
 		return search_rebuild(op, search, account);
 	TRY(rebuild_begin(op, &work));
@@ -546,11 +546,11 @@ static uint64_t count_indexed(const struct snapshot *snapshot, const struct inde
 struct error *search_status(struct op *op, struct search *search, struct account_id account,
 	struct search_status *ret_status)
 {
-	struct account_news now;
+	struct account_changes now;
 	struct index_state state;
 	*ret_status = (struct search_status){0};
 	TRY(index_get_state(search->index, op, account, &state));
-	TRY(account_news_since(op, search->store, account, 0, &now));
+	TRY(account_changes_since(op, search->store, account, 0, &now));
 	for (size_t i = 0; i < now.mailboxes.count; i++) {
 		struct snapshot *snapshot;
 		TRY(mailbox_snapshot(

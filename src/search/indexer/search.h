@@ -127,7 +127,8 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 unsigned search_attached_field(const struct search *search, bool is_fuzzy);
 
 /* Has this message attachments that nobody has read, if the index has not said so? */
-bool search_may_owe(struct op *op, const struct search *search, struct slice content);
+bool search_may_have_pending_attachments(
+	struct op *op, const struct search *search, struct slice content);
 
 /* Has a message them, by what the index said? *ret_score is 0 if not. False: it is not known. */
 bool search_ranking_score(const struct search_ranking *ranking, uint32_t uid, unsigned *ret_score);
@@ -188,8 +189,8 @@ MUST_CHECK struct error *search_settle(struct op *op, struct search *search);
 
 /* Holds what an index covers against the messages, each of them. */
 enum verify_mode {
-	VERIFY_TELLS,   /* changes nothing */
-	VERIFY_MENDS,   /* what differs is put right */
+	VERIFY_REPORTS, /* changes nothing */
+	VERIFY_REPAIRS, /* what differs is put right */
 	VERIFY_RENEWS,  /* every message is indexed again */
 	VERIFY_RETRIES, /* only messages that could not be read before */
 	VERIFY_DOUBTS,  /* only what the index has lost or says that others have altered */

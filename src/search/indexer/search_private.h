@@ -9,7 +9,7 @@
 #include "search/indexer/search.h"
 #include "search/indexer/tika.h"
 
-#define SEARCH_THREADS_MOST 64
+#define SEARCH_THREADS_MAX 64
 
 struct search_config {
 	uint64_t threads;           /* of the indexer, where the index is every node's */
@@ -76,7 +76,7 @@ struct search {
 	struct bus *bus;     /* NULL: none */
 	bool follows_others; /* the index is this node's, and other nodes change the accounts */
 	bool is_started;
-	pthread_t threads[SEARCH_THREADS_MOST];
+	pthread_t threads[SEARCH_THREADS_MAX];
 	size_t thread_count;
 	struct mutex pacing;          /* of the next two */
 	struct hash_map adding_words; /* accounts for which a search is doing that */
@@ -110,7 +110,7 @@ MUST_CHECK struct error *search_add_words(
 /* ---- left_out.c: what cannot be indexed ---- */
 
 /* `keeper` NULL, or without a function: nobody keeps it. */
-MUST_CHECK struct error *tell_left_out(struct op *op, const struct search_keeper *keeper,
+MUST_CHECK struct error *report_left_out(struct op *op, const struct search_keeper *keeper,
 	const struct search_subject *subject, unsigned attempts, const char *reason);
 
 /* Messages that come to an index, some of which it may take neither now nor later. */

@@ -225,12 +225,13 @@ static void short_needles_are_not_narrowed(void **state)
 static void the_cursor_keeps_up_with_deliveries(void **state)
 {
 	struct world *w = *state;
-	struct account_news news;
+	struct account_changes news;
 	for (int i = 0; i < 100; i++) {
 		append(w, "INBOX", mail(w, "again", "text"));
 		catch_up(w);
 	}
-	check(w, account_news_since(&w->m.op, w->m.store, w->m.account, status(w).cursor, &news));
+	check(w,
+		account_changes_since(&w->m.op, w->m.store, w->m.account, status(w).cursor, &news));
 	assert_true(news.is_complete);
 	assert_in_range(news.log_rows, 0, 32);
 }
@@ -349,7 +350,7 @@ static struct verify_report verify(struct world *w, enum verify_mode mode)
 
 static void then_verified(struct world *w, uint64_t checked)
 {
-	struct verify_report report = verify(w, VERIFY_TELLS);
+	struct verify_report report = verify(w, VERIFY_REPORTS);
 	assert_int_equal(report.checked, checked);
 	assert_int_equal(report.missing + report.stale + report.orphaned + report.behind, 0);
 }
@@ -366,7 +367,7 @@ static void damage_index(struct world *w, struct index_batch batch)
 /* Its place is gone, the index goes on saying that it covers it. */
 static void lose(struct world *w, const char *path, uint32_t uid)
 {
-	struct index_place lost = {box(w, path), uid};
+	struct index_location lost = {box(w, path), uid};
 	damage_index(w, (struct index_batch){.removed = &lost, .removed_count = 1});
 }
 
@@ -391,7 +392,7 @@ static void what_an_index_has_lost_is_proposed_at_once(void **state)
 static bool is_mended(struct world *w)
 {
 	for (int i = 0; i < 1000; i++) {
-		if (verify(w, VERIFY_TELLS).missing == 0)
+		if (verify(w, VERIFY_REPORTS).missing == 0)
 			return true;
 		clock_sleep_ns(10 * NS_PER_MS);
 	}
@@ -407,7 +408,7 @@ static struct error *mend_and_list(struct index *index, struct op *op, struct ac
 	size_t *ret_count)
 {
 	struct verify_report report = {0};
-	const struct verify_scope scope = {.mode = VERIFY_MENDS};
+	const struct verify_scope scope = {.mode = VERIFY_REPAIRS};
 	index->ops = whole_ops;
 	check(mending, search_verify(op, mending->search, account, &scope, &report));
 	assert_int_equal(report.fixed, 1);
@@ -496,13 +497,13 @@ static void what_differs_from_the_messages_is_told_and_mended(void **state)
 		{.place = {inbox, 10}, .message = {uuid_v7()}, .texts = &wrong},  /* stale */
 		{.place = {inbox, 20}},                                           /* unknown */
 		{.place = {inbox, 50}, .message = {uuid_v7()}, .texts = &wrong}}; /* orphaned */
-	struct index_place removed[] = {{inbox, 30}, {box(w, "Archive"), 1}};
+	struct index_location removed[] = {{inbox, 30}, {box(w, "Archive"), 1}};
 	damage_index(w, (struct index_batch){.added = adds,
 				.added_count = ARRAY_SIZE(adds),
 				.removed = removed,
 				.removed_count = ARRAY_SIZE(removed)});
 	append(w, "INBOX", mail(w, "later", "plums"));
-	struct verify_report told = verify(w, VERIFY_TELLS);
+	struct verify_report told = verify(w, VERIFY_REPORTS);
 	assert_int_equal(told.checked, MESSAGES);
 	assert_int_equal(told.missing, 2);
 	assert_int_equal(told.stale, 2);
@@ -513,7 +514,7 @@ static void what_differs_from_the_messages_is_told_and_mended(void **state)
 	struct verify_report retried = verify(w, VERIFY_RETRIES);
 	assert_true(retried.checked < 10);
 	assert_int_equal(retried.stale, 1);
-	struct verify_report mended = verify(w, VERIFY_MENDS);
+	struct verify_report mended = verify(w, VERIFY_REPAIRS);
 	assert_int_equal(mended.stale, 1);
 	assert_int_equal(mended.orphaned, 1);
 	assert_int_equal(mended.fixed + retried.fixed, 5);
@@ -951,8 +952,9 @@ static void what_is_attached_is_owed_and_a_search_says_so(void **state)
 {
 	struct world *w = *state;
 	open_search_with_attachments(w);
-	assert_true(search_may_owe(&w->m.op, w->search, mail_with_file()));
-	assert_false(search_may_owe(&w->m.op, w->search, mail(w, "plain", "text")));
+	assert_true(search_may_have_pending_attachments(&w->m.op, w->search, mail_with_file()));
+	assert_false(
+		search_may_have_pending_attachments(&w->m.op, w->search, mail(w, "plain", "text")));
 	append(w, "INBOX", mail(w, "plain", "text"));
 	uint32_t uid = append(w, "INBOX", mail_with_file());
 	/* What is not covered is looked at by whoever searches. */

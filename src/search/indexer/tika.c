@@ -10,7 +10,7 @@ struct tika {
 	atomic_bool was_unavailable; /* it refused the sample */
 };
 
-#define VERSION_BYTES_MOST KIB(4)
+#define VERSION_BYTES_MAX KIB(4)
 #define VERSION_TIMEOUT_MS 5000
 
 struct error *tika_open(struct op *op, const struct tika_options *options, struct tika **ret_tika)
@@ -110,7 +110,7 @@ bool tika_answers(struct op *op, struct tika *tika)
 {
 	struct http_request request = {.method = "GET",
 		.url = arena_printf(&op->arena, "%s/version", tika->url),
-		.answer_max = VERSION_BYTES_MOST,
+		.answer_max = VERSION_BYTES_MAX,
 		.timeout_ms = VERSION_TIMEOUT_MS,
 		.is_cancelled = tika->is_stopping};
 	http_send(op, tika->http, &request);

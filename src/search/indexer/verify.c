@@ -35,14 +35,14 @@ struct page {
 	size_t entry_count, entry_at;
 	struct message *rows;
 	size_t row_count, row_at;
-	struct account_news news; /* since the index's cursor; when `has_news` */
+	struct account_changes news; /* since the index's cursor; when `has_news` */
 	bool has_news;
 	size_t bytes;
 	bool owes; /* attachments of what is added */
 	struct index_add adds[PAGE_MESSAGES];
 	bool is_old[PAGE_MESSAGES]; /* left out before, and told */
 	size_t add_count;
-	struct index_place removed[PAGE_MESSAGES];
+	struct index_location removed[PAGE_MESSAGES];
 	size_t removed_count;
 	struct verify_report report;
 };
@@ -172,7 +172,7 @@ static struct error *tell_lost(struct op *op, const struct verifying *v, const s
 	uint32_t uid, const char *reason)
 {
 	const struct search_subject subject = {v->account, snapshot_mailbox(page->snapshot), uid};
-	return tell_left_out(op, v->keeper, &subject, 1, reason);
+	return report_left_out(op, v->keeper, &subject, 1, reason);
 }
 
 /* `entry` NULL: the index has none. `row` NULL: its row is lost, or it is gone since. */
@@ -193,7 +193,7 @@ static struct error *look_at(struct op *op, const struct verifying *v, struct pa
 	page->report.checked++;
 	if (row)
 		TRY(read_texts(op, v->store, v->index, row, texts, &lost));
-	if (lost && !is_old && !is_in_the_index(entry) && v->scope->mode != VERIFY_TELLS)
+	if (lost && !is_old && !is_in_the_index(entry) && v->scope->mode != VERIFY_REPORTS)
 		TRY(tell_lost(op, v, page, uid, lost));
 	bool is_lost = !row || lost;
 	page->report.unreadable += is_lost || is_given_up;
@@ -219,7 +219,8 @@ static struct error *look_at_orphan(
 {
 	struct mailbox_id mailbox = snapshot_mailbox(page->snapshot);
 	if (!page->has_news)
-		TRY(account_news_since(op, v->store, v->account, page->state.cursor, &page->news));
+		TRY(account_changes_since(
+			op, v->store, v->account, page->state.cursor, &page->news));
 	page->has_news = true;
 	bool is_gone = !page->news.is_complete;
 	for (size_t i = 0; i < page->news.gone_count && !is_gone; i++)
@@ -228,7 +229,7 @@ static struct error *look_at_orphan(
 	if (is_gone)
 		return NULL;
 	page->report.orphaned++;
-	page->removed[page->removed_count++] = (struct index_place){mailbox, uid};
+	page->removed[page->removed_count++] = (struct index_location){mailbox, uid};
 	return NULL;
 }
 
@@ -350,7 +351,7 @@ static struct error *mend(struct op *op, const struct verifying *v, struct page 
 		.is_old = page->is_old};
 	if (!(batch.removed_count + adding.count))
 		return NULL;
-	if (v->scope->mode == VERIFY_TELLS) {
+	if (v->scope->mode == VERIFY_REPORTS) {
 		/* One that was made anew meanwhile lacks nothing that this one has. */
 		struct index_state now;
 		TRY(index_get_state(v->index, op, v->account, &now));
@@ -517,7 +518,7 @@ struct error *search_verify(struct op *op, struct search *search, struct account
 		.owes = &owes};
 	bool found = !scope->path.len;
 	/* What the log tells is not drift. */
-	if (scope->mode != VERIFY_TELLS && !scope->is_scrub)
+	if (scope->mode != VERIFY_REPORTS && !scope->is_scrub)
 		TRY(search_catch_up(op, search, account));
 	TRY(mailbox_list(op, search->store, account, &list));
 	struct error *err = verify_account(op, &v, &list, &found);

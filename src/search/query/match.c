@@ -216,7 +216,8 @@ static struct error *note_unread(struct matcher *matcher)
 {
 	struct search_message *message = matcher->message;
 	TRY(read_bytes(matcher));
-	message->has_unread |= search_may_owe(matcher->op, matcher->scope->search, message->bytes);
+	message->has_unread |= search_may_have_pending_attachments(
+		matcher->op, matcher->scope->search, message->bytes);
 	return NULL;
 }
 

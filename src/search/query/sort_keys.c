@@ -14,9 +14,9 @@
 #include "format/imap/thread.h"
 
 /* Of one message; the last ones are the nearest. */
-#define REFERENCES_MOST 100
+#define SORT_REFERENCES_MAX 100
 /* A larger block of keys is read each time. */
-#define KEPT_MOST MIB(1)
+#define KEPT_MAX MIB(1)
 
 METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "Bytes of sort keys cached in memory");
 
@@ -32,7 +32,7 @@ static const unsigned text_keys = SORT_KNOWS(SORT_SUBJECT) | SORT_KNOWS(SORT_FRO
 
 static void make_cache(void)
 {
-	cache = byte_cache_new(sort_keys_cache_bytes, KEPT_MOST, &cached_bytes);
+	cache = byte_cache_new(sort_keys_cache_bytes, KEPT_MAX, &cached_bytes);
 }
 
 struct byte_cache *sort_keys_cache(void)
@@ -73,7 +73,7 @@ static void decode_references(
 {
 	ret_keys->message_id = reader_slice(reader);
 	uint64_t count = reader_varint(reader);
-	if (count > REFERENCES_MOST) {
+	if (count > SORT_REFERENCES_MAX) {
 		reader->failed = true;
 		return;
 	}
@@ -217,11 +217,11 @@ static struct error *take_references(struct op *op, const struct query_scope *sc
 		TRY(message_content(op, scope->store, row, 0, row->header_length, &header));
 	message_ids_read(arena, field_of(header, SLICE("Message-ID")), 1, &ids, &count);
 	keys->message_id = count ? ids[0] : SLICE_NONE;
-	message_ids_read(arena, field_of(header, SLICE("References")), REFERENCES_MOST,
+	message_ids_read(arena, field_of(header, SLICE("References")), SORT_REFERENCES_MAX,
 		&keys->references, &keys->reference_count);
 	if (keys->reference_count)
 		return NULL;
-	message_ids_read(arena, field_of(header, SLICE("In-Reply-To")), REFERENCES_MOST,
+	message_ids_read(arena, field_of(header, SLICE("In-Reply-To")), SORT_REFERENCES_MAX,
 		&keys->references, &keys->reference_count);
 	keys->reference_count = MIN_OF(keys->reference_count, 1);
 	return NULL;

@@ -10,7 +10,7 @@
 
 /* Nobody's answer is linked further below than this: chains of a hostile mailbox must not cost the
  * square of its size. */
-#define CHAIN_MOST 1000
+#define CHAIN_MAX 1000
 
 struct threading {
 	struct arena *arena;
@@ -107,7 +107,7 @@ static struct thread_node *node_of_id(struct threading *t, struct slice text)
 
 static bool is_within(const struct thread_node *node, const struct thread_node *ancestor)
 {
-	for (int depth = 0; node->parent && depth < CHAIN_MOST; node = node->parent, depth++)
+	for (int depth = 0; node->parent && depth < CHAIN_MAX; node = node->parent, depth++)
 		if (node == ancestor)
 			return true;
 	return node->parent != NULL; /* too deep to tell: it is not linked further */

@@ -11,7 +11,7 @@
 
 /* ---- Threads, as tables: "id subject date references" ---- */
 
-#define MESSAGES_MOST 16
+#define CASE_MESSAGES_MAX 16
 
 struct row {
 	const char *id;
@@ -33,7 +33,7 @@ static void print_threads(struct op *op, const struct thread_message *messages, 
 static void then_threaded(const struct row *rows, bool by_references, const char *expected)
 {
 	AUTO_OP(op, "test");
-	struct thread_message messages[MESSAGES_MOST];
+	struct thread_message messages[CASE_MESSAGES_MAX];
 	struct buf out = buf_in(&op.arena);
 	size_t count = 0;
 	for (; rows[count].subject; count++) {
@@ -56,7 +56,7 @@ static void then_threaded(const struct row *rows, bool by_references, const char
 static void threads_follow_references(void **state)
 {
 	static const struct {
-		struct row rows[MESSAGES_MOST];
+		struct row rows[CASE_MESSAGES_MAX];
 		const char *threads;
 	} cases[] = {
 		{{{0}}, ""},
@@ -97,7 +97,7 @@ static void threads_follow_references(void **state)
 static void threads_by_subject_have_one_level(void **state)
 {
 	static const struct {
-		struct row rows[MESSAGES_MOST];
+		struct row rows[CASE_MESSAGES_MAX];
 		const char *threads;
 	} cases[] = {
 		{{{"a", "x", 2, ""}, {"b", "re: x", 1, ""}, {"c", "y", 3, ""}}, "(2 1)(3)"},

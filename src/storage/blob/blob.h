@@ -124,7 +124,7 @@ static inline void blob_read_many(
 }
 
 /* One call reads this many, and BLOB_AHEAD_LARGEST times `ahead_max` bytes, at most. */
-#define BLOB_AHEAD_MOST 128
+#define BLOB_AHEAD_MAX 128
 #define BLOB_AHEAD_LARGEST 16
 
 /* Gets at the same time what is about to be read one by one. What is missing or damaged is told to

@@ -90,7 +90,7 @@ static void take(struct blob_store *store, const struct blob_part *wide, struct 
 static void cache_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
-	if (op->asks_store) {
+	if (op->bypasses_cache) {
 		blob_read_many(self(store)->below, op, parts, count);
 		return;
 	}

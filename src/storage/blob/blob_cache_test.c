@@ -147,7 +147,7 @@ static void who_asks_for_the_store_is_not_answered_from_memory(void **state)
 	struct world *w = *state;
 	struct slice content = content_of(w, 5000);
 	struct blob_id id = put_into(w, w->blobs, content);
-	w->op.asks_store = true;
+	w->op.bypasses_cache = true;
 	then_read_is(w, id, content, 0, UINT64_MAX, 1);
 	then_read_is(w, id, content, 0, UINT64_MAX, 1);
 }

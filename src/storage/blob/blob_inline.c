@@ -212,7 +212,7 @@ struct blob_store *blob_inline_new(
 	struct blob_inline *blobs = HEAP_NEW(struct blob_inline);
 	*blobs = (struct blob_inline){.store = {.ops = &inline_ops,
 					      .is_apart = below->is_apart,
-					      .inline_max = MIN_OF(max_bytes, BLOB_INLINE_MOST)},
+					      .inline_max = MIN_OF(max_bytes, BLOB_INLINE_MAX)},
 		.below = below,
 		.engine = engine};
 	return &blobs->store;

@@ -7,7 +7,7 @@
 #include "storage/blob/blob.h"
 
 /* More would make the rows of messages heavy for all that only wants to know about them. */
-#define BLOB_INLINE_MOST KIB(64)
+#define BLOB_INLINE_MAX KIB(64)
 
 /* New content of up to `max_bytes` is kept among the rows; 0: none. Owns `below`, borrows `engine`.
  */

@@ -253,8 +253,8 @@ static void the_limit_has_a_limit(void **state)
 {
 	struct world *w = *state;
 	when_the_limit_is(w, UINT64_MAX);
-	assert_true(blob_is_inline(put(w, text(w, BLOB_INLINE_MOST))));
-	assert_false(blob_is_inline(put(w, text(w, BLOB_INLINE_MOST + 1))));
+	assert_true(blob_is_inline(put(w, text(w, BLOB_INLINE_MAX))));
+	assert_false(blob_is_inline(put(w, text(w, BLOB_INLINE_MAX + 1))));
 }
 
 int main(void)

@@ -134,13 +134,13 @@ static struct error *read_part(struct op *op, const struct blob_sealed *sealed, 
 {
 	struct slice start, frames, content;
 	struct seal_header header;
-	bool is_known = !op->asks_store && byte_cache_find(sealed->headers, &op->arena, id.uuid, 0,
-						   UINT64_MAX, &start);
+	bool is_known = !op->bypasses_cache && byte_cache_find(sealed->headers, &op->arena, id.uuid,
+						       0, UINT64_MAX, &start);
 	const uint64_t first = offset ? FIRST_READ : MAX_OF(length, FIRST_READ);
 	if (!is_known)
 		TRY(blob_read(sealed->below, op, id, 0, first, &start));
 	/* What the store is asked for directly is not verified. */
-	const bool keeps = !is_known && !op->asks_store;
+	const bool keeps = !is_known && !op->bypasses_cache;
 	if (!is_sealed(op, sealed, start)) {
 		TRY(check_plain(op, sealed, id));
 		if (keeps)

@@ -164,7 +164,7 @@ static struct error *read_part(struct blob_store *store, struct op *op, struct b
 static void verified_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {
-	if (op->asks_store) {
+	if (op->bypasses_cache) {
 		blob_read_many(self(store)->below, op, parts, count);
 		return;
 	}

@@ -10,5 +10,5 @@
 /* Content of this size and more has checksums of its blocks. */
 #define BLOB_BLOCKS_FROM KIB(256)
 
-/* Owns `below`. An operation that `asks_store` gets what that says. */
+/* Owns `below`. An operation that `bypasses_cache` gets what that says. */
 struct blob_store *blob_verified_new(struct blob_store *below, struct engine *engine);

@@ -32,7 +32,7 @@ static struct error *read_stored(
 			/* The next orphan collection counts again before it removes anything. */
 			struct error *err =
 				row_decode(op, &orphan_alarm_row, row->value, &stored.alarm);
-			if (!engine_passes_over(op, &task_table, err))
+			if (!engine_skip_damaged(op, &task_table, err))
 				TRY(err);
 		}
 	}

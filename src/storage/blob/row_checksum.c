@@ -17,7 +17,7 @@ static struct error *read_row(struct op *op, struct engine *engine, struct slice
 		return NULL;
 	struct error *err = row_decode(op, message_table.rows[kind], row.value, ret_row);
 	*ret_found = !err;
-	return engine_passes_over(op, &message_table, err) ? NULL : err;
+	return engine_skip_damaged(op, &message_table, err) ? NULL : err;
 }
 
 static bool has_checksum(struct slice first, struct slice second, struct slice sha256)

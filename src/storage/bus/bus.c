@@ -47,7 +47,7 @@ void bus_set_follower(struct bus *bus, struct bus_watcher follower)
 
 void bus_join(struct bus *bus, struct bus_worker worker)
 {
-	assert(bus->worker_count < BUS_WORKERS_MOST);
+	assert(bus->worker_count < BUS_WORKERS_MAX);
 	bus->workers[bus->worker_count++] = worker;
 }
 
@@ -56,7 +56,7 @@ void bus_start(struct bus *bus)
 	bus->ops->start(bus);
 }
 
-void bus_publish(struct bus *bus, const struct bus_hint *hint)
+void bus_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	bus->ops->publish(bus, hint);
 }

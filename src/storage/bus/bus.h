@@ -10,7 +10,7 @@
 
 struct bus;
 
-struct bus_hint {
+struct bus_notification {
 	struct account_id account;
 	uint64_t modseq; /* 0: not known */
 };
@@ -26,7 +26,7 @@ struct bus_work {
 struct bus_watcher {
 	/* Another node changed an account that this one watches, or may have: hints of others come
 	 * too. */
-	void (*changed)(void *context, const struct bus_hint *hint);
+	void (*changed)(void *context, const struct bus_notification *hint);
 	/* Hints may have been lost: every watched account wants a look. */
 	void (*missed)(void *context);
 	void *context;
@@ -37,13 +37,13 @@ struct bus_worker {
 	/* The hint is this node's, its own ones among them. It says bus_done once the effect is
 	 * durable; that may be from within. If it never does, another node is given the hint when
 	 * this one has gone, or the same one again. */
-	void (*take)(void *context, const struct bus_hint *hint, struct bus_work work);
+	void (*take)(void *context, const struct bus_notification *hint, struct bus_work work);
 	/* Hints of the group may have been lost. */
 	void (*missed)(void *context);
 	void *context;
 };
 
-#define BUS_WORKERS_MOST 8
+#define BUS_WORKERS_MAX 8
 
 struct bus_status {
 	const char *kind;
@@ -59,7 +59,7 @@ struct bus_status {
 struct bus_ops {
 	const char *name;
 	void (*start)(struct bus *bus);
-	void (*publish)(struct bus *bus, const struct bus_hint *hint);
+	void (*publish)(struct bus *bus, const struct bus_notification *hint);
 	void (*watch)(struct bus *bus, struct account_id account, bool is_watched);
 	void (*done)(struct bus *bus, struct bus_work work);
 	bool (*is_live)(struct bus *bus);
@@ -73,7 +73,7 @@ struct bus {
 	struct bus_watcher watcher;
 	/* Told of every account, watched or not, by a bus that gives each node all hints. */
 	struct bus_watcher follower;
-	struct bus_worker workers[BUS_WORKERS_MOST];
+	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
 	bool reaches_others; /* nodes of other processes */
 	bool is_stopped;
@@ -90,7 +90,7 @@ void bus_start(struct bus *bus);
 
 /* Never waits and never fails. What there is no room for is dropped and counted; hints of one
  * account that still wait become one. */
-void bus_publish(struct bus *bus, const struct bus_hint *hint);
+void bus_publish(struct bus *bus, const struct bus_notification *hint);
 
 /* Each watch is ended by one unwatch. If hints may have been lost until the bus knew of the
  * interest, `changed` is called for the account, with MODSEQ 0. */

@@ -3,7 +3,7 @@
 #include "testing/test.h"
 #include "testing/bus_contract.h"
 #include "testing/bus_fault.h"
-#include "storage/bus/hint_format.h"
+#include "storage/bus/notification_format.h"
 #include "storage/bus/local.h"
 #include "storage/bus/outbox.h"
 
@@ -71,14 +71,14 @@ static void what_does_not_fit_is_dropped_and_known_as_a_gap(void **state)
 static void a_hint_is_read_as_it_was_written(void **state)
 {
 	(void)state;
-	const struct hint_message written = {.kind = HINT_CHANGED,
+	const struct notification_message written = {.kind = NOTIFICATION_CHANGED,
 		.origin = UINT64_C(0x0123456789abcdef),
 		.hint = {account_of(9), UINT64_MAX - 1}};
-	struct hint_message read;
-	char bytes[HINT_BYTES];
-	hint_format(&written, bytes);
-	assert_true(hint_parse(slice_of(bytes, sizeof(bytes)), &read));
-	assert_int_equal(read.kind, HINT_CHANGED);
+	struct notification_message read;
+	char bytes[NOTIFICATION_BYTES];
+	notification_format(&written, bytes);
+	assert_true(notification_parse(slice_of(bytes, sizeof(bytes)), &read));
+	assert_int_equal(read.kind, NOTIFICATION_CHANGED);
 	assert_int_equal(read.origin, written.origin);
 	assert_true(ID_EQUAL(read.hint.account, written.hint.account));
 	assert_int_equal(read.hint.modseq, written.hint.modseq);
@@ -87,18 +87,19 @@ static void a_hint_is_read_as_it_was_written(void **state)
 static void what_is_no_hint_is_refused(void **state)
 {
 	(void)state;
-	const struct hint_message written = {.kind = HINT_GAP};
-	struct hint_message read;
-	char bytes[HINT_BYTES + 1] = {0};
-	hint_format(&written, bytes);
+	const struct notification_message written = {.kind = NOTIFICATION_GAP};
+	struct notification_message read;
+	char bytes[NOTIFICATION_BYTES + 1] = {0};
+	notification_format(&written, bytes);
 	for (size_t len = 0; len <= sizeof(bytes); len++)
-		assert_int_equal(hint_parse(slice_of(bytes, len), &read), len == HINT_BYTES);
+		assert_int_equal(
+			notification_parse(slice_of(bytes, len), &read), len == NOTIFICATION_BYTES);
 	bytes[1] = 0;
-	assert_false(hint_parse(slice_of(bytes, HINT_BYTES), &read));
+	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
 	bytes[1] = 4;
-	assert_false(hint_parse(slice_of(bytes, HINT_BYTES), &read));
+	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
 	bytes[1] = 1, bytes[0] = 2;
-	assert_false(hint_parse(slice_of(bytes, HINT_BYTES), &read));
+	assert_false(notification_parse(slice_of(bytes, NOTIFICATION_BYTES), &read));
 }
 
 /* ---- Local ---- */
@@ -123,7 +124,7 @@ static struct bus *new_wrapped_node(void)
 	return bus_fault_new(bus_local_new(hub), 1, &none);
 }
 
-static void count(void *context, const struct bus_hint *hint)
+static void count(void *context, const struct bus_notification *hint)
 {
 	(void)hint;
 	__atomic_fetch_add((size_t *)context, 1, __ATOMIC_RELAXED);
@@ -146,7 +147,7 @@ static size_t heard_of(const struct bus_faults *faults)
 	bus_start(listener);
 	bus_start(speaker);
 	for (unsigned n = 0; n < 1000; n++) {
-		const struct bus_hint hint = {account_of((uint8_t)n), n + 1};
+		const struct bus_notification hint = {account_of((uint8_t)n), n + 1};
 		bus_publish(speaker, &hint);
 		struct bus_status status;
 		struct arena arena;
@@ -181,7 +182,7 @@ static void a_gap_is_told_to_all(void **state)
 	struct bus *speaker = bus_local_new(hub);
 	bus_set_watcher(listener, (struct bus_watcher){count, count_missed, &heard});
 	for (uint8_t number = 0; number < 10; number++) {
-		const struct bus_hint hint = {account_of(number), 1};
+		const struct bus_notification hint = {account_of(number), 1};
 		bus_publish(speaker, &hint);
 	}
 	bus_start(listener);

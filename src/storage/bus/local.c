@@ -8,12 +8,12 @@
 #include "storage/bus/slots.h"
 
 /* Work that one node has at the same time. */
-#define WORK_MOST 1000
-#define GROUP_WAITING_MOST 100000
+#define WORK_MAX 1000
+#define GROUP_WAITING_MAX 100000
 #define ROUND 64
 
 struct local_work {
-	struct bus_hint hint;
+	struct bus_notification hint;
 	struct bus_work name;
 };
 
@@ -30,9 +30,9 @@ struct local_bus {
 	struct local_hub *hub;
 	uint64_t id;
 	struct slots slots;
-	struct local_group *groups[BUS_WORKERS_MOST];
-	struct local_work work[BUS_WORKERS_MOST][WORK_MOST]; /* under way */
-	size_t work_count[BUS_WORKERS_MOST];
+	struct local_group *groups[BUS_WORKERS_MAX];
+	struct local_work work[BUS_WORKERS_MAX][WORK_MAX]; /* under way */
+	size_t work_count[BUS_WORKERS_MAX];
 	bool is_started;
 	struct local_bus *next;
 };
@@ -119,7 +119,7 @@ static struct local_bus *find_member(
 	struct local_bus *found = NULL;
 	for (struct local_bus *node = hub->nodes; node; node = node->next)
 		for (size_t i = 0; node->is_started && i < node->bus.worker_count; i++) {
-			if (node->groups[i] != group || node->work_count[i] >= WORK_MOST)
+			if (node->groups[i] != group || node->work_count[i] >= WORK_MAX)
 				continue;
 			/* The one whose turn it is, or the first. */
 			if (!found || seen == group->turn) {
@@ -211,7 +211,7 @@ static struct local_group *group_get(struct local_hub *hub, const char *name)
 		return group;
 	group = HEAP_NEW(struct local_group);
 	*group = (struct local_group){.name = name, .next = hub->groups};
-	outbox_init(&group->waiting, GROUP_WAITING_MOST);
+	outbox_init(&group->waiting, GROUP_WAITING_MAX);
 	hub->groups = group;
 	return group;
 }
@@ -230,7 +230,7 @@ static void local_start(struct bus *bus)
 	renew(hub);
 }
 
-static void local_publish(struct bus *bus, const struct bus_hint *hint)
+static void local_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	struct local_bus *node = local_of(bus);
 	struct local_hub *hub = node->hub;

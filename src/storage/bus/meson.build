@@ -1,6 +1,6 @@
 sources += files(
   'bus.c',
-  'hint_format.c',
+  'notification_format.c',
   'local.c',
   'outbox.c',
 )

@@ -9,7 +9,7 @@
 #include "storage/bus/bus.h"
 
 struct outbox_entry {
-	struct bus_hint hint;
+	struct bus_notification hint;
 	uint64_t origin; /* the sender's name for itself, as it likes */
 };
 

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/sync.h"
 
-#define CHECKPOINTS_MOST 8
+#define CHECKPOINTS_MAX 8
 /* Whoever copies renews it far more often, and may be stopped for a while. */
 #define HELD_NS (600 * NS_PER_S)
 
@@ -30,7 +30,7 @@ struct checkpoints {
 	char *data; /* absolute */
 	struct mutex lock;
 	struct condition changed;
-	struct held held[CHECKPOINTS_MOST]; /* the first `count` */
+	struct held held[CHECKPOINTS_MAX]; /* the first `count` */
 	size_t count;
 	bool is_removing;
 };
@@ -146,9 +146,9 @@ static struct checkpoint tell(
 static struct error *reserve(struct op *op, struct checkpoints *points, struct uuid *ret_id)
 {
 	AUTO_LOCK(&points->lock);
-	if (points->count == CHECKPOINTS_MOST)
+	if (points->count == CHECKPOINTS_MAX)
 		return op_fail(op, ERR_EXISTS,
-			"the limit of %d checkpoints is reached; drop one first", CHECKPOINTS_MOST);
+			"the limit of %d checkpoints is reached; drop one first", CHECKPOINTS_MAX);
 	*ret_id = uuid_v7();
 	points->held[points->count++] = (struct held){.point = {.id = *ret_id}};
 	uint64_t until_ns = clock_monotonic_ns() + REMOVAL_NS;

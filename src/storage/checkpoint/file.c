@@ -12,7 +12,7 @@
 
 #define PIECE MIB(1)
 /* Folders within folders. */
-#define DEPTH_MOST 16
+#define DEPTH_MAX 16
 
 struct error *file_fail(struct op *op, const char *what, const char *path)
 {
@@ -220,7 +220,7 @@ static struct error *visit_folder(
 	struct op *op, const struct walk *walk, const char *below, unsigned depth)
 {
 	const char *path = arena_printf(&op->arena, "%s/%s", walk->root, below);
-	if (depth > DEPTH_MOST)
+	if (depth > DEPTH_MAX)
 		return op_fail(op, ERR_INVALID, "%s is nested too deeply", path);
 	DIR *folder = opendir(path);
 	if (!folder)

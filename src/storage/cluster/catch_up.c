@@ -37,7 +37,7 @@ static struct error *end_sessions(struct op *op, struct engine *engine, const st
 {
 	struct ended_account ended = {.at_us = clock_realtime_us()};
 	TRY(find_account(op, engine, row, &ended.account));
-	return uuid_is_nil(ended.account) ? NULL : node_tell_ended(op, engine, &ended);
+	return uuid_is_nil(ended.account) ? NULL : node_announce_ended(op, engine, &ended);
 }
 
 static struct error *send_entry(struct op *op, struct engine *engine, struct slice value)
@@ -60,7 +60,7 @@ static struct error *send_page(struct op *op, struct engine *engine, struct slic
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =
 			op_release(op, mark, send_entry(op, engine, page->rows[i].value));
-		if (!engine_passes_over(op, &unsent_table, err))
+		if (!engine_skip_damaged(op, &unsent_table, err))
 			TRY(err);
 		mutations_delete(
 			&done, &unsent_table, list, page->rows[i].key, page->rows[i].version + 1);

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
 
-#define NODES_MOST 10000
+#define NODES_MAX 10000
 
 struct error *node_announce(struct op *op, struct engine *engine, const struct node_info *node)
 {
@@ -31,13 +31,13 @@ struct error *node_list(
 {
 	struct engine_rows rows;
 	TRY(engine_scan(engine, op, &node_table, key_shard(&op->arena, 0, 0), SLICE_NONE,
-		SLICE_NONE, NODES_MOST, false, READ_NORMAL, &rows));
+		SLICE_NONE, NODES_MAX, false, READ_NORMAL, &rows));
 	struct node_info *nodes = ARENA_ARRAY(&op->arena, struct node_info, rows.count + 1);
 	size_t count = 0;
 	for (size_t i = 0; i < rows.count; i++) {
 		struct node row;
 		struct error *err = row_decode(op, &node_row, rows.rows[i].value, &row);
-		if (engine_passes_over(op, &node_table, err))
+		if (engine_skip_damaged(op, &node_table, err))
 			continue;
 		TRY(err);
 		nodes[count] = (struct node_info){.name = row.name,
@@ -64,7 +64,7 @@ static struct slice key_ended(struct arena *arena, uint64_t period)
 	return key_shard(arena, 2, (uint32_t)period);
 }
 
-struct error *node_tell_ended(
+struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended)
 {
 	struct arena *arena = &op->arena;
@@ -87,7 +87,7 @@ static struct error *find_ended_in(
 		struct node_ended row;
 		struct ended_account ended;
 		struct error *err = row_decode(op, &node_ended_row, rows.rows[i].value, &row);
-		if (engine_passes_over(op, &node_table, err))
+		if (engine_skip_damaged(op, &node_table, err))
 			continue;
 		TRY(err);
 		ended.at_us = row.at_us;

@@ -38,7 +38,7 @@ struct ended_account {
 	uint64_t at_us;
 };
 
-MUST_CHECK struct error *node_tell_ended(
+MUST_CHECK struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended);
 
 /* What was told since then, though not longer ago than a day. */

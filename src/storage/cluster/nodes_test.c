@@ -22,8 +22,8 @@ static void what_one_node_ends_every_node_finds(void **state)
 	const struct ended_account earlier = {uuid_v7(), now_us - 3 * NODE_ENDED_PERIOD_US};
 	const struct ended_account later = {uuid_v7(), now_us};
 	assert_int_equal(told_since(&op, engine, 0), 0);
-	assert_null(node_tell_ended(&op, engine, &earlier));
-	assert_null(node_tell_ended(&op, engine, &later));
+	assert_null(node_announce_ended(&op, engine, &earlier));
+	assert_null(node_announce_ended(&op, engine, &later));
 	assert_int_equal(told_since(&op, engine, 0), 2);
 	assert_int_equal(told_since(&op, engine, earlier.at_us), 2);
 	assert_int_equal(told_since(&op, engine, now_us + 1), 0);

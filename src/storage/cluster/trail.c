@@ -7,7 +7,7 @@
 
 /* Of one write and minute: some 180 notes. */
 #define NOTES_BYTES KIB(20)
-#define ROWS_MOST 10000
+#define ROWS_MAX 10000
 #define MINUTE_US (60 * US_PER_S)
 
 /* An operation's notes are together, whenever they were made: its id says when it began. */
@@ -18,7 +18,7 @@ static uint32_t minute_of(struct uuid operation)
 
 /* ---- Telling ---- */
 
-static void put_note(struct buf *out, const struct step_note *note)
+static void put_note(struct buf *out, const struct step_event *note)
 {
 	buf_append(out, uuid_as_slice(&note->op));
 	buf_append(out, uuid_as_slice(&note->account));
@@ -46,7 +46,7 @@ static void put_sent(struct buf *out, const struct op_sent *sent)
 }
 
 /* Those of the first one's minute; they are taken out of `notes`. */
-static size_t put_minute(struct arena *arena, struct step_note *notes, size_t count,
+static size_t put_minute(struct arena *arena, struct step_event *notes, size_t count,
 	uint32_t minute, struct node_steps *row)
 {
 	struct buf out = buf_in(arena);
@@ -75,11 +75,11 @@ static size_t put_minute(struct arena *arena, struct step_note *notes, size_t co
 	return left;
 }
 
-struct error *trail_tell(struct op *op, struct engine *engine, struct uuid node, struct slice name,
-	uint64_t *inout_noted)
+struct error *trail_publish(struct op *op, struct engine *engine, struct uuid node,
+	struct slice name, uint64_t *inout_noted)
 {
 	struct arena *arena = &op->arena;
-	struct step_note *notes;
+	struct step_event *notes;
 	struct mutations rows;
 	uint64_t now_us = clock_realtime_us();
 	uint64_t noted = *inout_noted;
@@ -110,9 +110,9 @@ static struct uuid read_id(struct reader *reader)
 	return id;
 }
 
-static struct step_note read_note(struct arena *arena, struct reader *reader)
+static struct step_event read_note(struct arena *arena, struct reader *reader)
 {
-	struct step_note note = {.op = read_id(reader), .account = read_id(reader)};
+	struct step_event note = {.op = read_id(reader), .account = read_id(reader)};
 	note.at_us = reader_u64(reader);
 	note.step = arena_cstr(arena, reader_slice(reader));
 	note.outcome = arena_cstr(arena, reader_slice(reader));
@@ -138,7 +138,7 @@ static struct op_sent read_sent(struct arena *arena, struct reader *reader)
 	return sent;
 }
 
-static bool is_same(const struct step_note *one, const struct step_note *other)
+static bool is_same(const struct step_event *one, const struct step_event *other)
 {
 	return one->at_us == other->at_us && uuid_equal(one->account, other->account) &&
 	       strcmp(one->step, other->step) == 0 && strcmp(one->outcome, other->outcome) == 0 &&
@@ -146,10 +146,10 @@ static bool is_same(const struct step_note *one, const struct step_note *other)
 }
 
 /* A write that was tried again may have told it twice. */
-static void add_note(struct buf *found, const struct step_note *note)
+static void add_note(struct buf *found, const struct step_event *note)
 {
 	for (size_t at = 0; at < found->len; at += sizeof(*note)) {
-		struct step_note other;
+		struct step_event other;
 		memcpy(&other, found->ptr + at, sizeof(other));
 		if (is_same(note, &other))
 			return;
@@ -169,7 +169,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 	*left_out += row.left_out;
 	while (reader.rest.len && !reader.failed) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		struct step_note note = read_note(&op->arena, &reader);
+		struct step_event note = read_note(&op->arena, &reader);
 		note.sent = read_sent(&op->arena, &sent);
 		struct slice detail =
 			slice_range(reader_slice(&details), 0, sizeof(note.detail) - 1);
@@ -188,24 +188,24 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 /* Two tries may be of one microsecond. */
 static int by_time(const void *one, const void *other)
 {
-	const struct step_note *a = one, *b = other;
+	const struct step_event *a = one, *b = other;
 	if (a->at_us != b->at_us)
 		return a->at_us > b->at_us ? 1 : -1;
 	return (a->attempt > b->attempt) - (a->attempt < b->attempt);
 }
 
 struct error *trail_find(struct op *op, struct engine *engine, struct uuid operation,
-	struct step_note **ret_notes, size_t *ret_count, uint64_t *ret_left_out)
+	struct step_event **ret_notes, size_t *ret_count, uint64_t *ret_left_out)
 {
 	struct engine_rows rows;
 	struct buf found = buf_in(&op->arena);
 	uint64_t left_out = 0;
 	TRY(engine_scan(engine, op, &node_table, key_shard(&op->arena, 1, minute_of(operation)),
-		SLICE_NONE, SLICE_NONE, ROWS_MOST, false, READ_NORMAL, &rows));
+		SLICE_NONE, SLICE_NONE, ROWS_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++)
 		TRY(read_row(op, rows.rows[i].value, operation, &found, &left_out));
-	size_t count = found.len / sizeof(struct step_note);
-	*ret_notes = ARENA_ARRAY(&op->arena, struct step_note, count + 1);
+	size_t count = found.len / sizeof(struct step_event);
+	*ret_notes = ARENA_ARRAY(&op->arena, struct step_event, count + 1);
 	if (count)
 		memcpy(*ret_notes, found.ptr, found.len);
 	qsort(*ret_notes, count, sizeof(**ret_notes), by_time);

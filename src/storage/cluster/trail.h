@@ -10,10 +10,10 @@
 
 /* Tells what was noted since *inout_noted, and moves that when it is told. Of more than there is
  * room for, what took several tries goes first. */
-MUST_CHECK struct error *trail_tell(struct op *op, struct engine *engine, struct uuid node,
+MUST_CHECK struct error *trail_publish(struct op *op, struct engine *engine, struct uuid node,
 	struct slice name, uint64_t *inout_noted);
 
 /* What all nodes have told of an operation, the oldest first. *ret_left_out: so many notes of that
  * minute had no room. */
 MUST_CHECK struct error *trail_find(struct op *op, struct engine *engine, struct uuid operation,
-	struct step_note **ret_notes, size_t *ret_count, uint64_t *ret_left_out);
+	struct step_event **ret_notes, size_t *ret_count, uint64_t *ret_left_out);

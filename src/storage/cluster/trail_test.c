@@ -5,7 +5,7 @@
 
 static struct uuid note(unsigned attempt, const char *outcome, struct uuid operation)
 {
-	steps_note(&(struct step_note){.op = operation,
+	steps_record(&(struct step_event){.op = operation,
 		.account = operation,
 		.step = "commit",
 		.outcome = outcome,
@@ -20,14 +20,14 @@ static void what_one_node_tells_another_finds(void **state)
 {
 	AUTO_OP(op, "test");
 	struct engine *engine = memory_engine_new(true);
-	struct step_note *notes;
+	struct step_event *notes;
 	size_t count;
 	uint64_t left_out, noted = 0;
 	(void)state;
 	struct uuid wanted = note(1, "conflict", uuid_v7());
 	note(1, "applied", uuid_v7());
 	note(2, "applied", wanted);
-	assert_null(trail_tell(&op, engine, uuid_random(), SLICE("one"), &noted));
+	assert_null(trail_publish(&op, engine, uuid_random(), SLICE("one"), &noted));
 	assert_int_equal(noted, 3);
 	assert_null(trail_find(&op, engine, wanted, &notes, &count, &left_out));
 	assert_int_equal(count, 2);
@@ -50,7 +50,7 @@ static void what_took_several_tries_has_room_first(void **state)
 {
 	AUTO_OP(op, "test");
 	struct engine *engine = memory_engine_new(true);
-	struct step_note *notes;
+	struct step_event *notes;
 	size_t count;
 	uint64_t left_out, noted = 0;
 	(void)state;
@@ -59,7 +59,7 @@ static void what_took_several_tries_has_room_first(void **state)
 	for (int i = 0; i < 1000; i++)
 		note(1, "applied", first);
 	note(2, "uncertain", first);
-	assert_null(trail_tell(&op, engine, uuid_random(), SLICE("one"), &noted));
+	assert_null(trail_publish(&op, engine, uuid_random(), SLICE("one"), &noted));
 	assert_null(trail_find(&op, engine, first, &notes, &count, &left_out));
 	assert_true(left_out > 0 && left_out < 1000);
 	bool is_there = false;

@@ -105,7 +105,7 @@ void account_lead(struct commit_account *account)
 	account->is_led = true;
 }
 
-void account_follow(struct commit_account *account)
+void account_release_leader(struct commit_account *account)
 {
 	account->is_led = false;
 	condition_broadcast(&account->led_no_more);
@@ -120,9 +120,9 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 	if (epoch_equal(account->marked, epoch))
 		return;
 	account->marked = epoch;
-	account->applied_pending = account->mapped_pending = account->checkpoint_pending = 0;
+	account->applied_pending = account->mapped_pending = account->head_copy_pending = 0;
 	account->copied = account->spread = account->unmapped = 0;
-	account->dirty_slice = 0;
+	account->dirty_bucket = 0;
 }
 
 /* Takes the head. `looked_ns`: 0 if it is not loaded. */
@@ -194,7 +194,7 @@ struct commit *commit_new(
 		mutex_init(&commit->shards[i].lock);
 		hash_map_init(&commit->shards[i].accounts);
 	}
-	mutex_init(&commit->owed_lock);
+	mutex_init(&commit->pending_lock);
 	hash_map_init(&commit->owed);
 	return commit;
 }
@@ -215,8 +215,8 @@ void commit_free(struct commit *commit)
 		hash_map_done(&shard->accounts);
 		mutex_done(&shard->lock);
 	}
-	owed_free(commit);
-	mutex_done(&commit->owed_lock);
+	pending_projections_free(commit);
+	mutex_done(&commit->pending_lock);
 	free(commit);
 }
 
@@ -231,7 +231,7 @@ void commit_follow(struct commit *commit,
 	bool (*is_behind)(void *context, struct account_id account), void *context)
 {
 	struct commit_follower *free_one = NULL;
-	for (size_t i = COMMIT_FOLLOWERS_MOST; i-- > 0;) {
+	for (size_t i = COMMIT_FOLLOWERS_MAX; i-- > 0;) {
 		struct commit_follower *follower = &commit->followers[i];
 		if (follower->is_behind && follower->context == context)
 			follower->is_behind = NULL;
@@ -258,7 +258,7 @@ void commit_forget_heads(struct commit *commit)
 			account_lead(account);
 			head_done(&account->head);
 			head_init(&account->head);
-			account_follow(account);
+			account_release_leader(account);
 			mutex_unlock(&account->lock);
 		}
 	}

@@ -37,7 +37,7 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
  * rests after a turn, for each change in it that edited: from 250 a second on each rest is longer
  * than the one before (decision 58). */
 #define REST_EACH_NS (4 * NS_PER_MS)
-#define REST_MOST_NS NS_PER_S
+#define REST_MAX_NS NS_PER_S
 /* Of several accounts that owe something at the same time so much goes together. */
 #define TOGETHER_ACCOUNTS 32
 #define TOGETHER_ROWS 512
@@ -127,13 +127,13 @@ static struct error *prepare_checkpoint(struct op *op, const struct head *head, 
 		turn->commit->engine->has_remote_datacenters &&
 		head_applied(head) < head->state.modseq)
 		return op_fail(op, ERR_UNAVAILABLE, "a data centre does not answer");
-	uint64_t last = MAX_OF(head->state.checkpoint, account->checkpoint_pending);
+	uint64_t last = MAX_OF(head->state.checkpoint, account->head_copy_pending);
 	bool is_due = turn->wants_checkpoint || !last || head->state.trimmed > last ||
 		      clock_monotonic_ns() > account->last_commit_ns + quiet_ns(turn->commit);
 	turn->checkpointed = last;
 	if (turn->commit->engine->has_remote_datacenters && is_due &&
 		head_has_changes_after(head, last) && !sites_are_cut(turn->commit->engine->sites))
-		turn->checkpoint = checkpoint_encode(&op->arena, head);
+		turn->checkpoint = head_copy_encode(&op->arena, head);
 	return NULL;
 }
 
@@ -149,8 +149,8 @@ static struct error *gather(
 	if (turn->log.has_more)
 		turn->checkpoint = SLICE_NONE;
 	if (commit->engine->has_remote_datacenters && count)
-		TRY(spread_unapplied(op, commit, id, &turn->log, &batch->log));
-	TRY(copy_behind_commit(op, commit, turn->account));
+		TRY(replicate_unapplied(op, commit, id, &turn->log, &batch->log));
+	TRY(copy_after_commit(op, commit, turn->account));
 	if (is_planted(BUG_APPLIED_ALONE) && count > 1) {
 		TRY(apply_newest(op, commit, id, rows, count));
 		count = 1;
@@ -165,13 +165,13 @@ static struct error *write_checkpoint(struct op *op, struct commit *commit, cons
 	if (!turn->checkpointed)
 		TRY(homes_record_epoch(
 			op, commit->engine, turn->account->owner, log->epoch, DURABLE_EVERYWHERE));
-	return checkpoint_write(
+	return head_copy_write(
 		op, commit->engine, log->place.generation, turn->checkpoint, log->state.modseq);
 }
 
 static void count_left_out(struct op *op, struct commit *commit, const struct unapplied *log)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	if (!commit->left_out_since_us)
 		commit->left_out_since_us = log->rows[0].modseq;
 	for (size_t i = 0; i < log->count; i++)
@@ -195,17 +195,17 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 	if (count && is_same_epoch)
 		account->applied_pending = MAX_OF(account->applied_pending, rows[count - 1].modseq);
 	if (turn->checkpoint.len && is_same_epoch)
-		account->checkpoint_pending =
-			MAX_OF(account->checkpoint_pending, turn->log.state.modseq);
+		account->head_copy_pending =
+			MAX_OF(account->head_copy_pending, turn->log.state.modseq);
 	bool is_behind = head->state.applied < account->applied_pending;
-	bool owes_checkpoint = commit->engine->has_remote_datacenters &&
+	bool needs_head_copy = commit->engine->has_remote_datacenters &&
 			       head_has_changes_after(head, head->state.checkpoint);
 	bool is_closed = head->state.is_closed;
 	turn->again_ns = account->last_commit_ns + quiet_ns(commit);
 	bool is_quiet = clock_monotonic_ns() > turn->again_ns;
 	/* The quiet account's commit must not put off a checkpoint that has just become due. */
 	bool awaits_checkpoint =
-		owes_checkpoint && head_has_changes_after(head, account->checkpoint_pending);
+		needs_head_copy && head_has_changes_after(head, account->head_copy_pending);
 	if (!turn->log.has_more)
 		log_indexes_drop(account);
 	mutex_unlock(&account->lock);
@@ -218,12 +218,12 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 		return NULL;
 	}
 	bool owes_map;
-	TRY(map_behind_commit(op, commit, account, is_quiet, &owes_map));
+	TRY(map_after_commit(op, commit, account, is_quiet, &owes_map));
 	/* Rows without content, such as the quiet account's own commit, owe nothing. */
 	bool meant_something = false;
 	for (size_t i = 0; i < count; i++)
 		meant_something |= rows[i].row.entry.len != 0;
-	turn->is_clean = !meant_something && !owes_map && !owes_checkpoint &&
+	turn->is_clean = !meant_something && !owes_map && !needs_head_copy &&
 			 (!is_behind || (count && !turn->written.count));
 	turn->is_quiet = is_quiet && !turn->is_clean && !awaits_checkpoint;
 	if (awaits_checkpoint)
@@ -250,9 +250,9 @@ struct owed {
 	bool is_renewed; /* meanwhile it has come to owe more */
 };
 
-void owe_projections(struct commit *commit, struct account_id account)
+void schedule_projections(struct commit *commit, struct account_id account)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	if (!owed) {
 		owed = HEAP_NEW(struct owed);
@@ -268,7 +268,7 @@ void owe_projections(struct commit *commit, struct account_id account)
 		due_queue_set(&commit->due, &owed->entry, owed->due_ns);
 }
 
-void owed_free(struct commit *commit)
+void pending_projections_free(struct commit *commit)
 {
 	struct hash_cursor cursor = {0};
 	void *value;
@@ -281,7 +281,7 @@ void owed_free(struct commit *commit)
 
 static size_t list_due(struct op *op, struct commit *commit, struct account_id **ret_accounts)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	struct due_entry **due;
 	size_t count = due_queue_list(&commit->due, clock_monotonic_ns(), &op->arena, &due);
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct account_id, count + 1);
@@ -293,7 +293,7 @@ static size_t list_due(struct op *op, struct commit *commit, struct account_id *
 /* It may fail again, and slowly: it goes by itself. */
 static bool has_failed(struct commit *commit, struct account_id account)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	const struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	return owed && owed->failures;
 }
@@ -301,7 +301,7 @@ static bool has_failed(struct commit *commit, struct account_id account)
 /* False when another thread has it, or it is done. */
 static bool take_owed(struct commit *commit, struct account_id account)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	if (!owed || owed->is_taken)
 		return false;
@@ -318,7 +318,7 @@ static uint64_t retry_pause_ns(unsigned failures)
 	return most / 2 + random_below(most / 2 + 1);
 }
 
-/* With owed_lock held. The finding stays until no account keeps failing. */
+/* With pending_lock held. The finding stays until no account keeps failing. */
 static void count_failure(
 	struct op *op, struct commit *commit, struct owed *owed, const struct error *err)
 {
@@ -356,7 +356,7 @@ static struct error *count_page(struct op *op, void *context, const struct log_w
 
 static struct backlog backlog_of(struct commit *commit, struct account_id account)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	return ((const struct owed *)hash_map_find(&commit->owed, ID_SLICE(account)))->backlog;
 }
 
@@ -397,7 +397,7 @@ struct replication_backlog commit_backlog(struct commit *commit)
 	struct hash_cursor cursor = {0};
 	uint64_t now_us = clock_realtime_us();
 	void *value;
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	if (sites_are_settled(commit->engine->sites))
 		commit->left_out_since_us = commit->left_out_messages = 0;
 	uint64_t oldest_us = commit->left_out_since_us ? commit->left_out_since_us : UINT64_MAX;
@@ -418,7 +418,7 @@ static void give_back(struct op *op, struct commit *commit, struct account_id ac
 {
 	const struct backlog backlog =
 		is_clean ? (struct backlog){0} : backlog_after(op, commit, account, turn);
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
 	owed->is_taken = false;
 	count_failure(op, commit, owed, has_failed ? turn->err : NULL);
@@ -429,7 +429,7 @@ static void give_back(struct op *op, struct commit *commit, struct account_id ac
 		owed->due_ns = clock_monotonic_ns() + retry_pause_ns(owed->failures);
 	else if (!owed->is_renewed)
 		owed->due_ns = turn->again_ns;
-	uint64_t rest_ns = MIN_OF(turn->editing * REST_EACH_NS, REST_MOST_NS);
+	uint64_t rest_ns = MIN_OF(turn->editing * REST_EACH_NS, REST_MAX_NS);
 	bool rests = !has_failed && rest_ns && commit_settings.projection_delay_ms;
 	owed->rested_ns = rests ? clock_monotonic_ns() + rest_ns : 0;
 	owed->due_ns = MAX_OF(owed->due_ns, owed->rested_ns);
@@ -560,7 +560,7 @@ static size_t apply_together(
 	return seen;
 }
 
-size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any)
+size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_any)
 {
 	struct account_id *accounts;
 	size_t count = list_due(op, commit, &accounts);
@@ -569,9 +569,9 @@ size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any)
 		done += apply_together(op, commit, accounts + done, count - done);
 		arena_release(&op->arena, mark);
 	}
-	mutex_lock(&commit->owed_lock);
+	mutex_lock(&commit->pending_lock);
 	size_t left = commit->owed.count;
-	mutex_unlock(&commit->owed_lock);
+	mutex_unlock(&commit->pending_lock);
 	metric_set(&accounts_owed, (int64_t)left);
 	if (ret_is_any)
 		*ret_is_any = count != 0;

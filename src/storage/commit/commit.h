@@ -89,7 +89,7 @@ void commit_listen(struct commit *commit,
 /* Somebody follows the logs of accounts: while it is behind with one, the note in `dirty` that
  * finds the account after a crash is kept. Asked only about notes that are hours old: it may read a
  * row. Set before the first sweep, and ended (NULL) by the same context behind the last one. */
-#define COMMIT_FOLLOWERS_MOST 4
+#define COMMIT_FOLLOWERS_MAX 4
 void commit_follow(struct commit *commit,
 	bool (*is_behind)(void *context, struct account_id account), void *context);
 
@@ -111,7 +111,7 @@ MUST_CHECK struct error *commit_read(struct op *op, struct commit *commit,
 /* The same on the head as this node knows it: loaded if need be, but nobody is asked whether others
  * have changed the account since. For what the commit that follows checks again, and for what may
  * be late. */
-MUST_CHECK struct error *commit_read_known(struct op *op, struct commit *commit,
+MUST_CHECK struct error *commit_read_cached(struct op *op, struct commit *commit,
 	struct account_id account,
 	struct error *(*read)(struct op *op, const struct head *head, void *context),
 	void *context);
@@ -164,7 +164,7 @@ MUST_CHECK struct error *commit_log_each(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, const struct log_taker *taker);
 
 /* The same as commit_log_since up to the head as this node knows it. */
-MUST_CHECK struct error *commit_log_known_since(struct op *op, struct commit *commit,
+MUST_CHECK struct error *commit_log_cached_since(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_row **ret_rows, size_t *ret_count,
 	bool *ret_complete);
 
@@ -191,7 +191,7 @@ struct commit_change {
 	/* A client hears that it is so even if there was nothing to do. Where other nodes write too
 	 * that is certain behind a commit only: a read, even a serial one, may miss an earlier
 	 * change that few replicas have heard of, and that becomes true afterwards. */
-	bool is_promised;
+	bool commits_if_noop;
 	bool is_resolving; /* goes on although the ledger is full: it is what empties it */
 	struct slice once_key;
 	struct slice ledger_detail; /* for commit_rules.undo */
@@ -207,11 +207,11 @@ struct commit_change {
 	struct op *op;
 	struct error *err;
 	struct commit_change *next;
-	unsigned surprises;    /* times that rows did not agree with the head */
-	bool is_settled;       /* the leader knows its outcome */
-	bool is_idle;          /* there is nothing to do; the group's commit says so */
-	bool is_done;          /* its owner may know it too, and go on */
-	struct condition wake; /* it is done, or it is the first in the queue and nobody leads */
+	unsigned stale_retries; /* times that rows did not agree with the head */
+	bool is_settled;        /* the leader knows its outcome */
+	bool is_idle;           /* there is nothing to do; the group's commit says so */
+	bool is_done;           /* its owner may know it too, and go on */
+	struct condition wake;  /* it is done, or it is the first in the queue and nobody leads */
 };
 
 MUST_CHECK struct error *commit_run(struct op *op, struct commit *commit, struct account_id account,
@@ -306,7 +306,7 @@ MUST_CHECK struct error *plan_log_since(struct op *op, struct commit_plan *plan,
 /* Before somebody is told that an earlier change has done it: the other data centres have its row,
  * too, which whoever made it may not have come to. ERR_UNAVAILABLE. Nothing to do where there are
  * none, and for changes of this group. */
-MUST_CHECK struct error *plan_spread(
+MUST_CHECK struct error *plan_replicate(
 	struct op *op, const struct commit_plan *plan, const struct log_row *row);
 
 /* Adds the keys under which a row is indexed to `keys`, each after its length as a varint. */
@@ -318,22 +318,22 @@ MUST_CHECK struct error *plan_log_with_keys(struct op *op, struct commit_plan *p
 	uint64_t modseq, log_key_lister list_keys, const struct slice *keys, size_t key_count,
 	struct log_row **ret_rows, size_t *ret_count);
 
-/* As plan_find_once, up to the head as this node knows it. */
-MUST_CHECK struct error *commit_find_once(struct op *op, struct commit *commit,
+/* As plan_find_idempotency_key, up to the head as this node knows it. */
+MUST_CHECK struct error *commit_find_idempotency_key(struct op *op, struct commit *commit,
 	struct account_id account, struct slice once_key, uint64_t modseq,
 	const struct log_row **ret_row);
 
 /* The latest log row above `modseq` with this once-key, those of earlier changes included; NULL:
  * none. It lasts as long as the plan. Below head_log_floor() account_log is read; ERR_CORRUPT when
  * that has a hole. */
-MUST_CHECK struct error *plan_find_once(struct op *op, struct commit_plan *plan,
+MUST_CHECK struct error *plan_find_idempotency_key(struct op *op, struct commit_plan *plan,
 	struct slice once_key, uint64_t modseq, const struct log_row **ret_row);
 
 /* ---- Work of its own, to be called now and then by a background thread ---- */
 
 /* Writes the projections that are still owed and due; returns how many accounts still owe some.
  * *ret_is_any: any were due; NULL: it does not matter. Several threads may do it at once. */
-size_t commit_apply_owed(struct op *op, struct commit *commit, bool *ret_is_any);
+size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_any);
 
 /* Writes the account's pending projections now, whichever node committed them, and with several
  * data centres its copy. It does nothing outside the account's home, unless the id is pinned. */
@@ -359,7 +359,7 @@ void commit_hurry_map(struct commit *commit, struct account_id account);
 
 /* Works off one of `parts` parts of the ledger, so that several threads may share it; returns the
  * first error. An engine that does not answer is not asked about every entry. */
-MUST_CHECK struct error *commit_resolve_owed(
+MUST_CHECK struct error *commit_resolve_pending(
 	struct op *op, struct commit *commit, unsigned part, unsigned parts);
 
 /* Finds out the truth about one uncertain operation: ERR_UNCERTAIN when it cannot be had now. */

@@ -38,11 +38,11 @@ struct commit_account {
 	/* The epoch that the following marks are of. Work that was begun on another one must not
 	 * set them. */
 	struct epoch marked;
-	uint64_t checkpoint_pending; /* account_copy is written up to here */
-	uint64_t applied_pending; /* projections are written up to here; goes into the next CAS */
-	uint64_t mapped_pending;  /* the same of mailbox_map */
-	uint64_t unmapped;        /* changes made here since mailbox_map was written */
-	uint64_t copied;          /* log rows up to here stand in this segment of account_log */
+	uint64_t head_copy_pending; /* account_copy is written up to here */
+	uint64_t applied_pending;   /* projections are written up to here; goes into the next CAS */
+	uint64_t mapped_pending;    /* the same of mailbox_map */
+	uint64_t unmapped;          /* changes made here since mailbox_map was written */
+	uint64_t copied;            /* log rows up to here stand in this segment of account_log */
 	uint32_t copied_segment;
 	/* Since a failure, the applier takes only so many rows at once. 0: no such limit. */
 	_Atomic size_t page_rows;
@@ -51,13 +51,13 @@ struct commit_account {
 	uint64_t spread; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
 	uint64_t cas_took_ns; /* the last one */
-	uint64_t gave_way_ns; /* when other nodes last had time to come first */
+	uint64_t yielded_ns;  /* when other nodes last had time to come first */
 	uint64_t lost_ns;     /* when one did */
 
 	uint64_t looked_ns;  /* the head is no older than what was stored then */
 	uint64_t looking_ns; /* since when somebody asks whether anything is newer; 0: nobody */
 	struct condition looked;
-	uint32_t dirty_slice; /* last one this node noted */
+	uint32_t dirty_bucket; /* last one this node noted */
 
 	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `looked`
 			   */
@@ -90,9 +90,9 @@ struct commit {
 	struct commit_follower {
 		bool (*is_behind)(void *context, struct account_id account);
 		void *context;
-	} followers[COMMIT_FOLLOWERS_MOST];
+	} followers[COMMIT_FOLLOWERS_MAX];
 	struct account_shard shards[ACCOUNT_SHARDS];
-	struct mutex owed_lock;
+	struct mutex pending_lock;
 	struct sweep_state sweep;
 	struct hash_map owed; /* account_id -> struct owed: log rows not applied yet */
 	struct due_queue due; /* those of them that nobody works on */
@@ -111,7 +111,7 @@ void account_drop(struct commit *commit, struct commit_account *account);
 
 /* Waits until nobody leads, then leads; the lock is held before and after. */
 void account_lead(struct commit_account *account);
-void account_follow(struct commit_account *account);
+void account_release_leader(struct commit_account *account);
 
 /* For the leader, without the lock: replaces the head by what is stored. */
 MUST_CHECK struct error *account_reload(
@@ -153,20 +153,21 @@ void home_route_end(const struct home_route *before);
 	__attribute__((cleanup(home_route_end), unused)) \
 	const struct home_route home_route_before_ = home_route_begin((op), (engine), (epoch))
 
-/* ---- checkpoint.c ---- */
+/* ---- head_copy.c ---- */
 
 /* The image of a head whose log is about to be applied. */
-struct slice checkpoint_encode(struct arena *arena, const struct head *head);
-MUST_CHECK struct error *checkpoint_write(struct op *op, struct engine *engine,
+struct slice head_copy_encode(struct arena *arena, const struct head *head);
+MUST_CHECK struct error *head_copy_write(struct op *op, struct engine *engine,
 	struct account_id generation, struct slice image, uint64_t modseq);
 
 /* read.c: reads the account at the serial level, so that a commit which is decided and not written
  * everywhere is seen by every later read. */
-MUST_CHECK struct error *commit_finish(struct op *op, struct commit *commit, struct account_id id);
+MUST_CHECK struct error *commit_read_serial(
+	struct op *op, struct commit *commit, struct account_id id);
 
 /* apply.c: the account's log is not applied; it is looked at again at once. */
-void owe_projections(struct commit *commit, struct account_id account);
-void owed_free(struct commit *commit);
+void schedule_projections(struct commit *commit, struct account_id account);
+void pending_projections_free(struct commit *commit);
 
 /* A row whose slices live in the operation. */
 void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_copy);
@@ -175,38 +176,38 @@ void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_
 bool log_is_unbroken(const struct log_row *rows, size_t count);
 
 /* Where a head's trimmed log rows are read. */
-struct log_place {
+struct log_source {
 	struct account_id generation;
 	const char *via;
 };
-struct log_place log_place_of(
+struct log_source log_source_of(
 	const struct commit *commit, struct account_id owner, const struct head *head);
 
 /* The rows of one segment above `from` and up to `to`. */
 MUST_CHECK struct error *log_read_segment(struct op *op, struct commit *commit,
-	const struct log_place *place, uint32_t segment, uint64_t from, uint64_t to,
+	const struct log_source *place, uint32_t segment, uint64_t from, uint64_t to,
 	struct log_walk *ret_walk);
 
 /* Log rows above `from` that have been trimmed from the account. Whether they are complete is not
  * said. */
 MUST_CHECK struct error *log_read_trimmed(struct op *op, struct commit *commit,
-	const struct log_place *place, const struct account_static *state, uint64_t from,
+	const struct log_source *place, const struct account_static *state, uint64_t from,
 	struct log_walk *ret_walk);
 
 /* The first of the trimmed rows above `after`: about `most`. is_complete: they follow it without
  * a gap. */
 MUST_CHECK struct error *log_read_page(struct op *op, struct commit *commit,
-	const struct log_place *place, const struct account_static *state, uint64_t after,
+	const struct log_source *place, const struct account_static *state, uint64_t after,
 	size_t most, struct log_walk *ret_walk);
 
 /* The oldest segment that has a trimmed row above `after`. */
 MUST_CHECK struct error *log_find_segment(struct op *op, struct commit *commit,
-	const struct log_place *place, const struct account_static *state, uint64_t after,
+	const struct log_source *place, const struct account_static *state, uint64_t after,
 	uint32_t *ret_segment);
 
 /* The part of the log that has left the head. */
 struct trimmed_log {
-	struct log_place place;
+	struct log_source place;
 	struct account_static state;
 	uint64_t after; /* earlier rows are of no interest */
 };
@@ -222,7 +223,7 @@ void log_indexes_drop(struct commit_account *account);
 /* The log above `applied`, or its first page, and the head that it is of. */
 struct unapplied {
 	struct epoch epoch;
-	struct log_place place;
+	struct log_source place;
 	struct account_static state; /* its numbers only */
 	uint64_t applied;
 	struct log_row *rows;
@@ -285,22 +286,22 @@ void plan_empty(struct commit_plan *plan, struct commit_change *change);
 /* The rows of the account that the plan changes, each named once. */
 void plan_mutations(struct commit_plan *plan, struct slice partition, struct mutations *out);
 
-/* ---- spread.c ---- */
+/* ---- replicate.c ---- */
 
 /* For the leader. Writes the log rows of these operations to account_log at the write level, with
  * earlier ones that other data centres may lack. May be repeated. */
-MUST_CHECK struct error *spread_log(struct op *op, struct commit *commit,
+MUST_CHECK struct error *replicate_log(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct uuid *operations, size_t count);
 
 /* Every data centre has the tail up to here, given that it has the log up to `sent`. */
-uint64_t spread_floor(const struct head *head, uint64_t sent);
+uint64_t replicated_floor(const struct head *head, uint64_t sent);
 
-void spread_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
+void replicate_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
 	const struct log_row *row);
 
 /* Sends strictly what the applier must send before projections, but for the rows of the tail:
  * those it adds to `out`. */
-MUST_CHECK struct error *spread_unapplied(struct op *op, struct commit *commit,
+MUST_CHECK struct error *replicate_unapplied(struct op *op, struct commit *commit,
 	struct account_id owner, const struct unapplied *log, struct mutations *out);
 
 /* ---- trim.c ---- */
@@ -311,13 +312,13 @@ MUST_CHECK struct error *trim_if_full(struct op *op, struct commit *commit,
 	struct commit_plan *plan, struct mutations *account_rows, struct mutations *plain);
 
 /* Where projections are written behind the commit: brings mailbox_map up to the log, so that
- * opening a mailbox needs little of it. *ret_is_owed: it is still behind, or no commit has said
+ * opening a mailbox needs little of it. *ret_is_lagging: it is still behind, or no commit has said
  * yet how far it is. ERR_*: what it could not write is tried again. */
-MUST_CHECK struct error *map_behind_commit(struct op *op, struct commit *commit,
-	struct commit_account *account, bool is_quiet, bool *ret_is_owed);
+MUST_CHECK struct error *map_after_commit(struct op *op, struct commit *commit,
+	struct commit_account *account, bool is_quiet, bool *ret_is_lagging);
 
 /* There too: copies what a trim will move before it has to wait for it. */
-MUST_CHECK struct error *copy_behind_commit(
+MUST_CHECK struct error *copy_after_commit(
 	struct op *op, struct commit *commit, struct commit_account *account);
 
 /* ---- gaps.c ---- */

@@ -23,12 +23,12 @@ METRIC_HISTOGRAM(commit_time, "commit_seconds", "Latency of a change, from arriv
 /* Beside nodes that commit without a break a group may lose many times, which takes some seconds.
  */
 #define ATTEMPTS 100
-#define SURPRISES_MOST 5
-#define LEDGER_MOST 10000
+#define STALE_RETRIES_MAX 5
+#define LEDGER_MAX 10000
 #define RETRY_FIRST_NS (2 * NS_PER_MS)
-#define RETRY_MOST_NS (200 * NS_PER_MS)
+#define RETRY_MAX_NS (200 * NS_PER_MS)
 #define RIVAL_LASTS_NS (30 * NS_PER_S)
-#define UNBROKEN_MOST_NS NS_PER_S
+#define UNBROKEN_MAX_NS NS_PER_S
 #define REMOTE_HEAD_LASTS_NS NS_PER_S
 /* Of what was trimmed so many full tails stay in memory at the most. */
 #define RECENT_TAILS 8
@@ -45,7 +45,7 @@ struct commit_settings commit_settings = {
 };
 
 /* One group on its way. */
-struct sending {
+struct group_commit {
 	struct op *op; /* the leader's */
 	struct commit *commit;
 	struct commit_account *account;
@@ -56,10 +56,10 @@ struct sending {
 	struct cas cas;
 	struct epoch epoch; /* where the CAS goes */
 	uint64_t expected_modseq;
-	uint32_t noted_slice; /* of the note that goes with the CAS; 0: none does */
-	bool head_is_behind;  /* a plan found rows that are newer, or needs a fresh head */
-	bool head_is_fresh;   /* it was read by this leader, for this group */
-	bool wants_look;      /* another node has had time to change the account */
+	uint32_t marked_bucket; /* of the note that goes with the CAS; 0: none does */
+	bool head_is_behind;    /* a plan found rows that are newer, or needs a fresh head */
+	bool head_is_fresh;     /* it was read by this leader, for this group */
+	bool wants_look;        /* another node has had time to change the account */
 	int pauses;
 	unsigned tries; /* CASes sent */
 };
@@ -79,7 +79,7 @@ static void fail_group(struct commit_change *group, const struct error *err)
 }
 
 /* A CAS on a stale head costs a round trip more than a look first, which counts across sites. */
-static bool is_far_and_old(const struct sending *s)
+static bool is_far_and_old(const struct group_commit *s)
 {
 	AUTO_LOCK(&s->account->lock);
 	return s->account->head.epoch.site != sites_local(s->commit->engine->sites) &&
@@ -87,7 +87,7 @@ static bool is_far_and_old(const struct sending *s)
 	       clock_monotonic_ns() - s->account->looked_ns > REMOTE_HEAD_LASTS_NS;
 }
 
-static struct error *load_head(struct sending *s)
+static struct error *load_head(struct group_commit *s)
 {
 	const struct head *head = &s->account->head;
 	bool is_good =
@@ -110,7 +110,7 @@ static bool content_is_too_old(const struct commit_change *change)
 }
 
 /* Asked right before a group is sent, since planning may have waited for long. */
-static bool group_is_too_old(const struct sending *s)
+static bool group_is_too_old(const struct group_commit *s)
 {
 	for (const struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled && content_is_too_old(change))
@@ -121,10 +121,10 @@ static bool group_is_too_old(const struct sending *s)
 /* Where other nodes write too, "there is nothing to do" and "that cannot be done" are said of a
  * head that was read since the change came. Rows that disagree with it again and again are damaged.
  */
-static bool needs_fresh_head(const struct sending *s, struct commit_change *change)
+static bool needs_fresh_head(const struct group_commit *s, struct commit_change *change)
 {
 	if (change->err && change->err->kind == ERR_CONFLICT) {
-		if (++change->surprises < SURPRISES_MOST)
+		if (++change->stale_retries < STALE_RETRIES_MAX)
 			return true;
 		change->err->kind = ERR_CORRUPT;
 		return false;
@@ -135,16 +135,16 @@ static bool needs_fresh_head(const struct sending *s, struct commit_change *chan
 /* Planned on the head that the group is sent on: true as soon as that is. Where others of the group
  * were planned before it, "that is done already" and "that cannot be" may be said because of them,
  * and they may come to nothing. */
-static bool waits_for_group(const struct sending *s, const struct commit_change *change)
+static bool waits_for_group(const struct group_commit *s, const struct commit_change *change)
 {
 	if (change->err && change->err->kind == ERR_CONFLICT)
 		return false;
 	return s->plan.log_count ||
-	       (change->is_promised && !change->err && s->commit->engine->is_shared);
+	       (change->commits_if_noop && !change->err && s->commit->engine->is_shared);
 }
 
 /* Plans what is not done yet. False: nothing is left to be sent. */
-static bool plan_group(struct sending *s)
+static bool plan_group(struct group_commit *s)
 {
 	bool any = false;
 	struct commit_change *idle = NULL;
@@ -176,7 +176,7 @@ static bool plan_group(struct sending *s)
 }
 
 /* The rows of all projections that these log rows mean. */
-static struct error *derive_rows(struct sending *s, struct mutations *out)
+static struct error *derive_rows(struct group_commit *s, struct mutations *out)
 {
 	struct row_changes changes;
 	row_changes_init(&changes, &s->op->arena);
@@ -193,7 +193,7 @@ static bool has_row(const struct commit_change *change)
 
 /* Where one write can span partitions, content and projections go with the CAS; then nothing is
  * owed. */
-static struct error *add_plain_rows(struct sending *s)
+static struct error *add_plain_rows(struct group_commit *s)
 {
 	bool nothing_owed =
 		!s->plan.head->exists || s->plan.head->state.applied == s->plan.head->state.modseq;
@@ -219,8 +219,8 @@ static bool has_intents(const struct commit_plan *plan)
 	return has;
 }
 
-static void put_note(
-	struct sending *s, struct mutations *out, unsigned shard, uint32_t slice, uint64_t now_us)
+static void put_note(struct group_commit *s, struct mutations *out, unsigned shard, uint32_t slice,
+	uint64_t now_us)
 {
 	struct arena *arena = &s->op->arena;
 	struct dirty row = {0};
@@ -231,20 +231,20 @@ static void put_note(
 
 /* So that a sweeper on any node finds what a kill leaves unapplied, and who follows the account
  * what it was not told. */
-static struct error *note_dirty(struct sending *s)
+static struct error *note_dirty(struct group_commit *s)
 {
 	uint64_t now_us = clock_realtime_us();
-	uint32_t slice = (uint32_t)(now_us / DIRTY_SLICE_US);
+	uint32_t slice = (uint32_t)(now_us / DIRTY_BUCKET_US);
 	unsigned shard = dirty_shard(s->account->owner);
 	bool is_atomic = engine_is_atomic(s->commit->engine);
 	/* Nothing is ever owed there but intents. */
 	bool owes = !is_atomic || has_intents(&s->plan);
-	s->noted_slice = 0;
-	if (s->account->dirty_slice == slice && !(is_atomic && owes))
+	s->marked_bucket = 0;
+	if (s->account->dirty_bucket == slice && !(is_atomic && owes))
 		return NULL;
 	if (is_atomic) {
 		put_note(s, &s->plain, owes ? shard : shard + DIRTY_FOLLOWED, slice, now_us);
-		s->noted_slice = slice;
+		s->marked_bucket = slice;
 		return NULL;
 	}
 	struct mutations note;
@@ -258,11 +258,11 @@ static struct error *note_dirty(struct sending *s)
 		err->kind = ERR_UNAVAILABLE;
 		return op_wrap(s->op, err, "write the dirty marker");
 	}
-	s->account->dirty_slice = slice;
+	s->account->dirty_bucket = slice;
 	return NULL;
 }
 
-static struct error *build_cas(struct sending *s)
+static struct error *build_cas(struct group_commit *s)
 {
 	struct arena *arena = &s->op->arena;
 	const struct head *head = s->plan.head;
@@ -276,7 +276,7 @@ static struct error *build_cas(struct sending *s)
 		s->plan.state.applied = MAX_OF(s->plan.state.applied, s->account->applied_pending);
 		s->plan.state.mapped = MAX_OF(s->plan.state.mapped, s->account->mapped_pending);
 		s->plan.state.checkpoint =
-			MAX_OF(s->plan.state.checkpoint, s->account->checkpoint_pending);
+			MAX_OF(s->plan.state.checkpoint, s->account->head_copy_pending);
 		mutex_unlock(&s->account->lock);
 	}
 	/* The next home must have every trimmed row, and is sure to have only those applied. */
@@ -307,20 +307,20 @@ static struct error *build_cas(struct sending *s)
 	return NULL;
 }
 
-static struct error *send_cas(struct sending *s)
+static struct error *send_cas(struct group_commit *s)
 {
 	struct slice current = SLICE_NONE;
 	ROUTE_HOME(s->op, s->commit->engine, s->epoch);
 	return engine_cas(s->commit->engine, s->op, &s->cas, &current);
 }
 
-static void owe(const struct sending *s)
+static void owe(const struct group_commit *s)
 {
 	if (!s->account->is_pinned)
-		owe_projections(s->commit, s->account->id);
+		schedule_projections(s->commit, s->account->id);
 }
 
-static void group_is_true(struct sending *s)
+static void finish_committed(struct group_commit *s)
 {
 	int64_t count = 0;
 	for (struct commit_change *change = s->group; change; change = change->next)
@@ -332,8 +332,8 @@ static void group_is_true(struct sending *s)
 			count++;
 		}
 	metric_add(&changes_done, count);
-	if (s->noted_slice)
-		s->account->dirty_slice = s->noted_slice;
+	if (s->marked_bucket)
+		s->account->dirty_bucket = s->marked_bucket;
 	mutex_lock(&s->account->lock);
 	s->account->unmapped += (uint64_t)count;
 	s->account->last_commit_ns = clock_monotonic_ns();
@@ -344,7 +344,7 @@ static void group_is_true(struct sending *s)
 
 /* What the other data centres do not have yet stays uncertain to whoever made it, although it is
  * true here: the resolver brings it to them. */
-static struct error *spread_group(struct sending *s)
+static struct error *replicate_group(struct group_commit *s)
 {
 	if (!s->commit->engine->has_remote_datacenters)
 		return NULL;
@@ -356,14 +356,14 @@ static struct error *spread_group(struct sending *s)
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (has_row(change))
 			operations[count++] = change->operation.uuid;
-	struct error *err = spread_log(s->op, s->commit, s->account, operations, count);
+	struct error *err = replicate_log(s->op, s->commit, s->account, operations, count);
 	if (err)
 		err->kind = ERR_UNCERTAIN;
 	return err;
 }
 
 /* The head is what the CAS made of it, and so no older than the moment that it was sent. */
-static void install(struct sending *s, uint64_t sent_ns)
+static void install(struct group_commit *s, uint64_t sent_ns)
 {
 	mutex_lock(&s->account->lock);
 	s->account->looked_ns = MAX_OF(s->account->looked_ns, sent_ns);
@@ -382,7 +382,7 @@ static void install(struct sending *s, uint64_t sent_ns)
 	mutex_unlock(&s->account->lock);
 }
 
-static void forget_head(struct sending *s)
+static void forget_head(struct group_commit *s)
 {
 	mutex_lock(&s->account->lock);
 	head_done(&s->account->head);
@@ -390,7 +390,8 @@ static void forget_head(struct sending *s)
 	mutex_unlock(&s->account->lock);
 }
 
-static struct ledger_entry entry_of(const struct sending *s, const struct commit_change *change)
+static struct ledger_entry entry_of(
+	const struct group_commit *s, const struct commit_change *change)
 {
 	return (struct ledger_entry){.operation = change->operation,
 		.account = s->account->id,
@@ -401,7 +402,8 @@ static struct ledger_entry entry_of(const struct sending *s, const struct commit
 		.detail = change->ledger_detail};
 }
 
-static void record_uncertain(struct sending *s, const struct ledger_entry *entries, size_t count)
+static void record_uncertain(
+	struct group_commit *s, const struct ledger_entry *entries, size_t count)
 {
 	struct error *err = count && !s->account->is_pinned
 				    ? ledger_record(s->op, s->commit->ledger, entries, count)
@@ -412,7 +414,7 @@ static void record_uncertain(struct sending *s, const struct ledger_entry *entri
 
 /* All in one write: whoever begins a commit meanwhile waits for no more than that. What only was to
  * decide another's outcome is nobody's to know. */
-static void leave_uncertain(struct sending *s, struct error *err)
+static void leave_uncertain(struct group_commit *s, struct error *err)
 {
 	size_t count = 0;
 	for (const struct commit_change *change = s->group; change; change = change->next)
@@ -434,16 +436,16 @@ static void leave_uncertain(struct sending *s, struct error *err)
 		}
 }
 
-static void acknowledge_group(struct sending *s)
+static void acknowledge_group(struct group_commit *s)
 {
-	struct error *err = spread_group(s);
+	struct error *err = replicate_group(s);
 	if (err)
 		leave_uncertain(s, err);
 	else
-		group_is_true(s);
+		finish_committed(s);
 }
 
-static struct uuid first_open_operation(const struct sending *s)
+static struct uuid first_open_operation(const struct group_commit *s)
 {
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (has_row(change))
@@ -454,13 +456,13 @@ static struct uuid first_open_operation(const struct sending *s)
 static void pause_before(int attempt)
 {
 	uint64_t most = RETRY_FIRST_NS << MIN_OF(attempt, 7);
-	clock_sleep_ns(random_below(MIN_OF(most, RETRY_MOST_NS)) + 1);
+	clock_sleep_ns(random_below(MIN_OF(most, RETRY_MAX_NS)) + 1);
 }
 
 /* Finds out what became of the CAS just sent. Undecided as long as the account stands where it
  * stood: then the same CAS is sent again, on the same condition, so that at most one of them can
  * win. */
-static enum verdict resolve_until(struct sending *s, uint64_t until)
+static enum verdict resolve_until(struct group_commit *s, uint64_t until)
 {
 	metric_add(&uncertain_groups, 1);
 	for (int attempt = 0; clock_monotonic_ns() < until; attempt++) {
@@ -485,7 +487,7 @@ static enum verdict resolve_until(struct sending *s, uint64_t until)
 }
 
 /* Within the budget: what hangs is cut off there too. */
-static enum verdict resolve_group(struct sending *s)
+static enum verdict resolve_group(struct group_commit *s)
 {
 	uint64_t until = clock_monotonic_ns() + commit_settings.resolve_budget_ms * NS_PER_MS;
 	s->op->deadline_ns = until;
@@ -495,11 +497,11 @@ static enum verdict resolve_group(struct sending *s)
 }
 
 /* What became of one try, for each change that it was for. */
-static void note_try(const struct sending *s, const char *step, const char *outcome)
+static void note_try(const struct group_commit *s, const char *step, const char *outcome)
 {
 	for (const struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled)
-			steps_note(&(struct step_note){.op = change->op->id,
+			steps_record(&(struct step_event){.op = change->op->id,
 				.account = s->account->id.uuid,
 				.step = step,
 				.outcome = outcome,
@@ -509,7 +511,7 @@ static void note_try(const struct sending *s, const char *step, const char *outc
 }
 
 /* True when the group must be planned and sent again. */
-static bool settle_uncertain(struct sending *s, const struct error *cause)
+static bool settle_uncertain(struct group_commit *s, const struct error *cause)
 {
 	switch (resolve_group(s)) {
 	case VERDICT_APPLIED:
@@ -529,11 +531,11 @@ static bool settle_uncertain(struct sending *s, const struct error *cause)
 }
 
 /* An earlier attempt of this change turns out to be applied. */
-static struct error *spread_change(struct sending *s, struct commit_change *change)
+static struct error *replicate_change(struct group_commit *s, struct commit_change *change)
 {
 	if (!s->commit->engine->has_remote_datacenters)
 		return NULL;
-	struct error *err = spread_log(s->op, s->commit, s->account, &change->operation.uuid, 1);
+	struct error *err = replicate_log(s->op, s->commit, s->account, &change->operation.uuid, 1);
 	if (!err)
 		return NULL;
 	err->kind = ERR_UNCERTAIN;
@@ -545,7 +547,7 @@ static struct error *spread_change(struct sending *s, struct commit_change *chan
 /* The account has changed meanwhile: look for our own operations among what is new, then plan anew.
  * Whoever waits does so before the look, never between it and the next CAS: another node that
  * commits without a break would have been there again, each time. */
-static struct error *settle_conflict(struct sending *s)
+static struct error *settle_conflict(struct group_commit *s)
 {
 	metric_add(&conflicts, 1);
 	if (s->pauses++ >= 4)
@@ -557,7 +559,7 @@ static struct error *settle_conflict(struct sending *s)
 			head_find_operation(&s->account->head, change->operation.uuid);
 		if (change->is_settled || !row)
 			continue;
-		change->err = spread_change(s, change);
+		change->err = replicate_change(s, change);
 		change->modseq = row->modseq;
 		change->is_settled = true;
 		owe(s);
@@ -574,7 +576,7 @@ static bool is_all_done(const struct commit_change *group)
 }
 
 /* One attempt; NULL with work left over means: try again. */
-static struct error *attempt_group(struct sending *s)
+static struct error *attempt_group(struct group_commit *s)
 {
 	TRY(load_head(s));
 	if (!plan_group(s))
@@ -611,16 +613,16 @@ static struct error *attempt_group(struct sending *s)
  * a break would have changed it by then, each time. So whoever has just committed leaves the others
  * as long as a look and a commit take: always while there are any, and else now and then, since
  * nobody knows of one that has not won yet. */
-static void give_way(struct sending *s)
+static void yield_to_other_nodes(struct group_commit *s)
 {
 	struct commit_account *account = s->account;
 	uint64_t now = clock_monotonic_ns();
 	uint64_t turn_ns =
-		account->last_commit_ns + MIN_OF(3 * account->cas_took_ns, (uint64_t)RETRY_MOST_NS);
+		account->last_commit_ns + MIN_OF(3 * account->cas_took_ns, (uint64_t)RETRY_MAX_NS);
 	bool has_rival = account->lost_ns && now - account->lost_ns < RIVAL_LASTS_NS;
-	if (now < turn_ns && !has_rival && now - account->gave_way_ns < UNBROKEN_MOST_NS)
+	if (now < turn_ns && !has_rival && now - account->yielded_ns < UNBROKEN_MAX_NS)
 		return;
-	account->gave_way_ns = MAX_OF(now, turn_ns);
+	account->yielded_ns = MAX_OF(now, turn_ns);
 	if (now >= turn_ns || !s->commit->engine->is_shared)
 		return;
 	clock_sleep_ns(turn_ns - now);
@@ -637,7 +639,7 @@ static bool may_all_use_reserve(const struct commit_change *group)
 
 /* A full disk may have refused the group because of its other changes. Those that may use the disk
  * reserve stay unsettled, and are tried again by themselves. */
-static void fail_attempt(struct sending *s, const struct error *err)
+static void fail_attempt(struct group_commit *s, const struct error *err)
 {
 	bool may_be_disk = err->kind == ERR_UNAVAILABLE && !s->commit->engine->is_shared &&
 			   !s->op->may_use_reserve;
@@ -650,8 +652,8 @@ static void lead_group(
 	struct commit *commit, struct commit_account *account, struct commit_change *group)
 {
 	AUTO_OP(op, "commit");
-	struct sending s = {.op = &op, .commit = commit, .account = account, .group = group};
-	give_way(&s);
+	struct group_commit s = {.op = &op, .commit = commit, .account = account, .group = group};
+	yield_to_other_nodes(&s);
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
 		op.may_use_reserve = may_all_use_reserve(group);
 		struct error *err = attempt_group(&s);
@@ -700,7 +702,7 @@ static struct error *enqueue(struct op *op, struct commit *commit, struct commit
 	struct commit_change *change)
 {
 	/* What cannot be remembered must not be begun. */
-	if (!change->is_resolving && ledger_length(commit->ledger) >= LEDGER_MOST)
+	if (!change->is_resolving && ledger_length(commit->ledger) >= LEDGER_MAX)
 		return op_fail(op, ERR_UNAVAILABLE, "too many commits have an unknown outcome");
 	if (account->waiting >= commit_settings.waiting_changes) {
 		metric_add(&changes_refused, 1);
@@ -741,7 +743,7 @@ static void lead_while_needed(
 		lead_group(commit, account, group);
 		mutex_lock(&account->lock);
 		tell_group(group);
-		account_follow(account);
+		account_release_leader(account);
 	}
 }
 
@@ -751,7 +753,7 @@ struct error *commit_run(
 	MEMORY_EXEMPT(); /* it may lead the changes of others, and resolve an uncertain commit */
 	uint64_t begun = clock_monotonic_ns();
 	change->op = op;
-	change->surprises = 0;
+	change->stale_retries = 0;
 	change->operation.uuid = uuid_random();
 	change->err = NULL;
 	change->modseq = 0;

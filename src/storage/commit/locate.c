@@ -7,7 +7,7 @@
 #include "base/world.h"
 #include "storage/engine/site_orders.h"
 
-#define LOAD_AGAIN_MOST 4
+#define LOAD_AGAIN_MAX 4
 /* Each step of a move or a takeover takes one turn. */
 #define TURNS_MAX 10
 /* A client waits this long for a takeover. The next one goes on with it after as long again. */
@@ -57,7 +57,7 @@ static struct error *load_epoch(struct op *op, struct engine *engine, struct acc
 	/* Replicas are read one after another while others commit: what does not fit together is
 	 * read again before it is called damaged. */
 	for (int again = 0;
-		err && err->kind == ERR_CORRUPT && engine->is_shared && again < LOAD_AGAIN_MOST;
+		err && err->kind == ERR_CORRUPT && engine->is_shared && again < LOAD_AGAIN_MAX;
 		again++)
 		err = head_load(op, engine, partition, READ_SERIAL, head);
 	head->epoch = epoch;
@@ -105,12 +105,13 @@ static struct error *take_over(
 	if (account->is_pinned || !commit->take_over || op->defers_takeover ||
 		now_ns < account->next_takeover_ns)
 		return epoch_check_home(op, commit->engine, lost);
-	bool only_shows = op->only_shows, takes_known = op->takes_known;
-	op->only_shows = op->takes_known = false;
+	bool allows_stale_read = op->allows_stale_read,
+	     accepts_cached_head = op->accepts_cached_head;
+	op->allows_stale_read = op->accepts_cached_head = false;
 	struct error *err = commit->take_over(
 		op, commit->take_over_context, account->owner, now_ns + TAKEOVER_NS);
-	op->only_shows = only_shows;
-	op->takes_known = takes_known;
+	op->allows_stale_read = allows_stale_read;
+	op->accepts_cached_head = accepts_cached_head;
 	if (!err)
 		return NULL;
 	if (err->kind == ERR_TIMEOUT)
@@ -200,7 +201,7 @@ struct error *account_load(
 static struct error *load_relaxed(struct op *op, struct engine *engine, struct account_id account,
 	struct epoch epoch, struct head *head)
 {
-	if (!op->only_shows)
+	if (!op->allows_stale_read)
 		return NULL;
 	return head_load(op, engine, key_epoch(&op->arena, account, epoch), READ_RELAXED, head);
 }
@@ -223,7 +224,7 @@ struct error *account_load_copy(
 	if (is_local && !engine->has_remote_datacenters) {
 		TRY(load_relaxed(op, engine, account->owner, epoch, head));
 	} else if (is_away ||
-		   (is_local && op->only_shows && !sites_probe(op, engine, epoch.site))) {
+		   (is_local && op->allows_stale_read && !sites_probe(op, engine, epoch.site))) {
 		TRY(commit_read_copy(
 			op, commit, account->owner, epoch.generation, &rows, &has_copy));
 		TRY(head_build(op, &rows, head));

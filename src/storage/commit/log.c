@@ -15,7 +15,7 @@ struct tail_request {
 	uint64_t after;
 	bool with_recent;            /* if they reach back so far */
 	struct account_static state; /* `trimmed`: where the part in memory begins */
-	struct log_place place;
+	struct log_source place;
 	struct log_row *rows;
 	size_t count;
 	const struct commit *commit;
@@ -24,10 +24,10 @@ struct tail_request {
 	bool is_copy;
 };
 
-struct log_place log_place_of(
+struct log_source log_source_of(
 	const struct commit *commit, struct account_id owner, const struct head *head)
 {
-	return (struct log_place){generation_id(owner, head->epoch.generation),
+	return (struct log_source){generation_id(owner, head->epoch.generation),
 		head->is_copy ? NULL : epoch_home(commit->engine, head->epoch)};
 }
 
@@ -49,7 +49,7 @@ static void view_tail(
 	size_t from_recent = head->recent.count;
 	size_t from = head_tail_after(head, request->after);
 	request->state = head->state;
-	request->place = log_place_of(request->commit, request->owner, head);
+	request->place = log_source_of(request->commit, request->owner, head);
 	request->is_copy = head->is_copy;
 	if (request->with_recent && head_log_floor(head) <= request->after) {
 		from_recent = head_recent_after(head, request->after);
@@ -78,7 +78,7 @@ static struct error *copy_tail(struct op *op, const struct head *head, void *con
 }
 
 static struct error *read_segment(struct op *op, struct commit *commit,
-	const struct log_place *place, uint32_t segment, uint64_t from, uint64_t to, size_t most,
+	const struct log_source *place, uint32_t segment, uint64_t from, uint64_t to, size_t most,
 	struct engine_rows *ret_rows)
 {
 	struct arena *arena = &op->arena;
@@ -111,7 +111,7 @@ static struct error *decode_segment(
 	return NULL;
 }
 
-struct error *log_read_segment(struct op *op, struct commit *commit, const struct log_place *place,
+struct error *log_read_segment(struct op *op, struct commit *commit, const struct log_source *place,
 	uint32_t segment, uint64_t from, uint64_t to, struct log_walk *ret_walk)
 {
 	struct engine_rows found;
@@ -180,7 +180,7 @@ static void tell_damaged(struct op *op, const struct log_walk *segment, struct l
 	*walk = all;
 }
 
-struct error *log_read_trimmed(struct op *op, struct commit *commit, const struct log_place *place,
+struct error *log_read_trimmed(struct op *op, struct commit *commit, const struct log_source *place,
 	const struct account_static *state, uint64_t from, struct log_walk *ret_walk)
 {
 	size_t room = 0;
@@ -258,14 +258,14 @@ struct error *commit_log_walk(struct op *op, struct commit *commit, struct accou
 
 struct paging {
 	struct commit *commit;
-	const struct log_place *place;
+	const struct log_source *place;
 	const struct account_static *state;
 	const struct log_taker *taker;
 	uint32_t segment;
 	uint64_t after;
 };
 
-struct error *log_find_segment(struct op *op, struct commit *commit, const struct log_place *place,
+struct error *log_find_segment(struct op *op, struct commit *commit, const struct log_source *place,
 	const struct account_static *state, uint64_t after, uint32_t *ret_segment)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -326,7 +326,7 @@ static struct error *keep_page(struct op *op, void *context, const struct log_wa
 	return NULL;
 }
 
-struct error *log_read_page(struct op *op, struct commit *commit, const struct log_place *place,
+struct error *log_read_page(struct op *op, struct commit *commit, const struct log_source *place,
 	const struct account_static *state, uint64_t after, size_t most, struct log_walk *ret_walk)
 {
 	const struct log_taker keeper = {most, keep_page, ret_walk};
@@ -410,7 +410,7 @@ struct error *commit_log_visit(struct op *op, struct commit *commit, struct acco
 {
 	struct op scratch = *op;
 	arena_init(&scratch.arena);
-	scratch.errand = NULL;
+	scratch.overlapped = NULL;
 	*visit = (struct log_visit){
 		visit->take, visit->context, .last = modseq, .is_complete = true};
 	struct error *err = op_error_copy(op, visit_all(&scratch, commit, account, modseq, visit));
@@ -438,7 +438,7 @@ static struct error *rewind_tail(struct op *op, const struct head *head, void *c
 {
 	struct rewinding *r = context;
 	r->tail.state = head->state;
-	r->tail.place = log_place_of(r->tail.commit, r->tail.owner, head);
+	r->tail.place = log_source_of(r->tail.commit, r->tail.owner, head);
 	for (size_t i = head_tail_after(head, r->rewind->next); i-- > 0;)
 		take_previous(op, r, &head->tail[i]);
 	return NULL;
@@ -499,14 +499,14 @@ struct error *commit_log_since(struct op *op, struct commit *commit, struct acco
 	return NULL;
 }
 
-struct error *commit_log_known_since(struct op *op, struct commit *commit,
+struct error *commit_log_cached_since(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_row **ret_rows, size_t *ret_count,
 	bool *ret_complete)
 {
 	struct tail_request tail = tail_after(commit, account, modseq);
 	struct log_walk walk;
 	tail.with_recent = true;
-	TRY(commit_read_known(op, commit, account, copy_tail, &tail));
+	TRY(commit_read_cached(op, commit, account, copy_tail, &tail));
 	TRY(join(op, commit, &tail, &walk));
 	give_rows(&walk, ret_rows, ret_count, ret_complete);
 	return NULL;
@@ -539,7 +539,7 @@ struct error *log_read_unapplied(struct op *op, struct commit *commit,
 		{.with_recent = true, .commit = commit, .owner = account->owner}, ret_log, also,
 		context};
 	struct log_walk walk = {0};
-	TRY(commit_read_known(op, commit, account->id, copy_unapplied, &request));
+	TRY(commit_read_cached(op, commit, account->id, copy_unapplied, &request));
 	size_t most = account->page_rows;
 	const struct tail_request *tail = &request.tail;
 	if (tail->state.trimmed > tail->after) {
@@ -635,19 +635,20 @@ static struct error *find_once(struct op *op, struct commit *commit, struct comm
 	return NULL;
 }
 
-struct error *plan_find_once(struct op *op, struct commit_plan *plan, struct slice once_key,
-	uint64_t modseq, const struct log_row **ret_row)
+struct error *plan_find_idempotency_key(struct op *op, struct commit_plan *plan,
+	struct slice once_key, uint64_t modseq, const struct log_row **ret_row)
 {
 	const struct tail_request tail = planned_tail(op, plan, modseq);
 	return find_once(op, plan->commit, plan->account, &tail, once_key, ret_row);
 }
 
-struct error *commit_find_once(struct op *op, struct commit *commit, struct account_id id,
-	struct slice once_key, uint64_t modseq, const struct log_row **ret_row)
+struct error *commit_find_idempotency_key(struct op *op, struct commit *commit,
+	struct account_id id, struct slice once_key, uint64_t modseq,
+	const struct log_row **ret_row)
 {
 	struct tail_request tail = tail_after(commit, id, modseq);
 	tail.with_recent = true;
-	TRY(commit_read_known(op, commit, id, copy_tail, &tail));
+	TRY(commit_read_cached(op, commit, id, copy_tail, &tail));
 	struct commit_account *account = account_get(commit, id);
 	struct error *err = find_once(op, commit, account, &tail, once_key, ret_row);
 	account_put(commit, account);

@@ -1,7 +1,7 @@
 sources += files(
   'accounts.c',
   'apply.c',
-  'checkpoint.c',
+  'head_copy.c',
   'expire.c',
   'gaps.c',
   'group.c',
@@ -15,8 +15,8 @@ sources += files(
   'poll.c',
   'read.c',
   'resolve.c',
-  'spread.c',
+  'replicate.c',
   'sweep.c',
   'trim.c',
-  'unread.c',
+  'unreadable.c',
 )

@@ -47,8 +47,8 @@ void commit_on_lost_home(struct commit *commit,
 struct error *commit_adopt(struct op *op, struct commit *commit, struct account_id account)
 {
 	uint64_t modseq;
-	owe_projections(commit, account);
-	TRY(commit_finish(op, commit, account));
+	schedule_projections(commit, account);
+	TRY(commit_read_serial(op, commit, account));
 	TRY(commit_stored_modseq(op, commit, account, &modseq));
 	if (commit->listener)
 		commit->listener(commit->listener_context, account, modseq);

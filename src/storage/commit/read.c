@@ -115,11 +115,11 @@ static struct error *fall_back_to_copy(
 	struct op *op, struct commit *commit, struct commit_account *account, struct error *failure)
 {
 	bool has_copy;
-	if (!failure || !error_is_passing(failure) || !commit->engine->sites ||
-		account->is_pinned || !op_time_left_ns(op))
+	if (!failure || !error_is_outage(failure) || !commit->engine->sites || account->is_pinned ||
+		!op_time_left_ns(op))
 		return failure;
 	struct error *err = account_reload_copy(op, commit, account, &has_copy);
-	if (err && !error_is_passing(err))
+	if (err && !error_is_outage(err))
 		failure = op_wrap(op, failure, "the account's copy cannot be read either (%s)",
 			error_chain(&op->arena, err));
 	return has_copy ? NULL : failure;
@@ -141,7 +141,7 @@ static struct error *reload_serially(struct op *op, struct commit *commit,
 	if (if_needed)
 		err = fall_back_to_copy(op, commit, account, err);
 	mutex_lock(&account->lock);
-	account_follow(account);
+	account_release_leader(account);
 	mutex_unlock(&account->lock);
 	return err;
 }
@@ -161,7 +161,7 @@ static bool is_recent_copy(const struct commit *commit, const struct commit_acco
  * known: another node may have made it. */
 static bool is_known(const struct op *op, const struct commit_account *account, bool as_known)
 {
-	if (op->takes_known)
+	if (op->accepts_cached_head)
 		as_known |= clock_monotonic_ns() - account->looked_ns < KNOWN_LASTS_NS;
 	return as_known && account->head.exists;
 }
@@ -243,7 +243,7 @@ struct error *commit_read_state(struct op *op, struct commit *commit, struct acc
 	return commit_read(op, commit, account, copy_state, ret_state);
 }
 
-struct error *commit_read_known(struct op *op, struct commit *commit, struct account_id id,
+struct error *commit_read_cached(struct op *op, struct commit *commit, struct account_id id,
 	struct error *(*read)(struct op *op, const struct head *head, void *context), void *context)
 {
 	struct commit_account *account = account_get(commit, id);
@@ -252,7 +252,7 @@ struct error *commit_read_known(struct op *op, struct commit *commit, struct acc
 	return err;
 }
 
-struct error *commit_finish(struct op *op, struct commit *commit, struct account_id id)
+struct error *commit_read_serial(struct op *op, struct commit *commit, struct account_id id)
 {
 	struct commit_account *account = account_get(commit, id);
 	struct error *err = reload_serially(op, commit, account, false, NULL);

@@ -14,7 +14,7 @@
 
 #define RESOLVE_ATTEMPTS 8
 /* So many entries in a row without an answer: the engine is away. */
-#define FAILURES_MOST 4
+#define FAILURES_MAX 4
 
 static struct error *find_verdict(struct op *op, struct commit *commit,
 	struct commit_account *account, uint64_t expected, struct uuid operation,
@@ -34,7 +34,7 @@ static struct error *find_verdict(struct op *op, struct commit *commit,
 	}
 	if (head->state.trimmed > expected) {
 		struct log_walk walk;
-		const struct log_place place = log_place_of(commit, account->owner, head);
+		const struct log_source place = log_source_of(commit, account->owner, head);
 		TRY(log_read_trimmed(op, commit, &place, &head->state, expected, &walk));
 		const struct log_row *rows = walk.rows;
 		size_t count = walk.count;
@@ -96,7 +96,7 @@ static struct error *read_as_leader(struct op *op, struct commit *commit,
 		op, commit, account, entry->expected_modseq, entry->operation.uuid, ret_verdict);
 	mutex_lock(&account->lock);
 	*ret_exists = account->head.exists;
-	account_follow(account);
+	account_release_leader(account);
 	mutex_unlock(&account->lock);
 	return err;
 }
@@ -118,7 +118,7 @@ static struct error *decide(struct op *op, struct commit *commit, struct commit_
 	return op_fail(op, ERR_UNCERTAIN, "the outcome cannot be resolved now");
 }
 
-static struct error *spread_resolved(struct op *op, struct commit *commit,
+static struct error *replicate_resolved(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct ledger_entry *entry)
 {
 	mutex_lock(&account->lock);
@@ -126,10 +126,10 @@ static struct error *spread_resolved(struct op *op, struct commit *commit,
 	mutex_unlock(&account->lock);
 	/* Forgotten meanwhile, it cannot say which row that is. */
 	struct error *err = account->head.is_loaded
-				    ? spread_log(op, commit, account, &entry->operation.uuid, 1)
+				    ? replicate_log(op, commit, account, &entry->operation.uuid, 1)
 				    : op_fail(op, ERR_UNCERTAIN, "the account is being reloaded");
 	mutex_lock(&account->lock);
-	account_follow(account);
+	account_release_leader(account);
 	mutex_unlock(&account->lock);
 	return err;
 }
@@ -141,12 +141,12 @@ static struct error *settle(
 	const char *verdict = is_applied ? "applied" : "not_applied";
 	if (is_applied && commit->engine->has_remote_datacenters) {
 		struct commit_account *account = account_get(commit, entry->account);
-		struct error *err = spread_resolved(op, commit, account, entry);
+		struct error *err = replicate_resolved(op, commit, account, entry);
 		account_put(commit, account);
 		TRY(err);
 	}
 	if (is_applied) {
-		owe_projections(commit, entry->account);
+		schedule_projections(commit, entry->account);
 		if (commit->listener)
 			commit->listener(commit->listener_context, entry->account, entry->modseq);
 	}
@@ -183,7 +183,7 @@ struct round {
 
 static bool goes_on(const struct round *round)
 {
-	return round->failures < FAILURES_MOST && !round->commit->is_stopping;
+	return round->failures < FAILURES_MAX && !round->commit->is_stopping;
 }
 
 static void count_outcome(struct round *round, struct error *err)
@@ -215,7 +215,7 @@ static struct error *read_history(struct op *op, struct commit *commit,
 	if (!walk.is_complete || !walk.count)
 		return NULL;
 	struct epoch epoch;
-	TRY(commit_read_known(op, commit, oldest->account, copy_epoch, &epoch));
+	TRY(commit_read_cached(op, commit, oldest->account, copy_epoch, &epoch));
 	if (commit->engine->is_shared)
 		TRY(make_sure_of_quorum(op, commit, oldest->account, epoch));
 	for (size_t i = 0; i < walk.count; i++)
@@ -268,7 +268,7 @@ static bool is_of_part(const struct ledger_entry *entry, unsigned part, unsigned
 	return entry->account.uuid.bytes[15] % parts == part;
 }
 
-struct error *commit_resolve_owed(
+struct error *commit_resolve_pending(
 	struct op *op, struct commit *commit, unsigned part, unsigned parts)
 {
 	MEMORY_EXEMPT();

@@ -5,7 +5,7 @@
  * every sweep. After a node has started or fallen silent, all markers are checked again. */
 
 #include "storage/commit/commit_private.h"
-#include "storage/commit/unread.h"
+#include "storage/commit/unreadable.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,14 +46,14 @@ struct sweep {
 	struct commit *commit;
 	uint64_t now_us;
 	uint64_t shards;
-	struct unread_accounts unread; /* consecutive ones */
+	struct unreadable_accounts unread; /* consecutive ones */
 	bool is_partial;
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
 static uint32_t slice_at(uint64_t us)
 {
-	return (uint32_t)(us / DIRTY_SLICE_US);
+	return (uint32_t)(us / DIRTY_BUCKET_US);
 }
 
 /* Slices below this one are old enough to be retired. */
@@ -124,7 +124,7 @@ static struct error *inspect_last(
 	TRY(inspect(s, account, ret_finding));
 	if (*ret_finding != FOUND_CLEAN || !s->commit->engine->is_shared)
 		return NULL;
-	struct error *err = commit_finish(s->op, s->commit, account);
+	struct error *err = commit_read_serial(s->op, s->commit, account);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	return inspect(s, account, ret_finding);
@@ -141,7 +141,7 @@ static struct error *skip_unreadable(struct sweep *s, struct account_id account,
 	if (err->kind == ERR_CORRUPT)
 		return NULL;
 	s->is_partial = true;
-	unread_note(&s->unread, account);
+	unreadable_add(&s->unread, account);
 	return s->unread.count < UNREAD_MAX ? NULL : err;
 }
 
@@ -161,7 +161,7 @@ static struct error *check_account(
 		s->unread.count = 0;
 	}
 	if (*ret_finding == FOUND_UNFINISHED)
-		owe_projections(s->commit, account);
+		schedule_projections(s->commit, account);
 	if (*ret_finding != FOUND_CLEAN && *ret_finding != FOUND_ELSEWHERE)
 		hash_map_put(unfinished, ID_SLICE(account), s->commit);
 	else
@@ -235,7 +235,7 @@ static struct error *check_recent(struct sweep *s, struct hash_map *checked)
 
 bool is_follower_behind(const struct commit *commit, struct account_id account, const void *except)
 {
-	for (size_t i = 0; i < COMMIT_FOLLOWERS_MOST; i++) {
+	for (size_t i = 0; i < COMMIT_FOLLOWERS_MAX; i++) {
 		const struct commit_follower *follower = &commit->followers[i];
 		if (follower->is_behind && (!except || follower->context != except) &&
 			follower->is_behind(follower->context, account))
@@ -340,7 +340,7 @@ static struct error *retire_old(struct sweep *s)
 	}
 	struct error *err = buckets_retire(s->op, engine, &dirty_list, &old);
 	/* While a data centre is cut off the slices stay, and the next attempt is soon enough. */
-	if (err && !(engine->has_remote_datacenters && error_is_passing(err)))
+	if (err && !(engine->has_remote_datacenters && error_is_outage(err)))
 		return err;
 	if (err)
 		log_info(s->op, "buckets-kept", FIELD_TEXT("table", dirty_table.name),
@@ -354,7 +354,7 @@ static struct error *retire_old(struct sweep *s)
 
 void commit_share_sweep(struct commit *commit, struct sweep_share share)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	commit->sweep.wanted = share;
 }
 
@@ -365,7 +365,7 @@ static bool is_same_share(const struct sweep_share *a, const struct sweep_share 
 
 bool commit_sweep_is_urgent(struct commit *commit)
 {
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	return !is_same_share(&commit->sweep.wanted, &commit->sweep.share);
 }
 
@@ -374,7 +374,7 @@ static uint64_t take_share(struct commit *commit)
 {
 	struct sweep_state *state = &commit->sweep;
 	uint64_t shards = 0;
-	AUTO_LOCK(&commit->owed_lock);
+	AUTO_LOCK(&commit->pending_lock);
 	if (!is_same_share(&state->wanted, &state->share)) {
 		state->share = state->wanted;
 		state->changed_ns = clock_monotonic_ns();
@@ -464,6 +464,6 @@ struct error *commit_applied_before(struct op *op, struct commit *commit, uint64
 {
 	uint32_t slice;
 	TRY(buckets_low_water(op, commit->engine, &dirty_list, WORK_SHARDS, &slice));
-	*ret_us = MIN_OF(slice, first_kept(clock_realtime_us())) * DIRTY_SLICE_US;
+	*ret_us = MIN_OF(slice, first_kept(clock_realtime_us())) * DIRTY_BUCKET_US;
 	return NULL;
 }

@@ -14,7 +14,7 @@ struct sweep_share {
 
 /* Part of struct commit. All zero is the state at startup. */
 struct sweep_state {
-	struct sweep_share wanted; /* under owed_lock; the rest belongs to the sweeping thread */
+	struct sweep_share wanted; /* under pending_lock; the rest belongs to the sweeping thread */
 	struct sweep_share share;
 	uint64_t changed_ns;        /* when `share` last changed */
 	uint32_t next_slice;        /* earlier slices have been checked; 0: none has */

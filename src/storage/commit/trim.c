@@ -10,7 +10,7 @@ METRIC_COUNTER(
 
 #define SEGMENT_ENTRIES 4096
 /* Log rows that whoever opens a mailbox may have to read beside its map. */
-#define UNMAPPED_MOST 2048
+#define UNMAPPED_MAX 2048
 /* Past these a commit does not go on without a trim. */
 #define TAIL_ENTRIES_HARD 512
 #define TAIL_BYTES_HARD KIB(256)
@@ -75,7 +75,7 @@ static struct error *find_in_account(
 {
 	struct account_finder finder = *(const struct account_finder *)base;
 	finder.wanted = id;
-	TRY(commit_read_known(op, finder.commit, finder.account, copy_has, &finder));
+	TRY(commit_read_cached(op, finder.commit, finder.account, copy_has, &finder));
 	*ret_found = finder.found;
 	return NULL;
 }
@@ -100,7 +100,7 @@ static size_t count_mappable(const struct commit *commit, struct commit_account 
 /* While changes come one after the other, a chunk of the map is written for many of them; the first
  * one as soon as part of the log has been trimmed. */
 static bool wants_map(
-	struct commit_account *account, bool is_quiet, uint64_t *ret_mapped, bool *ret_is_owed)
+	struct commit_account *account, bool is_quiet, uint64_t *ret_mapped, bool *ret_is_lagging)
 {
 	AUTO_LOCK(&account->lock);
 	const struct head *head = &account->head;
@@ -109,8 +109,8 @@ static bool wants_map(
 	bool is_behind = *ret_mapped < head->state.trimmed ||
 			 head->tail_count - head_tail_after(head, *ret_mapped) >=
 				 commit_settings.tail_entries / 2;
-	*ret_is_owed = is_behind || head->state.mapped < account->mapped_pending;
-	return is_behind && (is_first || is_quiet || account->unmapped >= UNMAPPED_MOST);
+	*ret_is_lagging = is_behind || head->state.mapped < account->mapped_pending;
+	return is_behind && (is_first || is_quiet || account->unmapped >= UNMAPPED_MAX);
 }
 
 void commit_hurry_map(struct commit *commit, struct account_id account)
@@ -119,14 +119,14 @@ void commit_hurry_map(struct commit *commit, struct account_id account)
 		return; /* there each trim writes the map */
 	struct commit_account *cached = account_get(commit, account);
 	mutex_lock(&cached->lock);
-	cached->unmapped = MAX_OF(cached->unmapped, (uint64_t)UNMAPPED_MOST);
+	cached->unmapped = MAX_OF(cached->unmapped, (uint64_t)UNMAPPED_MAX);
 	mutex_unlock(&cached->lock);
 	account_put(commit, cached);
-	owe_projections(commit, account);
+	schedule_projections(commit, account);
 }
 
-struct error *map_behind_commit(struct op *op, struct commit *commit,
-	struct commit_account *account, bool is_quiet, bool *ret_is_owed)
+struct error *map_after_commit(struct op *op, struct commit *commit, struct commit_account *account,
+	bool is_quiet, bool *ret_is_lagging)
 {
 	uint64_t mapped;
 	const struct epoch epoch = marked_epoch(account);
@@ -136,12 +136,13 @@ struct error *map_behind_commit(struct op *op, struct commit *commit,
 	size_t count;
 	bool complete;
 	struct mutations out;
-	*ret_is_owed = false;
-	if (engine_is_atomic(commit->engine) || !wants_map(account, is_quiet, &mapped, ret_is_owed))
+	*ret_is_lagging = false;
+	if (engine_is_atomic(commit->engine) ||
+		!wants_map(account, is_quiet, &mapped, ret_is_lagging))
 		return NULL;
 	mutations_init(&out, &op->arena);
 	struct error *err =
-		commit_log_known_since(op, commit, account->id, mapped, &rows, &count, &complete);
+		commit_log_cached_since(op, commit, account->id, mapped, &rows, &count, &complete);
 	/* A hole stays one, and the map must not stop at it for ever: a mailbox whose map does not
 	 * hold what is counted is made anew from its rows. */
 	if (!err && !complete)
@@ -161,7 +162,7 @@ struct error *map_behind_commit(struct op *op, struct commit *commit,
 		/* Damage is nothing that waiting mends; the rest of the account's work goes on. */
 		log_error(op, "map-not-written", FIELD_ID("account", op, account->id.uuid),
 			FIELD_ERROR(op, err));
-		*ret_is_owed = false;
+		*ret_is_lagging = false;
 		return NULL;
 	}
 	mutex_lock(&account->lock);
@@ -215,7 +216,7 @@ static struct error *choose_copies(struct op *op, const struct head *head, void 
 	return NULL;
 }
 
-struct error *copy_behind_commit(
+struct error *copy_after_commit(
 	struct op *op, struct commit *commit, struct commit_account *account)
 {
 	struct copying copying = {.account = account};
@@ -223,13 +224,13 @@ struct error *copy_behind_commit(
 	bool is_planted_here = is_planted(BUG_TRIMMED_APPLIED) || is_planted(BUG_TRIMMED_EARLY);
 	if (engine_is_atomic(commit->engine) || is_planted_here)
 		return NULL;
-	TRY(commit_read_known(op, commit, account->id, choose_copies, &copying));
+	TRY(commit_read_cached(op, commit, account->id, choose_copies, &copying));
 	if (!copying.count)
 		return NULL;
 	struct account_id target = generation_id(account->owner, copying.epoch.generation);
 	mutations_init(&copies, &op->arena);
 	for (size_t i = 0; i < copying.count; i++)
-		spread_put_row(&copies, target, copying.segment, &copying.rows[i]);
+		replicate_put_row(&copies, target, copying.segment, &copying.rows[i]);
 	/* At the fallback level it is the home that must have them. */
 	ROUTE_HOME(op, commit->engine, copying.epoch);
 	TRY(engine_write(commit->engine, op, copies.items, copies.count, DURABLE));
@@ -261,7 +262,7 @@ static struct error *move_rows(struct op *op, struct commit *commit, struct comm
 		if (is_planted(BUG_TRIMMED_APPLIED) && row->modseq <= plan->state.applied)
 			continue;
 		if (row->modseq > before)
-			spread_put_row(out, target, segment, row);
+			replicate_put_row(out, target, segment, row);
 	}
 	if (is_planted(BUG_TRIMMED_EARLY))
 		plain->count = copies.count = 0;

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 
 #define BACK_OFF_FIRST_NS (50 * NS_PER_MS)
-#define BACK_OFF_MOST_NS (60 * NS_PER_S)
+#define BACK_OFF_MAX_NS (60 * NS_PER_S)
 #define WARNING_INTERVAL_NS (60 * NS_PER_S)
 
 void fallback_init(struct fallback *state, enum level primary, enum level fallback, uint64_t now_ns)
@@ -102,7 +102,7 @@ void fallback_end_probe(struct fallback *state, bool has_worked, uint64_t now_ns
 		return;
 	}
 	state->failures++;
-	state->back_off_ns = MIN_OF(state->back_off_ns * 2, BACK_OFF_MOST_NS);
+	state->back_off_ns = MIN_OF(state->back_off_ns * 2, BACK_OFF_MAX_NS);
 	state->next_probe_ns = now_ns + state->back_off_ns;
 	*ret_warning = warn(state, now_ns);
 }

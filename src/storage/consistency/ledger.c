@@ -362,7 +362,7 @@ size_t ledger_length(struct ledger *ledger)
 	return ledger->count;
 }
 
-bool ledger_find_once(struct op *op, struct ledger *ledger, struct account_id account,
+bool ledger_find_idempotency_key(struct op *op, struct ledger *ledger, struct account_id account,
 	struct slice once_key, struct ledger_entry *ret_entry)
 {
 	AUTO_LOCK(&ledger->lock);

@@ -39,5 +39,5 @@ void ledger_list(
 size_t ledger_length(struct ledger *ledger);
 
 /* An open entry with this once-key; false when there is none. */
-bool ledger_find_once(struct op *op, struct ledger *ledger, struct account_id account,
+bool ledger_find_idempotency_key(struct op *op, struct ledger *ledger, struct account_id account,
 	struct slice once_key, struct ledger_entry *ret_entry);

@@ -83,10 +83,11 @@ static void what_is_settled_is_gone(void **state)
 	assert_null(ledger_settle(&w->op, w->ledger, entry_of(1).operation, "applied"));
 	reopen(w);
 	assert_int_equal(ledger_length(w->ledger), 1);
-	assert_true(ledger_find_once(&w->op, w->ledger, entry_of(2).account, SLICE("key"), &entry));
+	assert_true(ledger_find_idempotency_key(
+		&w->op, w->ledger, entry_of(2).account, SLICE("key"), &entry));
 	assert_int_equal(entry.operation.uuid.bytes[0], 2);
-	assert_false(
-		ledger_find_once(&w->op, w->ledger, entry_of(2).account, SLICE("other"), &entry));
+	assert_false(ledger_find_idempotency_key(
+		&w->op, w->ledger, entry_of(2).account, SLICE("other"), &entry));
 }
 
 static void a_torn_last_record_is_dropped(void **state)

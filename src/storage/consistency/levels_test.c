@@ -11,7 +11,7 @@
 
 /* A replicated store that does what the test wrote down, and writes down what it was asked. */
 
-#define CALLS_MOST 32
+#define CALLS_MAX 32
 
 struct answer {
 	enum failure_code code; /* NONE: it works */
@@ -30,8 +30,8 @@ struct call {
 
 struct fake {
 	struct replicated store;
-	struct answer answers[CALLS_MOST];
-	struct call calls[CALLS_MOST];
+	struct answer answers[CALLS_MAX];
+	struct call calls[CALLS_MAX];
 	size_t call_count;
 	bool conflicts;
 	bool is_closed;
@@ -68,7 +68,7 @@ static const struct world_hooks hooks = {.monotonic_ns = read_clock,
 static struct error *answer(struct op *op, const char *verb, enum failure_request request,
 	enum level level, enum level commit_level, struct failure *ret_failure)
 {
-	assert_true(fake.call_count < CALLS_MOST);
+	assert_true(fake.call_count < CALLS_MAX);
 	uint64_t left_ns = op_time_left_ns(op);
 	struct call *call = &fake.calls[fake.call_count];
 	struct answer *planned = &fake.answers[fake.call_count++];

@@ -252,8 +252,8 @@ struct error *projection_overlay(struct op *op, const struct row_changes *change
 	return NULL;
 }
 
-struct error *projection_mend(struct op *op, struct engine *engine, const struct mutations *mended,
-	struct repair_report *inout_report)
+struct error *projection_write_repairs(struct op *op, struct engine *engine,
+	const struct mutations *mended, struct repair_report *inout_report)
 {
 	TRY(engine_write(engine, op, mended->items, mended->count, DURABLE));
 	inout_report->fixed += mended->count;
@@ -378,7 +378,7 @@ static struct error *mend_rows(struct op *op, const struct repairing *r)
 		else if (version)
 			mutations_delete(&out, row->table, row->partition, row->key, version);
 	}
-	return projection_mend(op, r->engine, &out, r->report);
+	return projection_write_repairs(op, r->engine, &out, r->report);
 }
 
 static struct error *repair(

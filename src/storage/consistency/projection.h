@@ -98,7 +98,7 @@ MUST_CHECK struct error *projection_repair(struct op *op, struct engine *engine,
 	struct repair_report *inout_report);
 
 /* Writes what such a comparison found, and counts it. */
-MUST_CHECK struct error *projection_mend(struct op *op, struct engine *engine,
+MUST_CHECK struct error *projection_write_repairs(struct op *op, struct engine *engine,
 	const struct mutations *mended, struct repair_report *inout_report);
 
 /* How many rows this process has put right: where nobody damages any, each is a bug. */

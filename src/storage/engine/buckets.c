@@ -40,7 +40,7 @@ static struct error *read_marks(struct op *op, struct engine *engine,
 			continue;
 		ret_marks->version[shard] = rows.rows[i].version;
 		struct error *err = row_decode(op, &bucket_mark_row, rows.rows[i].value, &mark);
-		if (engine_passes_over(op, &bucket_mark_table, err))
+		if (engine_skip_damaged(op, &bucket_mark_table, err))
 			continue;
 		TRY(err);
 		ret_marks->number[shard] = mark.number;

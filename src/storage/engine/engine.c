@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
-#include "storage/engine/seal.h"
+#include "storage/engine/checksum.h"
 #include "storage/engine/sites.h"
 #include "storage/engine/unsent.h"
 #include "base/memory.h"
@@ -29,13 +29,13 @@ static void take_off_seal(
 	const struct table *table, struct slice partition, struct engine_row *inout_row)
 {
 	struct slice value;
-	inout_row->is_damaged = !row_unseal(
+	inout_row->is_damaged = !row_strip_checksum(
 		table, partition, inout_row->key, inout_row->version, inout_row->value, &value);
 	inout_row->value = inout_row->is_damaged ? SLICE_NONE : value;
 	metric_add(&damaged, inout_row->is_damaged);
 }
 
-bool engine_passes_over(struct op *op, const struct table *table, const struct error *err)
+bool engine_skip_damaged(struct op *op, const struct table *table, const struct error *err)
 {
 	static _Atomic uint64_t told_ns;
 	static _Atomic(const struct table *) told;
@@ -140,8 +140,9 @@ static struct mutation *seal_all(
 	for (size_t i = 0; i < count; i++) {
 		sealed[i] = mutations[i];
 		if (!sealed[i].is_delete)
-			sealed[i].value = row_seal(arena, sealed[i].table, sealed[i].partition,
-				sealed[i].key, sealed[i].version, sealed[i].value);
+			sealed[i].value =
+				row_add_checksum(arena, sealed[i].table, sealed[i].partition,
+					sealed[i].key, sealed[i].version, sealed[i].value);
 	}
 	return sealed;
 }
@@ -179,7 +180,7 @@ struct error *engine_cas(
 	sealed.also = seal_all(&op->arena, cas->also, cas->also_count);
 	/* An engine may write it back as it is. */
 	if (cas->expected.ptr)
-		sealed.expected = row_seal(
+		sealed.expected = row_add_checksum(
 			&op->arena, cas->table, cas->partition, SLICE_NONE, 0, cas->expected);
 	*ret_current = SLICE_NONE;
 	struct error *err = engine->ops->cas(engine, op, &sealed, ret_current);

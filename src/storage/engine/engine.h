@@ -24,7 +24,7 @@ struct engine_row {
 	struct slice key;   /* empty: the static row */
 	struct slice value; /* an encoding of the table's row type */
 	uint64_t version;   /* 0 in CAS tables */
-	/* Its bytes are not those that were written (seal.h): `value` is empty, which no row's
+	/* Its bytes are not those that were written (checksum.h): `value` is empty, which no row's
 	 * encoding is. */
 	bool is_damaged;
 };
@@ -36,7 +36,7 @@ struct engine_rows {
 
 /* Was a row of many not read since it is damaged? Then it hides no other: whoever reads them goes
  * on to the next, and the log has it, one line a minute for a table. `err` may be NULL. */
-bool engine_passes_over(struct op *op, const struct table *table, const struct error *err);
+bool engine_skip_damaged(struct op *op, const struct table *table, const struct error *err);
 
 /* One of several rows to be read at once. */
 struct engine_read {
@@ -202,7 +202,7 @@ MUST_CHECK struct error *engine_compact(
  * what is read, when too few replicas answered. */
 static inline bool engine_may_read_relaxed(const struct op *op, const struct error *err)
 {
-	return err && op->only_shows &&
+	return err && op->allows_stale_read &&
 	       (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT) && op_time_left_ns(op);
 }
 

@@ -70,7 +70,7 @@ static enum error_kind expected_of_one(const struct try *try)
 static const enum level named_levels[] = {
 	LEVEL_NONE, LEVEL_LOCAL_QUORUM, LEVEL_EACH_QUORUM, LEVEL_SERIAL, LEVEL_LOCAL_SERIAL};
 
-#define TRIES_MOST                                                         \
+#define TRIES_MAX                                                          \
 	(ARRAY_SIZE(facts) * FAILURE_WRITE_COUNT * FAILURE_REQUEST_COUNT * \
 		ARRAY_SIZE(named_levels) * 2)
 
@@ -106,9 +106,9 @@ static void each_code_is_stated(void **state)
 static void each_failure_of_one_try_has_its_outcome(void **state)
 {
 	(void)state;
-	struct try *tries = calloc(TRIES_MOST, sizeof(*tries));
+	struct try *tries = calloc(TRIES_MAX, sizeof(*tries));
 	size_t count = all_tries(tries);
-	assert_int_equal(count, TRIES_MOST);
+	assert_int_equal(count, TRIES_MAX);
 	for (size_t i = 0; i < count; i++)
 		assert_int_equal(failure_outcome(tries[i].request, &tries[i].failure),
 			expected_of_one(&tries[i]));
@@ -120,7 +120,7 @@ static void each_failure_of_one_try_has_its_outcome(void **state)
 static void the_outcome_of_two_tries_is_as_uncertain_as_the_least_certain(void **state)
 {
 	(void)state;
-	struct try *tries = calloc(TRIES_MOST, sizeof(*tries));
+	struct try *tries = calloc(TRIES_MAX, sizeof(*tries));
 	size_t count = all_tries(tries);
 	size_t pairs = 0;
 	for (size_t i = 0; i < count; i++)

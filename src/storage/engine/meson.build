@@ -11,7 +11,7 @@ sources += files(
   'rocksdb_settings.c',
   'rocksdb_wal.c',
   'rows.c',
-  'seal.c',
+  'checksum.c',
   'site_orders.c',
   'sites.c',
   'stored_key.c',
@@ -23,7 +23,7 @@ unit_tests += {
   'engine_buckets': files('buckets_test.c'),
   'engine_failure': files('failure_test.c'),
   'engine_rocksdb': files('rocksdb_test.c'),
-  'engine_seal': files('seal_test.c'),
+  'engine_checksum': files('checksum_test.c'),
   'engine_wal_scan': files('wal_scan_test.c'),
 }
 concurrent_tests += ['engine_rocksdb']

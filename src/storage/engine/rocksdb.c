@@ -649,7 +649,7 @@ static rocksdb_options_t *family_options(
 }
 
 /* Each may add some milliseconds to the start. */
-#define OPENED_AHEAD_MOST 64
+#define OPENED_AHEAD_MAX 64
 
 /* The library opens 16 files with the store. Each other one makes its first reader wait until all
  * has been read that tells where its rows are: asking how large its range is does that now. What
@@ -658,7 +658,7 @@ static void open_files_ahead(struct rocksdb_engine *rocks)
 {
 	const rocksdb_livefiles_t *files = rocksdb_livefiles(rocks->db);
 	int count = rocksdb_livefiles_count(files);
-	for (int i = 0, opened = 0; i < count && opened < OPENED_AHEAD_MOST; i++) {
+	for (int i = 0, opened = 0; i < count && opened < OPENED_AHEAD_MAX; i++) {
 		if (strcmp(rocksdb_livefiles_column_family_name(files, i),
 			    family_names[FAMILY_ROWS]) != 0)
 			continue;

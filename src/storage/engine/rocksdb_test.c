@@ -217,16 +217,18 @@ static void keys_of_one_partition_stand_between_its_bounds(void **state)
 	static const char *const partitions[] = {"", "a", "\xff", "\xff\xff", "ab"};
 	for (size_t i = 0; i < ARRAY_SIZE(partitions); i++) {
 		struct slice partition = slice_from_cstr(partitions[i]);
-		struct slice end = rocksdb_partition_end(&op.arena, &once_table, partition);
-		struct slice first = rocksdb_key(&op.arena, &once_table, partition, SLICE_NONE);
-		struct slice last =
-			rocksdb_key(&op.arena, &once_table, partition, SLICE("\xff\xff\xff"));
+		struct slice end = rocksdb_partition_end(&op.arena, &idempotency_table, partition);
+		struct slice first =
+			rocksdb_key(&op.arena, &idempotency_table, partition, SLICE_NONE);
+		struct slice last = rocksdb_key(
+			&op.arena, &idempotency_table, partition, SLICE("\xff\xff\xff"));
 		assert_true(slice_compare(first, last) < 0);
 		assert_true(slice_compare(last, end) < 0);
-		assert_true(slice_compare(end, rocksdb_table_end(&op.arena, &once_table)) <= 0);
+		assert_true(
+			slice_compare(end, rocksdb_table_end(&op.arena, &idempotency_table)) <= 0);
 		for (size_t j = 0; j < ARRAY_SIZE(partitions); j++) {
-			struct slice other = rocksdb_key(
-				&op.arena, &once_table, slice_from_cstr(partitions[j]), SLICE("x"));
+			struct slice other = rocksdb_key(&op.arena, &idempotency_table,
+				slice_from_cstr(partitions[j]), SLICE("x"));
 			if (i != j)
 				assert_true(slice_compare(other, first) < 0 ||
 					    slice_compare(other, end) >= 0);
@@ -253,7 +255,7 @@ static void expired_rows_and_old_tombstones_are_dropped_and_others_kept(void **s
 	lasting.is_delete = true;
 	assert_true(rocksdb_value_read(rocksdb_value(&op.arena, &lasting), &stored));
 	assert_true(stored.is_delete && stored.expires_us > now_us);
-	struct mutation passing = {.table = &once_table, .value = SLICE("v"), .version = 3};
+	struct mutation passing = {.table = &idempotency_table, .value = SLICE("v"), .version = 3};
 	assert_true(rocksdb_value_read(rocksdb_value(&op.arena, &passing), &stored));
 	assert_true(stored.expires_us > now_us);
 	assert_false(rocksdb_value_read(SLICE("\x01\x02"), &stored));

@@ -255,7 +255,7 @@ static struct error *read_all_orders(struct op *op, struct engine *engine)
 		if (i == sites->local || !sites_get(sites, i).is_configured)
 			continue;
 		struct error *err = read_orders(op, engine, i, &there);
-		if (err && !error_is_passing(err))
+		if (err && !error_is_outage(err))
 			return err;
 	}
 	return local ? local : copy_orders_here(op, engine, here);

@@ -10,16 +10,16 @@
 #define WAITING_MAX 100000
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 
-struct held_hint *held_hint_new(struct bus *bus, struct bus_work name)
+struct held_notification *held_notification_new(struct bus *bus, struct bus_work name)
 {
-	struct held_hint *hint = HEAP_NEW(struct held_hint);
+	struct held_notification *hint = HEAP_NEW(struct held_notification);
 	hint->name = name;
 	hint->references = 1;
 	hint->bus = bus;
 	return hint;
 }
 
-void held_hint_end(struct held_hint *hint)
+void held_notification_end(struct held_notification *hint)
 {
 	if (!hint || --hint->references)
 		return;
@@ -46,18 +46,18 @@ static void set_retrying(struct backlog *backlog, struct waiting *waiting, bool 
 	waiting->is_retrying = is_retrying;
 }
 
-static void end_hint(struct backlog *backlog, struct held_hint **hint)
+static void end_hint(struct backlog *backlog, struct held_notification **hint)
 {
 	backlog->held -= *hint != NULL;
-	held_hint_end(*hint);
+	held_notification_end(*hint);
 	*hint = NULL;
 }
 
-static void abandon(struct held_hint *hint)
+static void abandon(struct held_notification *hint)
 {
 	if (hint)
 		hint->is_abandoned = true;
-	held_hint_end(hint);
+	held_notification_end(hint);
 }
 
 static void free_waiting(struct backlog *backlog, struct waiting *waiting)
@@ -144,7 +144,7 @@ static struct waiting *put(struct backlog *backlog, struct account_id account, u
 }
 
 /* A newer notification replaces an older one: whichever node gets it catches up with both. */
-static void hold(struct backlog *backlog, struct waiting *waiting, struct held_hint *hint)
+static void hold(struct backlog *backlog, struct waiting *waiting, struct held_notification *hint)
 {
 	if (!hint || (!waiting->hint && backlog->held >= backlog->options->held_max))
 		return;
@@ -155,7 +155,7 @@ static void hold(struct backlog *backlog, struct waiting *waiting, struct held_h
 }
 
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
-	struct held_hint *hint)
+	struct held_notification *hint)
 {
 	AUTO_LOCK(&backlog->lock);
 	struct waiting *waiting = put(backlog, account, delay_ns);
@@ -307,7 +307,7 @@ bool backlog_has(struct backlog *backlog, struct account_id account)
 	return backlog->forgotten != backlog->remembered || find(backlog, account);
 }
 
-void backlog_look(
+void backlog_status(
 	struct backlog *backlog, size_t *ret_waiting, size_t *ret_retrying, uint64_t *ret_oldest_ns)
 {
 	AUTO_LOCK(&backlog->lock);

@@ -9,7 +9,7 @@
 #include "storage/bus/bus.h"
 
 /* A change notification from the bus, acknowledged when its last reference is dropped. */
-struct held_hint {
+struct held_notification {
 	struct bus_work name;
 	_Atomic size_t references;
 	_Atomic bool is_abandoned; /* not acknowledged, so the bus gives it to another node */
@@ -17,9 +17,9 @@ struct held_hint {
 };
 
 /* The caller has the first reference. */
-struct held_hint *held_hint_new(struct bus *bus, struct bus_work name);
+struct held_notification *held_notification_new(struct bus *bus, struct bus_work name);
 /* Drops a reference. NULL is allowed. */
-void held_hint_end(struct held_hint *hint);
+void held_notification_end(struct held_notification *hint);
 
 enum turn_end {
 	TURN_DONE,
@@ -50,7 +50,7 @@ struct waiting {
 	unsigned faults;     /* those of them that were the account's own */
 	unsigned marks;      /* bits that the follower defines */
 	bool is_retrying;
-	struct held_hint *hint, *hint_of_turn;
+	struct held_notification *hint, *hint_of_turn;
 };
 
 struct backlog {
@@ -81,7 +81,7 @@ void backlog_pause(struct backlog *backlog, uint64_t until_ns);
 /* Adds the account; one that is waiting already keeps its time. Takes a reference to the hint, if
  * there is one and it is to be held. False: there is no room. */
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
-	struct held_hint *hint);
+	struct held_notification *hint);
 /* Makes the account due at once, even after a failure, and sets these marks. False: no room. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
 
@@ -108,5 +108,5 @@ void backlog_remember_later(struct backlog *backlog, uint64_t at_ns);
 bool backlog_has(struct backlog *backlog, struct account_id account);
 
 /* *ret_oldest_ns: since when the oldest account waits, on the monotonic clock; 0: none does. */
-void backlog_look(struct backlog *backlog, size_t *ret_waiting, size_t *ret_retrying,
+void backlog_status(struct backlog *backlog, size_t *ret_waiting, size_t *ret_retrying,
 	uint64_t *ret_oldest_ns);

@@ -11,7 +11,8 @@ static const struct backlog_options options = {.held_max = 32, .doublings = 7};
 struct world {
 	struct backlog backlog;
 	struct bus *bus;
-	struct held_hint *hint; /* this test's own reference, so that it stays to be looked at */
+	struct held_notification
+		*hint; /* this test's own reference, so that it stays to be looked at */
 	struct account_id account;
 };
 
@@ -20,7 +21,7 @@ static int set_up(void **state)
 	struct world *w = HEAP_NEW(struct world);
 	backlog_init(&w->backlog, &options);
 	w->bus = bus_local_new(local_hub_new(10));
-	w->hint = HEAP_NEW(struct held_hint);
+	w->hint = HEAP_NEW(struct held_notification);
 	w->hint->bus = w->bus;
 	w->hint->references = 1;
 	w->account.uuid = uuid_v7();
@@ -33,7 +34,7 @@ static int tear_down(void **state)
 	struct world *w = *state;
 	backlog_done(&w->backlog);
 	assert_int_equal(w->hint->references, 1);
-	held_hint_end(w->hint);
+	held_notification_end(w->hint);
 	bus_close(w->bus);
 	free(w);
 	return 0;
@@ -56,7 +57,7 @@ static size_t waiting(struct world *w)
 {
 	size_t count, retrying;
 	uint64_t oldest_ns;
-	backlog_look(&w->backlog, &count, &retrying, &oldest_ns);
+	backlog_status(&w->backlog, &count, &retrying, &oldest_ns);
 	assert_int_equal(oldest_ns != 0, count != 0);
 	return count;
 }

@@ -68,7 +68,7 @@ ROW(account_annotation_row, account_annotation,
 	COLUMN(account_annotation, modseq, COLUMN_U64),
 	COLUMN(account_annotation, value, COLUMN_BYTES));
 
-ROW(once_row, once,
+ROW(idempotency_row, once,
 	COLUMN(once, operation_id, COLUMN_UUID),
 	COLUMN(once, released, COLUMN_U8),
 	COLUMN(once, modseq, COLUMN_U64),
@@ -109,12 +109,12 @@ const struct table account_log_table = {
 	.ttl_s = 60 * 86400,
 };
 
-const struct table once_table = {
+const struct table idempotency_table = {
 	.name = "once",
 	.id = 3,
 	.kind = TABLE_PLAIN,
 	.partition = {{"account_id", KEY_UUID}, {"key", KEY_BYTES}},
-	.rows = {&once_row},
+	.rows = {&idempotency_row},
 	.ttl_s = 7 * 86400,
 };
 
@@ -156,7 +156,7 @@ struct slice key_log_segment(struct arena *arena, struct account_id account, uin
 	return key_account(arena, account, segment);
 }
 
-struct slice key_once(struct arena *arena, struct account_id account, struct slice once_key)
+struct slice key_idempotency(struct arena *arena, struct account_id account, struct slice once_key)
 {
 	struct buf key = buf_in(arena);
 	buf_append(&key, ID_SLICE(account));

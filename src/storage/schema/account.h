@@ -114,8 +114,8 @@ struct once {
 	struct uuid message_id;
 };
 
-extern const struct table once_table;
-extern const struct row_type once_row;
+extern const struct table idempotency_table;
+extern const struct row_type idempotency_row;
 
 /* Keys, each in the arena. */
 struct slice key_account(struct arena *arena, struct account_id account, uint32_t epoch);
@@ -123,4 +123,4 @@ struct slice key_account_row(struct arena *arena, enum account_row_kind kind, st
 struct slice key_annotation(struct arena *arena, struct mailbox_id mailbox, struct slice name);
 struct slice key_account_log(struct arena *arena, uint64_t modseq);
 struct slice key_log_segment(struct arena *arena, struct account_id account, uint32_t segment);
-struct slice key_once(struct arena *arena, struct account_id account, struct slice once_key);
+struct slice key_idempotency(struct arena *arena, struct account_id account, struct slice once_key);

@@ -6,7 +6,7 @@
 
 /* ---- work list: accounts that may hold unapplied log rows. Partition: shard, slice. ---- */
 
-#define DIRTY_SLICE_US (300 * UINT64_C(1000000))
+#define DIRTY_BUCKET_US (300 * UINT64_C(1000000))
 #define DIRTY_SHARDS 16
 /* As many more, behind them: of accounts that owe nothing, but whose followers may be behind. */
 #define DIRTY_FOLLOWED DIRTY_SHARDS

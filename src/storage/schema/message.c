@@ -43,21 +43,21 @@ ROW(message_summary_row, message_summary_columns,
 ROW(content_hold_row, content_hold,
 	COLUMN(content_hold, until_us, COLUMN_U64));
 
-ROW(message_place_row, message_place,
-	COLUMN(message_place, modseq, COLUMN_U64));
+ROW(message_location_row, message_location,
+	COLUMN(message_location, modseq, COLUMN_U64));
 
-ROW(message_gone_row, message_gone,
-	COLUMN(message_gone, modseq, COLUMN_U64),
-	COLUMN(message_gone, account_id, COLUMN_UUID),
-	COLUMN(message_gone, blob_id, COLUMN_UUID),
-	COLUMN(message_gone, mailbox_id, COLUMN_UUID),
-	COLUMN(message_gone, path, COLUMN_TEXT),
-	COLUMN(message_gone, internal_date_us, COLUMN_U64),
-	COLUMN(message_gone, flags, COLUMN_U16),
-	COLUMN(message_gone, in_vault, COLUMN_U8),
-	COLUMN(message_gone, state, COLUMN_U8),
-	COLUMN(message_gone, known_modseq, COLUMN_U64),
-	COLUMN(message_gone, keywords, COLUMN_BYTES));
+ROW(message_deletion_row, message_deletion,
+	COLUMN(message_deletion, modseq, COLUMN_U64),
+	COLUMN(message_deletion, account_id, COLUMN_UUID),
+	COLUMN(message_deletion, blob_id, COLUMN_UUID),
+	COLUMN(message_deletion, mailbox_id, COLUMN_UUID),
+	COLUMN(message_deletion, path, COLUMN_TEXT),
+	COLUMN(message_deletion, internal_date_us, COLUMN_U64),
+	COLUMN(message_deletion, flags, COLUMN_U16),
+	COLUMN(message_deletion, in_vault, COLUMN_U8),
+	COLUMN(message_deletion, state, COLUMN_U8),
+	COLUMN(message_deletion, known_modseq, COLUMN_U64),
+	COLUMN(message_deletion, keywords, COLUMN_BYTES));
 
 ROW(message_blocks_row, message_blocks,
 	COLUMN(message_blocks, size, COLUMN_U64),
@@ -100,12 +100,12 @@ const struct table message_table = {
 	.id = 6,
 	.kind = TABLE_PLAIN,
 	.partition = {{"message_id", KEY_UUID}},
-	.row_key = {[MESSAGE_PLACE] = {{"mailbox_id", KEY_UUID}, {"uid", KEY_U32}},
+	.row_key = {[MESSAGE_LOCATION] = {{"mailbox_id", KEY_UUID}, {"uid", KEY_U32}},
 		[MESSAGE_SHARER] = {{"sharer_id", KEY_UUID}}},
 	.rows = {[MESSAGE_HOLD] = &content_hold_row,
 		[MESSAGE_SUMMARY] = &message_summary_row,
-		[MESSAGE_PLACE] = &message_place_row,
-		[MESSAGE_GONE] = &message_gone_row,
+		[MESSAGE_LOCATION] = &message_location_row,
+		[MESSAGE_DELETION] = &message_deletion_row,
 		[MESSAGE_CONTENT] = &message_content_row,
 		[MESSAGE_SHARER] = &blob_ref_row,
 		[MESSAGE_BLOCKS] = &message_blocks_row},
@@ -147,10 +147,10 @@ struct slice key_message_bucket(struct arena *arena, struct mailbox_id mailbox, 
 	return buf_as_slice(&key);
 }
 
-struct slice key_place(struct arena *arena, struct mailbox_id mailbox, uint32_t uid)
+struct slice key_location(struct arena *arena, struct mailbox_id mailbox, uint32_t uid)
 {
 	struct buf key = buf_in(arena);
-	buf_u8(&key, MESSAGE_PLACE);
+	buf_u8(&key, MESSAGE_LOCATION);
 	buf_append(&key, ID_SLICE(mailbox));
 	buf_u32(&key, uid);
 	return buf_as_slice(&key);

@@ -43,8 +43,8 @@ extern const struct row_type mailbox_map_row;
 enum message_row_kind {
 	MESSAGE_HOLD = 0, /* under the id of content that belongs to no message */
 	MESSAGE_SUMMARY = 1,
-	MESSAGE_PLACE = 2,
-	MESSAGE_GONE = 3,
+	MESSAGE_LOCATION = 2,
+	MESSAGE_DELETION = 3,
 	/* The last one, so that reads of the others end before it. */
 	MESSAGE_CONTENT = 4,
 	MESSAGE_SHARER = 5, /* under the id of content: its rows of blob_ref once more */
@@ -75,14 +75,14 @@ struct content_hold {
 
 extern const struct row_type content_hold_row;
 
-struct message_place {
+struct message_location {
 	uint64_t modseq;
 };
 
 /* Where it was when it was last expunged. There may be other places. */
 enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
 
-struct message_gone {
+struct message_deletion {
 	uint64_t modseq; /* of the expunge: its time */
 	struct uuid account_id;
 	struct uuid blob_id;
@@ -109,7 +109,7 @@ struct message_blocks {
 };
 
 extern const struct table message_table;
-extern const struct row_type message_summary_row, message_place_row, message_gone_row,
+extern const struct row_type message_summary_row, message_location_row, message_deletion_row,
 	message_content_row, message_blocks_row;
 
 /* Messages by their Message-ID, whoever's they are: for administrators who look for one. Written
@@ -121,7 +121,7 @@ struct message_name {
 extern const struct table message_name_table;
 extern const struct row_type message_name_row;
 
-/* Which messages of an account have a MESSAGE_GONE row. Partition: account, period. */
+/* Which messages of an account have a MESSAGE_DELETION row. Partition: account, period. */
 #define VAULT_PERIOD_US (30 * 86400 * UINT64_C(1000000))
 
 struct vault {
@@ -143,7 +143,7 @@ extern const struct row_type shared_to_row;
 
 /* Keys, each in the arena. */
 struct slice key_message_bucket(struct arena *arena, struct mailbox_id mailbox, uint32_t uid);
-struct slice key_place(struct arena *arena, struct mailbox_id mailbox, uint32_t uid);
+struct slice key_location(struct arena *arena, struct mailbox_id mailbox, uint32_t uid);
 struct slice key_message_names(struct arena *arena, uint64_t name_hash);
 struct slice key_message_name(
 	struct arena *arena, struct account_id account, struct message_id message);

@@ -31,7 +31,7 @@ static void encode_column(const struct column *column, const void *row, struct b
 
 void row_encode(const struct row_type *type, const void *row, struct buf *out)
 {
-	assert(type->column_count <= ROW_MOST_COLUMNS);
+	assert(type->column_count <= ROW_MAX_COLUMNS);
 	buf_varint(out, type->column_count);
 	for (size_t i = 0; i < type->column_count; i++)
 		encode_column(&type->columns[i], row, out);
@@ -85,7 +85,7 @@ static void decode_column(struct reader *reader, const struct column *column, vo
 
 static struct reader read_encoding(struct slice bytes)
 {
-	return reader_of(slice_from(bytes, row_is_sealed(bytes) ? ROW_SEAL_SIZE : 0));
+	return reader_of(slice_from(bytes, row_has_checksum(bytes) ? ROW_CHECKSUM_SIZE : 0));
 }
 
 struct error *row_decode(

@@ -41,20 +41,20 @@ struct row_type {
 		.column_count = ARRAY_SIZE(column_array)                                           \
 	}
 
-/* A stored encoding may stand behind a seal (engine/seal.h), which what reads one passes over. The
+/* A stored encoding may stand behind a seal (engine/checksum.h), which what reads one passes over. The
  * mark is no number of columns, and no one bit makes it one. */
-#define ROW_SEAL_MARK 0xe6
-#define ROW_SEAL_SIZE 5
-#define ROW_MOST_COLUMNS 63
+#define ROW_CHECKSUM_MARK 0xe6
+#define ROW_CHECKSUM_SIZE 5
+#define ROW_MAX_COLUMNS 63
 
-static inline bool row_is_sealed(struct slice stored)
+static inline bool row_has_checksum(struct slice stored)
 {
-	return stored.len && (uint8_t)stored.ptr[0] == ROW_SEAL_MARK;
+	return stored.len && (uint8_t)stored.ptr[0] == ROW_CHECKSUM_MARK;
 }
 
 static inline bool row_may_be_unsealed(struct slice stored)
 {
-	return stored.len && (uint8_t)stored.ptr[0] <= ROW_MOST_COLUMNS;
+	return stored.len && (uint8_t)stored.ptr[0] <= ROW_MAX_COLUMNS;
 }
 
 /* Appends the encoding of *row. */

@@ -171,12 +171,13 @@ bool access_has_remote_homes(struct principal who)
 struct error *access_is_home_away(
 	struct op *op, struct principal who, struct account_id owner, bool *ret_is_away)
 {
-	struct account_facts facts;
-	bool takes_known = op->takes_known, only_shows = op->only_shows;
-	op->takes_known = op->only_shows = true;
-	struct error *err = account_facts_get(op, who.store, owner, &facts);
-	op->takes_known = takes_known;
-	op->only_shows = only_shows;
+	struct account_status facts;
+	bool accepts_cached_head = op->accepts_cached_head,
+	     allows_stale_read = op->allows_stale_read;
+	op->accepts_cached_head = op->allows_stale_read = true;
+	struct error *err = account_status_get(op, who.store, owner, &facts);
+	op->accepts_cached_head = accepts_cached_head;
+	op->allows_stale_read = allows_stale_read;
 	*ret_is_away = !err && facts.is_read_only;
 	return err;
 }

@@ -127,7 +127,7 @@ struct error *access_file_shared(struct op *op, struct principal who, struct sli
 	TRY(err);
 	/* The owner may be a recipient too, with the same key. */
 	struct buf named = buf_in(&op->arena);
-	uint8_t key[ONCE_KEY_SIZE];
+	uint8_t key[IDEMPOTENCY_KEY_SIZE];
 	buf_append(&named, request.once_key.len ? request.once_key : uuid_as_slice(&op->id));
 	buf_append(&named, ID_SLICE(mailbox.id));
 	sha256_of(buf_as_slice(&named), key);

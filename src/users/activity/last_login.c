@@ -51,7 +51,7 @@ struct error *last_login_list(struct op *op, struct engine *engine, struct accou
 	for (size_t i = 0; i < rows.count; i++) {
 		struct error *err =
 			row_decode(op, &last_login_row, rows.rows[i].value, &logins[count]);
-		if (engine_passes_over(op, &last_login_table, err))
+		if (engine_skip_damaged(op, &last_login_table, err))
 			continue;
 		TRY(err);
 		count++;

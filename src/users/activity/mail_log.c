@@ -146,7 +146,7 @@ static struct error *search_page(struct op *op, struct engine *engine, struct ma
 			return op_fail(
 				op, ERR_CORRUPT, "an entry of the mail log has an invalid key");
 		struct error *err = row_decode(op, &mail_event_row, rows.rows[i].value, &event);
-		if (engine_passes_over(op, &mail_log_table, err))
+		if (engine_skip_damaged(op, &mail_log_table, err))
 			continue;
 		TRY(err);
 		if (event.outcome < MAIL_OUTCOME_COUNT &&
@@ -196,7 +196,7 @@ struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_c
 			struct reader key = reader_of(slice_from(rows.rows[i].key, 1));
 			struct error *err =
 				row_decode(op, &mail_counts_row, rows.rows[i].value, &counts);
-			if (engine_passes_over(op, &mail_count_table, err) ||
+			if (engine_skip_damaged(op, &mail_count_table, err) ||
 				reader_u32(&key) < first)
 				continue;
 			TRY(err);

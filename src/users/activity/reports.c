@@ -168,7 +168,7 @@ struct error *reports_summarise(struct op *op, struct engine *engine, struct sli
 	hash_map_init(&s.by_name);
 	for (size_t i = 0; i < rows.count && !err; i++) {
 		err = add_report(&s, rows.rows[i].value);
-		if (engine_passes_over(op, &sender_report_table, err))
+		if (engine_skip_damaged(op, &sender_report_table, err))
 			err = NULL;
 	}
 	hash_map_done(&s.by_name);

@@ -11,7 +11,7 @@
 #include "base/random.h"
 #include "base/sync.h"
 
-#define TOKENS_MOST 1000
+#define TOKENS_MAX 1000
 #define SECRET_BYTES 32
 
 /* What was read of the store is believed so long … */
@@ -35,7 +35,7 @@ struct admin_tokens {
 	struct {
 		struct uuid id;
 		uint64_t used_us, noted_us;
-	} uses[TOKENS_MOST];
+	} uses[TOKENS_MAX];
 	size_t use_count;
 };
 
@@ -98,7 +98,7 @@ static struct error *read_all(struct op *op, struct admin_tokens *tokens,
 	*ret_infos = ARENA_ARRAY(&op->arena, struct admin_token_info, rows.count + 1);
 	for (size_t i = 0; i < rows.count; i++) {
 		struct error *err = read_row(op, &rows.rows[i], *ret_infos, ret_count);
-		if (!engine_passes_over(op, &admin_token_table, err))
+		if (!engine_skip_damaged(op, &admin_token_table, err))
 			TRY(err);
 	}
 	return NULL;
@@ -181,7 +181,7 @@ static bool note_use(
 	while (at < tokens->use_count && !uuid_equal(tokens->uses[at].id, id))
 		at++;
 	/* Many of them are of tokens that have gone; the others come again. */
-	if (at == TOKENS_MOST)
+	if (at == TOKENS_MAX)
 		tokens->use_count = at = 0;
 	if (at == tokens->use_count) {
 		tokens->uses[tokens->use_count++].id = id;
@@ -285,9 +285,9 @@ struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	uint8_t *hash = arena_alloc(&op->arena, SHA256_SIZE);
 	struct slice secret = make_secret(&op->arena);
 	TRY(read_all(op, tokens, &infos, &count));
-	if (count >= TOKENS_MOST)
+	if (count >= TOKENS_MAX)
 		return op_fail(op, ERR_LIMIT, "the limit of %d tokens is reached; revoke one first",
-			TOKENS_MOST);
+			TOKENS_MAX);
 	sha256_of(secret, hash);
 	token->hash = slice_of(hash, SHA256_SIZE);
 	token->created_us = clock_realtime_us();

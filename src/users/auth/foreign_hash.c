@@ -10,12 +10,12 @@
 #include "format/text/encoding.h"
 
 /* A check takes a second or so at the most, and a quarter of a gibibyte. */
-#define ROUNDS_MOST 2000000
-#define SHA_CRYPT_BYTES_MOST (64ULL * ROUNDS_MOST) /* rounds times the password's length */
-#define BCRYPT_COST_MOST 14
-#define MEMORY_MOST_KIB (256 * 1024ULL)
-#define PASSES_OVER_MEMORY_MOST 4
-#define LANES_MOST 16
+#define ROUNDS_MAX 2000000
+#define SHA_CRYPT_BYTES_MAX (64ULL * ROUNDS_MAX) /* rounds times the password's length */
+#define BCRYPT_COST_MAX 14
+#define MEMORY_MAX_KIB (256 * 1024ULL)
+#define PASSES_OVER_MEMORY_MAX 4
+#define LANES_MAX 16
 
 static const char too_costly[] = "verifying it would take too much time or memory";
 
@@ -75,7 +75,7 @@ static const char *sha_fault(struct slice settings)
 		if (!salt.ptr || !slice_parse_u64(slice_from(first, strlen("rounds=")), &rounds))
 			return malformed;
 	}
-	if (rounds > ROUNDS_MOST)
+	if (rounds > ROUNDS_MAX)
 		return too_costly;
 	return rounds >= 1000 && is_salt(salt, 16) ? NULL : malformed;
 }
@@ -85,7 +85,7 @@ static const char *bcrypt_fault(struct slice settings)
 	uint64_t cost;
 	if (settings.len != 2 || !slice_parse_u64(settings, &cost) || cost < 4 || cost > 31)
 		return malformed;
-	return cost > BCRYPT_COST_MOST ? too_costly : NULL;
+	return cost > BCRYPT_COST_MAX ? too_costly : NULL;
 }
 
 /* Of scrypt: 2 to the power of `log2` blocks of `size` * 128 bytes. */
@@ -93,8 +93,8 @@ static const char *scrypt_memory_fault(uint64_t log2, uint64_t size, uint64_t la
 {
 	if (!log2 || !size || !lanes)
 		return malformed;
-	uint64_t most = MEMORY_MOST_KIB * 1024 / 128;
-	return log2 > 30 || size > most || lanes > LANES_MOST || (size * lanes) << log2 > most
+	uint64_t most = MEMORY_MAX_KIB * 1024 / 128;
+	return log2 > 30 || size > most || lanes > LANES_MAX || (size * lanes) << log2 > most
 		       ? too_costly
 		       : NULL;
 }
@@ -170,7 +170,7 @@ static bool is_too_long_for(struct slice text, struct slice password)
 	bool has_rounds = slice_starts_with(text, SLICE("$5$rounds=")) ||
 			  slice_starts_with(text, SLICE("$6$rounds="));
 	return has_rounds && slice_split(&rest, '$', &number) && slice_parse_u64(number, &rounds) &&
-	       rounds * password.len > SHA_CRYPT_BYTES_MOST;
+	       rounds * password.len > SHA_CRYPT_BYTES_MAX;
 }
 
 static struct error *crypt_check(struct op *op, const struct scheme *scheme, struct slice text,
@@ -227,8 +227,8 @@ static const char *argon_fault(struct op *op, const struct scheme *scheme, struc
 	if (salt.len < 11 || rest.len < 6 || !is_bare_base64(salt) || !is_bare_base64(rest) ||
 		!passes || !lanes || memory_kib < 8 * lanes)
 		return malformed;
-	return memory_kib > MEMORY_MOST_KIB || lanes > LANES_MOST ||
-			       passes > PASSES_OVER_MEMORY_MOST * MEMORY_MOST_KIB / memory_kib
+	return memory_kib > MEMORY_MAX_KIB || lanes > LANES_MAX ||
+			       passes > PASSES_OVER_MEMORY_MAX * MEMORY_MAX_KIB / memory_kib
 		       ? too_costly
 		       : NULL;
 }
@@ -322,7 +322,7 @@ static const char *pbkdf2_fault(struct op *op, const struct scheme *scheme, stru
 	struct slice salt, key;
 	if (!pbkdf2_parse(op, scheme, text, &salt, &rounds, &key))
 		return malformed;
-	return rounds > ROUNDS_MOST ? too_costly : NULL;
+	return rounds > ROUNDS_MAX ? too_costly : NULL;
 }
 
 static struct error *pbkdf2_check(struct op *op, const struct scheme *scheme, struct slice text,
@@ -431,7 +431,7 @@ struct error *foreign_hash_take(
 {
 	struct scheme scheme;
 	struct slice name, text, hash = with_scheme(op, given);
-	if (!split(hash, &name, &text) || hash.len > FOREIGN_HASH_MOST ||
+	if (!split(hash, &name, &text) || hash.len > FOREIGN_HASH_MAX ||
 		slice_find_char(hash, '\0') < hash.len)
 		return op_fail(op, ERR_INVALID, "the password hash cannot be used: %s", malformed);
 	*ret_is_password = is_plain(name);

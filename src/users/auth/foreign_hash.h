@@ -7,7 +7,7 @@
 #include "base/op.h"
 
 /* With its scheme. */
-#define FOREIGN_HASH_MOST 1024
+#define FOREIGN_HASH_MAX 1024
 
 /* A stored hash of ours has no scheme in front. */
 static inline bool hash_is_foreign(struct slice stored)

@@ -205,7 +205,7 @@ struct error *password_take(
  * whether there is such a user or not, and whoever made the hash. */
 static struct {
 	struct mutex lock;
-	char hash[FOREIGN_HASH_MOST];
+	char hash[FOREIGN_HASH_MAX];
 	size_t len;
 } last_foreign = {.lock = MUTEX_INIT};
 

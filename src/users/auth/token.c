@@ -59,7 +59,7 @@ struct error *token_list(struct op *op, struct accounts *accounts, struct accoun
 			uuid_from_slice(slice_from(rows.rows[i].key, 1), &token->id)
 				? row_decode(op, &user_token_row, rows.rows[i].value, &token->row)
 				: op_fail(op, ERR_CORRUPT, "a token has an invalid key");
-		if (engine_passes_over(op, &user_token_table, err))
+		if (engine_skip_damaged(op, &user_token_table, err))
 			continue;
 		TRY(err);
 		*ret_count += token->row.kind == kind;

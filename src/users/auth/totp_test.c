@@ -27,7 +27,7 @@ static void a_login_works_at_the_read_fallback_level(void **state)
 
 	fault_set_short_sighted(world.engine, true);
 	assert_non_null(totp_is_enabled(op, accounts, with, &is_enabled));
-	op->only_shows = true;
+	op->allows_stale_read = true;
 	assert_null(totp_is_enabled(op, accounts, with, &is_enabled));
 	assert_true(is_enabled);
 	assert_null(totp_is_enabled(op, accounts, without, &is_enabled));

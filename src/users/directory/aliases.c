@@ -398,7 +398,7 @@ static struct error *list_alias(
 	if (!aliases->is_stored_form && slice_starts_with(name, FORWARD_PREFIX))
 		return NULL;
 	struct error *err = alias_read(op, accounts, name, info, &found);
-	if (engine_passes_over(op, &alias_table, err))
+	if (engine_skip_damaged(op, &alias_table, err))
 		return NULL;
 	TRY(err);
 	info->address = name;
@@ -441,7 +441,7 @@ static struct error *list_forward(
 		return NULL;
 	struct error *err = forward_get(op, accounts, slice_from(name, FORWARD_PREFIX.len),
 		&forwards->items[forwards->count]);
-	if (err && (err->kind == ERR_NOT_FOUND || engine_passes_over(op, &alias_table, err)))
+	if (err && (err->kind == ERR_NOT_FOUND || engine_skip_damaged(op, &alias_table, err)))
 		return NULL;
 	TRY(err);
 	forwards->count++;

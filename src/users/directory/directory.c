@@ -106,7 +106,7 @@ struct error *accounts_hold_records(struct op *op, struct accounts *accounts, un
 	for (size_t i = 0; i < *ret_count; i++) {
 		struct error *err = directory_hold(
 			op, accounts, (enum directory_kind)kind, names[i], inout_report);
-		if (!engine_passes_over(op, table_of((enum directory_kind)kind), err))
+		if (!engine_skip_damaged(op, table_of((enum directory_kind)kind), err))
 			TRY(err);
 	}
 	if (*ret_count)
@@ -154,7 +154,7 @@ struct error *accounts_hold_names(struct op *op, struct accounts *accounts, unsi
 	for (size_t i = 0; i < rows.count; i++) {
 		struct error *err = hold_name(op, accounts, (enum directory_kind)kind, partition,
 			&rows.rows[i], inout_report);
-		if (!engine_passes_over(op, table_of((enum directory_kind)kind), err))
+		if (!engine_skip_damaged(op, table_of((enum directory_kind)kind), err))
 			TRY(err);
 	}
 	struct buf last = buf_in(&op->arena);

@@ -175,7 +175,7 @@ static struct error *list_domain(
 	struct slice encoded;
 	bool found;
 	struct error *err = record_read(op, accounts, &domain_table, name, &row, &encoded, &found);
-	if (engine_passes_over(op, &domain_table, err))
+	if (engine_skip_damaged(op, &domain_table, err))
 		return NULL;
 	TRY(err);
 	*ret_taken = found && row.state == RECORD_LIVE;

@@ -20,7 +20,7 @@ static void apply(struct op *op, const struct engine_row *row, struct user *user
 	*(kind == OVERRIDE_PASSWORD ? &user->password_override_us : &user->disabling_override_us) =
 		row->version;
 	/* A damaged row must not bring the old password back, so it disables the user. */
-	bool is_damaged = engine_passes_over(
+	bool is_damaged = engine_skip_damaged(
 		op, &user_override_table, row_decode(op, &user_row, row->value, &stored));
 	if (!is_damaged && !uuid_equal(stored.account_id, user->account_id))
 		return;

@@ -273,7 +273,7 @@ static struct error *refuse_alias(
 		return op_fail(op, ERR_INVALID,
 			SLICE_FMT " is an alias of the domain; remove that alias first",
 			SLICE_ARG(name));
-	return err && (err->kind == ERR_NOT_FOUND || engine_passes_over(op, &domain_table, err))
+	return err && (err->kind == ERR_NOT_FOUND || engine_skip_damaged(op, &domain_table, err))
 		       ? NULL
 		       : err;
 }
@@ -288,7 +288,7 @@ static struct error *drop_patterns(
 			err = domain_set_pattern(op, accounts, name,
 				(struct address_pattern){
 					.expression = list.patterns[i].expression});
-	return err && (err->kind == ERR_NOT_FOUND || engine_passes_over(op, &domain_table, err))
+	return err && (err->kind == ERR_NOT_FOUND || engine_skip_damaged(op, &domain_table, err))
 		       ? NULL
 		       : err;
 }

@@ -4,7 +4,7 @@
 
 #include "base/arena.h"
 
-#define KEPT_MOST 100000
+#define KEPT_MAX 100000
 
 struct recent_value {
 	uint64_t until_ns;
@@ -72,7 +72,7 @@ void recent_keep_bytes(
 	if (value.len)
 		memcpy(kept->bytes, value.ptr, value.len);
 	AUTO_LOCK(&recent->lock);
-	if (recent->values.count >= KEPT_MOST)
+	if (recent->values.count >= KEPT_MAX)
 		forget(recent);
 	free(hash_map_put(&recent->values, name, kept));
 }

@@ -10,9 +10,9 @@
 
 /* Of each shard at a time: more while nobody is found among them. */
 #define PAGE_NAMES 100
-#define PAGE_NAMES_MOST 3200
+#define PAGE_NAMES_MAX 3200
 /* RFC 5321 4.5.3.1, and some for folded names. */
-#define ADDRESS_MOST 1024
+#define ADDRESS_MAX 1024
 #define ATTEMPTS 16
 
 /* Whoever signs in only to read can do so while nothing can be changed. That there is no such row
@@ -241,7 +241,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		.page_names = PAGE_NAMES};
 	struct page page = {.end = part->after};
 	bool is_full = false;
-	char end[ADDRESS_MOST];
+	char end[ADDRESS_MAX];
 	if (part->domain.len)
 		TRY(domain_normalise(op, part->domain, &listing.domain));
 	do {
@@ -253,7 +253,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		if (listing.taken != taken || is_full || page.end.len > sizeof(end))
 			continue;
 		/* Of many names that nobody asked for only the last is kept. */
-		listing.page_names = MIN_OF(listing.page_names * 2, PAGE_NAMES_MOST);
+		listing.page_names = MIN_OF(listing.page_names * 2, PAGE_NAMES_MAX);
 		size_t len = page.end.len;
 		if (len)
 			memcpy(end, page.end.ptr, len);

@@ -495,7 +495,7 @@ static struct error *list_user(
 	struct slice encoded;
 	bool found;
 	struct error *err = record_read(op, accounts, &user_table, name, &row, &encoded, &found);
-	if (engine_passes_over(op, &user_table, err))
+	if (engine_skip_damaged(op, &user_table, err))
 		return NULL;
 	TRY(err);
 	*ret_taken = found && row.state != RECORD_DELETED;

@@ -262,7 +262,7 @@ struct error *identities_read(struct op *op, struct identity_owner owner, bool r
 	if (!err)
 		return read_stored(op, owner, ret_identities);
 	/* An account that is read-only for now can still show what it has. */
-	if (!ret_identities->count || !error_is_passing(err))
+	if (!ret_identities->count || !error_is_outage(err))
 		return err;
 	log_warn(op, "identities-not-refreshed", FIELD_ID("account", op, owner.account.uuid),
 		FIELD_ERROR(op, err));

@@ -13,11 +13,11 @@ struct error *sieve_memory_has(struct op *op, struct mail_store *store, struct a
 	struct sieve_memory memory = {0};
 	bool is_found;
 	TRY(engine_get(mail_store_engine(store), op, &sieve_memory_table,
-		key_once(&op->arena, account, key), key_kind_row(&op->arena, 0), READ_NORMAL,
+		key_idempotency(&op->arena, account, key), key_kind_row(&op->arena, 0), READ_NORMAL,
 		&is_found, &row));
 	struct error *err = is_found ? row_decode(op, &sieve_memory_row, row.value, &memory) : NULL;
 	*ret_has = !err && clock_realtime_us() < memory.until_us;
-	return engine_passes_over(op, &sieve_memory_table, err) ? NULL : err;
+	return engine_skip_damaged(op, &sieve_memory_table, err) ? NULL : err;
 }
 
 struct error *sieve_memory_add(struct op *op, struct mail_store *store, struct account_id account,
@@ -28,7 +28,7 @@ struct error *sieve_memory_add(struct op *op, struct mail_store *store, struct a
 		.until_us = now_us + MIN_OF(seconds, (uint64_t)SIEVE_MEMORY_MAX_S) * US_PER_S};
 	struct mutations rows;
 	mutations_init(&rows, &op->arena);
-	mutations_put(&rows, &sieve_memory_table, key_once(&op->arena, account, key),
+	mutations_put(&rows, &sieve_memory_table, key_idempotency(&op->arena, account, key),
 		key_kind_row(&op->arena, 0), row_encode_in(&op->arena, &sieve_memory_row, &memory),
 		now_us);
 	return engine_write(mail_store_engine(store), op, rows.items, rows.count, DURABLE);

@@ -25,7 +25,7 @@ struct scene {
 	struct cql_failure failure;
 	struct error *err;
 	uint64_t took_ms;
-	bool was_on_errand;
+	bool was_overlapped;
 	char file[64]; /* removed at the end */
 };
 
@@ -336,7 +336,7 @@ static void look_at_the_server(struct op *op, void *context)
 	(void)op;
 	struct scene *s = context;
 	EVENTUALLY(fake_server_counts(s->server).requests == 1);
-	s->was_on_errand = true;
+	s->was_overlapped = true;
 }
 
 static void an_errand_is_run_while_the_answer_is_on_its_way(void **state)
@@ -344,11 +344,11 @@ static void an_errand_is_run_while_the_answer_is_on_its_way(void **state)
 	struct scene *s = *state;
 	given_client(s, (struct fake_options){0});
 	given_script(s, FAKE_LATE);
-	struct op_errand errand = {.run = look_at_the_server, .context = s};
-	op_give_errand(&s->op, &errand);
+	struct overlapped_work overlapped = {.run = look_at_the_server, .context = s};
+	op_set_overlapped(&s->op, &overlapped);
 	when_executed(s, "late", false, PATIENCE_MS);
 	then_echo_is(s, "late");
-	assert_true(s->was_on_errand);
+	assert_true(s->was_overlapped);
 }
 
 static void ask_too(struct op *op, void *context)
@@ -359,7 +359,7 @@ static void ask_too(struct op *op, void *context)
 	assert_int_equal(fake_server_counts(s->server).requests, 0);
 	when_executed(s, "errand", false, PATIENCE_MS);
 	then_echo_is(s, "errand");
-	s->was_on_errand = true;
+	s->was_overlapped = true;
 }
 
 static void ask_nothing(struct op *op, void *context)
@@ -373,13 +373,13 @@ static void a_request_waits_for_that_of_its_errand_to_go_together(void **state)
 	struct scene *s = *state;
 	given_client(s, (struct fake_options){0});
 	fake_server_always(s->server, FAKE_ECHO);
-	struct op_errand errand = {.run = ask_too, .context = s, .asks_soon = true};
-	op_give_errand(&s->op, &errand);
+	struct overlapped_work overlapped = {.run = ask_too, .context = s, .asks_soon = true};
+	op_set_overlapped(&s->op, &overlapped);
 	when_executed(s, "first", false, PATIENCE_MS);
 	then_echo_is(s, "first");
-	assert_true(s->was_on_errand);
-	errand.run = ask_nothing;
-	op_give_errand(&s->op, &errand);
+	assert_true(s->was_overlapped);
+	overlapped.run = ask_nothing;
+	op_set_overlapped(&s->op, &overlapped);
 	when_executed(s, "alone", false, PATIENCE_MS);
 	then_echo_is(s, "alone");
 }

@@ -47,7 +47,7 @@ struct crowd {
 static void begin_more(struct crowd *crowd, struct op *op)
 {
 	size_t first = crowd->begun;
-	bool goes_along = op->errand && op->errand->asks_soon;
+	bool goes_along = op->overlapped && op->overlapped->asks_soon;
 	bool hold = goes_along || crowd->count - crowd->begun > 1;
 	for (; crowd->begun < crowd->count && crowd->active < crowd->limit; crowd->begun++) {
 		struct cql_execution *execution = &crowd->executions[crowd->begun];
@@ -55,7 +55,7 @@ static void begin_more(struct crowd *crowd, struct op *op)
 		crowd->active += !execution->is_over;
 	}
 	if (goes_along && crowd->active)
-		op_run_errand(op);
+		op_run_overlapped(op);
 	for (size_t i = first; hold && i < crowd->begun; i++)
 		cql_execution_flush(&crowd->executions[i]);
 }
@@ -91,7 +91,7 @@ static void execute(struct cql_cluster *cluster, struct cql_execution *execution
 	for (;;) {
 		begin_more(&crowd, op);
 		if (crowd.active)
-			op_run_errand(op);
+			op_run_overlapped(op);
 		uint64_t wake = advance(&crowd);
 		if (crowd.first == count)
 			break;

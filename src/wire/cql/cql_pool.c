@@ -9,7 +9,7 @@
 
 /* So many requests share one connection before the next is used as well: those that are on their
  * way at the same time go out, and are answered, in fewer calls of the kernel. */
-#define SHARING_MOST 128
+#define SHARING_MAX 128
 
 static struct cql_slot *slot_of(struct cql_node *node, const struct cql_connection *connection)
 {
@@ -161,7 +161,7 @@ struct cql_connection *cql_pool_pick(struct cql_node *node)
 							cql_connection_in_flight(best)))
 			continue;
 		best = slot->connection;
-		if (cql_connection_in_flight(best) < SHARING_MOST)
+		if (cql_connection_in_flight(best) < SHARING_MAX)
 			break;
 	}
 	return best ? cql_connection_ref(best) : NULL;

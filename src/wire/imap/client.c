@@ -11,14 +11,14 @@
 #include "wire/imap/reason.h"
 
 /* Of one command, however slowly it comes. */
-#define COMMAND_MOST_NS (30 * 60 * NS_PER_S)
+#define COMMAND_MAX_NS (30 * 60 * NS_PER_S)
 #define LOOK_EVERY_MS 200
 #define READ_BYTES KIB(64)
 /* A SEARCH of more than a million messages. */
-#define TEXT_BYTES_MOST MIB(16)
-#define LITERALS_MOST 64
+#define TEXT_BYTES_MAX MIB(16)
+#define LITERALS_MAX 64
 /* Data before a command's end: each message gives one. */
-#define RESPONSES_MOST 1000000
+#define RESPONSES_MAX 1000000
 /* How long the end of a session is waited for. */
 #define GOODBYE_MS 2000L
 
@@ -305,9 +305,9 @@ static struct error *next_response(struct op *op, struct imap_client *client,
 	struct patience *patience, struct imap_response *ret_response)
 {
 	struct imap_cutter cutter = {0};
-	const struct imap_limits_of_source limits = {.text_bytes = TEXT_BYTES_MOST,
+	const struct imap_limits_of_source limits = {.text_bytes = TEXT_BYTES_MAX,
 		.literal_bytes = client->config->literal_bytes,
-		.literals = LITERALS_MOST};
+		.literals = LITERALS_MAX};
 	for (;;) {
 		size_t len;
 		struct slice bytes = slice_from(buf_as_slice(&client->input), client->used);
@@ -382,7 +382,7 @@ struct exchange {
 static struct error *read_to_end(struct op *op, struct exchange *exchange, bool for_leave)
 {
 	struct imap_client *client = exchange->client;
-	for (size_t i = 0; i < RESPONSES_MOST; i++) {
+	for (size_t i = 0; i < RESPONSES_MAX; i++) {
 		struct imap_response response = {0};
 		TRY(next_response(op, client, &exchange->patience, &response));
 		if (for_leave && slice_equal(response.tag, SLICE("+")))
@@ -441,7 +441,7 @@ static void begin(
 {
 	exchange->client = client;
 	exchange->tag = slice_from_cstr(arena_printf(&op->arena, "h%u", ++client->tag));
-	exchange->patience = (struct patience){.end_ns = clock_monotonic_ns() + COMMAND_MOST_NS};
+	exchange->patience = (struct patience){.end_ns = clock_monotonic_ns() + COMMAND_MAX_NS};
 	note_byte(client, &exchange->patience);
 	client->was_refused = client->was_put_off = false;
 	client->is_writing = is_writing;
@@ -490,7 +490,7 @@ static struct error *read_all_ends(struct op *op, struct exchange *exchange, uns
 		struct imap_response response = {0};
 		uint64_t tag;
 		TRY(next_response(op, client, &exchange->patience, &response));
-		if (i == RESPONSES_MOST || response.status == IMAP_STATUS_BYE)
+		if (i == RESPONSES_MAX || response.status == IMAP_STATUS_BYE)
 			return was_cut(op, client);
 		if (slice_equal(response.tag, SLICE("*"))) {
 			TRY(exchange->visit(op, exchange->context, &response));

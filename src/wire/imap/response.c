@@ -3,7 +3,7 @@
 #include "base/buf.h"
 
 /* Lists within lists, in what is passed over. */
-#define DEPTH_MOST 64
+#define DEPTH_MAX 64
 
 /* ---- Cutting ---- */
 
@@ -254,7 +254,7 @@ static bool skip_value(struct slice *rest)
 	do {
 		skip_spaces(rest);
 		if (take_char(rest, '(')) {
-			if (++depth > DEPTH_MOST)
+			if (++depth > DEPTH_MAX)
 				return false;
 		} else if (depth && take_char(rest, ')')) {
 			depth--;
@@ -270,7 +270,7 @@ static bool take_words(
 	struct arena *arena, struct slice *rest, struct slice **ret_words, size_t *ret_count)
 {
 	struct slice word;
-	*ret_words = ARENA_ARRAY(arena, struct slice, IMAP_FLAGS_MOST);
+	*ret_words = ARENA_ARRAY(arena, struct slice, IMAP_FLAGS_MAX);
 	*ret_count = 0;
 	if (!take_char(rest, '('))
 		return false;
@@ -280,7 +280,7 @@ static bool take_words(
 			return true;
 		if (!take_atom(rest, &word))
 			return false;
-		if (*ret_count < IMAP_FLAGS_MOST)
+		if (*ret_count < IMAP_FLAGS_MAX)
 			(*ret_words)[(*ret_count)++] = word;
 	}
 }
@@ -300,7 +300,7 @@ bool imap_strings_parse(
 	while (rest.len) {
 		if (take_char(&rest, ' ') || take_char(&rest, '(') || take_char(&rest, ')'))
 			continue;
-		if (*ret_count == IMAP_STRINGS_MOST ||
+		if (*ret_count == IMAP_STRINGS_MAX ||
 			!take_string(arena, &rest, ARENA_PUSH(arena, *ret_strings, *ret_count)))
 			return false;
 	}
@@ -417,7 +417,7 @@ bool imap_search_next(struct slice *inout_rest, uint32_t *ret_number)
 }
 
 static bool take_namespaces(struct arena *arena, struct slice *rest,
-	struct imap_namespace items[IMAP_NAMESPACES_MOST], size_t *ret_count)
+	struct imap_namespace items[IMAP_NAMESPACES_MAX], size_t *ret_count)
 {
 	struct slice nil;
 	*ret_count = 0;
@@ -432,7 +432,7 @@ static bool take_namespaces(struct arena *arena, struct slice *rest,
 		while (skip_spaces(rest), !take_char(rest, ')'))
 			if (!skip_value(rest))
 				return false;
-		if (*ret_count < IMAP_NAMESPACES_MOST)
+		if (*ret_count < IMAP_NAMESPACES_MAX)
 			items[(*ret_count)++] = one;
 	}
 	return true;

@@ -65,7 +65,7 @@ bool imap_code_appenduid(struct slice code, uint32_t *ret_uidvalidity, uint32_t 
 bool imap_code_words(struct arena *arena, struct slice code, struct slice name,
 	struct slice **ret_words, size_t *ret_count);
 
-#define IMAP_FLAGS_MOST 128
+#define IMAP_FLAGS_MAX 128
 
 struct imap_fetched {
 	uint32_t uid; /* 0: not told */
@@ -102,11 +102,11 @@ struct imap_namespace {
 	char delimiter;
 };
 
-#define IMAP_NAMESPACES_MOST 16
+#define IMAP_NAMESPACES_MAX 16
 
 struct imap_namespaces {
 	/* Personal, other users', shared (RFC 2342 5). */
-	struct imap_namespace items[3][IMAP_NAMESPACES_MOST];
+	struct imap_namespace items[3][IMAP_NAMESPACES_MAX];
 	size_t counts[3];
 };
 
@@ -114,7 +114,7 @@ struct imap_namespaces {
 bool imap_namespaces_parse(
 	struct arena *arena, struct slice rest, struct imap_namespaces *ret_namespaces);
 
-#define IMAP_STRINGS_MOST 10000
+#define IMAP_STRINGS_MAX 10000
 
 /* The strings, atoms and numbers behind ACL, METADATA or QUOTA, without their parentheses. NIL has
  * the ptr NULL. */

@@ -14,14 +14,14 @@ static void read_data(struct op *op, const struct imap_response *response)
 	struct imap_namespaces namespaces;
 	struct slice rest = response->rest;
 	uint32_t number;
-	if (imap_fetched_parse(&op->arena, rest, &fetched) && fetched.flag_count > IMAP_FLAGS_MOST)
+	if (imap_fetched_parse(&op->arena, rest, &fetched) && fetched.flag_count > IMAP_FLAGS_MAX)
 		__builtin_trap();
 	if (imap_listed_parse(&op->arena, rest, &listed) && !listed.name.len)
 		__builtin_trap();
 	(void)imap_namespaces_parse(&op->arena, rest, &namespaces);
 	struct slice *strings;
 	size_t count;
-	if (imap_strings_parse(&op->arena, rest, &strings, &count) && count > IMAP_STRINGS_MOST)
+	if (imap_strings_parse(&op->arena, rest, &strings, &count) && count > IMAP_STRINGS_MAX)
 		__builtin_trap();
 	while (imap_search_next(&rest, &number))
 		if (!number)
@@ -36,7 +36,7 @@ static void read_code(struct op *op, struct slice code)
 	if (imap_code_appenduid(code, &uidvalidity, &uid) && (!uidvalidity || !uid))
 		__builtin_trap();
 	if (imap_code_words(&op->arena, code, SLICE("PERMANENTFLAGS"), &words, &count) &&
-		count > IMAP_FLAGS_MOST)
+		count > IMAP_FLAGS_MAX)
 		__builtin_trap();
 	(void)imap_code_number(code, SLICE("UIDVALIDITY"), &uid);
 }

@@ -247,7 +247,7 @@ struct error *s3_put(
 /* ---- Getting ---- */
 
 /* Far above any mail. */
-#define OBJECT_MOST (4 * (uint64_t)MIB(1024))
+#define OBJECT_MAX (4 * (uint64_t)MIB(1024))
 
 static void prepare_get(
 	struct op *op, struct s3 *s3, const struct s3_get *get, struct s3_request *request)
@@ -260,7 +260,7 @@ static void prepare_get(
 		.proof = S3_PROOF_OBJECT,
 		.url = s3_url(&op->arena, s3->base_url, get->key,
 			&(struct s3_parameter){"versionId", get->version}, get->version.len != 0),
-		.answer_max = OBJECT_MOST};
+		.answer_max = OBJECT_MAX};
 	if (!is_whole && last >= INT64_MAX)
 		request->range = arena_printf(&op->arena, "%llu-", (unsigned long long)get->offset);
 	else if (!is_whole)

@@ -22,7 +22,7 @@ METRIC_HISTOGRAM(
 #define REDIRECTS_MAX 3
 #define IDLE_LANES_MAX 128
 #define EXPECT_WAIT_MS 300L
-#define RESERVE_MOST (curl_off_t) MIB(64)
+#define RESERVE_MAX (curl_off_t) MIB(64)
 
 /* ---- Lanes: what one thread needs at a time, its open connections among it ---- */
 
@@ -192,7 +192,7 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 	 * answer says of itself may be wrong. */
 	curl_easy_getinfo(task->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
 	if (!task->answer.len && announced > 0 && (uint64_t)announced <= max)
-		buf_reserve(&task->answer, (size_t)MIN_OF(announced, RESERVE_MOST));
+		buf_reserve(&task->answer, (size_t)MIN_OF(announced, RESERVE_MAX));
 	buf_append(&task->answer, slice_of(bytes, length));
 	return length;
 }

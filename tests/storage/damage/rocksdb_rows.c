@@ -12,7 +12,7 @@
 #include "storage/engine/rocksdb.h"
 #include "storage/schema/keys.h"
 
-#define PARTITIONS_MOST 1000000
+#define PARTITIONS_MAX 1000000
 
 static void die(struct op *op, const struct error *err)
 {
@@ -43,7 +43,7 @@ static struct error *dump(struct op *op, struct engine *engine, const struct tab
 	struct slice *partitions;
 	size_t count;
 	TRY(engine->ops->partitions(
-		engine, op, table, SLICE_NONE, PARTITIONS_MOST, &partitions, &count));
+		engine, op, table, SLICE_NONE, PARTITIONS_MAX, &partitions, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct engine_rows rows;
 		TRY(engine->ops->scan(engine, op, table, partitions[i], SLICE_NONE, SLICE_NONE,

@@ -34,8 +34,8 @@ static struct error *assemble(struct op *op, struct imap_session *session, struc
 static struct error *find_target(struct op *op, struct imap_session *session,
 	struct imap_args *args, struct slice name, struct access_target *ret_target)
 {
-	struct imap_place place;
-	struct error *err = imap_place_of(op, session, name, &place);
+	struct imap_mailbox_ref place;
+	struct error *err = imap_resolve_mailbox(op, session, name, &place);
 	if (!err)
 		err = access_find_target(
 			op, imap_principal(session), imap_access_name(&place), ret_target);

@@ -56,18 +56,18 @@ static bool may_know_uids(const struct imap_found *target)
 
 /* A COPY or MOVE of many messages, which is one step. */
 struct telling {
-	struct op_watcher watcher;
+	struct op_progress watcher;
 	struct imap_session *session;
 	const struct imap_args *args;
 	struct imap_progress progress;
 	uint64_t goal;
 };
 
-static void tell_part(struct op_watcher *watcher, uint64_t done)
+static void tell_part(struct op_progress *watcher, uint64_t done)
 {
 	struct telling *telling = (struct telling *)watcher;
 	struct imap_session *session = telling->session;
-	imap_progress_tell(session, telling->args, &telling->progress, done, telling->goal);
+	imap_progress_report(session, telling->args, &telling->progress, done, telling->goal);
 	session_flush(session->session);
 }
 

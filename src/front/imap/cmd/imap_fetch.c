@@ -9,19 +9,19 @@
 /* Rows are read by the page; the output is looked at behind each message. */
 #define PAGE_SIZE 64
 /* So many messages without a row are looked at once more. */
-#define ROWLESS_MOST 16
+#define ROWLESS_MAX 16
 
 struct fetch {
 	struct fetch_request request;
-	struct uid_set uids;            /* what is to be answered */
-	struct uid_set seen;            /* what this command has made \Seen */
-	struct uid_cursor cursor;       /* behind what is done */
-	uint32_t next;                  /* UIDs below are done */
-	uint32_t read_ahead_to;         /* the last UID whose content was asked for early */
-	bool reads_each;                /* the content of every message is needed */
-	bool misses_some;               /* sequence numbers of messages that are gone */
-	bool has_unknown_encoding;      /* BINARY was asked of a part that has one */
-	uint32_t rowless[ROWLESS_MOST]; /* UIDs in the snapshot, of which no row was found */
+	struct uid_set uids;           /* what is to be answered */
+	struct uid_set seen;           /* what this command has made \Seen */
+	struct uid_cursor cursor;      /* behind what is done */
+	uint32_t next;                 /* UIDs below are done */
+	uint32_t read_ahead_to;        /* the last UID whose content was asked for early */
+	bool reads_each;               /* the content of every message is needed */
+	bool misses_some;              /* sequence numbers of messages that are gone */
+	bool has_unknown_encoding;     /* BINARY was asked of a part that has one */
+	uint32_t rowless[ROWLESS_MAX]; /* UIDs in the snapshot, of which no row was found */
 	size_t rowless_count;
 	/* Of the first message that is damaged, and how many are. */
 	struct error *damage;
@@ -145,10 +145,10 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 		return NULL;
 	struct flag_change change = {.mode = FLAGS_ADD, .flags = FLAG_SEEN};
 	struct flag_result result;
-	op->only_shows = false;
+	op->allows_stale_read = false;
 	struct error *err =
 		access_change_flags(op, who, &session->selected, &unseen, &change, &result);
-	op->only_shows = true;
+	op->allows_stale_read = true;
 	/* Refused, so certainly not set: what can be read is read all the same. */
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return NULL;
@@ -188,7 +188,7 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 		return imap_bad(op, args, "Enable QRESYNC first");
 	if (fetch->request.has_changed_since || fetch->request.wants_modseq)
 		imap_enable_condstore(session);
-	op->takes_known = !wants_news(session, &fetch->request);
+	op->accepts_cached_head = !wants_news(session, &fetch->request);
 	TRY(imap_selected_snapshot(op, session, &now));
 	struct error *err = choose_messages(op, session, args, now, fetch);
 	if (!err && fetch->request.sets_seen &&
@@ -242,7 +242,7 @@ static struct error *write_one(struct op *op, struct imap_session *session,
 	/* Its content is kept for a time only. */
 	if (!is_there || (err && err->kind == ERR_NOT_FOUND && row && row->is_expunged)) {
 		/* The log tells of it no more, or its row is lost. */
-		if (!row && fetch->rowless_count < ROWLESS_MOST)
+		if (!row && fetch->rowless_count < ROWLESS_MAX)
 			fetch->rowless[fetch->rowless_count++] = uid;
 		fetch->misses_some = fetch->misses_some || !fetch->request.by_uid;
 		return NULL;

@@ -417,17 +417,17 @@ static void write_unasked(struct imap_session *session, const struct fetch_reque
 
 /* A line is made before it is sent. One that names a large text again and again would be as many
  * times as large. */
-#define LINE_COPIES_MOST 4
-#define LINE_BESIDES_MOST MIB(4)
+#define LINE_COPIES_MAX 4
+#define LINE_BESIDES_MAX MIB(4)
 
 static struct error *write_all(struct op *op, struct imap_session *session,
 	const struct fetch_request *request, struct fetch_message *message)
 {
 	struct content content = {.message = message};
 	bool first = true;
-	uint64_t most = LINE_BESIDES_MOST;
+	uint64_t most = LINE_BESIDES_MAX;
 	if (request->need > FETCH_NEEDS_SNAPSHOT)
-		most += message->row->size * LINE_COPIES_MOST;
+		most += message->row->size * LINE_COPIES_MAX;
 	/* What has become \Seen is told as any change is. */
 	bool by_uid = message->seen_changed
 			      ? imap_names_uid(session, request->by_uid)

@@ -51,8 +51,8 @@ IMAP_HANDLER(imap_create)
 	TRY(imap_space(op, args));
 	TRY(imap_mailbox(op, args, &path));
 	TRY(parse_use(op, args, &use));
-	struct imap_place place;
-	TRY(imap_place_of(op, session, path, &place));
+	struct imap_mailbox_ref place;
+	TRY(imap_resolve_mailbox(op, session, path, &place));
 	bool use_is_denied;
 	struct error *err = access_create(
 		op, imap_principal(session), imap_access_name(&place), use, &id, &use_is_denied);
@@ -84,12 +84,12 @@ IMAP_HANDLER(imap_rename)
 	TRY(imap_mailbox(op, args, &from));
 	TRY(parse_one(op, args, &to));
 	struct imap_found found;
-	struct imap_place source, place;
-	TRY(imap_place_of(op, session, from, &source));
+	struct imap_mailbox_ref source, place;
+	TRY(imap_resolve_mailbox(op, session, from, &source));
 	struct error *err = imap_find(op, session, from, ACCESS_RENAME, &found);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	TRY(imap_place_of(op, session, to, &place));
+	TRY(imap_resolve_mailbox(op, session, to, &place));
 	if (err)
 		return access_rename_children(op, imap_principal(session),
 			imap_access_name(&source), imap_access_name(&place));

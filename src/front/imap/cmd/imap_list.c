@@ -203,7 +203,7 @@ static void note_path(struct entries *entries, size_t at)
 }
 
 /* A list of subscriptions may be made to have very many. */
-#define LOST_PARENTS_MOST 10000
+#define LOST_PARENTS_MAX 10000
 
 struct collecting {
 	unsigned lost_parents; /* that were looked for */
@@ -244,7 +244,7 @@ static struct entry *add_mailbox(
 	while (at > 0 &&
 		(path.ptr[at - 1] != '/' || !find_entry(&c->entries, slice_range(path, 0, at - 1))))
 		at--;
-	for (; at < path.len && c->levels < LOST_PARENTS_MOST; at++) {
+	for (; at < path.len && c->levels < LOST_PARENTS_MAX; at++) {
 		if (path.ptr[at] != '/')
 			continue;
 		struct entry *level = add_named(op, c, slice_range(path, 0, at));
@@ -282,7 +282,8 @@ static bool may_match_below(const struct list_request *request, struct slice pre
 	return false;
 }
 
-static struct error *add_shared(struct op *op, struct collecting *c, const struct imap_place *place)
+static struct error *add_shared(
+	struct op *op, struct collecting *c, const struct imap_mailbox_ref *place)
 {
 	struct mailbox_list list;
 	const struct access_metadata *metadata;
@@ -302,7 +303,7 @@ static struct error *add_shared(struct op *op, struct collecting *c, const struc
 
 static struct error *add_other_users(struct op *op, struct collecting *c)
 {
-	struct imap_place *sharers;
+	struct imap_mailbox_ref *sharers;
 	size_t count;
 	struct slice root = slice_from_cstr(sharing_config.other_users_root);
 	if (!root.len || !may_match_below(c->request, root))
@@ -322,10 +323,10 @@ static struct error *add_other_users(struct op *op, struct collecting *c)
 
 static struct error *add_shared_account(struct op *op, struct collecting *c)
 {
-	struct imap_place place;
+	struct imap_mailbox_ref place;
 	if (!may_match_below(c->request, slice_from_cstr(sharing_config.shared_root)))
 		return NULL;
-	TRY(imap_shared_place(op, c->session, &place));
+	TRY(imap_shared_root(op, c->session, &place));
 	return place.prefix.len ? add_shared(op, c, &place) : NULL;
 }
 
@@ -348,7 +349,7 @@ static struct error *note_subscribed(struct op *op, struct collecting *c, size_t
 /* They may match where what is below them does not (RFC 3501 6.3.9, RFC 5258 3.5). */
 static void add_lost_parents(struct op *op, struct collecting *c, struct slice path)
 {
-	for (size_t at = path.len; at-- > 0 && c->lost_parents < LOST_PARENTS_MOST;) {
+	for (size_t at = path.len; at-- > 0 && c->lost_parents < LOST_PARENTS_MAX;) {
 		struct slice parent = slice_range(path, 0, at);
 		if (path.ptr[at] != '/')
 			continue;

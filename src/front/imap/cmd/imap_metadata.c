@@ -272,9 +272,9 @@ static void tell_change(struct op *op, struct imap_session *session,
 		write_names(op, session, is_server ? SLICE("") : status->path, change);
 }
 
-struct error *imap_metadata_tell(struct op *op, struct imap_session *session)
+struct error *imap_metadata_report(struct op *op, struct imap_session *session)
 {
-	struct metadata_news news;
+	struct metadata_changes news;
 	struct mailbox_list list;
 	if (!session->has_metadata && !imap_notify_wants_metadata(session))
 		return NULL;

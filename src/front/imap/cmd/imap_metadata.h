@@ -48,4 +48,4 @@ void imap_metadata_write(struct op *op, struct imap_session *session,
 	const struct mailbox_status *status, const struct imap_words *names);
 
 /* What others have changed since, to who has asked to be told. */
-MUST_CHECK struct error *imap_metadata_tell(struct op *op, struct imap_session *session);
+MUST_CHECK struct error *imap_metadata_report(struct op *op, struct imap_session *session);

@@ -32,7 +32,7 @@ struct imap_notify {
 	struct notify_group groups[NOTIFY_GROUPS_MAX];
 	size_t group_count;
 	const struct notify_group *selected; /* one of them, or NULL */
-	struct imap_place *others;           /* users whose mailboxes are meant */
+	struct imap_mailbox_ref *others;     /* users whose mailboxes are meant */
 	size_t other_count;
 	struct arena known_arena;
 	struct known *known; /* ascending by id */
@@ -97,7 +97,7 @@ static struct imap_notify *notify_new(const struct notify_request *request)
 
 /* ---- The selected mailbox ---- */
 
-bool imap_notify_tells_selected(const struct imap_session *session, bool *ret_may_expunge)
+bool imap_notify_reports_selected(const struct imap_session *session, bool *ret_may_expunge)
 {
 	const struct notify_group *selected = session->notify ? session->notify->selected : NULL;
 	*ret_may_expunge = selected && selected->filter == NOTIFY_SELECTED;
@@ -430,7 +430,7 @@ static void add_seen(
 
 /* RFC 5465 5.9: of what may be looked up but not read its name alone is told. */
 static struct error *look_at_other(struct op *op, struct imap_session *session,
-	const struct imap_place *other, const struct hash_map *subscribed, struct look *look)
+	const struct imap_mailbox_ref *other, const struct hash_map *subscribed, struct look *look)
 {
 	struct mailbox_list list;
 	struct access_mailbox *access;
@@ -498,7 +498,7 @@ static void keep(struct imap_notify *notify, const struct known *known, size_t c
 	notify->known_count = count;
 }
 
-struct error *imap_notify_tell(struct op *op, struct imap_session *session)
+struct error *imap_notify_report(struct op *op, struct imap_session *session)
 {
 	struct imap_notify *notify = session->notify;
 	struct look look;
@@ -543,7 +543,7 @@ static struct error *tell_closed(
 /* Whoever is watched first: what changes behind the look that follows wakes us. *ret_fits false:
  * they are too many. */
 static void add_other(struct imap_session *session, struct imap_notify *notify,
-	const struct imap_place *place, bool *ret_fits)
+	const struct imap_mailbox_ref *place, bool *ret_fits)
 {
 	if (imap_is_own(session, place->account) || imap_notify_watches(session, place->account))
 		return;
@@ -551,8 +551,9 @@ static void add_other(struct imap_session *session, struct imap_notify *notify,
 	if (!*ret_fits)
 		return;
 	if (!notify->others)
-		notify->others = ARENA_ARRAY(&notify->arena, struct imap_place, NOTIFY_OTHERS_MAX);
-	notify->others[notify->other_count++] = (struct imap_place){
+		notify->others =
+			ARENA_ARRAY(&notify->arena, struct imap_mailbox_ref, NOTIFY_OTHERS_MAX);
+	notify->others[notify->other_count++] = (struct imap_mailbox_ref){
 		.account = place->account, .prefix = arena_dup(&notify->arena, place->prefix)};
 	session_watch(session->session, ID_SLICE(place->account));
 }
@@ -562,17 +563,17 @@ static void add_other(struct imap_session *session, struct imap_notify *notify,
 static struct error *add_named(struct op *op, struct imap_session *session,
 	struct imap_notify *notify, struct slice *inout_name, bool is_subtree, bool *ret_fits)
 {
-	struct imap_place place;
+	struct imap_mailbox_ref place;
 	if (is_subtree &&
 		slice_equal(*inout_name, slice_from_cstr(sharing_config.other_users_root))) {
-		struct imap_place *sharers;
+		struct imap_mailbox_ref *sharers;
 		size_t count;
 		TRY(imap_sharers(op, session, &sharers, &count));
 		for (size_t i = 0; i < count && *ret_fits; i++)
 			add_other(session, notify, &sharers[i], ret_fits);
 		return NULL;
 	}
-	struct error *err = imap_place_of(op, session, *inout_name, &place);
+	struct error *err = imap_resolve_mailbox(op, session, *inout_name, &place);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);
@@ -652,7 +653,7 @@ IMAP_HANDLER(imap_notify)
 	if (session->state == IMAP_SELECTED)
 		TRY(imap_sync(op, session, true));
 	if (session->state == IMAP_SELECTED)
-		imap_tell_held_back(session);
+		imap_report_held_back(session);
 	session->unwanted_events = NOTIFY_OF_MESSAGES;
 	if (request->is_none)
 		return NULL;

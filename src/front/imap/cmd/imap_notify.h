@@ -68,7 +68,7 @@ void imap_notify_free(struct imap_notify *notify);
 bool imap_notify_watches(const struct imap_session *session, struct account_id account);
 
 /* Is the selected mailbox's news told at once? *ret_may_expunge: expunges too. */
-bool imap_notify_tells_selected(const struct imap_session *session, bool *ret_may_expunge);
+bool imap_notify_reports_selected(const struct imap_session *session, bool *ret_may_expunge);
 
 /* Has the client said that it wants none of them? Then IDLE has none either (RFC 5465 4). */
 bool imap_notify_silences_idle(const struct imap_session *session);
@@ -81,7 +81,7 @@ void imap_notify_fetch(struct op *op, struct imap_session *session, const struct
 	const struct uid_set *added, struct slice items);
 
 /* The selected mailbox, still there, becomes one of the others: what the client has not heard of it
- * yet is told as theirs is, when imap_notify_tell is called. */
+ * yet is told as theirs is, when imap_notify_report is called. */
 void imap_notify_leave(struct imap_session *session);
 bool imap_notify_has_left(const struct imap_session *session);
 
@@ -91,4 +91,4 @@ bool imap_notify_means_metadata(
 	const struct imap_session *session, const struct mailbox_status *status);
 
 /* What has become of other mailboxes. */
-MUST_CHECK struct error *imap_notify_tell(struct op *op, struct imap_session *session);
+MUST_CHECK struct error *imap_notify_report(struct op *op, struct imap_session *session);

@@ -42,7 +42,7 @@ IMAP_HANDLER(imap_getquota)
 static struct error *find_rooted(struct op *op, struct imap_session *session, struct slice path,
 	struct imap_found *found, struct access_quota_root *ret_root)
 {
-	TRY(imap_place_of(op, session, path, &found->place));
+	TRY(imap_resolve_mailbox(op, session, path, &found->place));
 	struct error *err = imap_find(op, session, path, ACCESS_READ, found);
 	if (!err)
 		return access_quota_root_of(op, imap_principal(session), &found->access, ret_root);

@@ -248,7 +248,7 @@ static struct error *step(
 	if (!err && !args->wants_more)
 		end(op, session, args, search, now);
 	if (!err && args->wants_more)
-		imap_progress_tell(session, args, &search->run.progress, search->run.query.read,
+		imap_progress_report(session, args, &search->run.progress, search->run.query.read,
 			uid_set_size(&search->run.query.candidates));
 	snapshot_unref(now);
 	return err;

@@ -183,7 +183,7 @@ static struct error *step(struct op *op, struct imap_session *session, struct im
 		write_sort(op, session, args, now, sorting);
 	/* A search and a reading of keys: how far that is in all is not known. */
 	if (!err && args->wants_more)
-		imap_progress_tell(session, args, &sorting->run.progress, 0, 0);
+		imap_progress_report(session, args, &sorting->run.progress, 0, 0);
 	snapshot_unref(now);
 	return err;
 }

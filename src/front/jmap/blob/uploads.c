@@ -89,7 +89,7 @@ static struct error *make_room(
 	for (size_t i = 0; i < rows.count; i++) {
 		struct upload upload;
 		struct error *err = row_decode(op, &upload_row, rows.rows[i].value, &upload);
-		if (engine_passes_over(op, &upload_table, err))
+		if (engine_skip_damaged(op, &upload_table, err))
 			continue;
 		TRY(err);
 		if (upload.until_us <= now_us)

@@ -114,7 +114,7 @@ static struct error *revoke_and_disconnect(
 		return err;
 	const struct ended_account ended = {delegate.uuid, clock_realtime_us()};
 	session_disconnect_account(ended.account, ended.at_us);
-	struct error *untold = engine->is_shared ? node_tell_ended(op, engine, &ended) : NULL;
+	struct error *untold = engine->is_shared ? node_announce_ended(op, engine, &ended) : NULL;
 	if (untold)
 		return op_fail(op, ERR_UNCERTAIN,
 			"other nodes may not close the delegate's sessions: %s",

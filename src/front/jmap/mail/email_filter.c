@@ -308,7 +308,7 @@ static struct error *search_folder(const struct email_filter *f,
 	struct error *err = op_release(call->op, mark, run_search(call, value, folder, &found));
 	uid_set_add_all(&search->found, &found);
 	arena_done(&scratch);
-	op_look_again(call->op);
+	op_require_fresh_reads(call->op);
 	if (!err)
 		err = mailbox_snapshot(
 			call->op, call->service->store, call->account, folder->id, &after);

@@ -64,7 +64,7 @@ static struct error *commit(struct jmap_call *call, planner plan, void *context,
 			return explain_limit(call, ret_done, err);
 		if (!err || err->kind != ERR_NOT_FOUND || !ret_done->is_stale)
 			return err;
-		op_look_again(call->op);
+		op_require_fresh_reads(call->op);
 	}
 	return op_fail(call->op, ERR_UNAVAILABLE, "other clients keep changing the same messages");
 }

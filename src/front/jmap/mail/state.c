@@ -49,7 +49,7 @@ bool jmap_has_only_own_commits(struct jmap_call *call, const char *old_state, co
 		!slice_equal(before, after))
 		return false;
 	struct error *err =
-		commit_log_known_since(call->op, mail_store_commit(call->service->store),
+		commit_log_cached_since(call->op, mail_store_commit(call->service->store),
 			call->account, from, &rows, &count, &is_complete);
 	if (err)
 		log_warn(call->op, "jmap-call-failed", FIELD_SLICE("user", call->user->address),

@@ -65,7 +65,7 @@ static struct error *has_new_mail(struct op *op, const struct jmap_user *user,
 		return NULL;
 	TRY(access_list(op, user->who, account, &list, &readable.folders));
 	readable.count = list.count;
-	TRY(commit_log_known_since(op, mail_store_commit(user->who.store), account, since, &rows,
+	TRY(commit_log_cached_since(op, mail_store_commit(user->who.store), account, since, &rows,
 		&count, &is_complete));
 	*ret_has = !is_complete || !count || rows[0].row.previous != since;
 	for (size_t i = 0; !*ret_has && i < count && rows[i].modseq <= until; i++)

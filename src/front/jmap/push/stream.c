@@ -134,7 +134,7 @@ static struct error *read_states(
 	json_auto_t *all = NULL;
 	TRY(jmap_accounts(op, &stream->user, &accounts, &count));
 	watch_only(session, accounts, count);
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(push_read_states(op, stream->service, &stream->user, accounts, count, &all));
 	*ret_name = name_of(op, all, stream->types);
 	TRY(push_keep_delivery_states(op, &stream->user, stream->known, all));

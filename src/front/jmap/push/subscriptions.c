@@ -45,7 +45,7 @@ struct error *subscriptions_read(struct op *op, struct engine *engine, struct ac
 	*ret_count = 0;
 	for (size_t i = 0; i < rows.count; i++) {
 		struct error *err = take_row(op, &rows.rows[i], user, *ret_all, ret_count);
-		if (!engine_passes_over(op, &push_subscription_table, err))
+		if (!engine_skip_damaged(op, &push_subscription_table, err))
 			TRY(err);
 	}
 	return NULL;

@@ -26,7 +26,7 @@ struct error *jmap_in_own_op(struct jmap_call *call,
 	struct error *copy = err ? op_error_copy(outer, err) : NULL;
 	call->op = outer;
 	call->failure = err && err == call->failure ? copy : NULL;
-	op_look_again(outer);
+	op_require_fresh_reads(outer);
 	return copy;
 }
 

@@ -16,7 +16,7 @@ static struct error *find_target(struct op *op, const struct mover *mover,
 	const struct import_config *config = &mover->config;
 	struct slice path = from->path;
 	struct mailbox_list list;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_list(op, config->store, config->account, &list));
 	const struct mailbox_status *named = NULL;
 	for (size_t i = 0; i < list.count; i++) {
@@ -47,7 +47,7 @@ static struct error *add_messages(
 		buf_u32(&name, messages[i].uid);
 		buf_append(&name, position->raw);
 		sha256_of(buf_as_slice(&name), key);
-		messages[i].once_key = slice_of(key, ONCE_KEY_SIZE);
+		messages[i].once_key = slice_of(key, IDEMPOTENCY_KEY_SIZE);
 		messages[i].mailbox = position->mailbox;
 		TRY(fetch_append(op, fetching, messages[i]));
 	}

@@ -130,7 +130,7 @@ static struct error *mirror_tree(struct op *op, struct mover *mover, struct tree
 			TRY(add_to_tree(op, mover, tree, &source->mailboxes[i]));
 	if (mover->is_dry)
 		return NULL;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_list(op, config->store, config->account, &here));
 	pair_folders(tree, &here, true);
 	pair_folders(tree, &here, false);
@@ -150,7 +150,7 @@ static struct error *mirror_details(
 	if (mover->is_dry)
 		return NULL;
 	details.has_acl &= mover->is_last;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_find(op, mover->config.store, mover->config.account, path, &folder));
 	return details_apply(op, &mover->config, &mover->source, &details, &folder, DETAILS_MIRROR,
 		&mover->report);

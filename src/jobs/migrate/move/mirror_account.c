@@ -167,7 +167,7 @@ static struct error *mirror_quota(struct op *op, struct mover *mover)
 	struct quota here;
 	TRY(read_quota(op, mover, &bytes, &messages));
 	TRY(user_get(op, config->accounts, mover->user.address, &user));
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_quota(op, config->store, config->account, &here));
 	if (mover->is_dry) {
 		here.used_bytes = mover->report.counts[IMPORT_BYTES];

@@ -34,7 +34,7 @@ static struct error *look_here(struct folder_mirror *m)
 {
 	const struct import_config *config = &m->fetching.mover->config;
 	struct snapshot *now;
-	op_look_again(m->op);
+	op_require_fresh_reads(m->op);
 	TRY(mailbox_snapshot(m->op, config->store, config->account, m->fetching.to, &now));
 	if (m->here)
 		snapshot_unref(m->here);

@@ -16,7 +16,7 @@ struct error *move_record_read(struct op *op, struct mail_store *store, struct a
 {
 	struct slice bytes;
 	*ret_record = (struct move_record){0};
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(document_find(op, store, account, DOCUMENT, DOCUMENT_CURRENT, &ret_record->version));
 	if (ID_IS_NIL(ret_record->version))
 		return NULL;
@@ -41,7 +41,7 @@ static struct error *replace(struct op *op, struct mover *mover, struct slice co
 {
 	const struct import_config *config = &mover->config;
 	struct document_guard guard = {.name = DOCUMENT};
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(document_find(
 		op, config->store, config->account, DOCUMENT, DOCUMENT_CERTAIN, &guard.version));
 	if (!content.len && ID_IS_NIL(guard.version))

@@ -18,6 +18,6 @@ struct error *mail_store_set_address(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice address)
 {
 	struct commit_change change = {
-		.plan = plan_address, .context = &address, .is_promised = true};
+		.plan = plan_address, .context = &address, .commits_if_noop = true};
 	return commit_run(op, store->commit, account, &change);
 }

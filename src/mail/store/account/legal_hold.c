@@ -60,9 +60,9 @@ struct error *legal_hold_find(struct op *op, struct engine *engine, const struct
 struct error *account_is_on_hold(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held)
 {
-	struct account_facts facts;
+	struct account_status facts;
 	struct slice scopes[RETENTION_SCOPES];
-	struct error *err = account_facts_get(op, store, account, &facts);
+	struct error *err = account_status_get(op, store, account, &facts);
 	*ret_is_held = false;
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;

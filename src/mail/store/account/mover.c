@@ -28,7 +28,7 @@ static struct error *plan_lock(struct op *op, struct commit_plan *plan, void *co
 static struct error *change_lock(
 	struct op *op, struct mail_store *store, struct account_id account, enum lock_change how)
 {
-	struct commit_change change = {.plan = plan_lock, .context = &how, .is_promised = true};
+	struct commit_change change = {.plan = plan_lock, .context = &how, .commits_if_noop = true};
 	if (!features_allow(FEATURE_LEVEL_2))
 		return op_fail(op, ERR_INVALID, "moving users needs feature level 2");
 	if (store->maildrops)

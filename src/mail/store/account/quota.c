@@ -52,7 +52,7 @@ struct error *mailbox_has_room(struct op *op, struct mail_store *store, struct a
 	if (store->maildrops) {
 		TRY(store->maildrop_quota(op, store, account, true, true, &quota));
 	} else {
-		TRY(commit_read_known(op, store->commit, account, read_usage, &state));
+		TRY(commit_read_cached(op, store->commit, account, read_usage, &state));
 		TRY(quota_of(op, store, account, &state, &quota));
 	}
 	if (!has_room(&quota, size))

@@ -107,11 +107,11 @@ struct error *message_content(struct op *op, struct mail_store *store,
 struct error *messages_read_ahead(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, size_t *ret_count)
 {
-	struct blob_id ids[BLOB_AHEAD_MOST];
+	struct blob_id ids[BLOB_AHEAD_MAX];
 	const uint64_t largest = store->blobs->ahead_max;
 	uint64_t room = largest * BLOB_AHEAD_LARGEST;
 	size_t wanted = 0, at = 0;
-	for (; at < MIN_OF(count, BLOB_AHEAD_MOST) && room >= largest; at++)
+	for (; at < MIN_OF(count, BLOB_AHEAD_MAX) && room >= largest; at++)
 		if (messages[at].size <= largest) {
 			ids[wanted++] = messages[at].blob_id;
 			room -= messages[at].size;

@@ -162,7 +162,7 @@ static size_t when_reclaimed(struct mail_world *w)
 {
 	size_t removed;
 	when_applied(w);
-	assert_null(mail_store_reclaim(&w->op, w->store, 0, NULL, NULL, &removed));
+	assert_null(mail_store_collect_garbage(&w->op, w->store, 0, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -182,7 +182,7 @@ static void small_mail_comes_and_goes_without_the_store_of_content(void **state)
 	struct copy_result copied;
 	struct append_result result;
 	struct audit_report audit;
-	struct solve_report solved;
+	struct account_repair_report solved;
 	struct uid_set all = all_uids(w);
 	struct message_id id = given_small(w);
 	then_all_are_read(w, "INBOX", 1);
@@ -193,7 +193,7 @@ static void small_mail_comes_and_goes_without_the_store_of_content(void **state)
 	mail_world_restart(w);
 	then_all_are_read(w, "Archive", 1);
 	then_all_are_read(w, "Trash", 1);
-	assert_null(mail_store_solve(&w->op, w->store, w->account, true, &solved));
+	assert_null(mail_store_repair(&w->op, w->store, w->account, true, &solved));
 	assert_int_equal(solved.content_lost, 0);
 	/* Copies share it: the last one counts. */
 	when_expunged(w, "Trash");

@@ -124,7 +124,8 @@ static size_t when_reclaimed(struct world *w)
 {
 	size_t removed;
 	when_applied(w);
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	return removed;
 }
 
@@ -159,7 +160,7 @@ static void a_copy_and_what_is_restored_have_all_of_it(void **state)
 {
 	struct world *w = *state;
 	struct copy_result copied;
-	struct solve_report solved;
+	struct account_repair_report solved;
 	struct append_result restored;
 	struct uid_set all = {.arena = &w->mail.op.arena};
 	uid_set_add_range(&all, 1, UINT32_MAX);
@@ -172,7 +173,7 @@ static void a_copy_and_what_is_restored_have_all_of_it(void **state)
 	when_expunged(w, w->alice);
 	when_expunged(w, w->bob);
 	assert_int_equal(when_reclaimed(w), 0);
-	assert_null(mail_store_solve(&w->mail.op, w->mail.store, w->alice, true, &solved));
+	assert_null(mail_store_repair(&w->mail.op, w->mail.store, w->alice, true, &solved));
 	assert_int_equal(solved.content_lost, 0);
 	assert_null(
 		mailbox_move(&w->mail.op, w->mail.store, w->alice, archive, &all, inbox, &copied));
@@ -248,7 +249,7 @@ static uint64_t when_tidied(struct world *w)
 {
 	struct audit_report report;
 	when_applied(w);
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	return report.left;
 }
 
@@ -348,7 +349,7 @@ static size_t when_purges_are_reclaimed(struct world *w, uint64_t content_age_ms
 	uint64_t saved_after_ms = mail_settings.purge_after_ms;
 	commit_settings.content_age_ms = content_age_ms;
 	mail_settings.purge_after_ms = 0;
-	struct error *err = mail_store_reclaim(
+	struct error *err = mail_store_collect_garbage(
 		&w->mail.op, w->mail.store, 7200 * US_PER_S, NULL, NULL, &removed);
 	commit_settings.content_age_ms = saved_age_ms;
 	mail_settings.purge_after_ms = saved_after_ms;

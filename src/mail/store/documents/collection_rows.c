@@ -120,8 +120,9 @@ struct error *collection_rows_read(struct op *op, struct collection_name name,
 {
 	struct reading reading = {name.document, view == DOCUMENT_CERTAIN, ret_collection};
 	if (view == DOCUMENT_KNOWN)
-		return commit_read_known(op, name.store->commit, name.account, read_rows, &reading);
-	op_look_again(op);
+		return commit_read_cached(
+			op, name.store->commit, name.account, read_rows, &reading);
+	op_require_fresh_reads(op);
 	return commit_read(op, name.store->commit, name.account, read_rows, &reading);
 }
 

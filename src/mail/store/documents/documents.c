@@ -50,9 +50,9 @@ struct error *document_find(struct op *op, struct mail_store *store, struct acco
 {
 	struct finding finding = {.name = name, .needs_home = view == DOCUMENT_CERTAIN};
 	if (view == DOCUMENT_KNOWN) {
-		TRY(commit_read_known(op, store->commit, account, find_version, &finding));
+		TRY(commit_read_cached(op, store->commit, account, find_version, &finding));
 	} else {
-		op_look_again(op);
+		op_require_fresh_reads(op);
 		TRY(commit_read(op, store->commit, account, find_version, &finding));
 	}
 	*ret_version = finding.version;
@@ -144,7 +144,7 @@ struct error *document_is_current(struct op *op, struct mail_store *store,
 {
 	struct listing listing = {.needs_home = true};
 	*ret_is = false;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	struct error *err = commit_read(op, store->commit, account, list_shelf, &listing);
 	for (size_t i = 0; i < listing.count; i++)
 		*ret_is |= ID_EQUAL(listing.items[i].version, version);
@@ -159,9 +159,9 @@ struct error *documents_find_lost(struct op *op, struct mail_store *store,
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct slice content;
-		op->asks_store = true;
+		op->bypasses_cache = true;
 		struct error *err = document_read(op, store, (*ret_documents)[i].version, &content);
-		op->asks_store = false;
+		op->bypasses_cache = false;
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
 		if (err)

@@ -165,7 +165,8 @@ struct error *mailbox_change_acl(struct op *op, struct mail_store *store, struct
 	const struct acl_change *change)
 {
 	struct acl_planned planned = {.change = change};
-	struct commit_change commit = {.plan = plan_acl, .context = &planned, .is_promised = true};
+	struct commit_change commit = {
+		.plan = plan_acl, .context = &planned, .commits_if_noop = true};
 	TRY(expect_gifts(op, store, change));
 	TRY(commit_run(op, store->commit, owner, &commit));
 	if (commit.modseq && planned.grant.is_granted && !engine_is_atomic(store->engine))

@@ -133,12 +133,12 @@ static void what_is_shared_is_listed_while_it_is(void **state)
 static void what_was_shared_while_there_were_two_data_centres_is_listed_once_solved(void **state)
 {
 	struct people *p = *state;
-	struct solve_report report = {0};
+	struct account_repair_report report = {0};
 	p->w.engine->has_remote_datacenters = true;
 	grant(p, "INBOX", RIGHT_LOOKUP);
 	assert_int_equal(sharers_with(p, p->bob), 1);
 	p->w.engine->has_remote_datacenters = false;
-	assert_null(mail_store_solve(&p->w.op, p->w.store, p->alice, false, &report));
+	assert_null(mail_store_repair(&p->w.op, p->w.store, p->alice, false, &report));
 	assert_int_equal(sharers_with(p, p->bob), 1);
 }
 
@@ -164,7 +164,7 @@ static void a_lost_row_of_the_listing_is_put_back(void **state)
 	struct people *p = *state;
 	struct op *op = &p->w.op;
 	struct mutations gone;
-	struct solve_report report;
+	struct account_repair_report report;
 	grant(p, "INBOX", RIGHT_LOOKUP);
 	mutations_init(&gone, &op->arena);
 	mutations_delete(&gone, &shared_to_table, key_id(&op->arena, p->bob.uuid),
@@ -173,7 +173,7 @@ static void a_lost_row_of_the_listing_is_put_back(void **state)
 	assert_null(engine_write(p->w.engine, op, gone.items, gone.count, DURABLE));
 	assert_int_equal(sharers_with(p, p->bob), 0);
 	mail_world_commit_nothing(&p->w);
-	assert_null(mail_store_solve(op, p->w.store, p->alice, false, &report));
+	assert_null(mail_store_repair(op, p->w.store, p->alice, false, &report));
 	assert_int_equal(report.rows.missing, 1);
 	assert_int_equal(sharers_with(p, p->bob), 1);
 }

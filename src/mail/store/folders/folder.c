@@ -365,7 +365,7 @@ static struct error *delete_mailbox(struct op *op, struct mail_store *store,
 		return op_fail(op, ERR_INVALID, "INBOX cannot be deleted");
 	TRY(commit_run(op, store->commit, account, &change));
 	/* The mailbox is gone; its rows are cleaned up behind everybody's back. */
-	owe_intents(store, account);
+	schedule_intents(store, account);
 	return NULL;
 }
 

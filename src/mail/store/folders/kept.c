@@ -210,7 +210,7 @@ struct error *folder_keep_uids(struct op *op, struct mail_store *store, struct a
 	}
 	TRY(commit_run(op, store->commit, account, &change));
 	if (!ID_EQUAL(request->mailbox, keeping.id))
-		owe_intents(store, account);
+		schedule_intents(store, account);
 	request->mailbox = keeping.id;
 	return NULL;
 }
@@ -295,6 +295,6 @@ struct error *folders_mirror(struct op *op, struct mail_store *store, struct acc
 	struct error *err = commit_run(op, store->commit, account, &change);
 	hash_map_done(&m.wanted);
 	if (!err && change.modseq)
-		owe_intents(store, account);
+		schedule_intents(store, account);
 	return err;
 }

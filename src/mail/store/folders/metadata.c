@@ -163,7 +163,7 @@ struct error *mailbox_change_metadata(struct op *op, struct mail_store *store,
 	struct account_id account, struct metadata_change *change)
 {
 	struct commit_change commit = {
-		.plan = plan_metadata, .context = change, .is_promised = true};
+		.plan = plan_metadata, .context = change, .commits_if_noop = true};
 	TRY(check_sizes(op, change));
 	TRY(commit_run(op, store->commit, account, &commit));
 	change->modseq = commit.modseq;
@@ -209,7 +209,7 @@ static struct error *read_modseq(struct op *op, const struct head *head, void *c
 
 struct news_reading {
 	struct arena *arena;
-	struct metadata_news *news;
+	struct metadata_changes *news;
 };
 
 static struct error *add_news(struct op *op, struct log_visit *visit, const struct log_row *row)
@@ -229,10 +229,10 @@ static struct error *add_news(struct op *op, struct log_visit *visit, const stru
 }
 
 struct error *mailbox_metadata_since(struct op *op, struct mail_store *store,
-	struct account_id account, uint64_t modseq, struct metadata_news *ret_news)
+	struct account_id account, uint64_t modseq, struct metadata_changes *ret_news)
 {
 	struct news_reading reading = {&op->arena, ret_news};
-	*ret_news = (struct metadata_news){0};
+	*ret_news = (struct metadata_changes){0};
 	TRY(commit_read(op, store->commit, account, read_modseq, &ret_news->modseq));
 	if (ret_news->modseq <= modseq)
 		return NULL;

@@ -152,7 +152,7 @@ static void a_mailbox_that_is_not_there_has_no_metadata(void **state)
 static void news_are_told_by_name_and_once(void **state)
 {
 	struct mail_world *w = *state;
-	struct metadata_news news;
+	struct metadata_changes news;
 	struct mailbox_id sent = mail_world_status(w, "Sent").id;
 	assert_null(mailbox_metadata_since(&w->op, w->store, w->account, 0, &news));
 	uint64_t before = news.modseq;

@@ -42,7 +42,7 @@ void delete_sharer(
 			key_id_row(out->arena, notes[i].kind, message.uuid), version);
 }
 
-struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_id blob,
+struct error *sharer_is_recorded(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, bool *ret_is)
 {
 	struct engine_row row;
@@ -54,7 +54,7 @@ struct error *sharer_is_noted(struct op *op, struct engine *engine, struct blob_
 	return NULL;
 }
 
-struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id blob,
+struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account)
 {
 	struct mutations rows;
@@ -66,7 +66,7 @@ struct error *sharer_note(struct op *op, struct engine *engine, struct blob_id b
 struct error *sharers_doubt(
 	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account)
 {
-	return sharer_note(op, engine, blob, (struct message_id){blob.uuid}, account);
+	return sharer_record(op, engine, blob, (struct message_id){blob.uuid}, account);
 }
 
 static struct error *add_sharer(struct op *op, struct slice key, struct sharers *sharers)

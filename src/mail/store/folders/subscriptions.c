@@ -67,7 +67,7 @@ struct error *mailbox_subscribe(struct op *op, struct mail_store *store, struct 
 	struct subscription subscription = {
 		.path = canonical_path(op, path), .subscribed = subscribed};
 	struct commit_change change = {
-		.plan = plan_subscription, .context = &subscription, .is_promised = true};
+		.plan = plan_subscription, .context = &subscription, .commits_if_noop = true};
 	TRY(check_path(op, subscription.path));
 	return commit_run(op, store->commit, account, &change);
 }

@@ -157,9 +157,9 @@ struct error *uidvalidity_renew(struct op *op, struct mail_store *store, struct 
 	struct renewal *ret_renewal)
 {
 	USE_DISK_RESERVE(op);
-	struct account_facts facts = {0};
+	struct account_status facts = {0};
 	struct commit_change change = {.plan = plan_renewal};
-	struct error *err = account_facts_get(op, store, account, &facts);
+	struct error *err = account_status_get(op, store, account, &facts);
 	if (!err && facts.is_here)
 		err = commit_run(op, store->commit, account, &change);
 	*ret_renewal = (struct renewal){.account = account,

@@ -66,7 +66,7 @@ static struct error *look_for_earlier(struct op *op, struct append *append,
 		append->once_applied = head->state.applied;
 	}
 	/* Of what is applied the once row tells, and for as long as it is to count. */
-	TRY(plan_find_once(op, plan, key, append->once_applied, ret_row));
+	TRY(plan_find_idempotency_key(op, plan, key, append->once_applied, ret_row));
 	/* The log is newer than the row. A released key counts for nothing, and so does the log row
 	 * that it was made by. */
 	bool is_released = append->has_once && append->once.released;
@@ -106,7 +106,7 @@ static struct error *done_before(struct op *op, const struct append *append,
 {
 	metric_add(&duplicates, 1);
 	if (row) {
-		TRY(plan_spread(op, plan, row));
+		TRY(plan_replicate(op, plan, row));
 		append->result->was_done_before = true;
 		return append->own ? NULL : result_of_log(op, row, append->result);
 	}
@@ -275,14 +275,14 @@ static struct error *read_once_with(
 	struct engine *engine = append->store->engine;
 	if (!request->once_key.len)
 		return count ? engine_get_many(engine, op, reads, count, READ_NORMAL) : NULL;
-	reads[count] = (struct engine_read){.table = &once_table,
-		.partition = key_once(&op->arena, request->account, request->once_key),
+	reads[count] = (struct engine_read){.table = &idempotency_table,
+		.partition = key_idempotency(&op->arena, request->account, request->once_key),
 		.key = key_kind_row(&op->arena, 0)};
 	TRY(engine_get_many(engine, op, reads, count + 1, READ_NORMAL));
 	append->has_once = reads[count].found;
 	if (!append->has_once)
 		return NULL;
-	struct error *err = row_decode(op, &once_row, reads[count].row.value, &append->once);
+	struct error *err = row_decode(op, &idempotency_row, reads[count].row.value, &append->once);
 	/* A damaged one is as good as none: the mail comes, and at the worst twice. */
 	append->has_once = !err;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
@@ -308,7 +308,7 @@ static struct error *settle_earlier(struct op *op, struct append *append)
 	struct ledger_entry entry;
 	struct commit *commit = append->store->commit;
 	bool applied;
-	while (request->once_key.len && ledger_find_once(op, commit_ledger(commit),
+	while (request->once_key.len && ledger_find_idempotency_key(op, commit_ledger(commit),
 						request->account, request->once_key, &entry))
 		TRY(commit_resolve(op, commit, &entry, &applied));
 	return NULL;
@@ -415,7 +415,7 @@ static struct slice undo_detail(struct op *op, const struct append *append, bool
 
 /* Content that no commit took is left to reclaim, which looks once more before it removes anything.
  */
-struct error *undo_append(struct op *op, struct engine *engine, struct slice detail)
+struct error *gc_add_candidates(struct op *op, struct engine *engine, struct slice detail)
 {
 	struct reader reader = reader_of(detail);
 	struct arena *arena = &op->arena;
@@ -467,13 +467,13 @@ static struct error *put_beside_rows(struct op *op, struct append *append, struc
 	struct slice sha256, const struct mutations *rows)
 {
 	struct put put = {.append = append, .part = part, .sha256 = sha256};
-	struct op_errand errand = {.run = put_meanwhile, .context = &put};
-	op_give_errand(op, &errand);
+	struct overlapped_work overlapped = {.run = put_meanwhile, .context = &put};
+	op_set_overlapped(op, &overlapped);
 	struct error *err = write_rows(op, append, rows);
 	part->is_put |= !err || !error_nothing_written(err);
 	if (!err)
-		op_run_errand(op);
-	op->errand = NULL; /* without its rows content is not put */
+		op_run_overlapped(op);
+	op->overlapped = NULL; /* without its rows content is not put */
 	return put.err ? put.err : err;
 }
 
@@ -535,15 +535,15 @@ static struct error *read_once_and_store(
 	struct op *op, struct append *append, struct mutations *staged)
 {
 	struct storing storing = {.append = append, .staged = staged};
-	struct op_errand errand = {.run = store_meanwhile,
+	struct overlapped_work overlapped = {.run = store_meanwhile,
 		.context = &storing,
 		.asks_soon = !engine_is_atomic(append->store->engine)};
-	op_give_errand(op, &errand);
+	op_set_overlapped(op, &overlapped);
 	struct error *err =
 		read_once_with(op, append, append->threads.reads, append->threads.read_count);
 	if (!err)
-		op_run_errand(op);
-	op->errand = NULL;
+		op_run_overlapped(op);
+	op->overlapped = NULL;
 	return err ? err : storing.err;
 }
 
@@ -554,14 +554,14 @@ static void leave_to_reclaim(struct op *op, struct mail_store *store, struct sli
 {
 	uint64_t deadline_ns = op->deadline_ns;
 	op->deadline_ns = clock_monotonic_ns() + LEAVE_NS;
-	struct error *err = undo_append(op, store->engine, detail);
+	struct error *err = gc_add_candidates(op, store->engine, detail);
 	op->deadline_ns = deadline_ns;
 	if (!err)
 		return;
 	/* Tried again in the background; what a crash then forgets is found by the audit. */
 	metric_add(&left_behind, (int64_t)(detail.len / UNDO_DETAIL_SIZE));
 	log_debug(op, "content-left-behind", FIELD_ERROR(op, err));
-	owe_undo(store, detail);
+	schedule_gc_candidates(store, detail);
 }
 
 uint64_t content_left_behind_count(void)
@@ -578,8 +578,9 @@ static struct error *find_latest(struct op *op, struct append *append)
 	struct account_id account = append->request->account;
 	uint64_t applied;
 	const struct log_row *row;
-	TRY(commit_read_known(op, commit, account, copy_applied, &applied));
-	TRY(commit_find_once(op, commit, account, append->request->once_key, applied, &row));
+	TRY(commit_read_cached(op, commit, account, copy_applied, &applied));
+	TRY(commit_find_idempotency_key(
+		op, commit, account, append->request->once_key, applied, &row));
 	if (!row)
 		return read_once(op, append);
 	append->has_once = true;
@@ -615,7 +616,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 	mutations_init(&staged, &op->arena);
 	struct commit_change change = {.plan = plan_append,
 		.context = append,
-		.is_promised = append->own != NULL,
+		.commits_if_noop = append->own != NULL,
 		.once_key = request->once_key,
 		.ledger_detail = undo_detail(op, append, false),
 		.content_put_ns = request->shared ? request->shared->made_ns : append->begun_ns};
@@ -625,7 +626,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 	struct error *err = read_once_and_store(op, append, &staged);
 	if (!err) {
 		err = append->own
-			      ? commit_healed(op, append->store, request->account, &change,
+			      ? commit_with_repair(op, append->store, request->account, &change,
 					append->own->rows_are_behind)
 			      : commit_run(op, append->store->commit, request->account, &change);
 		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
@@ -692,11 +693,11 @@ static struct error *append_messages(struct op *op, struct append *append)
 		TRY(begin_part(op, append->store, &request[i], &append->parts[i]));
 	/* Before content is stored in vain. */
 	if (append->store->engine->has_remote_datacenters)
-		TRY(commit_read_known(
+		TRY(commit_read_cached(
 			op, append->store->commit, request->account, refuse_copy, NULL));
 	TRY(settle_earlier(op, append));
 	if (request->once_key.len)
-		TRY(commit_read_known(op, append->store->commit, request->account, copy_applied,
+		TRY(commit_read_cached(op, append->store->commit, request->account, copy_applied,
 			&append->once_applied));
 	TRY(refuse_early(op, append));
 	TRY(begin_threads(op, append));
@@ -711,7 +712,7 @@ static void note(struct op *op, const struct append *append, const struct error 
 	for (size_t i = 0; i < append->part_count; i++) {
 		const struct part *part = &append->parts[i];
 		const struct append_result *result = &append->result[i];
-		struct step_note note = {.op = op->id,
+		struct step_event note = {.op = op->id,
 			.account = append->request->account.uuid,
 			.step = "append",
 			.outcome = err                       ? error_kind_name(err->kind)
@@ -723,7 +724,7 @@ static void note(struct op *op, const struct append *append, const struct error 
 			note.uid = result->uid;
 			note.modseq = result->modseq;
 		}
-		steps_note(&note);
+		steps_record(&note);
 	}
 }
 
@@ -774,7 +775,7 @@ struct error *append_with_plan(struct op *op, struct mail_store *store,
 	return err;
 }
 
-struct error *mailbox_once_release(
+struct error *mailbox_release_idempotency_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key)
 {
 	struct arena *arena = &op->arena;
@@ -786,8 +787,8 @@ struct error *mailbox_once_release(
 	append.once.released = 1;
 	struct mutations rows;
 	mutations_init(&rows, arena);
-	mutations_put(&rows, &once_table, key_once(arena, account, once_key),
-		key_kind_row(arena, 0), row_encode_in(arena, &once_row, &append.once),
+	mutations_put(&rows, &idempotency_table, key_idempotency(arena, account, once_key),
+		key_kind_row(arena, 0), row_encode_in(arena, &idempotency_row, &append.once),
 		append.once.modseq + 1);
 	return engine_write(store->engine, op, rows.items, rows.count, RELAXED);
 }

@@ -155,7 +155,7 @@ static struct error *fill_account(struct op *op, struct filling *f, bool *ret_is
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_log_each(op, f->store->commit, f->account, state.modseq, &taker));
 	*ret_is_done = check.is_done;
 	return NULL;

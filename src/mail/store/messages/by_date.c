@@ -111,7 +111,7 @@ static struct error *add_unapplied(struct op *op, struct round *r)
 	size_t count;
 	bool is_complete;
 	/* The log must be at least as new as the rows. */
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(commit_log_since(
 		op, r->store->commit, r->account, r->applied, &rows, &count, &is_complete));
 	if (!is_complete)
@@ -182,7 +182,7 @@ struct error *messages_by_date(struct op *op, struct mail_store *store, struct a
 		TRY(read_stored(op, &r));
 		TRY(add_unapplied(op, &r));
 		qsort_r(r.versions, r.count, sizeof(*r.versions), compare_versions, &r);
-		TRY(commit_read_known(op, store->commit, account, take_live, &r));
+		TRY(commit_read_cached(op, store->commit, account, take_live, &r));
 	} while (r.last.len && ret_page->count < query->limit);
 	return NULL;
 }

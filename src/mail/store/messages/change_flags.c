@@ -286,9 +286,9 @@ struct error *mailbox_change_flags(struct op *op, struct mail_store *store,
 	uid_set_init(&ret_result->modified, &op->arena);
 	do {
 		struct commit_change commit_change = {
-			.plan = plan_flags, .context = &f, .is_promised = true};
+			.plan = plan_flags, .context = &f, .commits_if_noop = true};
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(commit_healed(op, store, account, &commit_change, &f.rows_are_behind));
+		TRY(commit_with_repair(op, store, account, &commit_change, &f.rows_are_behind));
 		add_result(op, &f, mark, ret_result);
 		f.from_uid = f.next_uid;
 	} while (f.next_uid);

@@ -261,7 +261,7 @@ static struct error *copy_chunks(struct op *op, struct copying *c, struct accoun
 		struct commit_change change = {.plan = plan_chunk, .context = c};
 		struct arena_mark mark = arena_mark(&op->arena);
 		uint32_t sources[CHUNK_OF_MESSAGES];
-		TRY(commit_healed(op, c->store, account, &change, &c->rows_are_behind));
+		TRY(commit_with_repair(op, c->store, account, &change, &c->rows_are_behind));
 		if (!c->modseq)
 			return NULL;
 		list_sources(c, sources);
@@ -275,19 +275,19 @@ static struct error *copy_chunks(struct op *op, struct copying *c, struct accoun
 		if (uuid_is_nil(c->pieces.intent))
 			c->pieces.intent = change.operation.uuid;
 		if (!c->pieces.is_last)
-			op_tell_part(op, c->result->count);
+			op_report_progress(op, c->result->count);
 	} while (!c->pieces.is_last);
 	return NULL;
 }
 
 static struct error *copy_whole(struct op *op, struct copying *c, struct account_id account)
 {
-	note_copying(c->store, account, +1);
+	count_running_copy(c->store, account, +1);
 	struct error *err = copy_chunks(op, c, account);
-	note_copying(c->store, account, -1);
+	count_running_copy(c->store, account, -1);
 	if (err) {
 		/* If anything was copied, or may turn out to be, its intent says so. */
-		owe_intents(c->store, account);
+		schedule_intents(c->store, account);
 		*c->result = (struct copy_result){.is_refused = c->result->is_refused};
 	}
 	return err;

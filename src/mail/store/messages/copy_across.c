@@ -146,7 +146,7 @@ static struct error *run_pieces(struct op *op, struct across *a)
 			err = op_error_copy(op, err);
 		op_done(&piece.op);
 		if (!err && a->done < a->count)
-			op_tell_part(op, a->result->count);
+			op_report_progress(op, a->result->count);
 	}
 	return err;
 }
@@ -165,14 +165,14 @@ static struct error *copy_all(struct op *op, struct across *a)
 {
 	struct account_id to = a->copy->to_account;
 	struct commit_change close = {.plan = plan_closed, .context = a};
-	note_copying(a->store, to, +1);
+	count_running_copy(a->store, to, +1);
 	struct error *err = run_pieces(op, a);
 	if (!err && a->has_open_intent)
 		err = commit_run(op, a->store->commit, to, &close);
-	note_copying(a->store, to, -1);
+	count_running_copy(a->store, to, -1);
 	if (err) {
 		/* If anything was copied, or may turn out to be, its intent says so. */
-		owe_intents(a->store, to);
+		schedule_intents(a->store, to);
 		*a->result = (struct copy_result){.is_refused = a->result->is_refused};
 	}
 	return err;

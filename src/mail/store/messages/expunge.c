@@ -202,7 +202,7 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 		struct commit_change change = {.plan = plan_expunge, .context = e};
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =
-			commit_healed(op, e->store, account, &change, &e->rows_are_behind);
+			commit_with_repair(op, e->store, account, &change, &e->rows_are_behind);
 		/* What healing did not bring back must not keep the rest of it for ever. */
 		if (err && err->kind == ERR_CORRUPT && e->rows_are_behind &&
 			e->of_removed_mailbox && !e->without_lost_rows) {

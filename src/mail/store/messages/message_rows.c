@@ -4,8 +4,8 @@
 
 /* ---- What is not applied yet ---- */
 
-struct error *owed_find(struct op *op, struct mail_store *store, struct account_id account,
-	const struct account_static *state, struct owed *owed)
+struct error *pending_changes_find(struct op *op, struct mail_store *store,
+	struct account_id account, const struct account_static *state, struct owed *owed)
 {
 	struct log_row *rows;
 	size_t count;
@@ -65,13 +65,13 @@ static struct error *take_row(
 		return take_if_whole(
 			row_decode(op, &message_summary_row, row->value, &rows->summary),
 			&rows->has_summary);
-	case MESSAGE_PLACE:
+	case MESSAGE_LOCATION:
 		buf_append(&rows->places, slice_from(row->key, 1));
 		return NULL;
-	case MESSAGE_GONE:
+	case MESSAGE_DELETION:
 		rows->has_gone = true;
 		rows->gone_version = row->version;
-		return take_if_whole(row_decode(op, &message_gone_row, row->value, &rows->gone),
+		return take_if_whole(row_decode(op, &message_deletion_row, row->value, &rows->gone),
 			&rows->has_gone);
 	default:
 		return NULL;
@@ -109,7 +109,7 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	struct slice partition = key_id(arena, id.uuid);
 	*ret_rows = (struct message_rows){.places = buf_in(arena)};
 	TRY(engine_scan(store->engine, op, &message_table, partition,
-		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE + 1),
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	struct row_changes changes = owed_by(op, owed, id);
 	for (size_t i = 0; i < rows.count; i++) {
@@ -131,7 +131,7 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	}
 	if (!ret_rows->places.len || !sites_digest(store->engine->sites))
 		return NULL;
-	return commit_read_known(
+	return commit_read_cached(
 		op, store->commit, owed->account, drop_old_places, &ret_rows->places);
 }
 
@@ -142,7 +142,7 @@ struct error *message_rows_now(struct op *op, struct mail_store *store, struct a
 	struct owed owed = {0};
 	TRY(commit_read_state(op, store->commit, account, &state));
 	hash_map_init(&owed.last);
-	struct error *err = owed_find(op, store, account, &state, &owed);
+	struct error *err = pending_changes_find(op, store, account, &state, &owed);
 	if (!err)
 		err = message_rows_read(op, store, &owed, id, ret_rows);
 	ret_rows->modseq = owed.modseq;

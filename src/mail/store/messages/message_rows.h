@@ -22,12 +22,12 @@ struct message_rows {
 	struct buf places; /* the mailbox's id and the UID of each */
 	bool has_gone;
 	uint64_t gone_version;
-	struct message_gone gone;
+	struct message_deletion gone;
 };
 
 /* `owed->last` is the caller's to init and free. `state` is read before any row is, so that nothing
  * falls between. */
-MUST_CHECK struct error *owed_find(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *pending_changes_find(struct op *op, struct mail_store *store,
 	struct account_id account, const struct account_static *state, struct owed *owed);
 MUST_CHECK struct error *message_rows_read(struct op *op, struct mail_store *store,
 	const struct owed *owed, struct message_id id, struct message_rows *ret_rows);

@@ -346,7 +346,7 @@ static struct error *pass_over_expunged(struct op *op, struct mail_store *store,
 	uint32_t position;
 	if (uid_set_is_empty(&behind->uids))
 		return NULL;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_snapshot(op, store, account, mailbox, &now));
 	for (size_t i = 0; i < behind->uids.count; i++)
 		for (uint64_t uid = behind->uids.ranges[i].first;
@@ -402,10 +402,11 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 	if (uid_set_is_empty(&behind.uids))
 		return NULL;
 	/* Read repair: the log may still tell what they were. */
-	struct error *err = heal_messages(op, store, account, mailbox, &behind.uids, &is_healed);
+	struct error *err =
+		read_repair_messages(op, store, account, mailbox, &behind.uids, &is_healed);
 	/* With too few replicas to tell, a row is old for want of the newer ones: all but its
 	 * flags, which the snapshot has, is right. */
-	if (err && op->only_shows && !behind.missing &&
+	if (err && op->allows_stale_read && !behind.missing &&
 		(err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT))
 		return NULL;
 	TRY(err);
@@ -473,7 +474,7 @@ struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
 	*ret_messages = ARENA_ARRAY(&op->arena, struct message, *ret_count + 1);
 	if (recall_all(op, store, mailbox, uids, *ret_messages))
 		return NULL;
-	op->takes_known = false;
+	op->accepts_cached_head = false;
 	TRY(mailbox_messages(op, store, account, mailbox, uids, ret_messages, ret_count));
 	for (size_t i = 0; i < *ret_count; i++)
 		remember(op, store, mailbox, &(*ret_messages)[i]);

@@ -46,7 +46,7 @@ struct error *messages_named(struct op *op, struct mail_store *store, uint64_t n
 	*ret_count = 0;
 	for (size_t i = 0; i < rows.count; i++) {
 		struct error *err = take_name(op, &rows.rows[i], &(*ret_messages)[*ret_count]);
-		if (err && !engine_passes_over(op, &message_name_table, err))
+		if (err && !engine_skip_damaged(op, &message_name_table, err))
 			return err;
 		*ret_count += !err;
 	}
@@ -71,7 +71,7 @@ static struct error *read_place(struct op *op, struct mail_store *store, struct 
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-struct error *message_places(struct op *op, struct mail_store *store, struct account_id account,
+struct error *message_locations(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, size_t most, struct placed_message **ret_places, size_t *ret_count)
 {
 	struct message_rows rows = {0};

@@ -24,6 +24,6 @@ struct placed_message {
 
 /* Where a message is now; at most `most` places. None: it was deleted, its account too, or its
  * places are damaged. */
-MUST_CHECK struct error *message_places(struct op *op, struct mail_store *store,
+MUST_CHECK struct error *message_locations(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, size_t most,
 	struct placed_message **ret_places, size_t *ret_count);

@@ -127,7 +127,7 @@ struct error *thread_lookup_begin(struct op *op, struct commit *commit, struct a
 						arena, account, candidates[i].keys[k]),
 					.key = key_u64_row(arena, candidates[i].keys[k])};
 	/* Read before the rows are, so that no commit falls between the rows and the log. */
-	return keys ? commit_read_known(op, commit, account, copy_applied, &ret_lookup->applied)
+	return keys ? commit_read_cached(op, commit, account, copy_applied, &ret_lookup->applied)
 		    : NULL;
 }
 

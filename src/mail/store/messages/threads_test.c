@@ -253,8 +253,8 @@ static void append_old(struct mail_world *w, const char *content)
 
 static void assert_undamaged(struct mail_world *w)
 {
-	struct solve_report report;
-	assert_null(mail_store_solve(&w->op, w->store, w->account, false, &report));
+	struct account_repair_report report;
+	assert_null(mail_store_repair(&w->op, w->store, w->account, false, &report));
 	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
 }
 
@@ -317,7 +317,7 @@ static void the_date_listing_is_repaired(void **state)
 {
 	struct mail_world *w = *state;
 	struct arena *arena = &w->op.arena;
-	struct solve_report report;
+	struct account_repair_report report;
 	struct account_static now;
 	struct mutations damage;
 	const struct thread_pointer row = {append(w, ROOT)};
@@ -337,7 +337,7 @@ static void the_date_listing_is_repaired(void **state)
 		key_date(arena, &before.items[1].key),
 		row_encode_in(arena, &thread_pointer_row, &row), now.modseq);
 	assert_null(engine_write(w->engine, &w->op, damage.items, damage.count, DURABLE));
-	assert_null(mail_store_solve(&w->op, w->store, w->account, false, &report));
+	assert_null(mail_store_repair(&w->op, w->store, w->account, false, &report));
 	assert_true(
 		report.rows.missing == 1 && report.rows.orphaned == 1 && report.rows.fixed == 2);
 	struct date_page after = listing(w);

@@ -89,7 +89,7 @@ static struct error *tick(struct op *op, void *context, uint64_t bytes)
 		return op_fail(op, ERR_CANCELLED, "interrupted");
 	if (progress->folder)
 		TRY(disk_require_room(op, progress->folder, bytes));
-	ctl_progress_tell(&progress->line, progress->bytes / MIB(1), "MiB");
+	ctl_progress_report(&progress->line, progress->bytes / MIB(1), "MiB");
 	return progress->checkpoint && now_ns >= progress->renew_ns ? renew(op, progress) : NULL;
 }
 

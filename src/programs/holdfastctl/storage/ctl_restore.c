@@ -13,7 +13,7 @@ struct check {
 	uint64_t accounts;
 	uint64_t accounts_failed;
 	uint64_t messages;
-	struct solve_report report;
+	struct account_repair_report report;
 	struct op *op;
 	const struct file_watch *watch;
 };
@@ -29,13 +29,13 @@ static struct error *check_account(
 	struct op *op, struct storage *storage, struct slice key, struct check *check)
 {
 	struct account_id account;
-	const struct solve_scope scope = {
-		.parts = SOLVE_COUNTS | SOLVE_CONTENT, .pace = count_rows, .pace_context = check};
+	const struct repair_scope scope = {
+		.parts = REPAIR_COUNTS | REPAIR_CONTENT, .pace = count_rows, .pace_context = check};
 	if (!uuid_from_slice(slice_range(key, 0, sizeof(struct uuid)), &account.uuid))
 		return op_fail(op, ERR_CORRUPT, "the key of an account is too short");
 	check->accounts++;
 	struct error *err =
-		mail_store_solve_parts(op, storage->mails, account, &scope, &check->report);
+		mail_store_repair_parts(op, storage->mails, account, &scope, &check->report);
 	if (!err || err->kind != ERR_CORRUPT)
 		return err;
 	check->accounts_failed++;
@@ -68,7 +68,7 @@ static struct error *check_accounts(struct op *op, struct storage *storage, stru
 
 static bool is_whole(const struct check *check)
 {
-	const struct solve_report *report = &check->report;
+	const struct account_repair_report *report = &check->report;
 	return !check->accounts_failed && !report->content_lost && !report->rows_lost &&
 	       !report->counts_wrong;
 }

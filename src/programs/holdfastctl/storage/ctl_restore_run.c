@@ -32,7 +32,7 @@ struct job {
 	struct storage *storage;
 	struct mutex lock; /* of what follows */
 	struct ctl_progress line;
-	struct solve_report checked;
+	struct account_repair_report checked;
 	uint64_t created, queued;
 };
 
@@ -49,7 +49,7 @@ static void show_progress(void *context, const struct restore_counts *counts)
 		(unsigned long long)job->manifest.run.totals.accounts,
 		(unsigned long long)(counts->bytes / MIB(1)));
 	AUTO_LOCK(&job->lock);
-	ctl_progress_tell(&job->line, counts->accounts, unit);
+	ctl_progress_report(&job->line, counts->accounts, unit);
 }
 
 static struct error *begin(struct op *op, struct job *job)
@@ -137,15 +137,16 @@ static struct error *finish_account(
 	struct op *op, void *context, struct account_id account, bool has_keys)
 {
 	struct job *job = context;
-	const struct solve_scope scope = {.parts = SOLVE_COUNTS | (has_keys ? SOLVE_CONTENT : 0)};
-	struct solve_report report = {0};
+	const struct repair_scope scope = {
+		.parts = REPAIR_COUNTS | (has_keys ? REPAIR_CONTENT : 0)};
+	struct account_repair_report report = {0};
 	struct renewal renewal = {.outcome = RENEWAL_DONE};
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	if (!job->request->keeps_uidvalidity)
 		TRY(uidvalidity_renew(op, job->storage->mails, account, &renewal));
 	if (renewal.outcome != RENEWAL_DONE)
 		return op_fail(op, ERR_CORRUPT, "its UIDVALIDITY cannot be renewed");
-	TRY(mail_store_solve_parts(op, job->storage->mails, account, &scope, &report));
+	TRY(mail_store_repair_parts(op, job->storage->mails, account, &scope, &report));
 	AUTO_LOCK(&job->lock);
 	job->checked.content_lost += report.content_lost;
 	job->checked.rows_lost += report.rows_lost;
@@ -265,7 +266,7 @@ static struct error *open_and_restore(struct op *op, struct job *job)
 		err = restore_into(op, job, &offline);
 	ctl_progress_end(&job->line);
 	struct error *closing = offline_close(op, &offline);
-	if (err && error_is_passing(err))
+	if (err && error_is_outage(err))
 		return op_wrap(op, err, "the restore is incomplete; run it again to continue");
 	return err ? err : closing;
 }

@@ -181,7 +181,7 @@ static struct error *export_message(
 	json_decref(reply.json);
 	TRY((call->mbox ? write_to_mbox : write_to_maildir)(op, call, message));
 	call->written++;
-	ctl_progress_tell(&call->progress, call->written, "messages");
+	ctl_progress_report(&call->progress, call->written, "messages");
 	return note_exported(op, call, message);
 }
 

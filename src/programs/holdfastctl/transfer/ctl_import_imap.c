@@ -10,14 +10,14 @@
 #include "base/text_file.h"
 
 /* Certificates of whoever signs: more is not one server's. */
-#define CERTIFICATES_MOST KIB(16)
-#define TOKEN_MOST KIB(16)
+#define CERTIFICATES_MAX KIB(16)
+#define TOKEN_MAX KIB(16)
 
 static bool set_certificates(json_t *body, const char *path)
 {
 	AUTO_OP(op, "certificates");
 	struct slice pem;
-	struct error *err = text_file_read(&op, path, CERTIFICATES_MOST, &pem);
+	struct error *err = text_file_read(&op, path, CERTIFICATES_MAX, &pem);
 	json_t *text = pem.len ? json_stringn(pem.ptr, pem.len) : NULL;
 	if (err)
 		fprintf(stderr, "holdfastctl: %s\n", err->message);
@@ -41,7 +41,7 @@ static bool set_token(json_t *body)
 {
 	AUTO_OP(op, "token");
 	struct slice line = SLICE_NONE;
-	struct error *err = text_stream_read_line(&op, stdin, "the token", TOKEN_MOST, &line);
+	struct error *err = text_stream_read_line(&op, stdin, "the token", TOKEN_MAX, &line);
 	struct slice token = slice_trim(slice_range(line, 0, slice_find_char(line, '\n')));
 	json_t *text = !err && token.len ? json_stringn(token.ptr, token.len) : NULL;
 	if (!text)

@@ -320,7 +320,7 @@ static struct error *mark_message(struct op *op, void *context, const struct fil
 	struct import *import = context;
 	struct manifest_entry *entry =
 		import_entry(op, &import->manifest, import_key(&op->arena, message));
-	ctl_progress_tell(&import->progress, ++import->messages, "messages compared");
+	ctl_progress_report(&import->progress, ++import->messages, "messages compared");
 	if (entry)
 		entry->is_at_source = true;
 	if (entry && entry->origin)
@@ -404,7 +404,7 @@ static struct error *import_content(
 	struct manifest_key key = import_key(&op->arena, message);
 	const struct manifest_entry *earlier = import_entry(op, &import->manifest, key);
 	const char *fault = utf8_is_valid(message->name) ? NULL : "its name is not valid UTF-8";
-	ctl_progress_tell(&import->progress, ++import->messages, "messages");
+	ctl_progress_report(&import->progress, ++import->messages, "messages");
 	if (import->syncs ? earlier && flag_list_equal(earlier->flags, message->flags)
 			  : earlier || was_imported_without_labels(op, import, message, key)) {
 		import->counts->there++;

@@ -72,7 +72,7 @@ static struct error *verify_entry(
 	TRY(get(op, verifying, arena_printf(&op->arena, "messages/%u?", entry->uid),
 		entry->key.folder, &reply));
 	const char *found = difference(op, entry, &reply);
-	ctl_progress_tell(&verifying->progress, ++verifying->verdict->messages, "messages");
+	ctl_progress_report(&verifying->progress, ++verifying->verdict->messages, "messages");
 	if (found)
 		report_difference(verifying,
 			arena_printf(&op->arena, "UID %u in %s", entry->uid, entry->key.folder),

@@ -15,13 +15,13 @@
 #include "programs/holdfastctl/users/ctl_user_sheet.h"
 
 /* Users that go in one request, which the server adds several at once. */
-#define BATCH_MOST 1000
+#define BATCH_MAX 1000
 /* Fewer of those whose password comes in the clear: a request is to take seconds, and hashing
  * takes tens of milliseconds. */
-#define PASSWORDS_MOST 100
+#define PASSWORDS_MAX 100
 /* What a request takes, in characters. */
-#define ADDRESS_MOST 320
-#define HASH_MOST 1000
+#define ADDRESS_MAX 320
+#define HASH_MAX 1000
 #define USERS_FILE_MAX MIB(1024)
 
 struct user_import {
@@ -31,7 +31,7 @@ struct user_import {
 	uint64_t line;           /* that is read */
 	struct hash_map domains; /* those met: &is_there or &is_missing */
 	json_t *batch;
-	uint64_t lines[BATCH_MOST]; /* of the users in it */
+	uint64_t lines[BATCH_MAX]; /* of the users in it */
 	struct hash_map in_batch;
 	size_t passwords; /* in it, in the clear */
 	uint64_t added, there, failed;
@@ -116,7 +116,7 @@ static void tell_failed(struct op *op, struct user_import *import, const json_t 
 	for (size_t i = 0; i < json_array_size(failed); i++) {
 		const json_t *item = json_array_get(failed, i);
 		json_int_t index = json_integer_value(json_object_get(item, "index"));
-		if (index >= 0 && index < BATCH_MOST)
+		if (index >= 0 && index < BATCH_MAX)
 			tell(import, import->lines[index],
 				arena_printf(&op->arena, "%s: %s",
 					ctl_text_of(json_array_get(import->batch, (size_t)index),
@@ -151,7 +151,7 @@ static struct error *send_batch(struct op *op, struct user_import *import)
 	hash_map_done(&import->in_batch);
 	hash_map_init(&import->in_batch);
 	arena_release(&op->arena, mark);
-	ctl_progress_tell(
+	ctl_progress_report(
 		&import->progress, import->added + import->there + import->failed, "users");
 	return NULL;
 }
@@ -185,7 +185,7 @@ static struct error *add_to_batch(struct op *op, struct user_import *import, str
 			user, "password_hash", json_stringn(line->hash.ptr, line->hash.len));
 	err = NULL;
 	/* The same user twice at once would be made twice. */
-	if (json_array_size(import->batch) == BATCH_MOST || import->passwords == PASSWORDS_MOST ||
+	if (json_array_size(import->batch) == BATCH_MAX || import->passwords == PASSWORDS_MAX ||
 		hash_map_find(&import->in_batch, address))
 		err = send_batch(op, import);
 	if (err) {
@@ -242,7 +242,7 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 	if (!is_whole)
 		address = slice_from_cstr(arena_printf(
 			&op->arena, SLICE_FMT "@%s", SLICE_ARG(address), import->domain));
-	if (address.len > ADDRESS_MOST || line.hash.len > HASH_MOST) {
+	if (address.len > ADDRESS_MAX || line.hash.len > HASH_MAX) {
 		tell(import, import->line, "the user or the hash is too long");
 		return NULL;
 	}

@@ -350,7 +350,7 @@ static void what_it_holds_is_counted(void **state)
 		assert_int_equal(found.held.count, 3);
 		assert_int_equal(found.held.uid_sum, 1 + 2 + 3);
 	}
-	const struct index_place gone = {w->mailbox, 2};
+	const struct index_location gone = {w->mailbox, 2};
 	const struct index_batch batch = {
 		.removed = &gone, .removed_count = 1, .expected_cursor = 5, .cursor = 6};
 	assert_null(index_apply(w->index, &w->op, w->account, &batch));
@@ -398,7 +398,7 @@ static void what_was_counted_follows_each_change(void **state)
 	/* One below what was counted, one that is not there, one above, and one of another mailbox.
 	 */
 	const struct mailbox_id other = {uuid_v7()};
-	const struct index_place gone[] = {
+	const struct index_location gone[] = {
 		{w->mailbox, 2}, {w->mailbox, 2}, {w->mailbox, 6}, {other, 3}};
 	const struct index_batch batch = {.removed = gone,
 		.removed_count = ARRAY_SIZE(gone),

@@ -9,7 +9,7 @@
  * all that the tokenizer has to do is to part them. */
 
 /* Of what a word that is asked for is like: the nearest ones. */
-#define LIKE_MOST 100
+#define LIKE_MAX 100
 
 /* The fields that have words, in the order of the columns, and what a word there weighs. */
 static const struct {
@@ -89,7 +89,7 @@ struct error *fts5_add_words(struct op *op, struct fts5_statement *statement, ui
 
 /* What a word that is asked for may stand as in the index, by how much it is like it. */
 struct likes {
-	struct slice near[LIKE_MOST], far[LIKE_MOST];
+	struct slice near[LIKE_MAX], far[LIKE_MAX];
 	size_t near_count, far_count;
 };
 
@@ -113,9 +113,9 @@ static struct error *find_likes(struct op *op, sqlite3 *db, const char *vocabula
 			return NULL;
 		struct slice word = fts5_text(&statement, 0);
 		unsigned likeness = search_word_likeness(wanted, word);
-		if (likeness == WORD_IS_NEAR && likes->near_count < LIKE_MOST)
+		if (likeness == WORD_IS_NEAR && likes->near_count < LIKE_MAX)
 			likes->near[likes->near_count++] = arena_dup(&op->arena, word);
-		if (likeness == WORD_IS_FAR && likes->far_count < LIKE_MOST)
+		if (likeness == WORD_IS_FAR && likes->far_count < LIKE_MAX)
 			likes->far[likes->far_count++] = arena_dup(&op->arena, word);
 	}
 }

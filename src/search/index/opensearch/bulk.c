@@ -4,7 +4,7 @@
  * what comes while a bulk is under way goes into the next one together. */
 
 /* What is larger is worth a request of its own, and would hold up the others. */
-#define SHARED_BYTES_MOST KIB(256)
+#define SHARED_BYTES_MAX KIB(256)
 
 enum share_state { SHARE_WAITS, SHARE_WRITTEN, SHARE_ALONE };
 
@@ -76,7 +76,7 @@ static void end_group(
  * have versions: what comes twice does no harm. */
 struct error *opensearch_bulk(struct op *op, struct opensearch *shared, struct slice lines)
 {
-	if (lines.len > SHARED_BYTES_MOST)
+	if (lines.len > SHARED_BYTES_MAX)
 		return send_lines(op, shared, lines);
 	struct opensearch_share share = {.lines = lines};
 	struct opensearch_share *group = join_group(&shared->bulks, &share);

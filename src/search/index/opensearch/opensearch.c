@@ -6,10 +6,10 @@
 #include "base/secret_file.h"
 
 /* Of one question; a larger answer is asked for in pieces. */
-#define PAGE_MOST 10000
+#define PAGE_MAX 10000
 /* Of one search. What is above the last of them is looked at in the messages. */
-#define FOUND_MOST 200000
-#define HOSTS_MOST 16
+#define FOUND_MAX 200000
+#define HOSTS_MAX 16
 
 static struct opensearch_view *view_of(struct index *index)
 {
@@ -86,16 +86,16 @@ static struct error *find_all(struct op *op, const struct opensearch_view *view,
 	const struct index_query *query, struct index_found *found)
 {
 	struct buf uids = buf_in(&op->arena);
-	size_t count = PAGE_MOST;
-	for (uint32_t from = 1; count == PAGE_MOST;) {
+	size_t count = PAGE_MAX;
+	for (uint32_t from = 1; count == PAGE_MAX;) {
 		struct index_entry *entries;
 		TRY(search_places(op, view, alias, account, progress, query->mailbox, PLACES_FOUND,
-			query, from, PAGE_MOST, &entries, &count));
+			query, from, PAGE_MAX, &entries, &count));
 		for (size_t i = 0; i < count; i++)
 			buf_append(&uids, slice_of(&entries[i].uid, sizeof(uint32_t)));
 		found->count += count;
 		from = count ? entries[count - 1].uid + 1 : from;
-		if (count == PAGE_MOST && found->count >= FOUND_MOST) {
+		if (count == PAGE_MAX && found->count >= FOUND_MAX) {
 			found->coverage.uidnext = MIN_OF(found->coverage.uidnext, from);
 			break;
 		}
@@ -169,19 +169,19 @@ static struct error *rank_all(struct op *op, const struct opensearch_view *view,
 {
 	struct buf hits = buf_in(&op->arena);
 	struct index_hit *page;
-	size_t count = PAGE_MOST;
-	for (uint32_t from = 1; count == PAGE_MOST;) {
+	size_t count = PAGE_MAX;
+	for (uint32_t from = 1; count == PAGE_MAX;) {
 		struct slice answer = SLICE_NONE;
 		TRY(search(op, view->shared, view->shared->write_alias, account,
 			opensearch_word_query(
-				&op->arena, account, generation, query, from, PAGE_MOST),
+				&op->arena, account, generation, query, from, PAGE_MAX),
 			&answer));
 		TRY(opensearch_parse_ranking(op, answer, query->words->count, &page, &count));
 		if (count)
 			buf_append(&hits, slice_of(page, count * sizeof(*page)));
 		ranking->count += count;
 		from = count ? page[count - 1].uid + 1 : from;
-		if (count == PAGE_MOST && ranking->count >= FOUND_MOST) {
+		if (count == PAGE_MAX && ranking->count >= FOUND_MAX) {
 			ranking->coverage.uidnext = MIN_OF(ranking->coverage.uidnext, from);
 			break;
 		}
@@ -245,7 +245,7 @@ static struct error *list_places(struct op *op, const struct opensearch_view *vi
 	if (!progress.found)
 		return NULL;
 	return search_places(op, view, alias, account, &progress, mailbox, places, NULL, from,
-		MIN_OF(most, PAGE_MOST), ret_entries, ret_count);
+		MIN_OF(most, PAGE_MAX), ret_entries, ret_count);
 }
 
 static struct error *list(struct index *index, struct op *op, struct account_id account,
@@ -373,11 +373,11 @@ static struct error *take_hosts(struct op *op, const char *text, struct opensear
 {
 	struct slice rest = slice_from_cstr(text ? text : "");
 	struct slice host;
-	shared->hosts = heap_alloc(HOSTS_MOST * sizeof(char *));
+	shared->hosts = heap_alloc(HOSTS_MAX * sizeof(char *));
 	while (slice_split(&rest, ' ', &host)) {
 		if (!host.len)
 			continue;
-		if (!http_is_origin(host) || shared->host_count == HOSTS_MOST)
+		if (!http_is_origin(host) || shared->host_count == HOSTS_MAX)
 			return op_fail(op, ERR_INVALID,
 				"opensearch.hosts has an entry that is not https://host:port, or "
 				"too many entries");

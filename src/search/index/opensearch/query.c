@@ -12,7 +12,7 @@ const char *const opensearch_fields[TEXT_FIELD_COUNT + 1] = {[TEXT_SUBJECT] = "s
 	[TEXT_FIELD_COUNT] = "attached"};
 
 /* So many trigrams of a needle are asked for; the others would narrow no further. */
-#define TRIGRAMS_MOST 48
+#define TRIGRAMS_MAX 48
 
 static void put_byte(struct buf *out, unsigned char c)
 {
@@ -75,7 +75,7 @@ static void put_trigrams(struct buf *out, const char *field, struct slice needle
 {
 	size_t at = 0;
 	buf_append(out, SLICE("{\"bool\":{\"filter\":["));
-	for (int i = 0; i < TRIGRAMS_MOST; i++) {
+	for (int i = 0; i < TRIGRAMS_MAX; i++) {
 		size_t end = at;
 		for (int j = 0; j < INDEX_NEEDLE_MIN && end < needle.len; j++)
 			end += character_length(needle, end);
@@ -116,7 +116,7 @@ void opensearch_put_attached(struct buf *out, enum opensearch_places places)
 {
 	if (places == PLACES_OWED)
 		buf_printf(out, ",{\"range\":{\"attached\":{\"gte\":%d,\"lte\":%d}}}",
-			INDEX_ATTACHED_OWED, INDEX_ATTACHED_OWED_MOST);
+			INDEX_ATTACHED_PENDING, INDEX_ATTACHED_PENDING_MAX);
 	if (places == PLACES_GIVEN_UP)
 		buf_printf(out, ",{\"term\":{\"attached\":%d}}", INDEX_ATTACHED_GIVEN_UP);
 }
@@ -182,7 +182,7 @@ struct slice opensearch_newer_query(
 
 /* Terms that the weight of what is near is made of: BM25 counts each, and there is a bound for all.
  */
-#define WEIGHED_MOST "10"
+#define WEIGHED_MAX "10"
 
 static unsigned weight_of(enum text_field field)
 {
@@ -247,7 +247,7 @@ static void put_weights(struct buf *out, unsigned fields, struct slice word, boo
 		is_first = false;
 		opensearch_put_text(out, word);
 		buf_printf(out,
-			",\"fuzziness\":%u,\"prefix_length\":1,\"max_expansions\":" WEIGHED_MOST
+			",\"fuzziness\":%u,\"prefix_length\":1,\"max_expansions\":" WEIGHED_MAX
 			",\"boost\":%u}}}",
 			search_word_edits(word), weight_of((enum text_field)i));
 	}

@@ -33,7 +33,7 @@ struct writing {
 /* {"index":{"_id":…,"version":…}}: a place that comes late does not undo what is newer, and does
  * not write once more what another node has written at the same MODSEQ: that would look altered. A
  * MODSEQ is a time in microseconds; a UID that has gone never comes back. */
-static void put_action(struct writing *w, const char *action, const struct index_place *place,
+static void put_action(struct writing *w, const char *action, const struct index_location *place,
 	uint64_t version, const char *version_type)
 {
 	buf_printf(&w->body, "{\"%s\":{\"_id\":\"%016llx-%s-%u\",", action,

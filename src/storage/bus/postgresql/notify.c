@@ -11,7 +11,7 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "storage/bus/count.h"
-#include "storage/bus/hint_format.h"
+#include "storage/bus/notification_format.h"
 #include "storage/bus/outbox.h"
 #include "storage/bus/slots.h"
 #include "storage/engine/postgresql/postgresql.h"
@@ -115,11 +115,11 @@ static bool is_watched(struct notify_bus *b, struct account_id account)
 	return slots_is_watched(&b->slots, account);
 }
 
-static void take_message(struct notify_bus *b, const struct hint_message *message)
+static void take_message(struct notify_bus *b, const struct notification_message *message)
 {
 	const struct bus *bus = &b->bus;
 	const bool is_own = message->origin == b->origin;
-	if (message->kind == HINT_PING) {
+	if (message->kind == NOTIFICATION_PING) {
 		if (is_own)
 			b->pong_ns = clock_monotonic_ns();
 		else if (message->hint.modseq)
@@ -127,7 +127,7 @@ static void take_message(struct notify_bus *b, const struct hint_message *messag
 		return;
 	}
 	bus_count(BUS_RECEIVED, 1);
-	if (message->kind == HINT_GAP) {
+	if (message->kind == NOTIFICATION_GAP) {
 		tell_missed(bus, !is_own);
 		return;
 	}
@@ -140,9 +140,9 @@ static void take_message(struct notify_bus *b, const struct hint_message *messag
 			(struct bus_work){.tag = 1, .group = (uint32_t)i});
 }
 
-static bool decode_message(struct slice hex, struct hint_message *ret_message)
+static bool decode_message(struct slice hex, struct notification_message *ret_message)
 {
-	char bytes[HINT_BYTES];
+	char bytes[NOTIFICATION_BYTES];
 	if (hex.len < 2 * sizeof(bytes))
 		return false;
 	for (size_t i = 0; i < sizeof(bytes); i++) {
@@ -151,18 +151,18 @@ static bool decode_message(struct slice hex, struct hint_message *ret_message)
 			return false;
 		bytes[i] = (char)(high << 4 | low);
 	}
-	return hint_parse(slice_of(bytes, sizeof(bytes)), ret_message);
+	return notification_parse(slice_of(bytes, sizeof(bytes)), ret_message);
 }
 
 static struct error *receive(struct op *op, struct notify_bus *b, struct pg_link *link)
 {
 	for (;;) {
 		struct slice payload;
-		struct hint_message message;
+		struct notification_message message;
 		TRY(pg_take_notification(op, link, &payload));
 		if (!payload.ptr)
 			return NULL;
-		for (; payload.len; payload = slice_from(payload, 2 * (size_t)HINT_BYTES))
+		for (; payload.len; payload = slice_from(payload, 2 * (size_t)NOTIFICATION_BYTES))
 			if (decode_message(payload, &message))
 				take_message(b, &message);
 			else
@@ -172,11 +172,11 @@ static struct error *receive(struct op *op, struct notify_bus *b, struct pg_link
 
 /* ---- Sending ---- */
 
-static void add_message(
-	const struct notify_bus *b, struct buf *payload, enum hint_kind kind, struct bus_hint hint)
+static void add_message(const struct notify_bus *b, struct buf *payload,
+	enum notification_kind kind, struct bus_notification hint)
 {
-	char bytes[HINT_BYTES];
-	hint_format(&(struct hint_message){kind, b->origin, hint}, bytes);
+	char bytes[NOTIFICATION_BYTES];
+	notification_format(&(struct notification_message){kind, b->origin, hint}, bytes);
 	buf_append(payload, slice_of(bytes, sizeof(bytes)));
 }
 
@@ -187,15 +187,15 @@ static struct error *send_waiting(struct op *op, struct notify_bus *b, struct pg
 	bool has_gap = false;
 	if (clock_monotonic_ns() >= b->ping_due_ns) {
 		b->ping_due_ns = clock_monotonic_ns() + PING_NS;
-		add_message(b, &payload, HINT_PING,
-			(struct bus_hint){.modseq = b->hears && b->bus.worker_count > 0});
+		add_message(b, &payload, NOTIFICATION_PING,
+			(struct bus_notification){.modseq = b->hears && b->bus.worker_count > 0});
 		has_gap = outbox_take_gap(&b->outbox);
 	}
 	if (has_gap)
-		add_message(b, &payload, HINT_GAP, (struct bus_hint){0});
+		add_message(b, &payload, NOTIFICATION_GAP, (struct bus_notification){0});
 	size_t count = outbox_take(&b->outbox, entries, ARRAY_SIZE(entries));
 	for (size_t i = 0; i < count; i++)
-		add_message(b, &payload, HINT_CHANGED, entries[i].hint);
+		add_message(b, &payload, NOTIFICATION_CHANGED, entries[i].hint);
 	if (!payload.len)
 		return NULL;
 	bus_count(BUS_PUBLISHED, count);
@@ -292,7 +292,7 @@ static void start(struct bus *bus)
 	thread_start(&self(bus)->thread, "bus", run, bus);
 }
 
-static void publish(struct bus *bus, const struct bus_hint *hint)
+static void publish(struct bus *bus, const struct bus_notification *hint)
 {
 	if (outbox_put(&self(bus)->outbox, &(struct outbox_entry){.hint = *hint}))
 		eventfd_write(self(bus)->wake_fd, 1);

@@ -25,7 +25,7 @@ static void rabbitmq_start(struct bus *bus)
 	thread_start(&rabbitmq->thread, "bus", rabbitmq_run, rabbitmq);
 }
 
-static void rabbitmq_publish(struct bus *bus, const struct bus_hint *hint)
+static void rabbitmq_publish(struct bus *bus, const struct bus_notification *hint)
 {
 	struct rabbitmq *rabbitmq = rabbitmq_of(bus);
 	const struct outbox_entry entry = {.hint = *hint};

@@ -59,7 +59,7 @@ struct world {
 	_Atomic size_t changed, taken, missed;
 };
 
-static void on_changed(void *context, const struct bus_hint *hint)
+static void on_changed(void *context, const struct bus_notification *hint)
 {
 	struct world *w = context;
 	(void)hint;
@@ -72,7 +72,7 @@ static void on_missed(void *context)
 	w->missed++;
 }
 
-static void on_take(void *context, const struct bus_hint *hint, struct bus_work work)
+static void on_take(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct world *w = context;
 	(void)hint;
@@ -80,7 +80,8 @@ static void on_take(void *context, const struct bus_hint *hint, struct bus_work 
 	bus_done(w->bus, work);
 }
 
-static const struct bus_hint hint = {.account = {.uuid.bytes = {1, [15] = SLOT}}, .modseq = 1};
+static const struct bus_notification hint = {
+	.account = {.uuid.bytes = {1, [15] = SLOT}}, .modseq = 1};
 
 static bool comes_to(_Atomic size_t *count, size_t wanted)
 {

@@ -7,8 +7,8 @@
 #include "base/clock.h"
 
 /* What a node that does not take its hints any more leaves on the broker, at the most. */
-#define WATCH_LENGTH_MOST 10000
-#define WORK_LENGTH_MOST 100000
+#define WATCH_LENGTH_MAX 10000
+#define WORK_LENGTH_MAX 100000
 /* A work group that no node is in any more is forgotten by then. */
 #define WORK_EXPIRES_MS (7 * 24 * 3600 * 1000)
 #define WATCH_PREFETCH 500
@@ -193,7 +193,7 @@ static struct error *declare_watch(struct op *op, struct rabbitmq *rabbitmq)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
 	amqp_table_entry_t arguments[] = {
-		number_entry("x-max-length", WATCH_LENGTH_MOST),
+		number_entry("x-max-length", WATCH_LENGTH_MAX),
 		text_entry("x-overflow", "drop-head"),
 	};
 	TRY(open_channel(op, link, CHANNEL_WATCH));
@@ -217,7 +217,7 @@ static struct error *declare_group(
 	const char *queue = arena_printf(&op->arena, "%s.%s", rabbitmq->options.prefix, group);
 	amqp_table_entry_t arguments[] = {
 		text_entry("x-queue-type", "quorum"),
-		number_entry("x-max-length", WORK_LENGTH_MOST),
+		number_entry("x-max-length", WORK_LENGTH_MAX),
 		text_entry("x-overflow", "drop-head"),
 		number_entry("x-expires", WORK_EXPIRES_MS),
 	};
@@ -374,7 +374,7 @@ struct error *rabbitmq_bind_slots(struct op *op, struct rabbitmq *rabbitmq)
 	TRY(bind_many(op, rabbitmq, &work));
 	TRY(unbind_many(op, rabbitmq, &work));
 	for (size_t i = 0; i < work.fresh_count && watcher->changed; i++) {
-		const struct bus_hint hint = {.account = work.fresh[i]};
+		const struct bus_notification hint = {.account = work.fresh[i]};
 		watcher->changed(watcher->context, &hint);
 	}
 	arena_release(&op->arena, mark);

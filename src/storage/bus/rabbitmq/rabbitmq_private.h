@@ -8,7 +8,7 @@
 
 #include "base/sync.h"
 #include "storage/bus/count.h"
-#include "storage/bus/hint_format.h"
+#include "storage/bus/notification_format.h"
 #include "storage/bus/outbox.h"
 #include "storage/bus/rabbitmq/library.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
@@ -20,7 +20,7 @@
 #define CHANNEL_PUBLISH_OTHER 2
 #define CHANNEL_WATCH 3
 #define CHANNEL_WORK 4
-#define CHANNELS (CHANNEL_WORK + BUS_WORKERS_MOST)
+#define CHANNELS (CHANNEL_WORK + BUS_WORKERS_MAX)
 
 /* Hints that are published and not confirmed. Small, so that what is under way fits into the
  * sockets' buffers: a broker that reads no more must not stop the thread in a send. */
@@ -28,7 +28,7 @@
 
 struct published {
 	struct outbox_entry entry;
-	enum hint_kind kind;
+	enum notification_kind kind;
 	bool is_confirmed;
 	bool is_refused; /* no later answer is about it; it is sent again */
 };
@@ -38,7 +38,7 @@ struct incoming {
 	enum { INCOMING_NONE, INCOMING_DELIVERY, INCOMING_RETURN } kind;
 	uint64_t tag;
 	uint64_t size, received;
-	char bytes[HINT_BYTES];
+	char bytes[NOTIFICATION_BYTES];
 };
 
 struct rabbitmq_link {

@@ -10,22 +10,22 @@ static void take_watched(struct rabbitmq *rabbitmq, struct slice bytes)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
 	const struct bus_watcher *watcher = &rabbitmq->bus.watcher;
-	struct hint_message message;
-	if (!hint_parse(bytes, &message)) {
+	struct notification_message message;
+	if (!notification_parse(bytes, &message)) {
 		bus_count(BUS_MALFORMED, 1);
 		return;
 	}
 	bool is_own = message.origin == rabbitmq->origin;
-	if (message.kind == HINT_PING && is_own) {
+	if (message.kind == NOTIFICATION_PING && is_own) {
 		rabbitmq->pong_ns = clock_monotonic_ns();
 		link->has_ponged = true;
 	}
-	if (message.kind == HINT_PING || is_own)
+	if (message.kind == NOTIFICATION_PING || is_own)
 		return;
 	bus_count(BUS_RECEIVED, 1);
-	if (message.kind == HINT_CHANGED && watcher->changed)
+	if (message.kind == NOTIFICATION_CHANGED && watcher->changed)
 		watcher->changed(watcher->context, &message.hint);
-	else if (message.kind == HINT_GAP && watcher->missed)
+	else if (message.kind == NOTIFICATION_GAP && watcher->missed)
 		watcher->missed(watcher->context);
 }
 
@@ -34,13 +34,13 @@ static void take_work(struct rabbitmq *rabbitmq, size_t group, uint64_t tag, str
 	const struct bus_worker *worker = &rabbitmq->bus.workers[group];
 	const struct bus_work work = {
 		.tag = tag, .generation = rabbitmq->generation, .group = (uint32_t)group};
-	struct hint_message message;
+	struct notification_message message;
 	bus_count(BUS_RECEIVED, 1);
-	if (hint_parse(bytes, &message) && message.kind == HINT_CHANGED) {
+	if (notification_parse(bytes, &message) && message.kind == NOTIFICATION_CHANGED) {
 		worker->take(worker->context, &message.hint, work);
 		return;
 	}
-	if (hint_parse(bytes, &message) && message.kind == HINT_GAP)
+	if (notification_parse(bytes, &message) && message.kind == NOTIFICATION_GAP)
 		worker->missed(worker->context);
 	else
 		bus_count(BUS_MALFORMED, 1);
@@ -53,7 +53,7 @@ static struct error *content_is_whole(
 	struct rabbitmq_link *link = &rabbitmq->link;
 	struct incoming *incoming = &link->incoming[channel];
 	/* One that is too long is cut off, and so is none. */
-	struct slice bytes = incoming->size > HINT_BYTES
+	struct slice bytes = incoming->size > NOTIFICATION_BYTES
 				     ? SLICE_NONE
 				     : slice_of(incoming->bytes, (size_t)incoming->size);
 	bool is_delivery = incoming->kind == INCOMING_DELIVERY;
@@ -111,8 +111,11 @@ static struct error *take_method(struct op *op, struct rabbitmq *rabbitmq, amqp_
 
 static void take_body(struct incoming *incoming, amqp_bytes_t fragment)
 {
-	size_t room = incoming->received < HINT_BYTES ? HINT_BYTES - incoming->received : 0;
-	memcpy(incoming->bytes + HINT_BYTES - room, fragment.bytes, MIN_OF(room, fragment.len));
+	size_t room = incoming->received < NOTIFICATION_BYTES
+			      ? NOTIFICATION_BYTES - incoming->received
+			      : 0;
+	memcpy(incoming->bytes + NOTIFICATION_BYTES - room, fragment.bytes,
+		MIN_OF(room, fragment.len));
 	incoming->received += fragment.len;
 }
 

@@ -11,10 +11,10 @@
 #define REFUSED_NS (15 * NS_PER_S)
 
 static struct error *send_message(struct op *op, struct rabbitmq *rabbitmq, amqp_channel_t channel,
-	const char *exchange, const char *key, const struct hint_message *message)
+	const char *exchange, const char *key, const struct notification_message *message)
 {
-	char bytes[HINT_BYTES];
-	hint_format(message, bytes);
+	char bytes[NOTIFICATION_BYTES];
+	notification_format(message, bytes);
 	bool is_mandatory = channel != CHANNEL_WATCH;
 	return rabbitmq_check_status(op,
 		amqp_basic_publish(rabbitmq->link.connection, channel, amqp_cstring_bytes(exchange),
@@ -38,11 +38,11 @@ static struct error *publish(
 	struct op *op, struct rabbitmq *rabbitmq, const struct published *published)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
-	const struct hint_message message = {
+	const struct notification_message message = {
 		.kind = published->kind, .origin = rabbitmq->origin, .hint = published->entry.hint};
 	struct arena_mark mark = arena_mark(&op->arena);
 	const char *exchange = rabbitmq_exchange(op, rabbitmq);
-	const char *key = published->kind == HINT_GAP
+	const char *key = published->kind == NOTIFICATION_GAP
 				  ? "gap"
 				  : rabbitmq_slot_key(op, slot_of(published->entry.hint.account));
 	/* Noted first: a send that fails half-way may have arrived, or be repeated. */
@@ -72,7 +72,7 @@ struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 		count = outbox_take(&rabbitmq->outbox, entries, MIN_OF(room, (size_t)BATCH));
 		for (size_t i = 0; i < count; i++) {
 			const struct published published = {
-				.entry = entries[i], .kind = HINT_CHANGED};
+				.entry = entries[i], .kind = NOTIFICATION_CHANGED};
 			struct error *err = publish(op, rabbitmq, &published);
 			if (!err)
 				continue;
@@ -87,7 +87,7 @@ struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 	if (now_ns >= rabbitmq->gap_ns && unconfirmed(&rabbitmq->link) < WINDOW &&
 		outbox_take_gap(&rabbitmq->outbox)) {
 		rabbitmq->gap_ns = now_ns + GAP_INTERVAL_NS;
-		const struct published gap = {.kind = HINT_GAP};
+		const struct published gap = {.kind = NOTIFICATION_GAP};
 		TRY(publish(op, rabbitmq, &gap));
 	}
 	show_unconfirmed(rabbitmq);
@@ -101,7 +101,8 @@ struct error *rabbitmq_ping(struct op *op, struct rabbitmq *rabbitmq)
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns < link->ping_ns)
 		return NULL;
-	const struct hint_message message = {.kind = HINT_PING, .origin = rabbitmq->origin};
+	const struct notification_message message = {
+		.kind = NOTIFICATION_PING, .origin = rabbitmq->origin};
 	link->ping_ns = now_ns + PING_INTERVAL_NS;
 	return send_message(op, rabbitmq, CHANNEL_WATCH, "", link->queue, &message);
 }

@@ -7,7 +7,7 @@
 
 #define PORT 5672
 #define TLS_PORT 5671
-#define NAME_MOST 64
+#define NAME_BYTES_MAX 64
 
 static struct {
 	const char *hosts;
@@ -105,7 +105,7 @@ static struct error *read_hosts(struct op *op, struct rabbitmq_options *options)
 static bool is_prefix(const char *text)
 {
 	size_t len = text ? strlen(text) : 0;
-	return len > 0 && len <= NAME_MOST &&
+	return len > 0 && len <= NAME_BYTES_MAX &&
 	       strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.") ==
 		       len;
 }
@@ -138,7 +138,7 @@ struct error *rabbitmq_read_settings(
 	*ret_setting = "bus.prefix";
 	if (!is_prefix(config.prefix))
 		return op_fail(op, ERR_INVALID, "must be at most %d letters, digits, _, - or .",
-			NAME_MOST);
+			NAME_BYTES_MAX);
 	*ret_setting = "bus.tls_key";
 	if (!config.tls_certificate != !config.tls_key)
 		return op_fail(op, ERR_INVALID, "must be set together with bus.tls_certificate");

@@ -12,9 +12,9 @@ METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 
 /* Clocks further apart than this make plain deletes and writes of different nodes overtake each
  * other; MODSEQ itself is safe from it. */
-#define SKEW_MOST_US (2 * US_PER_S)
+#define SKEW_MAX_US (2 * US_PER_S)
 /* Repairs must end within gc_grace of the tables, or what was deleted may come back. */
-#define REPAIR_MOST_S 864000
+#define REPAIR_MAX_S 864000
 /* Tools that repair range by range leave thousands of rows of history. */
 #define HISTORY_PAGE_ROWS 1000
 #define HISTORY_ROWS_MAX 100000
@@ -100,7 +100,7 @@ static struct error *check_clock(struct health *health, const char *host)
 	if (!result.row_count || !cql_to_bigint(cql_at(&result, 0, 0), &host_ms))
 		return op_fail(health->op, ERR_CORRUPT, "host %s does not report its time", host);
 	int64_t skew_us = host_ms * 1000 - (before_us + after_us) / 2;
-	if (llabs(skew_us) > (int64_t)SKEW_MOST_US + (after_us - before_us) / 2)
+	if (llabs(skew_us) > (int64_t)SKEW_MAX_US + (after_us - before_us) / 2)
 		add(health, arena_printf(&health->op->arena,
 				    "host %s: its clock is %.1f s %s this node's; synchronise both "
 				    "with NTP",
@@ -234,7 +234,7 @@ static struct error *check_repair(struct health *health)
 		only_datacenter(health) &&
 		slice_ends_with(
 			slice_trim(slice_from_cstr(health->options->replication)), SLICE("=1"));
-	if (has_one_copy || (newest_ms && age_s <= REPAIR_MOST_S))
+	if (has_one_copy || (newest_ms && age_s <= REPAIR_MAX_S))
 		return NULL;
 	struct arena *arena = &health->op->arena;
 	const char *keyspace = health->options->keyspace;

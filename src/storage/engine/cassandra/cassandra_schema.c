@@ -7,7 +7,7 @@
 #include "storage/schema/cluster.h"
 
 /* Part of each table's comment. A higher one stands for tables that this program does not know.
- * 2: rows have seals (engine/seal.h). 4: log entries of format 2, thread ids, the date listing. */
+ * 2: rows have seals (engine/checksum.h). 4: log entries of format 2, thread ids, the date listing. */
 #define SCHEMA_FORMAT 4
 #define COMMENT "Holdfast format "
 /* Ends the comments of a keyspace whose accounts are maildrops. */

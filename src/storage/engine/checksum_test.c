@@ -2,7 +2,7 @@
 
 #include "testing/test.h"
 #include "testing/engine_memory.h"
-#include "storage/engine/seal.h"
+#include "storage/engine/checksum.h"
 #include "storage/schema/message.h"
 
 static const struct table *const table = &mailbox_map_table;
@@ -10,7 +10,7 @@ static const struct table *const table = &mailbox_map_table;
 struct world {
 	struct op op;
 	struct engine *engine;
-	struct slice stored; /* as row_seal made it */
+	struct slice stored; /* as row_add_checksum made it */
 };
 
 static struct slice a_row(struct world *w)
@@ -24,7 +24,7 @@ static int set_up(void **state)
 	struct world *w = HEAP_NEW(struct world);
 	op_init(&w->op, "test");
 	w->engine = memory_engine_new(true);
-	w->stored = row_seal(&w->op.arena, table, SLICE("p"), SLICE("k"), 5, a_row(w));
+	w->stored = row_add_checksum(&w->op.arena, table, SLICE("p"), SLICE("k"), 5, a_row(w));
 	*state = w;
 	return 0;
 }
@@ -42,7 +42,7 @@ static void a_row_comes_back_as_it_was_given(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
-	assert_true(row_unseal(table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
+	assert_true(row_strip_checksum(table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
 	assert_true(slice_equal(value, a_row(w)));
 }
 
@@ -53,11 +53,12 @@ static void each_bit_counts(void **state)
 	char *bytes = (char *)(uintptr_t)w->stored.ptr;
 	for (size_t bit = 0; bit < w->stored.len * 8; bit++) {
 		bytes[bit / 8] ^= (char)(1 << bit % 8);
-		assert_false(row_unseal(table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
+		assert_false(
+			row_strip_checksum(table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
 		bytes[bit / 8] ^= (char)(1 << bit % 8);
 	}
 	for (size_t len = 0; len < w->stored.len; len++)
-		assert_false(row_unseal(
+		assert_false(row_strip_checksum(
 			table, SLICE("p"), SLICE("k"), 5, slice_range(w->stored, 0, len), &value));
 }
 
@@ -65,19 +66,19 @@ static void a_row_is_of_its_place_and_version(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
-	assert_false(
-		row_unseal(&mailbox_message_table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
-	assert_false(row_unseal(table, SLICE("q"), SLICE("k"), 5, w->stored, &value));
-	assert_false(row_unseal(table, SLICE("p"), SLICE("l"), 5, w->stored, &value));
-	assert_false(row_unseal(table, SLICE("pk"), SLICE(""), 5, w->stored, &value));
-	assert_false(row_unseal(table, SLICE("p"), SLICE("k"), 6, w->stored, &value));
+	assert_false(row_strip_checksum(
+		&mailbox_message_table, SLICE("p"), SLICE("k"), 5, w->stored, &value));
+	assert_false(row_strip_checksum(table, SLICE("q"), SLICE("k"), 5, w->stored, &value));
+	assert_false(row_strip_checksum(table, SLICE("p"), SLICE("l"), 5, w->stored, &value));
+	assert_false(row_strip_checksum(table, SLICE("pk"), SLICE(""), 5, w->stored, &value));
+	assert_false(row_strip_checksum(table, SLICE("p"), SLICE("k"), 6, w->stored, &value));
 }
 
 static void a_row_from_before_there_were_seals_is_read(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
-	assert_true(row_unseal(table, SLICE("p"), SLICE("k"), 5, a_row(w), &value));
+	assert_true(row_strip_checksum(table, SLICE("p"), SLICE("k"), 5, a_row(w), &value));
 	assert_true(slice_equal(value, a_row(w)));
 }
 
@@ -96,8 +97,8 @@ static void a_reader_is_told_of_damage_and_gets_no_value(void **state)
 	struct engine_row row;
 	struct engine_rows rows;
 	struct mailbox_map decoded;
-	write_raw(
-		w, SLICE("j"), row_seal(&w->op.arena, table, SLICE("p"), SLICE("j"), 5, a_row(w)));
+	write_raw(w, SLICE("j"),
+		row_add_checksum(&w->op.arena, table, SLICE("p"), SLICE("j"), 5, a_row(w)));
 	write_raw(w, SLICE("k"), slice_range(w->stored, 0, w->stored.len - 1));
 	assert_null(engine_get(
 		w->engine, &w->op, table, SLICE("p"), SLICE("k"), READ_NORMAL, &found, &row));

@@ -1,4 +1,4 @@
-#include "storage/engine/seal.h"
+#include "storage/engine/checksum.h"
 
 #include <xxhash.h>
 
@@ -15,24 +15,24 @@ static uint32_t checksum(const struct table *table, struct slice partition, stru
 	return (uint32_t)(sum ^ sum >> 32);
 }
 
-struct slice row_seal(struct arena *arena, const struct table *table, struct slice partition,
-	struct slice key, uint64_t version, struct slice value)
+struct slice row_add_checksum(struct arena *arena, const struct table *table,
+	struct slice partition, struct slice key, uint64_t version, struct slice value)
 {
 	struct buf out = buf_in(arena);
 	if (table->large_values)
 		return value;
-	buf_reserve(&out, ROW_SEAL_SIZE + value.len);
-	buf_u8(&out, ROW_SEAL_MARK);
+	buf_reserve(&out, ROW_CHECKSUM_SIZE + value.len);
+	buf_u8(&out, ROW_CHECKSUM_MARK);
 	buf_u32(&out, checksum(table, partition, key, version, value));
 	buf_append(&out, value);
 	return buf_as_slice(&out);
 }
 
-bool row_unseal(const struct table *table, struct slice partition, struct slice key,
+bool row_strip_checksum(const struct table *table, struct slice partition, struct slice key,
 	uint64_t version, struct slice stored, struct slice *ret_value)
 {
 	struct reader reader = reader_of(stored);
-	if (table->large_values || !row_is_sealed(stored)) {
+	if (table->large_values || !row_has_checksum(stored)) {
 		*ret_value = stored;
 		return table->large_values || row_may_be_unsealed(stored);
 	}

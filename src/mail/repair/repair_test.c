@@ -76,17 +76,17 @@ static size_t read_all(struct world *w, struct message **ret_messages)
 	return count;
 }
 
-static struct solve_report solve(struct world *w)
+static struct account_repair_report solve(struct world *w)
 {
-	struct solve_report report;
-	assert_null(mail_store_solve(&w->mail.op, w->mail.store, w->mail.account, true, &report));
+	struct account_repair_report report;
+	assert_null(mail_store_repair(&w->mail.op, w->mail.store, w->mail.account, true, &report));
 	return report;
 }
 
 static void a_sound_account_has_nothing_to_solve(void **state)
 {
 	struct world *w = *state;
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.mailboxes, 6);
 	assert_true(report.rows.checked >= 2 * MESSAGES);
 	assert_int_equal(report.rows.fixed, 0);
@@ -103,7 +103,7 @@ static void the_first_solve_repairs_rows_of_another_nodes_latest_commit(void **s
 	mail_world_make_account(&w.mail, SLICE("a@example.org"));
 	append(&w);
 	w.inbox = mail_world_status(&w.mail, "INBOX").id;
-	commit_apply_owed(&w.mail.op, mail_store_commit(w.mail.store), NULL);
+	commit_apply_pending(&w.mail.op, mail_store_commit(w.mail.store), NULL);
 	mail_world_restart(&w.mail);
 	write_row(&w, 1, NULL);
 	assert_int_equal(solve(&w).rows.fixed, 1);
@@ -120,10 +120,10 @@ struct meanwhile {
 static void solve_meanwhile(void *context)
 {
 	struct meanwhile *m = context;
-	struct solve_report report;
+	struct account_repair_report report;
 	AUTO_OP(op, "another");
 	if (--m->steps_left == 0)
-		assert_null(mail_store_solve(
+		assert_null(mail_store_repair(
 			&op, m->world->mail.store, m->world->mail.account, false, &report));
 }
 
@@ -153,9 +153,9 @@ static bool stop(void *context, size_t rows)
 static void comparing_rows_with_the_log_can_be_stopped(void **state)
 {
 	struct world *w = *state;
-	struct solve_report report = {0};
-	const struct solve_scope scope = {.parts = SOLVE_ROWS, .pace = stop};
-	struct error *err = mail_store_solve_parts(
+	struct account_repair_report report = {0};
+	const struct repair_scope scope = {.parts = REPAIR_ROWS, .pace = stop};
+	struct error *err = mail_store_repair_parts(
 		&w->mail.op, w->mail.store, w->mail.account, &scope, &report);
 	assert_int_equal(err->kind, ERR_CANCELLED);
 	assert_int_equal(report.rows.checked, 0);
@@ -172,7 +172,7 @@ static void lost_and_damaged_rows_are_put_right(void **state)
 	write_row(w, 5, &damaged);
 	write_row(w, 6, NULL);
 	write_row(w, 7, NULL);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.missing, 2);
 	assert_int_equal(report.rows.stale, 1);
 	assert_int_equal(report.rows.fixed, 3);
@@ -195,9 +195,9 @@ static void what_was_written_and_lost_since_the_last_commit_is_put_right(void **
 	for (int i = 0; i < 3; i++)
 		append(w);
 	w->inbox = mail_world_status(&w->mail, "INBOX").id;
-	commit_apply_owed(&w->mail.op, mail_store_commit(w->mail.store), NULL);
+	commit_apply_pending(&w->mail.op, mail_store_commit(w->mail.store), NULL);
 	write_row(w, 2, NULL);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.missing, 1);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(report.counts_wrong, 0);
@@ -217,7 +217,7 @@ static void an_expunged_message_that_came_back_goes_again(void **state)
 		&w->mail.op, w->mail.store, w->mail.account, w->inbox, &one, false, &result));
 	append(w);
 	write_row(w, 3, &messages[2]);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.orphaned, 1);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(read_all(w, &messages), MESSAGES);
@@ -231,10 +231,10 @@ static void a_read_repairs_what_it_finds_missing(void **state)
 	assert_null(
 		mailbox_snapshot(&w->mail.op, w->mail.store, w->mail.account, w->inbox, &snapshot));
 	read_all(w, &messages);
-	mail_world_lose_place(&w->mail, messages[8].id);
+	mail_world_lose_location(&w->mail, messages[8].id);
 	write_row(w, 9, NULL);
 	assert_int_equal(read_all(w, &messages), MESSAGES);
-	assert_int_equal(mail_world_places(&w->mail, messages[8].id), 1);
+	assert_int_equal(mail_world_locations(&w->mail, messages[8].id), 1);
 	snapshot_unref(snapshot);
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
@@ -251,7 +251,7 @@ static void a_damaged_map_is_written_anew(void **state)
 		key_u32_row(&w->mail.op.arena, 0),
 		row_encode_in(&w->mail.op.arena, &mailbox_map_row, &map), map.as_of);
 	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.maps_fixed, 1);
 	mail_world_restart(&w->mail);
 	struct snapshot *snapshot;
@@ -304,7 +304,7 @@ static void damage_that_is_newer_than_the_account_is_put_right(void **state)
 	struct world *w = *state;
 	struct message *messages;
 	damage_message(w, MESSAGES);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(report.rows_lost + report.counts_wrong, 0);
 	assert_int_equal(read_all(w, &messages), MESSAGES);
@@ -376,7 +376,7 @@ static void a_change_heals_the_rows_that_it_counts_by(void **state)
 	assert_int_equal(status.messages, MESSAGES - 2);
 	assert_int_equal(status.deleted_bytes, 0);
 	assert_int_equal(status.bytes, 3 * (MESSAGES - 2));
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.fixed, 0);
 	assert_int_equal(report.counts_wrong, 0);
 }
@@ -390,7 +390,7 @@ static void a_hole_in_the_log_is_told_and_nothing_is_made_up_across_it(void **st
 	let_the_log_be_trimmed(w);
 	damage_log(w, before + 1, flagged + 1);
 	mail_world_restart(&w->mail);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.log_holes, 1);
 	assert_int_equal(report.rows.fixed, 0);
 	read_all(w, &messages);
@@ -423,7 +423,7 @@ static void a_damaged_row_of_the_log_is_told_and_stops_nothing(void **state)
 	write_row(w, 4, NULL);
 	write_row(w, 8, &messages[7]);
 	mail_world_restart(&w->mail);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.log_damaged, 1);
 	assert_int_equal(report.log_holes, 1);
 	assert_int_equal(report.rows.missing, 1);
@@ -450,7 +450,7 @@ static void what_only_a_damaged_row_of_the_log_told_is_told_as_lost(void **state
 	damage_message(w, 4);
 	damage_message(w, 5);
 	mail_world_restart(&w->mail);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.log_damaged, 1);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(report.rows_lost, 1);
@@ -485,7 +485,7 @@ static void a_row_that_came_back_without_its_log_is_removed(void **state)
 	struct message gone = messages[2];
 	forget_the_log(w);
 	write_row(w, 3, &gone);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.orphaned, 1);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(report.maps_fixed, 0);
@@ -504,7 +504,7 @@ static void an_old_row_without_its_log_is_put_right_by_the_map(void **state)
 	set_flags(w, 7, FLAG_SEEN | FLAG_DRAFT);
 	forget_the_log(w);
 	write_row(w, 7, &old);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.stale, 1);
 	assert_int_equal(report.rows.fixed, 1);
 	assert_int_equal(report.counts_wrong, 0);
@@ -520,7 +520,7 @@ static void a_lost_row_without_its_log_is_told_and_the_map_keeps_it(void **state
 	forget_the_log(w);
 	damage_message(w, 7);
 	for (int i = 0; i < 2; i++) {
-		struct solve_report report = solve(w);
+		struct account_repair_report report = solve(w);
 		assert_int_equal(report.rows_lost, 1);
 		assert_int_equal(report.counts_wrong, 1);
 		assert_int_equal(report.maps_fixed, 0);
@@ -540,7 +540,7 @@ static struct audit_report tidy(struct world *w)
 	struct audit_report report;
 	/* What it leaves is older than a microsecond. */
 	clock_sleep_ns(2 * NS_PER_MS);
-	assert_null(mail_store_tidy(&w->mail.op, w->mail.store, 1, &report));
+	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	return report;
 }
 
@@ -564,8 +564,8 @@ static bool has_of_message(struct world *w, const struct message *message, struc
 
 static void scrub(struct world *w)
 {
-	const struct solve_scope scope = {0};
-	struct solve_report solved = {0};
+	const struct repair_scope scope = {0};
+	struct account_repair_report solved = {0};
 	struct fill_report filled = {0};
 	assert_null(mail_store_scrub(
 		&w->mail.op, w->mail.store, w->mail.account, &scope, &solved, &filled));
@@ -589,7 +589,7 @@ static void the_scrub_repairs_rows_locations_and_summaries(void **state)
 	struct world *w = *state;
 	struct message *messages;
 	assert_int_equal(read_all(w, &messages), MESSAGES);
-	struct slice place = key_place(&w->mail.op.arena, w->inbox, messages[5].uid);
+	struct slice place = key_location(&w->mail.op.arena, w->inbox, messages[5].uid);
 	struct slice summary = key_kind_row(&w->mail.op.arena, MESSAGE_SUMMARY);
 	write_row(w, 9, NULL);
 	delete_of_message(w, &messages[5], place);
@@ -597,7 +597,7 @@ static void the_scrub_repairs_rows_locations_and_summaries(void **state)
 	scrub(w);
 	assert_true(has_of_message(w, &messages[6], summary));
 	assert_true(has_of_message(w, &messages[5], place));
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
 }
 
@@ -633,11 +633,13 @@ static void a_removed_mailbox_goes_though_a_row_of_it_is_lost(void **state)
 	assert_null(commit_read(&w->mail.op, mail_store_commit(w->mail.store), w->mail.account,
 		count_intents, &open));
 	assert_int_equal(open, 0);
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, count - 1);
 	/* The place of the lost one names a mailbox that has gone. */
 	assert_int_equal(tidy(w).left, 1);
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, 1);
 }
 
@@ -680,7 +682,8 @@ static void a_removed_mailbox_waits_for_rows_that_may_come_back(void **state)
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_TIMEOUT);
 	assert_null(drive_intents(&w->mail.op, w->mail.store, w->mail.account));
-	assert_null(mail_store_reclaim(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
+	assert_null(
+		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, count);
 }
 
@@ -724,12 +727,12 @@ static void what_the_log_still_tells_is_not_tidied_away(void **state)
 	struct world *w = *state;
 	struct message *messages;
 	read_all(w, &messages);
-	mail_world_lose_place(&w->mail, messages[8].id);
+	mail_world_lose_location(&w->mail, messages[8].id);
 	write_row(w, 9, NULL);
 	struct audit_report report = tidy(w);
 	assert_int_equal(report.left + report.orphaned, 0);
 	assert_int_equal(report.live, MESSAGES);
-	assert_int_equal(mail_world_places(&w->mail, messages[8].id), 1);
+	assert_int_equal(mail_world_locations(&w->mail, messages[8].id), 1);
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
@@ -740,7 +743,7 @@ static void an_account_that_lacks_a_row_owns_what_is_in_question(void **state)
 	struct message *messages;
 	read_all(w, &messages);
 	forget_the_log(w);
-	mail_world_lose_place(&w->mail, messages[8].id);
+	mail_world_lose_location(&w->mail, messages[8].id);
 	damage_message(w, 9);
 	struct audit_report report = tidy(w);
 	assert_int_equal(report.left + report.orphaned, 0);
@@ -775,19 +778,19 @@ static void an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other(
 	struct world *w = *state;
 	struct message *messages;
 	read_all(w, &messages);
-	mail_world_lose_place(&w->mail, messages[8].id);
+	mail_world_lose_location(&w->mail, messages[8].id);
 	damage_row(
 		w, &account_table, key_account(&w->mail.op.arena, w->mail.account, 0), SLICE_NONE);
 	mail_world_make_account(&w->mail, SLICE("b@example.org"));
 	append(w);
 	w->inbox = mail_world_status(&w->mail, "INBOX").id;
 	read_all(w, &messages);
-	mail_world_lose_place(&w->mail, messages[0].id);
+	mail_world_lose_location(&w->mail, messages[0].id);
 	mail_world_restart(&w->mail);
 	struct audit_report report = tidy(w);
 	assert_int_equal(report.left, 0);
 	assert_int_equal(report.orphaned, 1);
-	assert_int_equal(mail_world_places(&w->mail, messages[0].id), 1);
+	assert_int_equal(mail_world_locations(&w->mail, messages[0].id), 1);
 }
 
 /* Another node that deletes some messages at one of the steps of an operation here. */
@@ -817,7 +820,7 @@ static bool solves_while_another_deletes(unsigned step)
 	struct engine *rows = memory_engine_new(true);
 	struct world world = {0};
 	struct mail_world *mail = &world.mail;
-	struct solve_report report;
+	struct account_repair_report report;
 	mail_world_open(mail, fault_engine_new(rows, 1), NULL, 0);
 	rows->is_shared = mail->engine->is_shared = true;
 	mail_world_make_account(mail, SLICE("a@example.org"));
@@ -828,7 +831,7 @@ static bool solves_while_another_deletes(unsigned step)
 	struct deletion deletion = {&world, mail_store_new(rows, mail->ledger, mail->blobs), step};
 	fault_on_step(mail->engine, maybe_delete, &deletion);
 	AUTO_OP(op, "solve");
-	assert_null(mail_store_solve(&op, mail->store, mail->account, false, &report));
+	assert_null(mail_store_repair(&op, mail->store, mail->account, false, &report));
 	assert_int_equal(report.rows.missing, 1);
 	assert_int_equal(report.rows.orphaned + report.rows.stale, 0);
 	mail_store_free(deletion.elsewhere);
@@ -862,17 +865,17 @@ static void places_older_than_the_log_are_put_right_by_the_mailboxes(void **stat
 	forget_the_log(w);
 	const struct mutation back = {.table = &message_table,
 		.partition = key_id(arena, messages[0].id.uuid),
-		.key = key_place(arena, w->inbox, 1),
-		.value = row_encode_in(arena, &message_place_row, &(struct message_place){1}),
+		.key = key_location(arena, w->inbox, 1),
+		.value = row_encode_in(arena, &message_location_row, &(struct message_location){1}),
 		.version = clock_realtime_us()};
 	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
-	mail_world_lose_place(m, messages[1].id);
+	mail_world_lose_location(m, messages[1].id);
 	damage_row(w, &message_table, key_id(arena, messages[2].id.uuid),
-		key_place(arena, w->inbox, 3));
+		key_location(arena, w->inbox, 3));
 	assert_int_equal(solve(w).rows.fixed, 3);
-	assert_int_equal(mail_world_places(m, messages[0].id), 2);
+	assert_int_equal(mail_world_locations(m, messages[0].id), 2);
 	assert_false(has_of_message(w, &messages[0], back.key));
-	assert_int_equal(mail_world_places(m, messages[1].id), 1);
+	assert_int_equal(mail_world_locations(m, messages[1].id), 1);
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
@@ -892,18 +895,18 @@ static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state
 	struct world *w = *state;
 	struct mail_world *m = &w->mail;
 	struct slice key = SLICE("0123456789abcdef0123456789abcdef");
-	struct engine_read first = {.table = &once_table,
-		.partition = key_once(&m->op.arena, m->account, key),
+	struct engine_read first = {.table = &idempotency_table,
+		.partition = key_idempotency(&m->op.arena, m->account, key),
 		.key = key_kind_row(&m->op.arena, 0)};
 	assert_true(is_delivered(w, key));
 	assert_int_equal(solve(w).rows.fixed, 0);
 	assert_false(is_delivered(w, key));
 	assert_null(engine_get_many(m->engine, &m->op, &first, 1, READ_NORMAL));
-	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_null(mailbox_release_idempotency_key(&m->op, m->store, m->account, key));
 	assert_true(is_delivered(w, key));
-	assert_null(mailbox_once_release(&m->op, m->store, m->account, key));
+	assert_null(mailbox_release_idempotency_key(&m->op, m->store, m->account, key));
 	assert_int_equal(solve(w).rows.fixed, 0);
-	const struct mutation back = {.table = &once_table,
+	const struct mutation back = {.table = &idempotency_table,
 		.partition = first.partition,
 		.key = first.key,
 		.value = first.row.value,
@@ -911,7 +914,7 @@ static void keys_of_deliveries_that_are_certainly_wrong_are_removed(void **state
 	assert_null(engine_write(m->engine, &m->op, &back, 1, DURABLE));
 	assert_int_equal(solve(w).rows.fixed, 1);
 	assert_true(is_delivered(w, key));
-	damage_row(w, &once_table, first.partition, first.key);
+	damage_row(w, &idempotency_table, first.partition, first.key);
 	assert_int_equal(solve(w).rows.fixed, 1);
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
@@ -929,19 +932,19 @@ static void a_long_log_is_held_against_its_rows_share_by_share(void **state)
 	struct mail_world *m = &w->mail;
 	struct expunge_result expunged;
 	struct uid_set some = {.arena = &m->op.arena};
-	struct solve_report whole = {0}, shared = {0};
+	struct account_repair_report whole = {0}, shared = {0};
 	size_t most = 0, usual = mail_settings.compared_changes;
-	const struct solve_scope scope = {
-		.parts = SOLVE_ROWS, .pace = note_most, .pace_context = &most};
+	const struct repair_scope scope = {
+		.parts = REPAIR_ROWS, .pace = note_most, .pace_context = &most};
 	uid_set_add_range(&some, 21, MESSAGES);
 	assert_null(
 		mailbox_expunge(&m->op, m->store, m->account, w->inbox, &some, false, &expunged));
-	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &whole));
+	assert_null(mail_store_repair_parts(&m->op, m->store, m->account, &scope, &whole));
 	for (uint32_t uid = 1; uid <= 20; uid++)
 		write_row(w, uid, NULL);
 	most = 0;
 	mail_settings.compared_changes = 10;
-	assert_null(mail_store_solve_parts(&m->op, m->store, m->account, &scope, &shared));
+	assert_null(mail_store_repair_parts(&m->op, m->store, m->account, &scope, &shared));
 	mail_settings.compared_changes = usual;
 	assert_int_equal(shared.rows.checked, whole.rows.checked);
 	assert_int_equal(shared.rows.fixed, 20);
@@ -972,7 +975,7 @@ static void a_row_of_the_log_may_stand_in_the_next_segment(void **state)
 	assert_null(engine_write(m->engine, &m->op, moved.items, moved.count, DURABLE));
 	damage_row(w, &account_log_table, first, last.rows[2].key);
 	write_row(w, 5, NULL);
-	struct solve_report report = solve(w);
+	struct account_repair_report report = solve(w);
 	assert_int_equal(report.log_holes + report.log_damaged, 0);
 	assert_int_equal(report.rows.fixed, 1);
 }

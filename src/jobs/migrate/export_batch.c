@@ -353,7 +353,7 @@ static bool is_kept(const struct kept_flags *kept, struct slice keyword)
 {
 	/* Of a server that does not say, or has more of them than are noted, nothing is known
 	 * against it. */
-	bool is_kept = !kept->count || kept->count == IMAP_FLAGS_MOST;
+	bool is_kept = !kept->count || kept->count == IMAP_FLAGS_MAX;
 	for (size_t i = 0; i < kept->count && !is_kept; i++)
 		is_kept = slice_equal(kept->names[i], SLICE("\\*")) ||
 			  slice_equal_nocase(kept->names[i], keyword);

@@ -6,14 +6,14 @@
 #include "mail/store/follow.h"
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
-#include "mail/repair/solve_dates.h"
+#include "mail/repair/repair_dates.h"
 
 /* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
  * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
  * map and the counts are held against the rows. */
 
 /* The log is read once for each share: beyond so many they grow instead. */
-#define SHARES_MOST 32
+#define SHARES_MAX 32
 
 /* A message is stored before its commit, and by a clock of its own. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
@@ -42,7 +42,7 @@ struct crossing {
 	struct op *op;
 	struct mail_store *store;
 	struct account_id account;
-	const struct solve_scope *scope;
+	const struct repair_scope *scope;
 	uint64_t whole_from;
 	struct known_mailbox {
 		struct mailbox_id id;
@@ -105,21 +105,21 @@ static struct error *find_later(
 	struct op *op, void *context, uint64_t newest, struct row_changes *out)
 {
 	const struct crossing *crossing = context;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	return derive_since(op, crossing->store, crossing->account, newest, out);
 }
 
 static struct error *go_on(struct op *op, void *context, size_t rows)
 {
 	const struct crossing *crossing = context;
-	return solve_keep_pace(op, crossing->scope, rows);
+	return repair_keep_pace(op, crossing->scope, rows);
 }
 
 struct repairing {
 	struct mail_store *store;
 	struct account_id account;
 	struct log_selection only;
-	struct solve_report *report;
+	struct account_repair_report *report;
 	uint64_t told_from; /* out: the log tells all from there on, 0: from the start */
 };
 
@@ -143,8 +143,8 @@ static struct error *hold_share(struct op *op, const struct repairing *r,
 	forget_known(&crossing);
 	if (err || !share->others.count)
 		return err;
-	TRY(solve_vault(op, r->store, r->account, &share->others, &of_vault, report));
-	return solve_once(op, r->store->engine, &share->others, &bounds, report);
+	TRY(repair_vault(op, r->store, r->account, &share->others, &of_vault, report));
+	return repair_idempotency_keys(op, r->store->engine, &share->others, &bounds, report);
 }
 
 /* The first reading of the log finds out how many shares it takes. */
@@ -157,7 +157,7 @@ static struct error *read_share(
 		return NULL;
 	}
 	size_t shares = (ret_share->change_count - 1) / mail_settings.compared_changes + 1;
-	r->only.shares = (uint32_t)MIN_OF(shares, (size_t)SHARES_MOST);
+	r->only.shares = (uint32_t)MIN_OF(shares, (size_t)SHARES_MAX);
 	log_share_done(ret_share);
 	return log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report);
 }
@@ -203,7 +203,7 @@ static struct error *repair(struct op *op, struct repairing *r)
 }
 
 struct error *repair_by_log(struct op *op, struct mail_store *store, struct account_id account,
-	const struct solve_scope *scope, struct solve_report *inout_report)
+	const struct repair_scope *scope, struct account_repair_report *inout_report)
 {
 	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
 	return repair(op, &all);
@@ -211,7 +211,7 @@ struct error *repair_by_log(struct op *op, struct mail_store *store, struct acco
 
 struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-	struct solve_report *inout_report)
+	struct account_repair_report *inout_report)
 {
 	struct repairing some = {
 		store, account, {.mailbox = mailbox, .uids = uids}, inout_report, 0};
@@ -219,7 +219,7 @@ struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 }
 
 struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
-	struct account_id account, uint64_t from, struct solve_report *inout_report)
+	struct account_id account, uint64_t from, struct account_repair_report *inout_report)
 {
 	uint64_t oldest = vault_solved_from();
 	struct repairing vault = {store, account,
@@ -227,7 +227,7 @@ struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
 	return repair(op, &vault);
 }
 
-struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, size_t rows)
+struct error *repair_keep_pace(struct op *op, const struct repair_scope *scope, size_t rows)
 {
 	if (!scope || !scope->pace || scope->pace(scope->pace_context, rows))
 		return NULL;
@@ -235,7 +235,7 @@ struct error *solve_keep_pace(struct op *op, const struct solve_scope *scope, si
 }
 
 static struct error *verify_documents(struct op *op, struct mail_store *store,
-	struct account_id account, struct solve_report *report)
+	struct account_id account, struct account_repair_report *report)
 {
 	struct shelved *lost;
 	size_t count;
@@ -248,61 +248,61 @@ static struct error *verify_documents(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-struct error *mail_store_solve_parts(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
-	struct solve_report *inout_report)
+struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *scope,
+	struct account_repair_report *inout_report)
 {
 	struct mailbox_list list;
 	struct repairing all = {store, account, {.scope = scope}, inout_report, 0};
-	if (scope->parts & SOLVE_ROWS) {
+	if (scope->parts & REPAIR_ROWS) {
 		/* Rows of changes that are not applied yet cannot be judged, and another node may
 		 * take half a minute to record that it has applied them. */
 		if (!scope->leaves_pending)
 			TRY(commit_apply_now(op, store->commit, account));
 		TRY(repair(op, &all));
 		uint64_t checked = inout_report->rows.checked;
-		TRY(solve_grants(op, store, account, inout_report));
-		TRY(solve_keep_pace(op, scope, inout_report->rows.checked - checked));
+		TRY(repair_grants(op, store, account, inout_report));
+		TRY(repair_keep_pace(op, scope, inout_report->rows.checked - checked));
 	}
-	if (!(scope->parts & ~(unsigned)SOLVE_ROWS))
+	if (!(scope->parts & ~(unsigned)REPAIR_ROWS))
 		return NULL;
-	if (scope->parts & SOLVE_CONTENT)
+	if (scope->parts & REPAIR_CONTENT)
 		TRY(verify_documents(op, store, account, inout_report));
 	TRY(mailbox_list(op, store, account, &list));
 	for (size_t i = 0; i < list.count; i++) {
 		struct error *err =
-			solve_mailbox(op, store, account, list.items[i].path, scope, inout_report);
-		if (!err && all.told_from && scope->parts & SOLVE_PLACES)
-			err = solve_places(op, store, account, &list.items[i],
+			repair_mailbox(op, store, account, list.items[i].path, scope, inout_report);
+		if (!err && all.told_from && scope->parts & REPAIR_LOCATIONS)
+			err = repair_locations(op, store, account, &list.items[i],
 				all.told_from + CLOCKS_APART_US, scope, &inout_report->rows);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
-	return scope->parts & SOLVE_PLACES
-		       ? solve_dates(op, store, account, scope, &inout_report->rows)
+	return scope->parts & REPAIR_LOCATIONS
+		       ? repair_dates(op, store, account, scope, &inout_report->rows)
 		       : NULL;
 }
 
-struct error *mail_store_solve(struct op *op, struct mail_store *store, struct account_id account,
-	bool with_content, struct solve_report *ret_report)
+struct error *mail_store_repair(struct op *op, struct mail_store *store, struct account_id account,
+	bool with_content, struct account_repair_report *ret_report)
 {
-	struct solve_scope scope = {
-		.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_COUNTS | SOLVE_PLACES | SOLVE_STRAYS};
+	struct repair_scope scope = {.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS |
+					      REPAIR_LOCATIONS | REPAIR_STRAYS};
 	if (with_content)
-		scope.parts |= SOLVE_CONTENT;
-	*ret_report = (struct solve_report){0};
-	return mail_store_solve_parts(op, store, account, &scope, ret_report);
+		scope.parts |= REPAIR_CONTENT;
+	*ret_report = (struct account_repair_report){0};
+	return mail_store_repair_parts(op, store, account, &scope, ret_report);
 }
 
 struct error *mail_store_scrub(struct op *op, struct mail_store *store, struct account_id account,
-	const struct solve_scope *pace, struct solve_report *inout_solved,
+	const struct repair_scope *pace, struct account_repair_report *inout_repaired,
 	struct fill_report *inout_filled)
 {
-	struct solve_scope scope = *pace;
-	scope.parts = SOLVE_ROWS | SOLVE_MAPS | SOLVE_PLACES;
+	struct repair_scope scope = *pace;
+	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_LOCATIONS;
 	if (!store->engine->is_shared)
-		scope.parts |= SOLVE_STRAYS;
+		scope.parts |= REPAIR_STRAYS;
 	scope.keeps_old = scope.leaves_pending = true;
-	TRY(mail_store_solve_parts(op, store, account, &scope, inout_solved));
+	TRY(mail_store_repair_parts(op, store, account, &scope, inout_repaired));
 	return mail_store_fill_summaries(op, store, account, &scope, inout_filled);
 }

@@ -21,10 +21,10 @@ static void write_place(
 	const struct search_for_places *s, const struct message *message, struct mutations *out)
 {
 	struct arena *arena = out->arena;
-	struct message_place place = {.modseq = message->modseq};
+	struct message_location place = {.modseq = message->modseq};
 	mutations_put(out, &message_table, key_id(arena, message->id.uuid),
-		key_place(arena, s->mailbox->id, message->uid),
-		row_encode_in(arena, &message_place_row, &place), s->as_of);
+		key_location(arena, s->mailbox->id, message->uid),
+		row_encode_in(arena, &message_location_row, &place), s->as_of);
 }
 
 static struct error *search_page(
@@ -50,7 +50,7 @@ static struct error *lacks_rows(struct op *op, const struct search_for_places *s
 {
 	struct snapshot *snapshot;
 	*ret_lacks = false;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_snapshot(op, s->store, s->account, s->mailbox->id, &snapshot));
 	for (uint32_t i = 0; i < snapshot_count(snapshot) && !*ret_lacks; i++) {
 		uint32_t uid = snapshot_at(snapshot, i).uid;
@@ -92,12 +92,12 @@ static struct error *search_mailbox(struct op *op, struct search_for_places *s)
 	return err;
 }
 
-struct error *restore_places(struct op *op, struct mail_store *store, struct account_id account,
+struct error *restore_locations(struct op *op, struct mail_store *store, struct account_id account,
 	const struct hash_map *wanted, struct hash_map *inout_found)
 {
 	struct search_for_places s = {
 		.store = store, .account = account, .wanted = wanted, .found = inout_found};
-	struct solve_report report = {0};
+	struct account_repair_report report = {0};
 	struct mailbox_list list;
 	/* Rows may be lost as well as places. */
 	struct error *err = repair_by_log(op, store, account, NULL, &report);

@@ -14,7 +14,7 @@
 /* A row of this age may expire before the next copy is written. */
 #define OLD_ROW_US (86400 * US_PER_S)
 
-void spread_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
+void replicate_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
 	const struct log_row *row)
 {
 	struct arena *arena = out->arena;
@@ -23,7 +23,7 @@ void spread_put_row(struct mutations *out, struct account_id generation, uint32_
 		row->modseq);
 }
 
-uint64_t spread_floor(const struct head *head, uint64_t sent)
+uint64_t replicated_floor(const struct head *head, uint64_t sent)
 {
 	size_t first = head_tail_after(head, head->state.checkpoint);
 	bool is_old = first < head->tail_count &&
@@ -39,7 +39,7 @@ static bool is_among(struct uuid operation, const struct uuid *operations, size_
 	return false;
 }
 
-struct error *spread_log(struct op *op, struct commit *commit, struct commit_account *account,
+struct error *replicate_log(struct op *op, struct commit *commit, struct commit_account *account,
 	const struct uuid *operations, size_t count)
 {
 	const struct head *head = &account->head;
@@ -53,11 +53,11 @@ struct error *spread_log(struct op *op, struct commit *commit, struct commit_acc
 	 * have been written by the trimming node. */
 	uint64_t floor = sites_wrote_locally_since(sites, lately_ns)
 				 ? head->state.modseq
-				 : spread_floor(head, account->spread);
+				 : replicated_floor(head, account->spread);
 	for (size_t i = 0; i < head->tail_count; i++)
 		if (head->tail[i].modseq > floor ||
 			is_among(head->tail[i].row.operation_id, operations, count))
-			spread_put_row(&rows, generation, head->state.segment, &head->tail[i]);
+			replicate_put_row(&rows, generation, head->state.segment, &head->tail[i]);
 	struct error *err = engine_write(commit->engine, op, rows.items, rows.count, DURABLE);
 	if (err)
 		return op_wrap(op, err, "write the commit to the other data centres");
@@ -66,13 +66,14 @@ struct error *spread_log(struct op *op, struct commit *commit, struct commit_acc
 	return NULL;
 }
 
-struct error *plan_spread(struct op *op, const struct commit_plan *plan, const struct log_row *row)
+struct error *plan_replicate(
+	struct op *op, const struct commit_plan *plan, const struct log_row *row)
 {
 	struct commit *commit = plan->commit;
 	if (!commit->engine->has_remote_datacenters)
 		return NULL;
 	uint64_t now_ns = clock_boottime_ns();
-	struct error *err = spread_log(op, commit, plan->account, &row->row.operation_id, 1);
+	struct error *err = replicate_log(op, commit, plan->account, &row->row.operation_id, 1);
 	/* The retry is acknowledged at the level that is in force now, content included. */
 	if (!err && row->row.has_local_content &&
 		!sites_wrote_locally_since(
@@ -85,7 +86,7 @@ struct error *plan_spread(struct op *op, const struct commit_plan *plan, const s
 
 /* Each row goes to the segment that has it in the home, so that no segment stays empty elsewhere.
  */
-static struct error *spread_trimmed(
+static struct error *replicate_trimmed(
 	struct op *op, struct commit *commit, const struct unapplied *log)
 {
 	uint64_t last = MIN_OF(log->state.trimmed, log->rows[log->count - 1].modseq);
@@ -98,14 +99,14 @@ static struct error *spread_trimmed(
 		TRY(log_read_segment(op, commit, &log->place, segment, log->applied, last, &part));
 		mutations_init(&rows, &op->arena);
 		for (size_t i = 0; i < part.count; i++)
-			spread_put_row(&rows, log->place.generation, segment, &part.rows[i]);
+			replicate_put_row(&rows, log->place.generation, segment, &part.rows[i]);
 		TRY(engine_write(commit->engine, op, rows.items, rows.count, DURABLE_EVERYWHERE));
 		arena_release(&op->arena, mark);
 	}
 	return NULL;
 }
 
-struct error *spread_unapplied(struct op *op, struct commit *commit, struct account_id owner,
+struct error *replicate_unapplied(struct op *op, struct commit *commit, struct account_id owner,
 	const struct unapplied *log, struct mutations *out)
 {
 	/* Content first, so that a data centre that takes over finds what its log names. */
@@ -114,10 +115,10 @@ struct error *spread_unapplied(struct op *op, struct commit *commit, struct acco
 		TRY(op_release(op, mark,
 			commit->rules.resend(op, commit->engine, owner, log->rows, log->count)));
 	if (log->state.trimmed > log->applied)
-		TRY(spread_trimmed(op, commit, log));
+		TRY(replicate_trimmed(op, commit, log));
 	for (size_t i = 0; i < log->count; i++)
 		if (log->rows[i].modseq > log->state.trimmed)
-			spread_put_row(
+			replicate_put_row(
 				out, log->place.generation, log->state.segment, &log->rows[i]);
 	return NULL;
 }

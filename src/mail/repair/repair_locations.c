@@ -12,7 +12,7 @@ struct placing {
 	struct mailbox_id mailbox;
 	uint64_t applied;
 	uint64_t before_us;
-	const struct solve_scope *scope;
+	const struct repair_scope *scope;
 	struct repair_report *report;
 };
 
@@ -23,7 +23,7 @@ static struct error *find_unplaced(struct op *op, struct engine *engine, struct 
 	for (size_t i = 0; i < count; i++)
 		reads[i] = (struct engine_read){.table = &message_table,
 			.partition = key_id(&op->arena, messages[i].id.uuid),
-			.key = key_place(&op->arena, mailbox, messages[i].uid)};
+			.key = key_location(&op->arena, mailbox, messages[i].uid)};
 	TRY(engine_get_many(engine, op, reads, count, READ_NORMAL));
 	for (size_t i = 0; i < count; i++)
 		if (messages[i].modseq <= applied && (!reads[i].found || reads[i].row.is_damaged))
@@ -48,18 +48,18 @@ static struct error *put_missing(
 	TRY(mailbox_snapshot(op, p->store, p->account, p->mailbox, &snapshot));
 	mutations_init(&out, arena);
 	for (size_t i = 0; i < count; i++) {
-		const struct message_place place = {.modseq = messages[i].modseq};
+		const struct message_location place = {.modseq = messages[i].modseq};
 		struct snapshot_message known;
 		uint32_t position;
 		if (uid_set_contains(&unplaced, messages[i].uid) &&
 			snapshot_find(snapshot, messages[i].uid, &position, &known))
 			mutations_put(&out, &message_table, key_id(arena, messages[i].id.uuid),
-				key_place(arena, p->mailbox, messages[i].uid),
-				row_encode_in(arena, &message_place_row, &place), version);
+				key_location(arena, p->mailbox, messages[i].uid),
+				row_encode_in(arena, &message_location_row, &place), version);
 	}
 	snapshot_unref(snapshot);
 	p->report->missing += out.count;
-	return projection_mend(op, p->store->engine, &out, p->report);
+	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
 /* The UID was given out, and is nobody's now: that stays so. */
@@ -117,7 +117,7 @@ static struct error *remove_strays(
 	struct mutations out;
 	mutations_init(&out, arena);
 	TRY(engine_scan(p->store->engine, op, &message_table, partition,
-		key_kind_row(arena, MESSAGE_PLACE), key_kind_row(arena, MESSAGE_PLACE + 1),
+		key_kind_row(arena, MESSAGE_LOCATION), key_kind_row(arena, MESSAGE_LOCATION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		bool is;
@@ -127,17 +127,17 @@ static struct error *remove_strays(
 				rows.rows[i].version);
 	}
 	p->report->orphaned += out.count;
-	return projection_mend(op, p->store->engine, &out, p->report);
+	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
 static struct error *solve_page(
 	struct op *op, const struct placing *p, const struct message *messages, size_t count)
 {
 	TRY(put_missing(op, p, messages, count));
-	for (size_t i = 0; i < count && p->scope->parts & SOLVE_STRAYS; i++)
+	for (size_t i = 0; i < count && p->scope->parts & REPAIR_STRAYS; i++)
 		TRY(remove_strays(op, p, &messages[i]));
 	p->report->checked += count;
-	return solve_keep_pace(op, p->scope, count);
+	return repair_keep_pace(op, p->scope, count);
 }
 
 static struct error *take_rows(
@@ -151,11 +151,11 @@ static struct error *take_rows(
 			old[old_count++] = messages[i];
 	for (size_t at = 0; at < old_count; at += PAGE)
 		TRY(solve_page(op, p, old + at, MIN_OF(old_count - at, (size_t)PAGE)));
-	return solve_keep_pace(op, p->scope, count);
+	return repair_keep_pace(op, p->scope, count);
 }
 
-struct error *solve_places(struct op *op, struct mail_store *store, struct account_id account,
-	const struct mailbox_status *mailbox, uint64_t before_us, const struct solve_scope *scope,
+struct error *repair_locations(struct op *op, struct mail_store *store, struct account_id account,
+	const struct mailbox_status *mailbox, uint64_t before_us, const struct repair_scope *scope,
 	struct repair_report *inout_report)
 {
 	struct placing p = {.store = store,

@@ -47,35 +47,35 @@ static void note_vain(struct mail_store *store, struct uuid subject)
 }
 
 /* Whoever only shows may read less than all; what is written for good is not decided by that.
- * Returns what `only_shows` was. */
+ * Returns what `allows_stale_read` was. */
 static bool begin_healing(struct op *op)
 {
-	bool only_shows = op->only_shows;
-	op->only_shows = op->takes_known = false;
-	return only_shows;
+	bool allows_stale_read = op->allows_stale_read;
+	op->allows_stale_read = op->accepts_cached_head = false;
+	return allows_stale_read;
 }
 
 static struct error *repair_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-	bool *ret_healed)
+	bool *ret_repaired)
 {
-	struct solve_report report = {0};
-	*ret_healed = false;
+	struct account_repair_report report = {0};
+	*ret_repaired = false;
 	if (is_vain(store, mailbox.uuid))
 		return NULL;
-	bool only_shows = begin_healing(op);
+	bool allows_stale_read = begin_healing(op);
 	struct error *err = repair_messages_by_log(op, store, account, mailbox, uids, &report);
-	op->only_shows = only_shows;
+	op->allows_stale_read = allows_stale_read;
 	TRY(err);
-	*ret_healed = report.rows.fixed != 0;
-	if (*ret_healed) {
+	*ret_repaired = report.rows.fixed != 0;
+	if (*ret_repaired) {
 		mail_repair_note_damage(store, account);
 		return NULL;
 	}
 	/* There may have been nothing to put right: somebody else was quicker, or an expunge had
 	 * taken the rows before the head knew of it. By now it does. */
-	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_healed));
-	if (*ret_healed)
+	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_repaired));
+	if (*ret_repaired)
 		return NULL;
 	note_vain(store, mailbox.uuid);
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, mailbox.uuid));
@@ -83,35 +83,35 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 }
 
 static struct error *repair_account(struct op *op, struct mail_store *store,
-	struct account_id account, bool with_maps, bool *ret_healed)
+	struct account_id account, bool with_maps, bool *ret_repaired)
 {
-	struct solve_report report = {0};
-	struct solve_scope scope = {
-		.parts = SOLVE_ROWS | (with_maps ? SOLVE_MAPS : 0), .leaves_pending = true};
-	*ret_healed = false;
+	struct account_repair_report report = {0};
+	struct repair_scope scope = {
+		.parts = REPAIR_ROWS | (with_maps ? REPAIR_MAPS : 0), .leaves_pending = true};
+	*ret_repaired = false;
 	if (is_vain(store, account.uuid))
 		return NULL;
-	bool only_shows = begin_healing(op);
-	struct error *err = mail_store_solve_parts(op, store, account, &scope, &report);
-	op->only_shows = only_shows;
+	bool allows_stale_read = begin_healing(op);
+	struct error *err = mail_store_repair_parts(op, store, account, &scope, &report);
+	op->allows_stale_read = allows_stale_read;
 	TRY(err);
-	*ret_healed = report.rows.fixed || report.maps_fixed;
-	if (*ret_healed)
+	*ret_repaired = report.rows.fixed || report.maps_fixed;
+	if (*ret_repaired)
 		mail_repair_note_damage(store, account);
 	else
 		note_vain(store, account.uuid);
 	return NULL;
 }
 
-static bool repair_vault(
+static bool repair_deletions(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t from)
 {
-	struct solve_report report = {0};
+	struct account_repair_report report = {0};
 	struct arena_mark mark = arena_mark(&op->arena);
-	bool only_shows = begin_healing(op);
+	bool allows_stale_read = begin_healing(op);
 	struct error *err =
 		op_release(op, mark, repair_vault_by_log(op, store, account, from, &report));
-	op->only_shows = only_shows;
+	op->allows_stale_read = allows_stale_read;
 	if (err && err->kind != ERR_NOT_FOUND)
 		log_info(op, "vault-unchecked", FIELD_ID("account", op, account.uuid),
 			FIELD_ERROR(op, err));
@@ -120,6 +120,6 @@ static bool repair_vault(
 
 void mail_repair_attach(struct mail_store *store)
 {
-	static const struct repair_hook hook = {repair_messages, repair_account, repair_vault};
+	static const struct repair_hook hook = {repair_messages, repair_account, repair_deletions};
 	store->repair = &hook;
 }

@@ -1,6 +1,6 @@
 /* Repairs the date listing. The folders are its truth, so the age of a message does not matter. */
 
-#include "mail/repair/solve_dates.h"
+#include "mail/repair/repair_dates.h"
 
 #include "mail/repair/internal.h"
 #include "mail/store/messages/by_date.h"
@@ -10,7 +10,7 @@
 struct solving {
 	struct mail_store *store;
 	struct account_id account;
-	const struct solve_scope *scope;
+	const struct repair_scope *scope;
 	struct repair_report *report;
 	struct mailbox_id mailbox;
 	uint64_t applied; /* read before the folder's rows */
@@ -23,7 +23,7 @@ static struct error *drop_pending(struct op *op, const struct solving *s, struct
 	struct hash_map pending;
 	size_t kept = 0;
 	row_changes_init(&later, &op->arena);
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(derive_since(op, s->store, s->account, s->applied, &later));
 	hash_map_init(&pending);
 	for (size_t i = 0; i < later.count; i++)
@@ -51,7 +51,7 @@ static struct error *mend(
 	for (size_t i = 0; i < rows->count; i++)
 		rows->items[i].version = version;
 	*inout_found += rows->count;
-	return projection_mend(op, s->store->engine, rows, s->report);
+	return projection_write_repairs(op, s->store->engine, rows, s->report);
 }
 
 static struct error *put_missing(
@@ -84,7 +84,7 @@ static struct error *put_missing(
 	}
 	snapshot_unref(snapshot);
 	TRY(mend(op, s, &missing, &s->report->missing));
-	return solve_keep_pace(op, s->scope, count);
+	return repair_keep_pace(op, s->scope, count);
 }
 
 static struct error *take_rows(
@@ -139,11 +139,11 @@ static struct error *remove_orphans(
 	}
 	query->after = page.count == query->limit ? last : NULL;
 	TRY(mend(op, s, &orphans, &s->report->orphaned));
-	return solve_keep_pace(op, s->scope, page.count);
+	return repair_keep_pace(op, s->scope, page.count);
 }
 
-struct error *solve_dates(struct op *op, struct mail_store *store, struct account_id account,
-	const struct solve_scope *scope, struct repair_report *inout_report)
+struct error *repair_dates(struct op *op, struct mail_store *store, struct account_id account,
+	const struct repair_scope *scope, struct repair_report *inout_report)
 {
 	struct solving s = {
 		.store = store, .account = account, .scope = scope, .report = inout_report};

@@ -11,13 +11,13 @@ static struct slice join_prefix(struct op *op, const char *root, struct slice ad
 	return buf_as_slice(&prefix);
 }
 
-struct error *imap_place_of(struct op *op, struct imap_session *session, struct slice name,
-	struct imap_place *ret_place)
+struct error *imap_resolve_mailbox(struct op *op, struct imap_session *session, struct slice name,
+	struct imap_mailbox_ref *ret_place)
 {
 	struct access_name found;
 	struct slice prefix;
 	TRY(access_resolve_name(op, imap_principal(session), name, &found, &prefix));
-	*ret_place = (struct imap_place){
+	*ret_place = (struct imap_mailbox_ref){
 		.account = found.owner, .prefix = prefix, .path = found.path, .name = name};
 	return NULL;
 }
@@ -35,7 +35,7 @@ static struct slice whole_name(struct op *op, struct slice prefix, struct slice 
 struct error *imap_find(struct op *op, struct imap_session *session, struct slice name,
 	enum access_action action, struct imap_found *ret_found)
 {
-	TRY(imap_place_of(op, session, name, &ret_found->place));
+	TRY(imap_resolve_mailbox(op, session, name, &ret_found->place));
 	TRY(access_find(op, imap_principal(session), imap_access_name(&ret_found->place), action,
 		&ret_found->access, &ret_found->status));
 	ret_found->status.path = whole_name(op, ret_found->place.prefix, ret_found->status.path);
@@ -45,39 +45,39 @@ struct error *imap_find(struct op *op, struct imap_session *session, struct slic
 struct error *imap_open(struct op *op, struct imap_session *session, struct slice name,
 	bool read_only, struct imap_found *ret_found)
 {
-	TRY(imap_place_of(op, session, name, &ret_found->place));
+	TRY(imap_resolve_mailbox(op, session, name, &ret_found->place));
 	TRY(access_open(op, imap_principal(session), imap_access_name(&ret_found->place), read_only,
 		&ret_found->access, &ret_found->status));
 	ret_found->status.path = whole_name(op, ret_found->place.prefix, ret_found->status.path);
 	return NULL;
 }
 
-struct error *imap_shared_place(
-	struct op *op, struct imap_session *session, struct imap_place *ret_place)
+struct error *imap_shared_root(
+	struct op *op, struct imap_session *session, struct imap_mailbox_ref *ret_place)
 {
 	struct slice root = slice_from_cstr(sharing_config.shared_root);
-	*ret_place = (struct imap_place){0};
+	*ret_place = (struct imap_mailbox_ref){0};
 	if (!sharing_config.shared_account || !root.len)
 		return NULL;
-	struct error *err = imap_place_of(op, session, root, ret_place);
+	struct error *err = imap_resolve_mailbox(op, session, root, ret_place);
 	if (err && err->kind == ERR_NOT_FOUND) {
-		*ret_place = (struct imap_place){0};
+		*ret_place = (struct imap_mailbox_ref){0};
 		return NULL;
 	}
 	return err;
 }
 
 struct error *imap_sharers(struct op *op, struct imap_session *session,
-	struct imap_place **ret_places, size_t *ret_count)
+	struct imap_mailbox_ref **ret_places, size_t *ret_count)
 {
-	struct imap_place shared = {0};
+	struct imap_mailbox_ref shared = {0};
 	struct account_id *owners;
 	size_t count;
 	*ret_count = 0;
 	TRY(access_sharers(op, imap_principal(session), &owners, &count));
-	*ret_places = ARENA_ARRAY(&op->arena, struct imap_place, count + 1);
+	*ret_places = ARENA_ARRAY(&op->arena, struct imap_mailbox_ref, count + 1);
 	if (count)
-		TRY(imap_shared_place(op, session, &shared));
+		TRY(imap_shared_root(op, session, &shared));
 	for (size_t i = 0; i < count; i++) {
 		struct slice address;
 		/* Its mailboxes have their names in the other namespace. */
@@ -87,14 +87,14 @@ struct error *imap_sharers(struct op *op, struct imap_session *session,
 		if (err && err->kind == ERR_NOT_FOUND)
 			continue;
 		TRY(err);
-		(*ret_places)[(*ret_count)++] = (struct imap_place){.account = owners[i],
+		(*ret_places)[(*ret_count)++] = (struct imap_mailbox_ref){.account = owners[i],
 			.prefix = join_prefix(op, sharing_config.other_users_root, address)};
 	}
 	return NULL;
 }
 
 struct error *imap_mailboxes_of(struct op *op, struct imap_session *session,
-	const struct imap_place *place, struct mailbox_list *ret_list,
+	const struct imap_mailbox_ref *place, struct mailbox_list *ret_list,
 	struct access_mailbox **ret_access)
 {
 	TRY(access_list(op, imap_principal(session), place->account, ret_list, ret_access));

@@ -19,7 +19,7 @@ struct page {
 static bool is_wrong(struct op *op, const struct engine_row *row, uint64_t modseq)
 {
 	struct once once;
-	return row_decode(op, &once_row, row->value, &once) ||
+	return row_decode(op, &idempotency_row, row->value, &once) ||
 	       (!once.released && once.modseq < modseq);
 }
 
@@ -33,13 +33,13 @@ static struct error *solve_page(
 		const struct engine_read *read = &page->reads[i];
 		/* Exactly what was seen: a later delivery wins. */
 		if (read->found && is_wrong(op, &read->row, page->modseqs[i]))
-			mutations_delete(
-				&out, &once_table, read->partition, read->key, read->row.version);
+			mutations_delete(&out, &idempotency_table, read->partition, read->key,
+				read->row.version);
 	}
 	report->checked += page->count;
 	report->stale += out.count;
 	page->count = 0;
-	return page->writes ? projection_mend(op, engine, &out, report) : NULL;
+	return page->writes ? projection_write_repairs(op, engine, &out, report) : NULL;
 }
 
 static struct error *solve_keys(struct op *op, struct engine *engine, const struct hash_map *last,
@@ -53,8 +53,9 @@ static struct error *solve_keys(struct op *op, struct engine *engine, const stru
 	while (hash_map_next(last, &cursor, &key, &value)) {
 		const struct row_change *change = value;
 		page->modseqs[page->count] = change->modseq;
-		page->reads[page->count++] = (struct engine_read){
-			.table = &once_table, .partition = change->partition, .key = change->key};
+		page->reads[page->count++] = (struct engine_read){.table = &idempotency_table,
+			.partition = change->partition,
+			.key = change->key};
 		if (page->count < PAGE)
 			continue;
 		TRY(bounds->go_on(op, bounds->context, page->count));
@@ -64,16 +65,17 @@ static struct error *solve_keys(struct op *op, struct engine *engine, const stru
 	return solve_page(op, engine, page, report);
 }
 
-struct error *solve_once(struct op *op, struct engine *engine, const struct row_changes *changes,
-	const struct repair_bounds *bounds, struct repair_report *inout_report)
+struct error *repair_idempotency_keys(struct op *op, struct engine *engine,
+	const struct row_changes *changes, const struct repair_bounds *bounds,
+	struct repair_report *inout_report)
 {
 	struct hash_map last; /* partition -> struct row_change */
 	uint64_t now_us = clock_realtime_us();
 	hash_map_init(&last);
 	for (size_t i = 0; i < changes->count; i++) {
 		struct row_change *change = &changes->items[i];
-		if (change->table == &once_table && change->modseq <= bounds->applied &&
-			change->modseq + once_table.ttl_s * US_PER_S > now_us)
+		if (change->table == &idempotency_table && change->modseq <= bounds->applied &&
+			change->modseq + idempotency_table.ttl_s * US_PER_S > now_us)
 			hash_map_put(&last, change->partition, change);
 	}
 	struct error *err = solve_keys(op, engine, &last, bounds, inout_report);

@@ -8,7 +8,7 @@
 
 /* ---- Writing ---- */
 
-struct slice checkpoint_encode(struct arena *arena, const struct head *head)
+struct slice head_copy_encode(struct arena *arena, const struct head *head)
 {
 	struct account_static state = head->state;
 	struct buf image = buf_in(arena);
@@ -42,7 +42,7 @@ static struct error *write_piece(struct op *op, struct engine *engine, struct sl
 	return engine_write(engine, op, &row, 1, DURABLE_EVERYWHERE);
 }
 
-struct error *checkpoint_write(struct op *op, struct engine *engine, struct account_id generation,
+struct error *head_copy_write(struct op *op, struct engine *engine, struct account_id generation,
 	struct slice image, uint64_t modseq)
 {
 	struct arena *arena = &op->arena;
@@ -53,7 +53,7 @@ struct error *checkpoint_write(struct op *op, struct engine *engine, struct acco
 	uint64_t old_modseq;
 	bool found;
 	struct error *err = read_piece(op, engine, partition, root_key, &found, &old, &old_modseq);
-	if (err && !engine_passes_over(op, &account_copy_table, err))
+	if (err && !engine_skip_damaged(op, &account_copy_table, err))
 		return err;
 	/* It may have reached only some replicas. */
 	if (!err && old_modseq >= modseq)
@@ -125,7 +125,7 @@ struct error *commit_read_local_log(struct op *op, struct commit *commit,
 	struct account_id generation, uint32_t segment, uint32_t last_segment, uint64_t after,
 	struct log_walk *ret_walk)
 {
-	const struct log_place place = {.generation = generation};
+	const struct log_source place = {.generation = generation};
 	struct log_walk all = {0}, part;
 	for (; segment <= last_segment; segment++) {
 		TRY(log_read_segment(op, commit, &place, segment, after, UINT64_MAX - 1, &part));

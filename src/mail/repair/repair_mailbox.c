@@ -21,8 +21,8 @@ struct solving {
 	struct mail_store *store;
 	struct account_id account;
 	struct mailbox_status mailbox;
-	const struct solve_scope *scope;
-	struct solve_report *report;
+	const struct repair_scope *scope;
+	struct account_repair_report *report;
 	bool content_is_seen;         /* once is enough, however often the rows are read */
 	bool writes;                  /* something is to be put right */
 	uint64_t as_of;               /* what is put right is written at */
@@ -49,9 +49,9 @@ static struct error *read_and_compare(
 
 static struct error *check_content(struct op *op, struct solving *s, const struct message *message)
 {
-	op->asks_store = true;
+	op->bypasses_cache = true;
 	struct error *err = read_and_compare(op, s, message);
-	op->asks_store = false;
+	op->bypasses_cache = false;
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
 	if (!err)
@@ -66,13 +66,13 @@ static struct error *take_rows(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
 	struct solving *s = context;
-	TRY(solve_keep_pace(op, s->scope, count));
+	TRY(repair_keep_pace(op, s->scope, count));
 	for (size_t i = 0; i < count; i++) {
 		builder_put(&s->rows, messages[i].uid, messages[i].flags, &messages[i].keywords,
 			messages[i].modseq);
 		s->bytes += messages[i].size;
 		s->count++;
-		if (s->scope->parts & SOLVE_CONTENT && !s->content_is_seen) {
+		if (s->scope->parts & REPAIR_CONTENT && !s->content_is_seen) {
 			struct arena_mark mark = arena_mark(&op->arena);
 			TRY(check_content(op, s, &messages[i]));
 			arena_release(&op->arena, mark);
@@ -181,7 +181,7 @@ static struct error *mend_page(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
 	struct mending *m = context;
-	TRY(solve_keep_pace(op, m->solving->scope, count));
+	TRY(repair_keep_pace(op, m->solving->scope, count));
 	mutations_init(&m->out, &op->arena);
 	for (size_t i = 0; i < count; i++) {
 		uint32_t position;
@@ -282,7 +282,7 @@ static struct error *compare_map(
 	bool map_fits = is_readable && fits_counts(s, map);
 	if (!s->writes && (map_fits || rows_fit))
 		s->writes = *ret_again = true;
-	else if (map_fits && (s->scope->parts & SOLVE_ROWS) &&
+	else if (map_fits && (s->scope->parts & REPAIR_ROWS) &&
 		 (!rows_fit || rows_are_older(map, rows)))
 		err = mend_rows(op, s, map, ret_again);
 	if (!err && !*ret_again && rows_fit)
@@ -311,9 +311,9 @@ static struct error *judge(struct op *op, struct solving *s, bool *ret_again)
 		.uidnext = s->mailbox.uidnext, .uidvalidity = s->mailbox.uidvalidity};
 	TRY(builder_finish(op, &s->rows, s->mailbox.id, &numbers, s->as_of, &rows));
 	bool rows_fit = fits_counts(s, rows) && s->bytes == s->mailbox.bytes;
-	if (s->scope->parts & SOLVE_MAPS)
+	if (s->scope->parts & REPAIR_MAPS)
 		err = compare_map(op, s, rows, rows_fit, ret_again);
-	if (!err && !*ret_again && s->scope->parts & SOLVE_COUNTS)
+	if (!err && !*ret_again && s->scope->parts & REPAIR_COUNTS)
 		compare_counts(op, s, rows_fit);
 	snapshot_unref(rows);
 	return err;
@@ -337,15 +337,16 @@ static struct error *look(struct op *op, struct solving *s, struct slice path, b
 		return NULL;
 	TRY(walk_messages(op, s->store, s->account, &s->mailbox, take_rows, s));
 	s->content_is_seen = true;
-	op_look_again(op);
+	op_require_fresh_reads(op);
 	TRY(mailbox_find(op, s->store, s->account, path, &after));
 	*ret_again = after.highest_modseq != s->mailbox.highest_modseq ||
 		     !ID_EQUAL(after.id, s->mailbox.id);
 	return *ret_again ? NULL : judge(op, s, ret_again);
 }
 
-struct error *solve_mailbox(struct op *op, struct mail_store *store, struct account_id account,
-	struct slice path, const struct solve_scope *scope, struct solve_report *inout_report)
+struct error *repair_mailbox(struct op *op, struct mail_store *store, struct account_id account,
+	struct slice path, const struct repair_scope *scope,
+	struct account_repair_report *inout_report)
 {
 	bool again = true;
 	struct solving s = {

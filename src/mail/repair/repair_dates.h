@@ -4,6 +4,6 @@
 
 #include "mail/repair/repair.h"
 
-MUST_CHECK struct error *solve_dates(struct op *op, struct mail_store *store,
-	struct account_id account, const struct solve_scope *scope,
+MUST_CHECK struct error *repair_dates(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *scope,
 	struct repair_report *inout_report);

@@ -5,15 +5,15 @@
 
 #include "storage/schema/ids.h"
 
-#define UNREAD_ACCOUNTS_MOST 16
+#define UNREADABLE_ACCOUNTS_MAX 16
 
 /* Starts zeroed. */
-struct unread_accounts {
-	struct account_id accounts[UNREAD_ACCOUNTS_MOST];
+struct unreadable_accounts {
+	struct account_id accounts[UNREADABLE_ACCOUNTS_MAX];
 	size_t count; /* that were noted: more than there is room for, maybe */
 };
 
-bool unread_has(const struct unread_accounts *unread, struct account_id account);
+bool unreadable_has(const struct unreadable_accounts *unread, struct account_id account);
 
 /* False: it was noted before. */
-bool unread_note(struct unread_accounts *unread, struct account_id account);
+bool unreadable_add(struct unreadable_accounts *unread, struct account_id account);

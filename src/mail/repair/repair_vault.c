@@ -50,7 +50,7 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
 		bool is_gone =
-			change->table == &message_table && change->key.ptr[0] == MESSAGE_GONE;
+			change->table == &message_table && change->key.ptr[0] == MESSAGE_DELETION;
 		if (!is_gone || change->modseq < from || change->modseq > r->bounds->applied)
 			continue;
 		struct deletion *deletion = hash_map_find(&r->deletions, change->partition);
@@ -70,7 +70,7 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 
 /* What the log tells of a deletion, as MODSEQs. Found by what their keys have in common. */
 struct marks {
-	uint8_t first_byte; /* of vault_once_key */
+	uint8_t first_byte; /* of vault_idempotency_key */
 	uint64_t back, away, purged;
 };
 
@@ -81,7 +81,7 @@ void vault_expect_marks(
 	if (vault->modseq < vault_solved_from() ||
 		!uuid_from_slice(slice_from(vault->key, 1), &id.uuid))
 		return;
-	struct slice key = vault_once_key(op, id, vault->modseq);
+	struct slice key = vault_idempotency_key(op, id, vault->modseq);
 	struct marks *told = ARENA_NEW(arena, struct marks);
 	told->first_byte = (uint8_t)key.ptr[0];
 	hash_map_put(marks, slice_from(key, 1), told);
@@ -104,7 +104,7 @@ void vault_note_mark(const struct hash_map *marks, const struct log_row *row)
 
 static void find_mark(struct vault_repair *r, struct deletion *deletion)
 {
-	struct slice key = vault_once_key(r->op, deletion->id, deletion->gone->modseq);
+	struct slice key = vault_idempotency_key(r->op, deletion->id, deletion->gone->modseq);
 	const struct marks *told = hash_map_find(r->bounds->marks, slice_from(key, 1));
 	if (!told)
 		return;
@@ -127,7 +127,7 @@ static bool is_lacking(
 	struct op *op, const struct row_type *type, const struct engine_read *read, uint64_t modseq)
 {
 	union {
-		struct message_gone gone;
+		struct message_deletion gone;
 		struct vault vault;
 	} row;
 	if (!read->found || row_decode(op, type, read->row.value, &row))
@@ -145,7 +145,7 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 		if (r->page[i]->vault)
 			reads[count++] = read_of(r->page[i]->vault);
 	}
-	TRY(solve_keep_pace(r->op, r->bounds->scope, count));
+	TRY(repair_keep_pace(r->op, r->bounds->scope, count));
 	TRY(engine_get_many(r->store->engine, r->op, reads, count, READ_NORMAL));
 	report->checked += count;
 	const struct engine_read *read = reads;
@@ -155,7 +155,7 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 		deletion->has_rows = read[0].found || (deletion->vault && read[1].found);
 		deletion->lacks_mark = deletion->state != GONE_KEPT && read->found &&
 				       slice_equal(read->row.value, deletion->gone->value);
-		deletion->lacks_gone = is_lacking(r->op, &message_gone_row, read++, modseq) ||
+		deletion->lacks_gone = is_lacking(r->op, &message_deletion_row, read++, modseq) ||
 				       deletion->lacks_mark;
 		deletion->lacks_vault =
 			deletion->vault && is_lacking(r->op, &vault_row, read++, modseq);
@@ -177,10 +177,10 @@ static struct error *has_content(
 {
 	struct slice bytes;
 	struct arena_mark mark = arena_mark(&r->op->arena);
-	r->op->asks_store = true;
+	r->op->bypasses_cache = true;
 	struct error *err = blob_read(
 		r->store->blobs, r->op, (struct blob_id){deletion->id.uuid}, 0, 1, &bytes);
-	r->op->asks_store = false;
+	r->op->bypasses_cache = false;
 	*ret_has = !err;
 	bool is_told = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
 	return op_release(r->op, mark, is_told ? NULL : err);
@@ -202,8 +202,8 @@ static struct error *find_fate(
 	if (is_purged && !deletion->lacks_mark)
 		return NULL;
 	TRY(engine_scan(r->store->engine, r->op, &message_table, deletion->gone->partition,
-		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_GONE), 2, false,
-		READ_NORMAL, &rows));
+		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION), 2,
+		false, READ_NORMAL, &rows));
 	bool is_kept = rows.count == 1 && rows.rows[0].key.ptr[0] == MESSAGE_SUMMARY;
 	if (is_candidate && !rows.count)
 		TRY(has_content(r, deletion, &is_kept));
@@ -239,13 +239,13 @@ static struct error *put_gone(
 	struct vault_repair *r, const struct deletion *deletion, struct mutations *out)
 {
 	struct row_change change = *deletion->gone;
-	struct message_gone gone;
-	TRY(row_decode(r->op, &message_gone_row, change.value, &gone));
+	struct message_deletion gone;
+	TRY(row_decode(r->op, &message_deletion_row, change.value, &gone));
 	gone.state = (uint8_t)deletion->state;
 	gone.known_modseq = deletion->marked;
 	if (deletion->state == GONE_PURGED)
 		put_purged(out, deletion->id, &gone);
-	change.value = row_encode_in(&r->op->arena, &message_gone_row, &gone);
+	change.value = row_encode_in(&r->op->arena, &message_deletion_row, &gone);
 	put(r, &change, out);
 	return NULL;
 }
@@ -271,7 +271,8 @@ static struct error *mend(struct vault_repair *r, struct repair_report *report)
 		if (deletion->lacks_vault)
 			put(r, deletion->vault, &out);
 	}
-	return r->bounds->version ? projection_mend(r->op, r->store->engine, &out, report) : NULL;
+	return r->bounds->version ? projection_write_repairs(r->op, r->store->engine, &out, report)
+				  : NULL;
 }
 
 static struct error *repair(struct vault_repair *r, struct repair_report *report)
@@ -286,7 +287,7 @@ static struct error *repair(struct vault_repair *r, struct repair_report *report
 	return mend(r, report);
 }
 
-struct error *solve_vault(struct op *op, struct mail_store *store, struct account_id account,
+struct error *repair_vault(struct op *op, struct mail_store *store, struct account_id account,
 	const struct row_changes *changes, const struct vault_bounds *bounds,
 	struct repair_report *inout_report)
 {
