@@ -119,6 +119,30 @@ static inline void op_cleanup(struct op *op)
 	op_done(op);
 }
 
+struct op_mode {
+	bool *flag;
+	bool before;
+};
+
+static inline struct op_mode op_mode_begin(bool *flag, bool value)
+{
+	const struct op_mode mode = {flag, *flag};
+	*flag = value;
+	return mode;
+}
+
+static inline void op_mode_end(const struct op_mode *mode)
+{
+	*mode->flag = mode->before;
+}
+
+/* Sets one of the operation's mode flags until the end of the enclosing block, so that no early
+ * return leaves it set: OP_MODE(op, bypasses_cache, true). Never use it on a result such as
+ * has_to_wait: restoring would lose it. */
+#define OP_MODE(op, name, value)                                                          \
+	__attribute__((cleanup(op_mode_end), unused)) const struct op_mode name##_mode_ = \
+		op_mode_begin(&(op)->name, (value))
+
 struct op_route {
 	struct op *op;
 	const char *via;

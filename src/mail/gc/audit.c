@@ -514,9 +514,8 @@ static struct error *tidy_page(struct op *op, struct audit *a, const struct audi
 
 static void ask_store(struct op *op, struct audit *a, struct blob_part *parts, size_t count)
 {
-	op->bypasses_cache = true;
+	OP_MODE(op, bypasses_cache, true);
 	blob_read_many(a->store->blobs, op, parts, count);
-	op->bypasses_cache = false;
 }
 
 static bool is_missed(const struct blob_part *part)

@@ -185,9 +185,8 @@ struct error *account_accept_loss(struct op *op, struct mail_store *store,
 	struct rebuild rebuild = {store, account, pace, ret_report};
 	*ret_report = (struct loss_report){0};
 	hash_map_init(&rebuild.messages);
-	op->reads_all_replicas = true;
+	OP_MODE(op, reads_all_replicas, true);
 	struct error *err = accept_loss(op, &rebuild);
-	op->reads_all_replicas = false;
 	hash_map_done(&rebuild.messages);
 	return err;
 }

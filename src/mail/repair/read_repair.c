@@ -46,14 +46,11 @@ static void note_vain(struct mail_store *store, struct uuid subject)
 		(struct vain_repair){subject, clock_monotonic_ns() + VAIN_FOR_NS};
 }
 
-/* Whoever only shows may read less than all; what is written for good is not decided by that.
- * Returns what `allows_stale_read` was. */
-static bool begin_healing(struct op *op)
-{
-	bool allows_stale_read = op->allows_stale_read;
-	op->allows_stale_read = op->accepts_cached_head = false;
-	return allows_stale_read;
-}
+/* Read-only commands may use a weaker consistency level and a cached head. Repair writes, so it
+ * must not. The cached head has just proved doubtful, so it stays refused after the repair too. */
+#define BEGIN_REPAIR(op)                   \
+	(op)->accepts_cached_head = false; \
+	OP_MODE(op, allows_stale_read, false)
 
 static struct error *repair_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
@@ -63,10 +60,8 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 	*ret_repaired = false;
 	if (is_vain(store, mailbox.uuid))
 		return NULL;
-	bool allows_stale_read = begin_healing(op);
-	struct error *err = repair_messages_by_log(op, store, account, mailbox, uids, &report);
-	op->allows_stale_read = allows_stale_read;
-	TRY(err);
+	BEGIN_REPAIR(op);
+	TRY(repair_messages_by_log(op, store, account, mailbox, uids, &report));
 	*ret_repaired = report.rows.fixed != 0;
 	if (*ret_repaired) {
 		mail_repair_note_damage(store, account);
@@ -91,10 +86,8 @@ static struct error *repair_account(struct op *op, struct mail_store *store,
 	*ret_repaired = false;
 	if (is_vain(store, account.uuid))
 		return NULL;
-	bool allows_stale_read = begin_healing(op);
-	struct error *err = mail_store_repair_parts(op, store, account, &scope, &report);
-	op->allows_stale_read = allows_stale_read;
-	TRY(err);
+	BEGIN_REPAIR(op);
+	TRY(mail_store_repair_parts(op, store, account, &scope, &report));
 	*ret_repaired = report.rows.fixed || report.maps_fixed;
 	if (*ret_repaired)
 		mail_repair_note_damage(store, account);
@@ -108,10 +101,9 @@ static bool repair_deletions(
 {
 	struct account_repair_report report = {0};
 	struct arena_mark mark = arena_mark(&op->arena);
-	bool allows_stale_read = begin_healing(op);
+	BEGIN_REPAIR(op);
 	struct error *err =
 		op_release(op, mark, repair_vault_by_log(op, store, account, from, &report));
-	op->allows_stale_read = allows_stale_read;
 	if (err && err->kind != ERR_NOT_FOUND)
 		log_info(op, "vault-unchecked", FIELD_ID("account", op, account.uuid),
 			FIELD_ERROR(op, err));

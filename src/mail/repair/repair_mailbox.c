@@ -49,9 +49,8 @@ static struct error *read_and_compare(
 
 static struct error *check_content(struct op *op, struct solving *s, const struct message *message)
 {
-	op->bypasses_cache = true;
+	OP_MODE(op, bypasses_cache, true);
 	struct error *err = read_and_compare(op, s, message);
-	op->bypasses_cache = false;
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
 	if (!err)

@@ -177,10 +177,9 @@ static struct error *has_content(
 {
 	struct slice bytes;
 	struct arena_mark mark = arena_mark(&r->op->arena);
-	r->op->bypasses_cache = true;
+	OP_MODE(r->op, bypasses_cache, true);
 	struct error *err = blob_read(
 		r->store->blobs, r->op, (struct blob_id){deletion->id.uuid}, 0, 1, &bytes);
-	r->op->bypasses_cache = false;
 	*ret_has = !err;
 	bool is_told = err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT);
 	return op_release(r->op, mark, is_told ? NULL : err);

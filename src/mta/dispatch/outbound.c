@@ -59,9 +59,8 @@ static bool is_home_away(
 	struct account_status facts;
 	if (!sites_are_several(engine->sites) || !error_is_temporary(err))
 		return false;
-	op->defers_takeover = true;
+	OP_MODE(op, defers_takeover, true);
 	const struct error *unread = account_status_get(op, store, account, &facts);
-	op->defers_takeover = false;
 	if (!unread)
 		return facts.is_read_only;
 	/* It has no copy here. */

@@ -28,13 +28,11 @@ static void deliver_directly(struct op *op, const struct delivery_service *servi
 	struct intake_outcome *outcome = &addressee->outcome;
 	struct slice once_key = needs_key ? idempotency_key_of(op, mail, recipient) : SLICE_NONE;
 	struct delivery_result result = {0};
-	bool defers_takeover = op->defers_takeover;
-	op->defers_takeover |= service->local_queue != NULL;
+	OP_MODE(op, defers_takeover, op->defers_takeover || service->local_queue);
 	outcome->err =
 		recipient->targets->kind == TARGET_ACCOUNT
 			? deliver_to_account(op, service, mail, recipient, once_key, &result)
 			: op_fail(op, ERR_NOT_FOUND, "A member of this group does not accept mail");
-	op->defers_takeover = defers_takeover;
 	outcome->kind = outcome->err ? OUTCOME_REFUSED : kinds[result.kind];
 	outcome->is_direct = true;
 	outcome->is_retry = result.is_retry;

@@ -125,12 +125,10 @@ struct error *delivery_has_room(struct op *op, const struct delivery_service *se
 	if (!service->local_queue)
 		return mailbox_has_room(op, service->store, account, size, ret_has_room);
 	struct account_status facts = {0};
-	bool defers_takeover = op->defers_takeover;
-	op->defers_takeover = true;
+	OP_MODE(op, defers_takeover, true);
 	struct error *err = mailbox_has_room(op, service->store, account, size, ret_has_room);
 	if (!err && !*ret_has_room)
 		err = account_status_get(op, service->store, account, &facts);
-	op->defers_takeover = defers_takeover;
 	if (err && (op->has_to_wait || !error_is_outage(err)))
 		return err;
 	/* A copy may be out of date, and a refusal is final. */

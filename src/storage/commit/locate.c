@@ -105,21 +105,17 @@ static struct error *take_over(
 	if (account->is_pinned || !commit->take_over || op->defers_takeover ||
 		now_ns < account->next_takeover_ns)
 		return epoch_check_home(op, commit->engine, lost);
-	bool allows_stale_read = op->allows_stale_read,
-	     accepts_cached_head = op->accepts_cached_head;
-	op->allows_stale_read = op->accepts_cached_head = false;
+	OP_MODE(op, allows_stale_read, false);
+	OP_MODE(op, accepts_cached_head, false);
 	struct error *err = commit->take_over(
 		op, commit->take_over_context, account->owner, now_ns + TAKEOVER_NS);
-	op->allows_stale_read = allows_stale_read;
-	op->accepts_cached_head = accepts_cached_head;
 	if (!err)
 		return NULL;
 	if (err->kind == ERR_TIMEOUT)
 		account->next_takeover_ns = clock_monotonic_ns() + TAKEOVER_NS;
 	err = op_wrap(op, err, "take the account over");
 	/* Whatever became of its steps, nothing that the caller asked for was done. */
-	err->kind = err->kind == ERR_NOT_FOUND ? ERR_NOT_FOUND : ERR_UNAVAILABLE;
-	return err;
+	return err->kind == ERR_NOT_FOUND ? err : error_reclassify(err, ERR_UNAVAILABLE);
 }
 
 /* While there is one data centre, an account can only have come from one that an earlier release

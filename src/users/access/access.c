@@ -172,12 +172,9 @@ struct error *access_is_home_away(
 	struct op *op, struct principal who, struct account_id owner, bool *ret_is_away)
 {
 	struct account_status facts;
-	bool accepts_cached_head = op->accepts_cached_head,
-	     allows_stale_read = op->allows_stale_read;
-	op->accepts_cached_head = op->allows_stale_read = true;
+	OP_MODE(op, allows_stale_read, true);
+	OP_MODE(op, accepts_cached_head, true);
 	struct error *err = account_status_get(op, who.store, owner, &facts);
-	op->accepts_cached_head = accepts_cached_head;
-	op->allows_stale_read = allows_stale_read;
 	*ret_is_away = !err && facts.is_read_only;
 	return err;
 }

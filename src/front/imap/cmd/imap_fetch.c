@@ -145,10 +145,11 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 		return NULL;
 	struct flag_change change = {.mode = FLAGS_ADD, .flags = FLAG_SEEN};
 	struct flag_result result;
-	op->allows_stale_read = false;
-	struct error *err =
-		access_change_flags(op, who, &session->selected, &unseen, &change, &result);
-	op->allows_stale_read = true;
+	struct error *err;
+	{
+		OP_MODE(op, allows_stale_read, false);
+		err = access_change_flags(op, who, &session->selected, &unseen, &change, &result);
+	}
 	/* Refused, so certainly not set: what can be read is read all the same. */
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return NULL;

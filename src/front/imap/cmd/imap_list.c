@@ -408,11 +408,11 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 	}
 	/* Another user's unreachable home must neither fail the listing nor hide folders from it.
 	 */
-	bool refuses_copies = op->refuses_copies;
-	op->refuses_copies = false;
-	TRY(add_other_users(op, c));
-	TRY(add_shared_account(op, c));
-	op->refuses_copies = refuses_copies;
+	{
+		OP_MODE(op, refuses_copies, false);
+		TRY(add_other_users(op, c));
+		TRY(add_shared_account(op, c));
+	}
 	TRY(note_subscribed(op, c, list.count));
 	return c->request->options & LIST_SELECT_SUBSCRIBED ? add_lost_subscriptions(op, c) : NULL;
 }
@@ -516,10 +516,9 @@ static struct error *write_details(struct op *op, struct imap_session *session,
 	bool is_away = false;
 	if ((request->options & LIST_RETURN_STATUS) && op->refuses_copies &&
 		access_has_remote_homes(imap_principal(session))) {
-		op->refuses_copies = false;
+		OP_MODE(op, refuses_copies, false);
 		TRY(access_is_home_away(
 			op, imap_principal(session), entry->access->owner, &is_away));
-		op->refuses_copies = true;
 	}
 	/* RFC 5819 2, RFC 5464 3.3: as STATUS and GETMETADATA would be answered. */
 	if ((request->options & LIST_RETURN_STATUS) && !is_away &&

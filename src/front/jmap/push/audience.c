@@ -108,7 +108,7 @@ struct error *audiences_find(struct op *op, struct audiences *audiences,
 	struct sharing sharing = {0};
 	struct buf subscribers = buf_in(&op->arena);
 	/* This node made the change. Another node that changes the rights notifies by itself. */
-	op->accepts_cached_head = true;
+	OP_MODE(op, accepts_cached_head, true);
 	struct error *err = mailbox_list(op, service->store, owner, &list);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;

@@ -159,9 +159,8 @@ struct error *documents_find_lost(struct op *op, struct mail_store *store,
 	*ret_count = 0;
 	for (size_t i = 0; i < count; i++) {
 		struct slice content;
-		op->bypasses_cache = true;
+		OP_MODE(op, bypasses_cache, true);
 		struct error *err = document_read(op, store, (*ret_documents)[i].version, &content);
-		op->bypasses_cache = false;
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
 		if (err)

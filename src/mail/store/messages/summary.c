@@ -400,10 +400,8 @@ void summary_write_back(struct op *op, struct mail_store *store, struct account_
 	if (store->engine->has_remote_datacenters && sites_are_cut(store->engine->sites))
 		return;
 	/* Whoever only shows may have missed one that is there. */
-	bool allows_stale_read = op->allows_stale_read;
-	op->allows_stale_read = false;
+	OP_MODE(op, allows_stale_read, false);
 	struct error *err = write_if_missing(op, store, account, message, summary, content);
-	op->allows_stale_read = allows_stale_read;
 	if (err)
 		log_info(op, "summary-not-written", FIELD_ID("message", op, message->id.uuid),
 			FIELD_ERROR(op, err));
