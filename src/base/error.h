@@ -31,6 +31,13 @@ struct error {
 
 const char *error_kind_name(enum error_kind kind);
 
+/* Changes the kind of `err` in place, and returns `err`; NULL stays NULL. A kind describes the
+ * operation of the layer that returns it, so a layer that knows more, or less, than the one below
+ * must correct it. For example, an uncertain write of a dirty marker means that the commit was
+ * certainly not sent, and a refused second write makes the pair uncertain. Take ERR_UNCERTAIN away
+ * only if nothing that the caller asked for can have been applied. */
+struct error *error_reclassify(struct error *err, enum error_kind kind);
+
 /* True when the failed write certainly left nothing behind. Ask before any clean-up that destroys.
  */
 bool error_nothing_written(const struct error *err);

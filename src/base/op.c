@@ -22,6 +22,13 @@ const char *error_kind_name(enum error_kind kind)
 	return kind < ERR_KIND_COUNT ? kind_names[kind] : "unknown";
 }
 
+struct error *error_reclassify(struct error *err, enum error_kind kind)
+{
+	if (err)
+		err->kind = kind;
+	return err;
+}
+
 bool error_nothing_written(const struct error *err)
 {
 	return err->kind != ERR_UNCERTAIN && err->kind != ERR_INTERNAL && err->kind != ERR_CORRUPT;

@@ -34,9 +34,9 @@ static struct error *fail_to_write(struct op *op, const char *what, const char *
 	const int cause = errno;
 	struct error *err = file_fail(op, what, path);
 	if (cause == ENOSPC || cause == EDQUOT)
-		err->kind = ERR_LIMIT;
+		error_reclassify(err, ERR_LIMIT);
 	else if (cause == EACCES || cause == EPERM || cause == EROFS)
-		err->kind = ERR_DENIED;
+		error_reclassify(err, ERR_DENIED);
 	return err;
 }
 
@@ -47,7 +47,7 @@ static struct error *fail_to_read(struct op *op, const char *path)
 		return op_fail(op, ERR_NOT_FOUND, "%s is missing", path);
 	struct error *err = file_fail(op, "read", path);
 	if (cause == EACCES || cause == EISDIR || cause == ELOOP)
-		err->kind = ERR_CORRUPT;
+		error_reclassify(err, ERR_CORRUPT);
 	return err;
 }
 

@@ -471,7 +471,7 @@ struct error *backup_part_step(struct op *op, struct backup_part *part, bool *re
 	/* Another node was faster, or a pack's random id was taken. The next attempt starts over.
 	 */
 	if (err && err->kind == ERR_EXISTS)
-		err->kind = ERR_CONFLICT;
+		error_reclassify(err, ERR_CONFLICT);
 	*ret_is_done = part->is_done;
 	return err;
 }

@@ -61,7 +61,7 @@ static void abandon(struct op *op, struct maildrops *drops, struct message_id id
 static struct error *as_refusal(struct error *err)
 {
 	if (err->kind == ERR_UNCERTAIN)
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 
@@ -78,9 +78,7 @@ static struct error *send_later(struct op *op, struct maildrops *drops, struct m
 	struct error *err =
 		unsent_add(op, drops->engine, UNSENT_MAILDROP, rows->items, rows->count);
 	/* The message row is written. */
-	if (err)
-		err->kind = ERR_UNCERTAIN;
-	return err;
+	return error_reclassify(err, ERR_UNCERTAIN);
 }
 
 static struct error *store_message(struct op *op, struct maildrops *drops,

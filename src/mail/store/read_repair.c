@@ -38,7 +38,7 @@ static struct error *not_healed_yet(struct op *op, struct error *failure)
 	bool is_certain = error_nothing_written(failure);
 	struct error *err = op_wrap(op, failure, "repair the rows that the change reads");
 	if (!is_certain)
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 

@@ -199,7 +199,7 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		/* The user has been removed since it was looked up whose the address is. Whose it
 		 * is by now the next try is told. */
 		if (err->kind == ERR_NOT_FOUND)
-			err->kind = ERR_UNAVAILABLE;
+			error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(op, err, "deliver to " SLICE_FMT, SLICE_ARG(target->address));
 	}
 	metric_add(result.was_done_before ? &delivered_before : &delivered, 1);

@@ -298,7 +298,7 @@ static struct error *commit_and_send(struct work *w, const struct outgoing *mail
 		struct mail_step step = {.kind = MAIL_SEND};
 		err = outgoing_store(w->op, w->filing->service, &mails[stored], &step.send);
 		if (err) {
-			err->kind = ERR_UNAVAILABLE;
+			error_reclassify(err, ERR_UNAVAILABLE);
 			break;
 		}
 		add_step(w, step);

@@ -241,8 +241,7 @@ struct error *repository_read_content(
 	if (err) {
 		err = op_wrap(
 			op, err, "read the content of mail %s", uuid_text(&op->arena, mail->id));
-		err->kind = err->kind == ERR_NOT_FOUND ? ERR_CORRUPT : err->kind;
-		return err;
+		return err->kind == ERR_NOT_FOUND ? error_reclassify(err, ERR_CORRUPT) : err;
 	}
 	mail->received_by_us = slice_range(bytes, 0, mail->envelope.own_length);
 	mail->content = slice_from(bytes, mail->envelope.own_length);

@@ -83,7 +83,7 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 		return NULL;
 	err = op_wrap(op, err, "store content %s", uuid_text(&op->arena, id.uuid));
 	if (err->kind == ERR_EXISTS)
-		err->kind = ERR_CORRUPT; /* an id is never used again */
+		error_reclassify(err, ERR_CORRUPT); /* an id is never used again */
 	return err;
 }
 

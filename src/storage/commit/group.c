@@ -126,7 +126,7 @@ static bool needs_fresh_head(const struct group_commit *s, struct commit_change 
 	if (change->err && change->err->kind == ERR_CONFLICT) {
 		if (++change->stale_retries < STALE_RETRIES_MAX)
 			return true;
-		change->err->kind = ERR_CORRUPT;
+		error_reclassify(change->err, ERR_CORRUPT);
 		return false;
 	}
 	return s->commit->engine->is_shared && !s->head_is_fresh;
@@ -255,7 +255,7 @@ static struct error *note_dirty(struct group_commit *s)
 		engine_write(s->commit->engine, s->op, note.items, note.count, DURABLE_HERE);
 	if (err) {
 		/* A note too many does no harm: whatever became of it, no commit was sent. */
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(s->op, err, "write the dirty marker");
 	}
 	s->account->dirty_bucket = slice;
@@ -357,9 +357,7 @@ static struct error *replicate_group(struct group_commit *s)
 		if (has_row(change))
 			operations[count++] = change->operation.uuid;
 	struct error *err = replicate_log(s->op, s->commit, s->account, operations, count);
-	if (err)
-		err->kind = ERR_UNCERTAIN;
-	return err;
+	return error_reclassify(err, ERR_UNCERTAIN);
 }
 
 /* The head is what the CAS made of it, and so no older than the moment that it was sent. */
@@ -427,7 +425,7 @@ static void leave_uncertain(struct group_commit *s, struct error *err)
 	record_uncertain(s, entries, count);
 	/* Of who only waited for the others nothing was sent. */
 	struct error *certain = op_error_copy(s->op, err);
-	certain->kind = ERR_UNAVAILABLE;
+	error_reclassify(certain, ERR_UNAVAILABLE);
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled) {
 			change->err = op_error_copy(change->op, has_row(change) ? err : certain);
@@ -538,7 +536,7 @@ static struct error *replicate_change(struct group_commit *s, struct commit_chan
 	struct error *err = replicate_log(s->op, s->commit, s->account, &change->operation.uuid, 1);
 	if (!err)
 		return NULL;
-	err->kind = ERR_UNCERTAIN;
+	error_reclassify(err, ERR_UNCERTAIN);
 	const struct ledger_entry entry = entry_of(s, change);
 	record_uncertain(s, &entry, 1);
 	return op_error_copy(change->op, err);

@@ -172,7 +172,7 @@ static struct error *write_row(struct op *op, struct engine *engine, struct acco
 	struct error *err = engine_write(engine, op, &row, 1, durability);
 	/* The row changes no mail, so whoever asked may simply try again. */
 	if (err && err->kind == ERR_UNCERTAIN)
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 

@@ -304,7 +304,7 @@ struct error *trim_if_full(struct op *op, struct commit *commit, struct commit_p
 	if (err && (head->tail_count >= TAIL_ENTRIES_HARD || head->tail_bytes >= TAIL_BYTES_HARD)) {
 		/* The copy is idempotent and nobody reads it before the CAS: nothing is uncertain.
 		 */
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(op, err, "the log tail is full and cannot be trimmed");
 	}
 	return NULL;

@@ -212,7 +212,7 @@ static struct error *send_to_remaining(
 		struct error *err = request->send(op, request, LEVEL_LOCAL_QUORUM, ret_failure);
 		if (err && i) {
 			ret_failure->tried_before = true;
-			err->kind = ERR_UNCERTAIN;
+			error_reclassify(err, ERR_UNCERTAIN);
 		}
 		TRY(err);
 	}
@@ -524,8 +524,7 @@ static struct error *write_apart(struct op *op, struct levels_engine *levels,
 	if (!err)
 		return NULL;
 	err = op_wrap(op, err, "the rest of the write was applied");
-	err->kind = ERR_UNCERTAIN;
-	return err;
+	return error_reclassify(err, ERR_UNCERTAIN);
 }
 
 static struct error *levels_write(struct engine *engine, struct op *op,

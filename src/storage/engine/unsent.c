@@ -105,6 +105,5 @@ struct error *unsent_follow(struct op *op, struct engine *engine, const struct m
 		return outcome;
 	err = op_wrap(
 		op, err, "the change was made here, but may never reach the other data centres");
-	err->kind = ERR_UNCERTAIN;
-	return err;
+	return error_reclassify(err, ERR_UNCERTAIN);
 }

@@ -360,7 +360,7 @@ static struct error *connect_first(
 	}
 	/* The right cluster may yet come back at these addresses. */
 	if (worst && worst->kind == ERR_DENIED)
-		worst->kind = ERR_UNAVAILABLE;
+		error_reclassify(worst, ERR_UNAVAILABLE);
 	return worst;
 }
 

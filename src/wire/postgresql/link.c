@@ -83,9 +83,7 @@ static struct error *values_of(struct op *op, const struct pg_host *host, const 
 	struct error *err = host->password_file ? secret_file_read(op, host->password_file,
 							  &(*ret_values)[count - 1])
 						: NULL;
-	if (err)
-		err->kind = ERR_UNAVAILABLE;
-	return err;
+	return error_reclassify(err, ERR_UNAVAILABLE);
 }
 
 struct error *pg_connect(

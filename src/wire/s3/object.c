@@ -152,9 +152,9 @@ struct error *s3_check_bucket(struct op *op, struct s3 *s3)
 					 request.url);
 	struct error *err = s3_fail(op, &request, false);
 	if (request.status == 403)
-		err->kind = ERR_DENIED;
+		error_reclassify(err, ERR_DENIED);
 	if (request.status == 404)
-		err->kind = ERR_NOT_FOUND;
+		error_reclassify(err, ERR_NOT_FOUND);
 	return err;
 }
 
@@ -173,7 +173,7 @@ struct error *s3_is_versioned(struct op *op, struct s3 *s3, bool *ret_is_version
 					 request.url);
 	struct error *err = s3_fail(op, &request, false);
 	if (request.status == 501 || (request.status >= 400 && request.status <= 405))
-		err->kind = ERR_DENIED;
+		error_reclassify(err, ERR_DENIED);
 	return err;
 }
 
@@ -188,8 +188,7 @@ struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, str
 	if (!s3_is_good(&request)) {
 		/* It was there a moment ago. */
 		struct error *err = s3_fail(op, &request, false);
-		err->kind = ERR_UNCERTAIN;
-		return err;
+		return error_reclassify(err, ERR_UNCERTAIN);
 	}
 	if (!parse_sha256(&op->arena, request.meta_sha256, &stored))
 		return op_fail(

@@ -100,8 +100,7 @@ struct error *message_content(struct op *op, struct mail_store *store,
 	metric_add(&contents_missing, 1);
 	content_damage_found_us = clock_realtime_us();
 	err = op_wrap(op, err, "read message %s", uuid_text(&op->arena, message->id.uuid));
-	err->kind = ERR_CORRUPT;
-	return err;
+	return error_reclassify(err, ERR_CORRUPT);
 }
 
 struct error *messages_read_ahead(struct op *op, struct mail_store *store,

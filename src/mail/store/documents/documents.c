@@ -81,7 +81,7 @@ struct error *document_read(
 	if (err && err->kind == ERR_UNAVAILABLE && sites_any_is_out(store->engine->sites))
 		err = blob_read(store->blobs, op, version, 0, UINT64_MAX, ret_content);
 	if (err && err->kind == ERR_NOT_FOUND)
-		err->kind = ERR_CORRUPT;
+		error_reclassify(err, ERR_CORRUPT);
 	if (err && err->kind == ERR_CORRUPT)
 		held_content_note_lost();
 	return err;

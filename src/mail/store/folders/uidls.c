@@ -80,6 +80,6 @@ struct error *kept_uidls_write(struct op *op, struct mail_store *store, struct a
 	}
 	struct error *err = document_replace(op, store, account, &guard, buf_as_slice(&content));
 	if (err && guard.is_stale)
-		err->kind = ERR_CONFLICT;
+		error_reclassify(err, ERR_CONFLICT);
 	return err;
 }

@@ -501,7 +501,7 @@ static struct error *store_content(
 	}
 	/* Whatever became of it, no commit was sent that could make it anybody's mail. */
 	if (err && err->kind == ERR_UNCERTAIN)
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 

@@ -112,7 +112,7 @@ struct error *plan_incoming_keywords(struct op *op, struct mail_store *store,
 {
 	struct error *err = plan_keyword_slots(op, store, plan, mailbox, wanted, ret_slots);
 	if (err && err->kind == ERR_LIMIT)
-		err->kind = ERR_INVALID;
+		error_reclassify(err, ERR_INVALID);
 	return err;
 }
 

@@ -160,7 +160,7 @@ static struct error *worst(struct op *op, const struct plan *plan, struct error 
 	}
 	if (found && failed < plan->count) {
 		ret_failure->tried_before = true;
-		found->kind = ERR_UNCERTAIN;
+		error_reclassify(found, ERR_UNCERTAIN);
 	}
 	return found;
 }

@@ -34,7 +34,7 @@ struct error *postgresql_explain(struct op *op, struct error *err, const char *s
 		return op_fail(
 			op, ERR_NOT_FOUND, "%s; run `holdfastctl schema upgrade`", err->message);
 	if (err && strcmp(sqlstate, NEEDS_OPERATOR) == 0)
-		err->kind = ERR_INVALID;
+		error_reclassify(err, ERR_INVALID);
 	return err;
 }
 
@@ -291,7 +291,8 @@ static struct error *attempt(
 		pass_over(pool, host);
 	*ret_may_repeat = needs_term || (is_broken && !is_hung && !is_write);
 	if (is_broken && !is_write)
-		err->kind = is_hung || !op_time_left_ns(op) ? ERR_TIMEOUT : ERR_UNAVAILABLE;
+		error_reclassify(
+			err, is_hung || !op_time_left_ns(op) ? ERR_TIMEOUT : ERR_UNAVAILABLE);
 	if (!err)
 		pool->is_in_reach = true;
 	metric_add(&failures, err != NULL);
@@ -322,7 +323,7 @@ struct error *pool_run(struct op *op, struct pool *pool, struct pool_request *re
 {
 	struct error *err = run(op, pool, request);
 	if (err && (err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND))
-		err->kind = ERR_UNAVAILABLE;
+		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 
