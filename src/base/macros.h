@@ -2,6 +2,7 @@
 
 /* The few macros every file needs: attributes and array arithmetic. */
 
+#include <assert.h>
 #include <stdalign.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,3 +21,12 @@
 
 #define KIB(n) ((size_t)(n)*1024)
 #define MIB(n) ((size_t)(n)*1024 * 1024)
+
+/* Asserts a documented invariant in the test builds alone. In a release build the condition is
+ * compiled but not evaluated, because a server must not abort where stored data might be the
+ * cause. Conditions that input or damaged data can violate need an error, not this. */
+#ifdef HOLDFAST_PLANTED_BUGS
+#define INVARIANT(condition) assert(condition)
+#else
+#define INVARIANT(condition) ((void)sizeof(!(condition)))
+#endif
