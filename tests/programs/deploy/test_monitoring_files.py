@@ -40,8 +40,8 @@ def test_each_alert_fires_for_a_bad_node_and_not_for_a_good_one():
     assert tested == {rule["alert"] for rule in RULES}
 
 
-def test_the_guide_lists_each_alert():
-    listed = re.findall(r"^\| `(Holdfast\w+)` \| (\w+) \|", (ROOT / "docs/guides/monitoring.md").read_text(), re.M)
+def test_the_reference_lists_each_alert():
+    listed = re.findall(r"^\| `(Holdfast\w+)` \| (\w+) \|", (ROOT / "docs/reference/alerts.md").read_text(), re.M)
     assert listed == [(rule["alert"], rule["labels"]["severity"]) for rule in RULES]
 
 
