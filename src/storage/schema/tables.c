@@ -43,7 +43,7 @@
 #define TABLES(X) \
 	X(account,             TOMBSTONE,     IN_IMAGE) \
 	X(account_log,         USER_BY_STEP,  IN_IMAGE) \
-	X(once,                EXPIRY,        LEFT_OUT) \
+	X(idempotency,         EXPIRY,        LEFT_OUT) \
 	X(mailbox_message,     MAIL,          IN_IMAGE) \
 	X(mailbox_map,         MAIL,          IN_IMAGE) \
 	X(message,             MAIL,          IN_IMAGE) \
