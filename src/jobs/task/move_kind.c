@@ -60,9 +60,9 @@ static struct error *act_on_user(
 	struct import_report report = {.tell = tell, .context = run};
 	struct error *err = move_user(op, &request, &report);
 	struct error *relaying = NULL;
-	/* ERR_EXISTS: there are differences, so the old server knows the user. */
+	/* If there are differences, the old server knows the user. */
 	if (order.action == MOVE_DRY_RUN && !request.is_skipped &&
-		(!err || err->kind == ERR_EXISTS))
+		(!err || request.has_stopped_at_differences))
 		relaying = check_relay(op, relay_context, address);
 	if ((err || relaying) && !goes_on(run))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");

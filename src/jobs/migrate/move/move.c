@@ -81,7 +81,8 @@ static void record_findings(struct op *op, struct mover *mover)
 static struct error *stop_at_differences(struct op *op, struct mover *mover)
 {
 	record_findings(op, mover);
-	return op_fail(op, ERR_EXISTS,
+	mover->has_stopped_at_differences = true;
+	return op_fail(op, ERR_INVALID,
 		mover->has_unlisted ? "the copy differs in too many ways to list and accept"
 		: mover->is_dry
 			? "a move would stop; correct that, or move with --accept"
@@ -108,10 +109,10 @@ static void conclude(
 	struct op *op, struct mover *mover, const struct error *err, struct import_report *report)
 {
 	struct move_record *record = &mover->record;
-	if (err && err->kind == ERR_EXISTS)
+	if (mover->has_stopped_at_differences)
 		record->was_cut_short =
 			!tell_lines(op, mover, record->differences, IMPORT_DIFFERENCES, report);
-	if (!err || err->kind == ERR_EXISTS)
+	if (!err || mover->has_stopped_at_differences)
 		tell_lines(op, mover, record->notes, IMPORT_NOTES, report);
 	record->is_running = false;
 	record->error = slice_from_cstr(err ? error_chain(&op->arena, err) : "");
@@ -524,6 +525,7 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 	struct error *err = act(op, &mover, request, report);
 	op->name = name;
 	op->actor.kind = kind;
+	request->has_stopped_at_differences = mover.has_stopped_at_differences;
 	report->counts[IMPORT_ADDED] += mover.report.counts[IMPORT_ADDED];
 	report->counts[IMPORT_BYTES] += mover.report.counts[IMPORT_BYTES];
 	source_close(&mover.source);

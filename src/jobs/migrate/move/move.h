@@ -38,7 +38,9 @@ struct move_request {
 	struct move_order order;
 	size_t room;       /* bytes of the report that will be shown */
 	bool is_of_domain; /* a user to whom the action does not apply is skipped */
-	bool is_skipped;   /* result */
+			   /* Results. */
+	bool is_skipped;
+	bool has_stopped_at_differences; /* the error only says that the copy differs */
 };
 
 /* Counts IMPORT_ADDED and IMPORT_BYTES, and tells the differences that have stopped the move. */

@@ -32,6 +32,7 @@ struct mover {
 	/* Also look now for what otherwise only the last pass finds. */
 	bool looks_ahead;
 	size_t room; /* as in the request */
+	bool has_stopped_at_differences;
 
 	/* Of the current pass. */
 	bool is_last;
