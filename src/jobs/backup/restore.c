@@ -123,6 +123,7 @@ struct error *backup_restore_end(struct op *op, struct engine *engine)
 
 struct unpacking {
 	const struct run_reading *reading;
+	const struct restore_target *target; /* NULL: the run is only verified */
 	struct restore_counts *counts;
 	const struct backup_entry *entry;
 	struct image_writer *account; /* NULL: the entry has the tables */
@@ -155,7 +156,7 @@ static struct error *write_partition(struct op *op, struct unpacking *u)
 	struct error *err =
 		u->partition.items->key.len
 			? NULL /* its static row was damaged, as the run has reported */
-			: engine_cas(mail_store_engine(u->reading->mails), op, &cas, &current);
+			: engine_cas(mail_store_engine(u->target->mails), op, &cas, &current);
 	arena_done(&u->arena);
 	arena_init(&u->arena);
 	mutations_init(&u->partition, &u->arena);
@@ -192,8 +193,8 @@ static struct error *take_content(
 			key_kind_row(arena, MESSAGE_HOLD),
 			row_encode_in(arena, &content_hold_row, &(struct content_hold){0}),
 			blob_put_us(id));
-	return blob_put(u->reading->stored, op, id, content->bytes, slice_of(digest, SHA256_SIZE),
-		&u->rows);
+	return blob_put(
+		u->target->stored, op, id, content->bytes, slice_of(digest, SHA256_SIZE), &u->rows);
 }
 
 /* The bytes are restored in any case, so the right key still opens them later. */
@@ -256,9 +257,9 @@ static struct error *take_chunk(struct op *op, void *context, const struct backu
 	while (backup_record_next(&records, &record)) {
 		if (record.kind == RECORD_CONTENT)
 			check_key(op, u, &record.content);
-		if (u->reading->mails && record.kind == RECORD_ROW)
+		if (u->target && record.kind == RECORD_ROW)
 			TRY(take_row(op, u, &record.row));
-		else if (u->reading->mails && record.kind == RECORD_CONTENT)
+		else if (u->target && record.kind == RECORD_CONTENT)
 			RESTORE_PATIENTLY(u->reading, take_content(op, u, &record.content));
 	}
 	return records.err;
@@ -267,9 +268,9 @@ static struct error *take_chunk(struct op *op, void *context, const struct backu
 static struct error *flush(struct op *op, void *context)
 {
 	struct unpacking *u = context;
-	if (u->reading->mails)
+	if (u->target)
 		RESTORE_PATIENTLY(u->reading,
-			image_write_rows(op, mail_store_engine(u->reading->mails), &u->rows));
+			image_write_rows(op, mail_store_engine(u->target->mails), &u->rows));
 	mutations_init(&u->rows, &op->arena);
 	u->reading->progress(u->reading->context, u->counts);
 	return NULL;
@@ -290,15 +291,15 @@ static struct error *save_what_is_left(struct op *op, struct unpacking *u, bool 
 {
 	const struct run_reading *reading = u->reading;
 	const struct account_id account = {u->entry->id};
-	const bool restores_account = is_account && reading->mails;
+	const bool restores_account = is_account && u->target;
 	uint64_t modseq = 0;
 	if (restores_account)
-		TRY(account_stored_modseq(op, reading->mails, account, &modseq));
+		TRY(account_stored_modseq(op, u->target->mails, account, &modseq));
 	if (restores_account && !modseq)
-		u->account = image_writer_new(reading->mails, account);
+		u->account = image_writer_new(u->target->mails, account);
 	struct error *err = modseq ? NULL : unpack(op, u);
 	if (!err && restores_account)
-		err = reading->finish_account(op, reading->context, account, !u->undecryptable);
+		err = u->target->finish_account(op, reading->context, account, !u->undecryptable);
 	if (err && !backup_error_is_damage(err))
 		return err;
 	if (err)
@@ -315,6 +316,7 @@ static struct error *save_what_is_left(struct op *op, struct unpacking *u, bool 
 
 struct segment_work {
 	const struct run_reading *reading;
+	const struct restore_target *target;
 	struct restore_counts *counts;
 	const struct hash_map *copied; /* the packs whose two copies are both read */
 	struct entry_list entries;
@@ -328,7 +330,10 @@ struct segment_work {
 static struct error *try_entry(
 	struct op *op, const struct segment_work *work, const struct backup_entry *entry)
 {
-	struct unpacking u = {.reading = work->reading, .counts = work->counts, .entry = entry};
+	struct unpacking u = {.reading = work->reading,
+		.target = work->target,
+		.counts = work->counts,
+		.entry = entry};
 	struct arena_mark mark = arena_mark(&op->arena);
 	arena_init(&u.arena);
 	hash_map_init(&u.damaged);
@@ -383,10 +388,11 @@ static struct error *read_catalog(struct op *op, struct segment_work *work, stru
 }
 
 static struct error *read_segment(struct op *op, const struct run_reading *reading,
-	struct restore_counts *counts, const struct hash_map *copied,
-	const struct backup_segment *segment)
+	const struct restore_target *target, struct restore_counts *counts,
+	const struct hash_map *copied, const struct backup_segment *segment)
 {
 	struct segment_work work = {.reading = reading,
+		.target = target,
 		.counts = counts,
 		.copied = copied,
 		.has_accounts = segment->has_accounts,
@@ -425,7 +431,8 @@ static struct error *check_both_copies(struct op *op, const struct run_reading *
 }
 
 static struct error *read_segments(struct op *op, const struct run_reading *reading,
-	struct restore_counts *counts, const struct hash_map *copied)
+	const struct restore_target *target, struct restore_counts *counts,
+	const struct hash_map *copied)
 {
 	const struct run_manifest *manifest = reading->manifest;
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -435,13 +442,15 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 		const struct backup_segment *segment = &manifest->segments[i];
 		RESTORE_PATIENTLY(reading, check_both_copies(op, reading, counts,
 						   arena_cstr(&op->arena, segment->name)));
-		TRY(op_release(op, mark, read_segment(op, reading, counts, copied, segment)));
+		TRY(op_release(
+			op, mark, read_segment(op, reading, target, counts, copied, segment)));
 	}
 	return NULL;
 }
 
-struct error *backup_verify_run(
-	struct op *op, const struct run_reading *reading, struct restore_counts *counts)
+/* Reads every entry, and writes it to `target` unless that is NULL. */
+static struct error *read_run(struct op *op, const struct run_reading *reading,
+	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct backup_pack *packs = reading->manifest->packs;
 	struct hash_map copied;
@@ -449,16 +458,22 @@ struct error *backup_verify_run(
 	for (size_t i = 0; i < reading->manifest->pack_count; i++)
 		if (packs[i].has_copy)
 			hash_map_put(&copied, pack_key(&packs[i].id), &packs[i]);
-	struct error *err = read_segments(op, reading, counts, &copied);
+	struct error *err = read_segments(op, reading, target, counts, &copied);
 	hash_map_done(&copied);
 	return err;
 }
 
-struct error *backup_restore_run(
+struct error *backup_verify_run(
 	struct op *op, const struct run_reading *reading, struct restore_counts *counts)
 {
-	struct engine *engine = mail_store_engine(reading->mails);
+	return read_run(op, reading, NULL, counts);
+}
+
+struct error *backup_restore_run(struct op *op, const struct run_reading *reading,
+	const struct restore_target *target, struct restore_counts *counts)
+{
+	struct engine *engine = mail_store_engine(target->mails);
 	RESTORE_PATIENTLY(reading, begin_restore(op, engine, &reading->manifest->run));
 	RESTORE_PATIENTLY(reading, backup_record_restored(op, engine, reading->manifest->run.id));
-	return backup_verify_run(op, reading, counts);
+	return read_run(op, reading, target, counts);
 }

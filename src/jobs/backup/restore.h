@@ -22,7 +22,10 @@ struct run_reading {
 	void (*progress)(void *context, const struct restore_counts *counts);
 	void *context;
 	struct blob_store *content_keys; /* for blob_decrypt_value */
-					 /* The rest is for a restore. */
+};
+
+/* Where a restore writes. */
+struct restore_target {
 	struct mail_store *mails;
 	struct blob_store *stored; /* content below compression and encryption */
 	/* Called for each account when it exists, also if an interrupted restore has created it.
@@ -46,14 +49,14 @@ bool restore_tries_again(
 		TRY(last_err);                                               \
 	} while (0)
 
-/* What is damaged is reported and counted, and is no error. */
+/* Reads the whole run and writes nothing. Damage is reported and counted, and is no error. */
 MUST_CHECK struct error *backup_verify_run(
 	struct op *op, const struct run_reading *reading, struct restore_counts *counts);
 
 /* The store must be empty, or have an interrupted restore of the same run. It stays marked as
  * incomplete until backup_restore_end. */
-MUST_CHECK struct error *backup_restore_run(
-	struct op *op, const struct run_reading *reading, struct restore_counts *counts);
+MUST_CHECK struct error *backup_restore_run(struct op *op, const struct run_reading *reading,
+	const struct restore_target *target, struct restore_counts *counts);
 MUST_CHECK struct error *backup_restore_end(struct op *op, struct engine *engine);
 
 /* For a server that starts. ERR_INVALID: a restore into this store is incomplete. */

@@ -232,10 +232,10 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 		return op_wrap(op, err, "%s", setting);
 	TRY(offline_open_storage(op, offline, NULL));
 	job->storage = &offline->storage;
-	reading->mails = job->storage->mails;
-	reading->stored = job->storage->content.stored;
-	reading->finish_account = finish_account;
-	TRY(backup_restore_run(op, reading, &job->counts));
+	const struct restore_target target = {.mails = job->storage->mails,
+		.stored = job->storage->content.stored,
+		.finish_account = finish_account};
+	TRY(backup_restore_run(op, reading, &target, &job->counts));
 	RESTORE_PATIENTLY(reading, ensure_accounts(op, job));
 	RESTORE_PATIENTLY(reading, queue_adopt_restored(op, job->storage->engine, &job->queued));
 	/* Older runs may have what is lost, so a take-over must neither prune them nor build on
