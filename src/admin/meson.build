@@ -4,6 +4,7 @@ sources += files(
   'admin_caller.c',
   'admin_cors.c',
   'admin_fields.c',
+  'admin_http.c',
   'admin_login.c',
   'admin_openapi.c',
   'admin_page.c',
