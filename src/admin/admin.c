@@ -20,7 +20,7 @@
 #include "mail/store/store.h"
 #include "net/session/session_settings.h"
 
-/* The first line and the headers of a request must have room in this. */
+/* The limit on a request's first line and headers together. */
 #define HEAD_BYTES KIB(96)
 #define CONNECTIONS_MAX 256
 #define CONNECTIONS_OF_ADDRESS_MAX 64
@@ -78,7 +78,8 @@ static struct error *bind_local(struct op *op, struct admin *admin, const char *
 	memcpy(address.sun_path, path, strlen(path));
 	admin->socket_path = heap_cstr(slice_from_cstr(path));
 	admin->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	/* A socket that a killed server left behind; the data directory is locked by us. */
+	/* A killed server may have left its socket. No other server can be using it, because we
+	 * hold the data directory's lock. */
 	unlink(path);
 	mode_t before = umask(0177);
 	int bound = bind(admin->listener, (struct sockaddr *)&address, (socklen_t)sizeof(address));
@@ -152,7 +153,7 @@ static struct error *open_local_endpoint(struct op *op, struct admin *admin)
 	if (admin->listener < 0)
 		return NULL;
 	TRY(http_server_start(op, &admin->local.server, admin->listener));
-	admin->listener = -1; /* the daemon closes it */
+	admin->listener = -1; /* libmicrohttpd closes it */
 	return NULL;
 }
 
@@ -191,7 +192,8 @@ void admin_stop(struct admin *admin)
 		return;
 	http_server_stop_accepting(&admin->http.server);
 	http_server_stop_accepting(&admin->self_service.server);
-	/* A daemon ends only when none of its connections is suspended. */
+	/* libmicrohttpd cannot stop while a connection is suspended, so the workers finish
+	 * first. */
 	if (admin->work)
 		http_work_finish(admin->work);
 	if (admin->self_service_work)

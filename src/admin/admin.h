@@ -1,7 +1,7 @@
 #pragma once
 
-/* The administrator's door: REST with JSON, on a local socket that only the server's own user and
- * root may use, and over HTTP and HTTPS for who has a token. holdfastctl speaks to nothing but the
+/* The admin API: REST with JSON. It is served on a local socket, which only root and the server's
+ * own user may use, and over HTTP and HTTPS to clients with a token. holdfastctl uses only the
  * socket. */
 
 #include "users/directory/account.h"
@@ -21,7 +21,8 @@ struct resolver;
 struct dkim_signer;
 struct health_report;
 
-/* What the handlers work on; filled before admin_start, and outlives the admin. */
+/* The services that the handlers use. The caller fills it before admin_start, and keeps it until
+ * admin_free. */
 struct admin_context {
 	struct accounts *accounts;
 	const struct auth_backend *auth;
@@ -43,7 +44,7 @@ struct admin_context {
 	const char *version;
 	const char *engine;
 	const char *durability; /* what a failover of the database risks; NULL: nothing to say */
-	bool has_levels;        /* the store's engine is one of consistency/levels.h */
+	bool has_levels;        /* the engine has consistency levels (consistency/levels.h) */
 	bool (*is_ready)(void *context);
 	void *ready_context;
 	/* Adds the problems that need attention. */
@@ -56,7 +57,8 @@ extern const size_t admin_setting_count;
 
 MUST_CHECK struct error *admin_check_settings(struct op *op, const char **ret_setting);
 
-/* Binds the sockets and reads the token; serves nothing yet. `socket_path`: of the local socket. */
+/* Binds the listeners and the local socket at `socket_path`, and reads admin.token_file. It serves
+ * nothing yet. */
 MUST_CHECK struct error *admin_bind(struct op *op, struct net *net, const char *socket_path,
 	const struct admin_context *context, struct admin **ret_admin);
 
@@ -68,8 +70,8 @@ MUST_CHECK struct error *admin_start_early(
 
 MUST_CHECK struct error *admin_start(struct op *op, struct admin *admin);
 
-/* Finishes what is under way and closes; who connects from here on is turned away. NULL is fine. */
+/* Finishes the requests in progress and closes the listeners. Accepts NULL. */
 void admin_stop(struct admin *admin);
 
-/* When the net is gone. NULL is fine. */
+/* Call it after net_free. Accepts NULL. */
 void admin_free(struct admin *admin);

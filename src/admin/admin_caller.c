@@ -1,4 +1,4 @@
-/* Who asks: the local socket, or a token. */
+/* Authenticates the caller of an admin request. */
 
 #include <openssl/crypto.h>
 #include <sys/socket.h>
@@ -15,7 +15,7 @@
 
 METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
 
-/* The wait before a wrong token's answer is doubled so often at the most. */
+/* How often the delay after a wrong token can double. */
 #define DOUBLINGS_MAX 6
 
 static struct slice bearer(struct slice header)

@@ -5,14 +5,14 @@
 #define UUID_PATTERN "^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$"
 #define BASE64_PATTERN "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
 
-static uint64_t most_of(const struct admin_field *field)
+static uint64_t max_of_field(const struct admin_field *field)
 {
 	if (field->max)
 		return field->max;
 	return field->type == ADMIN_TEXT || field->type == ADMIN_TEXTS ? ADMIN_TEXT_MAX : INT64_MAX;
 }
 
-/* ---- checks ---- */
+/* ---- Validation ---- */
 
 static uint64_t count_characters(struct slice text)
 {
@@ -33,7 +33,7 @@ static struct error *check_choice(struct op *op, const struct admin_field *field
 	return op_fail(op, ERR_INVALID, "\"%s\" must be one of %s", field->name, all);
 }
 
-/* Lower case, as this server writes them: one thing has one name. */
+/* Accepts only the lower-case form that the server writes, so that each id has one spelling. */
 static bool is_uuid(struct slice text)
 {
 	struct uuid uuid;
@@ -46,10 +46,10 @@ static bool is_uuid(struct slice text)
 
 static struct error *check_number(struct op *op, const struct admin_field *field, uint64_t number)
 {
-	if (number >= field->min && number <= most_of(field))
+	if (number >= field->min && number <= max_of_field(field))
 		return NULL;
 	return op_fail(op, ERR_INVALID, "\"%s\" must be between %llu and %llu", field->name,
-		(unsigned long long)field->min, (unsigned long long)most_of(field));
+		(unsigned long long)field->min, (unsigned long long)max_of_field(field));
 }
 
 struct error *admin_check_text(struct op *op, const struct admin_field *field, struct slice text)
@@ -82,10 +82,10 @@ struct error *admin_check_text(struct op *op, const struct admin_field *field, s
 		return op_fail(op, ERR_INVALID, "\"%s\" cannot be a query parameter", field->name);
 	}
 	uint64_t length = count_characters(text);
-	if (length < field->min || length > most_of(field))
+	if (length < field->min || length > max_of_field(field))
 		return op_fail(op, ERR_INVALID, "\"%s\" must be %llu to %llu characters long",
 			field->name, (unsigned long long)field->min,
-			(unsigned long long)most_of(field));
+			(unsigned long long)max_of_field(field));
 	return field->choices ? check_choice(op, field, text) : NULL;
 }
 
@@ -111,7 +111,7 @@ static struct error *check_texts(
 	return NULL;
 }
 
-/* Beyond this not every whole number is a double. */
+/* 2^53: above it, a double cannot represent every integer. */
 #define EXACT_MAX 9007199254740992.0
 
 bool admin_whole_number(const json_t *value, uint64_t *ret_number)
@@ -158,7 +158,7 @@ static struct error *check_value(
 	case ADMIN_TEXTS:
 		return check_texts(op, field, value);
 	case ADMIN_BASE64:
-		/* Whether it is base64 is found by who decodes it. */
+		/* The handler validates the base64 when it decodes it. */
 		return json_is_string(value)
 			       ? NULL
 			       : op_fail(op, ERR_INVALID, "\"%s\" must be a string", field->name);
@@ -196,7 +196,7 @@ struct error *admin_check_object(
 	json_t *value;
 	if (!json_is_object(object))
 		return op_fail(op, ERR_INVALID, "expected a JSON object");
-	/* The macro takes no const; nothing is changed. */
+	/* The macro requires a non-const object, but does not change it. */
 	json_object_foreach((json_t *)(uintptr_t)object, name, value)
 	{
 		if (!is_known(fields, name))
@@ -213,14 +213,15 @@ struct error *admin_check_object(
 	return NULL;
 }
 
-/* ---- descriptions ---- */
+/* ---- JSON Schema ---- */
 
 static void set_text_limits(json_t *schema, const struct admin_field *field, bool is_request)
 {
 	if (is_request && field->min)
 		json_object_set_new(schema, "minLength", json_integer((json_int_t)field->min));
 	if (is_request)
-		json_object_set_new(schema, "maxLength", json_integer((json_int_t)most_of(field)));
+		json_object_set_new(
+			schema, "maxLength", json_integer((json_int_t)max_of_field(field)));
 	if (!field->choices)
 		return;
 	json_t *choices = json_array();
@@ -234,7 +235,7 @@ static json_t *number_schema(const struct admin_field *field, bool is_request)
 	if (!is_request)
 		return json_pack("{s:s, s:i}", "type", "integer", "minimum", 0);
 	return json_pack("{s:s, s:I, s:I}", "type", "integer", "minimum", (json_int_t)field->min,
-		"maximum", (json_int_t)most_of(field));
+		"maximum", (json_int_t)max_of_field(field));
 }
 
 static json_t *list_schema(const struct admin_field *field, json_t *items, bool is_request)

@@ -1,7 +1,7 @@
 #pragma once
 
-/* What JSON objects hold, said once: requests are checked by it, and the description of the
- * interface (JSON Schema, as OpenAPI 3.1 has it) is printed from it. */
+/* Declares the fields of a JSON object once. The same rows validate requests and generate the JSON
+ * Schema in the OpenAPI 3.1 description. */
 
 #include <jansson.h>
 
@@ -9,34 +9,36 @@
 
 enum admin_type {
 	ADMIN_TEXT,
-	ADMIN_NUMBER, /* a whole one, 0 or more */
+	ADMIN_NUMBER, /* a non-negative integer */
 	ADMIN_BOOL,
 	ADMIN_TIME, /* microseconds since 1970 */
 	ADMIN_UUID,
 	ADMIN_REAL,
 	ADMIN_OBJECT, /* of `fields` */
-	ADMIN_COUNTS, /* an object of any names, with whole numbers */
-	ADMIN_TEXTS,  /* a list of texts; min and max are of the texts */
-	ADMIN_LIST,   /* of objects of `fields` */
-	ADMIN_REALS,  /* a list of numbers, null where there is none */
+	ADMIN_COUNTS, /* an object with any keys and integer values */
+	ADMIN_TEXTS,  /* an array of strings; min and max apply to each */
+	ADMIN_LIST,   /* an array of objects with `fields` */
+	ADMIN_REALS,  /* an array of numbers and nulls */
 	ADMIN_ANY,    /* any object */
-	ADMIN_BASE64, /* bytes (RFC 4648 4); the size of a request is their limit */
+	ADMIN_BASE64, /* bytes (RFC 4648 4), limited by the request's size */
 };
 
 enum admin_field_flag {
 	ADMIN_OPTIONAL = 1,
-	ADMIN_NULLABLE = 2,  /* answers only */
+	ADMIN_NULLABLE = 2,  /* responses only */
 	ADMIN_NOT_EMPTY = 4, /* lists */
 };
 
-/* A table of these ends with one without a name. */
+/* An array of fields ends with a row that has no name. */
 struct admin_field {
 	const char *name;
 	enum admin_type type;
 	const char *help;
 	unsigned flags;
 	uint64_t min,
-		max; /* of a number; of a text's length in characters; max 0: none of its own */
+		/* Bounds of a number, or of a string's length in characters; a max of 0 selects the
+		 * default. */
+		max;
 	const char *const *choices; /* texts; NULL-ended */
 	const struct admin_field *fields;
 };
@@ -44,18 +46,20 @@ struct admin_field {
 #define ADMIN_TEXT_MAX 1000
 #define ADMIN_LIST_MAX 1000
 
-/* ERR_INVALID says which field and what it must be. */
+/* ERR_INVALID names the field and what it must be. */
 MUST_CHECK struct error *admin_check_object(
 	struct op *op, const struct admin_field *fields, const json_t *object);
 
-/* A whole number, also where it is written as 7.0, which JSON does not set apart. */
+/* Reads a non-negative integer. It accepts 7.0 too, because JSON does not distinguish that from
+ * 7. */
 bool admin_whole_number(const json_t *value, uint64_t *ret_number);
 
-/* One text that came in a path or behind '?', as the field has it. */
+/* Validates a path segment or a query parameter against its field. */
 MUST_CHECK struct error *admin_check_text(
 	struct op *op, const struct admin_field *field, struct slice text);
 
-/* JSON Schema of one field, and of an object of such fields. What comes in a request has limits and
- * no other fields; answers may get more. The caller owns it. */
+/* Return the JSON Schema of one field, or of an object, owned by the caller. A request's schema has
+ * the limits and forbids unknown fields. A response's schema allows them, because a later release
+ * may add some. */
 json_t *admin_field_schema(const struct admin_field *field, bool is_request);
 json_t *admin_object_schema(const struct admin_field *fields, bool is_request);

@@ -16,10 +16,10 @@
 #include "admin/users/admin_phone.h"
 
 #define UPLOAD_MAX MIB(1)
-/* On the local socket messages come too, in base64. */
+/* The local socket also takes imported messages, in base64. */
 #define LOCAL_UPLOAD_MAX (UPLOAD_MAX + admin_max_message_bytes() / 3 * 4)
 
-/* From a request's first header to its last byte. */
+/* The time limit from a request's first header to its last byte. */
 #define UPLOAD_NS (60 * NS_PER_S)
 
 static bool peer_may_enter(struct MHD_Connection *connection)
@@ -64,7 +64,7 @@ static enum MHD_Result send_answer(
 static enum MHD_Result send_file(
 	struct MHD_Connection *connection, const struct admin_page_file *file)
 {
-	/* Nothing but what comes from here, and no script or style within the page itself. */
+	/* The page may load resources only from this server, and has no inline script or style. */
 	static const char policy[] =
 		"default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
 		"img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -214,7 +214,7 @@ enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection
 	}
 	if (!request->is_answered && !request->work)
 		answer_early(request);
-	/* However busy those are who work on the others: the process lives. */
+	/* The liveness check bypasses the workers, so that it succeeds while they are all busy. */
 	if (!request->is_answered && request->part_count == 1 &&
 		strcmp(request->method, "GET") == 0 &&
 		slice_equal(request->parts[0], SLICE("health"))) {
@@ -240,7 +240,8 @@ static struct error *find_caller(const struct admin *admin, struct admin_request
 	return admin_find_caller(request, slice_of(admin->token, admin->token_len));
 }
 
-/* On a worker's thread. What a job has resumed is not its own any more. */
+/* Runs on a worker's thread. After MHD_resume_connection the request may be freed at any moment, so
+ * it must not be touched. */
 void admin_http_work(void *context, struct http_job *job)
 {
 	struct admin *admin = context;

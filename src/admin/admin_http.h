@@ -20,7 +20,7 @@ struct admin {
 	char token[256];
 	size_t token_len;
 	char *socket_path;
-	int listener; /* of the local socket, until its daemon has it */
+	int listener; /* the local socket, until libmicrohttpd owns it */
 	struct admin_tokens *tokens;
 	struct http_work *work;
 	struct http_work

@@ -1,4 +1,4 @@
-/* The description of the interface, as OpenAPI 3.1, out of the routes themselves. */
+/* Generates the OpenAPI 3.1 description from the route tables. */
 
 #include "admin/admin_private.h"
 

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What the parts of the admin front share. */
+/* Types and functions that the files of admin/ share. */
 
 #include <jansson.h>
 #include <microhttpd.h>
@@ -15,24 +15,25 @@
 #define ADMIN_PATH_PARTS_MAX 6
 #define ADMIN_ARGUMENTS_MAX 16
 
-/* What one may do. Each may do what those before it may. */
+/* Each role includes the rights of those before it. */
 enum admin_role { ADMIN_OPEN, ADMIN_READ, ADMIN_OPERATE, ADMIN_ADMIN };
 
-/* Where a route says which domain it is about: for those who may see but one. */
+/* Where a request names the domain that it concerns. A token that is restricted to one domain is
+ * checked against that. */
 enum admin_scope {
-	ADMIN_SERVER,       /* it is about more than one domain */
-	ADMIN_PATH_DOMAIN,  /* the third part of the path is a domain or an address in it */
-	ADMIN_QUERY_DOMAIN, /* the argument "domain"; theirs is filled in */
-	ADMIN_BODY_DOMAIN,  /* the field "address" */
-	ADMIN_SCOPE_IS_OWN, /* it tells nothing of anybody */
+	ADMIN_SERVER,       /* it concerns more than one domain */
+	ADMIN_PATH_DOMAIN,  /* the third path segment is a domain or an address */
+	ADMIN_QUERY_DOMAIN, /* the query parameter "domain", which defaults to the token's */
+	ADMIN_BODY_DOMAIN,  /* the body's field "address" */
+	ADMIN_SCOPE_IS_OWN, /* the handler reveals nothing of other domains */
 };
 
-/* Who asks. */
+/* The authenticated caller. */
 struct admin_caller {
 	struct slice name; /* for the log */
 	enum admin_role role;
-	struct slice domain; /* normalised; empty: of all */
-	/* Who is behind it: for a token, its maker. Empty: unknown. */
+	struct slice domain; /* normalised; empty: all domains */
+	/* The person responsible: for a token, its creator. Empty: unknown. */
 	struct slice person;
 	struct account_id account; /* nil: that is no user of this server */
 };
@@ -49,7 +50,7 @@ struct task;
 struct task_entry;
 struct task_request;
 
-/* One request, from its first header to its answer. */
+/* One request, from its first header to its response. */
 struct admin_request {
 	struct op op;
 	struct http_job job;
@@ -60,27 +61,27 @@ struct admin_request {
 	bool is_local;
 	bool is_self_service; /* it came to the users' listener */
 	bool is_tls;
-	bool is_answered;         /* nothing is left to do but to send it */
+	bool is_answered;         /* the response is ready to be sent */
 	struct peer_address peer; /* over HTTP */
-	uint64_t hold_ms;         /* to hold the answer back: a wrong token */
+	uint64_t hold_ms;         /* delay of the response, after a wrong token */
 	struct MHD_Connection *connection;
-	const struct admin_route *route; /* NULL: there is none */
+	const struct admin_route *route; /* NULL: no route matches */
 	const char *method;
-	struct slice parts[ADMIN_PATH_PARTS_MAX]; /* decoded; '*' of the route or its own words */
+	struct slice parts[ADMIN_PATH_PARTS_MAX]; /* the path's segments, decoded */
 	size_t part_count;
-	struct admin_argument arguments[ADMIN_ARGUMENTS_MAX]; /* behind '?', decoded */
+	struct admin_argument arguments[ADMIN_ARGUMENTS_MAX]; /* the query parameters, decoded */
 	size_t argument_count;
 	struct buf upload;
 	bool is_too_big;
 	json_t *body; /* NULL: none */
 	struct admin_caller caller;
 
-	/* The answer: JSON, or text of a type. */
+	/* The response: JSON in `answer`, or `text` of `content_type`. */
 	json_t *answer;
 	struct buf text;
 	const char *content_type;
-	unsigned status;       /* 0: what the route says */
-	const char *location;  /* of what was made; NULL: says nothing */
+	unsigned status;       /* 0: the route's status */
+	const char *location;  /* the Location of a created item; NULL: none */
 	const char *warning;   /* about a request that succeeded; NULL: none */
 	const char *pass;      /* for the header Holdfast-Code, as in admin_login.h */
 	const char *challenge; /* of 401 */
@@ -90,21 +91,21 @@ struct admin_request {
 
 typedef struct error *(*admin_handler)(struct admin_request *request);
 
-/* What can be asked. Dispatch, permissions, checks of what comes in, and the description that
- * /openapi.json serves are made from these rows alone. */
+/* One route. Dispatch, permissions, validation and /openapi.json are all derived from these
+ * rows. */
 struct admin_route {
 	const char *method;
 	const char *path; /* "v1/users/{address}/folders" */
 	enum admin_role role;
 	enum admin_scope scope;
-	unsigned status; /* when it was done: 200, 201, 204 */
+	unsigned status; /* on success: 200, 201 or 204 */
 	admin_handler handler;
 	const char *summary;
 	const struct admin_field *query;  /* NULL: none */
 	const struct admin_field *body;   /* NULL: none */
 	const struct admin_field *answer; /* NULL: none, or text of `content_type` */
-	const char *content_type;         /* of the answer; NULL: JSON */
-	bool is_paged;                    /* takes limit and after, answers with next */
+	const char *content_type;         /* of the response; NULL: JSON */
+	bool is_paged;                    /* takes "limit" and "after", and returns "next" */
 	bool is_audited;                  /* it reveals mail or password hashes */
 };
 
@@ -162,25 +163,25 @@ extern const struct admin_routes admin_vault_routes;
 		.rows = (table), .count = ARRAY_SIZE(table) \
 	}
 
-/* ---- routes ---- */
+/* ---- Routes ---- */
 
-/* The n-th route of all, NULL past the last. */
+/* Returns the n-th route, or NULL after the last. */
 const struct admin_route *admin_route_at(size_t n);
 
-/* The route of a request, or NULL; *ret_allow: the methods that would have one, NULL when none
- * would. */
+/* Returns the request's route. If there is none, *ret_allow lists the methods that the path does
+ * support, or is NULL for an unknown path. */
 const struct admin_route *admin_route_find(struct admin_request *request, const char **ret_allow);
 
-/* What may stand for "{name}" in a path. */
+/* Returns the field that validates the path parameter "{name}". */
 const struct admin_field *admin_path_field(struct slice name);
 
-/* Checks what stands in the path for its names, and what stands behind '?'. ERR_INVALID. */
+/* Validate the path parameters and the query parameters. They fail with ERR_INVALID. */
 MUST_CHECK struct error *admin_check_path(struct admin_request *request);
 MUST_CHECK struct error *admin_check_query(struct admin_request *request);
 
 extern const struct admin_field admin_page_fields[];
 
-/* Of the levels in force; {"levels": […]}, as GET v1/consistency answers. */
+/* The consistency levels in force, as {"levels": […]} in the response to GET v1/consistency. */
 extern const struct admin_field admin_levels_fields[];
 json_t *admin_levels_json(struct engine *engine);
 
@@ -205,52 +206,53 @@ MUST_CHECK struct error *admin_submit_task(
 /* GET openapi.json */
 MUST_CHECK struct error *admin_openapi(struct admin_request *request);
 
-/* ---- requests ---- */
+/* ---- Requests ---- */
 
-/* Splits and decodes; false for what is no path of ours. */
+/* Splits the path into segments and decodes them. False: it is malformed or has too many. */
 bool admin_path_parse(struct admin_request *request, const char *url);
 
-/* Takes one argument; false when it is broken, there twice, or one too many. */
+/* Adds a query parameter. False: it is malformed or repeated, or there are too many. */
 bool admin_add_argument(struct admin_request *request, const char *name, const char *value);
 
-/* What a field of the body holds. It was checked: of a field that must be there the answer is
- * what it must be; of one that need not, nothing when it is not there. */
+/* Return a field of the validated body. An optional field that is absent reads as empty or 0. */
 struct slice admin_text_field(struct admin_request *request, const char *name);
 uint64_t admin_number_field(struct admin_request *request, const char *name);
 
-/* An argument behind '?'; empty, 0, when it is not there. */
+/* Return a query parameter. One that is absent reads as empty or 0. */
 struct slice admin_argument(struct admin_request *request, const char *name);
 uint64_t admin_number_argument(struct admin_request *request, const char *name);
 
 /* The user that the third part of the path names. */
 MUST_CHECK struct error *admin_path_user(struct admin_request *request, struct user_info *ret_user);
 
-/* May the caller see what belongs to this address or domain? ERR_DENIED. */
+/* Fails with ERR_DENIED if the caller is restricted to another domain than that of `name`, which is
+ * an address or a domain. */
 MUST_CHECK struct error *admin_may_see(struct admin_request *request, struct slice name);
 
-/* Finds request->caller by the token that it carries. No token, or a wrong one, is no error: nobody
- * is the caller then, and a wrong one is to be held back. */
+/* Sets request->caller from the request's token. A missing or wrong token is no error: the caller
+ * then has no role, and a wrong token also sets hold_ms. */
 MUST_CHECK struct error *admin_find_caller(struct admin_request *request, struct slice file_token);
 
-/* The largest message that is taken. */
+/* The size limit of an imported message. */
 uint64_t admin_max_message_bytes(void);
 
-/* How long the answer to the first wrong token is held back. */
+/* The delay of the response to the first wrong token. */
 uint64_t admin_failure_delay_ms(void);
 
-/* Runs the request's route, as its caller may, and leaves the answer in it. */
+/* Checks the caller's permission, runs the route's handler, and leaves the response in the
+ * request. */
 void admin_answer(struct admin_request *request);
 
-/* Leaves an error as the answer. */
+/* Makes the error the request's response. */
 void admin_answer_error(struct admin_request *request, const struct error *err);
 
-/* The answer to what did not come so far, in the form of RFC 9457. */
+/* Rejects a request with an RFC 9457 problem that has the given status. */
 void admin_refuse(struct admin_request *request, unsigned status, const char *detail);
 
-/* One item's own address, for a 201: "/v1/users/" and its name. */
+/* Sets the Location of a 201 response to `collection` (such as "/v1/users/") followed by `name`. */
 void admin_made(struct admin_request *request, const char *collection, struct slice name);
 
-/* ---- lists that are read page by page ---- */
+/* ---- Paged lists ---- */
 
 struct admin_page {
 	struct slice after;
@@ -264,11 +266,12 @@ struct admin_page {
 extern const struct admin_field admin_quota_fields[];
 json_t *admin_quota_json(struct quota_limits quota);
 
-/* What a listing of addresses is asked for by "domain", "contains" and the page. */
+/* Builds the filter for a list of addresses from the page and the query parameters "domain" and
+ * "contains". */
 struct list_part admin_list_part(struct admin_request *request, const struct admin_page *page);
 
-/* The domains of the page, or `only` that one: then it is for the caller to see whether the page
- * wants it. */
+/* Reads the domains of the page. If `only` is not empty, it reads just that domain, and the caller
+ * must check admin_page_wants. */
 MUST_CHECK struct error *admin_domains(struct admin_request *request, struct slice only,
 	struct admin_page *page, struct domain_info **ret_domains, size_t *ret_count);
 
@@ -276,27 +279,27 @@ MUST_CHECK struct error *admin_domains(struct admin_request *request, struct sli
 MUST_CHECK struct error *admin_add_domain(
 	struct admin_request *request, struct slice name, struct domain_info *ret_domain);
 
-/* What an operator should mend, a sentence each; owned by the caller. */
+/* Returns the health findings as an array of sentences, owned by the caller. */
 json_t *admin_findings_json(struct admin_request *request);
 void admin_refresh_health_metrics(struct admin_request *request);
 
 struct admin_page admin_page_begin(struct admin_request *request);
 
-/* Is the item of this name on the page? Items come ascending by name. */
+/* Does the item with this name belong on the page? Offer the items in ascending order of name. */
 bool admin_page_wants(struct admin_page *page, struct slice name);
 void admin_page_add(struct admin_page *page, struct slice name, json_t *item);
 
-/* Answers {name: items, "next": …}. */
+/* Responds with {name: items, "next": …}. */
 void admin_page_end(struct admin_request *request, struct admin_page *page, const char *name);
 
 json_t *admin_json_text(struct slice text);
 
-/* ---- history: samples of some metrics, in memory ---- */
+/* ---- History: recent samples of some metrics, in memory ---- */
 
 struct admin_history *admin_history_start(void);
 void admin_history_stop(struct admin_history *history);
 
-/* ---- the page ---- */
+/* ---- The console ---- */
 
 struct admin_page_file {
 	const char *path; /* "/app.js" */
@@ -305,9 +308,9 @@ struct admin_page_file {
 	size_t len;
 };
 
-/* Out of the folder `page`, at build time; ends without a path. */
+/* The files of admin/console, embedded at build time. The last row has no path. */
 extern const struct admin_page_file admin_page_files[];
 
-/* The file of the page that a GET asks for; NULL: none. */
+/* Returns the console's file that a GET requests, or NULL. */
 const struct admin_page_file *admin_page_find(
 	const char *method, const char *url, bool is_self_service);

@@ -9,7 +9,7 @@
 
 static const struct {
 	unsigned status;
-	bool shows_message; /* else the standard text: what failed inside is for the log */
+	bool shows_message; /* else the client gets `standard`, and the details are only logged */
 	const char *standard;
 } answers[] = {
 	[ERR_INVALID] = {MHD_HTTP_UNPROCESSABLE_CONTENT, true, "invalid request"},
@@ -29,7 +29,7 @@ static const struct {
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "an answer for each kind of error");
 
-/* ---- what stands in the first line ---- */
+/* ---- The request line ---- */
 
 bool admin_path_parse(struct admin_request *request, const char *url)
 {
@@ -62,12 +62,12 @@ bool admin_add_argument(struct admin_request *request, const char *name, const c
 	return true;
 }
 
-/* ---- what handlers ask for ---- */
+/* ---- Helpers for handlers ---- */
 
 json_t *admin_json_text(struct slice text)
 {
 	json_t *json = json_stringn(text.ptr ? text.ptr : "", text.len);
-	/* What is not UTF-8 cannot be in JSON; it is shown as far as it can be. */
+	/* JSON cannot hold invalid UTF-8, so such a string becomes "?". */
 	return json ? json : json_string("?");
 }
 
@@ -123,7 +123,7 @@ void admin_made(struct admin_request *request, const char *collection, struct sl
 	request->location = arena_cstr(&request->op.arena, buf_as_slice(&location));
 }
 
-/* ---- who may ---- */
+/* ---- Permissions ---- */
 
 struct error *admin_may_see(struct admin_request *request, struct slice name)
 {
@@ -132,7 +132,7 @@ struct error *admin_may_see(struct admin_request *request, struct slice name)
 	struct slice own = request->caller.domain;
 	if (!own.len)
 		return NULL;
-	/* A domain alone is normalised as one behind an '@' is. */
+	/* Give a bare domain a local part, so that address_normalise accepts it. */
 	if (slice_find_char(name, '@') == name.len)
 		name = slice_from_cstr(arena_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(name)));
 	struct error *err = address_normalise(op, request->context->accounts, name, &address);
@@ -206,7 +206,7 @@ static struct error *check_role(struct admin_request *request, const char *allow
 	return op_fail(&request->op, ERR_DENIED, "this token does not permit the request");
 }
 
-/* ---- the body ---- */
+/* ---- The body ---- */
 
 static struct error *parse_body(struct admin_request *request)
 {
@@ -233,7 +233,7 @@ static struct error *parse_body(struct admin_request *request)
 	return admin_check_object(&request->op, request->route->body, request->body);
 }
 
-/* What comes in is what the route's row says. */
+/* Validates the path, the query and the body against the route's row. */
 static struct error *check_form(struct admin_request *request)
 {
 	struct error *err = admin_check_path(request);
@@ -278,7 +278,7 @@ static struct error *run_route(struct admin_request *request)
 	return NULL;
 }
 
-/* ---- answers ---- */
+/* ---- Responses ---- */
 
 static void write_json(struct admin_request *request, const char *content_type)
 {
@@ -316,7 +316,7 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 	if (!shown)
 		log_error(&request->op, "admin-failed", FIELD_ERROR(&request->op, err));
 	const char *detail = shown ? err->message : answers[err->kind].standard;
-	/* Who looks after the whole server is told what it is. */
+	/* A caller that is not restricted to one domain may see the cause. */
 	if (err->kind == ERR_UNAVAILABLE && request->caller.role > ADMIN_OPEN &&
 		!request->caller.domain.len)
 		detail = arena_printf(
@@ -336,10 +336,10 @@ static const char *path_text(struct admin_request *request)
 	return arena_cstr(&request->op.arena, buf_as_slice(&path));
 }
 
-/* Who changed what, and whether it was done. What the change holds may be a password. */
+/* Logs who changed what, and the result. The body is left out, because it may hold a password. */
 static void log_change(struct admin_request *request)
 {
-	/* Of what was made, where it stands: its name is in the request's body. */
+	/* A created item's name is in the body, so log its Location instead of the path. */
 	log_info(&request->op, "admin-change", FIELD_SLICE("by", request->caller.name),
 		FIELD_TEXT("peer", request->is_local ? "local" : request->peer.text),
 		FIELD_TEXT("method", request->method),

@@ -103,7 +103,7 @@ const struct admin_route *admin_route_find(struct admin_request *request, const 
 {
 	const struct admin_route *route;
 	const char *allow = NULL;
-	/* Who can GET can have the head alone (RFC 9110 9.3.2); MHD leaves the body out. */
+	/* Every GET route also serves HEAD (RFC 9110 9.3.2); libmicrohttpd omits the body. */
 	bool is_head = strcmp(request->method, "HEAD") == 0;
 	for (size_t i = 0; (route = admin_route_at(i)); i++) {
 		if (!path_matches(request, route))
@@ -174,7 +174,7 @@ struct error *admin_check_query(struct admin_request *request)
 	return must_be_there(request, route->query);
 }
 
-/* ---- pages ---- */
+/* ---- Paged lists ---- */
 
 struct admin_page admin_page_begin(struct admin_request *request)
 {

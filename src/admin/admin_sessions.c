@@ -1,7 +1,7 @@
 #include "admin/admin_private.h"
 #include "net/session/session.h"
 
-/* Who is connected to this node. */
+/* Routes for the client sessions of this node. */
 
 static const struct admin_field session_fields[] = {
 	{"session", ADMIN_NUMBER, "The session number on this node"},
@@ -37,7 +37,7 @@ static json_t *session_json(struct admin_request *request, const struct session_
 		address.ptr ? admin_json_text(address) : json_null());
 }
 
-/* Sorts as the number does. */
+/* Zero-padded, so that cursors sort like the numbers. */
 static struct slice cursor_of(struct arena *arena, const struct session_info *info)
 {
 	return slice_from_cstr(arena_printf(arena, "%020llu", (unsigned long long)info->number));

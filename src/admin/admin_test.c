@@ -31,7 +31,7 @@ static void percent_encoding_is_undone_or_refused(void **state)
 static void a_path_leads_to_its_route(void **state)
 {
 	static const struct {
-		const char *method, *url, *route, *allow; /* route NULL: there is none */
+		const char *method, *url, *route, *allow; /* route NULL: no route matches */
 	} cases[] = {
 		{"GET", "/v1/users", "v1/users", NULL},
 		{"GET", "/v1/users/a%40b", "v1/users/{address}", NULL},
@@ -62,7 +62,7 @@ static void a_path_leads_to_its_route(void **state)
 	}
 }
 
-static void what_is_no_path_is_refused(void **state)
+static void malformed_paths_are_refused(void **state)
 {
 	static const char *const urls[] = {"", "v1", "/a/%zz", "/1/2/3/4/5/6/7"};
 	for (size_t i = 0; i < ARRAY_SIZE(urls); i++) {
@@ -86,7 +86,7 @@ static unsigned answer_of(const char *method, const char *url, enum admin_role r
 	return request.status;
 }
 
-static void who_may_not_is_told_so_before_anything_is_read(void **state)
+static void permission_is_checked_before_the_body_is_read(void **state)
 {
 	assert_int_equal(answer_of("GET", "/nothing", ADMIN_OPEN), 401);
 	assert_int_equal(answer_of("GET", "/v1/users", ADMIN_OPEN), 401);
@@ -97,8 +97,8 @@ static void who_may_not_is_told_so_before_anything_is_read(void **state)
 	assert_int_equal(answer_of("GET", "/v1/tasks/x", ADMIN_READ), 400);
 }
 
-/* Every row can be described, and no two answer to the same. */
-static void the_routes_are_whole(void **state)
+/* Every route can be described, and no two match the same request. */
+static void routes_are_complete_and_distinct(void **state)
 {
 	const struct admin_route *route;
 	AUTO_OP(op, "test");
@@ -122,7 +122,7 @@ static void the_routes_are_whole(void **state)
 	}
 }
 
-static void objects_are_held_against_their_fields(void **state)
+static void objects_are_validated_against_their_fields(void **state)
 {
 	static const char *const choices[] = {"one", "two", NULL};
 	static const struct admin_field inner[] = {{"n", ADMIN_NUMBER, "", 0, 2, 9}, {0}};
@@ -205,10 +205,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(percent_encoding_is_undone_or_refused),
 		cmocka_unit_test(a_path_leads_to_its_route),
-		cmocka_unit_test(what_is_no_path_is_refused),
-		cmocka_unit_test(who_may_not_is_told_so_before_anything_is_read),
-		cmocka_unit_test(the_routes_are_whole),
-		cmocka_unit_test(objects_are_held_against_their_fields),
+		cmocka_unit_test(malformed_paths_are_refused),
+		cmocka_unit_test(permission_is_checked_before_the_body_is_read),
+		cmocka_unit_test(routes_are_complete_and_distinct),
+		cmocka_unit_test(objects_are_validated_against_their_fields),
 		cmocka_unit_test(pages_follow_each_other_without_gap_or_repeat),
 	};
 	return cmocka_run_group_tests_name("admin", tests, NULL, NULL);

@@ -3,7 +3,7 @@
 #include "users/auth/admin_token.h"
 #include "users/auth/login_name.h"
 
-/* Who is let in over HTTP. */
+/* Routes for the tokens that give access to the admin API over HTTP. */
 
 #define US_PER_DAY (86400 * US_PER_S)
 

@@ -1,6 +1,7 @@
-/* What became of one mail, from acceptance to index. What was stored tells most of it, also of mail
- * of long ago; tries and their outcomes are in this node's memory for a while, and for a day in
- * what the nodes of a cluster tell each other. What none of them tells is said to be not known. */
+/* Traces one mail from its acceptance to the index. Most steps come from stored data, so they are
+ * known for old mail too. Attempts and their outcomes are trace events: this node keeps them in
+ * memory for a while, and a cluster's nodes publish them to each other for a day. A step that no
+ * source has is reported as "not known". */
 
 #include "base/clock.h"
 #include "base/steps.h"
@@ -16,39 +17,41 @@
 #include "mail/vault/vault.h"
 #include "search/indexer/search.h"
 
-/* An answer comes in this time. If it has not found the mail by then it says where to go on. */
+/* The time budget of one response. If the mail has not been found by then, the response has a
+ * cursor. */
 #define TRACE_MS 800
 #define PAGE_UIDS 256U
 #define ACCOUNTS_MAX 16
 #define FOUND_MAX 16
-/* Between the id in an answer and the mail's place in a mailbox. */
+/* The longest time that is assumed between an operation's start and the saving of its message. */
 #define DELIVERY_MAX_US (3600 * US_PER_S)
 
-/* Where an answer ended: what is to be looked at next. */
+/* A cursor: the next message to examine. */
 struct trace_position {
 	struct account_id account;
 	struct mailbox_id mailbox;
-	uint32_t uid; /* 0: all of the mailbox */
+	uint32_t uid; /* 0: the whole mailbox */
 };
 
 struct trace {
 	struct admin_request *request;
 	struct slice id;
-	struct uuid operation; /* when the id is an answer's */
+	struct uuid operation; /* if the id is an operation's, as in an SMTP reply */
 	bool is_operation;
-	uint64_t name_hash; /* else: of the Message-ID */
-	struct slice name;  /* without its brackets, if an envelope has it as it is; else empty */
+	uint64_t name_hash; /* otherwise: the hash of the Message-ID */
+	/* The Message-ID without brackets, if an ENVELOPE has it verbatim; else empty. */
+	struct slice name;
 	uint64_t until_ns;
-	struct trace_position after; /* `goes_on`: from where an earlier answer ended */
+	struct trace_position after; /* if goes_on: the previous response's cursor */
 	bool goes_on;
-	bool has_moved;             /* something was looked at: this answer may end */
-	struct trace_position next; /* `is_cut`: what was not looked at */
-	uint64_t looked_at;
-	bool found_here; /* in this account, and it is this message */
+	bool has_moved;             /* the search has made progress, so it may stop */
+	struct trace_position next; /* if is_cut: where the search must continue */
+	uint64_t examined;
+	bool found_here; /* `message` was found in the current account */
 	struct message_id message;
-	bool is_deleted; /* it is known to be in no mailbox */
-	bool is_cut;     /* not everything was looked at */
-	bool has_room;   /* no account was left out */
+	bool is_deleted; /* it is in the vault, and so in no mailbox */
+	bool is_cut;     /* the search stopped before its end */
+	bool has_room;   /* no account was omitted because of a limit */
 	bool has_tries;
 	struct queue_trace queued;
 	bool is_only_queued; /* it went to no mailbox here */
@@ -56,9 +59,9 @@ struct trace {
 	size_t found;
 };
 
-/* ---- telling ---- */
+/* ---- Reporting steps ---- */
 
-static void tell(struct trace *trace, uint64_t at_us, const char *step, const char *outcome,
+static void add_step(struct trace *trace, uint64_t at_us, const char *step, const char *outcome,
 	const char *detail)
 {
 	json_array_append_new(trace->steps,
@@ -76,7 +79,7 @@ static const char *address_text(struct trace *trace, struct uuid account)
 	return err ? uuid_text(&op->arena, account) : arena_cstr(&op->arena, address);
 }
 
-/* "…, write at local_quorum, decided at local_serial" */
+/* Appends the consistency levels: "…, write at local_quorum, serial local_serial". */
 static const char *with_levels(struct arena *arena, const char *detail, const struct op_sent *sent)
 {
 	if (!sent->level)
@@ -89,7 +92,7 @@ static const char *with_levels(struct arena *arena, const char *detail, const st
 	return detail;
 }
 
-static void tell_notes(struct trace *trace, const struct step_event *notes, size_t count)
+static void add_events(struct trace *trace, const struct step_event *notes, size_t count)
 {
 	struct arena *arena = &trace->request->op.arena;
 	for (size_t i = 0; i < count; i++) {
@@ -108,13 +111,14 @@ static void tell_notes(struct trace *trace, const struct step_event *notes, size
 		detail = with_levels(arena, detail, &notes[i].sent);
 		if (notes[i].node)
 			detail = arena_printf(arena, "%s, by %s", detail, notes[i].node);
-		tell(trace, notes[i].at_us, notes[i].step, notes[i].outcome, detail);
+		add_step(trace, notes[i].at_us, notes[i].step, notes[i].outcome, detail);
 	}
 	trace->has_tries = trace->has_tries || count;
 }
 
-/* What the nodes have told each other of an operation. */
-static size_t find_told(struct trace *trace, struct uuid operation, struct step_event **ret_notes)
+/* Reads the trace events that the nodes have published for an operation. */
+static size_t find_published(
+	struct trace *trace, struct uuid operation, struct step_event **ret_notes)
 {
 	struct op *op = &trace->request->op;
 	struct engine *engine = mail_store_engine(trace->request->context->store);
@@ -124,11 +128,11 @@ static size_t find_told(struct trace *trace, struct uuid operation, struct step_
 		engine->is_shared ? trail_find(op, engine, operation, ret_notes, &count, &left_out)
 				  : NULL;
 	if (err)
-		tell(trace, 0, "tries", "not known",
+		add_step(trace, 0, "tries", "not known",
 			arena_printf(&op->arena, "cannot read other nodes' trace events: %s",
 				error_chain(&op->arena, err)));
 	if (left_out)
-		tell(trace, 0, "tries", "perhaps not all",
+		add_step(trace, 0, "tries", "perhaps not all",
 			arena_printf(&op->arena,
 				"%llu trace events of that minute exceeded the limit and were not "
 				"shared between nodes",
@@ -136,7 +140,7 @@ static size_t find_told(struct trace *trace, struct uuid operation, struct step_
 	return err ? 0 : count;
 }
 
-/* Our own Received field ends its first clause in the operation's id. */
+/* Our own Received field contains the operation's id. */
 static bool find_operation(struct slice received, struct uuid *ret_operation)
 {
 	struct slice word;
@@ -147,18 +151,18 @@ static bool find_operation(struct slice received, struct uuid *ret_operation)
 	return false;
 }
 
-static void tell_tries_of(struct trace *trace, struct uuid operation)
+static void add_attempts(struct trace *trace, struct uuid operation)
 {
 	struct step_event *notes = NULL;
 	if (trace->has_tries)
 		return;
-	size_t count = find_told(trace, operation, &notes);
-	tell_notes(trace, notes, count);
+	size_t count = find_published(trace, operation, &notes);
+	add_events(trace, notes, count);
 }
 
-/* ---- finding it among stored mail ---- */
+/* ---- Searching stored mail ---- */
 
-/* Our own Received field stands among the first; it names the operation. */
+/* Does the topmost Received field, which is ours, name the operation? */
 static bool names_operation(struct slice header, struct slice id)
 {
 	struct header_field field;
@@ -194,7 +198,7 @@ static struct error *is_it(
 	return NULL;
 }
 
-struct place {
+struct location {
 	struct account_id account;
 	const struct mailbox_status *mailbox;
 	const struct message *message;
@@ -210,58 +214,58 @@ static struct error *copy_state(struct op *op, const struct head *head, void *co
 	return NULL;
 }
 
-static struct error *tell_projections(struct trace *trace, const struct place *place)
+static struct error *tell_projections(struct trace *trace, const struct location *location)
 {
 	struct op *op = &trace->request->op;
 	struct account_static state;
-	TRY(commit_read(op, mail_store_commit(trace->request->context->store), place->account,
+	TRY(commit_read(op, mail_store_commit(trace->request->context->store), location->account,
 		copy_state, &state));
-	bool is_done = state.applied >= place->message->modseq;
-	tell(trace, 0, "copies", is_done ? "written" : "owed",
+	bool is_done = state.applied >= location->message->modseq;
+	add_step(trace, 0, "copies", is_done ? "written" : "owed",
 		arena_printf(&op->arena, "written up to MODSEQ %llu of %llu",
 			(unsigned long long)state.applied, (unsigned long long)state.modseq));
 	return NULL;
 }
 
-static struct error *tell_index(struct trace *trace, const struct place *place)
+static struct error *tell_index(struct trace *trace, const struct location *location)
 {
 	struct op *op = &trace->request->op;
 	struct search *search = trace->request->context->search;
 	struct search_status status;
 	if (search)
-		TRY(search_status(op, search, place->account, &status));
+		TRY(search_status(op, search, location->account, &status));
 	if (!search || status.is_small) {
-		tell(trace, 0, "index", "none", "searches read the mail itself");
+		add_step(trace, 0, "index", "none", "searches read the mail itself");
 		return NULL;
 	}
-	/* The cursor stays behind while what changed means nothing to the index. */
+	/* The index's cursor may lag if the later changes did not affect the index. */
 	bool is_whole = !status.is_waiting && status.indexed == status.messages;
-	bool is_in = is_whole || status.cursor >= place->message->modseq;
-	tell(trace, 0, "index", is_in ? "indexed" : "waits",
+	bool is_in = is_whole || status.cursor >= location->message->modseq;
+	add_step(trace, 0, "index", is_in ? "indexed" : "waits",
 		arena_printf(&op->arena, "on this node: up to MODSEQ %llu of %llu",
 			(unsigned long long)status.cursor, (unsigned long long)status.modseq));
 	return NULL;
 }
 
-static void tell_uncertain(struct trace *trace, const struct place *place)
+static void add_uncertain(struct trace *trace, const struct location *location)
 {
 	struct op *op = &trace->request->op;
 	struct ledger_entry *entries;
 	size_t count;
 	ledger_list(op, trace->request->context->ledger, &entries, &count);
 	for (size_t i = 0; i < count; i++)
-		if (uuid_equal(entries[i].account.uuid, place->account.uuid))
-			tell(trace, entries[i].recorded_us, "ledger", "not known yet",
+		if (uuid_equal(entries[i].account.uuid, location->account.uuid))
+			add_step(trace, entries[i].recorded_us, "ledger", "not known yet",
 				arena_printf(&op->arena, "account change: operation %s",
 					uuid_text(&op->arena, entries[i].operation.uuid)));
 }
 
-static struct error *tell_place(struct trace *trace, const struct place *place)
+static struct error *add_location(struct trace *trace, const struct location *location)
 {
 	struct arena *arena = &trace->request->op.arena;
-	const struct message *message = place->message;
+	const struct message *message = location->message;
 	struct header_field field;
-	struct slice rest = place->header;
+	struct slice rest = location->header;
 	struct uuid operation;
 	while (header_next(&rest, &field))
 		if (slice_equal_nocase(field.name, SLICE("Received"))) {
@@ -269,22 +273,23 @@ static struct error *tell_place(struct trace *trace, const struct place *place)
 			char *shown = arena_cstr(arena, received);
 			for (char *at = strchr(shown, '\t'); at; at = strchr(at, '\t'))
 				*at = ' ';
-			tell(trace, 0, "received", "from the header", shown);
+			add_step(trace, 0, "received", "from the header", shown);
 			if (find_operation(received, &operation))
-				tell_tries_of(trace, operation);
+				add_attempts(trace, operation);
 			break;
 		}
-	tell(trace, message->save_date_us, "content", "stored",
+	add_step(trace, message->save_date_us, "content", "stored",
 		arena_printf(arena, "%llu octets, id %s", (unsigned long long)message->size,
 			uuid_text(arena, message->blob_id.uuid)));
-	tell(trace, message->save_date_us, "mailbox", "there",
+	add_step(trace, message->save_date_us, "mailbox", "there",
 		arena_printf(arena, "%s, " SLICE_FMT ", UID %u, last changed at MODSEQ %llu",
-			address_text(trace, place->account.uuid), SLICE_ARG(place->mailbox->path),
-			message->uid, (unsigned long long)message->modseq));
+			address_text(trace, location->account.uuid),
+			SLICE_ARG(location->mailbox->path), message->uid,
+			(unsigned long long)message->modseq));
 	trace->found++;
-	TRY(tell_projections(trace, place));
-	TRY(tell_index(trace, place));
-	tell_uncertain(trace, place);
+	TRY(tell_projections(trace, location));
+	TRY(tell_index(trace, location));
+	add_uncertain(trace, location);
 	return NULL;
 }
 
@@ -297,29 +302,30 @@ static bool is_over(struct trace *trace, struct trace_position next)
 	return trace->is_cut;
 }
 
-/* An operation puts one message into an account; its copies are the same one. */
+/* An operation stores one message in an account. Once that is found, only its copies can match. */
 static bool is_another(const struct trace *trace, const struct message *message)
 {
 	return !may_be(trace, message) ||
 	       (trace->is_operation && trace->found_here && !ID_EQUAL(message->id, trace->message));
 }
 
-static struct error *look_at(struct trace *trace, struct account_id account,
+static struct error *examine(struct trace *trace, struct account_id account,
 	const struct mailbox_status *mailbox, const struct message *message)
 {
-	struct place place = {account, mailbox, message, SLICE_NONE};
+	struct location location = {account, mailbox, message, SLICE_NONE};
 	bool is;
-	trace->looked_at++;
-	TRY(is_it(trace, message, &is, &place.header));
+	trace->examined++;
+	TRY(is_it(trace, message, &is, &location.header));
 	if (!is)
 		return NULL;
 	trace->found_here = true;
 	trace->message = message->id;
-	return tell_place(trace, &place);
+	return add_location(trace, &location);
 }
 
-/* Envelopes are read together, contents one by one: so what has another Message-ID is not read. */
-static struct error *look_at_page(struct trace *trace, struct account_id account,
+/* Envelopes are read in a batch, but contents one by one. So skip the content of a message whose
+ * envelope lacks the Message-ID. */
+static struct error *examine_page(struct trace *trace, struct account_id account,
 	const struct mailbox_status *mailbox, const struct uid_set *uids)
 {
 	struct op *op = &trace->request->op;
@@ -338,16 +344,16 @@ static struct error *look_at_page(struct trace *trace, struct account_id account
 			continue;
 		if (is_over(trace, (struct trace_position){account, mailbox->id, messages[at].uid}))
 			return NULL;
-		TRY(look_at(trace, account, mailbox, &messages[at]));
+		TRY(examine(trace, account, mailbox, &messages[at]));
 		trace->has_moved = true;
 	}
 	trace->has_moved = true;
 	return NULL;
 }
 
-/* What comes soon after an operation began is most likely its own; by its Message-ID the latest is
- * looked for first. */
-static struct error *look_at_all(struct trace *trace, struct account_id account,
+/* For an operation, the oldest candidates come first, since its message was saved soon after it
+ * began. For a Message-ID, the newest come first. */
+static struct error *examine_all(struct trace *trace, struct account_id account,
 	const struct mailbox_status *mailbox, const struct uid_set *uids)
 {
 	struct op *op = &trace->request->op;
@@ -368,14 +374,14 @@ static struct error *look_at_all(struct trace *trace, struct account_id account,
 		uid_set_init(&page, &op->arena);
 		for (uint64_t i = from; i < from + many; i++)
 			uid_set_add(&page, all[i]);
-		TRY(look_at_page(trace, account, mailbox, &page));
+		TRY(examine_page(trace, account, mailbox, &page));
 		done += many;
 		arena_release(&op->arena, mark);
 	}
 	return NULL;
 }
 
-/* What the index leaves out has not the id in its header. */
+/* Drops the UIDs whose header, according to the index, does not contain the id. */
 static void narrow(struct trace *trace, struct account_id account, const struct snapshot *snapshot,
 	struct uid_set *uids)
 {
@@ -408,8 +414,8 @@ static struct error *saved_at(struct trace *trace, struct account_id account,
 	return NULL;
 }
 
-/* The first position whose message was saved at this time or later: they are saved in the order of
- * their UIDs. */
+/* Finds the first position whose message was saved at `us` or later. Save dates ascend with the
+ * UIDs, so it is a binary search. */
 static struct error *first_saved(struct trace *trace, struct account_id account,
 	const struct snapshot *snapshot, uint64_t us, uint32_t *ret_position)
 {
@@ -428,7 +434,8 @@ static struct error *first_saved(struct trace *trace, struct account_id account,
 	return NULL;
 }
 
-/* An operation has a time. */
+/* An operation's id contains its start time, so only messages saved shortly after that can
+ * match. */
 static struct error *narrow_by_time(struct trace *trace, struct account_id account,
 	const struct snapshot *snapshot, struct uid_set *uids)
 {
@@ -447,7 +454,7 @@ static struct error *narrow_by_time(struct trace *trace, struct account_id accou
 	return NULL;
 }
 
-/* An earlier answer has looked at the others. */
+/* Drops the UIDs that the previous response has examined. */
 static void leave_out_seen(
 	struct trace *trace, const struct mailbox_status *mailbox, struct uid_set *uids)
 {
@@ -465,7 +472,7 @@ static void leave_out_seen(
 	*uids = rest;
 }
 
-static struct error *look_in_mailbox(
+static struct error *search_mailbox(
 	struct trace *trace, struct account_id account, const struct mailbox_status *mailbox)
 {
 	struct snapshot *snapshot;
@@ -477,7 +484,7 @@ static struct error *look_in_mailbox(
 	struct error *err = narrow_by_time(trace, account, snapshot, &uids);
 	snapshot_unref(snapshot);
 	TRY(err);
-	return look_at_all(trace, account, mailbox, &uids);
+	return examine_all(trace, account, mailbox, &uids);
 }
 
 static int compare_mailboxes(const void *a, const void *b)
@@ -486,8 +493,9 @@ static int compare_mailboxes(const void *a, const void *b)
 		((const struct mailbox_status *)b)->id.uuid);
 }
 
-/* In an order that no change of their names disturbs between two answers. */
-static struct error *look_in_account(struct trace *trace, struct account_id account)
+/* Walks the mailboxes in the order of their ids, so that a rename between two responses does not
+ * invalidate the cursor. */
+static struct error *search_account(struct trace *trace, struct account_id account)
 {
 	struct mailbox_list list;
 	bool goes_on = trace->goes_on && ID_EQUAL(trace->after.account, account);
@@ -501,14 +509,14 @@ static struct error *look_in_account(struct trace *trace, struct account_id acco
 			continue;
 		if (is_over(trace, (struct trace_position){account, mailbox, 0}))
 			return NULL;
-		TRY(look_in_mailbox(trace, account, &list.items[i]));
+		TRY(search_mailbox(trace, account, &list.items[i]));
 	}
 	return NULL;
 }
 
-/* ---- finding it by its Message-ID ---- */
+/* ---- Looking up a Message-ID ---- */
 
-static struct error *tell_deleted(struct trace *trace, const struct named_message *named)
+static struct error *add_deleted(struct trace *trace, const struct named_message *named)
 {
 	struct op *op = &trace->request->op;
 	struct vault_message message;
@@ -517,7 +525,7 @@ static struct error *tell_deleted(struct trace *trace, const struct named_messag
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	const char *address = address_text(trace, named->account.uuid);
-	tell(trace, message.deleted_us, "mailbox", "deleted",
+	add_step(trace, message.deleted_us, "mailbox", "deleted",
 		arena_printf(&op->arena,
 			"%s, from " SLICE_FMT "; restore it with holdfastctl vault restore %s %s",
 			address, SLICE_ARG(message.path), address,
@@ -526,7 +534,7 @@ static struct error *tell_deleted(struct trace *trace, const struct named_messag
 	return NULL;
 }
 
-static struct error *look_at_named(struct trace *trace, const struct named_message *named)
+static struct error *examine_named(struct trace *trace, const struct named_message *named)
 {
 	struct op *op = &trace->request->op;
 	struct mail_store *store = trace->request->context->store;
@@ -534,24 +542,24 @@ static struct error *look_at_named(struct trace *trace, const struct named_messa
 	struct mailbox_list mailboxes;
 	size_t count;
 	if (!trace->has_tries && !uuid_is_nil(named->operation)) {
-		tell(trace, uuid_made_at_us(named->operation), "accepted", "begun",
+		add_step(trace, uuid_made_at_us(named->operation), "accepted", "begun",
 			arena_printf(&op->arena, "operation %s; the time is taken from its id",
 				uuid_text(&op->arena, named->operation)));
-		tell_tries_of(trace, named->operation);
+		add_attempts(trace, named->operation);
 	}
 	TRY(message_locations(op, store, named->account, named->id, FOUND_MAX, &places, &count));
 	if (!count)
-		return tell_deleted(trace, named);
+		return add_deleted(trace, named);
 	TRY(mailbox_list(op, store, named->account, &mailboxes));
 	for (size_t i = 0; i < count; i++)
 		for (size_t at = 0; at < mailboxes.count; at++)
 			if (ID_EQUAL(mailboxes.items[at].id, places[i].mailbox))
-				TRY(look_at(trace, named->account, &mailboxes.items[at],
+				TRY(examine(trace, named->account, &mailboxes.items[at],
 					&places[i].message));
 	return NULL;
 }
 
-/* ---- asking ---- */
+/* ---- The request ---- */
 
 struct accounts {
 	struct account_id ids[ACCOUNTS_MAX];
@@ -567,8 +575,9 @@ static void add_account(struct accounts *accounts, struct uuid id)
 		accounts->ids[accounts->count++].uuid = id;
 }
 
-/* Those that are left to be searched are added. *ret_is_done: all of it was told. */
-static struct error *look_by_name(struct trace *trace, const struct account_id *account,
+/* Looks the Message-ID up by its hash, and adds the accounts that it finds to `accounts`.
+ * *ret_is_done: no further search is needed. */
+static struct error *find_by_message_id(struct trace *trace, const struct account_id *account,
 	struct accounts *accounts, bool *ret_is_done)
 {
 	struct named_message *named;
@@ -580,7 +589,7 @@ static struct error *look_by_name(struct trace *trace, const struct account_id *
 		account, FOUND_MAX, &named, &count));
 	for (size_t i = 0; i < count; i++) {
 		if (!trace->goes_on && trace->found < FOUND_MAX)
-			TRY(look_at_named(trace, &named[i]));
+			TRY(examine_named(trace, &named[i]));
 		add_account(accounts, named[i].account.uuid);
 	}
 	trace->has_room = count < FOUND_MAX && trace->found < FOUND_MAX;
@@ -614,7 +623,7 @@ static struct error *look(struct trace *trace, const struct step_event *notes, s
 		TRY(user_get(&request->op, request->context->accounts, address, &user));
 		add_account(&accounts, user.account.uuid);
 	}
-	TRY(look_by_name(trace, address.len ? &user.account : NULL, &accounts, &is_done));
+	TRY(find_by_message_id(trace, address.len ? &user.account : NULL, &accounts, &is_done));
 	if (is_done)
 		return NULL;
 	for (size_t i = 0; i < count && !address.len; i++)
@@ -629,13 +638,13 @@ static struct error *look(struct trace *trace, const struct step_event *notes, s
 	if (!accounts.count)
 		return trace->is_only_queued ? NULL : no_account(trace);
 	if (!trace->is_operation && !trace->goes_on)
-		tell(trace, 0, "search", "slow",
+		add_step(trace, 0, "search", "slow",
 			"its location is not recorded, so all mail in the account is searched");
 	qsort(accounts.ids, accounts.count, sizeof(*accounts.ids), compare_accounts);
 	for (size_t i = 0; i < accounts.count && !trace->is_cut; i++)
 		if (!trace->goes_on ||
 			compare_accounts(&accounts.ids[i], &trace->after.account) >= 0)
-			TRY(look_in_account(trace, accounts.ids[i]));
+			TRY(search_account(trace, accounts.ids[i]));
 	trace->has_room = accounts.count < ACCOUNTS_MAX;
 	return NULL;
 }
@@ -646,20 +655,21 @@ static void tell_end(struct trace *trace)
 	if (trace->is_only_queued)
 		return;
 	if (!trace->has_tries && !trace->queued.step_count)
-		tell(trace, 0, "tries", "not known",
+		add_step(trace, 0, "tries", "not known",
 			"no node has a trace of it; it is too old or predates a restart");
 	if (trace->is_cut || !trace->has_room)
-		tell(trace, 0, "search", "cut short",
+		add_step(trace, 0, "search", "cut short",
 			arena_printf(arena,
 				"the headers of %llu messages were read; there may be more copies",
-				(unsigned long long)trace->looked_at));
+				(unsigned long long)trace->examined));
 	else if (!trace->found && !trace->is_deleted)
-		tell(trace, 0, "mailbox", "not there",
+		add_step(trace, 0, "mailbox", "not there",
 			"it is in no mailbox of the account: it was deleted, moved to another "
 			"account or never stored (see holdfastctl vault list)");
 }
 
-/* What stands in an envelope as it is: printable, and nothing that is quoted there. */
+/* Returns the Message-ID without brackets if an ENVELOPE would contain it verbatim: printable ASCII
+ * that needs no escaping. Otherwise it returns nothing. */
 static struct slice bare_name(struct slice id)
 {
 	id = slice_trim(id);
@@ -679,8 +689,8 @@ static bool take_part(struct slice *rest, struct uuid *ret_uuid)
 	return slice_split(rest, '.', &part) && uuid_parse(part, ret_uuid);
 }
 
-/* "ACCOUNT.MAILBOX.UID.READ" of an earlier answer. */
-static struct error *go_on(struct trace *trace)
+/* Parses the previous response's cursor, "ACCOUNT.MAILBOX.UID.READ". */
+static struct error *parse_cursor(struct trace *trace)
 {
 	struct slice rest = admin_argument(trace->request, "after"), uid;
 	if (!rest.len)
@@ -688,13 +698,13 @@ static struct error *go_on(struct trace *trace)
 	trace->goes_on = true;
 	if (take_part(&rest, &trace->after.account.uuid) &&
 		take_part(&rest, &trace->after.mailbox.uuid) && slice_split(&rest, '.', &uid) &&
-		slice_parse_u32(uid, &trace->after.uid) && slice_parse_u64(rest, &trace->looked_at))
+		slice_parse_u32(uid, &trace->after.uid) && slice_parse_u64(rest, &trace->examined))
 		return NULL;
 	return op_fail(&trace->request->op, ERR_INVALID,
 		"`after` must be the `next` of the previous response");
 }
 
-/* Once the mail has been found nobody waits for places it might be in besides. */
+/* There is no cursor once the mail has been found: other copies are not worth more requests. */
 static json_t *next_json(struct trace *trace)
 {
 	struct arena *arena = &trace->request->op.arena;
@@ -703,15 +713,15 @@ static json_t *next_json(struct trace *trace)
 	return json_string(
 		arena_printf(arena, "%s.%s.%u.%llu", uuid_text(arena, trace->next.account.uuid),
 			uuid_text(arena, trace->next.mailbox.uuid), trace->next.uid,
-			(unsigned long long)trace->looked_at));
+			(unsigned long long)trace->examined));
 }
 
-static void tell_beginning(struct trace *trace, const struct step_event *notes, size_t count)
+static void add_beginning(struct trace *trace, const struct step_event *notes, size_t count)
 {
 	if (trace->is_operation)
-		tell(trace, uuid_made_at_us(trace->operation), "accepted", "begun",
+		add_step(trace, uuid_made_at_us(trace->operation), "accepted", "begun",
 			"the time is taken from the id");
-	tell_notes(trace, notes, count);
+	add_events(trace, notes, count);
 }
 
 static struct error *get_trace(struct admin_request *request)
@@ -723,15 +733,15 @@ static struct error *get_trace(struct admin_request *request)
 	trace.name = trace.is_operation ? SLICE_NONE : bare_name(trace.id);
 	uint64_t within_ms = admin_number_argument(request, "within_ms");
 	trace.until_ns = clock_monotonic_ns() + (within_ms ? within_ms : TRACE_MS) * NS_PER_MS;
-	TRY(go_on(&trace));
+	TRY(parse_cursor(&trace));
 	trace.steps = json_array();
 	size_t count = steps_find(&request->op.arena, trace.is_operation ? &trace.operation : NULL,
 		trace.name_hash, &notes);
 	if (trace.is_operation && !count)
-		count = find_told(&trace, trace.operation, &notes);
+		count = find_published(&trace, trace.operation, &notes);
 	trace.has_tries = count;
 	if (!trace.goes_on)
-		tell_beginning(&trace, notes, count);
+		add_beginning(&trace, notes, count);
 	json_t *queue_steps = json_array();
 	struct error *err = admin_trace_queue(request, trace.id, queue_steps, &trace.queued);
 	if (!trace.goes_on)
@@ -744,7 +754,7 @@ static struct error *get_trace(struct admin_request *request)
 		tell_end(&trace);
 	request->answer = json_pack("{s:o, s:I, s:I, s:b, s:o, s:o}", "id",
 		admin_json_text(trace.id), "places", (json_int_t)trace.found, "read",
-		(json_int_t)trace.looked_at, "complete", !trace.is_cut && trace.has_room, "steps",
+		(json_int_t)trace.examined, "complete", !trace.is_cut && trace.has_room, "steps",
 		trace.steps, "next", next);
 	return err;
 }

@@ -2,7 +2,7 @@
 #include "admin/admin_private.h"
 #include "base/disk_room.h"
 
-/* What is to be copied elsewhere, as it was at one moment: for backups. */
+/* Routes for checkpoints: consistent snapshots of the data directory, which a backup copies. */
 
 static const struct admin_field checkpoint_fields[] = {
 	{"id", ADMIN_UUID, "The checkpoint"},

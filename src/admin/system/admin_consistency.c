@@ -7,7 +7,7 @@
 #include "admin/admin_private.h"
 #include "mail/store/store.h"
 
-/* ---- levels ---- */
+/* ---- Consistency levels ---- */
 
 static const char *const pin_names[] = {[FALLBACK_FREE] = "no",
 	[FALLBACK_PINNED_PRIMARY] = "primary",
@@ -95,7 +95,7 @@ static struct error *delete_pin(struct admin_request *request)
 	return NULL;
 }
 
-/* ---- uncertain writes ---- */
+/* ---- Uncertain writes ---- */
 
 static const struct admin_field uncertain_fields[] = {
 	{"operation", ADMIN_UUID, "The operation"},
@@ -177,7 +177,8 @@ static struct error *show_uncertain(struct admin_request *request)
 	struct ledger_entry entry;
 	TRY(find_uncertain(request, &entry));
 	request->answer = uncertain_json(&request->op, &entry);
-	/* Where the account stands now says what is left to happen. */
+	/* The account's current MODSEQ shows the operator whether the commit can still be
+	 * applied. */
 	uint64_t modseq = 0;
 	struct error *err = commit_stored_modseq(
 		&request->op, mail_store_commit(request->context->store), entry.account, &modseq);
@@ -201,7 +202,7 @@ static struct error *resolve_uncertain(struct admin_request *request)
 	return NULL;
 }
 
-/* ---- nodes ---- */
+/* ---- Nodes ---- */
 
 static const struct admin_field node_fields[] = {
 	{"id", ADMIN_UUID, "The id in the node's data directory"},

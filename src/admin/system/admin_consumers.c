@@ -1,4 +1,4 @@
-/* Consumers of accounts' logs, what they gave up on, and what the bus does for them. */
+/* Routes for the consumers of account logs, their dead letters, storage usage and the bus. */
 
 #include "base/clock.h"
 #include "base/metric.h"
@@ -8,7 +8,7 @@
 #include "admin/admin_private.h"
 #include "mail/model/log_entry.h"
 
-/* Of one request on many letters; what is left is for the next one. */
+/* The time budget of a request that acts on many dead letters. The next request continues. */
 #define GROUP_NS (5 * NS_PER_S)
 #define GROUP_PAGE 100
 
@@ -252,7 +252,7 @@ static struct error *delete_letter(struct admin_request *request)
 	return letter_delete(&request->op, request->context->consumers, &letter);
 }
 
-/* What is done to many, until there are no more or it has taken long enough. */
+/* An action on all matching dead letters. It stops at their end or after GROUP_NS. */
 struct group {
 	struct error *(*run)(
 		struct admin_request *request, const struct letter *letter, bool *ret_done);
@@ -276,7 +276,8 @@ static struct error *run_group(struct admin_request *request, struct group *grou
 		for (size_t i = 0; i < count; i++) {
 			bool is_done;
 			struct error *err = group->run(request, &letters[i], &is_done);
-			/* What was done is told; the next request meets the error again. */
+			/* Report the progress so far. If the error persists, the next request
+			 * returns it. */
 			if (err && group->done + group->failed)
 				return NULL;
 			TRY(err);
@@ -296,7 +297,7 @@ static json_t *next_json(const struct group *group)
 	return group->last.len ? admin_json_text(group->last) : json_null();
 }
 
-/* Letters of a consumer that this node has not are in nobody's way. */
+/* A dead letter of a consumer that this node lacks counts as failed, and does not stop the rest. */
 static struct error *redeliver_of_group(
 	struct admin_request *request, const struct letter *letter, bool *ret_done)
 {

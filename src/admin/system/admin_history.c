@@ -1,5 +1,5 @@
-/* What the last hours were like: every PERIOD_S some metrics are written down, in memory. A restart
- * forgets it; who wants more keeps /metrics in a store of its own. */
+/* Samples some metrics every PERIOD_S seconds, and keeps six hours of them in memory for the
+ * console's charts. A restart loses them; for a longer history, scrape /metrics. */
 
 #include <math.h>
 #include <stdlib.h>
@@ -50,12 +50,12 @@ struct admin_history {
 
 	struct mutex lock;
 	/* Under lock */
-	float values[SERIES_COUNT][SAMPLES]; /* a ring; NAN: nothing to tell */
+	float values[SERIES_COUNT][SAMPLES]; /* a ring buffer; NAN: no value */
 	size_t count, next;
 	uint64_t until_us; /* of the last sample */
 };
 
-/* ---- sampling ---- */
+/* ---- Sampling ---- */
 
 static float quantile(struct admin_history *history, size_t i, const struct metric *metric)
 {
@@ -90,7 +90,7 @@ static float sample(struct admin_history *history, size_t i)
 	return quantile(history, i, metric);
 }
 
-/* The first sample is what the others count from. */
+/* The first call only sets the baseline for rates and quantiles. */
 static void take_samples(struct admin_history *history, bool is_first)
 {
 	float values[SERIES_COUNT];
@@ -133,9 +133,9 @@ void admin_history_stop(struct admin_history *history)
 	free(history);
 }
 
-/* ---- telling ---- */
+/* ---- Responses ---- */
 
-/* The mean of some samples that stand together; the latest is 0 back. */
+/* Returns the mean of `width` adjacent samples, starting `back` samples before the latest. */
 static json_t *point(const struct admin_history *history, size_t i, size_t back, size_t width)
 {
 	double sum = 0;
@@ -150,7 +150,7 @@ static json_t *point(const struct admin_history *history, size_t i, size_t back,
 	return known ? json_real(sum / (double)known) : json_null();
 }
 
-/* With the lock held. */
+/* The caller holds history->lock. */
 static json_t *series_json(
 	const struct admin_history *history, size_t i, size_t count, size_t width)
 {

@@ -1,4 +1,4 @@
-/* One answer to "is anything wrong?", for the page. */
+/* The console's overview: the server's state and findings in one response. */
 
 #include "users/activity/mail_log.h"
 #include "base/clock.h"
@@ -110,7 +110,7 @@ json_t *admin_findings_json(struct admin_request *request)
 	return texts_json(&report);
 }
 
-/* What cannot be read now is left out, and said among the findings. */
+/* A part that cannot be read is omitted, and its error becomes a finding. */
 static void add_failure(
 	struct health_report *report, enum health_concern concern, const struct error *err)
 {
@@ -201,7 +201,8 @@ static struct error *get_overview(struct admin_request *request)
 {
 	const struct admin_context *context = request->context;
 	struct engine *engine = mail_store_engine(context->store);
-	/* They ask the stores, and so come before what is counted of these. */
+	/* The checks query the stores and update metrics, so they run before the metrics are
+	 * read. */
 	struct health_report report = find_faults(request);
 	request->answer = json_pack("{s:s, s:s, s:s, s:b, s:I, s:b, s:o, s:I, s:o, s:I, s:b, s:I}",
 		"version", context->version, "engine", context->engine, "name", net_server_name(),

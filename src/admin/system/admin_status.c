@@ -60,14 +60,14 @@ static const struct admin_field walk_query[] = {
 	{0},
 };
 
-/* The process serves requests: whoever restarts what hangs asks this. */
+/* The liveness check, for a supervisor that restarts a hung process. */
 static struct error *get_health(struct admin_request *request)
 {
 	request->answer = json_pack("{s:s}", "status", "alive");
 	return NULL;
 }
 
-/* It is no finding, because nothing is left to mend. */
+/* A crash is no finding, because nothing is left to repair. */
 static const char *recent_crash(struct arena *arena)
 {
 	const uint64_t minutes = (clock_realtime_us() - suspects_last_crash_us()) / (60 * US_PER_S);
@@ -79,7 +79,7 @@ static const char *recent_crash(struct arena *arena)
 		(unsigned)minutes);
 }
 
-/* Is anything wrong that an operator should mend? */
+/* Reports the findings that need an operator's attention. */
 static struct error *get_faults(struct admin_request *request)
 {
 	json_t *list = admin_findings_json(request);
@@ -90,7 +90,7 @@ static struct error *get_faults(struct admin_request *request)
 	return NULL;
 }
 
-/* Mail can be taken and read: whoever sends clients here asks this. */
+/* The readiness check, for a load balancer: can the node accept and serve mail? */
 static struct error *get_ready(struct admin_request *request)
 {
 	bool is_ready = request->context->is_ready(request->context->ready_context);
@@ -138,10 +138,10 @@ static struct error *get_status(struct admin_request *request)
 	return NULL;
 }
 
-/* One answer walks for so long; the next goes on. */
+/* The time budget of one request. The next request continues from the cursor. */
 #define AUDIT_NS (2 * NS_PER_S)
 
-/* Where an answer ended, with what was counted until then: the last one has it all. */
+/* The cursor carries the running totals, so the last response has the whole result. */
 struct audit_cursor {
 	struct audit_position at;
 	struct audit_report report;
@@ -187,7 +187,8 @@ static struct error *walk(
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(audit_page(op, audit, &cursor->at, &count, &cursor->report));
 		arena_release(&op->arena, mark);
-		/* With the first page all that waits for reclaim may have been read. */
+		/* The clock starts after the first page, which may have had to read all collection
+		 * candidates. */
 		until_ns = until_ns ? until_ns : clock_monotonic_ns() + AUDIT_NS;
 	} while (count && clock_monotonic_ns() < until_ns);
 	const struct audit_report *report = &cursor->report;

@@ -3,7 +3,7 @@
 #include "jobs/task/runner.h"
 #include "jobs/task/task.h"
 
-/* Work that goes on behind the request that asked for it. */
+/* Routes for tasks: background work that outlives the request that submitted it. */
 
 static const char *const states[] = {"queued", "running", "done", "failed", "cancelled", NULL};
 
@@ -77,7 +77,7 @@ static json_t *findings_json(struct slice findings)
 	return list;
 }
 
-/* A time that has not come is left out. */
+/* Omits a time that is not set. */
 static void set_time(json_t *object, const char *name, uint64_t us)
 {
 	if (us)
@@ -114,7 +114,7 @@ static struct error *list_tasks(struct admin_request *request)
 	struct admin_page page = admin_page_begin(request);
 	struct error *err = task_list(&request->op, engine_of(request), &tasks, &count);
 	for (size_t i = 0; !err && i < count; i++) {
-		/* Ids ascend with the time they were made at. */
+		/* Task ids sort by creation time. */
 		struct slice name = slice_from_cstr(uuid_text(&request->op.arena, tasks[i].id));
 		if (admin_page_wants(&page, name))
 			admin_page_add(&page, name, task_json(&request->op, &tasks[i]));
@@ -163,7 +163,8 @@ static struct error *show_task(struct admin_request *request)
 	return answer_task(request, id);
 }
 
-/* As the account and the mailbox are called, which must be there. */
+/* Checks that the subject's account and mailbox exist, and replaces their names by the canonical
+ * ones. */
 static struct error *find_subject(struct admin_request *request, struct slice *inout_subject)
 {
 	struct op *op = &request->op;

@@ -19,7 +19,7 @@
 #include "mail/repair/repair.h"
 #include "mail/store/account/expiry_rules.h"
 
-/* Where the name stands in "v1/users/{address}" and the like. */
+/* The name in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
 
 const struct admin_field admin_quota_fields[] = {
@@ -40,7 +40,8 @@ static struct quota_limits quota_given(struct admin_request *request)
 		.count = admin_number_field(request, "count")};
 }
 
-/* Of what was made and cannot be read back: never that nothing was changed. */
+/* For a failure after the item was created. It becomes ERR_UNCERTAIN, so that the client is not
+ * told that nothing was changed. */
 static struct error *read_back(struct op *op, struct error *err)
 {
 	if (!err)
@@ -57,7 +58,7 @@ struct list_part admin_list_part(struct admin_request *request, const struct adm
 		.limit = page->limit};
 }
 
-/* ---- domains ---- */
+/* ---- Domains ---- */
 
 static const struct admin_field domain_fields[] = {
 	{"name", ADMIN_TEXT, "The domain"},
@@ -98,7 +99,7 @@ static struct error *list_domains(struct admin_request *request)
 	size_t count;
 	struct admin_page page = admin_page_begin(request);
 	struct error *err = admin_domains(request, request->caller.domain, &page, &domains, &count);
-	bool has_gone = err && err->kind == ERR_NOT_FOUND; /* the token's own */
+	bool has_gone = err && err->kind == ERR_NOT_FOUND; /* the token's domain was removed */
 	for (size_t i = 0; !err && i < count; i++)
 		if (admin_page_wants(&page, domains[i].name))
 			admin_page_add(&page, domains[i].name, domain_json(&domains[i]));
@@ -149,7 +150,7 @@ struct error *admin_add_domain(
 	struct slice folded;
 	TRY(domain_normalise(&request->op, name, &folded));
 	struct error *err = domain_get(&request->op, request->context->accounts, folded, &domain);
-	/* Those of who had it before may have outlived its removal. */
+	/* Tokens of the domain's previous owner may have survived its removal. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		TRY(revoke_tokens(request, folded));
 	TRY(domain_create(&request->op, request->context->accounts, name));
@@ -195,7 +196,7 @@ static struct error *put_domain_quota(struct admin_request *request)
 		&request->op, request->context->accounts, NAME(request), quota_given(request));
 }
 
-/* ---- users ---- */
+/* ---- Users ---- */
 
 static const struct admin_field user_fields[] = {
 	{"address", ADMIN_TEXT, "The normalised address"},
@@ -344,16 +345,15 @@ static struct error *get_user(struct admin_request *request)
 	return NULL;
 }
 
-/* A server that stops does not wait for it. */
+/* Cancels the repair when the server stops. */
 static bool may_go_on(void *context, size_t rows)
 {
 	(void)rows;
 	return !http_work_is_ending(context);
 }
 
-/* Holds all that is derived from the account's mail against it, content included, and puts right
- * what differs. */
-static struct error *solve_user(struct admin_request *request)
+/* Verifies all of the account's derived data, and its content, and repairs what differs. */
+static struct error *repair_user(struct admin_request *request)
 {
 	struct user_info user;
 	struct account_repair_report report = {0};
@@ -384,7 +384,7 @@ static struct error *password_given(
 	if (!password.len == !hash.len)
 		return op_fail(&request->op, ERR_INVALID,
 			"exactly one of \"password\" and \"password_hash\" is required");
-	/* What its check costs, every wrong password of every domain may cost. */
+	/* The cost of the most expensive hash can slow down failed logins in every domain. */
 	if (hash.len && request->caller.domain.len)
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
@@ -430,7 +430,8 @@ static json_t *groups_json(
 
 static struct error *delete_user(struct admin_request *request)
 {
-	/* By its id what is in the vault is found after the user has gone. */
+	/* The response has the account's id, because only that finds its vault once the user is
+	 * gone. */
 	struct op *op = &request->op;
 	struct lifecycle life;
 	struct user_references removed;
@@ -472,7 +473,7 @@ static struct error *put_user_password(struct admin_request *request)
 	TRY(account_named(request, &account));
 	TRY(refuse_reset_while_away(request));
 	TRY(user_set_password(&request->op, request->context->accounts, NAME(request), &password));
-	/* Whoever knew the old one alone is not to stay. */
+	/* A client that knew only the old password must not stay logged in. */
 	return admin_end_sessions(request, account);
 }
 
@@ -496,7 +497,7 @@ static struct error *put_user_quota(struct admin_request *request)
 	return user_set_quota(&request->op, request->context->accounts, NAME(request), quota);
 }
 
-/* ---- folders ---- */
+/* ---- Folders ---- */
 
 static const struct admin_field folder_fields[] = {
 	{"path", ADMIN_TEXT, "The path, with / as the separator"},
@@ -544,7 +545,7 @@ static struct error *post_folder(struct admin_request *request)
 	struct mail_store *store = request->context->store;
 	TRY(account_named(request, &account));
 	TRY(mailbox_create(&request->op, store, account, path, 0, &mailbox));
-	/* Most mail programs show only what is subscribed to. */
+	/* Most mail clients show only subscribed folders. */
 	TRY(read_back(&request->op, mailbox_subscribe(&request->op, store, account, path, true)));
 	TRY(read_back(&request->op, mailbox_find(&request->op, store, account, path, &status)));
 	request->answer = folder_json(&status);
@@ -573,7 +574,7 @@ static const struct admin_route routes[] = {
 	{"PUT", "v1/users/{address}/password", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_password, "Sets the password", NULL, password_fields},
 	{"POST", "v1/users/{address}/verify", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, verify_password, "Verifies the password; 422 if the user cannot log in with it", NULL, attempt_fields},
 	{"PUT", "v1/users/{address}/quota", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, put_user_quota, "Sets the user's quota", NULL, admin_quota_fields},
-	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, solve_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
+	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, repair_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
 	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "Lists an account's folders", NULL, NULL, folders_fields},
 	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder and any missing parents", NULL, path_fields, folder_fields},
 	{"DELETE", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_folder, "Removes a folder and its mail", path_fields},

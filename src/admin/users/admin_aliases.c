@@ -97,7 +97,8 @@ static struct error *get_alias(struct admin_request *request)
 	struct accounts *accounts = request->context->accounts;
 	TRY(alias_get(&request->op, accounts, NAME(request), &alias));
 	struct error *err = account_resolve(&request->op, accounts, alias.address, &behind, &count);
-	/* Where it leads too far it is shown to be mended. */
+	/* An alias that cannot be resolved, for example because it nests too deeply, is still shown
+	 * so that it can be corrected. */
 	bool is_known = !err || err->kind == ERR_NOT_FOUND;
 	size_t reached = 0;
 	for (size_t i = 0; !err && i < count; i++)

@@ -11,7 +11,7 @@
 #include "wire/remote/parse.h"
 #include "storage/schema/feature_level.h"
 
-/* Mail of other IMAP servers: having it come or go, and what did. */
+/* Routes that import mail from another server or export it to one, and list what was copied. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define PORT_TLS 993
@@ -110,7 +110,7 @@ static struct error *account_named(struct admin_request *request, struct user_in
 	return user_get(&request->op, request->context->accounts, ADDRESS(request), ret_user);
 }
 
-/* ---- Asking for it ---- */
+/* ---- Submitting a task ---- */
 
 static enum imap_security security_of(struct admin_request *request)
 {
@@ -204,7 +204,7 @@ static struct error *submit_export(struct admin_request *request)
 	return submit(request, true);
 }
 
-/* ---- What came and went ---- */
+/* ---- Records of copied messages ---- */
 
 static json_t *source_json(struct op *op, const struct import_record *record)
 {
@@ -408,7 +408,7 @@ static struct error *keep_uidls(struct admin_request *request)
 	return kept.count > before.count ? kept_uidls_write(op, store, user.account, &kept) : NULL;
 }
 
-/* Only who may see all domains has this server connect to others. */
+/* Only a caller without a domain restriction may make this server connect to other hosts. */
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/imports", ADMIN_ADMIN, ADMIN_SERVER, 201, submit_import, "Starts a task that imports mail from another IMAP server", NULL, request_fields, id_fields},

@@ -6,8 +6,7 @@
 #include "mail/store/store.h"
 #include "mail/store/messages/keywords.h"
 
-/* Single messages of an account: for import, and for whoever compares what came with what is
- * there. */
+/* Routes for single messages, which imports use to store messages and to verify them. */
 
 #define ADDRESS(request) ((request)->parts[2])
 #define UID(request) ((request)->parts[4])
@@ -92,8 +91,8 @@ static struct error *read_flags(struct admin_request *request, struct append_req
 	return NULL;
 }
 
-/* The same bytes of the same source in the same mailbox are the same message; not in one that has
- * been made anew under the same name. */
+/* Derives the idempotency key from the source, the content and the mailbox's id. A mailbox that was
+ * recreated under the same name has another id, and so takes the message again. */
 static struct error *put_once(struct admin_request *request, struct append_request *append)
 {
 	struct slice source = admin_text_field(request, "source");
@@ -188,7 +187,7 @@ static struct error *find_message(struct admin_request *request, struct account_
 	return count ? NULL : op_fail(&request->op, ERR_NOT_FOUND, "message not found");
 }
 
-/* The message that the path and the argument name. */
+/* Finds the message that the path and the query parameter "mailbox" name. */
 static struct error *find_named(struct admin_request *request, struct account_id *ret_account,
 	struct mailbox_status *ret_mailbox, struct message **ret_message)
 {
@@ -216,7 +215,7 @@ static struct error *get_message(struct admin_request *request)
 	return err;
 }
 
-/* The bytes, and nothing of what the message is beside them. */
+/* Responds with the raw message. */
 static struct error *get_content(struct admin_request *request)
 {
 	struct account_id account;
@@ -231,7 +230,7 @@ static struct error *get_content(struct admin_request *request)
 	return NULL;
 }
 
-/* Ten digits, so that pages come in the order of UIDs. */
+/* Zero-padded, so that cursors sort like the UIDs. */
 static struct slice cursor_of(struct arena *arena, uint32_t uid)
 {
 	return slice_from_cstr(arena_printf(arena, "%010u", uid));
@@ -264,7 +263,8 @@ static struct error *list_snapshot(struct admin_request *request, struct account
 	for (size_t i = 0; i < count; i++)
 		admin_page_add(page, cursor_of(&request->op.arena, messages[i].uid),
 			listed_json(&request->op, &messages[i], snapshot));
-	/* Some may have gone since the snapshot: it alone tells whether there are more. */
+	/* Messages may have been expunged since the snapshot, so a short page does not mean the
+	 * end. The snapshot decides. */
 	page->has_more = end < snapshot_count(snapshot);
 	if (page->has_more)
 		page->last = cursor_of(&request->op.arena, snapshot_at(snapshot, end - 1).uid);

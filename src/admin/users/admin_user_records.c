@@ -1,5 +1,4 @@
-/* Many users at a time, with the hashes of their passwords: moving them from another server, or to
- * another Holdfast. */
+/* Bulk import and export of users with their password hashes, for moving between servers. */
 
 #include "users/auth/foreign_hash.h"
 #include "users/auth/ldap_backend.h"
@@ -7,10 +6,10 @@
 #include "base/sync.h"
 #include "admin/admin_private.h"
 
-/* A user takes several writes, one after the other, and what they wait for is shared by all who
- * wait at that time: the disk's sync, or the way to other hosts. */
+/* How many users are added concurrently. Each takes several writes in sequence, and concurrent
+ * writes share the disk's sync or overlap their round trips. */
 #define AT_ONCE 32
-/* Each password that comes in the clear takes the memory of its hash meanwhile. */
+/* How many plaintext passwords are hashed concurrently. Each hash needs much memory. */
 #define HASHED_AT_ONCE 4
 #define NAMED_MAX 10
 
@@ -39,7 +38,7 @@ static const struct admin_field taken_fields[] = {
 	{0},
 };
 
-/* ---- taking them ---- */
+/* ---- Import ---- */
 
 struct batch {
 	struct admin_request *request;
@@ -51,8 +50,8 @@ struct batch {
 	size_t next;
 	json_int_t added, there;
 	bool *keeps_password;  /* of each user: one who exists, and may have another password */
-	const char **errors;   /* of each user; NULL: none */
-	struct error *failure; /* of the store: nobody else is tried */
+	const char **errors;   /* per user; NULL: none */
+	struct error *failure; /* a failure of the store, which stops the batch */
 };
 
 static struct slice text_of(const json_t *object, const char *name)
@@ -95,7 +94,8 @@ static struct error *take_password(struct op *op, struct mutex *hashing, const j
 	return password_take_or_ldap(op, text_of(record, "password_hash"), ret_password);
 }
 
-/* An address with a +detail is nobody's, though mail to it is somebody's. */
+/* user_get also finds the user for an address with a +detail, but that address is not an existing
+ * user. */
 static struct error *look_for_user(struct op *op, struct accounts *accounts, struct slice name,
 	bool *ret_is_there, struct slice *ret_hash)
 {
@@ -125,7 +125,7 @@ static struct error *add_user(struct op *op, struct batch *batch, size_t index, 
 		.password = &password,
 		.quota = quota_of(record),
 		.is_disabled = json_is_false(json_object_get(record, "enabled"))};
-	/* Before a password is hashed, which takes longer than all else. */
+	/* Check first, because hashing the password is the most expensive step. */
 	TRY(look_for_user(op, accounts, user.address, ret_is_there, &password.password));
 	if (*ret_is_there) {
 		batch->keeps_password[index] =
@@ -144,7 +144,7 @@ static bool is_of_the_user(const struct error *err)
 	return err->kind == ERR_INVALID || err->kind == ERR_NOT_FOUND || err->kind == ERR_EXISTS;
 }
 
-/* False: all have been taken, or nobody is to be any more. */
+/* False: no user is left, or the batch has failed. */
 static bool next_user(struct batch *batch, size_t *ret_index)
 {
 	AUTO_LOCK(&batch->lock);
@@ -271,7 +271,7 @@ static struct error *post_records(struct admin_request *request)
 	return NULL;
 }
 
-/* ---- giving them ---- */
+/* ---- Export ---- */
 
 static json_t *record_json(struct op *op, const struct user_info *user)
 {

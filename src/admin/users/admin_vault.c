@@ -6,7 +6,7 @@
 #include "jobs/task/restore_kind.h"
 #include "jobs/task/task.h"
 
-/* "v1/users/{account}/vault/{message}": an address or an account's id, and a message's. */
+/* In "v1/users/{account}/vault/{message}", {account} is an address or an account's id. */
 #define ACCOUNT(request) ((request)->parts[2])
 #define MESSAGE(request) ((request)->parts[4])
 
@@ -69,7 +69,7 @@ static const struct admin_field restored_fields[] = {
 	{0},
 };
 
-/* The id is for accounts whose user has been removed. */
+/* An id is accepted so that the vault of a removed user can be reached. */
 static struct error *find_account(struct admin_request *request, struct account_id *ret_account)
 {
 	struct user_info user;
@@ -89,7 +89,7 @@ static struct error *find_message(struct admin_request *request, struct account_
 	return find_account(request, ret_account);
 }
 
-/* One term a line. */
+/* Parses the search terms, one per line. */
 static struct error *terms_argument(struct admin_request *request, struct vault_filter *filter)
 {
 	struct slice rest = admin_argument(request, "terms");
@@ -183,7 +183,8 @@ static struct error *get_content(struct admin_request *request)
 	return NULL;
 }
 
-/* Where it goes: {"mailbox": …, "to": an address; the account's own user if it is not there}. */
+/* Finds the target of a restore from the body's "mailbox" and "to". "to" defaults to the account's
+ * own user. */
 static struct error *find_target(
 	struct admin_request *request, struct user_info *ret_target, struct slice *ret_path)
 {

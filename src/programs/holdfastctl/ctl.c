@@ -11,7 +11,7 @@
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/version.h"
 
-/* "--name=value", or "--name" and the next argument. */
+/* Accepts both "--name=value" and "--name value". */
 static bool take_value(const char *name, char **argv, int argc, int *at, const char **ret_value)
 {
 	size_t len = strlen(name);
@@ -26,7 +26,8 @@ static bool take_value(const char *name, char **argv, int argc, int *at, const c
 	return true;
 }
 
-/* Takes these options out, wherever they stand; what a command has of its own is left to it. */
+/* Removes the global options from any position in argv, and returns how many arguments are left for
+ * the command. */
 static int take_options(struct ctl *ctl, int argc, char **argv)
 {
 	int left = 0;
@@ -48,12 +49,13 @@ static int take_options(struct ctl *ctl, int argc, char **argv)
 	return left;
 }
 
-/* Where the settings say that the data is. */
+/* Finds the control socket in the data directory that the configuration names. */
 static const char *find_socket(struct ctl *ctl)
 {
 	struct config *config = server_config_new();
 	struct error *err = config_load(&ctl->op, config, config_find(ctl->config_path));
-	/* The usual file may be for the server alone. */
+	/* The default file may be readable only by the server, so only an explicit --config must
+	 * load. */
 	if (err && ctl->config_path) {
 		fprintf(stderr, "%s\n", error_chain(&ctl->op.arena, err));
 		config_free(config);
@@ -171,7 +173,7 @@ int main(int argc, char **argv)
 	struct ctl ctl = {0};
 	if (sendmail_is_program(argv[0]))
 		return sendmail_main(argc, argv);
-	/* Without it the tables print everything beyond ASCII as \x… */
+	/* Without a locale, libsmartcols prints non-ASCII characters as \x escapes. */
 	setlocale(LC_ALL, "");
 	op_init(&ctl.op, "holdfastctl");
 	int count = take_options(&ctl, argc - 1, argv + 1);

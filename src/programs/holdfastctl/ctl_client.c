@@ -109,7 +109,7 @@ const char *ctl_fault(const struct ctl_reply *reply)
 struct error *ctl_each_page(struct op *op, const char *socket_path, const char *method,
 	const char *path, const char *after, ctl_page_visitor visit, void *context)
 {
-	json_t *next = json_string(after); /* NULL without a text */
+	json_t *next = json_string(after); /* NULL if `after` is NULL */
 	struct error *err = NULL;
 	do {
 		struct arena_mark mark = arena_mark(&op->arena);

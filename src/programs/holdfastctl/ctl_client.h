@@ -1,6 +1,6 @@
 #pragma once
 
-/* holdfastctl's side of the admin interface: one request over the server's local socket. */
+/* holdfastctl's client for the admin API, over the server's local socket. */
 
 #include <jansson.h>
 
@@ -10,34 +10,34 @@
 struct ctl_reply {
 	long status;
 	struct slice text;
-	json_t *json; /* NULL when the answer is no JSON; the caller owns it */
+	json_t *json; /* owned by the caller; NULL if the response is not JSON */
 };
 
-/* `path` as it goes on the wire, percent-encoded; `body` NULL: none. ERR_UNAVAILABLE: no server
- * answers there. */
+/* Sends one request. `path` is already percent-encoded, and `body` may be NULL. ERR_UNAVAILABLE: no
+ * server responds on the socket. */
 MUST_CHECK struct error *ctl_request(struct op *op, const char *socket_path, const char *method,
 	const char *path, json_t *body, struct ctl_reply *ret_reply);
 
-/* The exit code that says what went wrong: 64 usage, 66 a file that is not there, 69 no server
- * answers, else 1. */
+/* Maps an error to an exit code: 64 for usage, 66 for a missing file, 69 if no server responds, and
+ * otherwise 1. */
 int ctl_exit_code(const struct error *err);
 
-/* The same, for a command: prints what went wrong, and returns the exit code that says it (0 when
- * nothing did). The reply is the caller's to release in any case. */
+/* Like ctl_request, but prints any error and returns its exit code, or 0. The caller must always
+ * release the reply. */
 int ctl_ask(struct op *op, const char *socket_path, const char *method, const char *path,
 	json_t *body, struct ctl_reply *ret_reply);
 
-/* Asks for the pages behind `after` (NULL: from the first one) and lets `visit` see each answer:
- * one of them is in memory at a time. `path` ends in '?' or '&'. A list that breaks off is an
+/* Requests the pages after the cursor `after` (NULL: from the start), and calls `visit` for each.
+ * Only one page is in memory at a time. `path` ends in '?' or '&'. An interrupted listing is an
  * error. */
 typedef struct error *(*ctl_page_visitor)(struct op *op, json_t *page, void *context);
 MUST_CHECK struct error *ctl_each_page(struct op *op, const char *socket_path, const char *method,
 	const char *path, const char *after, ctl_page_visitor visit, void *context);
 
-/* Appends "name=value&", percent-encoded; nothing for a value that is NULL. */
+/* Appends "name=value&", percent-encoded, unless `value` is NULL. */
 void ctl_add_argument(struct buf *path, struct arena *arena, const char *name, const char *value);
 
-/* What the server says is wrong; NULL when nothing is. */
+/* Returns the server's error message, or NULL if the request succeeded. */
 const char *ctl_fault(const struct ctl_reply *reply);
 
 /* Percent-encodes everything but the unreserved characters of RFC 3986. */

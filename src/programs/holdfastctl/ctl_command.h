@@ -17,14 +17,14 @@ struct ctl {
 	bool wants_help, wants_version, wants_json;
 	const char *socket_path;
 	const char *data;
-	const char *config_path; /* of the server; NULL: the usual one */
+	const char *config_path; /* the server's configuration; NULL: the default */
 
 	const struct ctl_command *command;
 	char **arguments; /* without the command's words and options; NULL follows the last */
 	int argument_count;
 	json_t *options;        /* the typed values, by names such as "--since" */
 	json_t *query, *body;   /* for the first route; body NULL: none is sent */
-	struct ctl_parts parts; /* of a long list: what has been printed */
+	struct ctl_parts parts; /* what has been printed of a long list */
 };
 
 /* Rows with the same words are forms of one command. The first whose syntax fits is run. */

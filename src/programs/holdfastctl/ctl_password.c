@@ -47,7 +47,7 @@ static bool ask_once(char ret_password[CTL_PASSWORD_SIZE])
 	return is_there;
 }
 
-/* Who cannot see what he types, types it twice. */
+/* Asks twice, because the terminal does not echo. */
 static bool ask(char ret_password[CTL_PASSWORD_SIZE], bool *ret_differs)
 {
 	char again[CTL_PASSWORD_SIZE] = "";

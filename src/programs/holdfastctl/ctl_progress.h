@@ -1,18 +1,18 @@
 #pragma once
 
-/* A line on the terminal that says how far a command is. Where nobody looks there is none. */
+/* A progress line. It is shown only on a terminal. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct ctl_progress {
-	uint64_t tell_ns; /* not again before */
+	uint64_t next_update_ns; /* the earliest time of the next update */
 	bool has_line;
 };
 
-/* "1234 messages": at most twice a second. */
+/* Shows a count such as "1234 messages", at most twice a second. */
 void ctl_progress_report(struct ctl_progress *progress, uint64_t number, const char *unit);
 void ctl_progress_show(struct ctl_progress *progress, const char *text);
 
-/* Before anything else is said there. */
+/* Call it before printing anything else to the terminal. */
 void ctl_progress_end(struct ctl_progress *progress);

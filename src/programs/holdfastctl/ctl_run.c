@@ -5,7 +5,7 @@
 
 #include "programs/holdfastctl/help.h"
 
-/* Rows of a list that are held at a time. */
+/* The maximum number of a list's rows in memory. */
 #define ROWS_MAX 2000
 
 const char *ctl_text_of(const json_t *object, const char *name)
@@ -187,7 +187,7 @@ int ctl_add_up(struct ctl *ctl, const char *item, json_t *totals)
 
 struct reading {
 	struct ctl *ctl;
-	struct ctl_reply *reply; /* what came so far, but for the rows that have been printed */
+	struct ctl_reply *reply; /* the merged pages, less the rows already printed */
 };
 
 static struct error *merge_page(struct op *op, json_t *page, void *context)

@@ -154,7 +154,7 @@ static void add_field(struct libscols_table *table, const char *title, const cha
 	add_cell(line, 1, text);
 }
 
-/* Sentences, such as what there is to mend: each has a line of its own. */
+/* An array of sentences, such as findings, is printed one per line. */
 static bool has_sentences(json_t *value)
 {
 	const char *first = json_string_value(json_array_get(value, 0));

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Answers of the server as tables for people. */
+/* Prints the server's responses as tables. */
 
 #include <jansson.h>
 
@@ -8,32 +8,32 @@
 
 struct ctl_column {
 	const char *title;
-	const char *path; /* "quota.bytes": fields within fields */
-	/* A limit of 0 is none, and shown so. */
+	const char *path; /* a dotted path into the item, such as "quota.bytes" */
+	/* The two kinds of limit show 0 as no limit. */
 	enum { CTL_TEXT, CTL_NUMBER, CTL_LIMIT, CTL_SIZE, CTL_SIZE_LIMIT, CTL_DATE } kind;
 	/* This and all later columns: scripts rely on those that were released. */
 	bool is_for_terminal;
 };
 
-/* One line for each item of `list`; columns end with a NULL title. */
+/* Prints a line for each item of `list`. The last column has a NULL title. */
 void ctl_print_table(json_t *list, const struct ctl_column *columns);
 
-/* A list that is too long to be held is printed part by part. Zeroed before the first. */
+/* The state of a long list that is printed in parts. Zero it before the first part. */
 #define CTL_COLUMNS_MAX 16
 struct ctl_parts {
 	bool has_begun;
-	size_t widths[CTL_COLUMNS_MAX]; /* of the table's columns so far */
+	size_t widths[CTL_COLUMNS_MAX]; /* the columns' widths so far */
 };
 
 void ctl_print_table_part(struct ctl_parts *parts, json_t *list, const struct ctl_column *columns);
 
-/* The same for programs: {"name": [items…], …}. The last part has the fields that stand beside the
- * list in `rest`; it is NULL before that. */
+/* Prints one part of {"name": [items…], …}. `rest` is NULL until the last part, where it holds the
+ * object's other fields. */
 void ctl_print_json_part(
 	struct ctl_parts *parts, const char *name, const json_t *list, json_t *rest);
 
-/* One line for each field of the object: name and value. "…_us" is shown as a date, without the
- * "_us". */
+/* Prints each field's name and value on a line. A field named "…_us" is shown as a date, without
+ * that suffix. */
 void ctl_print_fields(json_t *object);
 
 void ctl_print_json(json_t *json);

@@ -7,7 +7,8 @@
 #include "storage/consistency/levels.h"
 #include "net/net.h"
 
-/* Who renews certificates by a program does so a month before, or more seldom than that. */
+/* ACME clients renew about a month ahead, so two weeks means that renewal has failed or is
+ * manual. */
 #define ENDS_SOON_US (14 * 24 * 3600 * US_PER_S)
 
 const char *advice_on_end(struct arena *arena, uint64_t end_us)
@@ -26,7 +27,8 @@ const char *advice_on_end(struct arena *arena, uint64_t end_us)
 static const char *on_certificates(struct op *op, const struct config *config)
 {
 	uint64_t end_us;
-	/* With tls.self_sign it may be that there is none yet; server_check tells of all else. */
+	/* With tls.self_sign the certificate may not exist yet. server_check reports every other
+	 * problem. */
 	if (access(config_value(config, "tls.certificate"), F_OK) != 0 ||
 		net_check_certificates(op, &end_us))
 		return NULL;

@@ -196,7 +196,7 @@ static struct error *send_mail(struct op *op, struct health_notice *notice,
 	return NULL;
 }
 
-static struct error *tell(
+static struct error *report_failure(
 	struct op *op, struct health_notice *notice, const struct health_report *report)
 {
 	size_t counts[NEWS_NONE + 1] = {0};
@@ -257,7 +257,7 @@ static struct error *look(struct op *op, void *context, uint64_t *ret_pause_ns)
 	if (health_ping_url && !report.count)
 		ping(op, notice);
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_MS * NS_PER_MS;
-	struct error *err = health_notify_after_ms ? tell(op, notice, &report) : NULL;
+	struct error *err = health_notify_after_ms ? report_failure(op, notice, &report) : NULL;
 	if (err && !notice->mail_fails)
 		log_warn(op, "health-notice-failed", FIELD_ERROR(op, err));
 	notice->mail_fails = err != NULL;

@@ -25,7 +25,7 @@
 #include "users/activity/report_child.h"
 #include "programs/runtime/memory_plan.h"
 
-/* Debian 12's headers are older than the call. */
+/* Debian 12's headers predate this prctl. */
 #ifndef PR_FUTEX_HASH
 #define PR_FUTEX_HASH 78
 #define PR_FUTEX_HASH_SET_SLOTS 1
@@ -113,7 +113,7 @@ static int complain(struct op *op, const struct error *err)
 	return err->kind == ERR_INVALID ? EX_CONFIG : EXIT_FAILURE;
 }
 
-/* What is doubtful, but no fault. */
+/* Reports settings that are valid but doubtful. */
 static void advise(struct op *op, const struct config *config, bool is_starting)
 {
 	const char *lines[ADVICE_MAX];
@@ -131,7 +131,7 @@ static void advise(struct op *op, const struct config *config, bool is_starting)
 
 static atomic_bool has_failed;
 
-/* Ends like a wish to stop, with another exit code. */
+/* Shuts down as for SIGTERM, but with a failing exit code. */
 static void stop_because(const char *reason)
 {
 	has_failed = true;
@@ -178,7 +178,8 @@ static void run_until_told(const sigset_t *signals, struct config *config, struc
 	}
 }
 
-/* Signals come to this thread alone: blocked before any other is there. */
+/* Called before any other thread starts. They all inherit the mask, so only the main thread
+ * receives these signals. */
 static void block_signals(sigset_t *ret_signals)
 {
 	sigemptyset(ret_signals);
@@ -250,8 +251,8 @@ static int run(struct op *op, struct config *config, const struct command_line *
 	return serve(op, config);
 }
 
-/* A cache's memory comes from the arena of the thread that filled it, and goes back there: by
- * default there may be eight for each processor, each of which grows as large as all caches. */
+/* Limits glibc's malloc arenas. Freed memory returns to the arena that it came from, so each arena
+ * can grow to the size of all caches, and the default allows eight arenas per CPU. */
 static void bound_arenas(void)
 {
 	long processors = sysconf(_SC_NPROCESSORS_ONLN);
@@ -262,9 +263,9 @@ static void bound_arenas(void)
 	mallopt(M_TRIM_THRESHOLD, MIB(8));
 }
 
-/* Recent kernels keep a process's waiting threads in a hash table of its own, sized by the
- * processors: 16 slots on two, for hundreds of workers, and each wake walks a chain. Kernels that
- * refuse the call have one large table for all. */
+/* Recent kernels give each process its own futex hash table, sized by the number of CPUs: 16 slots
+ * on two. With hundreds of workers, every wake-up then walks a long chain. Kernels that reject the
+ * call use one large global table. */
 static void widen_futex_hash(void)
 {
 	(void)prctl(PR_FUTEX_HASH, (unsigned long)PR_FUTEX_HASH_SET_SLOTS, FUTEX_SLOTS, 0UL, 0UL);

@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 
-/* The protocol is one datagram; a library of its own is not worth it. */
+/* The protocol is a single datagram, which does not justify linking libsystemd. */
 void notify_manager(const char *state)
 {
 	const char *path = getenv("NOTIFY_SOCKET");

@@ -89,7 +89,7 @@ struct server {
 	atomic_bool has_old_settings; /* the last reload has failed */
 };
 
-/* A file that a setting names must be there to be read. */
+/* The file that the setting names must be readable. */
 static struct error *check_file(struct op *op, const struct config *config, const char *setting)
 {
 	const char *path = config_value(config, setting);
@@ -103,7 +103,8 @@ static struct error *check_file(struct op *op, const struct config *config, cons
 				  app_config.user, reason));
 }
 
-/* It goes into greetings, trace headers and a certificate: no place for a space or a line's end. */
+/* server.name goes into greetings, trace fields and a certificate, where a space or a line break
+ * would corrupt them. */
 static struct error *check_name(struct op *op, const struct config *config)
 {
 	for (const char *at = config_value(config, "server.name"); *at; at++)
@@ -124,7 +125,7 @@ static struct error *check_tls_policy(struct op *op, const struct config *config
 	return config_fault(op, config, arena_cstr(&op->arena, setting), err->message);
 }
 
-/* With tls.self_sign a certificate that is missing will be made; one that is there must do. */
+/* With tls.self_sign, a missing certificate will be created. An existing one must be valid. */
 static struct error *check_tls(struct op *op, const struct config *config)
 {
 	const char *certificate = config_value(config, "tls.certificate");
@@ -203,7 +204,7 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 		return config_fault(op, config, "user", err->message);
 	err = check_all(op, config);
 	privileges_take_back();
-	/* Read once, at the start. */
+	/* The token is read only at the start, before privileges are dropped. */
 	return err ? err : check_file(op, config, "admin.token_file");
 }
 
@@ -213,7 +214,7 @@ static void engine_failed(void *context, const char *reason)
 	server->fail(reason);
 }
 
-/* Before the server serves, nobody else takes signals from the queue. */
+/* No thread dequeues signals until the server is serving, so a request to stop is still pending. */
 static bool is_told_to_stop(void)
 {
 	sigset_t waiting;
@@ -240,8 +241,8 @@ static struct error *bind_all(struct op *op, struct server *server)
 		&server->admin);
 }
 
-/* Everything that needs root comes first; then what it has made changes hands, also when it failed:
- * the next start finds it, and reads it with fewer rights. */
+/* Does everything that requires root, and then gives the created files to the server's user. It
+ * does that after a failure too, because the next start reads those files without privileges. */
 static struct error *bind_and_drop(struct op *op, struct server *server)
 {
 	TRY(data_directory_open(op, app_config.data, &server->data));
@@ -255,7 +256,7 @@ static struct error *bind_and_drop(struct op *op, struct server *server)
 	return privileges_drop(op, app_config.user);
 }
 
-/* This node's own sessions need no bus; those of others do. */
+/* Notifies this node's sessions directly, and other nodes through the bus. */
 static void account_changed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct server *server = context;
@@ -263,7 +264,8 @@ static void account_changed(void *context, struct account_id account, uint64_t m
 	imap_account_changed(NULL, account);
 	bus_publish(server->bus, &hint);
 	jmap_pusher_account_changed(server->jmap.pusher, account);
-	/* While the bus does not carry hints, what this node does is indexed by itself. */
+	/* A shared index and the consumers normally get their work from the bus. Without it, this
+	 * node queues its own changes. */
 	if (!search_is_shared(server->storage.search) || !bus_is_live(server->bus))
 		search_account_changed(server->storage.search, account);
 	if (!server->bus->reaches_others || !bus_is_live(server->bus))
@@ -364,7 +366,8 @@ static void open_jmap(struct server *server)
 		host.len ? arena_cstr(&server->lifetime.arena, host) : net_server_name());
 }
 
-/* The doors are open by now, and nobody is served yet: whoever knocks waits. */
+/* The listeners are bound but not accepting yet, so clients that connect now wait in the
+ * backlog. */
 static struct error *open_storage(struct op *op, struct server *server)
 {
 	const struct rocksdb_owner owner = {.engine_failed = engine_failed, .context = server};
@@ -528,7 +531,8 @@ static void stop_serving(struct server *server)
 	jmap_server_stop(server->jmap_server);
 	acme_server_stop(server->acme);
 	sessions_stop();
-	/* Connections past their grace need a worker for their last step. */
+	/* The lanes stop last, because closing a connection that outlasted the grace period needs a
+	 * worker. */
 	net_stop(server->net);
 	lanes_stop();
 }

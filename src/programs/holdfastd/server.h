@@ -1,25 +1,26 @@
 #pragma once
 
-/* The server: every part built, each handed its neighbours. One per process. */
+/* Creates the server's components and connects them. There is one server per process. */
 
 #include "base/config/config.h"
 
 struct server;
 
-/* Checks that need more than one setting, or the file system: files are opened with the rights that
- * the server will have, since it reads some of them again. `is_starting` false: whoever checks need
- * not be whoever starts it. ERR_INVALID with file:line. */
+/* Runs the checks that involve several settings or the file system. Files are opened with the
+ * rights that the server will have, because it reads some of them again on a reload. Without
+ * `is_starting`, the current user need not be the one who will start the server. ERR_INVALID names
+ * the file and line. */
 MUST_CHECK struct error *server_check(struct op *op, const struct config *config, bool is_starting);
 
-/* Binds, drops privileges, opens the data and serves. `fail` is called at most once, from any
- * thread, when the server must not go on. */
+/* Binds the listeners, drops privileges, opens the stores and starts serving. `fail` is called at
+ * most once, from any thread, if the server must stop. */
 MUST_CHECK struct error *server_start(struct op *op, const struct config *config,
 	void (*fail)(const char *reason), struct server **ret_server);
 
-/* Takes up reloaded settings. */
+/* Applies reloaded settings. */
 MUST_CHECK struct error *server_reload(struct op *op, struct server *server);
 
-/* Whether it could read its settings again, for whoever asks how it is. */
+/* Records the result of a reload, which health reports. */
 void server_reloaded(struct server *server, bool has_failed);
 
 /* Loads the certificates if their files have changed. */

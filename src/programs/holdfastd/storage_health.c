@@ -52,7 +52,7 @@ static void find_consumers(struct op *op, struct storage *storage, struct health
 					status[i].name, (unsigned long long)status[i].gaps));
 }
 
-/* In time to make room, and when there is none. */
+/* Warns while there is still time to make room. *ret_is_full: the embedded store refuses writes. */
 static const char *find_disk(struct op *op, const struct storage *storage, bool *ret_is_full)
 {
 	*ret_is_full = false;

@@ -16,7 +16,7 @@ static int list_letters(struct ctl *ctl)
 	json_auto_t *answer = json_pack("{s:[]}", "dead_letters");
 	json_auto_t *totals = json_copy(answer); /* shares the list */
 	int code = ctl_add_up(ctl, NULL, totals);
-	/* Half a list looks like a whole one. */
+	/* Print nothing after an error, because a partial list would look complete. */
 	if (!code)
 		ctl_print(ctl, answer);
 	return code;

@@ -22,7 +22,7 @@ struct backup_call {
 	bool wants_json;
 	bool is_full;
 	bool keeps_uidvalidity;
-	char **words; /* behind the verb */
+	char **words; /* the arguments after the verb */
 	int word_count;
 };
 
@@ -36,7 +36,7 @@ static void stop(int signal_number)
 	is_told_to_stop = 1;
 }
 
-/* A checkpoint must not be left behind by a Ctrl-C. */
+/* Ctrl-C must not leave a checkpoint on the server. */
 static void catch_signals(void)
 {
 	const struct sigaction action = {.sa_handler = stop};
@@ -46,7 +46,7 @@ static void catch_signals(void)
 
 struct progress {
 	const struct backup_call *call;
-	const char *checkpoint; /* to be renewed; NULL: there is none */
+	const char *checkpoint; /* the checkpoint to renew; NULL: none */
 	uint64_t bytes;
 	const char *folder; /* that a checkpoint is copied to */
 	uint64_t renew_ns;
@@ -93,9 +93,9 @@ static struct error *tick(struct op *op, void *context, uint64_t bytes)
 	return progress->checkpoint && now_ns >= progress->renew_ns ? renew(op, progress) : NULL;
 }
 
-/* ---- Answers ---- */
+/* ---- Output ---- */
 
-/* Takes the object. */
+/* Takes ownership of `json`. */
 static void print(const struct backup_call *call, json_t *json)
 {
 	if (call->wants_json)
@@ -115,9 +115,9 @@ static json_t *manifest_json(const struct backup_manifest *manifest)
 		(json_int_t)manifest->copied_bytes);
 }
 
-/* ---- Taking one ---- */
+/* ---- Taking a backup ---- */
 
-/* When it was taken, in UTC and to the microsecond: ids come in the order of time. */
+/* A backup's id is its time in UTC, to the microsecond, so ids sort chronologically. */
 static const char *id_of(struct arena *arena, uint64_t taken_us)
 {
 	time_t seconds = (time_t)(taken_us / US_PER_S);
@@ -142,7 +142,8 @@ static struct error *copy_checkpoint(struct op *op, const struct backup_call *ca
 		.folder = folder->path,
 		.checkpoint = text_of(op, point, "id"),
 		.renew_ns = clock_monotonic_ns() + RENEW_EVERY_NS};
-	/* While it was held no content was removed. */
+	/* A final renewal confirms that the checkpoint never expired, so no content was collected
+	 * during the copy. */
 	const struct file_watch watch = {.tick = tick, .confirm = renew, .context = &progress};
 	const struct backup_source sources[] = {
 		{.folder = text_of(op, point, "folder"), .prefix = ""},
@@ -191,7 +192,7 @@ static struct error *take(
 		err = copy_checkpoint(op, call, &folder, point, ret_manifest);
 		if (!err && id)
 			report_saved(op, call, id);
-		/* What is left is dropped by the server when its time has passed. */
+		/* If this fails, the server deletes the checkpoint when it expires. */
 		struct error *left = ask(op, call, "DELETE",
 			arena_printf(&op->arena, "v1/checkpoints/%s", id ? id : ""), &gone);
 		if (left)
@@ -215,7 +216,7 @@ static int take_backup(struct backup_call *call)
 	return EXIT_SUCCESS;
 }
 
-/* ---- What is in a folder ---- */
+/* ---- Listing a backup folder ---- */
 
 static const struct ctl_column columns[] = {{"BACKUP", "backup", CTL_TEXT},
 	{"TAKEN", "taken_us", CTL_DATE}, {"VERSION", "version", CTL_TEXT},

@@ -30,7 +30,7 @@ struct job {
 	struct run_reading reading;
 	bool is_newest;
 	struct storage *storage;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the members below */
 	struct ctl_progress line;
 	struct account_repair_report checked;
 	uint64_t created, queued;

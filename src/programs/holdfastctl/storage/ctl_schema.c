@@ -13,7 +13,7 @@
 #include "programs/runtime/storage.h"
 
 #define CONNECT_TIMEOUT_MS 60000
-/* A table takes seconds where hosts are many and busy. */
+/* Creating one table takes seconds in a large or busy cluster. */
 #define SCHEMA_TIMEOUT_MS 300000
 
 static struct error *check(
@@ -38,7 +38,7 @@ static struct error *create(
 	return check(op, cluster, options);
 }
 
-/* A keyspace that is not there is made by `create` alone: it takes its replication for good. */
+/* Only `create` makes a missing keyspace, because that step chooses the replication. */
 static struct error *upgrade(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {

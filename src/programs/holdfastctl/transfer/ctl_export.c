@@ -28,7 +28,7 @@ struct export_call {
 	struct maildir_writer maildir;
 	bool writes_flags;         /* in an mbox */
 	struct buf keywords;       /* heap: all that the mailbox uses, for X-IMAPbase */
-	const char *manifest_path; /* NULL: none is wanted */
+	const char *manifest_path; /* NULL: no manifest is written */
 	FILE *manifest;            /* in the form of holdfastctl/transfer/import_manifest.h */
 	bool must_stop;            /* the server or the manifest failed, not just one folder */
 	uint64_t written, skipped, failed;
@@ -45,13 +45,13 @@ struct exported {
 typedef struct error *(*message_visitor)(
 	struct op *op, struct export_call *call, struct exported *message);
 
-static void tell(struct export_call *call, const char *what, const char *why)
+static void report_failure(struct export_call *call, const char *what, const char *why)
 {
 	call->failed++;
 	import_print(&call->progress, what, why);
 }
 
-/* ERR_UNAVAILABLE: no server, or it says no. */
+/* ERR_UNAVAILABLE: the server is unreachable or has rejected the request. */
 static struct error *ask(
 	struct op *op, struct export_call *call, const char *path, struct ctl_reply *ret_reply)
 {
@@ -84,7 +84,7 @@ static struct error *write_to_maildir(
 	TRY(maildir_writer_add(op, &call->maildir, name_of(&op->arena, message), message->content,
 		message->flags, message->received_us, &dropped));
 	if (dropped.len)
-		tell(call, call->maildir.directory,
+		report_failure(call, call->maildir.directory,
 			arena_printf(&op->arena,
 				"no Maildir keyword letter is free, so UID %u is exported "
 				"without " SLICE_FMT,
@@ -173,7 +173,8 @@ static struct error *export_message(
 	if (call->must_stop)
 		return err;
 	if (err) {
-		tell(call, arena_printf(&op->arena, "UID %u in %s", message->uid, call->folder),
+		report_failure(call,
+			arena_printf(&op->arena, "UID %u in %s", message->uid, call->folder),
 			err->message);
 		return NULL;
 	}
@@ -237,7 +238,7 @@ static struct error *export_to_maildir(struct op *op, struct export_call *call, 
 	maildir_writer_done(&call->maildir);
 	if (!err || call->must_stop || call->mailbox)
 		return err;
-	tell(call, path, err->message);
+	report_failure(call, path, err->message);
 	return NULL;
 }
 
@@ -258,7 +259,7 @@ static struct error *run_maildir(struct op *op, struct export_call *call)
 	return err;
 }
 
-/* A file that is there already is left alone; one that is not whole is taken away. */
+/* Never overwrites an existing file, and removes an incomplete one. */
 static struct error *run_mbox(struct op *op, struct export_call *call)
 {
 	int file = open(call->target, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

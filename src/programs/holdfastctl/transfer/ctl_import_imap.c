@@ -9,7 +9,7 @@
 #include "programs/holdfastctl/ctl_run.h"
 #include "base/text_file.h"
 
-/* Certificates of whoever signs: more is not one server's. */
+/* Enough for the CA certificates of one server, but not for a system's bundle. */
 #define CERTIFICATES_MAX KIB(16)
 #define TOKEN_MAX KIB(16)
 

@@ -14,33 +14,33 @@
 #include "format/user_sheet.h"
 #include "programs/holdfastctl/users/ctl_user_sheet.h"
 
-/* Users that go in one request, which the server adds several at once. */
+/* Users per request. The server adds them concurrently. */
 #define BATCH_MAX 1000
-/* Fewer of those whose password comes in the clear: a request is to take seconds, and hashing
- * takes tens of milliseconds. */
+/* Users with a plaintext password per request. A hash takes tens of milliseconds, and a request
+ * should take only seconds. */
 #define PASSWORDS_MAX 100
-/* What a request takes, in characters. */
+/* The API's limits, in characters. */
 #define ADDRESS_MAX 320
 #define HASH_MAX 1000
 #define USERS_FILE_MAX MIB(1024)
 
 struct user_import {
 	const char *socket_path;
-	const char *domain;      /* of users without one; NULL: there is to be none */
-	bool makes_domains;      /* those that are missing */
-	uint64_t line;           /* that is read */
-	struct hash_map domains; /* those met: &is_there or &is_missing */
+	const char *domain;      /* for names without a domain; NULL: they are errors */
+	bool makes_domains;      /* create missing domains */
+	uint64_t line;           /* the current line's number */
+	struct hash_map domains; /* name -> &is_there or &is_missing */
 	json_t *batch;
-	uint64_t lines[BATCH_MAX]; /* of the users in it */
+	uint64_t lines[BATCH_MAX]; /* the line of each user in the batch */
 	struct hash_map in_batch;
-	size_t passwords; /* in it, in the clear */
+	size_t passwords; /* plaintext passwords in the batch */
 	uint64_t added, there, failed;
 	struct ctl_progress progress;
 };
 
 static char is_there, is_missing;
 
-static void tell(struct user_import *import, uint64_t line, const char *what)
+static void report_failure(struct user_import *import, uint64_t line, const char *what)
 {
 	import->failed++;
 	ctl_progress_end(&import->progress);
@@ -54,9 +54,9 @@ static void warn(struct user_import *import, struct slice address, const char *w
 		(unsigned long long)import->line, SLICE_ARG(address), what);
 }
 
-/* ---- domains ---- */
+/* ---- Domains ---- */
 
-/* *ret_fault: what the server says against it; NULL: nothing. */
+/* *ret_fault is the server's error message, or NULL. */
 static struct error *make_domain(struct op *op, const struct user_import *import,
 	struct slice domain, const char **ret_fault)
 {
@@ -88,14 +88,14 @@ static struct error *look_for_domain(
 		TRY(make_domain(op, import, domain, &fault));
 	*ret_is_there = !fault;
 	if (fault)
-		tell(import, import->line,
+		report_failure(import, import->line,
 			arena_printf(&op->arena,
 				"the domain " SLICE_FMT ": %s; its users are skipped",
 				SLICE_ARG(domain), fault));
 	return NULL;
 }
 
-/* Asks once for each, and tells once of one that is missing. */
+/* Caches the result, so that each domain is looked up once and a missing one is reported once. */
 static struct error *know_domain(
 	struct op *op, struct user_import *import, struct slice domain, bool *ret_is_there)
 {
@@ -109,15 +109,15 @@ static struct error *know_domain(
 	return NULL;
 }
 
-/* ---- users ---- */
+/* ---- Users ---- */
 
-static void tell_failed(struct op *op, struct user_import *import, const json_t *failed)
+static void report_failed_users(struct op *op, struct user_import *import, const json_t *failed)
 {
 	for (size_t i = 0; i < json_array_size(failed); i++) {
 		const json_t *item = json_array_get(failed, i);
 		json_int_t index = json_integer_value(json_object_get(item, "index"));
 		if (index >= 0 && index < BATCH_MAX)
-			tell(import, import->lines[index],
+			report_failure(import, import->lines[index],
 				arena_printf(&op->arena, "%s: %s",
 					ctl_text_of(json_array_get(import->batch, (size_t)index),
 						"address"),
@@ -144,7 +144,7 @@ static struct error *send_batch(struct op *op, struct user_import *import)
 	}
 	import->added += (uint64_t)json_integer_value(json_object_get(reply.json, "added"));
 	import->there += (uint64_t)json_integer_value(json_object_get(reply.json, "there_already"));
-	tell_failed(op, import, json_object_get(reply.json, "failed"));
+	report_failed_users(op, import, json_object_get(reply.json, "failed"));
 	json_decref(reply.json);
 	json_array_clear(import->batch);
 	import->passwords = 0;
@@ -177,14 +177,15 @@ static struct error *add_to_batch(struct op *op, struct user_import *import, str
 		"quota", "bytes", (json_int_t)line->quota.bytes, "count",
 		(json_int_t)line->quota.count, "enabled", !line->is_disabled);
 	if (!user) {
-		tell(import, import->line, "it is not UTF-8");
+		report_failure(import, import->line, "it is not UTF-8");
 		return NULL;
 	}
 	if (!err)
 		json_object_set_new(
 			user, "password_hash", json_stringn(line->hash.ptr, line->hash.len));
 	err = NULL;
-	/* The same user twice at once would be made twice. */
+	/* The server adds a batch concurrently, so a repeated address must go into the next
+	 * batch. */
 	if (json_array_size(import->batch) == BATCH_MAX || import->passwords == PASSWORDS_MAX ||
 		hash_map_find(&import->in_batch, address))
 		err = send_batch(op, import);
@@ -221,29 +222,30 @@ static struct error *import_line(struct op *op, struct user_import *import, stru
 	bool has_user, has_domain;
 	struct error *err = passwd_line_parse(op, text, &has_user, &line);
 	if (err)
-		tell(import, import->line, err->message);
+		report_failure(import, import->line, err->message);
 	if (err || !has_user)
 		return NULL;
 	if (!is_utf8(line.user) || !is_utf8(line.hash)) {
-		tell(import, import->line, "it is not UTF-8; save the file as UTF-8");
+		report_failure(import, import->line, "it is not UTF-8; save the file as UTF-8");
 		return NULL;
 	}
 	struct slice address = lower(op, line.user);
 	bool is_whole = slice_find_char(address, '@') < address.len;
 	if (!is_whole && !import->domain) {
-		tell(import, import->line, "the user has no domain; use --domain");
+		report_failure(import, import->line, "the user has no domain; use --domain");
 		return NULL;
 	}
 	/* In /etc/shadow, these are the system's own accounts. */
 	if (!is_whole && line.is_disabled && line.hash.len <= 1) {
-		tell(import, import->line, "the account is locked and has never had a password");
+		report_failure(
+			import, import->line, "the account is locked and has never had a password");
 		return NULL;
 	}
 	if (!is_whole)
 		address = slice_from_cstr(arena_printf(
 			&op->arena, SLICE_FMT "@%s", SLICE_ARG(address), import->domain));
 	if (address.len > ADDRESS_MAX || line.hash.len > HASH_MAX) {
-		tell(import, import->line, "the user or the hash is too long");
+		report_failure(import, import->line, "the user or the hash is too long");
 		return NULL;
 	}
 	TRY(know_domain(
@@ -293,7 +295,7 @@ static struct error *import_text(struct op *op, struct user_import *import, stru
 	return err;
 }
 
-/* ---- export ---- */
+/* ---- Export ---- */
 
 static struct slice text_of(const json_t *object, const char *name)
 {
@@ -321,7 +323,7 @@ static struct error *print_page(struct op *op, json_t *page, void *context)
 	return NULL;
 }
 
-/* ---- commands ---- */
+/* ---- Commands ---- */
 
 /* A file that is named like a spreadsheet gets that reader's errors, unless it has the colons of a
  * passwd-file. */

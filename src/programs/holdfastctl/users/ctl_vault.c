@@ -144,7 +144,7 @@ static int cannot_write(const char *name)
 	return EX_CANTCREAT;
 }
 
-/* A file that is there already is left alone. */
+/* Never overwrites an existing file. */
 static int export_mail(struct ctl *ctl)
 {
 	const char *name = ctl->arguments[1];
