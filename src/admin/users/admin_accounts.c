@@ -384,11 +384,12 @@ static struct error *password_given(
 	if (!password.len == !hash.len)
 		return op_fail(&request->op, ERR_INVALID,
 			"exactly one of \"password\" and \"password_hash\" is required");
-	/* The cost of the most expensive hash can slow down failed logins in every domain. */
+	/* A failed login in any domain also checks the last foreign hash that was used (see
+	 * auth/password.c), so an expensive hash would slow them all. */
 	if (hash.len && request->caller.domain.len)
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
-	return hash.len ? password_take_or_ldap(&request->op, hash, ret_record)
+	return hash.len ? password_import_or_ldap(&request->op, hash, ret_record)
 			: password_make_new(&request->op, password, ret_record);
 }
 

@@ -91,7 +91,7 @@ static struct error *take_password(struct op *op, struct mutex *hashing, const j
 	if (!json_object_get(record, "password_hash"))
 		return NULL;
 	AUTO_LOCK(hashing);
-	return password_take_or_ldap(op, text_of(record, "password_hash"), ret_password);
+	return password_import_or_ldap(op, text_of(record, "password_hash"), ret_password);
 }
 
 /* user_get also finds the user for an address with a +detail, but that address is not an existing
@@ -113,7 +113,7 @@ static bool may_differ(struct op *op, struct slice given, struct slice stored)
 {
 	struct slice text;
 	bool is_clear;
-	return !foreign_hash_take(op, given, &text, &is_clear) && !slice_equal(text, stored);
+	return !foreign_hash_parse(op, given, &text, &is_clear) && !slice_equal(text, stored);
 }
 
 static struct error *add_user(struct op *op, struct batch *batch, size_t index, bool *ret_is_there)
@@ -202,7 +202,7 @@ static void warn_of_short_passwords(struct admin_request *request, const json_t 
 		struct slice password;
 		struct address address;
 		bool is_clear;
-		if (foreign_hash_take(op, text_of(user, "password_hash"), &password, &is_clear) ||
+		if (foreign_hash_parse(op, text_of(user, "password_hash"), &password, &is_clear) ||
 			!is_clear || !password_check_length(op, password) ||
 			address_normalise(
 				op, request->context->accounts, text_of(user, "address"), &address))

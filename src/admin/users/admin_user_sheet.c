@@ -267,7 +267,7 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	const struct sheet_row *row = add->row;
 	if (row->password.len) {
 		if (strchr("{$", *row->password.ptr) &&
-			!foreign_hash_take(op, row->password, &add->secret, &add->is_clear))
+			!foreign_hash_parse(op, row->password, &add->secret, &add->is_clear))
 			return op_fail(op, ERR_INVALID,
 				"the password is a hash; name its column password_hash");
 		add->secret = row->password;
@@ -280,9 +280,9 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	if (import->request->caller.domain.len)
 		return op_fail(op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
-	struct error *err = row->hash.len
-				    ? foreign_hash_take(op, row->hash, &add->secret, &add->is_clear)
-				    : op_fail(op, ERR_INVALID, "the hash is missing");
+	struct error *err =
+		row->hash.len ? foreign_hash_parse(op, row->hash, &add->secret, &add->is_clear)
+			      : op_fail(op, ERR_INVALID, "the hash is missing");
 	if (!err)
 		return add->is_clear ? password_check_length(op, add->secret) : NULL;
 	/* The user's mail must arrive all the same. */

@@ -26,7 +26,7 @@ struct backup_store {
 	bool is_writable;
 	struct seal_keys keys;
 	struct s3_retention retention; /* read when it is first needed */
-	struct mutex lock;             /* of what follows */
+	struct mutex lock;             /* guards the members below */
 	char *readable;                /* an object that has been read */
 	struct hash_map unreadable;    /* by name */
 };

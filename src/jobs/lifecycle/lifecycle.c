@@ -107,6 +107,6 @@ struct error *lifecycle_remove(
 			"the user can no longer log in; repeat the request to finish the removal: "
 			"%s",
 			error_chain(&op->arena, err));
-	/* An import that was under way may have noted more. */
+	/* An import that was running may have added records since they were first removed. */
 	return import_forget(op, life->store, user->account, true);
 }

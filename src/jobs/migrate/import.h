@@ -1,8 +1,8 @@
 #pragma once
 
-/* Takes the mail of another IMAP server into an account, or gives an account's mail to one, step by
- * step, each message once; and compares what is there with what is here. One thread at a time for
- * each `importing`. */
+/* Copies mail from another IMAP server into an account, or from an account to that server, in
+ * resumable steps and each message once. It can also compare the two sides. One thread at a time
+ * may use a struct importing. */
 
 #include "base/setting.h"
 #include "mail/store/store.h"
@@ -15,51 +15,51 @@
 extern const struct setting import_settings[];
 extern const size_t import_setting_count;
 
-/* ---- What is asked for ---- */
+/* ---- The request ---- */
 
 struct import_request {
 	struct slice host;
 	uint16_t port;
 	enum imap_security security;
-	struct slice ca_pem; /* empty: the system's */
+	struct slice ca_pem; /* empty: the system's CA certificates */
 	struct slice user;
 	struct slice act_as; /* empty: the user's own mail */
 	struct slice password;
 	bool is_oauth;     /* the password is an access token */
-	struct slice into; /* a path that all goes under, here or there; empty: none */
+	struct slice into; /* a parent path at the destination; may be empty */
 	/* Of mailboxes as they are called here, without `into`; '*' and '%' as in LIST. Those with
 	 * '!' in front are left out. None: all of the user's own. A shared mailbox needs a pattern
 	 * that does not begin with a wildcard. */
 	struct slice *patterns;
 	size_t pattern_count;
-	/* Whose mail it becomes: the address may be another's when the import comes to it. Nil: the
-	 * address tells, as in requests from before. */
+	/* The target account, because the address may belong to another one by the time that the
+	 * task runs. Nil in requests of older releases, where the address decides. */
 	struct account_id account;
 	bool keeps_uids;
 	uint16_t pop3_port; /* where the UIDLs come from, with the same host and security; 0:
 			       nowhere */
 };
 
-/* With the password: for a task's input alone. */
+/* The encoding includes the password, so use it only for a task's input. */
 struct slice import_request_encode(struct arena *arena, const struct import_request *request);
 bool import_request_decode(
 	struct arena *arena, struct slice bytes, struct import_request *ret_request);
 
-/* "imaps://user@host:993", without anything secret. */
+/* Returns "imaps://user@host:993", without the password. */
 struct slice import_request_source(struct arena *arena, const struct import_request *request);
 
-/* ERR_INVALID: it cannot be asked for so. */
+/* Validates the request; fails with ERR_INVALID. */
 MUST_CHECK struct error *import_request_check(struct op *op, const struct import_request *request);
 
-/* ---- Doing it ---- */
+/* ---- Running it ---- */
 
 enum import_count {
 	IMPORT_MAILBOXES,
-	IMPORT_MESSAGES, /* that were dealt with */
+	IMPORT_MESSAGES, /* processed */
 	IMPORT_ADDED,
-	IMPORT_THERE, /* from an earlier time */
+	IMPORT_THERE, /* copied by an earlier run */
 	IMPORT_FAILED,
-	IMPORT_BYTES, /* of what was added */
+	IMPORT_BYTES, /* of the added messages */
 	IMPORT_DIFFERENCES,
 	IMPORT_UPDATED, /* new flags were applied */
 	IMPORT_MOVED,
@@ -69,7 +69,7 @@ enum import_count {
 
 struct import_report {
 	uint64_t counts[IMPORT_COUNTS];
-	void (*tell)(void *context, struct slice line); /* what people should know */
+	void (*tell)(void *context, struct slice line); /* receives each finding */
 	void *context;
 };
 
@@ -79,51 +79,51 @@ struct import_config {
 	struct mail_store *store;
 	struct accounts *accounts; /* for the names in ACLs */
 	struct account_id account;
-	bool goes_out; /* from here to the other server */
+	bool goes_out; /* export instead of import */
 	bool only_compares;
 	bool syncs; /* an import also applies the source's flag changes and moves */
-	bool (*goes_on)(void *context); /* asked while the source is waited for */
+	bool (*goes_on)(void *context); /* polled while waiting for the source; false cancels */
 	bool (*pace)(void *context, size_t messages);
 	void *context;
 };
 
 struct importing;
 
-/* Copies both. Connects with the first step. */
+/* Copies both arguments. The first step connects. */
 struct importing *importing_new(
 	const struct import_config *config, const struct import_request *request);
 
-/* NULL is fine. */
+/* Accepts NULL. */
 void importing_free(struct importing *importing);
 
-/* From a cursor, heap, empty at first, to the next; *ret_more false: it was the last. Adds to the
- * report. After an error the cursor is as before, and the step can be tried again;
- * ERR_UNAVAILABLE, ERR_TIMEOUT: it will help to wait. */
+/* Does one step, advances the cursor (a heap buffer, empty at first) and adds to the report.
+ * *ret_more is false after the last step. An error leaves the cursor unchanged, so the step can be
+ * repeated; after ERR_UNAVAILABLE or ERR_TIMEOUT that is worth doing later. */
 MUST_CHECK struct error *importing_step(struct op *op, struct importing *importing,
 	struct buf *inout_cursor, struct import_report *report, bool *ret_more);
 
-/* ---- What was put ---- */
+/* ---- Records of copied messages ---- */
 
 struct import_record {
 	struct slice host, user;
-	struct slice mailbox; /* in the source, UTF-8 */
+	struct slice mailbox; /* at the source, in UTF-8 */
 	uint32_t source_uidvalidity, source_uid;
 	struct mailbox_id target;
 	uint32_t uidvalidity, uid; /* here */
 	struct slice sha256;
 	uint64_t size;
-	struct slice flags; /* names with a space between them */
+	struct slice flags; /* separated by spaces */
 	uint64_t received_us;
-	struct slice cursor; /* what is after it comes next */
+	struct slice cursor; /* the `after` that continues from this record */
 };
 
-/* At most `limit` records behind a cursor (empty: from the first); *ret_count below it: these were
- * the last. */
+/* Reads up to `limit` records after a cursor (empty: from the first). Fewer than `limit` means the
+ * end. */
 MUST_CHECK struct error *import_records(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice after, size_t limit,
 	struct import_record **ret_records, size_t *ret_count);
 
-/* All of an account: what is imported afterwards may be there twice. `has_gone`: nothing will be.
- */
+/* Deletes all of the account's import records, so a later import may create duplicates. `has_gone`:
+ * the account has been removed, so there will be no later import. */
 MUST_CHECK struct error *import_forget(
 	struct op *op, struct mail_store *store, struct account_id account, bool has_gone);

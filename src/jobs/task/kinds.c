@@ -271,7 +271,7 @@ static struct error *directory_step(struct op *op, struct task_run *run, bool *r
 	struct slice last = arena_dup(&op->arena, slice_from(cursor, cursor.len > 0));
 	struct buf next = buf_in(&op->arena);
 	size_t count = 0;
-	TRY((what & LISTED_NAMES ? accounts_hold_names : accounts_hold_records)(
+	TRY((what & LISTED_NAMES ? accounts_remove_stale_names : accounts_repair_missing_names)(
 		op, run->accounts, kind, last, &last, &count, &report));
 	if (!count) {
 		what = what & LISTED_NAMES ? (uint8_t)(kind + 1) : (uint8_t)(kind | LISTED_NAMES);

@@ -824,7 +824,7 @@ static void many_names_are_held_a_page_in_a_step(void **state)
 			clock_realtime_us() - 2 * 3600 * US_PER_S, true);
 	do {
 		uint64_t before = report.orphaned;
-		assert_null(accounts_hold_names(
+		assert_null(accounts_remove_stale_names(
 			op, w->accounts, DIRECTORY_USER, last, &last, &count, &report));
 		assert_true(count <= DIRECTORY_PAGE && report.orphaned - before <= count);
 	} while (count);

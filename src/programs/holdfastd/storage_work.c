@@ -19,17 +19,18 @@ METRIC_COUNTER(unfinished_removed, "unfinished_content_removed_total",
 METRIC_COUNTER(reclaim_failures, "reclaim_failures_total", "Garbage collection rounds that failed");
 
 #define WORK_INTERVAL_NS (100 * NS_PER_MS)
-/* What is not cleaned up in this time is in the next round. */
+/* The time budget for removing unfinished content. The next round continues. */
 #define CLEAN_UP_NS (10 * NS_PER_S)
 #define CHECK_CLUSTER_NS (3 * NS_PER_S)
 #define HELP_INTERVAL_NS (20 * NS_PER_MS)
 
-/* While all levels are well nothing tells the prober of the first failure: it looks so often. */
-#define PROBE_LOOK_NS (25 * NS_PER_MS)
-#define NICENESS 5 /* who asks for something comes first */
+/* The prober's polling interval. Nothing wakes it when a consistency level first fails. */
+#define PROBE_INTERVAL_NS (25 * NS_PER_MS)
+#define NICENESS 5 /* client requests have priority */
 
-/* A backup that begins and a server that stops wait for one removal, not for a round. */
-static bool may_reclaim(void *context)
+/* Checked between removals, so that a checkpoint or a shutdown waits for one removal, not for a
+ * whole round. */
+static bool may_collect(void *context)
 {
 	struct storage *storage = context;
 	if (!clock_is_trusted())
@@ -39,8 +40,8 @@ static bool may_reclaim(void *context)
 
 static struct error *compact(struct op *op, struct storage *storage)
 {
-	const struct engine_compaction request = {.goes_on = may_reclaim, .context = storage};
-	if (!may_reclaim(storage))
+	const struct engine_compaction request = {.goes_on = may_collect, .context = storage};
+	if (!may_collect(storage))
 		return &periodic_not_due;
 	struct error *err = engine_compact(storage->engine, op, &request);
 	storage->needs_compaction = err != NULL;
@@ -54,16 +55,16 @@ static struct error *compact(struct op *op, struct storage *storage)
 static struct error *reclaim(struct op *op, struct storage *storage)
 {
 	size_t removed = 0;
-	/* Whoever copies a checkpoint will come for its content. */
+	/* A checkpoint that is being copied still needs the content that it refers to. */
 	if (!checkpoints_begin_removal(storage->checkpoints))
 		return &periodic_not_due;
 	size_t unfinished = 0;
 	const uint64_t deadline_ns = op->deadline_ns;
 	struct error *err = mail_store_collect_garbage(
-		op, storage->mails, mail_settings.grace_ms * 1000, may_reclaim, storage, &removed);
+		op, storage->mails, mail_settings.grace_ms * 1000, may_collect, storage, &removed);
 	op->deadline_ns = clock_monotonic_ns() + CLEAN_UP_NS;
 	struct error *left =
-		may_reclaim(storage)
+		may_collect(storage)
 			? blob_clean_up(storage->blobs, op,
 				  clock_realtime_us() - mail_settings.grace_ms * 1000, &unfinished)
 			: NULL;
@@ -83,7 +84,8 @@ static struct error *reclaim(struct op *op, struct storage *storage)
 static struct error *work(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct storage *storage = argument;
-	/* Others wait for copies of what was committed only where those do not go with it. */
+	/* With Cassandra the priority stays normal: projections are written after the commit there,
+	 * and other operations wait for them. */
 	if (!storage->cluster)
 		thread_be_nice(NICENESS);
 	mail_store_work(op, storage->mails);
@@ -91,7 +93,8 @@ static struct error *work(struct op *op, void *argument, uint64_t *ret_pause_ns)
 	return NULL;
 }
 
-/* Once after the start, which does not wait for it: none of it is a reason not to serve. */
+/* Runs once, in the background after the start, because none of its findings is a reason not to
+ * serve. */
 static void check_cluster(struct storage *storage)
 {
 	AUTO_OP(op, "check Cassandra");
@@ -109,8 +112,8 @@ static struct error *worse_of(struct error *first, struct error *second)
 	return first && (first->kind != ERR_CANCELLED || !second) ? first : second;
 }
 
-/* By itself: a content store that hangs must not hold up what is owed to rows. */
-static struct error *reclaim_now_and_then(struct op *op, void *argument, uint64_t *ret_pause_ns)
+/* It has its own thread, so that a hanging content store cannot delay the projections. */
+static struct error *collect_periodically(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct storage *storage = argument;
 	if (!storage->reclaimed_ns) {
@@ -126,7 +129,7 @@ static struct error *reclaim_now_and_then(struct op *op, void *argument, uint64_
 		return &periodic_not_due;
 	if (!clock_is_trusted())
 		return &periodic_not_due;
-	struct error *err = repositories_expire(op, storage->mails, may_reclaim, storage);
+	struct error *err = repositories_expire(op, storage->mails, may_collect, storage);
 	err = worse_of(err, reclaim(op, storage));
 	/* In a shared database, rows expire whatever this node has removed. */
 	storage->needs_compaction |= storage->engine->is_shared;
@@ -139,7 +142,7 @@ static struct error *reclaim_now_and_then(struct op *op, void *argument, uint64_
 static struct error *probe(struct op *op, void *engine, uint64_t *ret_pause_ns)
 {
 	uint64_t due_ns = levels_probe(op, engine), now_ns = clock_monotonic_ns();
-	*ret_pause_ns = due_ns > now_ns ? MIN_OF(due_ns - now_ns, PROBE_LOOK_NS) : 0;
+	*ret_pause_ns = due_ns > now_ns ? MIN_OF(due_ns - now_ns, PROBE_INTERVAL_NS) : 0;
 	return NULL;
 }
 
@@ -151,7 +154,7 @@ static struct error *watch_sites(struct op *op, void *mails, uint64_t *ret_pause
 	return NULL;
 }
 
-/* Who finds nothing to do, as when one helper does it all, comes again later each time. */
+/* An idle helper backs off exponentially, from HELP_INTERVAL_NS to WORK_INTERVAL_NS. */
 static struct error *help(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct storage_helper *helper = argument;
@@ -161,7 +164,7 @@ static struct error *help(struct op *op, void *argument, uint64_t *ret_pause_ns)
 	return NULL;
 }
 
-/* Where each write is a round trip, one thread could not keep up with many accounts. */
+/* Every write to a cluster is a round trip, so one thread could not keep up with many accounts. */
 static void start_cluster_work(struct storage *storage)
 {
 	periodic_start(&storage->prober, "prober", 0, probe, storage->engine);
@@ -187,7 +190,7 @@ void storage_start(struct storage *storage)
 		.problem = "the removal of deleted and expired mail keeps failing, so its space is "
 			   "not freed; check the content store and the row store",
 		.threshold = 2};
-	periodic_start(&storage->reclaimer, "reclaim", 0, reclaim_now_and_then, storage);
+	periodic_start(&storage->reclaimer, "reclaim", 0, collect_periodically, storage);
 }
 
 void storage_stop_working(struct storage *storage)

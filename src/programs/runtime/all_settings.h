@@ -4,5 +4,4 @@
 
 #include "base/config/config.h"
 
-/* Every setting there is. */
 struct config *server_config_new(void);

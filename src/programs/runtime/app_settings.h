@@ -1,6 +1,6 @@
 #pragma once
 
-/* What concerns the process as a whole. */
+/* Settings of the process as a whole. */
 
 #include "base/setting.h"
 
@@ -23,5 +23,5 @@ extern struct app_config app_config;
 extern const struct setting app_settings[];
 extern const size_t app_setting_count;
 
-/* Makes the log and the clock what the settings say. */
+/* Applies the settings of the log and the clock. */
 void app_apply_settings(void);

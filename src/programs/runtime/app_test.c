@@ -67,7 +67,7 @@ static void the_file_and_the_defaults_fill_every_setting(void **state)
 	assert_string_equal(name, "nobody");
 }
 
-static void each_fault_is_told_with_its_line(void **state)
+static void each_error_names_its_line(void **state)
 {
 	static const struct {
 		const char *text, *message;
@@ -171,7 +171,7 @@ static void then_file_holds(struct world *w, const char *file, const char *text)
 	assert_string_equal(found, text);
 }
 
-/* An older program may go on with a directory until something is used that it does not know. */
+/* An older release can open the directory until a feature that it lacks has been used. */
 static void the_format_is_raised_by_what_needs_it(void **state)
 {
 	struct world *w = *state;
@@ -192,7 +192,7 @@ int main(void)
 #define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		TEST(the_file_and_the_defaults_fill_every_setting),
-		TEST(each_fault_is_told_with_its_line),
+		TEST(each_error_names_its_line),
 		TEST(sections_without_contents_and_empty_files_are_fine),
 		TEST(a_reload_stores_what_may_change_and_names_the_rest),
 		TEST(the_sample_is_a_file_of_defaults),

@@ -30,7 +30,7 @@ HEALTH_SIGNAL(folder_fails, HEALTH_STORAGE, 2,
 #define KEY_SAMPLES 4
 #define PROBES_PER_VERSIONING_CHECK 60
 
-/* How long an object store has to show itself at the start. */
+/* How long the start-up check waits for the object store. */
 #define CHECK_NS (5 * NS_PER_S)
 
 uint64_t content_cache_bytes;
@@ -97,7 +97,7 @@ static struct error *open_s3(struct op *op, struct engine *engine, struct conten
 	return NULL;
 }
 
-/* A file stays on its machine: what other nodes are to read is in the rows that they share. */
+/* Files are local to one machine, so this is not for content that other nodes must read. */
 static struct error *open_local(struct op *op, uint64_t large, const struct data_directory *data,
 	struct engine *engine, struct content_source *source, struct blob_store **ret_blobs)
 {
@@ -159,7 +159,7 @@ struct error *content_open(struct op *op, enum content_store store,
 {
 	struct blob_store *blobs = NULL;
 	TRY(data_directory_need_format(op, data, DATA_FORMAT_THREADS));
-	/* A program that does not know of it would take such content for lost. */
+	/* An older release would take inline content for lost. */
 	if (content_inline_max)
 		TRY(data_directory_need_format(op, data, DATA_FORMAT_INLINE));
 	TRY(open_store(op, store, data, engine, source, &blobs));
@@ -167,8 +167,8 @@ struct error *content_open(struct op *op, enum content_store store,
 		engine->is_shared && !blob_sealed_config.key_file && !source->was_unavailable;
 	struct error *err = may_lack_keys ? require_keys(op, blobs) : NULL;
 	blobs = blob_verified_new(blobs, engine);
-	/* Below the seal, so that what stands among the rows is sealed like the rest; and always,
-	 * since what was stored with another limit is to be read. */
+	/* This layer is below compression and encryption, so those apply to inline content too. It
+	 * is always present, to read content that was stored under another limit. */
 	blobs = blob_inline_new(blobs, engine, content_inline_max);
 	source->stored = blobs;
 	/* Always, too: another node, or an earlier configuration, may have compressed content. */
@@ -177,7 +177,7 @@ struct error *content_open(struct op *op, enum content_store store,
 		blob_store_close(blobs);
 		return err;
 	}
-	/* What is near has caches of its own. */
+	/* Local stores have the caches of RocksDB and the kernel. */
 	bool is_far = (store == CONTENT_S3 || engine->is_shared) && content_cache_bytes;
 	*ret_blobs = is_far ? blob_cache_new(blobs, content_cache_bytes) : blobs;
 	(*ret_blobs)->owner = source->owner;

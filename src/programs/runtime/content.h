@@ -1,18 +1,18 @@
 #pragma once
 
-/* Which store keeps the bytes of messages. */
+/* Chooses and opens the store for message content. */
 
 #include "programs/runtime/data_directory.h"
 #include "storage/blob/blob.h"
 #include "storage/engine/engine.h"
 
-/* As settings name enum blob_compression. */
+/* The names of enum blob_compression in the settings. */
 extern const char *const content_compressions[];
 
-/* content.cache; 0: none. */
+/* content.cache; 0 disables the cache. */
 extern uint64_t content_cache_bytes;
 
-/* content.inline_max; 0: none. */
+/* content.inline_max; 0 disables inline content. */
 extern uint64_t content_inline_max;
 
 enum content_store {
@@ -23,7 +23,7 @@ enum content_store {
 	CONTENT_POSTGRESQL
 };
 
-/* Are the settings of this store right? ERR_INVALID: *ret_setting is the one at fault. */
+/* Validates the store's settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *content_check(
 	struct op *op, enum content_store store, const char **ret_setting);
 
@@ -37,8 +37,8 @@ struct content_source {
 	unsigned probes;
 };
 
-/* A store elsewhere that does not answer is taken all the same, with a warning: only content waits
- * for it. One that answers that it does not know us is an error. */
+/* An unreachable object store is opened with a warning, because only operations on content need it.
+ * One that rejects our credentials is an error. */
 MUST_CHECK struct error *content_open(struct op *op, enum content_store store,
 	const struct data_directory *data, struct engine *engine, struct content_source *source,
 	struct blob_store **ret_blobs);

@@ -26,7 +26,8 @@ static struct error *lock_directory(struct op *op, struct data_directory *direct
 	return op_fail(op, ERR_EXISTS, "another holdfastd is running on %s", directory->path);
 }
 
-/* Written whole under another name first: what is half there would bar the data. */
+/* Writes a temporary file and renames it, because a partly written FORMAT would make the directory
+ * unusable. */
 struct error *data_directory_write_line(
 	struct op *op, const struct data_directory *directory, const char *name, const char *line)
 {
@@ -68,7 +69,7 @@ static struct error *write_format(
 		op, directory, DATA_FORMAT_FILE, arena_printf(&op->arena, "%d", (int)format));
 }
 
-/* *ret_format 0: there is none yet. */
+/* *ret_format is 0 if the file does not exist yet. */
 static struct error *read_format(
 	struct op *op, const struct data_directory *directory, uint32_t *ret_format)
 {

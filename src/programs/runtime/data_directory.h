@@ -1,28 +1,29 @@
 #pragma once
 
-/* The directory that holds a server's data: one process at a time, and a number that says how what
- * is in it is laid out. */
+/* The server's data directory. A lock admits one process at a time, and the file FORMAT has the
+ * version of its layout. */
 
 #include "base/op.h"
 #include "base/uuid.h"
 
-/* What this program reads. */
+/* The highest format that this release reads. */
 #define DATA_FORMAT 6
 
-/* What each feature needs of a program that reads the directory after it was used. */
+/* Using a feature raises the directory's format to its number, so that releases without the feature
+ * refuse the directory. */
 enum data_format {
 	DATA_FORMAT_FIRST = 1,
 	DATA_FORMAT_INLINE = 2,
 	DATA_FORMAT_SEALED = 3,
-	DATA_FORMAT_BY_SIZE = 4, /* large content is in files, whatever content.store says */
-	DATA_FORMAT_SHARED = 5,  /* messages have a part of their content in common */
+	DATA_FORMAT_BY_SIZE = 4, /* large content is in files, regardless of content.store */
+	DATA_FORMAT_SHARED = 5,  /* messages can share a part of their content */
 	DATA_FORMAT_THREADS = 6, /* log entries of format 2, thread ids, the date listing */
 };
 
-/* What else a server keeps in it. */
-#define DATA_ROWS "rows"       /* of the embedded engine */
+/* The directory's entries. */
+#define DATA_ROWS "rows"       /* the embedded engine */
 #define DATA_LEDGER "ledger"   /* consistency/ledger.h */
-#define DATA_CONTENT "content" /* that is in files */
+#define DATA_CONTENT "content" /* content files */
 #define DATA_NODE "NODE"
 #define DATA_FORMAT_FILE "FORMAT"
 #define DATA_RENEWAL "RENEWAL_PENDING" /* exists from a rollback until UIDVALIDITY is renewed */
@@ -32,7 +33,7 @@ enum data_format {
 
 struct data_directory {
 	const char *path;
-	int lock; /* descriptor of the locked file; -1: not open */
+	int lock; /* descriptor of the lock file; -1: not open */
 };
 
 /* Makes the directory (mode 0700) when it is not there, and locks it. ERR_EXISTS: another process
@@ -59,8 +60,8 @@ MUST_CHECK struct error *data_directory_mark_queue(struct op *op, const char *pa
 MUST_CHECK struct error *data_directory_unmark_queue(struct op *op, const char *path);
 bool data_directory_queue_is_restored(struct op *op, const char *path);
 
-/* From now on programs that do not read so high a format refuse the directory. Does nothing when
- * that is so already. */
+/* Raises the directory's format to at least `format`. Releases that do not read it then refuse the
+ * directory. */
 MUST_CHECK struct error *data_directory_need_format(
 	struct op *op, const struct data_directory *directory, enum data_format format);
 void data_directory_close(struct data_directory *directory);
@@ -78,6 +79,6 @@ MUST_CHECK struct error *data_directory_read_line(struct op *op,
 	const struct data_directory *directory, const char *name, bool *ret_found,
 	struct slice *ret_line);
 
-/* The id that this directory has had since it was first used by a node. */
+/* Returns the node's id, which is created at the directory's first use and never changes. */
 MUST_CHECK struct error *data_directory_node_id(
 	struct op *op, const struct data_directory *directory, struct uuid *ret_id);

@@ -13,9 +13,9 @@ static const char *const bus_kinds[] = {[BUS_AUTO] = "auto",
 	[BUS_POSTGRESQL] = "postgresql",
 	NULL};
 
-/* Accounts whose hint may wait within this process. */
+/* The maximum number of accounts with a pending notification on the local bus. */
 #define LOCAL_WAITING 100000
-/* A connection that is being made is no fault yet. */
+/* The bus is reported only after this long, to allow for reconnecting. */
 #define FAULT_AFTER_MS 3000
 
 static struct {

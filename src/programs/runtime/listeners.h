@@ -1,6 +1,6 @@
 #pragma once
 
-/* Which protocol listens where. */
+/* Maps the listen settings to the protocols' listeners. */
 
 #include "base/config/config.h"
 #include "base/setting.h"
@@ -11,7 +11,7 @@
 #include "net/endpoint.h"
 #include "net/net.h"
 
-/* What the front ends work on; filled before anybody is served. */
+/* The services that the front ends use. They are filled in before the first client is served. */
 struct fronts {
 	struct imap_context imap;
 	struct smtp_service smtp;
@@ -38,5 +38,5 @@ MUST_CHECK struct error *listeners_resolve(struct op *op, const struct config *c
 /* "imap.listen 0.0.0.0:143, …", in the arena, for the log. */
 const char *listeners_describe(struct arena *arena, const struct config *config);
 
-/* Binds what the settings name. `fronts` outlives the net. */
+/* Binds the configured addresses. `fronts` must outlive `net`. */
 MUST_CHECK struct error *listeners_bind(struct op *op, struct net *net, struct fronts *fronts);

@@ -33,11 +33,12 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
 	"disabled users stay open; check the row store");
 
 #define ANNOUNCE_EVERY_NS (5 * NS_PER_S)
-/* One poll waits so long; what it missed is asked again in the next round. */
+/* The deadline of one poll. The next round repeats what it missed. */
 #define POLL_TIMEOUT_NS NS_PER_S
 #define POLLED_TOGETHER 64
-/* What is told may be found so much later than the time that it says. */
-#define TOLD_LATE_US (10 * US_PER_S)
+/* A revocation may become visible this long after its timestamp, so each read goes back that
+ * far. */
+#define REVOCATION_LATE_US (10 * US_PER_S)
 
 static struct {
 	uint64_t poll_ms;
@@ -59,17 +60,17 @@ const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 struct neighbours {
 	struct mail_store *store;
 	struct bus *bus;
-	struct op node_op; /* its arena holds the node's texts */
+	struct op node_op; /* its arena holds the strings of `node` */
 	struct node_info node;
 	struct hash_map seen; /* account -> struct seen */
 	struct roster roster;
 	uint64_t announce_ns, polled_ns;
-	uint64_t told;         /* steps of operations */
-	uint64_t ended_us;     /* whose sessions are to end was looked for up to here */
-	struct hash_map ended; /* account -> the time of the last one that was followed */
+	uint64_t published;    /* the trace events published so far */
+	uint64_t ended_us;     /* revocations have been read up to this time */
+	struct hash_map ended; /* account -> time of its last applied revocation */
 	struct periodic job;
-	atomic_bool has_missed; /* hints: all are to be looked at */
-	struct mutex lock;      /* of what follows */
+	atomic_bool has_missed; /* notifications were lost: poll all accounts */
+	struct mutex lock;      /* guards `queue` */
 	struct queue *queue;
 };
 
@@ -78,7 +79,8 @@ struct seen {
 	bool is_watched; /* in this round */
 };
 
-/* True when the account has moved since the last look, or is looked at for the first time. */
+/* Records the account's MODSEQ. Returns true if it has changed since the last poll, or this is the
+ * first poll. */
 static bool has_moved(struct neighbours *neighbours, struct slice key, uint64_t modseq)
 {
 	struct seen *seen = hash_map_find(&neighbours->seen, key);
@@ -91,7 +93,8 @@ static bool has_moved(struct neighbours *neighbours, struct slice key, uint64_t 
 	return moved;
 }
 
-/* At most POLLED_TOGETHER. False: one of them could not be read, and nobody was woken. */
+/* Polls at most POLLED_TOGETHER accounts. Returns false, without waking any session, if one cannot
+ * be read. */
 static bool poll_accounts(
 	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
 {
@@ -115,7 +118,7 @@ static bool poll_accounts(
 	return true;
 }
 
-/* Of accounts that nobody watches any more nothing is kept. */
+/* Forgets the accounts that no session subscribes to any more. */
 static void forget_unwatched(struct neighbours *neighbours, struct arena *arena)
 {
 	struct slice *gone = ARENA_ARRAY(arena, struct slice, neighbours->seen.count + 1);
@@ -133,7 +136,8 @@ static void forget_unwatched(struct neighbours *neighbours, struct arena *arena)
 		free(hash_map_remove(&neighbours->seen, gone[i]));
 }
 
-/* An account that cannot be read does not hide the news of the others. */
+/* If the batch fails, polls its accounts singly, so that one unreadable account does not hide the
+ * changes of the others. */
 static void poll_group(
 	struct neighbours *neighbours, const struct account_id *accounts, size_t count)
 {
@@ -211,21 +215,21 @@ static void announce(struct neighbours *neighbours)
 		log_debug(&op, "announce-failed", FIELD_ERROR(&op, err));
 }
 
-/* What is not told now is told with what comes next. */
-static struct error *tell_steps(struct op *op, struct neighbours *neighbours)
+/* Publishes new trace events. After a failure, the next call includes them again. */
+static struct error *publish_events(struct op *op, struct neighbours *neighbours)
 {
 	struct engine *engine = mail_store_engine(neighbours->store);
 	if (!engine->is_shared)
 		return NULL;
 	op->deadline_ns = clock_monotonic_ns() + POLL_TIMEOUT_NS;
 	struct error *err = trail_publish(
-		op, engine, neighbours->node.id, neighbours->node.name, &neighbours->told);
+		op, engine, neighbours->node.id, neighbours->node.name, &neighbours->published);
 	if (err)
 		log_debug(op, "steps-untold", FIELD_ERROR(op, err));
 	return err;
 }
 
-/* Sessions whose user another node has disabled, removed, or given a new password. */
+/* Ends the sessions of users whom another node has disabled, removed or given a new password. */
 static void end_sessions(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "ended");
@@ -235,11 +239,11 @@ static void end_sessions(struct neighbours *neighbours)
 	if (!engine->is_shared)
 		return;
 	uint64_t now_us = clock_realtime_us();
-	/* After the store was away for long there is more to be read. */
+	/* After a long outage of the store there is more to read, so allow more time. */
 	bool is_behind = now_us > neighbours->ended_us + NODE_ENDED_PERIOD_US;
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
-	struct error *err =
-		node_find_ended(&op, engine, neighbours->ended_us - TOLD_LATE_US, &ended, &count);
+	struct error *err = node_find_ended(
+		&op, engine, neighbours->ended_us - REVOCATION_LATE_US, &ended, &count);
 	health_record(&ended_health, &op, err);
 	if (err) {
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
@@ -248,33 +252,35 @@ static void end_sessions(struct neighbours *neighbours)
 	neighbours->ended_us = now_us;
 	for (size_t i = 0; i < count; i++) {
 		struct slice account = uuid_as_slice(&ended[i].account);
-		void *told = (void *)(uintptr_t)ended[i].at_us;
-		/* Once: by the clock of a node that is ahead, sessions that begin now are older. */
-		if (hash_map_find(&neighbours->ended, account) == told)
+		void *applied = (void *)(uintptr_t)ended[i].at_us;
+		/* Apply each revocation only once. If its node's clock is ahead, even sessions that
+		 * begin now would look older than it. */
+		if (hash_map_find(&neighbours->ended, account) == applied)
 			continue;
-		hash_map_put(&neighbours->ended, account, told);
+		hash_map_put(&neighbours->ended, account, applied);
 		(void)session_disconnect_account(ended[i].account, MIN_OF(ended[i].at_us, now_us));
 	}
 }
 
-/* ---- What the bus tells ---- */
+/* ---- Callbacks of the bus ---- */
 
-/* What a poll has seen is left as it was: where rows come later than hints, it finds them then. */
-static void hear(void *context, const struct bus_notification *hint)
+/* It does not update `seen`. If the notification arrives before the rows are readable here, the
+ * next poll still finds the change. */
+static void on_notification(void *context, const struct bus_notification *hint)
 {
 	(void)context;
 	metric_add(&hints, 1);
 	watch_wake(ID_SLICE(hint->account));
 }
 
-static void hear_of_gap(void *context)
+static void on_gap(void *context)
 {
 	struct neighbours *neighbours = context;
 	neighbours->has_missed = true;
 	periodic_wake(&neighbours->job);
 }
 
-static void tell_bus(void *context, struct slice key, bool is_watched)
+static void subscribe_on_bus(void *context, struct slice key, bool is_watched)
 {
 	struct neighbours *neighbours = context;
 	struct account_id account;
@@ -305,7 +311,7 @@ static void poll_if_due(struct neighbours *neighbours)
 static struct error *exchange_changes(struct op *op, void *neighbours, uint64_t *ret_pause_ns)
 {
 	announce(neighbours);
-	struct error *err = tell_steps(op, neighbours);
+	struct error *err = publish_events(op, neighbours);
 	end_sessions(neighbours);
 	poll_if_due(neighbours);
 	*ret_pause_ns = config.poll_ms * NS_PER_MS;
@@ -331,8 +337,8 @@ struct neighbours *neighbours_start(
 	hash_map_init(&neighbours->seen);
 	hash_map_init(&neighbours->ended);
 	mutex_init(&neighbours->lock);
-	bus_set_watcher(bus, (struct bus_watcher){hear, hear_of_gap, neighbours});
-	watch_listen(tell_bus, neighbours);
+	bus_set_watcher(bus, (struct bus_watcher){on_notification, on_gap, neighbours});
+	watch_listen(subscribe_on_bus, neighbours);
 	periodic_start(&neighbours->job, "neighbours", 0, exchange_changes, neighbours);
 	return neighbours;
 }
@@ -342,7 +348,7 @@ void neighbours_stop(struct neighbours *neighbours)
 	if (!neighbours)
 		return;
 	periodic_stop(&neighbours->job);
-	(void)tell_steps(&neighbours->node_op, neighbours);
+	(void)publish_events(&neighbours->node_op, neighbours);
 	watch_listen(NULL, NULL);
 	struct hash_cursor cursor = {0};
 	void *value;

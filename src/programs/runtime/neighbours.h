@@ -1,8 +1,8 @@
 #pragma once
 
-/* What a node has to do with the others that serve from the same rows: it says that it is there,
- * hears from them what they changed, and looks now and then whether they changed what its own
- * sessions are watching. */
+/* A node's dealings with the other nodes of its store. It sends heartbeats, receives their change
+ * notifications, and polls the accounts that its sessions subscribe to, in case a notification was
+ * lost. */
 
 #include "base/setting.h"
 #include "base/sync.h"
@@ -25,5 +25,5 @@ struct neighbours *neighbours_start(
  * must be done before the queue closes. `neighbours` may be NULL. */
 void neighbours_count_queue(struct neighbours *neighbours, struct queue *queue);
 
-/* Stops and frees, when the bus calls no more; NULL is fine. */
+/* Call it after the bus has stopped. Accepts NULL. */
 void neighbours_stop(struct neighbours *neighbours);

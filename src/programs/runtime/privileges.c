@@ -28,7 +28,8 @@ struct error *privileges_check(struct op *op, const char *user)
 	return find_user(op, user, &found);
 }
 
-/* What root had before it was lent; -1: it was not. */
+/* Root's supplementary groups during privileges_lend; a count of -1 means that it is not in
+ * effect. */
 static gid_t *own_groups;
 static int own_group_count = -1;
 
@@ -65,14 +66,14 @@ void privileges_take_back(void)
 {
 	if (own_group_count < 0)
 		return;
-	/* Root's real user stays root, so none of this can be refused. */
+	/* The real user is still root, so none of these calls can fail. */
 	if (seteuid(0) < 0 || setegid(0) < 0 || setgroups((size_t)own_group_count, own_groups) < 0)
 		abort();
 	free(own_groups);
 	own_group_count = -1;
 }
 
-/* nftw has no argument to hand through; it runs before any other thread. */
+/* nftw passes no context. Globals are safe here, because it runs before any other thread starts. */
 static uid_t new_owner;
 static gid_t new_group;
 
@@ -133,7 +134,7 @@ struct error *privileges_drop(struct op *op, const char *user)
 		setuid(found.pw_uid) < 0)
 		return op_fail(
 			op, ERR_UNAVAILABLE, "cannot switch to user %s: %s", user, strerror(errno));
-	/* If the way back were open, nothing would be dropped. */
+	/* Verify that root cannot be regained. */
 	if (setuid(0) == 0)
 		return op_fail(op, ERR_INTERNAL, "still root after switching to %s", user);
 	return NULL;

@@ -1,25 +1,26 @@
 #pragma once
 
-/* Becoming a user with fewer rights, once everything that needs root is done. */
+/* Drops root's privileges, once everything that requires them is done. */
 
 #include <sys/types.h>
 
 #include "base/op.h"
 
-/* As root, ERR_INVALID without a user, or with one that is not there. Nothing to do otherwise. */
+/* As root, fails with ERR_INVALID unless `user` is set and exists. For another user it does
+ * nothing. */
 MUST_CHECK struct error *privileges_check(struct op *op, const char *user);
 
-/* From here on files are opened with the rights of that user, until privileges_take_back. Before
- * any other thread is there. Nothing to do unless started as root. */
+/* Takes on the user's effective ids until privileges_take_back. Call it before any other thread
+ * starts. It does nothing unless the process runs as root. */
 MUST_CHECK struct error *privileges_lend(struct op *op, const char *user);
 void privileges_take_back(void);
 
-/* Gives the directory and all that is in it to the user. */
+/* Changes the owner of the directory and its contents to the user. */
 MUST_CHECK struct error *privileges_give(struct op *op, const char *user, const char *directory);
 
-/* Whose it is: 0 for root, and for what is not there. */
+/* Returns the owner of the path; 0 if it does not exist. */
 uid_t privileges_owner(const char *path);
 MUST_CHECK struct error *privileges_give_to(struct op *op, uid_t owner, const char *directory);
 
-/* For ever. */
+/* This cannot be undone. */
 MUST_CHECK struct error *privileges_drop(struct op *op, const char *user);

@@ -191,7 +191,7 @@ struct error *storage_check(struct op *op, const char **ret_setting)
 static struct error *open_rows(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, struct storage *storage)
 {
-	/* What is written from now on has seals. */
+	/* Rows are written with checksums, which older releases cannot read. */
 	TRY(data_directory_need_format(op, data, DATA_FORMAT_SEALED));
 	return rocksdb_engine_open(op, data_directory_file(&op->arena, data, DATA_ROWS),
 		&rocksdb_limits, owner, &storage->engine);
@@ -243,7 +243,7 @@ static struct error *open_mail(
 	return NULL;
 }
 
-/* The search index is not among them: it is made anew. */
+/* The search index is left out, because it can be rebuilt. */
 static struct error *open_checkpoints(
 	struct op *op, const struct data_directory *data, struct storage *storage)
 {

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Everything below the front ends: the store of rows, the ledger, content, mailboxes, accounts, and
- * the thread that does their background work. */
+/* Everything below the front ends: the row store, the ledger, content, mailboxes and accounts, with
+ * the threads that do their background work. */
 
 #include "users/directory/accounts.h"
 #include "programs/runtime/content.h"
@@ -27,7 +27,7 @@ struct storage_helper {
 struct storage {
 	struct engine *engine;
 	const char *folder;     /* the data directory */
-	const char *datacenter; /* NULL: the engine knows none */
+	const char *datacenter; /* NULL: the engine has no data centres */
 	struct uuid node;
 	struct rocksdb_owner owner; /* is told when the node must stop */
 	struct ledger *ledger;
@@ -46,7 +46,7 @@ struct storage {
 	struct periodic worker, reclaimer;
 	uint64_t reclaimed_ns; /* the reclaimer's; 0 before its first round */
 	bool needs_compaction;
-	struct cql_cluster *cluster; /* the engine's; NULL: it is no cluster */
+	struct cql_cluster *cluster; /* NULL unless the engine is Cassandra */
 	struct cassandra_options cassandra;
 	struct postgresql_storage *postgresql; /* NULL with another engine */
 	struct periodic prober, site_watcher;
@@ -57,16 +57,16 @@ extern uint64_t storage_gc_interval_ms;
 extern const struct setting storage_settings[];
 extern const size_t storage_setting_count;
 
-/* Are the settings of the chosen stores right? ERR_INVALID: *ret_setting is the one at fault. */
+/* Validates the chosen stores' settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *storage_check(struct op *op, const char **ret_setting);
 
-/* What was opened before a failure is for storage_close. A cluster that does not answer is waited
- * for, until `is_told_to_stop` says so. */
+/* Waits for an unreachable database until `is_told_to_stop` returns true. After a failure, the
+ * caller must still call storage_close. */
 MUST_CHECK struct error *storage_open(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, bool (*is_told_to_stop)(void), struct storage *storage);
 
-/* Opens a directory that was restored, to be looked at: rows of the embedded engine, content where
- * `content_store` says, as content.store names it. Nothing works in it, nothing follows it. */
+/* Opens a restored directory for inspection, with the embedded engine. `content_store` is a value
+ * of content.store. No background work, index or consumer is started. */
 MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_directory *data,
 	const char *content_store, struct storage *storage);
 
@@ -76,7 +76,7 @@ const char *storage_engine_name(void);
 /* Does the database take connections? True for the embedded engine. */
 bool storage_is_in_reach(const struct storage *storage);
 
-/* The data centre that this node is in; empty where the engine knows none. */
+/* Returns this node's data centre, or "" if the engine has none. */
 const char *storage_datacenter(const struct storage *storage);
 
 /* Closes in the order that nothing is used after it is gone. */

@@ -6,13 +6,13 @@
 #include "storage/consistency/levels.h"
 #include "storage/engine/site_orders.h"
 
-/* How long the store of rows has to show itself, each time it is asked at the start. */
+/* The deadline of each attempt to reach Cassandra at start-up. */
 #define OPEN_TIMEOUT_NS (30 * NS_PER_S)
 
 /* In the data directory: the host IDs of the cluster that this node has used. */
 #define IDENTITY_FILE "CASSANDRA_HOSTS"
 
-/* A server's tables must be the ones that this program knows, before it touches them. */
+/* The server must not use tables that differ from this release's schema. */
 static struct error *check_schema(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {

@@ -214,9 +214,9 @@ struct error *access_refresh(struct op *op, struct principal who, struct access_
 	return NULL;
 }
 
-/* The last one may be a child of one before it. They come in the order of their paths, so that a
- * mailbox's first child stands behind it, but INBOX before all. */
-static void note_child(const struct mailbox_list *list)
+/* Marks the parent of the list's last mailbox as having children. The list is sorted by path, so a
+ * mailbox's first child follows it directly. The exception is INBOX, which is always first. */
+static void mark_parent(const struct mailbox_list *list)
 {
 	struct slice path = list->items[list->count - 1].path;
 	const size_t candidates[] = {0, list->count > 1 ? list->count - 2 : 0};
@@ -256,7 +256,7 @@ struct error *access_list(struct op *op, struct principal who, struct account_id
 		ret_list->items[ret_list->count++] = status;
 		if (!is_own) {
 			hide_owners_view(&ret_list->items[ret_list->count - 1]);
-			note_child(ret_list);
+			mark_parent(ret_list);
 		}
 	}
 	return NULL;

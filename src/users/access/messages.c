@@ -53,7 +53,8 @@ struct error *access_append(struct op *op, struct principal who, struct access_a
 	return err;
 }
 
-/* RFC 4314 4: what may not be set is passed over; nothing left of it is refused. */
+/* RFC 4314 4: flags that the user may not set are skipped. The change is refused only if none is
+ * left. */
 static struct error *keep_permitted(
 	struct op *op, const struct access_mailbox *mailbox, struct flag_change *change)
 {

@@ -45,7 +45,7 @@ struct error *access_resolve_name(struct op *op, struct principal who, struct sl
 	struct error *err = access_find_user(op, who, user, &owner);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	/* One's own mailboxes have one name. */
+	/* The user's own mailboxes have no second name in the other users' namespace. */
 	if (err || principal_owns(who, owner.account))
 		return access_no_mailbox(op, name);
 	*ret_name = (struct access_name){owner.account, rest, name};

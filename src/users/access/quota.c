@@ -4,8 +4,8 @@
 
 #include "users/directory/quota_policy.h"
 
-/* The user whose quota root this is: "" is one's own, others have their address. *ret_may: may it
- * be set? ERR_NOT_FOUND: there is none that one may know of. */
+/* Finds the user of a quota root: "" is the principal's own, and any other is an address. *ret_may:
+ * the principal may set it. ERR_NOT_FOUND also hides a root that the principal may not see. */
 static struct error *find_root(struct op *op, struct principal who, struct slice root,
 	struct user_info *ret_user, bool *ret_may)
 {

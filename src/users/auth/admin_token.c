@@ -14,11 +14,11 @@
 #define TOKENS_MAX 1000
 #define SECRET_BYTES 32
 
-/* What was read of the store is believed so long … */
+/* How long the cached tokens are used without reading them again. */
 #define FRESH_NS (5 * NS_PER_S)
-/* … and so long while it cannot be read again. */
+/* How long they are used while the store cannot be read. */
 #define STALE_NS (300 * NS_PER_S)
-/* How exactly it is known when a token was last used. */
+/* A token's last use is written at most this often. */
 #define USE_NOTED_EVERY_US (3600 * US_PER_S)
 
 enum token_row { TOKEN_ROW, USE_ROW };
@@ -27,11 +27,11 @@ struct admin_tokens {
 	struct engine *engine;
 	struct mutex lock;
 	/* Under lock */
-	struct arena arena; /* of what was read */
+	struct arena arena; /* holds `infos` */
 	struct admin_token_info *infos;
 	size_t count;
 	uint64_t read_ns; /* 0: never */
-	uint64_t changes; /* made by this node */
+	uint64_t changes; /* counts this node's changes */
 	struct {
 		struct uuid id;
 		uint64_t used_us, noted_us;
@@ -62,7 +62,7 @@ static struct slice partition(struct arena *arena)
 	return key_shard(arena, 0, 0);
 }
 
-/* ---- reading ---- */
+/* ---- Reading ---- */
 
 static struct error *read_row(struct op *op, const struct engine_row *row,
 	struct admin_token_info *infos, size_t *inout_count)
@@ -80,14 +80,14 @@ static struct error *read_row(struct op *op, const struct engine_row *row,
 		return NULL;
 	}
 	TRY(row_decode(op, &admin_token_use_row, row->value, &use));
-	/* Of a token that was revoked the other row may stay. */
+	/* The use row of a revoked token may be left over; it matches nothing. */
 	for (size_t i = 0; i < *inout_count; i++)
 		if (uuid_equal(infos[i].id, id))
 			infos[i].used_us = use.used_us;
 	return NULL;
 }
 
-/* The rows of tokens come before those of their use. */
+/* Token rows sort before use rows, which read_row relies on. */
 static struct error *read_all(struct op *op, struct admin_tokens *tokens,
 	struct admin_token_info **ret_infos, size_t *ret_count)
 {
@@ -114,7 +114,7 @@ static struct admin_token_info copy(struct arena *arena, const struct admin_toke
 	return copied;
 }
 
-/* With the lock held. */
+/* Replaces the cache. The caller holds tokens->lock. */
 static void remember(
 	struct admin_tokens *tokens, const struct admin_token_info *infos, size_t count)
 {
@@ -134,7 +134,8 @@ static uint64_t age_ns(struct admin_tokens *tokens, uint64_t *ret_changes)
 	return tokens->read_ns ? clock_monotonic_ns() - tokens->read_ns : UINT64_MAX;
 }
 
-/* False: a change was made here since, and what was read may not know of it. */
+/* Returns false, and caches nothing, if this node has changed a token since the read began: the
+ * rows may lack that change. */
 static bool remember_as_of(struct admin_tokens *tokens, uint64_t changes,
 	const struct admin_token_info *infos, size_t count)
 {
@@ -171,16 +172,18 @@ static void forget(struct admin_tokens *tokens)
 	tokens->changes++;
 }
 
-/* ---- when a token was last used ---- */
+/* ---- Last use ---- */
 
-/* With the lock held: true when that is to be written down. */
-static bool note_use(
+/* Records a use in memory, and returns true if it is time to store it. The caller holds
+ * tokens->lock. */
+static bool record_use(
 	struct admin_tokens *tokens, struct uuid id, uint64_t stored_us, uint64_t now_us)
 {
 	size_t at = 0;
 	while (at < tokens->use_count && !uuid_equal(tokens->uses[at].id, id))
 		at++;
-	/* Many of them are of tokens that have gone; the others come again. */
+	/* The table is full, so it has entries of deleted tokens. Start over; live tokens return at
+	 * their next use. */
 	if (at == TOKENS_MAX)
 		tokens->use_count = at = 0;
 	if (at == tokens->use_count) {
@@ -203,7 +206,7 @@ static void write_use(struct op *op, struct admin_tokens *tokens, struct uuid id
 		key_id_row(&op->arena, USE_ROW, id),
 		row_encode_in(&op->arena, &admin_token_use_row, &use), now_us);
 	struct error *err = engine_write(tokens->engine, op, rows.items, rows.count, RELAXED);
-	/* Whoever is let in does not wait for this to be known. */
+	/* The request goes on; the time of the last use is only informative. */
 	if (err)
 		log_debug(op, "admin-token-use-not-written", FIELD_ERROR(op, err));
 }
@@ -217,7 +220,7 @@ static uint64_t last_use(struct admin_tokens *tokens, const struct admin_token_i
 	return info->used_us;
 }
 
-/* ---- what the others call ---- */
+/* ---- Public functions ---- */
 
 static bool find_hash(struct op *op, struct admin_tokens *tokens, const uint8_t *hash,
 	struct admin_token_info *ret_info)
@@ -248,7 +251,7 @@ struct error *admin_token_find(struct op *op, struct admin_tokens *tokens, struc
 		return op_fail(op, ERR_DENIED, "the token has expired");
 	{
 		AUTO_LOCK(&tokens->lock);
-		is_due = note_use(tokens, ret_info->id, ret_info->used_us, now_us);
+		is_due = record_use(tokens, ret_info->id, ret_info->used_us, now_us);
 	}
 	if (is_due)
 		write_use(op, tokens, ret_info->id, now_us);
@@ -307,7 +310,8 @@ static struct error *delete_rows(
 	struct op *op, struct admin_tokens *tokens, const struct admin_token_info *info)
 {
 	struct mutations rows;
-	/* Its maker's clock may have been ahead of ours. */
+	/* The deletion must have a higher version, even if the clock of the creating node was
+	 * ahead. */
 	uint64_t version = MAX_OF(clock_realtime_us(), info->token.created_us + 1);
 	mutations_init(&rows, &op->arena);
 	const uint8_t kinds[] = {TOKEN_ROW, USE_ROW};

@@ -1,9 +1,10 @@
 #pragma once
 
-/* Tokens that let in over HTTP: 256 random bits each, of which the store has but the hash. Each
- * node remembers the tokens for some moments; a token that another node has revoked is refused
- * here when those are over. While the store cannot be read, what was last read of it holds, for a
- * bounded time: administration is needed most then. Any thread. */
+/* Tokens for the admin API over HTTP. Each has 256 random bits, and only its hash is stored.
+ *
+ * A node caches the tokens for five seconds, so a revocation on another node takes effect within
+ * that time. While the store cannot be read, the cache is used for up to five minutes, because an
+ * outage is when administration is needed most. Thread-safe. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/admin.h"
@@ -13,14 +14,15 @@ struct admin_tokens;
 struct admin_token_info {
 	struct uuid id;
 	struct admin_token token;
-	uint64_t used_us; /* about; 0: never, as far as is known */
+	uint64_t used_us; /* approximate; 0: no use is known */
 };
 
 /* Borrows the engine. */
 struct admin_tokens *admin_tokens_new(struct engine *engine);
 void admin_tokens_free(struct admin_tokens *tokens);
 
-/* The token behind "Authorization: Bearer …"; ERR_DENIED: there is none, or it has expired. */
+/* Finds the token whose secret followed "Authorization: Bearer". ERR_DENIED: it is unknown or has
+ * expired. */
 MUST_CHECK struct error *admin_token_find(struct op *op, struct admin_tokens *tokens,
 	struct slice secret, struct admin_token_info *ret_info);
 
@@ -28,7 +30,8 @@ MUST_CHECK struct error *admin_token_find(struct op *op, struct admin_tokens *to
 MUST_CHECK struct error *admin_token_list(struct op *op, struct admin_tokens *tokens,
 	struct admin_token_info **ret_infos, size_t *ret_count);
 
-/* Fills in the hash and when it was made. *ret_secret is not to be had again. ERR_LIMIT. */
+/* Fills in the token's hash and creation time. *ret_secret cannot be retrieved later. ERR_LIMIT:
+ * there are too many tokens. */
 MUST_CHECK struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct admin_token *token, struct uuid *ret_id, struct slice *ret_secret);
 

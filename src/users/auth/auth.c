@@ -33,14 +33,14 @@ struct sasl_exchange {
 	char *scram_address;             /* NULL: nobody's */
 	struct account_id account;
 	bool has_account;
-	bool is_last_word; /* the mechanism is done; the client is to confirm with an empty answer
-			    */
+	/* The mechanism is done; the client must confirm with an empty response. */
+	bool is_last_word;
 	bool began;
 	const struct mechanism *mechanism; /* static */
 
-	/* During a step: */
+	/* Valid during a step. */
 	struct op *op;
-	struct error *error; /* of the store, met within the library's call */
+	struct error *error; /* a store error that occurred in a callback of the library */
 };
 
 static Gsasl *library;
@@ -59,7 +59,7 @@ struct error *sasl_login(struct op *op, const struct sasl_terms *terms, struct s
 	return admit_password(op, terms, user_name, SLICE_NONE, password, ret_account, ret_outcome);
 }
 
-/* ---- What the library asks for ---- */
+/* ---- Callbacks of libgsasl ---- */
 
 static struct slice property_of(const struct sasl_exchange *exchange, Gsasl_property property)
 {
@@ -75,7 +75,7 @@ static void set_base64(
 	gsasl_property_set(native, property, text.ptr);
 }
 
-/* For who is not to sign in, whatever the password is. */
+/* A random key that no password matches, for a user who must not log in. */
 static struct slice no_key(struct op *op)
 {
 	uint8_t *key = arena_alloc(&op->arena, SHA256_SIZE);
@@ -134,7 +134,7 @@ static int answer_library(Gsasl *context, Gsasl_session *native, Gsasl_property 
 
 struct mechanism {
 	struct slice name;
-	bool asks_name; /* the first challenge asks for nothing but the name */
+	bool asks_name; /* the first challenge only asks for the name */
 	/* For the mechanisms that the library lacks: */
 	bool (*parse_oauth)(
 		struct arena *arena, struct slice input, struct oauth_message *ret_message);
@@ -209,7 +209,8 @@ struct error *sasl_begin(struct op *op, const struct sasl_terms *terms, struct s
 		memcpy(exchange->binding, terms->channel_binding.ptr, terms->channel_binding.len);
 		exchange->terms.channel_binding.ptr = (const char *)exchange->binding;
 	}
-	/* The library asks for the channel binding while it starts. */
+	/* The library asks for the channel binding during the start, so its callback needs the
+	 * op. */
 	exchange->op = op;
 	int rc = gsasl_server_start(
 		library, arena_cstr(&op->arena, mechanism->name), &exchange->native);
@@ -425,7 +426,8 @@ struct error *sasl_step(struct op *op, struct sasl_exchange *exchange, struct sl
 		*ret_output = SLICE("");
 		return step_plain(op, exchange, bytes, ret_outcome);
 	}
-	/* An initial response is the name: it answers the challenge that is not sent then. */
+	/* An initial response is the user's name. Run the library's first step, and discard the
+	 * challenge that asks for it. */
 	if (is_first && exchange->mechanism->asks_name && bytes.len) {
 		TRY(step_library(op, exchange, SLICE(""), ret_output, ret_outcome));
 		if (*ret_outcome != SASL_CONTINUE)

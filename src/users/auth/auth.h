@@ -1,6 +1,6 @@
 #pragma once
 
-/* Who is it? SASL (RFC 4422) for all front ends: PLAIN, LOGIN, SCRAM-SHA-256 and
+/* Authentication by SASL (RFC 4422) for all front ends: PLAIN, LOGIN, SCRAM-SHA-256 and
  * SCRAM-SHA-256-PLUS (RFC 5802, 7677, 9266), OAUTHBEARER (RFC 7628) and XOAUTH2. An exchange takes
  * several commands. Each of its steps may wait for the directory or the OpenID provider, so they
  * run in LANE_LOGIN; only a password hash moves on to LANE_AUTH. */
@@ -10,10 +10,10 @@
 struct session;
 struct sasl_exchange;
 
-/* How this connection may sign in. */
+/* The properties of a connection that decide how it may authenticate. */
 struct sasl_terms {
 	const struct auth_backend *backend;
-	bool is_private;              /* TLS or loopback: passwords may be sent as they are */
+	bool is_private;              /* TLS or loopback, so plaintext passwords are allowed */
 	struct slice channel_binding; /* tls-exporter, or empty */
 	struct session *session;      /* learns who acts for its user; may be NULL */
 	bool may_hash;                /* for sasl_login: the caller runs in LANE_AUTH */
@@ -24,18 +24,19 @@ struct sasl_terms sasl_terms_of(const struct auth_backend *backend, struct sessi
 
 enum sasl_outcome {
 	SASL_CONTINUE,   /* send the output, wait for the next input */
-	SASL_SIGNED_IN,  /* sasl_account tells who */
-	SASL_WRONG,      /* no such user, or not the password: count it as a failure */
+	SASL_SIGNED_IN,  /* success; see sasl_account */
+	SASL_WRONG,      /* unknown user or wrong password: a failed login */
 	SASL_LIMITED,    /* not checked, after too many wrong passwords: a temporary failure */
 	SASL_CANCELLED,  /* the client sent "*" */
-	SASL_MALFORMED,  /* not what the mechanism says */
+	SASL_MALFORMED,  /* the input violates the mechanism's syntax */
 	SASL_NEEDS_HASH, /* not decided: repeat the call in LANE_AUTH */
 };
 
-/* "PLAIN", … allowed under these terms, in the order of preference; NULL-ended, static. */
+/* Returns the mechanisms that the terms allow, in order of preference, as a static NULL-terminated
+ * array. */
 const char *const *sasl_mechanisms(const struct sasl_terms *terms);
 
-/* ERR_INVALID: not a mechanism, or not one that these terms allow. */
+/* ERR_INVALID: the mechanism is unknown, or the terms do not allow it. */
 MUST_CHECK struct error *sasl_begin(struct op *op, const struct sasl_terms *terms,
 	struct slice mechanism, struct sasl_exchange **ret_exchange);
 void sasl_free(struct sasl_exchange *exchange);

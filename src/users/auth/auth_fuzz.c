@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* One who has SCRAM keys that nobody knows the password of. */
+/* Finds a user with SCRAM keys that no known password matches. */
 static struct error *find_login(
 	struct op *op, struct accounts *accounts, struct slice name, struct login *ret_login)
 {
@@ -28,7 +28,7 @@ static struct error *find_salt_key(
 	return name.len ? NULL : op_fail(op, ERR_NOT_FOUND, "no such domain");
 }
 
-/* The first byte chooses a mechanism, each line is one answer: nobody gets in. */
+/* The first byte chooses a mechanism, and each line is one response. No input may log in. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (!size)

@@ -206,7 +206,7 @@ static void login_takes_the_name_as_an_initial_response(void **state)
 	sasl_free(exchange);
 }
 
-static void what_is_wrong_malformed_or_cancelled_is_told_apart(void **state)
+static void wrong_malformed_and_cancelled_are_distinguished(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms private = terms(true, false);
@@ -230,7 +230,7 @@ static void what_is_wrong_malformed_or_cancelled_is_told_apart(void **state)
 	}
 }
 
-static void passwords_in_the_open_are_not_asked_for(void **state)
+static void plaintext_mechanisms_require_a_private_connection(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms open = terms(false, false);
@@ -337,7 +337,7 @@ static void scram_signs_in_with_the_stored_keys_alone(void **state)
 	assert_int_equal(talk(op, &open, "SCRAM-SHA-256", nobody), SASL_WRONG);
 }
 
-static void scram_plus_needs_the_same_line_on_both_ends(void **state)
+static void scram_plus_requires_the_same_channel_binding(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms bound = terms(true, true);
@@ -362,16 +362,16 @@ static enum sasl_outcome sign_in(struct op *op, const char *name, const char *pa
 	return outcome;
 }
 
-/* "a ª", as it was typed: SASLprep would make "a a" of it. By crypt(3). */
+/* "a ª" as typed, and its hash by crypt(3). SASLprep would turn it into "a a". */
 #define TYPED "a \xc2\xaa"
 #define HASH_OF_TYPED "$5$JKdXX/bfoPORH1Tx$MTheHxFAgKI91ZAu.8M2YhVIaPpBDjXH80xk3FcZUxA"
 
-static void another_servers_hash_makes_way_for_ours_with_the_first_sign_in(void **state)
+static void the_first_login_replaces_a_foreign_hash(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms private = terms(true, false);
 	const char *const alice[3] = {"alice@example.org", TYPED};
-	assert_null(password_take(op, SLICE(HASH_OF_TYPED), true, &stored));
+	assert_null(password_import(op, SLICE(HASH_OF_TYPED), true, &stored));
 	assert_int_not_equal(talk(op, &private, "SCRAM-SHA-256", alice), SASL_SIGNED_IN);
 	assert_int_equal(sign_in(op, "alice@example.org", "a a"), SASL_WRONG);
 	assert_int_equal(renewals, 0);
@@ -393,7 +393,7 @@ static struct error *find_and_go_down(
 	return err;
 }
 
-static void who_has_keys_signs_in_though_his_domain_cannot_be_read(void **state)
+static void scram_login_works_while_the_domain_is_unreadable(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms open = terms(false, false);
@@ -402,14 +402,14 @@ static void who_has_keys_signs_in_though_his_domain_cannot_be_read(void **state)
 	assert_int_equal(talk(op, &open, "SCRAM-SHA-256", alice), SASL_SIGNED_IN);
 }
 
-static void who_signs_in_is_in_though_his_hash_cannot_be_replaced(void **state)
+static void login_succeeds_if_the_hash_cannot_be_replaced(void **state)
 {
 	struct op *op = *state;
 	struct sasl_terms private = terms(true, false);
 	struct account_id account;
 	enum sasl_outcome outcome;
 	local.find_login = find_and_go_down;
-	assert_null(password_take(op, SLICE(HASH_OF_TYPED), true, &stored));
+	assert_null(password_import(op, SLICE(HASH_OF_TYPED), true, &stored));
 	assert_null(sasl_login(
 		op, &private, SLICE("alice@example.org"), SLICE(TYPED), &account, &outcome));
 	assert_int_equal(outcome, SASL_SIGNED_IN);
@@ -417,11 +417,12 @@ static void who_signs_in_is_in_though_his_hash_cannot_be_replaced(void **state)
 	assert_true(slice_starts_with(stored.password, SLICE("{CRYPT}")));
 }
 
-/* A wrong password is held against a hash of each kind, and none of it lets anybody in. */
-static void another_users_password_is_nobodys(void **state)
+/* A wrong password is also checked against another user's hash, to equalise the time. A match there
+ * must not log anyone in. */
+static void another_users_password_is_rejected(void **state)
 {
 	struct op *op = *state;
-	assert_null(password_take(op, SLICE(HASH_OF_TYPED), true, &stored));
+	assert_null(password_import(op, SLICE(HASH_OF_TYPED), true, &stored));
 	assert_int_equal(sign_in(op, "alice@example.org", "wrong"), SASL_WRONG);
 	assert_int_equal(sign_in(op, "bob@example.org", TYPED), SASL_WRONG);
 	assert_null(password_make(op, SLICE("hold fast"), true, &stored));
@@ -433,7 +434,7 @@ static void a_hash_of_another_holdfast_knows_the_prepared_password(void **state)
 	struct op *op = *state;
 	struct password_record made;
 	assert_null(password_make(op, SLICE(TYPED), false, &made));
-	assert_null(password_take(op, made.password, true, &stored));
+	assert_null(password_import(op, made.password, true, &stored));
 	assert_int_equal(sign_in(op, "alice@example.org", TYPED), SASL_SIGNED_IN);
 }
 
@@ -446,16 +447,16 @@ int main(void)
 		PREPARED(plain_and_login_take_name_and_password),
 		PREPARED(a_backend_needs_only_verify),
 		PREPARED(login_takes_the_name_as_an_initial_response),
-		PREPARED(what_is_wrong_malformed_or_cancelled_is_told_apart),
-		PREPARED(passwords_in_the_open_are_not_asked_for),
+		PREPARED(wrong_malformed_and_cancelled_are_distinguished),
+		PREPARED(plaintext_mechanisms_require_a_private_connection),
 		PREPARED(scram_is_not_offered_where_the_settings_say_so),
 		PREPARED(a_store_that_is_down_is_no_wrong_password),
 		PREPARED(scram_signs_in_with_the_stored_keys_alone),
-		PREPARED(scram_plus_needs_the_same_line_on_both_ends),
-		PREPARED(another_servers_hash_makes_way_for_ours_with_the_first_sign_in),
-		PREPARED(who_has_keys_signs_in_though_his_domain_cannot_be_read),
-		PREPARED(who_signs_in_is_in_though_his_hash_cannot_be_replaced),
-		PREPARED(another_users_password_is_nobodys),
+		PREPARED(scram_plus_requires_the_same_channel_binding),
+		PREPARED(the_first_login_replaces_a_foreign_hash),
+		PREPARED(scram_login_works_while_the_domain_is_unreadable),
+		PREPARED(login_succeeds_if_the_hash_cannot_be_replaced),
+		PREPARED(another_users_password_is_rejected),
 		PREPARED(a_hash_of_another_holdfast_knows_the_prepared_password),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

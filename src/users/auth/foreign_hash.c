@@ -9,7 +9,7 @@
 
 #include "format/text/encoding.h"
 
-/* A check takes a second or so at the most, and a quarter of a gibibyte. */
+/* These limits keep one check below about a second and 256 MiB. */
 #define ROUNDS_MAX 2000000
 #define SHA_CRYPT_BYTES_MAX (64ULL * ROUNDS_MAX) /* rounds times the password's length */
 #define BCRYPT_COST_MAX 14
@@ -19,10 +19,11 @@
 
 static const char too_costly[] = "verifying it would take too much time or memory";
 
-/* What stands behind "{SCHEME}". `fault`: what is wrong with it, NULL when it can be checked. */
+/* A hash format. `fault` returns what is wrong with the text after "{SCHEME}", or NULL if it can be
+ * checked. */
 struct scheme {
 	struct slice name;
-	struct slice start; /* of the text; empty: any */
+	struct slice start; /* the text's required prefix; may be empty */
 	const char *(*fault)(struct op *op, const struct scheme *scheme, struct slice text);
 	struct error *(*check)(struct op *op, const struct scheme *scheme, struct slice text,
 		struct slice password, bool *ret_matches);
@@ -36,7 +37,7 @@ struct scheme {
 static const char crypt_digits[] =
 	"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 
-/* 0 to 63, or 64 for what is none. */
+/* Returns the digit's value, or 64 if it is no digit. */
 static uint64_t crypt_digit(char c)
 {
 	return slice_find_char(slice_of(crypt_digits, sizeof(crypt_digits) - 1), c);
@@ -88,7 +89,7 @@ static const char *bcrypt_fault(struct slice settings)
 	return cost > BCRYPT_COST_MAX ? too_costly : NULL;
 }
 
-/* Of scrypt: 2 to the power of `log2` blocks of `size` * 128 bytes. */
+/* scrypt needs 2^log2 blocks of `size` * 128 bytes per lane. */
 static const char *scrypt_memory_fault(uint64_t log2, uint64_t size, uint64_t lanes)
 {
 	if (!log2 || !size || !lanes)
@@ -110,7 +111,7 @@ static const char *yescrypt_fault(struct slice settings)
 		crypt_digit(settings.ptr[1]) + 1, crypt_digit(settings.ptr[2]) + 1, 1);
 }
 
-/* Five digits, the lowest first. */
+/* Decodes five digits, least significant first. */
 static uint64_t scrypt_number(struct slice digits)
 {
 	uint64_t number = 0;
@@ -129,7 +130,8 @@ static const char *scrypt_fault(struct slice settings)
 		scrypt_number(slice_range(settings, 6, 11)));
 }
 
-/* Behind the last '$' stand so many digits; what is before them is the method's own. */
+/* `digits` is the length of the part after the last '$'. `fault` validates the parameters before
+ * it. */
 static const struct crypt_method {
 	struct slice start;
 	size_t digits;
@@ -162,7 +164,7 @@ static const char *crypt_fault(struct op *op, const struct scheme *scheme, struc
 	return "unsupported crypt(3) scheme; supported: $1$, $2a$, $2b$, $2y$, $5$, $6$, $7$, $y$";
 }
 
-/* SHA-crypt hashes the password anew in each round, and whoever signs in chooses its length. */
+/* SHA-crypt hashes the whole password in every round, and the client chooses its length. */
 static bool is_too_long_for(struct slice text, struct slice password)
 {
 	uint64_t rounds;
@@ -187,14 +189,14 @@ static struct error *crypt_check(struct op *op, const struct scheme *scheme, str
 		made && strlen(made) == text.len && CRYPTO_memcmp(made, text.ptr, text.len) == 0;
 	explicit_bzero(phrase, password.len);
 	explicit_bzero(data, sizeof(*data));
-	/* ERANGE: longer than any password that it hashes. */
+	/* ERANGE: the password is too long for crypt(3), so it cannot match. */
 	if (made || code == ERANGE)
 		return NULL;
 	return op_fail(op, code == ENOMEM ? ERR_UNAVAILABLE : ERR_CORRUPT,
 		"check a password by crypt: %s", strerror(code));
 }
 
-/* ---- argon2 ---- */
+/* ---- Argon2 ---- */
 
 static bool take_number(struct slice *rest, const char *name, char end, uint64_t *ret_number)
 {
@@ -203,7 +205,7 @@ static bool take_number(struct slice *rest, const char *name, char end, uint64_t
 	       slice_parse_u64(slice_from(part, strlen(name)), ret_number);
 }
 
-/* As argon2 writes them: without padding. */
+/* Argon2 writes base64 without padding. */
 static bool is_bare_base64(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
@@ -223,7 +225,7 @@ static const char *argon_fault(struct op *op, const struct scheme *scheme, struc
 		!take_number(&rest, "t=", ',', &passes) || !take_number(&rest, "p=", '$', &lanes) ||
 		!slice_split(&rest, '$', &salt) || version != ARGON2_VERSION_13)
 		return malformed;
-	/* Eight bytes of salt and four of hash are the least that the library takes. */
+	/* The library requires at least eight bytes of salt and four of hash. */
 	if (salt.len < 11 || rest.len < 6 || !is_bare_base64(salt) || !is_bare_base64(rest) ||
 		!passes || !lanes || memory_kib < 8 * lanes)
 		return malformed;
@@ -246,7 +248,7 @@ static struct error *argon_check(struct op *op, const struct scheme *scheme, str
 	return NULL;
 }
 
-/* ---- digests, and PBKDF2 ---- */
+/* ---- Digests and PBKDF2 ---- */
 
 static bool hex_decode(struct arena *arena, struct slice text, struct slice *ret_bytes)
 {
@@ -261,13 +263,13 @@ static bool hex_decode(struct arena *arena, struct slice text, struct slice *ret
 	return text.len % 2 == 0;
 }
 
-/* The digest, and the salt behind it. */
+/* Decodes the digest and the salt that follows it. */
 static bool digest_parse(struct op *op, const struct scheme *scheme, struct slice text,
 	struct slice *ret_digest, struct slice *ret_salt)
 {
 	struct slice bytes;
 	size_t size = (size_t)EVP_MD_get_size(scheme->digest());
-	/* Dovecot takes either where the length says which it is. */
+	/* Like Dovecot, accept both hex and base64 where the length tells them apart. */
 	bool is_hex = scheme->is_hex || (!scheme->is_salted && text.len == 2 * size);
 	if (is_hex ? !hex_decode(&op->arena, text, &bytes)
 		   : !base64_decode(&op->arena, text, &bytes))
@@ -340,7 +342,7 @@ static struct error *pbkdf2_check(struct op *op, const struct scheme *scheme, st
 	return NULL;
 }
 
-/* ---- schemes ---- */
+/* ---- Schemes ---- */
 
 /* clang-format off */
 static const struct scheme schemes[] = {
@@ -353,7 +355,7 @@ static const struct scheme schemes[] = {
 	{SLICE_INIT("ARGON2ID"), SLICE_INIT("$argon2id$"), argon_fault, argon_check},
 	{SLICE_INIT("ARGON2I"), SLICE_INIT("$argon2i$"), argon_fault, argon_check},
 	{SLICE_INIT("PBKDF2"), SLICE_INIT("$1$"), pbkdf2_fault, pbkdf2_check, EVP_sha1},
-	/* Not of Dovecot: for those that James has made. */
+	/* Dovecot has no such scheme; it is for James's hashes. */
 	{SLICE_INIT("PBKDF2-SHA512"), SLICE_INIT("$1$"), pbkdf2_fault, pbkdf2_check, EVP_sha512},
 	{SLICE_INIT("SSHA512"), SLICE_INIT(""), digest_fault, digest_check, EVP_sha512, true},
 	{SLICE_INIT("SSHA256"), SLICE_INIT(""), digest_fault, digest_check, EVP_sha256, true},
@@ -379,7 +381,7 @@ static bool is_plain(struct slice name)
 	return false;
 }
 
-/* "SSHA.HEX" says how the bytes of a digest are written. */
+/* A suffix, as in "SSHA.HEX", names the digest's encoding. */
 static bool find_scheme(struct slice name, struct scheme *ret_scheme)
 {
 	struct slice encoding = slice_from(name, slice_find_char(name, '.'));
@@ -397,7 +399,7 @@ static bool find_scheme(struct slice name, struct scheme *ret_scheme)
 	return false;
 }
 
-/* "{SCHEME}text"; false when no '}' ends the scheme. */
+/* Splits "{SCHEME}text". False: it has no such form. */
 static bool split(struct slice hash, struct slice *ret_name, struct slice *ret_text)
 {
 	size_t end = slice_find_char(hash, '}');
@@ -406,7 +408,7 @@ static bool split(struct slice hash, struct slice *ret_name, struct slice *ret_t
 	return hash_is_foreign(hash) && end < hash.len;
 }
 
-/* As Dovecot does where nothing says otherwise. */
+/* Without a prefix, the scheme is CRYPT, as in Dovecot, unless the hash is Argon2. */
 static struct slice with_scheme(struct op *op, struct slice given)
 {
 	const char *name = slice_starts_with(given, SLICE("$argon2id$"))  ? "ARGON2ID"
@@ -417,7 +419,7 @@ static struct slice with_scheme(struct op *op, struct slice given)
 	return slice_from_cstr(arena_printf(&op->arena, "{%s}" SLICE_FMT, name, SLICE_ARG(given)));
 }
 
-/* An export writes it as it is, between colons. */
+/* An export writes the hash unescaped into a colon-separated line. */
 static bool fits_a_field(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)
@@ -426,7 +428,7 @@ static bool fits_a_field(struct slice text)
 	return true;
 }
 
-struct error *foreign_hash_take(
+struct error *foreign_hash_parse(
 	struct op *op, struct slice given, struct slice *ret_hash, bool *ret_is_password)
 {
 	struct scheme scheme;

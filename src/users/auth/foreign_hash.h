@@ -1,26 +1,26 @@
 #pragma once
 
-/* Password hashes as other servers keep them: those of crypt(3), and what Dovecot writes with a
- * "{SCHEME}" in front. They were made of the bytes that somebody typed, without SASLprep. Any
- * thread; a check takes tens of milliseconds. */
+/* Password hashes imported from other servers: those of crypt(3), and Dovecot's with a "{SCHEME}"
+ * prefix. They were computed from the typed bytes, without SASLprep. Thread-safe; a check takes
+ * tens of milliseconds. */
 
 #include "base/op.h"
 
-/* With its scheme. */
+/* The maximum length, including the scheme. */
 #define FOREIGN_HASH_MAX 1024
 
-/* A stored hash of ours has no scheme in front. */
+/* Our own hashes are stored without a scheme prefix. */
 static inline bool hash_is_foreign(struct slice stored)
 {
 	return stored.len && stored.ptr[0] == '{';
 }
 
-/* What a hash becomes in the store: with its scheme in front. ERR_INVALID: it has not the form of
- * its scheme, or the scheme is not taken, or a check would cost too much. With {PLAIN} the answer
- * is the password itself, which is not to be stored. */
-MUST_CHECK struct error *foreign_hash_take(
+/* Validates a hash, and returns its stored form, which has a scheme prefix. ERR_INVALID: it is
+ * malformed, its scheme is unsupported, or checking it would cost too much. For {PLAIN},
+ * *ret_is_password is set and *ret_hash is the password itself, which must not be stored. */
+MUST_CHECK struct error *foreign_hash_parse(
 	struct op *op, struct slice given, struct slice *ret_hash, bool *ret_is_password);
 
-/* Of a hash that was taken, and a password without NULs. */
+/* `hash` comes from foreign_hash_parse, and `password` contains no NUL. */
 MUST_CHECK struct error *foreign_hash_check(
 	struct op *op, struct slice hash, struct slice password, bool *ret_matches);

@@ -4,14 +4,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* What is taken can be checked, in any case: nothing of it is too costly or unknown by then. The
- * cheap ones are. */
+/* Every hash that is accepted must be checkable without an error. Only the cheap schemes are
+ * actually checked here. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");
 	struct slice hash, given = slice_of(bytes, size);
 	bool is_password, matches;
-	struct error *err = foreign_hash_take(&op, given, &hash, &is_password);
+	struct error *err = foreign_hash_parse(&op, given, &hash, &is_password);
 	assert(!err || err->kind == ERR_INVALID);
 	if (err || is_password)
 		return 0;

@@ -16,7 +16,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* Made of "hold fast" by crypt(3), libargon2, doveadm pw and Python's hashlib. */
+/* Hashes of "hold fast", made by crypt(3), libargon2, doveadm pw and Python's hashlib. */
 static const char *const hashes[] = {
 	"$1$JQi3KtYj$pzBW120xJuoVfZKl8GaIK1",
 	"$5$XdigzMuRnbK..CLt$bCRPzCPmiy0BmDEA49wP2.AYdTQYhgUQA9fz9ioUtV4",
@@ -73,7 +73,7 @@ static void a_hash_of_each_scheme_knows_its_password(void **state)
 		struct slice hash;
 		bool is_password, matches;
 		struct error *err =
-			foreign_hash_take(op, slice_from_cstr(hashes[i]), &hash, &is_password);
+			foreign_hash_parse(op, slice_from_cstr(hashes[i]), &hash, &is_password);
 		if (err)
 			fail_msg("%s: %s", hashes[i], err->message);
 		assert_false(is_password);
@@ -86,7 +86,7 @@ static void a_hash_of_each_scheme_knows_its_password(void **state)
 	}
 }
 
-static void a_password_in_the_clear_is_told(void **state)
+static void a_plaintext_password_is_recognised(void **state)
 {
 	static const char *const given[] = {
 		"{PLAIN}hold fast", "{CLEARTEXT}hold fast", "{clear}hold fast"};
@@ -94,7 +94,7 @@ static void a_password_in_the_clear_is_told(void **state)
 		struct slice text;
 		bool is_password;
 		assert_null(
-			foreign_hash_take(*state, slice_from_cstr(given[i]), &text, &is_password));
+			foreign_hash_parse(*state, slice_from_cstr(given[i]), &text, &is_password));
 		assert_true(is_password && slice_equal(text, SLICE("hold fast")));
 	}
 }
@@ -136,7 +136,7 @@ static const struct {
 	{"{ARGON2I}$argon2id$v=19$m=65536,t=1,p=1" SALT_AND_HASH, "truncated"},
 	{"{PBKDF2}$1$ab$4000000000$5309c21c19c442b2428d7b79b8dbb3b8836e20d8", "too much"},
 	{"{PBKDF2}$1$ab$5000$5309c21c19c442b2428d7b79b8dbb3b8836e20", "truncated"},
-	/* An export would have a line for somebody else. */
+	/* An export of this hash would inject a line for another user. */
 	{"{PBKDF2}$1$\nboss@example.org:{PLAIN}mine\n$5$F3b7u27tvEObPPhSl7hkm5pyqj4=", "truncated"},
 	{"{PBKDF2}$1$a:b$5$F3b7u27tvEObPPhSl7hkm5pyqj4=", "truncated"},
 	{"{SSHA}F3b7u27tvEObPPhSl7hkm5pyqj4=", "truncated"}, /* without a salt */
@@ -152,7 +152,7 @@ static void what_could_never_be_checked_is_refused_when_it_is_given(void **state
 	for (size_t i = 0; i < ARRAY_SIZE(refused); i++) {
 		struct slice hash;
 		bool is_password;
-		struct error *err = foreign_hash_take(
+		struct error *err = foreign_hash_parse(
 			*state, slice_from_cstr(refused[i].hash), &hash, &is_password);
 		if (!err || err->kind != ERR_INVALID || !strstr(err->message, refused[i].said))
 			fail_msg("%s: %s", refused[i].hash, err ? err->message : "was taken");
@@ -186,7 +186,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 			a_hash_of_each_scheme_knows_its_password, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(a_password_in_the_clear_is_told, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			a_plaintext_password_is_recognised, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			what_could_never_be_checked_is_refused_when_it_is_given, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

@@ -61,11 +61,11 @@ struct ldap_backend ldap_backend_of(struct accounts *accounts, const struct auth
 	};
 }
 
-struct error *password_take_or_ldap(
+struct error *password_import_or_ldap(
 	struct op *op, struct slice hash, struct password_record *ret_record)
 {
 	if (!slice_equal(hash, LDAP_PASSWORD_MARK))
-		return password_take(op, hash, password_wants_scram(), ret_record);
+		return password_import(op, hash, password_wants_scram(), ret_record);
 	*ret_record = (struct password_record){.password = LDAP_PASSWORD_MARK};
 	return NULL;
 }

@@ -16,6 +16,6 @@ struct ldap_backend {
 /* Borrows both. It offers no SCRAM, because a bind needs the password itself. */
 struct ldap_backend ldap_backend_of(struct accounts *accounts, const struct auth_backend *local);
 
-/* password_take() that also accepts the mark of an LDAP user. */
-MUST_CHECK struct error *password_take_or_ldap(
+/* password_import() that also accepts the mark of an LDAP user. */
+MUST_CHECK struct error *password_import_or_ldap(
 	struct op *op, struct slice hash, struct password_record *ret_record);

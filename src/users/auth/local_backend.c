@@ -12,11 +12,10 @@
 #include "base/random.h"
 #include "users/directory/accounts.h"
 
-/* A name that nobody has is asked for a password as any other is, with a salt that stays the same.
- */
+/* An unknown user goes through the same SCRAM exchange as a real one, with a stable fake salt. */
 #define UNKNOWN_SALT_SIZE 16
 
-/* A store that cannot be written to keeps nobody waiting for longer. */
+/* The longest that a login waits for the store while its hash is being replaced. */
 #define RENEW_NS NS_PER_S
 
 static uint8_t unknown_secret[32];
@@ -26,7 +25,7 @@ static void make_unknown_secret(void)
 	random_bytes(unknown_secret, sizeof(unknown_secret));
 }
 
-/* *ret_found false: nobody, or nobody who may sign in. */
+/* *ret_found is false for an unknown or disabled user. */
 static struct error *find(struct op *op, const struct local_backend *local, struct slice name,
 	struct login *ret_login, bool *ret_found)
 {
@@ -39,8 +38,8 @@ static struct error *find(struct op *op, const struct local_backend *local, stru
 	return err;
 }
 
-/* Another server's hash makes way for ours, with keys for SCRAM. Who has signed in is in, whatever
- * comes of it: the next sign-in tries again. */
+/* Replaces a foreign hash by our own, with SCRAM keys. The login succeeds even if this fails; the
+ * next one tries again. */
 static void renew_password(struct op *op, const struct local_backend *local,
 	const struct login *login, struct slice password)
 {
@@ -52,14 +51,15 @@ static void renew_password(struct op *op, const struct local_backend *local,
 	if (!err)
 		err = local->renew_password(op, local->accounts, login, &record);
 	op->deadline_ns = deadline_ns;
-	/* A password that SASLprep does not allow stays as it is. */
+	/* ERR_INVALID: SASLprep rejects the password, so the foreign hash stays. */
 	if (err && err->kind != ERR_INVALID && err->kind != ERR_CONFLICT)
 		log_warn(op, "password-not-renewed", FIELD_ERROR(op, err));
 }
 
-/* As one who is there: the same salt whenever the same name is tried, however it is written, and on
- * whichever node. Of a domain that is not ours there is nobody to be hidden. */
-static void pretend_somebody(
+/* Invents SCRAM parameters for an unknown user. To be indistinguishable from a real user's, the
+ * salt is the same for every spelling of the name and on every node. A domain that is not ours has
+ * no users to hide, so a secret of this process is enough there. */
+static void fake_scram_parameters(
 	struct op *op, struct slice name, uint64_t salt_key, struct login *login)
 {
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
@@ -76,7 +76,7 @@ static void pretend_somebody(
 	login->scram_iterations = password_scram_iterations();
 }
 
-/* 0: the domain is not ours, has none, or cannot be read now: that keeps nobody from signing in. */
+/* Returns 0 if the domain is not ours, has no key or cannot be read. That must not fail a login. */
 static uint64_t find_salt_key(struct op *op, const struct local_backend *local, struct slice name)
 {
 	uint64_t key = 0;
@@ -132,7 +132,7 @@ static struct error *find_scram_keys(struct op *op, const struct auth_backend *b
 	uint64_t salt_key = find_salt_key(op, local, name);
 	bool has_keys = found && login.scram_stored_key.len;
 	if (!has_keys)
-		pretend_somebody(op, name, salt_key, &login);
+		fake_scram_parameters(op, name, salt_key, &login);
 	*ret_keys =
 		(struct scram_keys){.salt = login.scram_salt, .iterations = login.scram_iterations};
 	if (has_keys) {

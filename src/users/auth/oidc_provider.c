@@ -111,7 +111,7 @@ void oidc_close(struct oidc *oidc)
 
 /* ---- Requests ---- */
 
-/* With the lock held. */
+/* The caller holds oidc->lock. */
 static void pause_requests(struct oidc *oidc)
 {
 	oidc->retry_ns = clock_monotonic_ns() + oidc_config.retry_ms * NS_PER_MS;
@@ -180,7 +180,7 @@ static struct error *fetch_keys(struct op *op, struct oidc *oidc, struct jwt_key
 			 : op_fail(op, ERR_UNAVAILABLE, "%s: no usable RSA or EC signing key", url);
 }
 
-/* With the lock held; it is released during the requests. */
+/* The caller holds oidc->lock. It is released during the requests. */
 static void refresh_keys(struct op *op, struct oidc *oidc)
 {
 	struct jwt_keys *keys = NULL;
@@ -204,7 +204,7 @@ static void refresh_keys(struct op *op, struct oidc *oidc)
 	condition_broadcast(&oidc->fetched);
 }
 
-/* With the lock held. */
+/* The caller holds oidc->lock. */
 static bool has_keys(const struct oidc *oidc, uint64_t grace_ns)
 {
 	return oidc->keys && clock_monotonic_ns() - oidc->keys_ns <

@@ -2,7 +2,7 @@
 
 #include "base/quantity.h"
 
-/* From the user to the shell. */
+/* The fields of passwd(5), from the user to the shell. */
 #define FIXED_FIELDS 7
 #define DROPPED_MAX 200
 
@@ -24,7 +24,7 @@ static bool take_limit(struct op *op, struct slice limit, struct quota_limits *q
 	       quota->count <= INT64_MAX;
 }
 
-/* "*:storage=1G:messages=1000"; rules of single mailboxes are passed over. */
+/* Parses "*:storage=1G:messages=1000". Rules for single mailboxes are skipped. */
 static bool take_rule(struct op *op, struct slice rule, struct quota_limits *quota)
 {
 	struct slice mailbox, limit;
@@ -129,7 +129,8 @@ void passwd_line_write(struct buf *out, const struct passwd_line *line)
 {
 	const char *before = "";
 	size_t at = slice_find_char(line->user, '@');
-	/* It would be a comment; with quotes it is the same address. */
+	/* A line that begins with '#' would be a comment. Quoting the local part keeps the address
+	 * the same. */
 	struct slice quote = slice_starts_with(line->user, SLICE("#")) ? SLICE("\"") : SLICE("");
 	buf_append(out, quote);
 	buf_append(out, slice_range(line->user, 0, at));

@@ -16,9 +16,10 @@ struct passwd_line {
 	struct slice dropped; /* the names of extra fields that have no effect here */
 };
 
-/* Without its LF. False: the line is empty, or a comment. ERR_INVALID says what is wrong. */
+/* Parses a line without its LF. *ret_has_user is false for an empty line or a comment. ERR_INVALID
+ * says what is wrong. */
 MUST_CHECK struct error *passwd_line_parse(
 	struct op *op, struct slice text, bool *ret_has_user, struct passwd_line *ret_line);
 
-/* With its LF. */
+/* Appends the line, with its LF. */
 void passwd_line_write(struct buf *out, const struct passwd_line *line);

@@ -65,7 +65,7 @@ static bool can_be_typed(struct slice password)
 	       slice_find_char(password, '\0') == password.len;
 }
 
-/* False: not a password that could have been stored. */
+/* Applies SASLprep. False: no stored password can have this form. */
 static bool prepare(struct op *op, struct slice password, char **ret_prepared)
 {
 	if (!can_be_typed(password))
@@ -163,7 +163,7 @@ struct error *password_adopt(
 	/* Every release checks a foreign hash against what was typed. */
 	bool is_password;
 	*ret_record = (struct password_record){0};
-	return foreign_hash_take(op,
+	return foreign_hash_parse(op,
 		slice_from_cstr(arena_printf(&op->arena, "{ARGON2ID}" SLICE_FMT, SLICE_ARG(text))),
 		&ret_record->password, &is_password);
 }
@@ -186,12 +186,12 @@ struct error *password_make_new(
 	return password_make(op, password, config.scram, ret_record);
 }
 
-struct error *password_take(
+struct error *password_import(
 	struct op *op, struct slice hash, bool with_scram, struct password_record *ret_record)
 {
 	struct slice text;
 	bool is_password;
-	TRY(foreign_hash_take(op, hash, &text, &is_password));
+	TRY(foreign_hash_parse(op, hash, &text, &is_password));
 	if (is_password)
 		return password_adopt(op, text, with_scram, ret_record);
 	*ret_record = (struct password_record){.password = text};
@@ -200,9 +200,9 @@ struct error *password_take(
 
 /* ---- Checks ---- */
 
-/* The last hash of another server that a password was held against. Whoever guesses is to learn
- * nothing from the time that it takes: a wrong password costs a hash of ours and one of these,
- * whether there is such a user or not, and whoever made the hash. */
+/* The foreign hash that was checked last. Timing must not reveal whether a user exists or which
+ * kind of hash the user has, so every wrong password costs one check of our own kind and one of
+ * this kind. */
 static struct {
 	struct mutex lock;
 	char hash[FOREIGN_HASH_MAX];
@@ -245,7 +245,8 @@ static struct error *check_own(
 	return NULL;
 }
 
-/* Other servers hash what was typed; a Holdfast that the hash comes from has prepared it. */
+/* Other servers hash the typed bytes, but a hash exported from Holdfast is of the prepared
+ * password. So try both. */
 static struct error *check_foreign(
 	struct op *op, struct slice hash_text, const struct attempt *attempt, bool *ret_matches)
 {
@@ -267,7 +268,7 @@ static struct error *check(
 	}
 	struct slice other = recall_foreign(op);
 	TRY(check_own(op, hash_text, attempt, ret_matches));
-	/* That somebody else's hash cannot be checked leaves this password wrong. */
+	/* This check only equalises the time, so its result and its errors do not matter. */
 	if (!*ret_matches && other.len)
 		(void)check_foreign(op, other, attempt, &unused);
 	return NULL;

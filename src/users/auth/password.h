@@ -1,8 +1,9 @@
 #pragma once
 
-/* Passwords: argon2id hashes for PLAIN and LOGIN, StoredKey and ServerKey beside them for SCRAM
- * (RFC 5802). Passwords are prepared by SASLprep (RFC 4013) both when they are stored and when they
- * are checked. Each call takes tens of milliseconds of processor: LANE_AUTH. */
+/* Stored passwords: an argon2id hash for PLAIN and LOGIN, and beside it the StoredKey and ServerKey
+ * for SCRAM (RFC 5802). SASLprep (RFC 4013) is applied both when a password is stored and when it
+ * is checked. Each call takes tens of milliseconds of CPU time, so sessions make them in
+ * LANE_AUTH. */
 
 #include "users/directory/account.h"
 #include "base/setting.h"
@@ -10,13 +11,13 @@
 extern const struct setting password_settings[];
 extern const size_t password_setting_count;
 
-/* The setting password.scram: keep SCRAM keys at all. */
+/* The setting password.scram: whether SCRAM keys are stored. */
 bool password_wants_scram(void);
 uint32_t password_scram_iterations(void);
 /* The setting password.offer_scram. */
 bool password_offers_scram(void);
 
-/* ERR_INVALID for a password that SASLprep does not allow, or an empty one. */
+/* ERR_INVALID: the password is empty, or SASLprep rejects it. */
 MUST_CHECK struct error *password_make(
 	struct op *op, struct slice password, bool with_scram, struct password_record *ret_record);
 
@@ -31,11 +32,12 @@ MUST_CHECK struct error *password_check_length(struct op *op, struct slice passw
 MUST_CHECK struct error *password_make_new(
 	struct op *op, struct slice password, struct password_record *ret_record);
 
-/* The same of a hash that another server has made, or another Holdfast (foreign_hash.h): the user
- * signs in with the password that he had there. There are no keys for SCRAM then. */
-MUST_CHECK struct error *password_take(
+/* Makes a record from the hash of another server or another Holdfast (foreign_hash.h), so that the
+ * user keeps the password. Such a record has no SCRAM keys, unless the hash is {PLAIN}. */
+MUST_CHECK struct error *password_import(
 	struct op *op, struct slice hash, bool with_scram, struct password_record *ret_record);
 
-/* NULL as login: nobody has this name; takes as long as if somebody had. */
+/* Pass a NULL login for an unknown user. The check then takes just as long, so that timing does not
+ * reveal which users exist. */
 MUST_CHECK struct error *password_check(
 	struct op *op, const struct login *login, struct slice password, bool *ret_matches);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Who there is: domains, users, aliases, their passwords and quotas. Addresses are UTF-8; the local
- * part is folded to lower case, the domain to its lower-case ASCII form (IDNA). */
+/* The directory: domains, users and aliases, with their passwords and quotas. Addresses are UTF-8.
+ * The local part is case-folded, and the domain is converted to lower-case ASCII (IDNA). */
 
 #include "base/op.h"
 #include "mail/store/mailbox.h"
@@ -16,7 +16,7 @@ struct address {
 	struct slice text; /* local@domain */
 };
 
-/* ERR_INVALID for what is no address. */
+/* Both fail with ERR_INVALID for malformed input. */
 MUST_CHECK struct error *domain_normalise(
 	struct op *op, struct slice text, struct slice *ret_domain);
 MUST_CHECK struct error *address_normalise(
@@ -29,14 +29,15 @@ struct login {
 	struct slice address;
 	bool is_by_former_address; /* the name asked for is from before a rename */
 	bool is_enabled;
-	struct slice password; /* PHC string, argon2id; or another server's (foreign_hash.h) */
+	struct slice password; /* an argon2id PHC string, or a foreign hash (foreign_hash.h) */
 	struct slice scram_salt;
 	uint32_t scram_iterations;
 	struct slice scram_stored_key; /* empty: SCRAM is not possible */
 	struct slice scram_server_key;
 };
 
-/* ERR_NOT_FOUND: no such user; the address is there all the same, if the name is one. */
+/* ERR_NOT_FOUND: no such user. If the name is a valid address, ret_login->address is set even
+ * then. */
 MUST_CHECK struct error *account_find_login(
 	struct op *op, struct accounts *accounts, struct slice user_name, struct login *ret_login);
 
@@ -59,14 +60,15 @@ struct delivery_target {
 	bool is_away;       /* TARGET_ACCOUNT: its mail is on the old server (residence.h) */
 };
 
-/* The accounts behind a recipient, through aliases (several levels, each account once). A user who
- * was removed on another node moments ago may be among them: his account takes no mail.
- * ERR_NOT_FOUND: no such user here. ERR_DENIED: not one of our domains. ERR_UNAVAILABLE: also when
- * they are too many, since none is left out. */
+/* Resolves a recipient through any levels of aliases, to each account once. The result may include
+ * a user whom another node has just removed; that account refuses the delivery.
+ *
+ * ERR_NOT_FOUND: no such user. ERR_DENIED: the domain is not ours. ERR_UNAVAILABLE also means too
+ * many targets, because none may be dropped. */
 MUST_CHECK struct error *account_resolve(struct op *op, struct accounts *accounts,
 	struct slice recipient, struct delivery_target **ret_targets, size_t *ret_count);
 
-/* Who sends a mail, for the groups that are not open to everyone. */
+/* The sender of a mail, which decides whether a closed group accepts it. */
 struct writer {
 	enum { WRITER_SERVER, WRITER_STRANGER, WRITER_USER } kind;
 	struct account_id account; /* nil for a user on a trusted network */
@@ -85,21 +87,21 @@ MUST_CHECK struct error *account_resolve_from(struct op *op, struct accounts *ac
 MUST_CHECK struct error *account_may_send_as(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may);
 
-/* May this account set what the user of that address may hold? Whoever gets the mail to
- * accounts.quota_admin in the user's domain may. */
+/* May the account set the quota of the user with this address? It may if it receives the mail for
+ * accounts.quota_admin in that user's domain. */
 MUST_CHECK struct error *account_may_set_quota(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_may);
-/* Is there anybody who may? */
+/* Is accounts.quota_admin set? */
 bool account_has_quota_admins(void);
 
-/* The address of an account; ERR_NOT_FOUND. */
+/* Returns the account's address, or ERR_NOT_FOUND. */
 MUST_CHECK struct error *account_address(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice *ret_address);
 
-/* ---- Administration: each ERR_EXISTS, ERR_NOT_FOUND, ERR_INVALID as one expects ---- */
+/* ---- Administration: ERR_EXISTS, ERR_NOT_FOUND and ERR_INVALID have their usual meanings ---- */
 
 struct quota_limits {
-	uint64_t bytes; /* 0: not set here */
+	uint64_t bytes; /* 0: inherited */
 	uint64_t count;
 };
 
@@ -116,7 +118,7 @@ struct user_info {
 	bool is_leaving; /* being removed */
 	struct quota_limits quota;
 	uint64_t created_us;
-	struct slice password;       /* its hash, as in struct login */
+	struct slice password;       /* the hash, as in struct login */
 	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
 };
@@ -133,14 +135,14 @@ struct alias_info {
 	bool forbids_send_as;
 };
 
-/* A part of a listing, which is ascending by name. */
+/* A filter and a page of a listing, which is sorted by name. */
 struct list_part {
-	struct slice domain;   /* of this one alone; empty: of all */
-	struct slice contains; /* those with this in their name (ASCII case is the same) */
-	struct slice after;    /* those behind this name */
+	struct slice domain;   /* only this domain; empty: all */
+	struct slice contains; /* only names with this substring, ignoring ASCII case */
+	struct slice after;    /* only names after this one */
 	size_t limit;
-	bool has_more;     /* out: there are others behind these */
-	struct slice last; /* out: what to go on after */
+	bool has_more;     /* result: more names follow */
+	struct slice last; /* result: the `after` of the next page */
 };
 
 /* What a user's password becomes: made by auth/password.h. */
@@ -157,14 +159,14 @@ MUST_CHECK struct error *domain_create(struct op *op, struct accounts *accounts,
 MUST_CHECK struct error *domain_delete(struct op *op, struct accounts *accounts, struct slice name);
 MUST_CHECK struct error *domain_get(struct op *op, struct accounts *accounts, struct slice name,
 	struct domain_info *ret_domain);
-/* `part` names no domain. */
+/* part->domain must be empty. */
 MUST_CHECK struct error *domain_list(struct op *op, struct accounts *accounts,
 	struct list_part *part, struct domain_info **ret_domains, size_t *ret_count);
 MUST_CHECK struct error *domain_set_quota(
 	struct op *op, struct accounts *accounts, struct slice name, struct quota_limits quota);
 
-/* Secret, and the same on every node and after each start: what a name in the user's domain that
- * nobody has gets its salt from. 0: the domain has none. */
+/* Returns the domain's secret from which the fake SCRAM salts of unknown users are derived. It is
+ * stored, so it is the same on every node and after a restart. 0: the domain has none. */
 MUST_CHECK struct error *domain_salt_key(
 	struct op *op, struct accounts *accounts, struct slice user_name, uint64_t *ret_key);
 
@@ -175,18 +177,18 @@ struct new_user {
 	bool is_disabled;
 };
 
-/* Makes the account too, with INBOX, Drafts, Sent, Junk, Trash and Archive. */
+/* Creates the account too, with INBOX, Drafts, Sent, Junk, Trash and Archive. */
 MUST_CHECK struct error *user_add(struct op *op, struct accounts *accounts,
 	const struct new_user *user, struct account_id *ret_account);
-/* One who may sign in, without a quota of his own. */
+/* Adds an enabled user with the default quota. */
 MUST_CHECK struct error *user_create(struct op *op, struct accounts *accounts, struct slice address,
 	const struct password_record *password, struct account_id *ret_account);
-/* From now on the user may not sign in and gets no mail: the first step of his removal, which
- * user_delete makes too, for those who have something to do in between. ERR_NOT_FOUND: the address
- * is nobody's, or another account's by now. */
+/* The first step of a removal: the user can no longer log in or receive mail. user_delete includes
+ * it; call it separately to do other work in between. ERR_NOT_FOUND: the address has no user, or
+ * now belongs to another account. */
 MUST_CHECK struct error *user_leave(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
-/* The mail goes with the user; content after the grace period. */
+/* Removes the user and the mail. The content is collected after the grace period. */
 MUST_CHECK struct error *user_delete(
 	struct op *op, struct accounts *accounts, struct slice address, struct account_id account);
 
@@ -211,7 +213,7 @@ MUST_CHECK struct error *user_list(struct op *op, struct accounts *accounts, str
 	struct user_info **ret_users, size_t *ret_count);
 MUST_CHECK struct error *user_set_password(struct op *op, struct accounts *accounts,
 	struct slice address, const struct password_record *password);
-/* Of the password that `login` was found with: ERR_CONFLICT when it is another by now. */
+/* Replaces the hash that `login` was read with. ERR_CONFLICT: the password has changed since. */
 MUST_CHECK struct error *user_renew_password(struct op *op, struct accounts *accounts,
 	const struct login *login, const struct password_record *password);
 MUST_CHECK struct error *user_set_quota(

@@ -14,8 +14,8 @@ struct accounts {
 	struct mail_store *store;
 	struct engine *engine;
 	struct recent quotas;        /* account_id -> struct quota_limits */
-	struct recent domains;       /* name -> struct domain: live ones */
-	struct recent recipients;    /* address -> account_id: of users who get mail */
+	struct recent domains;       /* name -> struct domain, for live domains */
+	struct recent recipients;    /* address -> account_id, for users who receive mail */
 	struct recent groups;        /* groups.c */
 	struct ldap_directory *ldap; /* NULL: LDAP is off */
 	_Atomic uint64_t default_bytes, default_count; /* the stored default quota */
@@ -40,19 +40,20 @@ bool user_is_from_ldap(const struct user *user);
 MUST_CHECK struct error *groups_index_targets(struct op *op, struct accounts *accounts,
 	struct slice alias, const struct slice *targets, size_t count);
 
-/* Reads a static row of a CAS table. *ret_encoded is what a change is conditional on. */
+/* Reads a record, which is the static row of a CAS table. *ret_encoded is the `expected` of a later
+ * record_write. */
 MUST_CHECK struct error *record_read(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, void *ret_row, struct slice *ret_encoded,
 	bool *ret_found);
 
-/* Replaces it: ERR_CONFLICT when somebody was faster; an uncertain outcome is found out by reading.
- */
+/* Replaces the record if it still equals `expected`, and otherwise fails with ERR_CONFLICT. It
+ * tries to resolve an uncertain write by reading the record. */
 MUST_CHECK struct error *record_write(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, struct slice expected, const void *row,
 	uint32_t revision);
 
-/* Reads, lets `change` edit the row, writes; again when somebody was faster. The row is zeroed when
- * there is none yet. */
+/* record_change reads the record, calls `change` to edit it, and writes it, repeating after a
+ * conflict. The row is zeroed if the record does not exist. */
 struct record_change {
 	const struct table *table;
 	struct slice name;
@@ -64,20 +65,23 @@ struct record_change {
 MUST_CHECK struct error *record_change(
 	struct op *op, struct accounts *accounts, const struct record_change *change);
 
-/* The listing of names: written after the record, and put right by whoever finds it wrong. */
-MUST_CHECK struct error *directory_note(struct op *op, struct accounts *accounts,
+/* Adds a name to the listing, or removes it. Callers add it before they create the record and
+ * remove it after they delete it, so a crash can only leave a surplus name. */
+MUST_CHECK struct error *directory_list_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, struct account_id account, bool exists);
-/* Is a live record's name listed, and as what it is? If not, it is listed. Adds to the report. */
-MUST_CHECK struct error *directory_hold(struct op *op, struct accounts *accounts,
+/* If the record is live and its name is missing from the listing or listed wrongly, repairs the
+ * listing. Adds to the report. */
+MUST_CHECK struct error *directory_repair_name(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct slice name, struct repair_report *report);
 
-/* *ret_taken: it counts towards the part's limit, and what was allocated for it stays. */
+/* The visitor sets *ret_taken if the name counts towards the page's limit. What it allocated for
+ * such a name is kept. */
 typedef struct error *(*directory_visitor)(struct op *op, struct accounts *accounts,
 	struct slice name, void *context, bool *ret_taken);
 
-/* Visits the listed names of a part in ascending order, and fills in what comes out of it. However
- * many there are, some of them are in memory at a time. With a limit of 0 none is visited: it is
- * only asked whether there are any. */
+/* Visits the listed names that match `part` in ascending order, and sets its results. Only a
+ * bounded number of names is in memory at a time. A limit of 0 visits none, and only sets
+ * has_more. */
 MUST_CHECK struct error *directory_each(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct list_part *part, directory_visitor visit, void *context);
 
@@ -86,7 +90,7 @@ MUST_CHECK struct error *directory_each(struct op *op, struct accounts *accounts
 MUST_CHECK struct error *alias_remove_target(struct op *op, struct accounts *accounts,
 	struct slice name, struct slice target, bool *ret_was_last);
 
-/* Of a normalised address. */
+/* `address` must be normalised. */
 static inline struct slice domain_of(struct slice address)
 {
 	return slice_from(address, slice_find_char(address, '@') + 1);
@@ -107,7 +111,7 @@ MUST_CHECK struct error *domain_change(struct op *op, struct accounts *accounts,
 	struct domain *ret_domain);
 bool name_is_in_domain(struct slice address, struct slice domain);
 
-/* The limits that these rows, just read, give the user: who comes next need not read them. */
+/* Caches the user's limits from these freshly read rows, to save the next delivery a read. */
 void quota_learn(struct accounts *accounts, const struct user *user, const struct domain *domain);
 struct error *quota_limits_of(struct op *op, void *context, struct account_id account,
 	struct slice address, uint64_t *ret_bytes, uint64_t *ret_count);

@@ -18,7 +18,7 @@ struct slice lower_ascii(struct op *op, struct slice text)
 	return copy;
 }
 
-/* Case folded and NFC, so that one person has one address. */
+/* Folds the case and normalises to NFC, so that all spellings give one address. */
 static struct error *fold_unicode(struct op *op, struct slice text, struct slice *ret_folded)
 {
 	UErrorCode status = U_ZERO_ERROR;
@@ -65,8 +65,8 @@ static struct error *normalise_local(struct op *op, struct slice text, struct sl
 	return NULL;
 }
 
-/* Words of letters and digits with one hyphen or dot between two: nothing that IDNA would change
- * but for its case, or refuse. So are nearly all. */
+/* The fast path for nearly all domains: letters and digits, separated by single hyphens or dots.
+ * IDNA would accept such a name and change only its case. */
 static bool is_plain_domain(struct slice text)
 {
 	bool is_after_word = false;

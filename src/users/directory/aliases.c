@@ -109,8 +109,9 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 		.revision = &row.revision,
 		.change = put_alias,
 		.context = &edit};
-	/* A name too many in the listing is passed over; one too few would hide an alias. */
-	TRY(directory_note(
+	/* List the name first: a surplus name is skipped, but a missing one would hide the
+	 * alias. */
+	TRY(directory_list_name(
 		op, accounts, DIRECTORY_ALIAS, change.name, (struct account_id){0}, true));
 	TRY(record_change(op, accounts, &change));
 	struct error *err =
@@ -139,7 +140,7 @@ static struct error *change_alias(struct op *op, struct accounts *accounts, stru
 	if (found && user.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "a user with this address already exists");
 	TRY(store_targets(op, accounts, parsed.text, targets, edit, false));
-	/* As behind user_create. */
+	/* The domain may have been removed meanwhile; see the same check in user_add. */
 	struct error *err = domain_must_exist(op, accounts, parsed.domain, &domain);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return NULL;
@@ -221,7 +222,8 @@ static struct error *delete_name(struct op *op, struct accounts *accounts, struc
 		.change = remove_alias};
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->groups);
-	return directory_note(op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
+	return directory_list_name(
+		op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
 }
 
 struct error *alias_delete(struct op *op, struct accounts *accounts, struct slice address)
@@ -271,7 +273,8 @@ struct error *alias_remove_target(struct op *op, struct accounts *accounts, stru
 	*ret_was_last = row.state == RECORD_DELETED;
 	if (!*ret_was_last)
 		return NULL;
-	return directory_note(op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
+	return directory_list_name(
+		op, accounts, DIRECTORY_ALIAS, name, (struct account_id){0}, false);
 }
 
 struct error *alias_remove_member(

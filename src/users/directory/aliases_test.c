@@ -1,4 +1,4 @@
-/* Who gets the mail to an address, and who may send as it. */
+/* Resolving recipients, and the right to send as an address. */
 
 #include "testing/test.h"
 
@@ -59,7 +59,7 @@ static bool may_send_as(struct world *w, struct account_id account, struct slice
 	return may;
 }
 
-static void who_may_not_sign_in_gets_mail_and_sends_none(void **state)
+static void a_disabled_user_receives_mail_but_cannot_send(void **state)
 {
 	struct world *w = *state;
 	assert_true(may_send_as(w, w->bob, BOB) && may_send_as(w, w->bob, TEAM));
@@ -70,7 +70,7 @@ static void who_may_not_sign_in_gets_mail_and_sends_none(void **state)
 	assert_true(may_send_as(w, w->alice, TEAM));
 }
 
-static void who_is_gone_gets_none(void **state)
+static void a_removed_user_receives_no_mail(void **state)
 {
 	struct world *w = *state;
 	assert_null(user_delete(&w->mail.op, w->accounts, BOB, w->bob));
@@ -79,8 +79,8 @@ static void who_is_gone_gets_none(void **state)
 	assert_false(may_send_as(w, w->bob, BOB) || may_send_as(w, w->bob, TEAM));
 }
 
-/* Not who may send as whom. */
-static void whose_an_address_is_need_not_be_asked_at_each_mail(void **state)
+/* Recipients are cached, but the right to send as an address is not. */
+static void recipients_are_cached(void **state)
 {
 	struct world *w = *state;
 	struct delivery_target *targets;
@@ -112,7 +112,7 @@ static struct slice name(struct world *w, const char *format, int number)
 		arena_printf(&w->mail.op.arena, SLICE_FMT "@example.org", SLICE_ARG(text)));
 }
 
-static void aliases_lead_as_far_as_they_lead_and_loops_end(void **state)
+static void nested_aliases_resolve_and_loops_end(void **state)
 {
 	struct world *w = *state;
 	const struct slice loop[] = {BOB, name(w, "link", 0)};
@@ -168,8 +168,8 @@ static void srs_addresses_lead_back_until_they_expire(void **state)
 	sending_is_enabled = false;
 }
 
-/* Whoever sends is told that all have it, or that it did not go. */
-static void who_is_one_too_many_is_not_left_out(void **state)
+/* Either all targets get the mail, or the sender gets an error. */
+static void too_many_targets_is_an_error(void **state)
 {
 	struct world *w = *state;
 	enum { ALIASES = 11, MEMBERS = 999 };
@@ -228,8 +228,8 @@ static void a_target_elsewhere_is_refused_when_it_is_set(void **state)
 	assert_int_equal(err->kind, ERR_INVALID);
 }
 
-/* An administrator's request may be slow, and the address another's by then. */
-static void who_has_the_address_by_now_is_not_removed(void **state)
+/* A slow request may arrive after the address has gone to another account. */
+static void a_late_removal_spares_the_next_owner(void **state)
 {
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
@@ -243,7 +243,7 @@ static void who_has_the_address_by_now_is_not_removed(void **state)
 	assert_int_equal(targets_of(w, BOB), 1);
 }
 
-/* Most of the names are of users who are being made, or have gone. */
+/* Most listed names have no record, as for users who are being created or were removed. */
 static void a_listing_among_many_names_comes_whole_in_parts(void **state)
 {
 	struct world *w = *state;
@@ -254,7 +254,7 @@ static void a_listing_among_many_names_comes_whole_in_parts(void **state)
 		assert_null(
 			user_create(op, w->accounts, name(w, "user", i * 100), &password, NULL));
 	for (int i = 0; i < GHOSTS; i++)
-		assert_null(directory_note(op, w->accounts, DIRECTORY_USER, name(w, "user", i),
+		assert_null(directory_list_name(op, w->accounts, DIRECTORY_USER, name(w, "user", i),
 			(struct account_id){0}, true));
 	struct list_part part = {.limit = LIMIT, .contains = SLICE("USER"), .has_more = true};
 	size_t seen = 0;
@@ -277,7 +277,7 @@ static void count_step(void *context)
 	++*(unsigned *)context;
 }
 
-/* However many there are: who lists all would read all for each page otherwise. */
+/* Otherwise listing all domains would be quadratic. */
 static void a_page_of_domains_reads_no_others(void **state)
 {
 	struct world *w = *state;
@@ -310,7 +310,7 @@ static void a_page_of_domains_reads_no_others(void **state)
 struct meeting {
 	struct world *w;
 	struct slice domain, user;
-	unsigned at; /* the step of the one at which the other acts */
+	unsigned at; /* the step of one request at which the other runs */
 	unsigned step;
 	bool other_creates;
 };
@@ -320,7 +320,7 @@ static void act(struct meeting *meeting, bool creates)
 	AUTO_OP(op, "test");
 	const struct password_record password = {0};
 	struct accounts *accounts = meeting->w->accounts;
-	/* Either may be refused: what counts is what is there afterwards. */
+	/* Either request may be refused; the test checks the state afterwards. */
 	struct error *err = creates ? user_create(&op, accounts, meeting->user, &password, NULL)
 				    : domain_delete(&op, accounts, meeting->domain);
 	(void)err;
@@ -364,15 +364,15 @@ int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		SCENARIO(who_may_not_sign_in_gets_mail_and_sends_none),
-		SCENARIO(who_is_gone_gets_none),
-		SCENARIO(whose_an_address_is_need_not_be_asked_at_each_mail),
-		SCENARIO(aliases_lead_as_far_as_they_lead_and_loops_end),
-		SCENARIO(who_is_one_too_many_is_not_left_out),
+		SCENARIO(a_disabled_user_receives_mail_but_cannot_send),
+		SCENARIO(a_removed_user_receives_no_mail),
+		SCENARIO(recipients_are_cached),
+		SCENARIO(nested_aliases_resolve_and_loops_end),
+		SCENARIO(too_many_targets_is_an_error),
 		SCENARIO(srs_addresses_lead_back_until_they_expire),
 		SCENARIO(a_domain_has_one_form),
 		SCENARIO(a_target_elsewhere_is_refused_when_it_is_set),
-		SCENARIO(who_has_the_address_by_now_is_not_removed),
+		SCENARIO(a_late_removal_spares_the_next_owner),
 		SCENARIO(a_listing_among_many_names_comes_whole_in_parts),
 		SCENARIO(a_page_of_domains_reads_no_others),
 		SCENARIO(no_user_is_left_without_a_domain),

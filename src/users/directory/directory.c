@@ -2,9 +2,10 @@
 
 #include "base/clock.h"
 
-/* The names for listing, held against the records that they are of. */
+/* Verifies the listing of names against the records, and repairs it. */
 
-/* A name is noted before its record is made: one without a record is somebody's for so long. */
+/* A name is listed before its record is created, so a name without a record is left alone for this
+ * long. */
 #define MAKING_LASTS_US (3600 * US_PER_S)
 
 static const struct table *table_of(enum directory_kind kind)
@@ -76,8 +77,8 @@ static struct error *read_listing(struct op *op, struct accounts *accounts,
 	return NULL;
 }
 
-struct error *directory_hold(struct op *op, struct accounts *accounts, enum directory_kind kind,
-	struct slice name, struct repair_report *report)
+struct error *directory_repair_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, struct repair_report *report)
 {
 	struct listed record;
 	struct directory stored;
@@ -91,12 +92,12 @@ struct error *directory_hold(struct op *op, struct accounts *accounts, enum dire
 		return NULL;
 	report->missing += listing == LISTING_MISSING;
 	report->stale += listing != LISTING_MISSING;
-	TRY(directory_note(op, accounts, kind, name, record.account, true));
+	TRY(directory_list_name(op, accounts, kind, name, record.account, true));
 	report->fixed++;
 	return NULL;
 }
 
-struct error *accounts_hold_records(struct op *op, struct accounts *accounts, unsigned kind,
+struct error *accounts_repair_missing_names(struct op *op, struct accounts *accounts, unsigned kind,
 	struct slice after, struct slice *ret_last, size_t *ret_count,
 	struct repair_report *inout_report)
 {
@@ -104,7 +105,7 @@ struct error *accounts_hold_records(struct op *op, struct accounts *accounts, un
 	TRY(engine_partitions(accounts->engine, op, table_of((enum directory_kind)kind), after,
 		DIRECTORY_PAGE, &names, ret_count));
 	for (size_t i = 0; i < *ret_count; i++) {
-		struct error *err = directory_hold(
+		struct error *err = directory_repair_name(
 			op, accounts, (enum directory_kind)kind, names[i], inout_report);
 		if (!engine_skip_damaged(op, table_of((enum directory_kind)kind), err))
 			TRY(err);
@@ -114,8 +115,9 @@ struct error *accounts_hold_records(struct op *op, struct accounts *accounts, un
 	return NULL;
 }
 
-static struct error *hold_name(struct op *op, struct accounts *accounts, enum directory_kind kind,
-	struct slice partition, const struct engine_row *row, struct repair_report *report)
+static struct error *remove_if_stale(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice partition, const struct engine_row *row,
+	struct repair_report *report)
 {
 	struct listed record;
 	struct mutations gone;
@@ -123,7 +125,8 @@ static struct error *hold_name(struct op *op, struct accounts *accounts, enum di
 	if (record.is_live || row->version + MAKING_LASTS_US > clock_realtime_us())
 		return NULL;
 	report->orphaned++;
-	/* Exactly what was seen: whoever notes the name anew wins. */
+	/* Delete at the version that was read, so that a concurrent, newer listing of the name
+	 * wins. */
 	mutations_init(&gone, &op->arena);
 	mutations_delete(&gone, &directory_table, partition, row->key, row->version);
 	TRY(engine_write(accounts->engine, op, gone.items, gone.count, DURABLE));
@@ -131,8 +134,8 @@ static struct error *hold_name(struct op *op, struct accounts *accounts, enum di
 	return NULL;
 }
 
-/* `after` and `last`: a shard, and a name of it. */
-struct error *accounts_hold_names(struct op *op, struct accounts *accounts, unsigned kind,
+/* The cursors `after` and *ret_last are a shard's number followed by a name. */
+struct error *accounts_remove_stale_names(struct op *op, struct accounts *accounts, unsigned kind,
 	struct slice after, struct slice *ret_last, size_t *ret_count,
 	struct repair_report *inout_report)
 {
@@ -144,7 +147,7 @@ struct error *accounts_hold_names(struct op *op, struct accounts *accounts, unsi
 		struct buf from = buf_in(&op->arena);
 		buf_append(&from, key_text_row(&op->arena, name));
 		if (name.len)
-			buf_u8(&from, 0); /* the next key there can be */
+			buf_u8(&from, 0); /* the smallest key after `name` */
 		partition = key_directory_shard(&op->arena, (enum directory_kind)kind, shard);
 		TRY(engine_scan(accounts->engine, op, &directory_table, partition,
 			buf_as_slice(&from), SLICE_NONE, DIRECTORY_PAGE, false, READ_NORMAL,
@@ -152,8 +155,8 @@ struct error *accounts_hold_names(struct op *op, struct accounts *accounts, unsi
 		name = SLICE_NONE;
 	}
 	for (size_t i = 0; i < rows.count; i++) {
-		struct error *err = hold_name(op, accounts, (enum directory_kind)kind, partition,
-			&rows.rows[i], inout_report);
+		struct error *err = remove_if_stale(op, accounts, (enum directory_kind)kind,
+			partition, &rows.rows[i], inout_report);
 		if (!engine_skip_damaged(op, table_of((enum directory_kind)kind), err))
 			TRY(err);
 	}

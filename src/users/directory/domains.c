@@ -83,8 +83,10 @@ struct error *domain_create(struct op *op, struct accounts *accounts, struct sli
 		.row = &row,
 		.revision = &row.revision,
 		.change = make_domain};
-	/* A name too many in the listing is passed over; one too few would hide a domain. */
-	TRY(directory_note(op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, true));
+	/* List the name first: a surplus name is skipped, but a missing one would hide the
+	 * domain. */
+	TRY(directory_list_name(
+		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, true));
 	return record_change(op, accounts, &change);
 }
 
@@ -136,7 +138,7 @@ struct error *domain_delete(struct op *op, struct accounts *accounts, struct sli
 		.change = remove_domain};
 	TRY(record_change(op, accounts, &change));
 	recent_forget(&accounts->domains);
-	/* Somebody may have been put into it meanwhile. */
+	/* A user or an alias may have been added meanwhile. If so, the domain is restored. */
 	struct error *err = nobody_may_be_in_it(op, accounts, domain);
 	if (err) {
 		change.change = restore_domain;
@@ -145,7 +147,7 @@ struct error *domain_delete(struct op *op, struct accounts *accounts, struct sli
 	}
 	if (row.is_on_old_server)
 		TRY(residence_forget_relayed(op, accounts, domain));
-	return directory_note(
+	return directory_list_name(
 		op, accounts, DIRECTORY_DOMAIN, domain, (struct account_id){0}, false);
 }
 

@@ -1,7 +1,7 @@
 #include "users/directory/account_private.h"
 #include "users/directory/quota_policy.h"
 
-/* The limits of an account: its own, else its domain's, else the global one. */
+/* An account's limits are its own, else its domain's, else the global default. */
 
 static struct quota_limits limits_of(
 	const struct accounts *accounts, const struct user *user, const struct domain *domain)

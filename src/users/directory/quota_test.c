@@ -1,4 +1,4 @@
-/* Who may set quotas: those whom a domain's mail to one name goes to. */
+/* The right to set quotas, which goes to the recipients of accounts.quota_admin. */
 
 #include "testing/test.h"
 
@@ -47,7 +47,7 @@ static bool may(struct world *w, struct account_id account, struct slice address
 	return may;
 }
 
-static void whom_an_alias_names_may_in_its_domain(void **state)
+static void an_alias_target_may_set_quotas_in_its_domain(void **state)
 {
 	struct world *w = *state;
 	const struct slice bob = SLICE("bob@example.net");
@@ -61,7 +61,7 @@ static void whom_an_alias_names_may_in_its_domain(void **state)
 	assert_false(may(w, w->bob, SLICE("alice@example.org")));
 }
 
-static void the_user_of_that_name_may(void **state)
+static void the_quota_admin_user_may_set_quotas(void **state)
 {
 	struct world *w = *state;
 	const struct password_record password = {0};
@@ -71,7 +71,7 @@ static void the_user_of_that_name_may(void **state)
 	assert_false(may(w, admin, SLICE("bob@example.net")));
 }
 
-static void without_the_setting_nobody_may(void **state)
+static void without_the_setting_no_user_may_set_quotas(void **state)
 {
 	struct world *w = *state;
 	const struct slice alice = SLICE("alice@example.org");
@@ -86,9 +86,9 @@ int main(void)
 {
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		SCENARIO(whom_an_alias_names_may_in_its_domain),
-		SCENARIO(the_user_of_that_name_may),
-		SCENARIO(without_the_setting_nobody_may),
+		SCENARIO(an_alias_target_may_set_quotas_in_its_domain),
+		SCENARIO(the_quota_admin_user_may_set_quotas),
+		SCENARIO(without_the_setting_no_user_may_set_quotas),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 #pragma once
 
-/* What was read moments ago, by name: for what is asked at each mail and seldom changes. A change
- * made by this node is to be told (recent_forget), one made by another is seen late by RECENT_NS at
- * the most. Any thread. */
+/* A short-lived cache by name, for records that every mail needs and that rarely change. After a
+ * change on this node, call recent_forget. A change on another node is seen within RECENT_NS.
+ * Thread-safe. */
 
 #include "base/arena.h"
 #include "base/clock.h"
@@ -17,11 +17,11 @@ struct recent {
 	size_t size;
 };
 
-/* `size`: of each value, in bytes; one holds no pointers. */
+/* Each value has `size` bytes, and must contain no pointers. */
 void recent_init(struct recent *recent, size_t size);
 void recent_done(struct recent *recent);
 
-/* Copies the value; false: it is not known, or no longer. */
+/* Copies the value. False: it is absent or has expired. */
 bool recent_find(struct recent *recent, struct slice name, void *ret_value);
 void recent_keep(struct recent *recent, struct slice name, const void *value);
 /* The same for values of any length, each with its own lifetime. The copy is in the arena. */
@@ -29,5 +29,5 @@ bool recent_find_bytes(
 	struct recent *recent, struct arena *arena, struct slice name, struct slice *ret_value);
 void recent_keep_bytes(
 	struct recent *recent, struct slice name, struct slice value, uint64_t lifetime_ns);
-/* All of them. */
+/* Empties the cache. */
 void recent_forget(struct recent *recent);

@@ -8,15 +8,15 @@
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
 
-/* Of each shard at a time: more while nobody is found among them. */
+/* Names read per shard at a time. The number doubles while pages have no match. */
 #define PAGE_NAMES 100
 #define PAGE_NAMES_MAX 3200
-/* RFC 5321 4.5.3.1, and some for folded names. */
+/* The limit of RFC 5321 4.5.3.1, with room for case folding. */
 #define ADDRESS_MAX 1024
 #define ATTEMPTS 16
 
-/* Whoever signs in only to read can do so while nothing can be changed. That there is no such row
- * is not believed. */
+/* A weaker read, so that users can log in and read mail while the store takes no writes. It may
+ * miss a row, so "not found" is not trusted and returns the original failure. */
 static struct error *read_relaxed(struct op *op, struct accounts *accounts,
 	const struct table *table, struct slice name, bool *ret_found, struct engine_row *ret_row,
 	struct error *failure)
@@ -52,11 +52,13 @@ struct error *record_read(struct op *op, struct accounts *accounts, const struct
 	return read_at(op, accounts, table, name, READ_NORMAL, ret_row, ret_encoded, ret_found);
 }
 
-/* Uncertain: the row itself says. Each write has a revision of its own, which is never used twice
- * for different contents by one writer; another writer's row of the same revision differs in its
- * bytes. */
-static struct error *find_out(struct op *op, struct accounts *accounts, const struct table *table,
-	struct slice name, struct slice expected, struct slice wanted, struct error *cause)
+/* Resolves an uncertain write by a serial read. If the row has the bytes that we wanted, the write
+ * counts as applied: they include the revision, so another writer's row is equal only if it made
+ * the same change. If the row is still `expected`, the write is undecided, and `cause` is
+ * returned. */
+static struct error *resolve_write(struct op *op, struct accounts *accounts,
+	const struct table *table, struct slice name, struct slice expected, struct slice wanted,
+	struct error *cause)
 {
 	bool found;
 	struct engine_row row;
@@ -85,10 +87,11 @@ struct error *record_write(struct op *op, struct accounts *accounts, const struc
 	struct error *err = engine_cas(accounts->engine, op, &cas, &current);
 	for (int attempt = 0; err && err->kind == ERR_UNCERTAIN && attempt < ATTEMPTS; attempt++) {
 		struct error *verdict =
-			find_out(op, accounts, table, name, expected, change.value, err);
+			resolve_write(op, accounts, table, name, expected, change.value, err);
 		if (!verdict || verdict->kind == ERR_CONFLICT)
 			return verdict;
-		/* Undecided: the same write on the same condition decides it. */
+		/* The first write may still be applied. Sending it again on the same condition
+		 * forces a decision. */
 		struct error *again = engine_cas(accounts->engine, op, &cas, &current);
 		if (!again)
 			return NULL;
@@ -132,8 +135,8 @@ struct error *record_change(
 	return op_wrap(op, err, "too many concurrent changes; try again");
 }
 
-struct error *directory_note(struct op *op, struct accounts *accounts, enum directory_kind kind,
-	struct slice name, struct account_id account, bool exists)
+struct error *directory_list_name(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct slice name, struct account_id account, bool exists)
 {
 	struct arena *arena = &op->arena;
 	struct directory row = {.account_id = account.uuid};
@@ -154,7 +157,7 @@ static int compare_names(const void *left, const void *right)
 	return slice_compare(*(const struct slice *)left, *(const struct slice *)right);
 }
 
-/* `part` ASCII-lower: names are folded. */
+/* `part` must be in lower case, as names are. */
 static bool contains(struct slice name, struct slice part)
 {
 	return !part.len || slice_find(name, part) < name.len;
@@ -164,18 +167,18 @@ struct listing {
 	struct accounts *accounts;
 	enum directory_kind kind;
 	struct list_part *part;
-	struct slice domain, contains; /* as names have them */
+	struct slice domain, contains; /* normalised like the names */
 	directory_visitor visit;
 	void *context;
 	size_t taken;
 	size_t page_names;
 };
 
-/* Names behind `after` in ascending order, of all shards as far as each of them was read. */
+/* The names after `after`, sorted, up to the point to which every shard has been read. */
 struct page {
 	struct slice *names;
 	size_t count;
-	struct slice end; /* empty: there are no more */
+	struct slice end; /* that point; empty: all shards are exhausted */
 };
 
 static struct error *read_page(
@@ -186,7 +189,7 @@ static struct error *read_page(
 				      DIRECTORY_SHARDS * listing->page_names)};
 	buf_append(&from, key_text_row(&op->arena, after));
 	if (after.len)
-		buf_u8(&from, 0); /* the next key there can be */
+		buf_u8(&from, 0); /* the smallest key after `after` */
 	for (unsigned shard = 0; shard < DIRECTORY_SHARDS; shard++) {
 		struct engine_rows rows;
 		TRY(engine_scan(listing->accounts->engine, op, &directory_table,
@@ -252,7 +255,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		TRY(visit_page(op, &listing, &page, &is_full));
 		if (listing.taken != taken || is_full || page.end.len > sizeof(end))
 			continue;
-		/* Of many names that nobody asked for only the last is kept. */
+		/* Nothing matched, so free the page and keep only its end as the cursor. */
 		listing.page_names = MIN_OF(listing.page_names * 2, PAGE_NAMES_MAX);
 		size_t len = page.end.len;
 		if (len)

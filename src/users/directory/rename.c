@@ -222,9 +222,10 @@ static struct error *update_acls(struct op *op, const struct renaming *r)
 static struct error *take_steps(struct op *op, struct renaming *r)
 {
 	struct accounts *accounts = r->accounts;
-	TRY(directory_note(op, accounts, DIRECTORY_ALIAS, r->from, (struct account_id){0}, true));
+	TRY(directory_list_name(
+		op, accounts, DIRECTORY_ALIAS, r->from, (struct account_id){0}, true));
 	TRY(change(op, r, &alias_table, r->from, lead_to_new));
-	TRY(directory_note(op, accounts, DIRECTORY_USER, r->to, r->account, true));
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->to, r->account, true));
 	TRY(change(op, r, &user_table, r->to, copy_user));
 	TRY(unless_missing(alias_delete(op, accounts, r->to)));
 	TRY(copy_forward(op, r));
@@ -234,7 +235,7 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 	TRY(unless_missing(forward_delete(op, accounts, r->from)));
 	if (!r->keeps_alias)
 		TRY(unless_missing(alias_delete(op, accounts, r->from)));
-	TRY(directory_note(op, accounts, DIRECTORY_USER, r->from, r->account, false));
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->from, r->account, false));
 	if (accounts->on_rename)
 		TRY(accounts->on_rename(op, accounts->store, r->account, r->from));
 	TRY(change(op, r, &user_table, r->from, retire_user));

@@ -63,7 +63,7 @@ bool residence_is_placeholder(const struct delivery_target *target)
 
 struct error *residence_note_relayed(struct op *op, struct accounts *accounts, struct slice address)
 {
-	return directory_note(
+	return directory_list_name(
 		op, accounts, DIRECTORY_RELAYED, address, (struct account_id){0}, true);
 }
 
@@ -101,7 +101,8 @@ static struct error *forget(
 	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
 {
 	*ret_taken = false;
-	return directory_note(op, accounts, DIRECTORY_RELAYED, name, (struct account_id){0}, false);
+	return directory_list_name(
+		op, accounts, DIRECTORY_RELAYED, name, (struct account_id){0}, false);
 }
 
 struct error *residence_forget_relayed(

@@ -166,7 +166,7 @@ static struct error *yield_to_winner(
 	TRY(user_read(op, accounts, name, &winner));
 	if (winner.state == RECORD_DELETED || uuid_equal(winner.account_id, account.uuid))
 		return NULL;
-	TRY(directory_note(
+	TRY(directory_list_name(
 		op, accounts, DIRECTORY_USER, name, (struct account_id){winner.account_id}, true));
 	return remove_account(op, accounts, account, name);
 }
@@ -197,7 +197,8 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(record_read(op, accounts, &user_table, parsed.text, &row, &encoded, &found));
 	if (found && row.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "the user already exists");
-	/* The account first: a user without one would be worse than an account without a user. */
+	/* Create the account first: after a crash, an account without a user is harmless, but a
+	 * user without an account is not. */
 	struct maildrops *drops = mail_store_maildrops(accounts->store);
 	TRY(drops ? maildrop_create(op, drops, making.account, parsed.text)
 		  : mail_store_make_account(op, accounts->store, making.account, parsed.text));
@@ -210,12 +211,13 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 		.revision = &row.revision,
 		.change = make_user,
 		.context = &making};
-	/* A name too many in the listing is passed over; one too few would hide a user. */
-	TRY(directory_note(op, accounts, DIRECTORY_USER, parsed.text, making.account, true));
+	/* List the name first: a surplus name is skipped, but a missing one would hide the user. */
+	TRY(directory_list_name(op, accounts, DIRECTORY_USER, parsed.text, making.account, true));
 	TRY(write_new_user(op, accounts, &change, making.account));
 	if (ret_account)
 		*ret_account = making.account;
-	/* The domain may have gone meanwhile: whoever removes one looks for users behind that. */
+	/* The domain may have been removed meanwhile. We write the user and then read the domain,
+	 * and domain_delete does the reverse, so at least one of us sees the other. */
 	struct error *err = domain_must_exist(op, accounts, parsed.domain, &domain);
 	if (!err || err->kind != ERR_NOT_FOUND)
 		return NULL;
@@ -237,8 +239,9 @@ struct editing {
 	bool marks_as_left, confirms_rights;
 	bool leave;
 	bool remove;
-	bool is_last_step;         /* of the removal */
-	struct account_id account; /* nil: whose it is; else of this one alone, and filled in */
+	bool is_last_step; /* of the removal */
+	/* The account that the address must have; nil: any, and it is filled in. */
+	struct account_id account;
 };
 
 static struct error *edit_user(struct op *op, void *row, bool found, void *context)
@@ -307,15 +310,16 @@ static struct error *change_user(
 			*editing->enabled ? "enabled" : "disabled");
 	if (!editing->remove)
 		return NULL;
-	/* Whatever stops this on its way: the user is still there, leaving, and is removed again.
-	 */
+	/* The record is deleted last. If a step fails, the user still exists as leaving, and the
+	 * removal can be repeated. */
 	TRY(remove_account(op, accounts, editing->account, parsed.text));
 	TRY(overrides_delete(op, accounts, parsed.text, &row));
 	err = forward_delete(op, accounts, parsed.text);
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	TRY(ldap_binding_remove(op, accounts, editing->account));
-	TRY(directory_note(op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));
+	TRY(directory_list_name(
+		op, accounts, DIRECTORY_USER, parsed.text, editing->account, false));
 	editing->is_last_step = true;
 	return record_change(op, accounts, &change);
 }

@@ -1,5 +1,4 @@
-/* What becomes of a user's record: passwords that are replaced, and users as another server had
- * them. */
+/* Changes to a user's record: replacing the password hash, and importing users. */
 
 #include "testing/test.h"
 
@@ -46,7 +45,7 @@ static struct login login_of(struct world *w, struct slice address)
 	return login;
 }
 
-static void a_hash_that_somebody_signed_in_by_is_replaced(void **state)
+static void a_hash_is_replaced_after_a_login(void **state)
 {
 	struct world *w = *state;
 	const struct login login = login_of(w, ALICE);
@@ -66,7 +65,7 @@ static void a_password_that_was_changed_meanwhile_stays(void **state)
 	assert_true(slice_equal(login_of(w, ALICE).password, changed.password));
 }
 
-static void a_user_comes_with_his_quota_and_may_be_disabled(void **state)
+static void a_new_user_can_have_a_quota_and_be_disabled(void **state)
 {
 	struct world *w = *state;
 	const struct new_user bob = {.address = SLICE("bob@example.org"),
@@ -87,9 +86,9 @@ static void a_user_comes_with_his_quota_and_may_be_disabled(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		PREPARED(a_hash_that_somebody_signed_in_by_is_replaced),
+		PREPARED(a_hash_is_replaced_after_a_login),
 		PREPARED(a_password_that_was_changed_meanwhile_stays),
-		PREPARED(a_user_comes_with_his_quota_and_may_be_disabled),
+		PREPARED(a_new_user_can_have_a_quota_and_be_disabled),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,7 +18,7 @@ METRIC_COUNTER(loads, "sieve_cache_misses_total", "Times a user's scripts were r
 struct filters {
 	struct mail_store *store;
 	atomic_bool has_site_scripts;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the members below */
 	struct compiled *site;
 	struct hash_map users; /* version -> struct compiled */
 	size_t bytes;

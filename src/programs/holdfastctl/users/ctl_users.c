@@ -163,7 +163,7 @@ static struct error *add_to_batch(struct op *op, struct user_import *import, str
 	bool is_password = false;
 	struct error *err = slice_equal(line->hash, LDAP_PASSWORD_MARK)
 				    ? NULL
-				    : foreign_hash_take(op, line->hash, &hash, &is_password);
+				    : foreign_hash_parse(op, line->hash, &hash, &is_password);
 	if (line->dropped.len)
 		warn(import, address,
 			arena_printf(&op->arena, "is imported without " SLICE_FMT,
