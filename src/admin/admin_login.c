@@ -1,5 +1,3 @@
-/* Implements front/admin/admin_login.h. */
-
 #include "admin/admin_login.h"
 
 #include "users/auth/password_login.h"

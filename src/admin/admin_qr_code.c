@@ -1,4 +1,4 @@
-/* Implements front/admin/admin_qr_code.h with libqrencode. */
+/* Implements admin/admin_qr_code.h with libqrencode. */
 
 #include "admin/admin_qr_code.h"
 

@@ -1,4 +1,4 @@
-/* Implements front/admin/mail/admin_mail_history.h. It reads each account's journal once. */
+/* Implements admin/mail/admin_mail_history.h. It reads each account's journal once. */
 
 #include "admin/mail/admin_mail_history.h"
 

@@ -1,4 +1,4 @@
-/* Implements sieve/language/redirects.h. */
+/* Implements format/sieve/redirects.h. */
 
 #include "format/sieve/redirects.h"
 

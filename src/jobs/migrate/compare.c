@@ -3,7 +3,7 @@
 #include "jobs/migrate/import_private.h"
 #include "mail/store/messages/keywords.h"
 
-/* Holds what the source has against what is here. */
+/* Verifies the imported messages against the source. */
 
 static bool has_flags_of(struct op *op, const struct message *here, const struct snapshot *snapshot,
 	const struct source_message *there)
@@ -41,7 +41,7 @@ static struct error *find_here(struct op *op, const struct import_config *config
 		op, config->store, config->account, mailbox, &uids, ret_message, &count);
 	if (!err && count)
 		err = mailbox_snapshot(op, config->store, config->account, mailbox, ret_snapshot);
-	/* The mailbox is gone, and the message with it. */
+	/* ERR_NOT_FOUND: the mailbox was deleted, and the message with it. */
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	if (err || !count)
@@ -60,7 +60,7 @@ static struct error *difference(struct op *op, const struct import_config *confi
 		*ret_difference = "the content differs";
 	else if (!has_flags_of(op, here, snapshot, there))
 		*ret_difference = "the flags differ";
-	/* IMAP tells seconds. */
+	/* IMAP dates have whole seconds. */
 	else if (there->date_us / US_PER_S != here->internal_date_us / US_PER_S)
 		*ret_difference = "the date differs";
 	return NULL;
@@ -99,7 +99,7 @@ struct error *compare_batch(struct op *op, struct importing *importing,
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(compare(op, importing, &messages[i], &found));
 		if (found)
-			import_tell(
+			import_report_message(
 				op, importing, report, IMPORT_DIFFERENCES, messages[i].uid, found);
 		arena_release(&op->arena, mark);
 	}

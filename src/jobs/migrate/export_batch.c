@@ -7,12 +7,12 @@
 #include "mail/store/messages/keywords.h"
 #include "mail/store/folders/uidvalidity.h"
 
-/* Messages there that are asked for at once, of those that have no record. */
-#define LOOKED_AT 500
+/* How many remote messages without a record are fetched in one command. */
+#define UNCLAIMED_PER_FETCH 500
 
-/* ---- Which mailbox goes where ---- */
+/* ---- Mapping mailboxes ---- */
 
-/* The one there that mail of this mailbox went to, or came from. */
+/* Finds the remote mailbox that an earlier import or export linked to ours. */
 static const struct source_mailbox *find_pair(const struct source *source, const struct uuid *ids,
 	const struct record_source *known, size_t known_count, struct mailbox_id here)
 {
@@ -26,7 +26,7 @@ static const struct source_mailbox *find_pair(const struct source *source, const
 	return NULL;
 }
 
-/* Our "Sent" is what they call "Sent Items". */
+/* Matches by special use, because our "Sent" may be their "Sent Items". */
 static const struct source_mailbox *find_use(const struct source *source, uint32_t use)
 {
 	for (size_t i = 0; use && i < source->count; i++)
@@ -62,8 +62,9 @@ static struct source_mailbox plan(struct importing *importing, const struct mail
 		.is_paired = pair != NULL};
 }
 
-/* One that was renamed here has kept its name there, and another has the name here now. */
-static void tell_apart(struct source_mailbox *mailboxes, size_t count)
+/* Two mailboxes can map to one remote name: one was renamed here and keeps its remote link, and
+ * another has taken its old name. The linked one wins, and the other gets a fault. */
+static void reject_name_clashes(struct source_mailbox *mailboxes, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
 		for (size_t n = 0; n < i; n++)
@@ -72,7 +73,7 @@ static void tell_apart(struct source_mailbox *mailboxes, size_t count)
 					"another mailbox is exported under the same remote name";
 }
 
-struct error *give_list(struct op *op, struct importing *importing)
+struct error *export_list(struct op *op, struct importing *importing)
 {
 	const struct import_config *config = &importing->config;
 	struct source *source = &importing->source;
@@ -93,12 +94,12 @@ struct error *give_list(struct op *op, struct importing *importing)
 		count += source_is_chosen(&importing->request, &importing->outgoing[count]);
 	}
 	importing->outgoing_count = count;
-	tell_apart(importing->outgoing, count);
+	reject_name_clashes(importing->outgoing, count);
 	qsort(importing->outgoing, count, sizeof(*importing->outgoing), source_compare_keys);
 	return NULL;
 }
 
-/* ---- What is there already ---- */
+/* ---- Finding what was exported before ---- */
 
 struct pair {
 	uint32_t there, here;
@@ -108,8 +109,8 @@ struct known {
 	struct mailbox_work *work;
 	struct mailbox_id mailbox;
 	struct uidvalidity_history history; /* ours */
-	struct uid_set there;               /* what has a record */
-	struct uid_set here;                /* ours of them */
+	struct uid_set there;               /* remote UIDs that have a record */
+	struct uid_set here;                /* our UIDs in those records */
 	struct buf pairs;                   /* struct pair, ascending by `there` */
 };
 
@@ -153,7 +154,8 @@ static bool is_record_of(const struct importing *importing, struct uuid id)
 	return false;
 }
 
-/* When two of their mailboxes have come into one of ours, neither gets what the other has. */
+/* If two remote mailboxes were imported into one of ours, the records of both count. Otherwise each
+ * would receive the other's messages. */
 static struct error *find_known(
 	struct op *op, const struct importing *importing, struct known *known)
 {
@@ -172,13 +174,13 @@ static struct error *find_known(
 	return NULL;
 }
 
-/* A message there that nothing is known of: somebody else's, or one of ours whose answer was lost
- * with the connection. */
+/* A remote message without a record. Another client stored it, or we did and lost the response with
+ * the connection. */
 struct unclaimed {
 	uint32_t uid;
 	bool is_read;
-	uint8_t sha256[SHA256_SIZE]; /* when it is read */
-	struct unclaimed *next;      /* of the same size and date */
+	uint8_t sha256[SHA256_SIZE]; /* valid if is_read */
+	struct unclaimed *next;      /* the next with the same size and date */
 };
 
 struct likeness {
@@ -198,7 +200,7 @@ static void note_unclaimed(struct mailbox_work *work, const struct source_messag
 	hash_map_put(&work->unclaimed, key, unclaimed);
 }
 
-static struct error *look_there(struct op *op, struct importing *importing,
+static struct error *find_unclaimed(struct op *op, struct importing *importing,
 	const struct uid_set *known, const uint32_t *uids, size_t count)
 {
 	struct mailbox_work *work = &importing->work;
@@ -206,9 +208,9 @@ static struct error *look_there(struct op *op, struct importing *importing,
 	while (next < count) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct source_message *messages =
-			ARENA_ARRAY(&op->arena, struct source_message, LOOKED_AT);
+			ARENA_ARRAY(&op->arena, struct source_message, UNCLAIMED_PER_FETCH);
 		size_t asked = 0;
-		for (; next < count && asked < LOOKED_AT; next++)
+		for (; next < count && asked < UNCLAIMED_PER_FETCH; next++)
 			if (!uid_set_contains(known, uids[next]))
 				messages[asked++].uid = uids[next];
 		if (asked)
@@ -233,7 +235,7 @@ static struct error *keep_pair(struct op *op, const struct importing *importing)
 	return record_put_source(op, config->store, config->account, work->record, &now);
 }
 
-/* `uids` become those of ours that are not there. */
+/* Sets work->uids to our UIDs that have not been exported. */
 static void choose_missing(struct mailbox_work *work, const struct known *known,
 	const struct snapshot *snapshot, uint32_t after, struct import_report *report)
 {
@@ -251,7 +253,7 @@ static void choose_missing(struct mailbox_work *work, const struct known *known,
 	}
 }
 
-/* `uids` become those there that are ours. */
+/* Sets work->uids to the remote UIDs whose local message still exists. */
 static void choose_pairs(struct op *op, struct importing *importing, const struct known *known,
 	const struct snapshot *snapshot, uint32_t after, struct import_report *report)
 {
@@ -273,16 +275,17 @@ static void choose_pairs(struct op *op, struct importing *importing, const struc
 		uint32_t uid = snapshot_at(snapshot, i).uid;
 		if (uid_set_contains(&known->here, uid))
 			continue;
-		import_tell(
+		import_report_message(
 			op, importing, report, IMPORT_DIFFERENCES, uid, "it has not been exported");
 		report->counts[IMPORT_MESSAGES]++;
 	}
 	work->ours = ours;
 }
 
-/* It is no difference: others may put mail there. */
-static void tell_of_more(struct op *op, const struct mailbox_work *work, const uint32_t *there,
-	size_t count, struct import_report *report)
+/* Extra remote messages are only reported. They are no difference, because other clients may store
+ * mail there. */
+static void report_extra_messages(struct op *op, const struct mailbox_work *work,
+	const uint32_t *there, size_t count, struct import_report *report)
 {
 	struct uid_set paired = {.arena = &op->arena};
 	size_t more = 0;
@@ -297,7 +300,7 @@ static void tell_of_more(struct op *op, const struct mailbox_work *work, const u
 				SLICE_ARG(work->from->name), more)));
 }
 
-struct error *give_begin(struct op *op, struct importing *importing, uint32_t after,
+struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
 	struct import_report *report, bool *ret_of_source)
 {
 	const struct import_config *config = &importing->config;
@@ -309,7 +312,7 @@ struct error *give_begin(struct op *op, struct importing *importing, uint32_t af
 	work->uid_count = 0;
 	struct error *err =
 		mailbox_snapshot(op, config->store, config->account, known.mailbox, &snapshot);
-	/* It was deleted meanwhile. */
+	/* The mailbox was deleted meanwhile. */
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	known.pairs = buf_in(&work->arena);
@@ -326,33 +329,33 @@ struct error *give_begin(struct op *op, struct importing *importing, uint32_t af
 	snapshot_unref(snapshot);
 	TRY(err);
 	if (config->only_compares && !after)
-		tell_of_more(op, work, there, there_count, report);
+		report_extra_messages(op, work, there, there_count, report);
 	if (config->only_compares)
 		return NULL;
 	TRY(keep_pair(op, importing));
 	if (!work->uid_count)
 		return NULL;
 	*ret_of_source = true;
-	TRY(look_there(op, importing, &known.there, there, there_count));
+	TRY(find_unclaimed(op, importing, &known.there, there, there_count));
 	*ret_of_source = false;
 	return NULL;
 }
 
-/* ---- Giving ---- */
+/* ---- Exporting ---- */
 
-/* One message on its way. */
-struct gift {
+/* One message that is being exported. */
+struct export_item {
 	const struct message *message;
 	const struct keyword_names *names;
 	struct keyword_set keywords; /* by those names */
 	struct slice content;
-	struct record record; /* source_uid 0: it is not known which it is there */
+	struct record record; /* source_uid 0: its remote UID is unknown */
 };
 
 static bool is_kept(const struct kept_flags *kept, struct slice keyword)
 {
-	/* Of a server that does not say, or has more of them than are noted, nothing is known
-	 * against it. */
+	/* Assume that any keyword is allowed if the server sent no list, or a longer one than we
+	 * keep. */
 	bool is_kept = !kept->count || kept->count == IMAP_FLAGS_MAX;
 	for (size_t i = 0; i < kept->count && !is_kept; i++)
 		is_kept = slice_equal(kept->names[i], SLICE("\\*")) ||
@@ -367,20 +370,20 @@ static void add_name(struct buf *names, struct slice name)
 	buf_append(names, name);
 }
 
-/* All names go into the record, and those that can be kept there to the server. */
-static struct slice flags_of(
-	struct op *op, struct importing *importing, struct gift *gift, struct import_report *report)
+/* Puts all flags into the record, and returns those that the other server can store. */
+static struct slice flags_of(struct op *op, struct importing *importing,
+	struct export_item *export_item, struct import_report *report)
 {
 	struct mailbox_work *work = &importing->work;
 	struct buf all = buf_in(&op->arena);
 	struct buf kept = buf_in(&op->arena);
 	for (size_t i = 0; i < MESSAGE_FLAG_COUNT; i++)
-		if (gift->message->flags & message_flag_names[i].flag)
+		if (export_item->message->flags & message_flag_names[i].flag)
 			add_name(&all, message_flag_names[i].name);
 	buf_append(&kept, buf_as_slice(&all));
-	for (unsigned i = 0; i < gift->names->count; i++) {
-		struct slice name = gift->names->names[i];
-		if (!keyword_set_has(&gift->keywords, i))
+	for (unsigned i = 0; i < export_item->names->count; i++) {
+		struct slice name = export_item->names->names[i];
+		if (!keyword_set_has(&export_item->keywords, i))
 			continue;
 		add_name(&all, name);
 		if (is_kept(&work->kept, name)) {
@@ -395,7 +398,7 @@ static struct slice flags_of(
 					SLICE_ARG(importing->request.host), SLICE_ARG(name))));
 		}
 	}
-	gift->record.message.flags = buf_as_slice(&all);
+	export_item->record.message.flags = buf_as_slice(&all);
 	return buf_as_slice(&kept);
 }
 
@@ -405,7 +408,7 @@ static struct error *read_unclaimed(
 	struct source_message message = {.uid = unclaimed->uid};
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct error *err = source_read_content(op, &importing->source, &message, 1, 0);
-	/* What is refused is like nothing. */
+	/* If the server refuses the content, the digest stays zero and matches nothing. */
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
 	if (!err)
@@ -415,11 +418,13 @@ static struct error *read_unclaimed(
 	return NULL;
 }
 
-/* Is it there, of the same size, date and bytes? Each that is there is found once. */
-static struct error *find_there(struct op *op, struct importing *importing, struct gift *gift)
+/* Looks for an unclaimed remote message with the same size, date and content. Each can be claimed
+ * only once. */
+static struct error *find_there(
+	struct op *op, struct importing *importing, struct export_item *export_item)
 {
 	struct mailbox_work *work = &importing->work;
-	const struct imported_message *message = &gift->record.message;
+	const struct imported_message *message = &export_item->record.message;
 	const struct likeness likeness = {message->size, message->received_us / US_PER_S};
 	struct slice key = slice_of(&likeness, sizeof(likeness));
 	struct unclaimed *first = hash_map_find(&work->unclaimed, key);
@@ -428,7 +433,7 @@ static struct error *find_there(struct op *op, struct importing *importing, stru
 			TRY(read_unclaimed(op, importing, *link));
 		if (!slice_equal(message->sha256, slice_of((*link)->sha256, SHA256_SIZE)))
 			continue;
-		gift->record.source_uid = (*link)->uid;
+		export_item->record.source_uid = (*link)->uid;
 		*link = (*link)->next;
 		hash_map_put(&work->unclaimed, key, first);
 		return NULL;
@@ -436,60 +441,62 @@ static struct error *find_there(struct op *op, struct importing *importing, stru
 	return NULL;
 }
 
-static struct error *append(struct op *op, struct importing *importing, struct gift *gift,
-	struct slice flags, struct import_report *report)
+static struct error *append(struct op *op, struct importing *importing,
+	struct export_item *export_item, struct slice flags, struct import_report *report)
 {
 	const struct outgoing outgoing = {.flags = flags,
-		.date_us = gift->message->internal_date_us,
-		.content = gift->content};
+		.date_us = export_item->message->internal_date_us,
+		.content = export_item->content};
 	uint32_t uidvalidity, uid;
 	struct error *err = source_append(
 		op, &importing->source, importing->work.from, &outgoing, &uidvalidity, &uid);
 	if (err && err->kind == ERR_NOT_FOUND) {
-		import_tell(op, importing, report, IMPORT_FAILED, gift->message->uid, err->message);
+		import_report_message(op, importing, report, IMPORT_FAILED,
+			export_item->message->uid, err->message);
 		return NULL;
 	}
 	TRY(err);
 	if (uidvalidity == importing->work.uidvalidity)
-		gift->record.source_uid = uid;
+		export_item->record.source_uid = uid;
 	report->counts[IMPORT_ADDED]++;
-	report->counts[IMPORT_BYTES] += gift->content.len;
+	report->counts[IMPORT_BYTES] += export_item->content.len;
 	return NULL;
 }
 
-static struct error *give_one(struct op *op, struct importing *importing, struct gift *gift,
-	struct import_report *report, bool *ret_of_source)
+static struct error *give_one(struct op *op, struct importing *importing,
+	struct export_item *export_item, struct import_report *report, bool *ret_of_source)
 {
-	const struct message *message = gift->message;
+	const struct message *message = export_item->message;
 	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
-	struct slice flags = flags_of(op, importing, gift, report);
+	struct slice flags = flags_of(op, importing, export_item, report);
 	if (message->size > import_limits.message_bytes) {
-		import_tell(op, importing, report, IMPORT_FAILED, message->uid,
+		import_report_message(op, importing, report, IMPORT_FAILED, message->uid,
 			"it is larger than import.max_message");
 		return NULL;
 	}
 	*ret_of_source = false;
-	struct error *err =
-		message_content(op, importing->config.store, message, 0, SIZE_MAX, &gift->content);
+	struct error *err = message_content(
+		op, importing->config.store, message, 0, SIZE_MAX, &export_item->content);
 	if (err && err->kind == ERR_CORRUPT) {
-		import_tell(op, importing, report, IMPORT_FAILED, message->uid,
+		import_report_message(op, importing, report, IMPORT_FAILED, message->uid,
 			"its content is damaged or lost");
 		return NULL;
 	}
 	TRY(err);
-	sha256_of(gift->content, digest);
-	gift->record.message.sha256 = slice_of(digest, SHA256_SIZE);
+	sha256_of(export_item->content, digest);
+	export_item->record.message.sha256 = slice_of(digest, SHA256_SIZE);
 	*ret_of_source = true;
-	TRY(find_there(op, importing, gift));
-	if (!gift->record.source_uid)
-		return append(op, importing, gift, flags, report);
+	TRY(find_there(op, importing, export_item));
+	if (!export_item->record.source_uid)
+		return append(op, importing, export_item, flags, report);
 	report->counts[IMPORT_THERE]++;
 	return NULL;
 }
 
-/* As many as can be given; their records are written in one go, and without them none counts. What
- * is lost between a message and its record is found there by the next who looks. */
-static struct error *give_all(struct op *op, struct importing *importing,
+/* Exports messages until one fails, and then writes their records together. None counts as done
+ * unless that write succeeds. A message that was appended but not recorded is found as unclaimed by
+ * the next run. */
+static struct error *export_all(struct op *op, struct importing *importing,
 	const struct message *messages, size_t count, const struct snapshot *snapshot,
 	struct import_report *report, size_t *ret_done, bool *ret_of_source)
 {
@@ -502,7 +509,7 @@ static struct error *give_all(struct op *op, struct importing *importing,
 		const struct message *message = &messages[*ret_done];
 		const struct keyword_names *names = snapshot_keyword_names(snapshot);
 		const struct keyword_names own = message_keywords(&op->arena, snapshot, message);
-		struct gift gift = {.message = message,
+		struct export_item export_item = {.message = message,
 			.names = names,
 			.keywords = keyword_set_of(names, own.names, own.count),
 			.record = {.source_uidvalidity = work->uidvalidity,
@@ -511,9 +518,9 @@ static struct error *give_all(struct op *op, struct importing *importing,
 					.uid = message->uid,
 					.size = message->size,
 					.received_us = message->internal_date_us}}};
-		err = give_one(op, importing, &gift, report, ret_of_source);
-		if (!err && gift.record.source_uid)
-			records[kept++] = gift.record;
+		err = give_one(op, importing, &export_item, report, ret_of_source);
+		if (!err && export_item.record.source_uid)
+			records[kept++] = export_item.record;
 	}
 	struct error *unwritten =
 		record_put(op, config->store, config->account, work->record, records, kept);
@@ -524,7 +531,7 @@ static struct error *give_all(struct op *op, struct importing *importing,
 	return unwritten;
 }
 
-/* More would have to be in memory together. */
+/* Returns how many messages fit into BATCH_BYTES, and at least one. */
 static size_t first_of(const struct message *messages, size_t count)
 {
 	uint64_t bytes = 0;
@@ -548,8 +555,9 @@ static struct error *read_rows(struct op *op, const struct importing *importing,
 	return mailbox_snapshot(op, config->store, config->account, work->from->here, ret_snapshot);
 }
 
-/* Of those up to `last`. What has gone meanwhile is not lost. */
-static void tell_lost(struct op *op, const struct importing *importing,
+/* Reports the UIDs up to `last` that have no row although they are still in the snapshot. Any other
+ * was expunged meanwhile. */
+static void report_lost(struct op *op, const struct importing *importing,
 	const struct message *messages, size_t count, const struct snapshot *snapshot,
 	uint32_t last, struct import_report *report)
 {
@@ -562,11 +570,12 @@ static void tell_lost(struct op *op, const struct importing *importing,
 		bool is_read = at < count && messages[at].uid == uid;
 		if (!is_read &&
 			snapshot_find(snapshot, uid, &(uint32_t){0}, &(struct snapshot_message){0}))
-			import_tell(op, importing, report, IMPORT_FAILED, uid, "its row is lost");
+			import_report_message(
+				op, importing, report, IMPORT_FAILED, uid, "its row is lost");
 	}
 }
 
-struct error *give_batch(struct op *op, struct importing *importing, struct import_report *report,
+struct error *export_batch(struct op *op, struct importing *importing, struct import_report *report,
 	bool *ret_of_source)
 {
 	struct mailbox_work *work = &importing->work;
@@ -584,19 +593,19 @@ struct error *give_batch(struct op *op, struct importing *importing, struct impo
 	}
 	TRY(err);
 	size_t taken = first_of(messages, count);
-	err = give_all(op, importing, messages, taken, snapshot, report, &done, ret_of_source);
+	err = export_all(op, importing, messages, taken, snapshot, report, &done, ret_of_source);
 	if (done < count)
 		last = done ? messages[done - 1].uid : 0;
-	tell_lost(op, importing, messages, count, snapshot, last, report);
+	report_lost(op, importing, messages, count, snapshot, last, report);
 	snapshot_unref(snapshot);
-	/* What was given counts; the next step meets the error again. */
+	/* Keep the progress. If the error persists, the next step returns it. */
 	if (err && !done)
 		return err;
 	size_t before = work->next;
 	while (work->next < work->uid_count && work->uids[work->next] <= last)
 		work->next++;
 	report->counts[IMPORT_MESSAGES] += work->next - before;
-	/* Told to stop: whoever runs the step sees it after it. */
+	/* The result is ignored, because the runner checks for cancellation after the step. */
 	if (importing->config.pace)
 		(void)importing->config.pace(importing->config.context, work->next - before);
 	return NULL;

@@ -3,7 +3,7 @@
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/import_private.h"
 
-/* ---- Where it goes ---- */
+/* ---- The target mailbox ---- */
 
 static const struct mailbox_status *with_id(const struct mailbox_list *list, struct uuid id)
 {
@@ -13,7 +13,7 @@ static const struct mailbox_status *with_id(const struct mailbox_list *list, str
 	return NULL;
 }
 
-/* What others call "Sent Items" is our "Sent". */
+/* Matches by special use, because their "Sent Items" is our "Sent". */
 static const struct mailbox_status *with_use(const struct mailbox_list *list, uint32_t use)
 {
 	for (size_t i = 0; use && i < list->count; i++)
@@ -51,7 +51,7 @@ static struct error *put_source(struct op *op, const struct importing *importing
 		op, importing->config.store, importing->config.account, work->record, &now);
 }
 
-/* A mailbox that was renamed here since the last time is still where its mail goes. */
+/* The record names the target by id, so it stays the target after a rename here. */
 static struct error *find_target(struct op *op, struct importing *importing)
 {
 	struct mailbox_work *work = &importing->work;
@@ -60,7 +60,7 @@ static struct error *find_target(struct op *op, struct importing *importing)
 	struct imported_source known;
 	struct mailbox_list list;
 	bool is_known;
-	/* Under a place of its own nothing is the account's Sent. */
+	/* With `into`, no folder is merged into the account's special-use folders. */
 	uint32_t use = importing->request.into.len ? 0 : from->special_use;
 	TRY(record_find_source(
 		op, config->store, config->account, work->record, &is_known, &known));
@@ -89,7 +89,7 @@ static void tell_not_kept(
 	struct op *op, struct importing *importing, struct import_report *report, const char *why)
 {
 	importing->work.keeps_uids = false;
-	import_tell(op, importing, report, IMPORT_FAILED, 0,
+	import_report_message(op, importing, report, IMPORT_FAILED, 0,
 		arena_printf(&op->arena,
 			"its UIDs are not kept, because %s; it has a new UIDVALIDITY", why));
 }
@@ -114,9 +114,9 @@ static struct error *keep_uids(struct op *op, struct importing *importing,
 	return put_source(op, importing);
 }
 
-/* ---- What is there already ---- */
+/* ---- Finding what was imported before ---- */
 
-/* What was put by an earlier UIDVALIDITY of the source. */
+/* A message imported under an earlier UIDVALIDITY of the source. */
 struct former {
 	struct imported_message message;
 	struct former *next; /* with the same SHA-256 */
@@ -124,8 +124,8 @@ struct former {
 
 struct known {
 	struct mailbox_work *work;
-	struct uid_set uids;    /* put by this UIDVALIDITY */
-	struct hash_map places; /* where those are here */
+	struct uid_set uids;    /* imported under the current UIDVALIDITY */
+	struct hash_map places; /* their locations here */
 	bool has_former;
 };
 
@@ -154,7 +154,7 @@ static struct error *note_former(struct op *op, void *context, const struct reco
 	struct known *known = context;
 	struct arena *arena = &known->work->arena;
 	char place[20];
-	/* One that was recognised already is not there a second time. */
+	/* A local message that already matches a current UID must not match a second one. */
 	if (record->source_uidvalidity == known->work->uidvalidity ||
 		hash_map_find(&known->places, place_of(&record->message, place)))
 		return NULL;
@@ -196,7 +196,7 @@ static struct error *leave_out_known(struct op *op, struct importing *importing,
 	return NULL;
 }
 
-struct error *take_begin(
+struct error *import_batch_begin(
 	struct op *op, struct importing *importing, uint32_t after, struct import_report *report)
 {
 	struct known known = {.work = &importing->work};
@@ -213,9 +213,9 @@ struct error *take_begin(
 		report);
 }
 
-/* ---- Putting ---- */
+/* ---- Appending ---- */
 
-struct slice take_flag_names(struct arena *arena, const struct source_message *message)
+struct slice import_flag_names(struct arena *arena, const struct source_message *message)
 {
 	struct buf names = buf_in(arena);
 	for (size_t i = 0; i < message->flag_count; i++)
@@ -224,8 +224,8 @@ struct slice take_flag_names(struct arena *arena, const struct source_message *m
 	return buf_as_slice(&names);
 }
 
-/* `flags`: the names of all that are taken. A name that is neither a flag of ours nor a keyword is
- * told of. */
+/* *ret_names lists the flags that are stored. A name that is neither a system flag nor a valid
+ * keyword is reported. */
 static void take_flags(struct op *op, struct importing *importing,
 	const struct source_message *message, struct append_request *append,
 	struct slice *ret_names, struct import_report *report)
@@ -234,11 +234,11 @@ static void take_flags(struct op *op, struct importing *importing,
 	for (size_t i = 0; i < message->flag_count; i++) {
 		struct slice name = message->flags[i];
 		uint16_t flag = message_flag_named(name);
-		/* \Recent is the session's. */
+		/* \Recent belongs to a session, and is not stored. */
 		if (slice_equal_nocase(name, SLICE("\\Recent")))
 			continue;
 		if (!flag && !keyword_is_valid(name)) {
-			import_tell(op, importing, report, IMPORT_FAILED, message->uid,
+			import_report_message(op, importing, report, IMPORT_FAILED, message->uid,
 				arena_printf(&op->arena, "without the flag " SLICE_FMT,
 					SLICE_ARG(slice_range(name, 0, 100))));
 			continue;
@@ -248,7 +248,7 @@ static void take_flags(struct op *op, struct importing *importing,
 			keywords[append->keyword_count++] = name;
 	}
 	append->keywords = keywords;
-	*ret_names = take_flag_names(&op->arena, message);
+	*ret_names = import_flag_names(&op->arena, message);
 }
 
 static bool take_former(
@@ -287,7 +287,7 @@ static struct error *put(struct op *op, struct importing *importing,
 	}
 	take_flags(op, importing, message, &append, &row->flags, report);
 	row->sha256 = slice_of(digest, SHA256_SIZE);
-	append.once_key = record_once_key(&op->arena, config->account, work->record, record);
+	append.once_key = record_idempotency_key(&op->arena, config->account, work->record, record);
 	TRY(mailbox_append(op, config->store, &append, &result));
 	if (work->keeps_uids && !result.was_done_before && result.uidvalidity != work->uidvalidity)
 		tell_not_kept(op, importing, report,
@@ -302,9 +302,9 @@ static struct error *put(struct op *op, struct importing *importing,
 	return NULL;
 }
 
-/* The records are written in one go: between a message and its record the commit's own key keeps it
- * once. */
-struct error *take_batch(struct op *op, struct importing *importing,
+/* The records are written together, after the messages. If we fail in between, the idempotency keys
+ * keep the next run from appending them again. */
+struct error *import_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report)
 {
 	const struct import_config *config = &importing->config;
@@ -335,7 +335,8 @@ struct error *take_batch(struct op *op, struct importing *importing,
 	return err ? err : unwritten;
 }
 
-struct error *take_end(struct op *op, struct importing *importing, struct import_report *report)
+struct error *import_batch_end(
+	struct op *op, struct importing *importing, struct import_report *report)
 {
 	const struct import_config *config = &importing->config;
 	const struct mailbox_work *work = &importing->work;

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Inside import/ only. */
+/* Private to jobs/migrate. "The source" is the other IMAP server, also for an export. */
 
 #include "base/hash_map.h"
 #include "jobs/migrate/import.h"
@@ -22,11 +22,11 @@ extern struct import_limits import_limits;
 enum source_space { SPACE_OWN, SPACE_OTHER_USERS, SPACE_SHARED };
 
 struct source_mailbox {
-	struct slice key;  /* the cursor names it so, and mailboxes come in its order */
-	struct slice raw;  /* as the source writes it */
-	struct slice name; /* in UTF-8; of mail that goes out, ours */
-	struct slice own;  /* in our form, without what it goes under */
-	struct slice path; /* here; of mail that goes out, there, in UTF-8 */
+	struct slice key;  /* its name in the cursor, and the sort key */
+	struct slice raw;  /* the name as the source sends it */
+	struct slice name; /* in UTF-8; for an export, our name */
+	struct slice own;  /* with our separator, without the request's `into` */
+	struct slice path; /* the destination: here, or for an export there, in UTF-8 */
 	uint32_t special_use;
 	bool is_selectable;
 	bool is_subscribed;
@@ -34,14 +34,14 @@ struct source_mailbox {
 	bool may_be_view; /* \All or \Flagged: see source_is_view */
 	enum source_space space;
 	struct slice below; /* `own` without the prefix of another namespace */
-	const char *fault;  /* why it cannot be taken; NULL: it can */
-	/* Of mail that goes out: */
+	const char *fault;  /* why it cannot be copied; NULL: it can */
+	/* For an export only. */
 	struct mailbox_id here;
-	bool is_there;  /* the other server has it already */
-	bool is_paired; /* mail went or came between the two before */
+	bool is_there;  /* the other server already has the mailbox */
+	bool is_paired; /* an earlier import or export linked the two */
 };
 
-/* Fills in name, path, fault by `raw`. A personal namespace's prefix goes. */
+/* Derives name, path and fault from `raw`. The prefix of a personal namespace is removed. */
 void source_name(struct arena *arena, const struct import_request *request,
 	const struct imap_namespaces *namespaces, char delimiter, struct source_mailbox *mailbox);
 
@@ -49,17 +49,18 @@ void source_name(struct arena *arena, const struct import_request *request,
 void source_settle_paths(
 	struct op *op, struct arena *arena, struct source_mailbox *mailboxes, size_t count);
 
-/* What a mailbox of ours is called there. `own`: where the user's mailboxes are. */
+/* Returns the name that one of our mailboxes gets on the other server. `own` is the user's
+ * namespace there. */
 struct slice target_name(struct arena *arena, const struct import_request *request,
 	const struct imap_namespace *own, struct slice path);
 
-/* Is it chosen by the request's patterns? */
+/* Do the request's patterns select the mailbox? */
 bool source_is_chosen(const struct import_request *request, const struct source_mailbox *mailbox);
 
 /* Does a pattern choose it that does not begin with a wildcard? */
 bool source_is_named(const struct import_request *request, const struct source_mailbox *mailbox);
 
-/* Is it in a namespace of other users, or a shared one? */
+/* Is the mailbox in the namespace of other users, or in a shared one? */
 bool source_is_foreign(const struct imap_namespaces *namespaces, struct slice raw);
 
 /* ---- source.c ---- */
@@ -68,14 +69,14 @@ struct source_message {
 	uint32_t uid;
 	const char *fault;   /* why it cannot be copied, in words that never change; NULL: it can */
 	const char *refusal; /* the source's own words for that; may be NULL */
-	bool has_facts;      /* what follows is told */
+	bool has_facts;      /* the flags, date and size are set */
 	struct slice *flags;
 	size_t flag_count;
-	struct slice date; /* as IMAP writes it */
+	struct slice date; /* in IMAP's format */
 	uint64_t date_us;  /* set by source_fetch */
 	uint64_t size;
 	bool has_content;
-	struct slice content; /* ptr NULL: the source has none */
+	struct slice content; /* ptr NULL: the source returned none */
 	bool may_lack_nul;    /* a 0x80 in the content may stand for NUL */
 };
 
@@ -91,10 +92,10 @@ struct source {
 	const struct import_request *request;
 	struct imap_client_config config;
 	struct imap_client *client;       /* NULL: not connected */
-	struct arena arena;               /* of the list and the configuration */
-	struct source_mailbox *mailboxes; /* ascending by key */
+	struct arena arena;               /* holds the list and the configuration */
+	struct source_mailbox *mailboxes; /* sorted by key */
 	size_t count;
-	struct imap_namespace own; /* the user's: prefix and delimiter */
+	struct imap_namespace own; /* the user's prefix and delimiter */
 	struct imap_namespaces namespaces;
 	size_t at_once;  /* see imap_client_append */
 	bool has_binary; /* RFC 3516 */
@@ -106,7 +107,7 @@ struct source {
 	struct asking_ahead ahead;
 };
 
-/* Connects and lists, unless that is done. */
+/* Connects and lists the mailboxes, unless it is connected already. */
 MUST_CHECK struct error *source_open(struct op *op, struct source *source);
 void source_close(struct source *source);
 
@@ -114,33 +115,34 @@ void source_close(struct source *source);
  * ERR_UNAVAILABLE: also if the mailbox has gone or has been renumbered. */
 MUST_CHECK struct error *source_reconnect(struct op *op, struct source *source);
 
-/* Overwrites it where it stands for the connection. */
+/* Wipes the copy of the password in the connection's configuration. */
 void source_forget_password(struct source *source);
 
-/* NULL: there is none of this name. */
+/* Returns NULL if there is no such mailbox. */
 struct source_mailbox *source_find(const struct source *source, struct slice raw);
 
 int source_compare_keys(const void *left, const void *right);
 
 bool source_offers(const struct source *source, const char *capability);
 
-/* Flags that a mailbox there can keep; "\\*": all there may be. None: it does not say. */
+/* A remote mailbox's PERMANENTFLAGS. "\\*" allows any keyword. An empty list: the server sent
+ * none. */
 struct kept_flags {
-	struct arena *arena; /* of the names */
+	struct arena *arena; /* holds the names */
 	struct slice *names;
 	size_t count;
 };
 
-/* ERR_NOT_FOUND: the source says no. `kept` NULL: for reading alone. */
+/* Opens the mailbox, read-only if `kept` is NULL. ERR_NOT_FOUND: the source refuses. */
 MUST_CHECK struct error *source_select(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity);
 
-/* Ascending, in the operation's arena. */
+/* Returns the selected mailbox's UIDs in ascending order, in the operation's arena. */
 MUST_CHECK struct error *source_uids(
 	struct op *op, struct source *source, uint32_t **ret_uids, size_t *ret_count);
 
-/* Flags, dates and sizes of messages, whose UIDs are set, ascending. What is no longer there is not
- * told. */
+/* Fetches the flags, dates and sizes of the messages, whose UIDs the caller has set in ascending
+ * order. An expunged message is left without has_facts. */
 MUST_CHECK struct error *source_read_facts(
 	struct op *op, struct source *source, struct source_message *messages, size_t count);
 
@@ -154,22 +156,23 @@ MUST_CHECK struct error *source_read_flags(struct op *op, struct source *source,
 MUST_CHECK struct error *source_ask_strings(struct op *op, struct source *source,
 	const char *command, const char *response, struct slice **ret_strings, size_t *ret_count);
 
-/* Their content, of at most `most` bytes in all and one literal more. */
+/* Fetches the messages' content. It accepts at most `most` bytes in total, plus one more
+ * literal. */
 MUST_CHECK struct error *source_read_content(struct op *op, struct source *source,
 	struct source_message *messages, size_t count, size_t most);
 
-/* The same for writing, of one that need not be there yet. */
+/* Like source_select, but for writing, and it creates the mailbox if necessary. */
 MUST_CHECK struct error *source_make(struct op *op, struct source *source,
 	struct source_mailbox *mailbox, struct kept_flags *kept, uint32_t *ret_uidvalidity);
 
 struct outgoing {
-	struct slice flags; /* names with a space between them */
+	struct slice flags; /* separated by spaces */
 	uint64_t date_us;
 	struct slice content;
 };
 
-/* Puts a message there; what it is there, or zeros when the server does not say. ERR_NOT_FOUND: it
- * refuses it. After another error it may have it. */
+/* Appends a message, and returns its APPENDUID, or zeros if the server sends none. ERR_NOT_FOUND:
+ * the server refused it. After any other error, it may have been stored. */
 MUST_CHECK struct error *source_append(struct op *op, struct source *source,
 	const struct source_mailbox *mailbox, const struct outgoing *message,
 	uint32_t *ret_uidvalidity, uint32_t *ret_uid);
@@ -222,8 +225,8 @@ bool source_is_unchanged(struct op *op, struct source *source, const struct sour
 
 /* ---- records.c ---- */
 
-/* Where the record of a source mailbox is kept: made of host, user, mailbox and where it goes. What
- * went there and what came from there is one record, unless it went into a place of its own. */
+/* Returns the id of a remote mailbox's records, a hash of the host, the user, the mailbox and
+ * `into`. Imports and exports share the records, unless `into` is set. */
 struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw);
 
 struct record_source {
@@ -231,7 +234,7 @@ struct record_source {
 	struct imported_source source;
 };
 
-/* All of an account, ascending by id; of a damaged one the id alone. */
+/* Lists the account's remote mailboxes, sorted by id. A damaged entry has only its id. */
 MUST_CHECK struct error *record_sources(struct op *op, struct mail_store *store,
 	struct account_id account, struct record_source **ret_sources, size_t *ret_count);
 
@@ -246,9 +249,9 @@ struct record {
 	struct imported_message message;
 };
 
-/* The same message of the same source in the same mailbox: by this an account knows for a while
- * that it came. */
-struct slice record_once_key(struct arena *arena, struct account_id account, struct uuid id,
+/* Returns the idempotency key for one message of one remote mailbox. With it, the account
+ * recognises a repeated append for as long as it keeps such keys. */
+struct slice record_idempotency_key(struct arena *arena, struct account_id account, struct uuid id,
 	const struct record *record);
 
 MUST_CHECK struct error *record_find(struct op *op, struct mail_store *store,
@@ -260,18 +263,18 @@ MUST_CHECK struct error *record_put(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *record_remove(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, const struct record *record);
 
-/* Calls for each message of a source mailbox, ascending. */
+/* record_each calls this for each message of a remote mailbox, in ascending order. */
 typedef struct error *(*record_visitor)(struct op *op, void *context, const struct record *record);
 MUST_CHECK struct error *record_each(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, record_visitor visit, void *context);
 
-/* Removes what was put by another UIDVALIDITY. */
+/* Removes the records of any other UIDVALIDITY. */
 MUST_CHECK struct error *record_drop_others(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid id, uint32_t uidvalidity);
 
 /* ---- import_batch.c, compare.c ---- */
 
-/* The mailbox that is being worked on. */
+/* The mailbox that is being copied. */
 struct mailbox_work {
 	const struct source_mailbox *from; /* NULL: none */
 	struct uuid record;
@@ -280,19 +283,20 @@ struct mailbox_work {
 	bool is_target_new;            /* this import has created it */
 	bool keeps_uids;               /* so far */
 	struct source_numbers numbers; /* when it was opened */
-	struct arena arena;            /* of what follows */
-	uint32_t *uids;                /* of the source, to be dealt with; ascending */
+	struct arena arena;            /* holds the members below */
+	uint32_t *uids;                /* the source's UIDs to process, ascending */
 	size_t uid_count;
 	size_t next;
-	/* Put by another UIDVALIDITY, by SHA-256: lists of struct former. */
+	/* Messages imported under an earlier UIDVALIDITY: SHA-256 -> list of struct former. */
 	struct hash_map former;
-	bool has_former;      /* there are rows of one */
+	bool has_former;      /* records of an earlier UIDVALIDITY exist */
 	struct uid_set known; /* when syncing: those of `uids` that were imported earlier */
-	/* Of mail that goes out: `uids` are ours, and when comparing, the other server's. */
-	const uint32_t *ours;      /* comparing: ours of each of `uids` */
-	struct hash_map unclaimed; /* there without a record: lists of struct unclaimed */
+	/* For an export. `uids` are then ours, except in a comparison, where they are the other
+	 * server's. */
+	const uint32_t *ours;      /* in a comparison: our UID for each of `uids` */
+	struct hash_map unclaimed; /* remote messages without a record: lists of struct unclaimed */
 	struct kept_flags kept;
-	struct keyword_set left_behind; /* told already that they cannot be kept */
+	struct keyword_set left_behind; /* keywords already reported as unsupported */
 };
 
 struct sync_state {
@@ -303,32 +307,33 @@ struct sync_state {
 
 struct importing {
 	struct import_config config;
-	struct import_request request; /* its texts are in the source's arena */
+	struct import_request request; /* its strings are in `arena` */
 	struct source source;
-	struct arena arena;              /* of the request */
-	struct source_mailbox *outgoing; /* ours, ascending by key; NULL: not listed yet */
+	struct arena arena;              /* holds the request */
+	struct source_mailbox *outgoing; /* our mailboxes, sorted by key; NULL: not listed yet */
 	size_t outgoing_count;
 	struct mailbox_work work;
 	struct sync_state sync;
-	uint64_t failing_since_ns; /* 0: the source answers */
+	uint64_t failing_since_ns; /* 0: the source is responding */
 	uint64_t step_began_ns;    /* a step decides only once whether to give up */
 };
 
-/* Opens the target, and finds what is not there yet. Counts what is, above the UID `after`. */
-MUST_CHECK struct error *take_begin(
+/* Opens the target mailbox, and finds the messages that it lacks. Counts those above the UID
+ * `after` that it already has. */
+MUST_CHECK struct error *import_batch_begin(
 	struct op *op, struct importing *importing, uint32_t after, struct import_report *report);
 
-/* A batch of messages, whose content is there. */
-MUST_CHECK struct error *take_batch(struct op *op, struct importing *importing,
+/* Imports a batch of messages whose content has been fetched. */
+MUST_CHECK struct error *import_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
-MUST_CHECK struct error *take_end(
+MUST_CHECK struct error *import_batch_end(
 	struct op *op, struct importing *importing, struct import_report *report);
 
 MUST_CHECK struct error *compare_batch(struct op *op, struct importing *importing,
 	const struct source_message *messages, size_t count, struct import_report *report);
 
 /* Returns the message's flags and keywords that can be stored, as a flag list. */
-struct slice take_flag_names(struct arena *arena, const struct source_message *message);
+struct slice import_flag_names(struct arena *arena, const struct source_message *message);
 
 /* ---- sync.c ---- */
 
@@ -399,34 +404,35 @@ MUST_CHECK struct error *uidls_match(struct op *op, const struct import_config *
 
 /* ---- export_batch.c ---- */
 
-/* Lists the account's mailboxes, and where each of them goes. */
-MUST_CHECK struct error *give_list(struct op *op, struct importing *importing);
+/* Lists the account's mailboxes, and decides on the remote mailbox for each. */
+MUST_CHECK struct error *export_list(struct op *op, struct importing *importing);
 
-/* Finds what is not there yet, or, comparing, what is to be compared; counts the rest, above our
- * UID `after`. `work.uids` are the other server's. *ret_of_source: it was at fault. */
-MUST_CHECK struct error *give_begin(struct op *op, struct importing *importing, uint32_t after,
+/* Finds the messages that the other server lacks, or those to compare, and counts the rest above
+ * our UID `after`. On entry, work.uids are the other server's. *ret_of_source: the other server
+ * caused the error. */
+MUST_CHECK struct error *export_begin(struct op *op, struct importing *importing, uint32_t after,
 	struct import_report *report, bool *ret_of_source);
 
-/* The next messages. */
-MUST_CHECK struct error *give_batch(struct op *op, struct importing *importing,
+/* Exports the next batch. */
+MUST_CHECK struct error *export_batch(struct op *op, struct importing *importing,
 	struct import_report *report, bool *ret_of_source);
 
 /* ---- importing.c ---- */
 
-/* Messages of one step, and bytes of them that are in memory at once. */
+/* The maximum messages per step, and the maximum bytes of them in memory at a time. */
 #define BATCH_MESSAGES 50
 #define BATCH_BYTES MIB(4)
 
 /* True if this error from opening a mailbox means that the mailbox is skipped. */
 bool import_gives_up_mailbox(const struct importing *importing, const struct error *err);
 
-/* A message that cannot be taken, or differs: counted and told. */
-void import_tell(struct op *op, const struct importing *importing, struct import_report *report,
-	enum import_count what, uint32_t uid, const char *why);
+/* Counts and reports a message that cannot be copied, or that differs. */
+void import_report_message(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, uint32_t uid, const char *why);
 
 /* The same for anything else. */
 void import_note(struct op *op, struct import_report *report, enum import_count what,
 	const char *format, ...) PRINTF_LIKE(4, 5);
 
-/* The date of a message in microseconds since 1970; false: it cannot be read. */
+/* Parses the message's date into microseconds since 1970. False: it is malformed. */
 bool source_date(const struct source_message *message, uint64_t *ret_us);

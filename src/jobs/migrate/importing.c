@@ -32,7 +32,7 @@ struct importing *importing_new(
 	hash_map_init(&importing->work.unclaimed);
 	arena_init(&importing->sync.arena);
 	hash_map_init(&importing->sync.vanished);
-	/* One copy of all texts. */
+	/* Encoding and decoding makes a deep copy. */
 	if (!import_request_decode(&importing->arena,
 		    import_request_encode(&importing->arena, request), &importing->request))
 		abort();
@@ -54,7 +54,7 @@ static void leave_mailbox(struct importing *importing)
 	hash_map_init(&work->unclaimed);
 }
 
-/* It does not stay in memory that is given back. */
+/* Wipes the password, so that it does not remain in freed memory. */
 static void forget_password(struct importing *importing)
 {
 	struct slice password = importing->request.password;
@@ -79,7 +79,7 @@ void importing_free(struct importing *importing)
 	free(importing);
 }
 
-/* Of mail that goes out, our UIDs are told. */
+/* Reports about an export name our UIDs. */
 static uint32_t shown_uid(const struct mailbox_work *work, uint32_t uid)
 {
 	for (size_t i = work->next; work->ours && i < work->uid_count; i++)
@@ -88,8 +88,8 @@ static uint32_t shown_uid(const struct mailbox_work *work, uint32_t uid)
 	return uid;
 }
 
-void import_tell(struct op *op, const struct importing *importing, struct import_report *report,
-	enum import_count what, uint32_t uid, const char *why)
+void import_report_message(struct op *op, const struct importing *importing,
+	struct import_report *report, enum import_count what, uint32_t uid, const char *why)
 {
 	const struct source_mailbox *from = importing->work.from;
 	uid = shown_uid(&importing->work, uid);
@@ -130,7 +130,7 @@ bool import_gives_up_mailbox(const struct importing *importing, const struct err
 	       (imap_client_was_put_off(importing->source.client) && has_waited_enough(importing));
 }
 
-/* A source that fails is asked again, for as long as the setting says. */
+/* After ERR_UNAVAILABLE the step is retried, until import_limits.give_up_ms has passed. */
 static struct error *source_failed(struct op *op, struct importing *importing, struct error *err)
 {
 	source_close(&importing->source);
@@ -147,8 +147,8 @@ static struct error *source_failed(struct op *op, struct importing *importing, s
 
 /* ---- Mailboxes ---- */
 
-/* The cursor: the key of a mailbox, whether it is done, the last UID that was dealt with, and
- * the UIDVALIDITY that it was of (0: of any, as cursors from before have it). */
+/* The decoded cursor: a mailbox's key, whether it is done, its last processed UID, and the
+ * UIDVALIDITY of that UID. Cursors of older releases have UIDVALIDITY 0, which matches any. */
 struct position {
 	struct slice key;
 	bool is_done;
@@ -252,7 +252,7 @@ static struct error *deal_with(
 	struct importing *importing = ((struct batch *)context)->importing;
 	struct import_report *report = ((struct batch *)context)->report;
 	if (messages->fault) {
-		import_tell(op, importing, report, IMPORT_FAILED, messages->uid,
+		import_report_message(op, importing, report, IMPORT_FAILED, messages->uid,
 			messages->refusal ? messages->refusal : messages->fault);
 		return NULL;
 	}
@@ -260,7 +260,7 @@ static struct error *deal_with(
 		return sync_flags(op, importing, messages, report);
 	if (importing->config.only_compares)
 		return compare_batch(op, importing, messages, count, report);
-	return take_batch(op, importing, messages, count, report);
+	return import_batch(op, importing, messages, count, report);
 }
 
 static struct error *run_batch(struct op *op, struct importing *importing,
@@ -269,14 +269,14 @@ static struct error *run_batch(struct op *op, struct importing *importing,
 	struct mailbox_work *work = &importing->work;
 	size_t count = MIN_OF(work->uid_count - work->next, BATCH_MESSAGES);
 	struct source_taker taker = {&work->known, deal_with, &(struct batch){importing, report}};
-	/* What was done before an error is done again, and found to be there. */
+	/* After an error the batch is repeated, and what was already copied is recognised. */
 	struct error *err =
 		source_fetch(op, &importing->source, work->uids + work->next, count, &taker);
 	*ret_of_source = err && !taker.has_failed;
 	TRY(err);
 	work->next += count;
 	report->counts[IMPORT_MESSAGES] += count;
-	/* Told to stop: whoever runs the step sees it after it. */
+	/* The result is ignored, because the runner checks for cancellation after the step. */
 	if (importing->config.pace)
 		(void)importing->config.pace(importing->config.context, count);
 	return NULL;
@@ -318,13 +318,13 @@ static struct error *copy_details(struct op *op, struct importing *importing,
 	enum details_mode mode = config->only_compares ? DETAILS_COMPARE : DETAILS_ADD;
 	TRY(find_folder(op, importing, &folder));
 	if (!folder && !work->uid_count)
-		import_tell(
+		import_report_message(
 			op, importing, report, IMPORT_DIFFERENCES, 0, "it has not been imported");
 	if (!folder)
 		return NULL;
 	if (config->only_compares && importing->request.keeps_uids &&
 		folder->uidvalidity != work->uidvalidity)
-		import_tell(
+		import_report_message(
 			op, importing, report, IMPORT_DIFFERENCES, 0, "its UIDVALIDITY differs");
 	*ret_of_source = true;
 	TRY(details_read(op, &importing->source, work->from, report, &details));
@@ -373,8 +373,8 @@ static struct error *copy_uidls(
 
 /* ---- Steps ---- */
 
-/* What cannot be opened is told, and the others come. Of a mailbox whose messages were numbered
- * anew nothing is known to be dealt with: `reached` is set back. */
+/* A mailbox that cannot be opened is reported and skipped. If its UIDVALIDITY has changed, the
+ * cursor's UID means nothing, so `reached` is reset. */
 static struct error *enter(struct op *op, struct importing *importing,
 	struct source_mailbox *mailbox, struct position *reached, struct import_report *report,
 	bool *ret_is_open, bool *ret_of_source)
@@ -385,7 +385,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 	if (!mailbox->is_selectable || (!goes_out && !mailbox->is_chosen))
 		return NULL;
 	if (mailbox->fault) {
-		import_tell(op, importing, report, IMPORT_FAILED, 0, mailbox->fault);
+		import_report_message(op, importing, report, IMPORT_FAILED, 0, mailbox->fault);
 		return NULL;
 	}
 	if (goes_out && !source_is_chosen(&importing->request, mailbox))
@@ -400,7 +400,7 @@ static struct error *enter(struct op *op, struct importing *importing,
 	if (!err)
 		err = open_mailbox(op, importing, mailbox);
 	if (err && import_gives_up_mailbox(importing, err)) {
-		import_tell(op, importing, report, IMPORT_FAILED, 0, err->message);
+		import_report_message(op, importing, report, IMPORT_FAILED, 0, err->message);
 		return NULL;
 	}
 	*ret_of_source = err != NULL;
@@ -409,11 +409,12 @@ static struct error *enter(struct op *op, struct importing *importing,
 		reached->uid = 0;
 	reached->uidvalidity = importing->work.uidvalidity;
 	if (importing->config.goes_out) {
-		TRY(give_begin(op, importing, reached->uid, report, ret_of_source));
+		TRY(export_begin(op, importing, reached->uid, report, ret_of_source));
 	} else if (!importing->config.only_compares) {
-		err = take_begin(op, importing, reached->uid, report);
+		err = import_batch_begin(op, importing, reached->uid, report);
 		if (err && (err->kind == ERR_INVALID || err->kind == ERR_LIMIT)) {
-			import_tell(op, importing, report, IMPORT_FAILED, 0, err->message);
+			import_report_message(
+				op, importing, report, IMPORT_FAILED, 0, err->message);
 			return NULL;
 		}
 		TRY(err);
@@ -428,7 +429,7 @@ static struct error *finish(struct op *op, struct importing *importing,
 	struct import_report *report, struct position *position)
 {
 	if (!importing->config.only_compares)
-		TRY(take_end(op, importing, report));
+		TRY(import_batch_end(op, importing, report));
 	if (!importing->config.only_compares && importing->request.pop3_port && is_inbox(importing))
 		TRY(copy_uidls(op, importing, report));
 	report->counts[IMPORT_MAILBOXES]++;
@@ -465,7 +466,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	TRY(source_open(op, &importing->source));
 	*ret_of_source = false;
 	if (importing->config.goes_out && !importing->outgoing)
-		TRY(give_list(op, importing));
+		TRY(export_list(op, importing));
 	if (importing->config.syncs && !importing->sync.is_prepared) {
 		*ret_more = true;
 		return sync_prepare(op, importing, ret_of_source);
@@ -492,7 +493,7 @@ static struct error *step(struct op *op, struct importing *importing, struct pos
 	if (work->next == work->uid_count)
 		return finish(op, importing, report, position);
 	bool gives = importing->config.goes_out && !importing->config.only_compares;
-	TRY((gives ? give_batch : run_batch)(op, importing, report, ret_of_source));
+	TRY((gives ? export_batch : run_batch)(op, importing, report, ret_of_source));
 	if (work->next)
 		position->uid = work->uids[work->next - 1];
 	return NULL;
@@ -514,7 +515,7 @@ struct error *importing_step(struct op *op, struct importing *importing, struct 
 			sync_reset(importing);
 		if (of_source)
 			return source_failed(op, importing, err);
-		/* The store failed: the mailbox is opened anew. */
+		/* Our own store failed. The next step opens the mailbox again. */
 		leave_mailbox(importing);
 		return err;
 	}

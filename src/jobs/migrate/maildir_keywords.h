@@ -1,7 +1,7 @@
 #pragma once
 
-/* The keywords behind the letters a to z in the file names of one Maildir folder, as Dovecot keeps
- * them: lines like "0 Work" in a file beside cur. */
+/* Dovecot's mapping of the letters a to z in Maildir file names to keywords. Each folder has a file
+ * beside cur, with lines such as "0 Work". */
 
 #include "base/op.h"
 #include "format/mbox.h"
@@ -18,20 +18,22 @@ struct maildir_letter {
 extern const struct maildir_letter maildir_letters[MAILDIR_LETTER_COUNT];
 
 struct maildir_keywords {
-	/* As they stand in the file, valid or not; empty: the letter is free. */
+	/* As in the file, even if invalid. Empty: the letter is free. */
 	struct slice names[MAILDIR_KEYWORDS_MAX];
-	char added[MAILDIR_KEYWORDS_MAX][KEYWORD_LENGTH_MAX]; /* the bytes of names given since */
+	/* Storage for names added since reading. */
+	char added[MAILDIR_KEYWORDS_MAX][KEYWORD_LENGTH_MAX];
 };
 
-/* The names are in the arena; none where there is no file. No link is followed. */
+/* The names are in the arena. A missing file means no keywords. Symbolic links are not followed. */
 MUST_CHECK struct error *maildir_keywords_read(
 	struct op *op, const char *folder, struct maildir_keywords *ret_keywords);
 
-/* 0 for a; -1: it has no letter. */
+/* Returns the keyword's letter (0 for a), or -1. */
 int maildir_keywords_find(const struct maildir_keywords *keywords, struct slice name);
 
-/* Copies the name to the first free letter; -1: there is none, or it is no keyword. */
+/* Copies the name to the first free letter, and returns that. -1: no letter is free, or the name is
+ * no valid keyword. */
 int maildir_keywords_add(struct maildir_keywords *keywords, struct slice name);
 
-/* The file's content. */
+/* Returns the content for the file. */
 struct slice maildir_keywords_print(struct arena *arena, const struct maildir_keywords *keywords);

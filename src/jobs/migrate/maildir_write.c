@@ -1,4 +1,3 @@
-/* Implements migrate/maildir_write.h. */
 
 #include "jobs/migrate/maildir_write.h"
 
@@ -12,7 +11,7 @@
 #include "jobs/migrate/flag_list.h"
 #include "jobs/migrate/folder_names.h"
 
-/* Programs that read Maildirs want LF; but only where that can be undone. */
+/* Maildir readers expect LF. Convert only if converting back gives the same bytes. */
 static struct slice with_lf(struct arena *arena, struct slice content)
 {
 	struct buf out = buf_in(arena);
@@ -33,7 +32,7 @@ static struct slice with_lf(struct arena *arena, struct slice content)
 static struct error *write_bytes(
 	struct op *op, const char *path, struct slice bytes, uint64_t received_us)
 {
-	/* In somebody's own Maildir it may be a link to anywhere. */
+	/* A user's own Maildir may have a symbolic link at this path, so never write through it. */
 	if (unlink(path) != 0 && errno != ENOENT)
 		return file_error(op, "remove", path);
 	FILE *file = fopen(path, "wxe");

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Writing messages for other programs. */
+/* Writes mbox files. */
 
 #include <stdio.h>
 
 #include "base/slice.h"
 
-/* One message as "mboxrd" has it: lines end in LF, and one that begins with any number of '>'
- * before "From " gets one more. `received`: seconds since 1970. Errors show in the stream. */
+/* Writes one message in mboxrd format: lines end in LF, and a line that matches ">*From " gets
+ * another '>'. `received` is in seconds since 1970. The caller checks the stream for errors. */
 void mbox_file_write(FILE *out, struct slice content, int64_t received);

@@ -4,10 +4,10 @@
 #include "mail/store/folders/namespaces.h"
 #include "jobs/migrate/import_private.h"
 
-/* Where a level of ours would begin and the source has none: U+2215, which looks alike. */
+/* U+2215, which looks like '/'. It replaces a '/' that is not a separator at the source. */
 #define SLASH_LIKE "\xe2\x88\x95"
 
-/* Modified UTF-7 (RFC 3501 5.1.3), or UTF-8 of who does not write that. */
+/* Decodes modified UTF-7 (RFC 3501 5.1.3). Some servers send raw UTF-8 instead. */
 static bool decode_name(struct arena *arena, struct slice raw, struct slice *ret_name)
 {
 	if (slice_is_ascii(raw)) {
@@ -99,7 +99,7 @@ void source_name(struct arena *arena, const struct import_request *request,
 	bool is_inbox = slice_equal_nocase(mailbox->raw, SLICE("INBOX"));
 	mailbox->space = space_of(namespaces, mailbox->raw, &rest);
 	if (has_control(mailbox->raw) || !decode_name(arena, mailbox->raw, &mailbox->name)) {
-		/* It may be told of, but not as it is. */
+		/* The name will appear in a report, so replace the invalid bytes. */
 		mailbox->name = SLICE("?");
 		mailbox->fault = "its name is neither modified UTF-7 nor UTF-8";
 		return;
@@ -164,7 +164,7 @@ void source_settle_paths(
 	hash_map_done(&owners);
 }
 
-/* The wide form (U+FF01 on) of a character that means a level there. */
+/* Appends the full-width form (from U+FF01) of a character that is the other server's separator. */
 static void append_wide(struct buf *name, char c)
 {
 	unsigned wide = 0xfee0U + (uint8_t)c;

@@ -3,8 +3,6 @@
 #include "jobs/migrate/import_private.h"
 #include "storage/engine/rows.h"
 
-/* Rows read at once. */
-
 struct uuid record_id(const struct import_request *request, bool goes_out, struct slice raw)
 {
 	AUTO_OP(op, "import");
@@ -56,7 +54,7 @@ struct error *record_put_source(struct op *op, struct mail_store *store, struct 
 
 /* ---- Messages ---- */
 
-struct slice record_once_key(
+struct slice record_idempotency_key(
 	struct arena *arena, struct account_id account, struct uuid id, const struct record *record)
 {
 	struct buf text = buf_in(arena);
@@ -125,11 +123,11 @@ static struct error *read_record(
 	return row_decode(op, &imported_message_row, row->value, &ret_record->message);
 }
 
-/* The rows behind `after`. */
+/* Reads the rows after the key `after`. */
 static struct error *read_page(struct op *op, struct mail_store *store, struct slice partition,
 	struct slice after, size_t limit, struct engine_rows *ret_rows)
 {
-	/* The smallest key behind one. */
+	/* A key followed by NUL is the smallest key after it. */
 	struct buf from = buf_in(&op->arena);
 	if (after.len) {
 		buf_append(&from, after);
@@ -185,7 +183,7 @@ static struct error *drop_page(struct op *op, void *context, struct engine_rows 
 		dropping->engine, op, &imported_table, dropping->partition, page.rows, count);
 }
 
-/* Deletes the rows of a partition whose UIDVALIDITY is not `keep` (0: all). */
+/* Deletes the partition's rows whose UIDVALIDITY is not `keep`. 0 deletes all. */
 static struct error *drop_rows(
 	struct op *op, struct mail_store *store, struct slice partition, uint32_t keep)
 {
@@ -200,7 +198,7 @@ struct error *record_drop_others(struct op *op, struct mail_store *store, struct
 	return drop_rows(op, store, key_imported(&op->arena, account, id), uidvalidity);
 }
 
-/* ---- For whoever asks ---- */
+/* ---- Listing ---- */
 
 struct error *record_sources(struct op *op, struct mail_store *store, struct account_id account,
 	struct record_source **ret_sources, size_t *ret_count)
@@ -236,7 +234,7 @@ static struct error *release_key(struct op *op, void *context, const struct reco
 	const struct forgetting *forgetting = context;
 	struct arena_mark mark = arena_mark(&op->arena);
 	TRY(mailbox_release_idempotency_key(op, forgetting->store, forgetting->account,
-		record_once_key(&op->arena, forgetting->account, forgetting->id, record)));
+		record_idempotency_key(&op->arena, forgetting->account, forgetting->id, record)));
 	arena_release(&op->arena, mark);
 	return NULL;
 }

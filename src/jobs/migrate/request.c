@@ -2,7 +2,7 @@
 #include "format/text/charset.h"
 #include "jobs/migrate/import_private.h"
 
-/* Bytes of a task's row: later forms get another number. */
+/* Versions of the encoding, which is stored in a task's row. A new layout needs a new number. */
 #define FORM_OAUTH 4
 #define FORM_KEEPING_UIDS 3
 #define FORM 2
@@ -80,7 +80,7 @@ struct slice import_request_source(struct arena *arena, const struct import_requ
 	return buf_as_slice(&text);
 }
 
-/* A name or an address, and nothing that would mean more in a URL. */
+/* Accepts a host name or an IP address, without any character that is special in a URL. */
 static bool is_host(struct slice host)
 {
 	for (size_t i = 0; i < host.len; i++)
@@ -90,7 +90,7 @@ static bool is_host(struct slice host)
 	return host.len != 0 && host.len <= 255;
 }
 
-/* No line end, no NUL: they are put into commands. */
+/* The text goes into commands, so it must be UTF-8 without control characters. */
 static bool is_line(struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++)

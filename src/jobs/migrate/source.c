@@ -6,7 +6,7 @@
 #include "jobs/migrate/import_private.h"
 #include "jobs/migrate/nul_bytes.h"
 
-/* What one source may have: more is no mail server of a person. */
+/* Limits on what a source may list, far above any real user's account. */
 #define SOURCE_MAILBOXES_MAX 10000
 #define UIDS_MAX 4000000
 
@@ -20,11 +20,11 @@ static struct error *broken(struct op *op, const struct source *source, const ch
 
 struct listing {
 	struct source *source;
-	struct arena scratch; /* of one response */
+	struct arena scratch; /* for one response */
 	struct imap_namespaces namespaces;
 	bool has_namespaces;
 	struct slice capabilities;
-	bool is_extended; /* subscriptions come with the list */
+	bool is_extended; /* LIST-EXTENDED returns the subscriptions too */
 	size_t capacity;
 };
 
@@ -185,14 +185,14 @@ int source_compare_keys(const void *left, const void *right)
 	return slice_compare(a->key, b->key);
 }
 
-/* What the source refuses is asked for without it. */
+/* For an optional command: the source's refusal is no error. */
 static struct error *may_refuse(struct error *err)
 {
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* How much of a message may go out unasked (RFC 7888). What is larger may be refused before it is
- * sent. */
+/* The largest literal that is sent without waiting for a continuation (RFC 7888). A larger one
+ * waits, so that the server can refuse it first. */
 static size_t at_once(struct slice capabilities)
 {
 	if (imap_has_word(capabilities, SLICE("LITERAL+")))
@@ -437,8 +437,8 @@ struct error *source_make(struct op *op, struct source *source, struct source_ma
 			op, source->client, about(op, "CREATE", mailbox), NULL, NULL);
 	TRY(refused && refused->kind != ERR_NOT_FOUND ? refused : NULL);
 	struct error *err = source_select(op, source, mailbox, kept, ret_uidvalidity);
-	/* One that came with a mailbox below it is there; else why it cannot be made is the reason.
-	 */
+	/* CREATE may fail because the mailbox was created as a parent. If SELECT fails too,
+	 * CREATE's error is the reason. */
 	if (err && err->kind == ERR_NOT_FOUND && refused)
 		return refused;
 	TRY(err);
@@ -507,10 +507,10 @@ struct error *source_uids(
 
 struct reading {
 	struct source *source;
-	struct arena scratch; /* of one response */
+	struct arena scratch; /* for one response */
 	struct source_message *messages;
 	size_t count;
-	size_t left; /* bytes of content that may still come */
+	size_t left; /* bytes of content still accepted */
 };
 
 static struct source_message *find_message(const struct reading *reading, uint32_t uid)
@@ -541,7 +541,7 @@ static struct error *note_facts(struct op *op, void *context, const struct imap_
 	struct imap_fetched fetched;
 	struct source_message *message;
 	TRY(parse_fetch(op, reading, response, &fetched, &message));
-	/* Of a message whose flags change meanwhile some facts come alone. */
+	/* A concurrent flag change causes an unsolicited FETCH response, which lacks the size. */
 	if (!message || message->has_facts || !fetched.has_flags || !fetched.has_size)
 		return NULL;
 	message->has_facts = true;
@@ -678,12 +678,12 @@ bool source_date(const struct source_message *message, uint64_t *ret_us)
 	struct date date;
 	if (!date_parse_imap(message->date, &date))
 		return false;
-	/* None is before 1970 here; 0 would be now. */
+	/* We store no date before 1970, and 0 would mean "now". */
 	*ret_us = date.seconds > 0 ? (uint64_t)date.seconds * US_PER_S : 1;
 	return true;
 }
 
-/* ---- What goes there ---- */
+/* ---- APPEND ---- */
 
 struct place {
 	uint32_t uidvalidity, uid;

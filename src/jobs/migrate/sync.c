@@ -148,12 +148,13 @@ static struct error *apply(struct op *op, struct importing *importing,
 		.sha256 = inout_row->sha256,
 		.size = inout_row->size,
 		.old_flags = inout_row->flags,
-		.new_flags = take_flag_names(&op->arena, message),
+		.new_flags = import_flag_names(&op->arena, message),
 		.destination = destination};
 	struct error *err = message_change_apply(op, importing->config.store, &change, &changed);
 	*ret_failed = err && (err->kind == ERR_LIMIT || err->kind == ERR_CORRUPT);
 	if (*ret_failed) {
-		import_tell(op, importing, report, IMPORT_FAILED, message->uid, err->message);
+		import_report_message(
+			op, importing, report, IMPORT_FAILED, message->uid, err->message);
 		return NULL;
 	}
 	TRY(err);
@@ -183,7 +184,7 @@ struct error *sync_flags(struct op *op, struct importing *importing,
 	TRY(record_find(op, config->store, config->account, work->record, work->uidvalidity,
 		message->uid, &is_found, &record.message));
 	if (!is_found ||
-		flag_list_equal(record.message.flags, take_flag_names(&op->arena, message))) {
+		flag_list_equal(record.message.flags, import_flag_names(&op->arena, message))) {
 		report->counts[IMPORT_THERE]++;
 		return NULL;
 	}

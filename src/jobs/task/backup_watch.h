@@ -12,7 +12,7 @@ struct engine;
 struct backup_watch *backup_watch_start(
 	struct engine *engine, struct task_runner *runner, const char *data);
 
-/* NULL is fine. */
+/* Accepts NULL. */
 void backup_watch_stop(struct backup_watch *watch);
 
 /* A run has ended on this node. */

@@ -6,7 +6,7 @@
 #include "jobs/migrate/import.h"
 #include "mail/store/content/room.h"
 
-/* Mail from and to another server: what a run keeps open is `import`'s. */
+/* The kinds of task that import, export and compare mail; jobs/migrate does the work. */
 
 static const enum import_count import_order[] = {
 	IMPORT_MAILBOXES, IMPORT_MESSAGES, IMPORT_ADDED, IMPORT_THERE, IMPORT_FAILED, IMPORT_BYTES};
@@ -42,14 +42,14 @@ static void tell(void *context, struct slice line)
 	task_add_finding(context, line);
 }
 
-/* What an import runs on. */
+/* An import task's private state. */
 struct own_import {
 	struct importing *importing;
 	struct account_id account;
 };
 
-/* Whoever has the address by now is not to get another's mail, and a user who is being removed none
- * at all. */
+/* Refuses if the address now belongs to another account, which must not get this mail, or if the
+ * user is being removed. */
 static struct error *find_account(struct op *op, struct task_run *run, struct account_id wanted,
 	struct account_id *ret_account)
 {
@@ -100,7 +100,7 @@ struct error *task_import_step(struct op *op, struct task_run *run, bool *ret_mo
 		TRY(mail_store_require_room(op, run->store, 0));
 	struct error *err = importing_step(op, own->importing, &run->cursor, &report, ret_more);
 	if (err) {
-		/* They are found again. */
+		/* Drop this step's findings, because the retry reports them again. */
 		run->findings.len = findings_len;
 		run->findings_left_out = findings_left_out;
 		return err;

@@ -6,8 +6,7 @@
 #include "events/consumer/usage.h"
 #include "mail/repair/repair.h"
 
-/* Kinds that make anew what can be made anew: texts of messages in the search index, their
- * summaries, what accounts hold. */
+/* The kinds of task that rebuild derived data: the search index, summaries and usage. */
 
 enum {
 	INDEXED_ACCOUNTS,
@@ -91,7 +90,8 @@ static struct error *rebuild_account(struct op *op, struct task_run *run,
 	return NULL;
 }
 
-/* The cursor: a byte, 1 when the account behind has been begun, and the key of the one before. */
+/* The cursor is a byte, which is 1 if the next account has been begun, followed by the previous
+ * account's key. */
 static void set_index_cursor(struct op *op, struct task_run *run, bool is_begun, struct slice key)
 {
 	struct buf cursor = buf_in(&op->arena);
@@ -124,7 +124,7 @@ struct error *task_index_step(struct op *op, struct task_run *run, bool *ret_mor
 	return NULL;
 }
 
-/* What was made beside an index that is asked, of the account that was under way, does not stay. */
+/* A rebuild writes a second index beside the one in use. Drop that of the interrupted account. */
 struct error *task_index_cancelled(struct op *op, struct task_run *run)
 {
 	struct task_account next;

@@ -20,9 +20,8 @@
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
 
-/* ---- What is put into a report ---- */
+/* ---- Reports ---- */
 
-/* A line for people; what has no room is counted. */
 void task_add_finding(struct task_run *run, struct slice line)
 {
 	if (run->findings.len + line.len + 1 > TASK_FINDINGS_BYTES) {
@@ -47,27 +46,27 @@ int task_count_index(const struct task_kind *kind, const char *name)
 	return -1;
 }
 
-/* ---- Healing of accounts ---- */
+/* ---- Repairing accounts ---- */
 
 enum {
-	SOLVED_ACCOUNTS,
-	SOLVED_FAILED,
-	SOLVED_MAILBOXES,
-	SOLVED_CHECKED,
-	SOLVED_MISSING,
-	SOLVED_STALE,
-	SOLVED_ORPHANED,
-	SOLVED_FIXED,
-	SOLVED_MAPS_FIXED,
-	SOLVED_COUNTS_WRONG,
-	SOLVED_ROWS_LOST,
-	SOLVED_CONTENT_LOST,
-	SOLVED_BUSY,
-	SOLVED_LOG_HOLES,
-	SOLVED_LOG_DAMAGED,
-	SOLVED_COUNT
+	REPAIRED_ACCOUNTS,
+	REPAIRED_FAILED,
+	REPAIRED_MAILBOXES,
+	REPAIRED_CHECKED,
+	REPAIRED_MISSING,
+	REPAIRED_STALE,
+	REPAIRED_ORPHANED,
+	REPAIRED_FIXED,
+	REPAIRED_MAPS_FIXED,
+	REPAIRED_COUNTS_WRONG,
+	REPAIRED_ROWS_LOST,
+	REPAIRED_CONTENT_LOST,
+	REPAIRED_BUSY,
+	REPAIRED_LOG_HOLES,
+	REPAIRED_LOG_DAMAGED,
+	REPAIRED_COUNT
 };
-static_assert(SOLVED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
+static_assert(REPAIRED_COUNT <= TASK_COUNTS_MAX, "a task has room for its counts");
 
 static const char *const solved_counts[] = {"accounts", "failed", "mailboxes", "checked", "missing",
 	"stale", "orphaned", "fixed", "maps_fixed", "counts_wrong", "rows_lost", "content_lost",
@@ -134,7 +133,7 @@ struct error *task_next_account(
 			"the account's home is %s; run the command on a node there", home);
 	if (!err && !home)
 		err = account_status_get(op, run->store, ret_next->account, &facts);
-	/* The step meets the damage itself, tells it, and others go on. */
+	/* Let the step run: it finds the same damage, reports it, and the task continues. */
 	if (err && err->kind == ERR_CORRUPT) {
 		ret_next->is_here = true;
 		ret_next->address = slice_from_cstr(uuid_text(&op->arena, ret_next->account.uuid));
@@ -148,22 +147,22 @@ struct error *task_next_account(
 	return NULL;
 }
 
-static void count_solved(struct task_run *run, const struct account_repair_report *report)
+static void count_repairs(struct task_run *run, const struct account_repair_report *report)
 {
 	uint64_t *counts = run->counts;
-	counts[SOLVED_MAILBOXES] += report->mailboxes;
-	counts[SOLVED_CHECKED] += report->rows.checked;
-	counts[SOLVED_MISSING] += report->rows.missing;
-	counts[SOLVED_STALE] += report->rows.stale;
-	counts[SOLVED_ORPHANED] += report->rows.orphaned;
-	counts[SOLVED_FIXED] += report->rows.fixed;
-	counts[SOLVED_MAPS_FIXED] += report->maps_fixed;
-	counts[SOLVED_COUNTS_WRONG] += report->counts_wrong;
-	counts[SOLVED_ROWS_LOST] += report->rows_lost;
-	counts[SOLVED_CONTENT_LOST] += report->content_lost;
-	counts[SOLVED_BUSY] += report->busy;
-	counts[SOLVED_LOG_HOLES] += report->log_holes;
-	counts[SOLVED_LOG_DAMAGED] += report->log_damaged;
+	counts[REPAIRED_MAILBOXES] += report->mailboxes;
+	counts[REPAIRED_CHECKED] += report->rows.checked;
+	counts[REPAIRED_MISSING] += report->rows.missing;
+	counts[REPAIRED_STALE] += report->rows.stale;
+	counts[REPAIRED_ORPHANED] += report->rows.orphaned;
+	counts[REPAIRED_FIXED] += report->rows.fixed;
+	counts[REPAIRED_MAPS_FIXED] += report->maps_fixed;
+	counts[REPAIRED_COUNTS_WRONG] += report->counts_wrong;
+	counts[REPAIRED_ROWS_LOST] += report->rows_lost;
+	counts[REPAIRED_CONTENT_LOST] += report->content_lost;
+	counts[REPAIRED_BUSY] += report->busy;
+	counts[REPAIRED_LOG_HOLES] += report->log_holes;
+	counts[REPAIRED_LOG_DAMAGED] += report->log_damaged;
 }
 
 static bool has_solved(const struct account_repair_report *report)
@@ -174,7 +173,7 @@ static bool has_solved(const struct account_repair_report *report)
 	       report->log_holes || report->log_damaged;
 }
 
-static void tell_solved(struct op *op, struct task_run *run, const struct task_account *account,
+static void report_repairs(struct op *op, struct task_run *run, const struct task_account *account,
 	const struct account_repair_report *report)
 {
 	if (!has_solved(report))
@@ -216,13 +215,13 @@ struct error *task_report_repairs(struct op *op, struct task_run *run,
 {
 	if (err && error_is_outage(err))
 		return err;
-	run->counts[SOLVED_ACCOUNTS]++;
-	count_solved(run, report);
-	tell_solved(op, run, account, report);
-	return task_account_failed(op, run, account, err, &run->counts[SOLVED_FAILED]);
+	run->counts[REPAIRED_ACCOUNTS]++;
+	count_repairs(run, report);
+	report_repairs(op, run, account, report);
+	return task_account_failed(op, run, account, err, &run->counts[REPAIRED_FAILED]);
 }
 
-static struct error *solve_account(
+static struct error *repair_account(
 	struct op *op, struct task_run *run, const struct task_account *account)
 {
 	struct account_repair_report report = {0};
@@ -233,19 +232,19 @@ static struct error *solve_account(
 	return task_report_repairs(op, run, account, &report, err);
 }
 
-static struct error *solve_step(struct op *op, struct task_run *run, bool *ret_more)
+static struct error *repair_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	struct task_account next;
 	TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
 	*ret_more = next.found && !run->task->subject.len;
 	if (next.found && next.is_here)
-		TRY(solve_account(op, run, &next));
+		TRY(repair_account(op, run, &next));
 	if (next.found)
 		task_set_cursor(run, next.key);
 	return NULL;
 }
 
-/* ---- Names for listing ---- */
+/* ---- Repairing the directory's listing ---- */
 
 enum {
 	LISTED_CHECKED,
@@ -258,10 +257,10 @@ enum {
 static const char *const listed_counts[] = {
 	"checked", "missing", "stale", "orphaned", "fixed", NULL};
 
-/* After the records of a kind come its names. */
+/* Set in the cursor for the second pass over a kind: first its records, then its listed names. */
 #define LISTED_NAMES 0x80
 
-/* The cursor: a kind, and the last of it that was looked at. */
+/* The cursor is a directory_kind, followed by the last name that was checked. */
 static struct error *directory_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	struct repair_report report = {0};
@@ -286,7 +285,7 @@ static struct error *directory_step(struct op *op, struct task_run *run, bool *r
 	buf_u8(&next, what);
 	buf_append(&next, last);
 	task_set_cursor(run, buf_as_slice(&next));
-	/* Told to stop: the runner sees it after the step as well. */
+	/* The result is ignored, because the runner checks for cancellation after the step. */
 	if (run->pace)
 		(void)run->pace(run->pace_context, count);
 	return NULL;
@@ -307,11 +306,11 @@ static const char *const audited_counts[] = {
 	"blobs", "live", "waiting", "orphaned", "left", "suspect", NULL};
 static const char *const tidied_counts[] = {"blobs", "live", "waiting", "orphaned", "left", NULL};
 
-enum { AUDIT_TELLS, AUDIT_LEAVES, AUDIT_FORCES };
+enum { AUDIT_REPORTS, AUDIT_COLLECTS, AUDIT_FORCES };
 
 static void audit_kind_begin(struct task_run *run)
 {
-	bool leaves = run->kind->parts != AUDIT_TELLS;
+	bool leaves = run->kind->parts != AUDIT_REPORTS;
 	run->own = audit_begin(run->store, leaves ? mail_settings.grace_ms * 1000 : 0);
 	if (run->kind->parts == AUDIT_FORCES)
 		audit_force(run->own);
@@ -364,7 +363,7 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 	task_set_cursor(run, uuid_as_slice(&at.last));
 	if (at.is_at_messages)
 		buf_append_char(&run->cursor, 'm');
-	/* Told to stop: the runner sees it after the step as well. */
+	/* The result is ignored, because the runner checks for cancellation after the step. */
 	if (run->pace)
 		(void)run->pace(run->pace_context, count);
 	return NULL;
@@ -372,8 +371,8 @@ static struct error *audit_step(struct op *op, struct task_run *run, bool *ret_m
 
 /* ---- The table ---- */
 
-#define SOLVES(solve_parts) \
-	.takes_account = true, .counts = solved_counts, .parts = (solve_parts), .step = solve_step
+#define REPAIRS(repair_parts) \
+	.takes_account = true, .counts = solved_counts, .parts = (repair_parts), .step = repair_step
 #define AUDITS(names, what)                                                                \
 	.counts = (names), .parts = (what), .begin = audit_kind_begin, .step = audit_step, \
 	.end = audit_kind_end
@@ -417,37 +416,37 @@ const struct task_kind task_kinds[] = {
 		.step = task_accept_loss_step},
 	{.name = "gc",
 		.help = "Finds orphaned content, which is then removed after content.grace.",
-		AUDITS(tidied_counts, AUDIT_LEAVES)},
+		AUDITS(tidied_counts, AUDIT_COLLECTS)},
 	{.name = "scrub",
 		.help = "The periodic repair, paced by content.watch_rate and search.watch_rate.",
 		PHASES(repair_counts, task_scrub_phases)},
 	{.name = "solve",
 		.help = "Verifies and repairs message rows, locations, maps and counts.",
-		SOLVES(REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS |
+		REPAIRS(REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS |
 			REPAIR_STRAYS)},
 	{.name = "solve-rows",
 		.help = "Verifies and repairs message rows and locations against the log.",
-		SOLVES(REPAIR_ROWS)},
+		REPAIRS(REPAIR_ROWS)},
 	{.name = "solve-maps",
 		.help = "Verifies and repairs mailbox maps against the message rows.",
-		SOLVES(REPAIR_MAPS)},
+		REPAIRS(REPAIR_MAPS)},
 	{.name = "recount",
 		.help = "Verifies mailbox counts against the message rows. It changes nothing; any "
 			"finding is a bug.",
-		SOLVES(REPAIR_COUNTS)},
+		REPAIRS(REPAIR_COUNTS)},
 	{.name = "directory",
 		.help = "Verifies and repairs the listings of domains, users and aliases.",
 		.counts = listed_counts,
 		.step = directory_step},
 	{.name = "content",
 		.help = "Reads every message and reports lost content. It changes nothing.",
-		SOLVES(REPAIR_CONTENT)},
+		REPAIRS(REPAIR_CONTENT)},
 	{.name = "audit",
 		.help = "Counts referenced and orphaned content. It changes nothing.",
-		AUDITS(audited_counts, AUDIT_TELLS)},
+		AUDITS(audited_counts, AUDIT_REPORTS)},
 	{.name = "tidy",
 		.help = "Like audit, and schedules orphans older than content.grace for removal.",
-		AUDITS(tidied_counts, AUDIT_LEAVES)},
+		AUDITS(tidied_counts, AUDIT_COLLECTS)},
 	{.name = "tidy-force",
 		.help = "Like tidy, but also when much content looks orphaned or an adopted object "
 			"store is not verified.",

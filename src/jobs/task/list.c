@@ -6,9 +6,11 @@
 #include "storage/engine/reserve.h"
 #include "storage/engine/sites.h"
 
-/* All tasks are rows of one partition, and each change is a CAS on its revision. A plan looks at
- * the whole list and says which rows change; made again on a list that holds its change already it
- * says that none do. So an uncertain CAS needs no other way to be found out than to plan again. */
+/* The task list. All tasks are rows of one partition, and each change is a CAS on its revision.
+ *
+ * A planner reads the whole list and says which rows change. Planners are idempotent: on a list
+ * that already has their change, they change nothing. So an uncertain CAS is resolved simply by
+ * reading the list and planning again. */
 
 #define ATTEMPTS 16
 #define ABANDONED_MAX 10
@@ -17,11 +19,11 @@
 #define CONFLICT_PAUSE_NS (20 * NS_PER_MS)
 
 struct listing {
-	struct slice expected; /* the static row; none: the list was never written */
+	struct slice expected; /* the static row; empty: the list was never written */
 	uint64_t revision;
-	struct task_entry *tasks; /* the oldest first: their ids ascend with time */
+	struct task_entry *tasks; /* oldest first, since ids ascend with time */
 	size_t count;
-	struct uuid damaged; /* a row that cannot be read; nil: none */
+	struct uuid damaged; /* an undecodable row; nil: none */
 };
 
 struct planning {
@@ -63,7 +65,7 @@ static struct error *read_row(struct op *op, const struct engine_row *row, struc
 	if (!uuid_from_slice(slice_from(row->key, 1), &entry->id))
 		return op_fail(
 			op, ERR_CORRUPT, "a row of task has a key of %zu bytes", row->key.len);
-	/* One that is damaged is no task any more, and takes none of the others with it. */
+	/* Skip a damaged task, so that it does not make the whole list unreadable. */
 	struct error *err = row_decode(op, &task_row, row->value, &entry->task);
 	if (engine_skip_damaged(op, &task_table, err)) {
 		listing->damaged = entry->id;
@@ -146,7 +148,8 @@ static struct error *send_plan(struct op *op, struct engine *engine, struct plan
 	return engine_cas(engine, op, &cas, &current);
 }
 
-/* One that is uncertain may surface as long as the list stands where it expected it to. */
+/* An uncertain CAS can still be applied while the list has the revision that it expected. Until the
+ * revision moves, a failure must therefore be reported as uncertain. */
 static struct error *change_list(struct op *op, struct engine *engine, planner make, void *context)
 {
 	struct error *err = NULL;
@@ -199,7 +202,8 @@ static struct error *check_request(struct op *op, const struct task_request *req
 struct submitting {
 	struct uuid id;
 	struct task task;
-	uint64_t unless_since_us; /* none if there is one of its kind since; 0: whatever there is */
+	/* Skip it if the same job was submitted since then; 0: always submit. */
+	uint64_t unless_since_us;
 };
 
 static bool is_same_job(const struct task *a, const struct task *b)
@@ -228,7 +232,7 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 	return true;
 }
 
-/* The last one of the kind that nodes submit themselves tells when the next is due: it stays. */
+/* Keeps the latest task of each periodic kind, because its time decides when the next is due. */
 static bool may_be_forgotten(const struct listing *now, const struct task_entry *entry)
 {
 	bool is_last = task_is_periodic(&entry->task);
@@ -335,7 +339,7 @@ struct error *task_get(
 	return NULL;
 }
 
-/* Passwords in its input go with the same write. */
+/* The same write erases the input, which may contain a password. */
 static void end_task(struct task *task, enum task_state state)
 {
 	task->state = state;
@@ -381,13 +385,13 @@ static bool is_abandoned(const struct task *task, const struct taking *taking)
 		return false;
 	if (task->lease_until_us <= taking->now_us)
 		return true;
-	/* One process at a time has a node's directory. */
+	/* A data directory admits one process, so this node's earlier process is dead. */
 	return uuid_equal(task->node_id, taking->holder->node_id) &&
 	       uuid_compare(task->lease, taking->holder->born) < 0;
 }
 
-/* Mail that comes from other servers and mail that goes there: each looks at what the other has
- * noted. */
+/* Imports and exports of one account exclude each other, because each relies on the other's records
+ * being complete. */
 static bool may_run_beside(const struct task *task, const struct task *other)
 {
 	const struct task_kind *kind = task_kind_find(task->kind);
@@ -408,7 +412,8 @@ static bool runs_elsewhere(const struct listing *now, const struct task_entry *e
 	return false;
 }
 
-/* What it does may be what its nodes die of: it is not to take down one after another. */
+/* The task itself may be what crashes its nodes, so it must not move on from one to the next for
+ * ever. */
 static void give_up(struct planning *plan, struct task_entry *entry)
 {
 	entry->task.error = slice_from_cstr(arena_printf(&plan->op->arena,
@@ -418,7 +423,7 @@ static void give_up(struct planning *plan, struct task_entry *entry)
 	plan_put(plan, entry->id, &entry->task);
 }
 
-static void tidy_task(struct planning *plan, struct task_entry *entry, struct taking *taking)
+static void clean_up_task(struct planning *plan, struct task_entry *entry, struct taking *taking)
 {
 	struct task *task = &entry->task;
 	if (may_be_forgotten(plan->now, entry) &&
@@ -464,10 +469,10 @@ static struct error *plan_take(struct planning *plan, void *context)
 		return NULL;
 	for (size_t i = 0; i < now->count; i++) {
 		struct task_entry *entry = &now->tasks[i];
-		tidy_task(plan, entry, taking);
+		clean_up_task(plan, entry, taking);
 		bool may_run =
 			entry->task.state == TASK_QUEUED || is_abandoned(&entry->task, taking);
-		/* A later program's task is left to its nodes. */
+		/* An unknown kind is from a later release, and is left to its nodes. */
 		const struct task_kind *kind = task_kind_find(entry->task.kind);
 		if (taking->found || !may_run || !kind ||
 			kind->is_backup != taking->holder->is_for_backups ||
@@ -488,7 +493,7 @@ struct error *task_take(struct op *op, struct engine *engine, const struct task_
 	struct taking taking = {.holder = holder, .lease = uuid_v7(), .ret_task = ret_task};
 	struct listing listing;
 	struct planning plan;
-	/* Most looks find nothing to do, and need not be serial. */
+	/* Most polls find nothing to do, so try with a cheaper, non-serial read first. */
 	TRY(make_plan(op, engine, READ_NORMAL, plan_take, &taking, &listing, &plan));
 	if (plan.changes.count)
 		TRY(change_list(op, engine, plan_take, &taking));
@@ -511,14 +516,15 @@ static struct error *plan_write(struct planning *plan, void *context)
 	if (writing->is_lost)
 		return NULL;
 	if (stored->task.state != TASK_RUNNING) {
-		/* Ours to end, by an earlier attempt; or it was given up for us. */
+		/* It has already ended. If the state is the one we are writing, an earlier attempt
+		 * of ours succeeded. Otherwise another node ended it. */
 		writing->is_lost = stored->task.state != task->state;
 		return NULL;
 	}
 	task->is_cancelling = stored->task.is_cancelling;
 	task->abandoned =
 		slice_equal(stored->task.cursor, task->cursor) ? stored->task.abandoned : 0;
-	/* What is given back is not to be taken again. */
+	/* A task that is being cancelled must not return to the queue. */
 	if (task->state == TASK_QUEUED && task->is_cancelling)
 		task->state = TASK_CANCELLED;
 	task->ended_us = 0;

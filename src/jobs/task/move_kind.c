@@ -37,7 +37,7 @@ static void tell(void *context, struct slice line)
 	task_add_finding(context, line);
 }
 
-static void tell_error(
+static void report_error(
 	struct op *op, struct task_run *run, struct slice address, const struct error *err)
 {
 	task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, SLICE_FMT ": %s",
@@ -67,9 +67,9 @@ static struct error *act_on_user(
 	if ((err || relaying) && !goes_on(run))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
 	if (err)
-		tell_error(op, run, address, err);
+		report_error(op, run, address, err);
 	if (relaying)
-		tell_error(op, run, address, relaying);
+		report_error(op, run, address, relaying);
 	run->counts[err || relaying ? FAILED : request.is_skipped ? SKIPPED : USERS]++;
 	run->counts[ADDED] += report.counts[IMPORT_ADDED];
 	run->counts[BYTES] += report.counts[IMPORT_BYTES];

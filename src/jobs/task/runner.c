@@ -27,13 +27,14 @@ HEALTH_SIGNAL(
 	steps_fail, HEALTH_TASKS, 6, "a task keeps retrying the same step (holdfastctl task list)");
 
 #define WORKERS_MAX 16
-/* What a cancelled task has left is removed in this time, or stays until it is made again. */
+/* The time budget for cleaning up after a cancellation. Leftovers stay until the same work runs
+ * again. */
 #define CLEAN_UP_NS (10 * NS_PER_S)
-/* Progress is written, and cancellation seen, so often; sooner where leases are short. */
+/* How often progress is written and cancellation is noticed. Short leases make it more often. */
 #define WRITE_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_DOUBLINGS 6
-/* The store may hang: then the lease is another's before this is over. */
+/* Bounds a write to a hanging store, which could otherwise outlast the lease. */
 #define WRITE_TIMEOUT_NS (10 * NS_PER_S)
 #define UPGRADE_EVERY_NS (3600 * NS_PER_S)
 /* The scrubber polls this many times less often than the workers. */
@@ -79,7 +80,7 @@ struct task_runner {
 	struct mail_store *store;
 	struct accounts *accounts;
 	struct search *search;
-	struct op node_op; /* its arena holds the node's texts */
+	struct op node_op; /* its arena holds the node's strings */
 	struct task_holder holder;
 	pthread_t workers[WORKERS_MAX];
 	unsigned worker_count;
@@ -89,10 +90,10 @@ struct task_runner {
 	pthread_t scrubber;        /* a scrub can take days, so it does not occupy a worker */
 	struct blob_store *stored; /* not NULL: there is a thread for backups */
 	pthread_t backup_thread;
-	struct mutex lock;  /* of what follows */
+	struct mutex lock;  /* guards the members below */
 	struct work *works; /* under way */
 	struct condition wake;
-	uint64_t look_ns;       /* none looks for tasks before */
+	uint64_t look_ns;       /* when a worker next polls for tasks */
 	uint64_t scrub_look_ns; /* the same for the scrubber */
 	uint64_t backup_look_ns;
 	bool is_stopping;
@@ -100,18 +101,18 @@ struct task_runner {
 
 enum stop_reason { STOP_NOT, STOP_CANCELLED, STOP_LOST, STOP_RUNNER };
 
-/* One task in the hands of a worker. */
+/* One task that a worker is running. */
 struct work {
 	struct task_runner *runner;
-	struct op op; /* its arena holds the texts of the entry */
+	struct op op; /* its arena holds the entry's strings */
 	struct task_entry entry;
 	struct task_run run;
 	uint64_t rate;       /* set by the step; 0: tasks.rate */
-	uint64_t pace_ns;    /* no further row before */
+	uint64_t pace_ns;    /* when the rate limit allows the next row */
 	uint64_t write_ns;   /* when the row is to be written next */
-	const char *trouble; /* why a step is tried again; NULL: it is not */
+	const char *trouble; /* why the step is being retried; NULL: it is not */
 	enum stop_reason stop;
-	struct work *next; /* with renewed_ns, under the runner's lock */
+	struct work *next; /* guarded by runner->lock, as is renewed_ns */
 	uint64_t renewed_ns;
 };
 
@@ -161,7 +162,8 @@ static void note_renewed(struct work *work)
 	work->renewed_ns = clock_monotonic_ns();
 }
 
-/* Writes the task in a state; what it reached only when a step has ended. */
+/* Writes the task with this state. The cursor and the counts are those of the last completed
+ * step. */
 static struct error *write_row(struct op *op, struct work *work, enum task_state state)
 {
 	struct task_holder holder = holder_now(work->runner);
@@ -196,14 +198,15 @@ static void renew(struct work *work)
 		return;
 	work->write_ns = now_ns + write_interval_ns();
 	op.deadline_ns = now_ns + WRITE_TIMEOUT_NS;
-	/* While it cannot be written another may take the task; the next write will tell. */
+	/* If the lease expires meanwhile, another node may take the task. Our next successful write
+	 * detects that. */
 	struct error *err = write_row(&op, work, TASK_RUNNING);
 	if (err)
 		log_debug(&op, "task-unwritten", FIELD_ID("task", &op, work->entry.id),
 			FIELD_ERROR(&op, err));
 }
 
-/* Renews the lease meanwhile. */
+/* Waits until `until_ns` and keeps renewing the lease. False: the task must stop. */
 static bool wait_in_task(struct work *work, uint64_t until_ns)
 {
 	for (;;) {
@@ -232,7 +235,7 @@ static bool pace(void *context, size_t rows)
 
 /* ---- Steps ---- */
 
-static bool is_passing(const struct error *err)
+static bool is_worth_retrying(const struct error *err)
 {
 	return err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
 	       err->kind == ERR_UNCERTAIN || err->kind == ERR_CONFLICT;
@@ -240,7 +243,7 @@ static bool is_passing(const struct error *err)
 
 static void note_trouble(struct work *work, const char *text)
 {
-	/* A trouble that stays is told once. */
+	/* Copy the text only if it has changed, so that retries do not grow the arena. */
 	if (!work->trouble || strcmp(work->trouble, text) != 0)
 		work->trouble = arena_printf(&work->op.arena, "%s", text);
 }
@@ -263,7 +266,7 @@ static enum stepping run_step(struct work *work)
 	if (err->kind == ERR_CANCELLED && work->stop != STOP_NOT)
 		return STEP_AGAIN;
 	note_trouble(work, error_chain(&op.arena, err));
-	return is_passing(err) ? STEP_AGAIN : STEP_FAILED;
+	return is_worth_retrying(err) ? STEP_AGAIN : STEP_FAILED;
 }
 
 /* The `failed` of an import or export counts messages, not accounts. */
@@ -276,7 +279,7 @@ static enum task_state final_state(struct work *work)
 	return TASK_FAILED;
 }
 
-/* A store that does not answer is waited for, as long as it takes. */
+/* Retries for as long as the store is unavailable. */
 static enum task_state run_steps(struct work *work)
 {
 	unsigned tries = 0;
@@ -297,7 +300,7 @@ static enum task_state run_steps(struct work *work)
 			clock_monotonic_ns() + (RETRY_FIRST_NS << MIN_OF(tries, RETRY_DOUBLINGS)));
 		tries++;
 	}
-	/* What was given back goes on where it was. */
+	/* A task that returns to the queue resumes from its cursor. */
 	return work->stop == STOP_CANCELLED ? TASK_CANCELLED : TASK_QUEUED;
 }
 
@@ -311,8 +314,8 @@ static void count_ended(enum task_state state)
 		metric_add(&cancelled, 1);
 }
 
-/* If the store takes no write, the lease runs out and another goes on from what was written last:
- * false. */
+/* Returns false if the final state cannot be written. The lease then expires, and another runner
+ * resumes from the last written cursor. */
 static bool write_end(struct work *work, enum task_state state)
 {
 	for (unsigned tries = 0; work->stop != STOP_LOST; tries++) {
@@ -392,7 +395,7 @@ static void begin_work(struct work *work)
 		FIELD_U64("run", task->runs));
 }
 
-/* A cancelled task is over, whatever becomes of this. */
+/* A failure here is only logged; the task stays cancelled. */
 static void clean_up(struct work *work)
 {
 	AUTO_OP(op, "task");
@@ -430,8 +433,10 @@ static void do_work(struct work *work)
 
 /* ---- Threads ---- */
 
-/* One worker looks at a time, and none again too soon. */
-static bool may_look(struct task_runner *runner, uint64_t *look_ns, uint64_t interval_ms)
+/* Waits for this thread's turn to poll. One thread polls per interval. False: the runner is
+ * stopping. */
+static bool wait_for_turn_to_poll(
+	struct task_runner *runner, uint64_t *look_ns, uint64_t interval_ms)
 {
 	AUTO_LOCK(&runner->lock);
 	while (!runner->is_stopping) {
@@ -447,7 +452,7 @@ static bool may_look(struct task_runner *runner, uint64_t *look_ns, uint64_t int
 
 enum thread_role { WORKER, SCRUBBER, BACKUP_THREAD };
 
-static void look_for_work(struct task_runner *runner, enum thread_role role)
+static void poll_for_task(struct task_runner *runner, enum thread_role role)
 {
 	struct work work = {.runner = runner};
 	struct task_holder holder = holder_now(runner);
@@ -462,9 +467,9 @@ static void look_for_work(struct task_runner *runner, enum thread_role role)
 	if (err)
 		log_debug(&work.op, "tasks-unread", FIELD_ERROR(&work.op, err));
 	if (!err && found) {
-		task_runner_wake(runner); /* there may be another one for another worker */
+		task_runner_wake(runner); /* another worker may find a second task */
 		do_work(&work);
-		task_runner_wake(runner); /* or one that waited for this one's end */
+		task_runner_wake(runner); /* a task may have been waiting for this one to end */
 	}
 	op_done(&work.op);
 }
@@ -473,8 +478,8 @@ static void *run_worker(void *argument)
 {
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
-	while (may_look(runner, &runner->look_ns, config.poll_ms))
-		look_for_work(runner, WORKER);
+	while (wait_for_turn_to_poll(runner, &runner->look_ns, config.poll_ms))
+		poll_for_task(runner, WORKER);
 	return NULL;
 }
 
@@ -482,8 +487,9 @@ static void *run_scrubber(void *argument)
 {
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
-	while (may_look(runner, &runner->scrub_look_ns, config.poll_ms * SCRUB_POLL_FACTOR))
-		look_for_work(runner, SCRUBBER);
+	while (wait_for_turn_to_poll(
+		runner, &runner->scrub_look_ns, config.poll_ms * SCRUB_POLL_FACTOR))
+		poll_for_task(runner, SCRUBBER);
 	return NULL;
 }
 
@@ -492,12 +498,13 @@ static void *run_backups(void *argument)
 {
 	struct task_runner *runner = argument;
 	thread_be_nice(NICENESS);
-	while (may_look(runner, &runner->backup_look_ns, config.poll_ms))
-		look_for_work(runner, BACKUP_THREAD);
+	while (wait_for_turn_to_poll(runner, &runner->backup_look_ns, config.poll_ms))
+		poll_for_task(runner, BACKUP_THREAD);
 	return NULL;
 }
 
-/* A step that is long at one thing writes nothing: its lease is to hold nevertheless. */
+/* Finds a task whose lease has not been renewed since `before_ns`. A long step writes nothing, so
+ * the keeper renews for it. */
 static bool find_unrenewed(
 	struct task_runner *runner, uint64_t before_ns, struct uuid *ret_id, struct uuid *ret_lease)
 {
@@ -526,7 +533,7 @@ static void submit_repair(struct task_runner *runner)
 		err = task_submit_repair(&op, engine_of(runner), facts.address);
 	if (!err)
 		task_runner_wake(runner);
-	else if (is_passing(err) || err->kind == ERR_LIMIT)
+	else if (is_worth_retrying(err) || err->kind == ERR_LIMIT)
 		mail_repair_note_damage(runner->store, account);
 	else if (err->kind != ERR_NOT_FOUND)
 		log_warn(&op, "task-unwritten", FIELD_ID("account", &op, account.uuid),

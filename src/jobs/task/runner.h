@@ -16,7 +16,7 @@ struct search;
 extern const struct setting task_settings[];
 extern const size_t task_setting_count;
 
-/* Starts the threads; `node` is copied. Borrows the rest. `search` NULL: there is no index. */
+/* Starts the threads. It copies `node` and borrows the rest. `search` is NULL without an index. */
 struct task_runner *task_runner_start(struct mail_store *store, struct accounts *accounts,
 	struct search *search, const struct node_info *node);
 
@@ -31,8 +31,9 @@ void task_runner_abstain(void);
 void task_runner_find_faults(
 	struct op *op, struct task_runner *runner, struct health_report *report);
 
-/* There may be something to do. NULL is fine. */
+/* Makes the runner look for tasks now. Accepts NULL. */
 void task_runner_wake(struct task_runner *runner);
 
-/* Tasks under way are left for others to go on with. NULL is fine. */
+/* Stops the threads, and returns running tasks to the list for another runner to resume. Accepts
+ * NULL. */
 void task_runner_stop(struct task_runner *runner);

@@ -4,7 +4,8 @@
 
 #define UID_MARK ";UID="
 
-/* A path may hold anything, so the last mark counts, and only with a number behind it. */
+/* A path may itself contain ";UID=", so only the last one counts, and only if a valid UID
+ * follows. */
 static void take_uid(struct task_subject *subject)
 {
 	struct slice mark = SLICE(UID_MARK);

@@ -1,16 +1,16 @@
 #pragma once
 
-/* Long work that an administrator starts, watches and cancels: healing of one account or of all,
- * checks of the whole store. Tasks are rows; any node of the data centre runs them, and goes on
- * with those of a node that was killed. Any thread. */
+/* Tasks: long work that an administrator starts, monitors and cancels, such as repairs and checks.
+ * A task is a stored row, so any node of the data centre can run it, and can resume it after its
+ * node was killed. Thread-safe. */
 
 #include "storage/engine/engine.h"
 #include "storage/schema/admin.h"
 
 #define TASK_COUNTS_MAX 16
-/* Tasks in the list, ended ones among them. */
+/* The maximum length of the list, including ended tasks. */
 #define TASKS_MAX 256
-/* Of one task's report. */
+/* The maximum size of one task's findings. */
 #define TASK_FINDINGS_BYTES 4096
 
 struct task_run;
@@ -18,21 +18,21 @@ struct task_phase;
 
 struct task_kind {
 	const char *name;
-	const char *help;                    /* one sentence */
-	bool takes_account;                  /* its subject may be one account */
-	bool takes_mailbox;                  /* or a mailbox of it, or a message in that */
-	bool takes_input;                    /* it is submitted with what only it can read */
-	bool has_options;                    /* it may be submitted with an input or without */
-	bool is_backup;                      /* only a node's backup thread runs it */
-	const char *const *counts;           /* names of what its report counts; NULL-ended */
-	unsigned parts;                      /* of what the step can do */
-	void (*begin)(struct task_run *run); /* NULL: nothing to do, as with `end` */
-	/* From the run's cursor to the next; *ret_more false: it was the last. After an error
-	 * cursor and counts are as before, and the step may be tried again. */
+	const char *help;          /* one sentence */
+	bool takes_account;        /* its subject may be one account */
+	bool takes_mailbox;        /* or a mailbox, or one message */
+	bool takes_input;          /* it requires an input, which only this kind can decode */
+	bool has_options;          /* it may be submitted with an input or without */
+	bool is_backup;            /* only a node's backup thread runs it */
+	const char *const *counts; /* the names of its counters, NULL-terminated */
+	unsigned parts;            /* options for `step` */
+	void (*begin)(struct task_run *run); /* may be NULL, as may `end` */
+	/* Does one step, and advances the run's cursor. *ret_more is false after the last. An error
+	 * must leave the cursor and the counts unchanged, so that the step can be repeated. */
 	struct error *(*step)(struct op *op, struct task_run *run, bool *ret_more);
 	void (*end)(struct task_run *run);
-	/* It was cancelled here, maybe within a step: removes what nobody will go on with. NULL:
-	 * nothing to do. */
+	/* Removes unfinished work after a cancellation on this node, which may have interrupted a
+	 * step. May be NULL. */
 	struct error *(*cancelled)(struct op *op, struct task_run *run);
 	const struct task_phase *phases; /* of a kind that runs other kinds in sequence */
 	bool (*runs_here)(const struct task *task); /* NULL: any node may take it */
@@ -41,7 +41,7 @@ struct task_kind {
 extern const struct task_kind task_kinds[];
 extern const size_t task_kind_count;
 
-/* NULL: there is no such kind. */
+/* Returns NULL for an unknown kind. */
 const struct task_kind *task_kind_find(struct slice name);
 
 const char *task_state_name(enum task_state state);
@@ -53,25 +53,26 @@ struct task_entry {
 
 struct task_request {
 	struct slice kind;
-	struct slice subject; /* as below; empty: everything */
-	uint32_t rate;        /* rows in a second at the most; 0: the setting's */
+	struct slice subject; /* see struct task_subject; empty: everything */
+	uint32_t rate;        /* maximum rows per second; 0: tasks.rate */
 	struct slice source;  /* see struct task */
 	struct slice input;
 };
 
-/* What a task may be of: "alice@example.org", "alice@example.org/Archive/2024", and of one message
+/* A task's subject: "alice@example.org", "alice@example.org/Archive/2024", or for one message
  * "alice@example.org/INBOX;UID=17". */
 struct task_subject {
-	struct slice address; /* as the account has it */
+	struct slice address; /* normalised */
 	struct slice path;    /* empty: all mailboxes */
 	uint32_t uid;         /* 0: all messages */
 };
 
-/* Borrows the text. */
+/* The result borrows from `text`. */
 struct task_subject task_subject_parse(struct slice text);
 struct slice task_subject_print(struct arena *arena, const struct task_subject *subject);
 
-/* ERR_INVALID: no such kind, or not of such a subject. ERR_LIMIT: so many wait already. */
+/* ERR_INVALID: the kind is unknown or does not take this subject. ERR_LIMIT: the list is full of
+ * unfinished tasks. */
 MUST_CHECK struct error *task_submit(struct op *op, struct engine *engine,
 	const struct task_request *request, struct uuid *ret_id);
 
@@ -92,17 +93,17 @@ MUST_CHECK struct error *task_submit_due(
 MUST_CHECK struct error *task_submit_repair(
 	struct op *op, struct engine *engine, struct slice address);
 
-/* The oldest first. */
+/* Lists the tasks, oldest first. */
 MUST_CHECK struct error *task_list(
 	struct op *op, struct engine *engine, struct task_entry **ret_tasks, size_t *ret_count);
 MUST_CHECK struct error *task_get(
 	struct op *op, struct engine *engine, struct uuid id, struct task_entry *ret_task);
 
-/* One that waits is cancelled at once, one that runs within a second or so: its node writes that it
- * is. ERR_INVALID: it has ended. */
+/* A queued task is cancelled at once. A running one is marked, and its node cancels it within about
+ * a second. ERR_INVALID: it has already ended. */
 MUST_CHECK struct error *task_cancel(struct op *op, struct engine *engine, struct uuid id);
 
-/* What a row's counts are, in the order of its kind's names; zeros for what is not there. */
+/* Decodes the task's counters, in the order of its kind's names. Missing ones are 0. */
 void task_counts(const struct task *task, uint64_t ret_counts[TASK_COUNTS_MAX]);
 
 static inline bool task_has_ended(const struct task *task)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Inside task/ only. */
+/* Private to jobs/task. */
 
 #include "base/health.h"
 #include "users/directory/accounts.h"
@@ -16,70 +16,73 @@
 struct task_holder {
 	struct uuid node_id;
 	struct slice node;
-	/* Of this process: what leases an earlier one of the same node had are nobody's. */
+	/* A UUIDv7 from this process's start. An older lease of the same node belongs to a dead
+	 * process. */
 	struct uuid born;
 	uint64_t lease_us;
-	uint64_t keep_us;    /* ended tasks are kept so long */
+	uint64_t keep_us;    /* how long ended tasks are kept */
 	bool is_scrubber;    /* takes only the scrub of all accounts, which no other holder takes */
 	bool is_for_backups; /* the same for the kinds with `is_backup` */
 };
 
-/* Takes the oldest task that may be run: one that waits or whose lease has run out, and of whose
- * kind and subject no other runs. Tidies the list on the way. */
+/* Takes the lease of the oldest task that is queued or whose lease has expired, unless a
+ * conflicting task with the same subject is running. It also removes old ended tasks. */
 MUST_CHECK struct error *task_take(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct task_entry *ret_task, bool *ret_found);
 
-/* Writes the task as it is now and renews the lease; `task->is_cancelling` is filled in. With a
- * state other than TASK_RUNNING the lease is given up. *ret_lost: the lease is another's, or the
- * task is gone; nothing was written. */
+/* Writes the task's progress, renews the lease, and updates task.is_cancelling. Any state but
+ * TASK_RUNNING gives up the lease. *ret_lost: another holder has the lease or the task is gone, so
+ * nothing was written. */
 MUST_CHECK struct error *task_write(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct task_entry *inout_task, bool *ret_lost);
 
-/* Renews the lease alone; does nothing when it is another's. */
+/* Only renews the lease. It does nothing if another holder has it. */
 MUST_CHECK struct error *task_renew(struct op *op, struct engine *engine,
 	const struct task_holder *holder, struct uuid id, struct uuid lease);
 
 /* ---- The kinds ---- */
 
-/* A task while it is run. */
+/* The state of a running task. */
 struct task_run {
 	struct mail_store *store;
 	struct accounts *accounts;
 	struct search *search; /* NULL: there is no index */
 	const struct task_kind *kind;
-	const struct task *task; /* kind and subject; what changes is below */
-	/* What a step goes on from, and leaves behind when it returns NULL; heap. */
+	const struct task *task; /* as it was taken; the progress is below */
+	/* Where the next step starts, on the heap. A successful step advances it. */
 	struct buf cursor;
 	uint64_t counts[TASK_COUNTS_MAX];
 	struct buf findings;
 	uint32_t findings_left_out;
 	struct uuid id;
 	struct blob_store *stored; /* of a backup: content below compression and encryption */
-	void *own;                 /* of the kind */
+	void *own;                 /* private to the kind */
 	/* See struct repair_scope. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
 };
 
-/* A line for people; what has no room is counted. */
+/* Adds a line to the report. If it does not fit, it is only counted. */
 void task_add_finding(struct task_run *run, struct slice line);
 void task_set_cursor(struct task_run *run, struct slice cursor);
 
 struct task_account {
 	bool found;
 	struct account_id account;
-	struct slice key;     /* what is after it comes next */
-	struct slice address; /* its id, if what tells the address is damaged */
-	bool is_here;         /* it is there, and its changes are decided in this data centre */
+	struct slice key;     /* the `after` for the next account */
+	struct slice address; /* the account's id if the address is unreadable */
+	bool is_here;         /* it exists, and its home is this data centre */
 };
 
-/* The account behind this key; for a task of one account that one, and then none. */
+/* Finds the account after the key `after`. A task for one account yields that one, and then
+ * none. */
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
 
-/* An error that is the account's own is counted and told, and NULL: others go on. One that has gone
- * meanwhile is no error. */
+/* Handles the result of one account. An error that concerns only this account is counted and
+ * reported, and NULL is returned so that the task continues. An account that was removed meanwhile
+ * is no error. */
 MUST_CHECK struct error *task_account_failed(struct op *op, struct task_run *run,
 	const struct task_account *account, struct error *err, uint64_t *failed);
 

@@ -1,5 +1,4 @@
-/* Tasks on every engine, and what becomes of them when nodes are killed, lose their lease or do not
- * learn what their writes did. */
+/* Tasks on every engine, with killed nodes, lost leases and uncertain writes. */
 
 #include "jobs/task/task_private.h"
 
@@ -14,7 +13,8 @@
 #include "testing/mail_world.h"
 #include "storage/schema/directory.h"
 
-/* RocksDB is not built with ThreadSanitizer, which then sees its memory and not its locks. */
+/* RocksDB is not built with ThreadSanitizer, which therefore sees its memory accesses but not its
+ * locks. */
 const char *__tsan_default_suppressions(void);
 const char *__tsan_default_suppressions(void)
 {
@@ -27,7 +27,7 @@ const char *__tsan_default_suppressions(void)
 struct world {
 	struct mail_world mail;
 	struct accounts *accounts;
-	struct search *search; /* no thread of its own follows here */
+	struct search *search; /* without an indexer thread */
 	struct task_holder one, two;
 };
 
@@ -100,7 +100,7 @@ static bool take(struct world *w, const struct task_holder *by, struct task_entr
 	return found;
 }
 
-/* Is the task still its own? */
+/* Returns false if the lease was lost. */
 static bool write_task(struct world *w, const struct task_holder *by, struct task_entry *entry)
 {
 	bool is_lost;
@@ -143,8 +143,8 @@ static void two_of_one_kind_and_subject_run_one_after_the_other(void **state)
 	assert_true(uuid_equal(second.id, waits));
 }
 
-/* What one has put on the other server and not noted yet the other would take for new. */
-static void mail_does_not_come_and_go_at_once(void **state)
+/* An import would take a message that an export has appended, but not yet recorded, for new. */
+static void import_and_export_exclude_each_other(void **state)
 {
 	struct world *w = *state;
 	static const char *const kinds[] = {"export", "import"};
@@ -164,7 +164,7 @@ static void mail_does_not_come_and_go_at_once(void **state)
 	assert_true(uuid_equal(second.id, ids[1]));
 }
 
-static void who_lost_the_lease_writes_nothing(void **state)
+static void a_node_that_lost_the_lease_writes_nothing(void **state)
 {
 	struct world *w = *state;
 	struct task_entry slow, quick;
@@ -220,7 +220,7 @@ static void a_task_that_runs_is_told_to_stop(void **state)
 	assert_int_equal(get(w, id).state, TASK_RUNNING);
 	assert_true(write_task(w, &w->one, &entry));
 	assert_true(entry.task.is_cancelling);
-	/* Given back instead, it is not taken again. */
+	/* If it is returned to the queue instead, it is cancelled and not taken again. */
 	entry.task.state = TASK_QUEUED;
 	assert_true(write_task(w, &w->one, &entry));
 	assert_int_equal(get(w, id).state, TASK_CANCELLED);
@@ -277,8 +277,8 @@ static void the_list_is_bounded(void **state)
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
 }
 
-/* It may be what they end of. */
-static void what_its_nodes_end_of_again_and_again_is_given_up(void **state)
+/* The task may be what crashes them. */
+static void a_task_that_keeps_killing_its_nodes_fails(void **state)
 {
 	struct world *w = *state;
 	struct task_entry entry;
@@ -296,7 +296,7 @@ static void what_its_nodes_end_of_again_and_again_is_given_up(void **state)
 	assert_true(slice_starts_with(task.error, SLICE("abandoned")));
 }
 
-/* Writes a task's row as no program of ours does. */
+/* Writes a task's row with arbitrary bytes. */
 static void write_raw(struct world *w, struct uuid id, struct slice value)
 {
 	struct op *op = &w->mail.op;
@@ -334,7 +334,7 @@ static void a_later_program_s_task_is_left_to_its_nodes(void **state)
 	assert_true(take(w, &w->one, &entry));
 }
 
-static void a_damaged_task_takes_none_with_it(void **state)
+static void a_damaged_task_does_not_hide_the_others(void **state)
 {
 	struct world *w = *state;
 	struct task_entry entry;
@@ -368,7 +368,8 @@ static void what_is_due_is_submitted_once(void **state)
 	submit(w, "audit", "");
 	assert_null(task_submit_due(&w->mail.op, w->mail.engine, SLICE("tidy"), hour_us));
 	assert_int_equal(count_tasks(w), 2);
-	/* One that waits is enough, however old, and so is one that has just ended. */
+	/* No second task is submitted while one is queued, however old, or after one has just
+	 * ended. */
 	assert_null(task_submit_due(&w->mail.op, w->mail.engine, SLICE("tidy"), 0));
 	assert_int_equal(count_tasks(w), 2);
 	while (take(w, &w->one, &entry)) {
@@ -381,7 +382,7 @@ static void what_is_due_is_submitted_once(void **state)
 	assert_int_equal(count_tasks(w), 3);
 }
 
-/* As those of a migration. */
+/* A migration submits many tasks, which must not push out the last periodic one. */
 static void many_tasks_do_not_make_it_due_again(void **state)
 {
 	struct world *w = *state;
@@ -415,8 +416,8 @@ static void what_cannot_be_done_is_refused(void **state)
 	assert_int_equal(err->kind, ERR_INVALID);
 }
 
-/* Planned: each kind of uncertainty, for each change of the list. */
-static void an_uncertain_change_is_found_out(void **state)
+/* Injects each kind of uncertain outcome into each change of the list. */
+static void an_uncertain_change_is_resolved(void **state)
 {
 	struct world *w = *state;
 	const enum fault faults[] = {
@@ -450,7 +451,7 @@ static void fall_silent_after_the_cas(void *context)
 		fault_set_down(context, true);
 }
 
-static void an_uncertain_change_stays_so_while_nobody_can_tell(void **state)
+static void an_uncertain_change_stays_uncertain_during_an_outage(void **state)
 {
 	struct world *w = *state;
 	struct uuid id;
@@ -498,7 +499,7 @@ static int set_up_mail(void **state)
 	if (engine_kind == FAULTY)
 		fault_set_rates(w->mail.engine, &(struct fault_rates){.uncertain_cas = 100});
 	set(w, "tasks.poll_interval", "50 ms");
-	set(w, "tasks.lease", "10 min"); /* which a slow machine does not lose */
+	set(w, "tasks.lease", "10 min"); /* long enough for a slow machine */
 	set(w, "tasks.rate", "0");
 	set(w, "tasks.at_once", "2");
 	return 0;
@@ -510,7 +511,7 @@ static struct task_runner *run_as(struct world *w, const struct task_holder *by)
 	return task_runner_start(w->mail.store, w->accounts, w->search, &node);
 }
 
-/* A read may fail where faults are injected. */
+/* Retries, because injected faults can fail a read. */
 static struct task look(struct world *w, struct uuid id)
 {
 	struct task_entry entry;
@@ -551,7 +552,7 @@ static struct task run_to_end(struct world *w, const char *kind, const char *sub
 	return task;
 }
 
-/* So many steps of a task, written; and then its process is no more. */
+/* Runs `steps` steps and writes the progress, and then acts as if the process was killed. */
 static void run_and_be_killed(struct world *w, struct uuid id, unsigned steps)
 {
 	struct task_entry entry;
@@ -572,13 +573,13 @@ static void run_and_be_killed(struct world *w, struct uuid id, unsigned steps)
 	entry.task.cursor = buf_as_slice(&run.cursor);
 	entry.task.counts = buf_as_slice(&counts);
 	assert_true(write_task(w, &w->one, &entry));
-	/* One more was under way. */
+	/* One more step runs, but its progress is never written. */
 	assert_null(run.kind->step(&w->mail.op, &run, &more));
 	buf_done(&run.cursor);
 	buf_done(&run.findings);
 }
 
-static void a_run_that_was_killed_tells_what_one_without_a_kill_tells(void **state)
+static void a_resumed_run_reports_the_same_as_an_unbroken_one(void **state)
 {
 	struct world *w = *state;
 	struct task whole = run_to_end(w, "solve", "");
@@ -612,7 +613,7 @@ static void lose_row(struct world *w, const char *address, uint32_t uid)
 	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
 }
 
-static void damage_is_healed_and_a_second_run_finds_none(void **state)
+static void damage_is_repaired_and_a_second_run_finds_none(void **state)
 {
 	struct world *w = *state;
 	fault_set_rates(w->mail.engine, &(struct fault_rates){0});
@@ -668,7 +669,7 @@ static void content_is_audited(void **state)
 	assert_int_equal(count_of(&task, "suspect"), 1);
 }
 
-static void an_index_is_made_anew_and_held_against_the_messages(void **state)
+static void an_index_is_rebuilt_and_verified(void **state)
 {
 	struct world *w = *state;
 	struct task task = run_to_end(w, "index-audit", "");
@@ -726,7 +727,7 @@ static void summaries_that_are_missing_are_filled_in(void **state)
 	assert_int_equal(before.header_length, after.header_length);
 }
 
-/* As one that was stored before there were formats. */
+/* Rewrites the summary as it was stored before summaries had a format number. */
 static void given_old_summary(
 	struct world *w, const struct message *message, struct slice smtp_envelope)
 {
@@ -750,7 +751,7 @@ static void given_old_summary(
 	byte_cache_forget(w->mail.store->summaries, message->id.uuid);
 }
 
-static void a_summary_of_an_older_format_is_served_and_made_anew(void **state)
+static void a_summary_of_an_older_format_is_served_and_rebuilt(void **state)
 {
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
@@ -791,13 +792,13 @@ static void change_name(struct world *w, const char *name, uint64_t version, boo
 	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
 }
 
-static void names_for_listing_are_held_against_the_records(void **state)
+static void listed_names_are_verified_against_the_records(void **state)
 {
 	struct world *w = *state;
 	uint64_t now_us = clock_realtime_us();
 	fault_set_rates(w->mail.engine, &(struct fault_rates){0});
 	change_name(w, addresses[1], now_us, false);
-	change_name(w, addresses[2], now_us, true); /* of no account */
+	change_name(w, addresses[2], now_us, true); /* listed without its account */
 	change_name(w, "ghost@example.org", now_us - 2 * 3600 * US_PER_S, true);
 	change_name(w, "being-made@example.org", now_us, true);
 	struct task task = run_to_end(w, "directory", "");
@@ -810,7 +811,7 @@ static void names_for_listing_are_held_against_the_records(void **state)
 	assert_int_equal(count_of(&task, "fixed"), 0);
 }
 
-static void many_names_are_held_a_page_in_a_step(void **state)
+static void listed_names_are_verified_a_page_per_step(void **state)
 {
 	struct world *w = *state;
 	struct op *op = &w->mail.op;
@@ -883,7 +884,7 @@ static void a_node_that_stops_leaves_its_tasks_to_others(void **state)
 {
 	struct world *w = *state;
 	set(w, "tasks.rate", "1");
-	/* Another worker that has just begun to look would take it once more, and give it back. */
+	/* A second worker that is just polling would take the task again, and return it. */
 	set(w, "tasks.at_once", "1");
 	struct uuid id = submit(w, "solve", "");
 	struct task_runner *runner = run_as(w, &w->one);
@@ -928,7 +929,7 @@ static void a_subject_that_is_not_there_fails_the_task(void **state)
 	assert_true(slice_equal(task.error, SLICE("no user nobody@example.org")));
 }
 
-static void a_store_that_is_away_is_waited_for(void **state)
+static void an_unavailable_store_is_waited_for(void **state)
 {
 	struct world *w = *state;
 	struct uuid id = submit(w, "solve", "");
@@ -950,35 +951,35 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		LIST(a_task_is_taken_by_one_node_only),
 		LIST(two_of_one_kind_and_subject_run_one_after_the_other),
-		LIST(mail_does_not_come_and_go_at_once),
-		LIST(who_lost_the_lease_writes_nothing),
+		LIST(import_and_export_exclude_each_other),
+		LIST(a_node_that_lost_the_lease_writes_nothing),
 		LIST(a_node_takes_up_what_its_killed_process_had),
 		LIST(a_task_that_waits_is_cancelled_at_once),
 		LIST(a_task_that_runs_is_told_to_stop),
 		LIST(a_cancelled_task_of_a_killed_node_ends),
-		LIST(what_its_nodes_end_of_again_and_again_is_given_up),
+		LIST(a_task_that_keeps_killing_its_nodes_fails),
 		LIST(a_later_program_s_task_is_left_to_its_nodes),
-		LIST(a_damaged_task_takes_none_with_it),
+		LIST(a_damaged_task_does_not_hide_the_others),
 		LIST(what_has_ended_is_forgotten_after_a_time),
 		LIST(what_is_due_is_submitted_once),
 		LIST(many_tasks_do_not_make_it_due_again),
 		LIST(what_cannot_be_done_is_refused),
 		LIST(a_subject_is_an_account_a_mailbox_or_a_message),
-		LIST(an_uncertain_change_is_found_out),
-		LIST(an_uncertain_change_stays_so_while_nobody_can_tell),
-		RUN(a_run_that_was_killed_tells_what_one_without_a_kill_tells),
-		RUN(damage_is_healed_and_a_second_run_finds_none),
+		LIST(an_uncertain_change_is_resolved),
+		LIST(an_uncertain_change_stays_uncertain_during_an_outage),
+		RUN(a_resumed_run_reports_the_same_as_an_unbroken_one),
+		RUN(damage_is_repaired_and_a_second_run_finds_none),
 		RUN(content_is_audited),
-		RUN(an_index_is_made_anew_and_held_against_the_messages),
+		RUN(an_index_is_rebuilt_and_verified),
 		RUN(summaries_that_are_missing_are_filled_in),
-		RUN(a_summary_of_an_older_format_is_served_and_made_anew),
-		RUN(names_for_listing_are_held_against_the_records),
-		RUN(many_names_are_held_a_page_in_a_step),
+		RUN(a_summary_of_an_older_format_is_served_and_rebuilt),
+		RUN(listed_names_are_verified_against_the_records),
+		RUN(listed_names_are_verified_a_page_per_step),
 		RUN(what_runs_is_cancelled_soon),
 		RUN(a_node_that_stops_leaves_its_tasks_to_others),
 		RUN(two_runners_share_the_work_and_none_is_done_twice),
 		RUN(a_subject_that_is_not_there_fails_the_task),
-		RUN(a_store_that_is_away_is_waited_for),
+		RUN(an_unavailable_store_is_waited_for),
 	};
 	const struct CMUnitTest slow_tests[] = {LIST(the_list_is_bounded)};
 	int failures = cmocka_run_group_tests_name("memory", tests, NULL, NULL);

@@ -88,7 +88,7 @@ static bool are_alike(const struct rule_decision *a, const struct rule_decision 
 }
 
 /* The recipients from `first` on that have the same decision. */
-static struct send_batch take_batch(struct sending *s, size_t first)
+static struct send_batch import_batch(struct sending *s, size_t first)
 {
 	struct queue_item *item = s->attempt->item;
 	struct slice route = s->decisions[first].route;
@@ -155,7 +155,7 @@ void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
 		if (s.is_taken[i])
 			continue;
 		AUTO_OP(memory, "edit");
-		struct send_batch batch = take_batch(&s, i);
+		struct send_batch batch = import_batch(&s, i);
 		if (carry_out(&s, &s.decisions[i], &batch)) {
 			struct error *err = edits_apply(
 				&memory, &s.decisions[i].edits, batch.content, &batch.content);

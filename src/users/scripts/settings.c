@@ -1,5 +1,3 @@
-/* The rows of sieve/scripts/settings.h. */
-
 #include "users/scripts/settings.h"
 
 #include "users/scripts/script_set.h"

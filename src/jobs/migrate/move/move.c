@@ -90,7 +90,7 @@ static struct error *stop_at_differences(struct op *op, struct mover *mover)
 }
 
 /* Returns whether all will be shown. */
-static bool tell_lines(struct op *op, struct mover *mover, struct slice lines,
+static bool report_lines(struct op *op, struct mover *mover, struct slice lines,
 	enum import_count what, struct import_report *report)
 {
 	struct slice address = mover->user.address, line;
@@ -111,9 +111,9 @@ static void conclude(
 	struct move_record *record = &mover->record;
 	if (mover->has_stopped_at_differences)
 		record->was_cut_short =
-			!tell_lines(op, mover, record->differences, IMPORT_DIFFERENCES, report);
+			!report_lines(op, mover, record->differences, IMPORT_DIFFERENCES, report);
 	if (!err || mover->has_stopped_at_differences)
-		tell_lines(op, mover, record->notes, IMPORT_NOTES, report);
+		report_lines(op, mover, record->notes, IMPORT_NOTES, report);
 	record->is_running = false;
 	record->error = slice_from_cstr(err ? error_chain(&op->arena, err) : "");
 }
@@ -329,7 +329,7 @@ static struct error *move(struct op *op, struct mover *mover, const struct move_
 	if (switches && (!err || (!residence_get(op, accounts, mover->user.address, &now) &&
 					 now.state == LIVES_FOLLOWED && record->switched_us))) {
 		log_phase(op, mover, "switched");
-		tell_lines(op, mover, record->notes, IMPORT_NOTES, report);
+		report_lines(op, mover, record->notes, IMPORT_NOTES, report);
 		return NULL;
 	}
 	conclude(op, mover, err, report);
@@ -406,7 +406,7 @@ static struct error *follow(
 	struct slice lines = buf_as_slice(&mover->differences), line;
 	strike_out(mover, mover->record.differences);
 	while (slice_split(&lines, '\n', &line) && line.len)
-		tell_lines(op, mover, line,
+		report_lines(op, mover, line,
 			hash_map_find(&mover->listed, line) ? IMPORT_DIFFERENCES : IMPORT_NOTES,
 			report);
 	return NULL;

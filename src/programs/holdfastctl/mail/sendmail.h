@@ -10,7 +10,7 @@
 
 bool sendmail_is_program(const char *path);
 
-/* Returns a code of sysexits.h. */
+/* Returns a code of <sysexits.h>. */
 int sendmail_main(int argc, char **argv);
 
 /* One a second: long enough for a restart of the server. */
