@@ -7,18 +7,18 @@
 
 #include "base/arena.h"
 
-/* Raw DEFLATE (RFC 4978 4). Ours has a window of 4 KiB: what repeats in mail traffic stands near,
- * and memory counts in ten thousand sessions. Theirs may have the full one. */
+/* Raw DEFLATE (RFC 4978 4). Our window is only 4 KiB, because repetitions in IMAP are close
+ * together and memory adds up over ten thousand sessions. The client may use the full window. */
 #define OUR_WINDOW_BITS (-12)
 #define THEIR_WINDOW_BITS (-15)
 #define OUR_MEMORY_LEVEL 5
-/* inflate's data_type: behind a block, with no bit of a byte left over. */
+/* inflate's data_type at the end of a block, with no unused bits. */
 #define BEHIND_WHOLE_BYTES 128
 
 struct compression {
 	z_stream out, in;
 	bool is_broken;
-	bool is_flushed; /* what was unpacked last ends where the client flushed */
+	bool is_flushed; /* the inflated data ends at a flush by the client */
 	bool is_ending;
 };
 
@@ -29,7 +29,7 @@ struct compression *compression_new(void)
 	int out = deflateInit2(&compression->out, Z_DEFAULT_COMPRESSION, Z_DEFLATED,
 		OUR_WINDOW_BITS, OUR_MEMORY_LEVEL, Z_DEFAULT_STRATEGY);
 	int in = inflateInit2(&compression->in, THEIR_WINDOW_BITS);
-	/* Only memory can be missing. */
+	/* They can fail only for lack of memory. */
 	assert(out == Z_OK && in == Z_OK);
 	return compression;
 }
@@ -71,7 +71,8 @@ void compression_pack(struct compression *compression, struct slice bytes, struc
 	}
 }
 
-/* A flush ends with an empty block, and that with a byte: what is behind it need not be DEFLATE. */
+/* Inflates block by block, and stops after a flush, which is an empty block that ends on a byte
+ * boundary. The bytes after it need not be DEFLATE. */
 static int unpack_to_flush(struct compression *compression)
 {
 	z_stream *in = &compression->in;
@@ -86,7 +87,7 @@ static int unpack_to_flush(struct compression *compression)
 	return result;
 }
 
-/* Some input, and what an earlier call had no room for; false when that makes no more output. */
+/* Inflates some input, and whatever did not fit into the last piece. False: that gave no output. */
 static bool unpack_some(
 	struct compression *compression, struct evbuffer *packed, struct evbuffer *plain)
 {
@@ -111,7 +112,7 @@ enum unpacked compression_unpack(
 		size_t before = evbuffer_get_length(packed);
 		if (unpack_some(compression, packed, plain))
 			return UNPACKED_SOME;
-		/* Bytes that make nothing by themselves: perhaps the next ones do. */
+		/* No output yet. Continue only if input was consumed and more is left. */
 		if (evbuffer_get_length(packed) == before || !evbuffer_get_length(packed))
 			break;
 	}

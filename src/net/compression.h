@@ -1,8 +1,8 @@
 #pragma once
 
-/* DEFLATE both ways over one connection (RFC 4978, RFC 1951). What a client sends is unpacked by
- * the piece, as it is asked for, so that a few bytes never become many megabytes of memory. Not
- * thread-safe: the connection's reactor thread. */
+/* DEFLATE in both directions of one connection (RFC 4978, RFC 1951). Input is inflated one piece at
+ * a time, on demand, so that a few bytes from a client cannot take megabytes of memory. Only the
+ * connection's reactor thread may use it. */
 
 #include <event2/buffer.h>
 
@@ -10,27 +10,27 @@
 
 struct compression;
 
-/* At most so many bytes come of one call of compression_unpack. */
+/* The maximum output of one call of compression_unpack. */
 #define COMPRESSION_PIECE_BYTES KIB(16)
 
-/* Some 75 KiB of memory. */
+/* Takes about 75 KiB of memory. */
 struct compression *compression_new(void);
 void compression_free(struct compression *compression);
 
-/* Appends the bytes, packed and flushed: the client can read them all. */
+/* Compresses the bytes into `packed`, and flushes, so that the client can decode all of them. */
 void compression_pack(struct compression *compression, struct slice bytes, struct evbuffer *packed);
 
 enum unpacked {
 	UNPACKED_SOME,
-	UNPACKED_NOTHING, /* more must be received first */
-	UNPACKED_BROKEN,  /* that was no DEFLATE stream, or the stream has ended */
+	UNPACKED_NOTHING, /* more input is needed */
+	UNPACKED_BROKEN,  /* invalid DEFLATE, or the stream has ended */
 };
 
-/* Takes from `packed` what a piece of `plain` needs, and nothing behind the client's next flush. */
+/* Inflates one piece from `packed` into `plain`. It never reads past the client's next flush. */
 enum unpacked compression_unpack(
 	struct compression *compression, struct evbuffer *packed, struct evbuffer *plain);
 
-/* Nothing is packed from here on. The client's side ends with what it has flushed last, which may
- * still be on its way: until compression_has_ended, `packed` is to be unpacked. */
+/* Stops compressing output. The client's stream ends at its last flush, which may not have arrived
+ * yet, so keep inflating until compression_has_ended. */
 void compression_end(struct compression *compression);
 bool compression_has_ended(const struct compression *compression);

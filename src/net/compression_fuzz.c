@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-#define PLAIN_MAX MIB(1) /* looked at, of what an input makes */
+#define PLAIN_MAX MIB(1) /* how much of the output is checked */
 
 static void check_unpacked(enum unpacked unpacked, size_t len)
 {
@@ -14,7 +14,7 @@ static void check_unpacked(enum unpacked unpacked, size_t len)
 	assert(unpacked == UNPACKED_SOME || len == 0 || unpacked == UNPACKED_BROKEN);
 }
 
-/* All that comes of the bytes when they arrive by so many at a time. */
+/* Inflates the bytes, feeding them `at_a_time` at once. */
 static struct evbuffer *unpack_all(struct slice bytes, size_t at_a_time)
 {
 	struct compression *compression = compression_new();
@@ -59,7 +59,8 @@ static void check_there_and_back(struct slice bytes)
 	compression_free(compression);
 }
 
-/* The first byte says in what pieces the rest arrives. How it is cut changes nothing. */
+/* The first byte sets the size of the pieces in which the rest arrives. The output must not depend
+ * on it. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (size < 2)

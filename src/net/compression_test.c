@@ -42,7 +42,7 @@ static void what_is_packed_is_unpacked_at_once(void **state)
 		compression_unpack(both->there, both->packed, both->plain), UNPACKED_NOTHING);
 }
 
-/* The last pieces are within the library when all input has been taken. */
+/* zlib still holds output after it has consumed all input. */
 static void much_comes_by_the_piece(void **state)
 {
 	struct both *both = *state;
@@ -77,7 +77,7 @@ static void one_byte_after_the_other(void **state)
 	evbuffer_free(wire);
 }
 
-/* The bytes behind the last flush are left, whether that came whole or not. */
+/* The bytes after the last flush stay unread, even if the flush arrived in parts. */
 static void it_ends_where_the_client_flushed(void **state)
 {
 	struct both *both = *state;

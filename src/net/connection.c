@@ -24,23 +24,23 @@ METRIC_GAUGE(compressed, "connections_compressed", "Compressed client connection
 METRIC_COUNTER(slow_readers, "slow_readers_closed_total",
 	"Connections closed because the client did not read");
 
-/* How long a client may take to close after we did, so that our last words reach it. */
+/* How long we wait for the client to close after us, so that our last response reaches it. */
 #define LINGER_NS (2 * NS_PER_S)
 
-/* libevent reads so much at the most and asks the kernel again before it goes on, which is most of
- * what it costs to take in a message. */
+/* libevent reads at most this much per poll, and those system calls would be most of the cost of
+ * receiving a message. read_on reads the rest in larger pieces. */
 #define LIBEVENT_READ KIB(4)
 #define READ_SIZE KIB(64)
 
-/* `written` is told when no more than this is unsent. */
+/* The `written` event fires when the unsent output has fallen to this. */
 #define LOW_WATER KIB(32)
 
 enum connection_phase {
 	PHASE_OPEN,
-	PHASE_BEFORE_TLS, /* sending the last plain bytes */
+	PHASE_BEFORE_TLS, /* sending the last plaintext */
 	PHASE_HANDSHAKE,
 	PHASE_FINISHING, /* sending the last bytes */
-	PHASE_LINGERING, /* closed by us, not yet by the client */
+	PHASE_LINGERING, /* we have closed our side, the client has not */
 	PHASE_CLOSED,
 };
 
@@ -49,9 +49,9 @@ struct connection {
 	struct connection *next, **link;
 	struct connection_origin origin;
 	struct peer_address local;
-	struct reactor_task task; /* begin, then release */
+	struct reactor_task task; /* first starts the connection, later frees it */
 	struct bufferevent *bev;
-	SSL *ssl; /* freed after bev, which is told not to */
+	SSL *ssl; /* owned here, not by `bev`, and freed after it */
 	struct tls *tls;
 	struct compression *compression; /* NULL: none */
 	struct evbuffer *unpacked;
@@ -61,7 +61,7 @@ struct connection {
 	bool opened; /* `opened` was called */
 	bool reading;
 	uint64_t phase_began_ns;
-	uint64_t progress_ns; /* when the output was last empty, or became shorter */
+	uint64_t progress_ns; /* when the output last shrank or was empty */
 	const char *tls_version, *tls_cipher;
 	uint8_t binding[CHANNEL_BINDING_SIZE];
 	bool has_binding;
@@ -121,7 +121,7 @@ void connection_close(struct connection *connection)
 		connection->next->link = connection->link;
 	if (connection->opened)
 		connection->origin.events->closed(connection);
-	/* Later, since this may be deep within its own callbacks. */
+	/* Free it later, because we may be inside one of its own callbacks. */
 	connection->task.run = connection_release;
 	reactor_post(connection->origin.reactor, &connection->task);
 }
@@ -132,7 +132,8 @@ static void drain_input(struct connection *connection)
 	evbuffer_drain(input, evbuffer_get_length(input));
 }
 
-/* The end of our side: the client sees all we sent and then the end, not a reset. */
+/* Closes our sending side and keeps reading. A close with unread input would reset the connection,
+ * and the client could lose our last response. */
 static void connection_linger(struct connection *connection)
 {
 	if (connection->ssl)
@@ -212,7 +213,8 @@ bool connection_start_tls(struct connection *connection)
 	return true;
 }
 
-/* RFC 9266 4.2: before TLS 1.3 the exporter binds only with the extended master secret. */
+/* RFC 9266 4.2: before TLS 1.3, the exporter is a safe binding only with the extended master
+ * secret. */
 static void export_binding(struct connection *connection)
 {
 	static const char label[] = "EXPORTER-Channel-Binding";
@@ -245,15 +247,15 @@ static void handshake_done(struct connection *connection)
 		connection->origin.events->secured(connection);
 }
 
-/* Takes what has come behind what libevent has read. False: the connection is lost, which the
- * kernel says once only. */
+/* Reads more of the socket after a full read by libevent. False: the connection has failed. The
+ * kernel reports that only once, so the caller must close. */
 static bool read_on(struct connection *connection)
 {
 	struct evbuffer *input = bufferevent_get_input(connection->bev);
 	struct evbuffer_iovec room;
 	if (connection->ssl || evbuffer_get_length(input) < LIBEVENT_READ)
 		return true;
-	evbuffer_unfreeze(input, 0); /* only libevent adds to it otherwise */
+	evbuffer_unfreeze(input, 0); /* libevent keeps it frozen for others */
 	if (evbuffer_reserve_space(input, READ_SIZE, &room, 1) != 1)
 		abort();
 	ssize_t taken = recv(connection->origin.fd, room.iov_base, room.iov_len, MSG_DONTWAIT);
@@ -302,9 +304,10 @@ static void on_write(struct bufferevent *bev, void *argument)
 	}
 }
 
-/* TLS that ends without a word (RFC 8446 6.1): the client was killed, or reset the connection. It
- * is told as an end of input, but nothing can be said to it any more, and what it sent last is not
- * to be done behind its back: it may be back already, and look for what was. */
+/* True if TLS ended without close_notify (RFC 8446 6.1), as when the client was killed or reset the
+ * connection. libevent reports that as an ordinary end of input. But nothing can be sent any more,
+ * and the client's last commands must not run: it may already have reconnected, and be checking
+ * what happened. */
 static bool is_cut_off(const struct connection *connection)
 {
 	return connection->ssl && !(SSL_get_shutdown(connection->ssl) & SSL_RECEIVED_SHUTDOWN);
@@ -320,8 +323,8 @@ static void on_event(struct bufferevent *bev, short what, void *argument)
 	}
 	if (connection->phase == PHASE_HANDSHAKE)
 		metric_add(&handshakes_failed, 1);
-	/* An end that is met in writing is the client's of both ways: libevent calls a reset so
-	 * under TLS. */
+	/* EOF while writing means that both directions are closed; libevent reports a reset that
+	 * way under TLS. */
 	bool is_end = (what & BEV_EVENT_EOF) && !(what & (BEV_EVENT_ERROR | BEV_EVENT_WRITING)) &&
 		      !is_cut_off(connection);
 	/* At a close_notify libevent stops writing too, even if output is waiting. */
@@ -576,8 +579,8 @@ static void free_bytes(const void *rest, size_t len, void *bytes)
 	free(bytes);
 }
 
-/* What the kernel takes at once need not wait until the reactor has asked whether it may write. The
- * length that it took; an error is met again by the reactor. */
+/* Tries to send at once, which saves a round of the event loop. Returns the number of bytes sent.
+ * An error is ignored, because the event loop will meet it again. */
 static size_t send_now(struct connection *connection, struct slice bytes)
 {
 	if (connection->ssl || connection_unsent(connection))
@@ -620,7 +623,7 @@ size_t connection_unsent(const struct connection *connection)
 void connection_finish(struct connection *connection)
 {
 	if (connection->phase == PHASE_BEFORE_TLS || connection->phase == PHASE_HANDSHAKE)
-		connection_close(connection); /* nothing can be said now */
+		connection_close(connection); /* no response can be sent in these phases */
 	if (connection->phase != PHASE_OPEN)
 		return;
 	enter_phase(connection, PHASE_FINISHING);

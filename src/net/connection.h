@@ -1,6 +1,6 @@
 #pragma once
 
-/* One client's connection. Everything here is called on the connection's reactor thread only. */
+/* One client connection. Call these functions only on the connection's reactor thread. */
 
 #include "net/net.h"
 #include "net/peer.h"
@@ -22,57 +22,55 @@ const struct peer_address *connection_local(const struct connection *connection)
 /* For net.count_logins_per_address. */
 void connection_set_logged_in(struct connection *connection, bool is_logged_in);
 
-/* What has been read and not taken, as one run of bytes. */
+/* Returns the input that has not been consumed, as contiguous bytes. */
 struct slice connection_input(struct connection *connection);
 
-/* Has the client closed its side, whether that was read yet or not? It may still take what is sent,
- * or be gone: only sending tells. */
+/* Has the client closed its sending side, even if we have not read that far? It may still be
+ * receiving, or it may be gone; only sending reveals which. */
 bool connection_has_hung_up(const struct connection *connection);
 
 void connection_take(struct connection *connection, size_t len);
 
-/* Stops and resumes reading from the socket. A connection begins without reading. Input has no
- * limit of its own: whoever cannot take what `readable` told stops reading. */
+/* Pauses or resumes reading from the socket; a new connection is paused. The input buffer has no
+ * limit, so a caller that cannot consume it must pause. */
 void connection_read(struct connection *connection, bool on);
 
-/* Acknowledges what has come at once: a client that wrote a command in pieces may hold back the
- * next one until then (RFC 896), and the kernel would wait 40 ms for an answer to go along with it.
- */
+/* Sends a TCP ACK now. A client that wrote part of a command may hold back the rest until then
+ * (Nagle, RFC 896), while our kernel delays the ACK by 40 ms in the hope of a response. */
 void connection_acknowledge(struct connection *connection);
 
-/* Makes more of what has arrived part of the input; false when all of it is. Only of a compressed
- * connection is there any. */
+/* Inflates more of a compressed connection's input. False: nothing is left to inflate. */
 bool connection_unpack(struct connection *connection);
 
-/* What arrived cannot be unpacked: no more input will come. */
+/* True if the compressed input is invalid, so that no more will come. */
 bool connection_is_broken(const struct connection *connection);
 
-/* From here on both sides' bytes are compressed, with TLS or without; what was received and not
- * taken is taken for such already. */
+/* Starts compression in both directions, with or without TLS. Input that is not consumed yet counts
+ * as compressed. */
 void connection_compress(struct connection *connection);
 bool connection_is_compressed(const struct connection *connection);
 
-/* From here on no longer: behind its last flush the client's bytes are taken as they are. */
+/* Ends compression. The client's bytes after its last flush are read uncompressed. */
 void connection_end_compression(struct connection *connection);
 
-/* Takes bytes allocated with malloc. */
+/* Takes ownership of `bytes`, which must come from malloc. */
 void connection_write(struct connection *connection, char *bytes, size_t len);
 void connection_write_static(struct connection *connection, struct slice bytes);
 size_t connection_unsent(const struct connection *connection);
 
-/* Sends what is unsent, drops the input that was not yet taken (it came before the handshake and
- * may be anybody's), then shakes hands. False without a certificate. */
+/* Sends the pending output, and then starts the TLS handshake. Unconsumed input is discarded,
+ * because an attacker may have injected it. False: there is no certificate. */
 MUST_CHECK bool connection_start_tls(struct connection *connection);
 
-/* Sends what is unsent, then closes in good order. */
+/* Sends the pending output, and then closes gracefully. */
 void connection_finish(struct connection *connection);
 
-/* `closed` is called before this returns. */
+/* Closes at once, and calls the `closed` event before it returns. */
 void connection_close(struct connection *connection);
 
-/* After `secured`; NULL without TLS. */
+/* Valid after the `secured` event; NULL without TLS. */
 const char *connection_tls_version(const struct connection *connection);
 const char *connection_tls_cipher(const struct connection *connection);
 
-/* Empty when the handshake gives none that is safe. */
+/* Empty if the handshake provides no safe binding. */
 struct slice connection_channel_binding(const struct connection *connection);

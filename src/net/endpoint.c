@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "net/unix_socket.h"
 
-/* The port is looked at first: getaddrinfo takes any number and keeps its low 16 bits. */
+/* Checks the port first, because getaddrinfo accepts any number and truncates it to 16 bits. */
 static struct error *resolve(struct op *op, struct slice text, struct addrinfo **ret_found)
 {
 	size_t colon = text.len;

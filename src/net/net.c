@@ -35,7 +35,7 @@ HEALTH_SIGNAL(web_port, HEALTH_SERVICE, 1,
 #define REACTORS_MAX 64
 #define BACKLOG 1024
 
-/* With no descriptor left, accepting again at once would spin. */
+/* When descriptors have run out, accepting again at once would spin. */
 #define ACCEPT_PAUSE_NS (100 * NS_PER_MS)
 
 #define HEADER_WAIT_S 5
@@ -105,7 +105,8 @@ struct listener {
 	bool implicit_tls;
 };
 
-/* A load balancer has connected, and has not said for whom. Reactor 0's thread. */
+/* A connection from a load balancer whose PROXY header has not arrived yet. Reactor 0's thread
+ * only. */
 struct awaited {
 	struct awaited *next, **link;
 	struct event *event;
@@ -504,8 +505,8 @@ void net_start(struct net *net)
 	net->started = true;
 }
 
-/* Runs `what` on a reactor's thread and waits for it. */
-struct overlapped {
+/* A call that runs on a reactor's thread while the caller waits. */
+struct reactor_call {
 	struct reactor_task task;
 	void (*what)(struct net *net, size_t reactor);
 	struct net *net;
@@ -515,29 +516,29 @@ struct overlapped {
 	bool is_done;
 };
 
-static void run_overlapped(struct reactor_task *task)
+static void run_call(struct reactor_task *task)
 {
-	struct overlapped *overlapped =
-		(struct overlapped *)((char *)task - offsetof(struct overlapped, task));
-	overlapped->what(overlapped->net, overlapped->reactor);
-	AUTO_LOCK(&overlapped->lock);
-	overlapped->is_done = true;
-	condition_signal(&overlapped->done);
+	struct reactor_call *reactor_call =
+		(struct reactor_call *)((char *)task - offsetof(struct reactor_call, task));
+	reactor_call->what(reactor_call->net, reactor_call->reactor);
+	AUTO_LOCK(&reactor_call->lock);
+	reactor_call->is_done = true;
+	condition_signal(&reactor_call->done);
 }
 
 static void run_there(struct net *net, size_t reactor, void (*what)(struct net *, size_t))
 {
-	struct overlapped overlapped = {
-		.task.run = run_overlapped, .what = what, .net = net, .reactor = reactor};
-	mutex_init(&overlapped.lock);
-	condition_init(&overlapped.done);
-	reactor_post(net->reactors[reactor], &overlapped.task);
-	mutex_lock(&overlapped.lock);
-	while (!overlapped.is_done)
-		condition_wait(&overlapped.done, &overlapped.lock);
-	mutex_unlock(&overlapped.lock);
-	condition_done(&overlapped.done);
-	mutex_done(&overlapped.lock);
+	struct reactor_call reactor_call = {
+		.task.run = run_call, .what = what, .net = net, .reactor = reactor};
+	mutex_init(&reactor_call.lock);
+	condition_init(&reactor_call.done);
+	reactor_post(net->reactors[reactor], &reactor_call.task);
+	mutex_lock(&reactor_call.lock);
+	while (!reactor_call.is_done)
+		condition_wait(&reactor_call.done, &reactor_call.lock);
+	mutex_unlock(&reactor_call.lock);
+	condition_done(&reactor_call.done);
+	mutex_done(&reactor_call.lock);
 }
 
 static void close_listeners(struct net *net, size_t reactor)
@@ -562,9 +563,9 @@ static void close_listeners(struct net *net, size_t reactor)
 	}
 }
 
-/* Connections accepted a moment ago are in the reactors' queues: a round through each lets them
- * be seen before this returns. */
-static void nothing(struct net *net, size_t reactor)
+/* Connections that were just accepted may still be in the reactors' queues. Running this on each
+ * reactor flushes them. */
+static void flush_queue(struct net *net, size_t reactor)
 {
 	(void)net;
 	(void)reactor;
@@ -576,7 +577,7 @@ void net_stop_accepting(struct net *net)
 		return;
 	run_there(net, 0, close_listeners);
 	for (size_t i = 0; i < net->reactor_count; i++)
-		run_there(net, i, nothing);
+		run_there(net, i, flush_queue);
 }
 
 static void close_all(struct net *net, size_t reactor)

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Client bytes: listeners, reactors, TLS, and the limits on who may connect. What is done with the
- * bytes is told by events that the layer above hands down. */
+/* Client connections: listeners, reactors, TLS and connection limits. The layer above supplies
+ * callbacks that handle the bytes. */
 
 #include "base/op.h"
 #include "base/setting.h"
@@ -9,37 +9,39 @@
 struct net;
 struct connection;
 
-/* All on the connection's reactor thread. After `closed` the connection is not to be used. */
+/* All callbacks run on the connection's reactor thread. After `closed`, the connection must not be
+ * used. */
 struct net_events {
 	void (*opened)(struct connection *connection, void *argument);
-	void (*secured)(struct connection *connection);  /* a handshake is complete */
-	void (*readable)(struct connection *connection); /* more input stands in the buffer */
-	void (*written)(struct connection *connection);  /* some output was taken by the client */
-	void (*ended)(struct connection *connection);    /* no more input will come */
+	void (*secured)(struct connection *connection);  /* the TLS handshake is complete */
+	void (*readable)(struct connection *connection); /* new input is in the buffer */
+	/* The output has drained to the low-water mark. */
+	void (*written)(struct connection *connection);
+	void (*ended)(struct connection *connection);                 /* no more input will come */
 	void (*tick)(struct connection *connection, uint64_t now_ns); /* about once a second */
 	void (*closed)(struct connection *connection);
-	struct slice say_busy;    /* sent to whom a limit keeps out, on plain connections */
+	struct slice say_busy;    /* sent to a client over a limit, unless it expects TLS */
 	bool is_web;              /* see net.require_web_ports */
-	bool is_asked_by_proxies; /* load balancers come for themselves, without a header */
+	bool is_asked_by_proxies; /* load balancers may connect without a PROXY header */
 };
 
 extern const struct setting net_settings[];
 extern const size_t net_setting_count;
 
-/* The name this server goes by in greetings and trace headers. */
+/* The server's name in greetings and trace fields. */
 const char *net_server_name(void);
 
-/* Reads certificates; binds nothing and starts nothing yet. */
+/* Loads the certificates. It binds and starts nothing. */
 MUST_CHECK struct error *net_new(struct op *op, struct net **ret_net);
 
-/* Can the certificates that the settings name be served? Makes none. ERR_INVALID otherwise.
- * *ret_end_us: when the first of them ends. */
+/* Checks that the configured certificates can be served, without creating any, and otherwise fails
+ * with ERR_INVALID. *ret_end_us is the earliest expiry. */
 MUST_CHECK struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us);
 
 /* Checks the cipher and client certificate settings. The message begins with "setting: ". */
 MUST_CHECK struct error *net_check_tls_policy(struct op *op);
 
-/* The files that tls.self_sign has made since the process began. */
+/* Returns the files that tls.self_sign has created in this process. */
 size_t net_made_files(const char *ret_files[static 2]);
 
 /* Binds "127.0.0.1:2525, [::1]:2525, unix:/run/lmtp". NULL or empty binds nothing. Before
@@ -51,28 +53,29 @@ MUST_CHECK struct error *net_listen(struct op *op, struct net *net, const char *
 struct unix_access;
 void net_set_unix_access(struct net *net, const struct unix_access *access);
 
-/* Are these addresses, as net.proxies wants them? ERR_INVALID otherwise. */
+/* Validates a value of net.proxies; fails with ERR_INVALID. */
 MUST_CHECK struct error *net_check_proxies(struct op *op, const char *proxies);
 
-/* Would one of them be reached from other machines? */
+/* Can other machines reach any of these listen addresses? */
 bool net_reaches_out(struct op *op, const char *addresses);
 
-/* The port of the listener bound last: for those who asked for port 0. */
+/* Returns the port of the last bound listener, for callers that bound port 0. */
 uint16_t net_last_port(const struct net *net);
 
-/* Starts the reactors; from here on connections come. */
+/* Starts the reactors, and with them accepting. */
 void net_start(struct net *net);
 
-/* Reads the certificates again; on failure the old ones stay. Any thread. */
+/* Reloads the certificates, and keeps the old ones on failure. Thread-safe. */
 MUST_CHECK struct error *net_reload_certificates(struct op *op, struct net *net);
 bool net_has_certificate(struct net *net);
 
-/* When the first certificate ends, in microseconds since 1970; 0: there is none. Any thread. */
+/* Returns the earliest expiry of a certificate, in microseconds since 1970, or 0 without one.
+ * Thread-safe. */
 uint64_t net_certificate_end_us(struct net *net);
 
-/* No new connections; returns when none can come any more. */
+/* Closes the listeners, and returns once no further connection can open. */
 void net_stop_accepting(struct net *net);
 
-/* Closes what is left and joins the reactors. */
+/* Closes the remaining connections, and joins the reactors. */
 void net_stop(struct net *net);
 void net_free(struct net *net);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within net only. */
+/* Private to net/. */
 
 #include "net/connection.h"
 #include "net/net.h"
@@ -26,11 +26,11 @@ struct net_config {
 };
 extern struct net_config net_config;
 
-/* The current certificates, counted for the caller; NULL without. */
+/* Returns a new reference to the current certificates, or NULL. */
 struct tls *net_tls(struct net *net);
 
-/* A connection's end: gives its place back. `peer` is NULL if it did not count there. Reactor
- * threads. */
+/* Releases a closed connection's slot in the limits. `peer` is NULL if it was exempt from the limit
+ * per address. Reactor threads only. */
 void net_connection_gone(struct net *net, const struct peer_address *peer);
 
 struct connection_origin {
@@ -43,10 +43,10 @@ struct connection_origin {
 	struct peer_address peer;
 };
 
-/* Takes the descriptor; the first event comes on the reactor's thread. */
+/* Takes ownership of the descriptor. The first event comes on the reactor's thread. */
 void connection_begin(const struct connection_origin *origin);
 
-/* Per reactor: its connections, ticked once a second. */
+/* The connections of one reactor, which get a tick every second. */
 struct connection_list;
 struct connection_list *connection_list_new(struct reactor *reactor);
 void connection_list_free(struct connection_list *list);

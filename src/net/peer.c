@@ -11,7 +11,7 @@
 
 #define FORGET_AFTER_NS (600 * NS_PER_S)
 
-/* More than this many addresses with failures only: the quiet ones are forgotten. */
+/* Above this many addresses, those without a connection are forgotten. */
 #define REMEMBERED_MAX 65536
 
 struct peer {
@@ -103,7 +103,7 @@ static void forget_if_quiet(const struct peer_address *address, struct peer *pee
 		free(hash_map_remove(&peers, key_of(address)));
 }
 
-/* The map must not change while it is walked: keys are copied out first, a page at a time. */
+/* The map must not change during iteration, so keys are collected first, a batch at a time. */
 static void forget_the_quiet(bool failures_too)
 {
 	uint64_t now_ns = clock_monotonic_ns();

@@ -1,16 +1,16 @@
 #pragma once
 
-/* What a load balancer says of a client before the client's own bytes: a header of the PROXY
- * protocol, version 1 (a line) or 2 (binary). */
+/* Parses the PROXY protocol header, with which a load balancer names the client before the client's
+ * own bytes: version 1 (text) or 2 (binary). */
 
 #include "base/slice.h"
 #include "net/peer.h"
 
-/* A header that is longer, with what it has beside the addresses, is none. */
+/* A longer header, extensions included, is rejected. */
 #define PROXY_HEADER_MAX 4096
 
-/* How long the header at the beginning is; 0: there is none, or not all of it. *inout_peer becomes
- * the client, and stays who has connected where the balancer speaks for itself. */
+/* Returns the length of the header at the start of `bytes`, or 0 if it is invalid or incomplete.
+ * Sets *inout_peer to the client, unless the balancer has connected on its own behalf. */
 size_t proxy_header(struct slice bytes, struct peer_address *inout_peer);
 
 /* Can more bytes make these a header? */

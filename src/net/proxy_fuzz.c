@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* A header is whole at one length alone, and what comes behind it changes nothing. */
+/* A header is complete at exactly one length, and the bytes after it do not matter. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	struct peer_address peer = {0}, again = {0};

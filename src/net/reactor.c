@@ -30,7 +30,7 @@ static void run_posted(evutil_socket_t fd, short what, void *argument)
 	struct reactor *reactor = argument;
 	uint64_t count;
 	if (read(fd, &count, sizeof(count)) < 0)
-		return; /* woken for nothing */
+		return; /* a spurious wake-up */
 
 	mutex_lock(&reactor->lock);
 	struct reactor_task *task = reactor->first;
@@ -55,7 +55,7 @@ struct reactor *reactor_new(unsigned number)
 
 	struct event_config *config = event_config_new();
 	assert(config);
-	/* Only the reactor's thread touches the base; others come through the eventfd. */
+	/* No locking is needed: other threads only write to the eventfd. */
 	event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
 	reactor->base = event_base_new_with_config(config);
 	event_config_free(config);
@@ -118,7 +118,7 @@ void reactor_post(struct reactor *reactor, struct reactor_task *task)
 	if (was_empty) {
 		uint64_t one = 1;
 		ssize_t written = write(reactor->wakeup_fd, &one, sizeof(one));
-		(void)written; /* fails only when the counter is full, and then it is awake */
+		(void)written; /* it fails only if the counter is full, which wakes it too */
 	}
 }
 

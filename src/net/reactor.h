@@ -1,14 +1,14 @@
 #pragma once
 
-/* A thread with an event loop. Everything that happens to a descriptor happens on its reactor's
- * thread; other threads hand over tasks. */
+/* A thread with an event loop. Only a descriptor's own reactor thread touches it; other threads
+ * post tasks to that reactor. */
 
 #include "base/macros.h"
 
 struct reactor;
 struct event_base;
 
-/* Embedded in what is to be done on the reactor's thread; in one queue at a time. */
+/* Embed it in the work item. It can be in only one queue at a time. */
 struct reactor_task {
 	void (*run)(struct reactor_task *task);
 	struct reactor_task *next;
@@ -24,8 +24,8 @@ void reactor_free(struct reactor *reactor);
 /* Any thread. */
 void reactor_post(struct reactor *reactor, struct reactor_task *task);
 
-/* Runs the task after a delay; from the reactor's own thread. */
+/* Runs the task after a delay. Call it on the reactor's thread. */
 void reactor_post_later(struct reactor *reactor, struct reactor_task *task, uint64_t delay_ns);
 
-/* For what is bound to the loop: before reactor_start, or on its thread. */
+/* For attaching events to the loop. Use it before reactor_start, or on the reactor's thread. */
 struct event_base *reactor_base(struct reactor *reactor);

@@ -10,7 +10,7 @@
 
 #include "net/connection.h"
 
-/* More than this unsent in one direction: nothing more is read from the other side. */
+/* Above this much unsent data in one direction, reading from the other side pauses. */
 #define HIGH_WATER KIB(64)
 #define LOW_WATER KIB(16)
 
@@ -76,7 +76,7 @@ static void end_inside(struct relayed *relayed)
 		shutdown(bufferevent_getfd(relayed->inner), SHUT_WR);
 }
 
-/* ---- from the inside to the client ---- */
+/* ---- From the library to the client ---- */
 
 static void on_inner_read(struct bufferevent *inner, void *argument)
 {
@@ -121,7 +121,7 @@ static void on_inner_event(struct bufferevent *inner, short what, void *argument
 	successor.take(successor.context, connection);
 }
 
-/* ---- from the client to the inside ---- */
+/* ---- From the client to the library ---- */
 
 static bool open_inside(struct relayed *relayed, struct relay *relay)
 {
@@ -190,7 +190,7 @@ static void on_ended(struct connection *connection)
 	end_inside(relayed);
 }
 
-/* Whoever reads inside keeps the time. */
+/* The library has its own timeouts. */
 static void on_tick(struct connection *connection, uint64_t now_ns)
 {
 	(void)connection;

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Clients for those who want a descriptor instead of events: a library that reads and writes by
- * itself. TLS and the limits of connections are here; behind the descriptor are plain bytes. */
+/* Gives each client connection to a library that does its own I/O, as one end of a socket pair. The
+ * relay applies TLS and the connection limits, so the library sees plain bytes. */
 
 #include "base/hash_map.h"
 #include "base/sync.h"
@@ -9,8 +9,8 @@
 #include "net/peer.h"
 
 struct relay {
-	/* Takes one end of a stream to a client; false: not wanted, the client is closed. Called
-	 * on a reactor's thread. */
+	/* Takes ownership of the descriptor for a new client. If it returns false, the client is
+	 * closed. Called on a reactor's thread. */
 	bool (*take)(void *context, int fd, const struct peer_address *peer);
 	void *context;
 	bool is_behind_proxies; /* net.proxies applies */

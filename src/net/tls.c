@@ -25,21 +25,21 @@
 
 #define CERTIFICATES_MAX 4096
 
-/* A self-made certificate is looked at by people who will replace it: ten years. */
+/* A self-signed certificate lasts ten years; it is meant to be replaced long before. */
 #define SELF_SIGNED_SECONDS (3650L * 24 * 3600)
 
 HEALTH_SIGNAL(domain_certificates, HEALTH_SERVICE, 1,
 	"a domain's certificate cannot be used; replace or remove its folder");
 
 struct tls {
-	SSL_CTX *contexts[CERTIFICATES_MAX]; /* [0] answers those who ask for no name we have */
+	SSL_CTX *contexts[CERTIFICATES_MAX]; /* [0] is the default, for an unknown SNI name */
 	size_t count;
 	struct tls_policy policy;
 	uint64_t files_digest;
 	unsigned references;
 };
 
-/* The first error is the reason, those behind it say what failed for it. */
+/* The first error in OpenSSL's queue is the cause; the later ones are its consequences. */
 static struct error *tls_fail(struct op *op, const char *what, const char *path)
 {
 	unsigned long code = ERR_peek_error();
@@ -81,7 +81,7 @@ static SSL_CTX *context_new(struct tls *tls)
 	SSL_CTX_set_options(context, SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
 					     SSL_OP_CIPHER_SERVER_PREFERENCE |
 					     SSL_OP_IGNORE_UNEXPECTED_EOF);
-	/* An idle connection keeps no record buffers. */
+	/* An idle connection frees its record buffers. */
 	SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
 					  SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 	SSL_CTX_set_session_id_context(context, (const unsigned char *)"holdfast", 8);
@@ -366,7 +366,7 @@ size_t net_made_files(const char *ret_files[static 2])
 	return made_count;
 }
 
-/* Before the server serves. */
+/* Called only at start-up, so it needs no lock. */
 static void note_made(const char *path)
 {
 	if (made_count < ARRAY_SIZE(made_files))
@@ -397,8 +397,8 @@ static struct error *write_certificate(struct op *op, const char *path, X509 *ce
 	return NULL;
 }
 
-/* An existing key is used, never replaced: it may be the operator's, with its certificate mislaid.
- */
+/* An existing key is never replaced: it may be the operator's, whose certificate is merely
+ * missing. */
 static struct error *key_get(struct op *op, const char *path, EVP_PKEY **ret_key)
 {
 	if (access(path, F_OK) == 0)

@@ -1,7 +1,7 @@
 #pragma once
 
-/* The server's certificates as OpenSSL contexts. One set is current; a reload replaces it, and
- * connections keep the set they began with. Any thread. */
+/* The server's certificates, as OpenSSL contexts. A reload replaces the current set, and each
+ * connection keeps the set that it began with. Thread-safe. */
 
 #include <openssl/ssl.h>
 
@@ -9,8 +9,8 @@
 
 struct tls;
 
-/* Reads the certificates that the settings name; makes one first if its file is missing and
- * tls.self_sign allows it. *ret_tls is NULL when no certificate is configured. */
+/* Loads the configured certificates. With tls.self_sign, it first creates a missing one. *ret_tls
+ * is NULL if none is configured. */
 MUST_CHECK struct error *tls_open(struct op *op, struct tls **ret_tls);
 struct tls *tls_ref(struct tls *tls);
 void tls_unref(struct tls *tls);
@@ -19,13 +19,13 @@ void tls_unref(struct tls *tls);
 uint64_t tls_digest_files(struct arena *arena);
 uint64_t tls_files_digest(const struct tls *tls);
 
-/* When the first of the certificates ends, in microseconds since 1970; 0 for NULL. */
+/* Returns the earliest expiry of the certificates, in microseconds since 1970, or 0 for NULL. */
 uint64_t tls_end_us(const struct tls *tls);
 
-/* A server-side SSL object; the certificate is chosen by the name the client asks for. The caller
- * holds the tls until the SSL is freed. NULL when memory is short. */
+/* Returns a server-side SSL object that chooses its certificate by SNI, or NULL if memory is short.
+ * The caller must keep its reference to `tls` until it has freed the SSL. */
 SSL *tls_accept(struct tls *tls, uint16_t local_port);
 
-/* Writes a key and a certificate for `name` (and localhost) that nobody vouches for. */
+/* Writes a key and a self-signed certificate for `name` and localhost. */
 MUST_CHECK struct error *tls_self_sign(
 	struct op *op, const char *certificate_path, const char *key_path, const char *name);

@@ -43,7 +43,7 @@ const char *http_guard(struct MHD_Connection *connection, const char *version)
 		return "more than one Transfer-Encoding";
 	if (count.content_length && count.transfer_encoding)
 		return "both Content-Length and Transfer-Encoding";
-	/* Load balancers ask whether a node is ready in HTTP/1.0, which needs none. */
+	/* Load balancers send their health checks in HTTP/1.0, where Host is optional. */
 	bool may_lack_host = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
 	if (count.host != 1 && !(may_lack_host && !count.host))
 		return "exactly one Host header is required";

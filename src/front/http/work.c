@@ -13,13 +13,13 @@ struct http_work {
 	struct mutex lock;
 	struct condition changed;
 	/* Under lock */
-	struct http_job *jobs; /* ascending by due_ns */
-	unsigned begun;        /* and not ended */
+	struct http_job *jobs; /* sorted by due_ns */
+	unsigned begun;        /* jobs begun and not ended */
 	bool is_hurried;
 	bool is_ending;
 };
 
-/* With the lock held: what is due, taken off the queue; NULL when it is time to end. */
+/* Waits for a due job and dequeues it. NULL: the thread must exit. The caller holds work->lock. */
 static struct http_job *next_job(struct http_work *work)
 {
 	for (;;) {

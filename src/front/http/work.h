@@ -1,13 +1,13 @@
 #pragma once
 
-/* The threads on which requests are worked on, with calls that wait for the stores, while the
- * thread that moves bytes goes on. What is due later than now waits without holding a thread. */
+/* Worker threads for HTTP requests, so that handlers can block on the stores while the I/O thread
+ * continues. A job that is due later waits without occupying a thread. */
 
 #include "base/arena.h"
 
 struct http_work;
 
-/* Embedded in what is to be done; in one queue at a time. */
+/* Embed it in the request. It can be in only one queue at a time. */
 struct http_job {
 	struct http_job *next;
 	uint64_t due_ns; /* monotonic clock */
@@ -16,20 +16,20 @@ struct http_job {
 struct http_work *http_work_new(const char *name, unsigned threads,
 	void (*run)(void *context, struct http_job *job), void *context);
 
-/* Announces a job that comes by http_work_add; false: no more are taken. */
+/* Registers a job before its first http_work_add. False: the pool is stopping. */
 MUST_CHECK bool http_work_begin(struct http_work *work);
 
-/* A job that was begun has been done with. */
+/* Marks a registered job as finished. */
 void http_work_end(struct http_work *work);
 
-/* Any thread; `run` may add its own job again. */
+/* Thread-safe. `run` may add its own job again. */
 void http_work_add(struct http_work *work, struct http_job *job, uint64_t due_ns);
 
-/* Takes no more jobs, and all are due at once; returns when each has ended. */
+/* Refuses new jobs, makes the delayed ones due now, and waits until all have ended. */
 void http_work_finish(struct http_work *work);
 
-/* Has http_work_finish been called? What takes long is to leave off then. */
+/* True once http_work_finish has been called. Long jobs should then stop. */
 bool http_work_is_ending(struct http_work *work);
 
-/* Joins the threads; NULL is fine. After http_work_finish. */
+/* Joins the threads; call it after http_work_finish. Accepts NULL. */
 void http_work_free(struct http_work *work);

@@ -19,7 +19,7 @@
 METRIC_COUNTER(imap_commands, "imap_commands_total", "IMAP commands executed");
 METRIC_COUNTER(imap_failures, "imap_failures_total", "IMAP commands answered with NO or BAD");
 
-/* The longest line a setting may allow, and room to see that it is too long. */
+/* The largest value of imap.max_line. */
 #define LINE_BYTES_MAX MIB(1)
 
 static uint64_t idle_timeout_ms;
@@ -279,7 +279,7 @@ static enum step greet(struct op *op, struct session *session)
 	return STEP_DONE;
 }
 
-/* Why a command cannot be run now; NULL if it can. */
+/* Returns why the command cannot run now, or NULL. */
 static const char *refusal(
 	const struct imap_session *imap, const struct imap_command *row, unsigned flags)
 {
@@ -302,13 +302,13 @@ static const char *refusal(
 	}
 }
 
-/* What others did becomes known behind a command's own data, before its tagged answer. */
+/* Reports other sessions' changes, after the command's own data and before its tagged response. */
 static struct error *finish(
 	struct op *op, struct imap_session *imap, const struct imap_command *row, bool is_uid)
 {
 	struct error *left =
 		imap->notify && imap_notify_has_left(imap) ? imap_notify_report(op, imap) : NULL;
-	/* The command is done, and the news comes later. */
+	/* The command has succeeded, so only log this. The changes are reported later. */
 	if (left)
 		log_warn(op, "imap-notify-failed", FIELD_ERROR(op, left));
 	if (row->flags & IMAP_NO_UPDATE || imap->state == IMAP_NOT_AUTHED)
@@ -318,7 +318,8 @@ static struct error *finish(
 		return NULL;
 	bool may_expunge = is_uid || !(row->flags & IMAP_KEEPS_SEQUENCE);
 	TRY(imap_sync(op, imap, may_expunge));
-	/* RFC 7162 3.2: the answer may have told of what came later. */
+	/* RFC 7162 3.2: the command may have returned higher MODSEQs than those of unreported
+	 * changes. */
 	if (imap->state == IMAP_SELECTED && imap->has_condstore &&
 		(imap->view->is_behind || imap->view->flags_told_to))
 		imap_write_highest_modseq(imap, "Some changes are not yet reported");
@@ -348,8 +349,9 @@ static void answer(struct op *op, struct imap_session *imap, const struct imap_c
 	struct error *sync_err = args->is_bad ? NULL : finish(op, imap, row, args->is_uid);
 	if (sync_err) {
 		log_warn(op, "imap-sync-failed", FIELD_ERROR(op, sync_err));
-		/* An IDLE has begun all the same; it answers when it ends. What has been done is
-		 * done: a client that hears NO does it again, and has its mail twice. */
+		/* Only a read-only command fails with its update. A change has been committed, and
+		 * a client that got NO would repeat it and duplicate its mail. An IDLE has begun
+		 * regardless, and responds when it ends. */
 		if (!err && !leaves && (row->flags & IMAP_ONLY_SHOWS))
 			err = sync_err;
 	}
@@ -398,7 +400,7 @@ static void refuse(
 	imap_write_bad(imap, args->tag, reason);
 }
 
-/* RFC 9586 3: what names messages names them by UID. EXPUNGE names none. */
+/* RFC 9586 3: with UIDONLY, commands must name messages by UID. Plain EXPUNGE names none. */
 static bool needs_uids(const struct imap_session *imap, const struct imap_command *row,
 	const struct imap_args *args)
 {
@@ -416,7 +418,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	if (imap->backlog)
 		return STEP_MORE;
 	if (command->cursor) {
-		/* It may have run for long. */
+		/* The rights may have changed since the previous step. */
 		struct error *err = imap_refresh_rights(op, imap);
 		if (imap->next_step == STEP_CLOSE)
 			return STEP_CLOSE;
@@ -445,7 +447,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 		return STEP_DONE;
 	}
 	op->name = arena_printf(&op->arena, "imap " SLICE_FMT, SLICE_ARG(row->name));
-	/* Who leaves the mailbox need not be told that he has to; CLOSE expunges. */
+	/* A command that deselects needs no rights, except CLOSE, which expunges. */
 	bool leaves = (row->flags & IMAP_NO_UPDATE) && row->handler != imap_close;
 	struct error *err = leaves ? NULL : imap_refresh_rights(op, imap);
 	if (imap->next_step == STEP_CLOSE)
@@ -460,8 +462,8 @@ static enum step execute(struct op *op, struct session *session, struct command 
 	return run(op, imap, command, row, args);
 }
 
-/* Somebody changed the account. A client that idles, or has asked for it (NOTIFY), hears of it at
- * once; the others learn at their next command. */
+/* The account has changed. A client in IDLE or with NOTIFY gets the update now, and others with
+ * their next command. */
 static enum step woken(struct op *op, struct session *session)
 {
 	struct imap_session *imap = begin_step(session);

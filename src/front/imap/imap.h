@@ -8,7 +8,7 @@
 #include "search/indexer/search.h"
 #include "net/session/session.h"
 
-/* What `app` hands to session_listen; must outlive the sessions. */
+/* The context for session_listen. It must outlive the sessions. */
 struct imap_context {
 	struct mail_store *store;
 	struct accounts *accounts;
@@ -25,5 +25,5 @@ extern const char *imap_jmap_url;
 extern const struct setting imap_settings[];
 extern const size_t imap_setting_count;
 
-/* For mail_store_listen: tells the idling sessions of the account. */
+/* A listener for mail_store_listen: wakes the sessions that subscribe to the account. */
 void imap_account_changed(void *context, struct account_id account);

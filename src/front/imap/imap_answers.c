@@ -4,8 +4,8 @@
 #include "front/imap/imap_private.h"
 #include "base/memory.h"
 
-/* What a client is told of each kind of error: a response code (RFC 5530), and the text where the
- * error's own message is not for it. */
+/* The response for each kind of error: a response code (RFC 5530), and a fixed text if the error's
+ * own message is internal. */
 static const struct answer {
 	const char *code; /* NULL: none */
 	const char *text; /* NULL: the error's message */
@@ -29,7 +29,7 @@ static const struct answer {
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "every kind has its answer");
 
-/* RFC 5530 has no code for what the client itself has ended. */
+/* RFC 5530 has no code for a command that the client itself has cancelled. */
 static const struct answer ended_by_client = {NULL, NULL, LOG_LEVEL_DEBUG};
 
 void imap_write_ok(struct imap_session *session, const struct imap_args *args, struct slice name)
@@ -46,7 +46,7 @@ void imap_write_ok(struct imap_session *session, const struct imap_args *args, s
 	buf_append(out, SLICE("\r\n"));
 }
 
-/* Text of a response: whatever came from the client must not end the line. */
+/* Writes response text. It may quote the client, so control and non-ASCII bytes are replaced. */
 static void write_text(struct buf *out, const char *text)
 {
 	for (; *text; text++) {

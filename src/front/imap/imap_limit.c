@@ -2,7 +2,7 @@
 
 uint64_t imap_message_limit;
 
-/* The lowest of the `most` highest; 0 when there are no more than these. */
+/* Returns the lowest of the `most` highest UIDs, or 0 if the set is within the limit. */
 static uint32_t lowest_kept(const struct uid_set *uids, uint64_t most)
 {
 	uint64_t size = uid_set_size(uids);

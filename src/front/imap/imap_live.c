@@ -8,15 +8,15 @@
 #include "front/imap/imap_private.h"
 #include "search/query/match.h"
 
-/* The keys are kept as they were written, and parsed anew for each update. */
+/* The search keys are kept as text, and parsed again for each update. */
 struct live_search {
 	struct live_search *next;
-	struct arena arena; /* of what follows, but for `found` */
+	struct arena arena; /* holds the slices below, but not `found` */
 	struct slice tag, charset, keys;
-	struct slice items; /* what FETCH would be asked for of each new message; empty: nothing */
+	struct slice items; /* the FETCH items for each new match; may be empty */
 	bool has_utf8, has_fuzzy, is_uid;
 	struct arena found_arena;
-	struct uid_set found; /* as the client was told */
+	struct uid_set found; /* the result as the client knows it */
 };
 
 static void live_free(struct live_search *live)
@@ -35,7 +35,7 @@ void imap_live_end(struct imap_session *session)
 	}
 }
 
-/* What was found, less `gone`, and `come`. */
+/* Removes `gone` from the result, and adds `come`. */
 static void keep(struct live_search *live, const struct uid_set *gone, const struct uid_set *come)
 {
 	struct arena arena;
@@ -61,14 +61,14 @@ static void write_tag(struct imap_session *session, const char *before, struct s
 	imap_print_string(session->out, tag);
 }
 
-/* RFC 5267 4.3.1: it is not followed, or not any more. */
+/* RFC 5267 4.3.1: the search is not, or no longer, updated. */
 static void write_noupdate(struct imap_session *session, struct slice tag)
 {
 	write_tag(session, "* NO [NOUPDATE ", tag);
 	buf_append(session->out, SLICE("] The search results will not be updated\r\n"));
 }
 
-/* Numbers stand still in no update: such keys are not followed. */
+/* Searches with a message set are not updated, because sequence numbers shift. */
 static bool names_messages(const struct search_node *node)
 {
 	if (node->kind == SEARCH_UID)
@@ -132,8 +132,8 @@ void imap_live_begin(
 	session->live = live;
 }
 
-/* "* ESEARCH (TAG "B01") UID ADDTO (0 32768:32769)" (RFC 5267 4.3.3). `now` NULL: in the numbers
- * of the view. */
+/* Writes "* ESEARCH (TAG "B01") UID ADDTO (0 32768:32769)" (RFC 5267 4.3.3). If `now` is NULL,
+ * sequence numbers are the view's. */
 static void write_change(struct op *op, struct imap_session *session,
 	const struct live_search *live, const struct snapshot *now, const char *what,
 	const struct uid_set *uids)
@@ -167,7 +167,7 @@ void imap_live_expunged(struct op *op, struct imap_session *session, const struc
 	}
 }
 
-/* ---- What is new or has changed ---- */
+/* ---- New and changed messages ---- */
 
 struct update {
 	const struct snapshot *now;
@@ -254,7 +254,7 @@ void imap_live_changed(struct op *op, struct imap_session *session, const struct
 			link = &(*link)->next;
 			continue;
 		}
-		/* What cannot be known is not told of any more. */
+		/* The result is unknown now, so stop updating this search. */
 		log_debug(op, "imap-search-not-followed", FIELD_ERROR(op, err));
 		write_noupdate(session, (*link)->tag);
 		forget(link);

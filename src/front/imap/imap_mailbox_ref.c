@@ -80,7 +80,7 @@ struct error *imap_sharers(struct op *op, struct imap_session *session,
 		TRY(imap_shared_root(op, session, &shared));
 	for (size_t i = 0; i < count; i++) {
 		struct slice address;
-		/* Its mailboxes have their names in the other namespace. */
+		/* The shared account's mailboxes are in the shared namespace instead. */
 		if (shared.prefix.len && ID_EQUAL(owners[i], shared.account))
 			continue;
 		struct error *err = account_address(op, session->accounts, owners[i], &address);
@@ -116,7 +116,7 @@ struct error *imap_refresh_rights(struct op *op, struct imap_session *session)
 		return NULL;
 	uint16_t settable = access_settable_flags(&session->selected);
 	struct error *err = access_refresh(op, imap_principal(session), &session->selected);
-	/* A mailbox that is gone is dealt with where its news is told. */
+	/* imap_sync handles a deleted mailbox. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);

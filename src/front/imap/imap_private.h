@@ -1,6 +1,6 @@
 #pragma once
 
-/* What the commands of a session share. Included only inside front/imap. */
+/* The session's state and the functions that commands share. Private to front/imap. */
 
 #include "users/access/access.h"
 #include "front/imap/imap.h"
@@ -22,7 +22,7 @@ struct imap_session {
 	struct mail_store *store;
 	struct accounts *accounts;
 	struct search *search;
-	struct buf *out;              /* of the step in hand */
+	struct buf *out;              /* the current step's output */
 	struct imap_backlog *backlog; /* not NULL: a literal is half sent */
 
 	enum imap_state state;
@@ -33,24 +33,24 @@ struct imap_session {
 	struct access_mailbox selected; /* the rights are refreshed with each command */
 	struct imap_seen seen;
 
-	/* What the client has enabled, once and for all (RFC 5161). */
+	/* Extensions that the client has enabled, for the rest of the session (RFC 5161). */
 	bool has_condstore, has_qresync, has_rev2, has_utf8, has_uidonly, has_metadata;
-	uint64_t metadata_told; /* changes of metadata up to here have been told */
-	uint64_t metadata_own;  /* but for this one, which is the client's */
+	uint64_t metadata_told; /* metadata changes are reported up to this MODSEQ */
+	uint64_t metadata_own;  /* the client's own change, which is not reported */
 
-	/* IDLE or a SASL exchange: the tag to answer. Heap. */
+	/* The tag of an IDLE or a SASL exchange in progress. On the heap. */
 	struct slice dialog_tag;
 	void *dialog;
 	bool is_idle;
 
 	struct live_search *live;   /* searches that are kept up to date; heap */
-	struct imap_notify *notify; /* NULL: news comes behind commands; heap */
-	unsigned unwanted_events; /* enum notify_event: what it hears not of the selected mailbox */
+	struct imap_notify *notify; /* on the heap; NULL: updates only follow commands */
+	unsigned unwanted_events;   /* enum notify_event: suppressed for the selected mailbox */
 
-	enum step next_step; /* what the dispatcher returns after the answer */
+	enum step next_step; /* what the dispatcher returns after the response */
 };
 
-/* UTF-8 names on the wire? */
+/* Are mailbox names UTF-8 on the wire? */
 static inline bool imap_speaks_utf8(const struct imap_session *session)
 {
 	return session->has_rev2 || session->has_utf8;
@@ -111,16 +111,16 @@ const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 
 /* ---- imap_name.c ---- */
 
-/* A mailbox name as this client reads it. */
+/* Writes a mailbox name in this client's encoding. */
 void imap_write_name(struct op *op, struct imap_session *session, struct slice path);
 
-/* ---- imap_mailbox_ref.c: whose mailbox a name means (RFC 2342, RFC 4314) ---- */
+/* ---- imap_mailbox_ref.c: resolving mailbox names to accounts (RFC 2342, RFC 4314) ---- */
 
 extern bool imap_unauthenticate_is_offered;
 
 struct imap_mailbox_ref {
 	struct account_id account;
-	struct slice prefix; /* of its names as this client sees them; empty: one's own */
+	struct slice prefix; /* of the account's names for this client; empty: its own */
 	struct slice path;   /* in the account; empty: the root of a namespace */
 	struct slice name;   /* as the client gave it */
 };
@@ -131,27 +131,28 @@ static inline struct access_name imap_access_name(const struct imap_mailbox_ref 
 		.owner = place->account, .path = place->path, .shown = place->name};
 }
 
-/* ERR_NOT_FOUND: nobody's. */
+/* ERR_NOT_FOUND: the name is in no account that the client may know of. */
 MUST_CHECK struct error *imap_resolve_mailbox(struct op *op, struct imap_session *session,
 	struct slice name, struct imap_mailbox_ref *ret_place);
 
-/* The account of imap.shared_account; `prefix` is empty when its mailboxes are shown nowhere. */
+/* Returns the account of imap.shared_account. `prefix` is empty if there is no shared namespace. */
 MUST_CHECK struct error *imap_shared_root(
 	struct op *op, struct imap_session *session, struct imap_mailbox_ref *ret_place);
 
-/* Other users who share something with this one, a thousand at the most. */
+/* Lists the other users who share a mailbox with this one, up to a thousand. */
 MUST_CHECK struct error *imap_sharers(struct op *op, struct imap_session *session,
 	struct imap_mailbox_ref **ret_places, size_t *ret_count);
 
-/* Another's mailboxes that one may look up, by their whole names, and one's rights to each. None
- * where the account is gone or damaged: another's damage is not this user's. */
+/* Lists another account's mailboxes that this user may look up, by their full names, with the
+ * rights to each. An account that is removed or damaged lists nothing, so that its damage does not
+ * fail this user's command. */
 MUST_CHECK struct error *imap_mailboxes_of(struct op *op, struct imap_session *session,
 	const struct imap_mailbox_ref *place, struct mailbox_list *ret_list,
 	struct access_mailbox **ret_access);
 
 struct imap_found {
 	struct imap_mailbox_ref place;
-	struct mailbox_status status; /* its path is the whole name */
+	struct mailbox_status status; /* its path is the full name */
 	struct access_mailbox access;
 };
 
@@ -166,11 +167,11 @@ MUST_CHECK struct error *imap_find(struct op *op, struct imap_session *session, 
 MUST_CHECK struct error *imap_open(struct op *op, struct imap_session *session, struct slice name,
 	bool read_only, struct imap_found *ret_found);
 
-/* The selected mailbox is another's: the rights as they are now. Without "r" it is left, with BYE.
- */
+/* Reloads the rights to a selected mailbox of another account. If "r" was revoked, the session ends
+ * with BYE. */
 MUST_CHECK struct error *imap_refresh_rights(struct op *op, struct imap_session *session);
 
-/* "lrs…", with the old "c" and "d". */
+/* Writes the rights as "lrs…", including the obsolete "c" and "d". */
 void imap_write_rights(struct buf *out, unsigned rights);
 
 /* "* MYRIGHTS mailbox lrs" */
@@ -201,13 +202,13 @@ void imap_write_flag_lists(struct imap_session *session, const struct snapshot *
  * any FETCH response with flags from that snapshot. */
 void imap_announce_keywords(struct imap_session *session, const struct snapshot *snapshot);
 
-/* Forgets the selected mailbox. */
+/* Deselects the mailbox. */
 void imap_leave_mailbox(struct imap_session *session);
 
-/* Turns CONDSTORE on, if it is not (RFC 7162 3.1). */
+/* Enables CONDSTORE, unless it is enabled already (RFC 7162 3.1). */
 void imap_enable_condstore(struct imap_session *session);
 
-/* "* OK [HIGHESTMODSEQ 42] why": how far the client knows the mailbox. */
+/* Writes "* OK [HIGHESTMODSEQ 42] why", with the MODSEQ up to which the client is up to date. */
 void imap_write_highest_modseq(struct imap_session *session, const char *why);
 
 /* ---- imap_sync.c ---- */
@@ -219,25 +220,26 @@ void imap_write_fetch_start(struct imap_session *session, uint32_t sequence, uin
 void imap_write_uid(struct imap_session *session, uint32_t uid);
 void imap_write_modseq(struct imap_session *session, uint64_t modseq);
 
-/* A FETCH that tells of a change names the UID with CONDSTORE (RFC 7162 3.2.4), unless the line
- * begins with it. */
+/* Must a FETCH response that reports a change include the UID? With CONDSTORE it must (RFC 7162
+ * 3.2.4), unless the line is a UIDFETCH, which begins with it. */
 static inline bool imap_names_uid(const struct imap_session *session, bool by_uid)
 {
 	return (by_uid || session->has_condstore) && !session->has_uidonly;
 }
 
-/* The flags that NOTIFY has kept from the client. */
+/* Reports the flag changes that NOTIFY has suppressed. */
 void imap_report_held_back(struct imap_session *session);
 
-/* Brings what the client knows of the selected mailbox up to date. */
+/* Reports the selected mailbox's changes to the client. */
 MUST_CHECK struct error *imap_sync(struct op *op, struct imap_session *session, bool may_expunge);
 
-/* The same behind what is done, which is no error when the news cannot be had: the next command
- * tells it. False then, and when the mailbox is gone. */
+/* The same after a command that has succeeded, where a failure to read the changes is no error: the
+ * next command reports them. Returns false in that case, and if the mailbox is gone. */
 bool imap_sync_done(struct op *op, struct imap_session *session);
 
-/* Brings it to one snapshot. `told`: messages whose flags in that very snapshot the client has
- * heard already; may be NULL. Where an EXPUNGE is due and may not be said, nothing moves. */
+/* Reports the changes up to one snapshot, and takes the reference to it. `told` may list messages
+ * whose flags in that snapshot were already reported. If an EXPUNGE is due but not allowed now, the
+ * view stays where it is. */
 void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *takes,
 	bool may_expunge, const struct uid_set *told);
 
@@ -249,7 +251,7 @@ void imap_write_flags(struct imap_session *session, const struct snapshot *snaps
 void imap_write_flag_fetch(struct imap_session *session, const struct snapshot *snapshot,
 	uint32_t sequence, const struct snapshot_message *message, bool with_uid);
 
-/* "VANISHED 1:2" or the EXPUNGE lines. */
+/* Writes a UID set, such as "1:2". */
 void imap_write_uid_set(struct imap_session *session, const struct uid_set *uids);
 
 /* ---- imap_status.c ---- */
@@ -261,7 +263,7 @@ struct imap_status_items {
 };
 MUST_CHECK struct error *imap_status_items_parse(
 	struct op *op, struct imap_args *args, struct imap_status_items *ret_items);
-/* "MESSAGES UIDNEXT" of our own. */
+/* Parses a constant list of items, such as "MESSAGES UIDNEXT". */
 struct imap_status_items imap_status_items_of(struct slice names);
 void imap_write_status(struct op *op, struct imap_session *session,
 	const struct mailbox_status *status, struct imap_status_items wanted, uint32_t recent);
@@ -272,41 +274,41 @@ MUST_CHECK struct error *imap_answer_status(struct op *op, struct imap_session *
 
 /* ---- imap_quota.c ---- */
 
-/* STORAGE counts in units of 1024 octets (RFC 9208 5.1); what is begun counts whole. */
+/* STORAGE is in units of 1024 octets (RFC 9208 5.1), rounded up. */
 static inline uint64_t imap_storage_units(uint64_t bytes)
 {
 	return bytes / 1024 + (bytes % 1024 > 0);
 }
 
-/* "(STORAGE 512 MESSAGE 1000)" to the end (RFC 9208 4.1.3). */
+/* Parses "(STORAGE 512 MESSAGE 1000)" and the end of the command (RFC 9208 4.1.3). */
 MUST_CHECK struct error *imap_quota_parse(
 	struct op *op, struct imap_args *args, struct quota_limits *ret_limits);
 
 /* ---- imap_login.c ---- */
 
-/* Ends an IDLE or a SASL exchange that is under way, if one is. */
+/* Ends an IDLE or a SASL exchange, if one is in progress. */
 void imap_free_dialog(struct imap_session *session);
 
-/* " AUTH=…" for each way to sign in. */
+/* Writes " AUTH=…" for each mechanism. */
 void imap_write_mechanisms(struct imap_session *session);
 
-/* ---- imap_progress.c: what a command that takes long says meanwhile (RFC 9585) ---- */
+/* ---- imap_progress.c: progress responses during long commands (RFC 9585) ---- */
 
 extern uint64_t imap_progress_interval_ms;
 
 struct imap_progress {
-	uint64_t told_ns;  /* last, or when it began */
-	uint64_t until_ns; /* the end of the step in hand */
+	uint64_t told_ns;  /* the last report, or the command's start */
+	uint64_t until_ns; /* the end of the current step */
 };
 
 void imap_progress_begin(struct imap_progress *progress);
 
-/* A step ends when others have to have their turn, or something is to be said. To be asked behind
- * each message that is read. */
+/* A step ends when it has used its time slice, or a progress response is due. Check that after each
+ * message. */
 void imap_progress_begin_step(struct imap_progress *progress);
 bool imap_progress_ends_step(struct imap_session *session, const struct imap_progress *progress);
 
-/* ERR_CANCELLED: nobody waits for the answer. */
+/* ERR_CANCELLED: the client no longer waits for the response. */
 MUST_CHECK struct error *imap_progress_check(struct op *op, struct imap_session *session);
 
 /* The two functions above, for a query. */
@@ -319,14 +321,14 @@ struct imap_pace {
 /* Begins a step. */
 struct imap_pace imap_pace_begin(struct imap_session *session, struct imap_progress *progress);
 
-/* If it is time to, between two steps. `goal` 0: it is not known. */
+/* Writes a progress response if one is due. `goal` is 0 if unknown. */
 void imap_progress_report(struct imap_session *session, const struct imap_args *args,
 	struct imap_progress *progress, uint64_t done, uint64_t goal);
 
 /* ---- Handlers ---- */
 
-/* A command that reads much gives its lane to others after so long, and goes on behind them; each
- * step has the operation's whole deadline. */
+/* A long command yields its worker after this time, and is queued again. Each step gets a full
+ * deadline. */
 #define IMAP_STEP_NS (5 * NS_PER_S)
 
 #define IMAP_HANDLER(name) \

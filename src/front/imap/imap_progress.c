@@ -9,8 +9,8 @@ void imap_progress_begin(struct imap_progress *progress)
 	progress->told_ns = clock_monotonic_ns();
 }
 
-/* A client that has closed its side is told so often: if it is gone, that is how it is found out.
- */
+/* A half-closed client gets progress responses this often, because only writing reveals that it is
+ * gone. */
 #define HUNG_UP_INTERVAL_NS (NS_PER_S / 4)
 
 static bool is_due(
@@ -66,7 +66,7 @@ void imap_progress_report(struct imap_session *session, const struct imap_args *
 		return;
 	progress->told_ns = now_ns;
 	buf_append(session->out, SLICE("* OK [INPROGRESS ("));
-	/* RFC 9585 4: one with a bracket would end the code. */
+	/* RFC 9585 4: a tag with ']' would end the response code. */
 	if (slice_find_char(args->tag, ']') < args->tag.len)
 		buf_append(session->out, SLICE("NIL"));
 	else

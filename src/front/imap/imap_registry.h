@@ -1,7 +1,7 @@
 #pragma once
 
-/* The commands there are: what a name means, when it may be said, on which lane it runs. The
- * framer, the dispatcher and CAPABILITY all read this table. */
+/* The table of commands: each one's handler, allowed states and lane. The framer, the dispatcher
+ * and CAPABILITY all read it. */
 
 #include "net/session/lane.h"
 
@@ -18,14 +18,14 @@ enum imap_state {
 
 enum imap_command_flag {
 	IMAP_ENDS_PIPELINE = 1 << 0,
-	IMAP_SPOOLS_LITERAL = 1 << 1, /* its literals behind the first argument are messages */
+	IMAP_SPOOLS_LITERAL = 1 << 1, /* literals after its first argument are messages */
 	IMAP_KEEPS_SEQUENCE = 1 << 2, /* no EXPUNGE while it runs (RFC 9051 7.5.1) */
-	IMAP_HAS_UID_FORM = 1 << 3,   /* UID may stand before it */
+	IMAP_HAS_UID_FORM = 1 << 3,   /* it may be prefixed with UID */
 	IMAP_TRIES_SIGN_IN = 1 << 4,
-	IMAP_NO_UPDATE = 1 << 5, /* no news behind it: it leaves the mailbox, or reads nothing */
-	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged answer */
-	IMAP_ONLY_SHOWS = 1 << 7,     /* nothing is decided by what it reads */
-	IMAP_LEAVES = 1 << 8,         /* searches that run are not waited for */
+	IMAP_NO_UPDATE = 1 << 5,      /* no updates follow it: it deselects, or reads nothing */
+	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged response */
+	IMAP_ONLY_SHOWS = 1 << 7,     /* it is read-only, so it allows stale reads */
+	IMAP_LEAVES = 1 << 8,         /* a logout, which cancels running searches */
 	IMAP_ADDS_MESSAGES = 1 << 9,  /* a retry after it was applied would store them twice */
 };
 
@@ -40,5 +40,5 @@ struct imap_command {
 	unsigned flags;
 };
 
-/* In any case; NULL if there is none. */
+/* Ignores case. NULL: there is no such command. */
 const struct imap_command *imap_command_find(struct slice name);

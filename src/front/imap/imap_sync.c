@@ -100,7 +100,7 @@ static void write_expunges(struct imap_session *session, const struct uid_set *e
 		buf_append(session->out, SLICE("\r\n"));
 		return;
 	}
-	/* From the last to the first, so that each number is still the one the client knows. */
+	/* Highest first, so that an expunge does not shift the numbers still to be reported. */
 	for (size_t i = expunged->count; i-- > 0;) {
 		const struct uid_range *range = &expunged->ranges[i];
 		for (uint32_t uid = range->last; uid && uid >= range->first; uid--)
@@ -158,7 +158,7 @@ static void write_changed(struct imap_session *session, const struct snapshot *n
 		if ((told && uid_set_contains(told, uid)) ||
 			!snapshot_find(now, uid, &position, &message))
 			continue;
-		/* RFC 5465 5.1: to who has asked for it, with the UID. */
+		/* RFC 5465 5.1: with NOTIFY, include the UID. */
 		imap_write_flag_fetch(
 			session, now, position + 1, &message, session->notify != NULL);
 	}
@@ -200,7 +200,7 @@ static void tell(struct op *op, struct imap_session *session, const struct snaps
 	imap_live_changed(op, session, now, difference);
 }
 
-/* RFC 5465 6.2: who has asked for news with SELECTED-DELAYED waits for expunges alone. */
+/* RFC 5465 6.2: with SELECTED-DELAYED, only the expunges are deferred. */
 static void tell_all_but_expunges(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct snapshot_difference *difference,
 	const struct uid_set *told)
@@ -239,7 +239,7 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 		imap_view_move(view, takes);
 		return;
 	}
-	/* All of it waits, else: the numbers stand or move together. */
+	/* Otherwise all changes wait with the expunge, because the view moves as a whole. */
 	bool tells_expunges;
 	if (imap_notify_reports_selected(session, &tells_expunges) && !tells_expunges)
 		tell_all_but_expunges(op, session, takes, &difference, told);

@@ -18,7 +18,7 @@
 #include "net/session/session_settings.h"
 
 #define ALICE "alice@example.org"
-/* What an operation has read of an account serves it for a second. */
+/* An operation reuses its view of an account for one second. */
 #define READ_IS_OLD_NS (1100 * NS_PER_MS)
 
 struct world {
@@ -28,8 +28,8 @@ struct world {
 	struct imap_context context;
 	struct net *net;
 	int client;
-	char heard[8192];  /* of the last answer */
-	bool falls_silent; /* the store, behind the next commit */
+	char heard[8192];  /* the last response */
+	bool falls_silent; /* the store goes down after the next commit */
 };
 
 static void committed(void *context, struct account_id account, uint64_t modseq)
@@ -49,7 +49,7 @@ static void say(struct world *w, const char *text)
 	assert_int_equal(send(w->client, text, strlen(text), MSG_NOSIGNAL), strlen(text));
 }
 
-/* Up to a line that begins so. */
+/* Reads up to a line that starts with `begin`. */
 static void hear(struct world *w, const char *begin)
 {
 	size_t have = 0, line = 0;
@@ -179,7 +179,8 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* The store goes down behind the command's commit: what it did is done, its news cannot be had. */
+/* The store goes down after the command's commit, so the command succeeds but its update cannot be
+ * read. */
 static void then_it_is_done(struct world *w, const char *command)
 {
 	w->falls_silent = true;

@@ -93,7 +93,8 @@ struct error *imap_view_uids(struct op *op, struct imap_args *args, const struct
 	uint32_t count = snapshot_count(view->shown);
 	for (size_t i = 0; !by_uid && i < sequence->count; i++) {
 		struct uid_range range = sequence->ranges[i];
-		/* "1:*" of an empty mailbox, as clients ask without looking: nothing. */
+		/* Clients send "1:*" for an empty mailbox too. It matches nothing, and is no
+		 * error. */
 		bool is_open = !count && (!range.first || !range.last);
 		if (!is_open && MAX_OF(range.first, range.last) > count)
 			return imap_bad(op, args, "Invalid message sequence number");

@@ -1,8 +1,8 @@
 #pragma once
 
-/* What one client knows of its selected mailbox: which message has which sequence number. A view
- * shows one snapshot and moves to a later one only where the protocol lets it tell the client.
- * Owned by a session; pure but for the snapshot's memory. */
+/* One client's view of its selected mailbox, which maps sequence numbers to messages. It shows one
+ * snapshot, and moves to a later one only when the protocol allows the changes to be reported. A
+ * session owns it. It does no I/O. */
 
 #include "front/imap/parse/imap_parser.h"
 #include "mail/model/uid_cursor.h"
@@ -13,9 +13,9 @@ struct imap_view {
 	struct uid_set recent;  /* \Recent to this session; its ranges are on the heap */
 	uint32_t recent_told;   /* the last RECENT response */
 	uint64_t keywords_told; /* a hash of the keywords in the last FLAGS response */
-	bool is_behind;         /* an EXPUNGE waits, and mostly all that came behind it */
-	/* Flags that changed behind this MODSEQ were not told, since the client wants none of that
-	 * (NOTIFY); 0: it knows all that is shown. */
+	bool is_behind;         /* an EXPUNGE is deferred, and usually all later changes too */
+	/* Flag changes after this MODSEQ were suppressed by NOTIFY. 0: the client has all flags of
+	 * `shown`. */
 	uint64_t flags_told_to;
 	/* The result of SEARCH RETURN (SAVE); heap. */
 	struct uid_range *saved;
@@ -26,17 +26,17 @@ struct imap_view {
 struct imap_view *imap_view_new(struct snapshot *takes);
 void imap_view_free(struct imap_view *view);
 
-/* Shows `takes` from now on. */
+/* Moves the view to `takes`, and takes the reference. */
 void imap_view_move(struct imap_view *view, struct snapshot *takes);
 
-/* The HIGHESTMODSEQ up to which the client knows the mailbox. */
+/* Returns the MODSEQ up to which the client is up to date. */
 uint64_t imap_view_modseq(const struct imap_view *view);
 
-/* 0 when the client knows of no such message. */
+/* Returns 0 if the UID is not in the view. */
 uint32_t imap_view_sequence(const struct imap_view *view, uint32_t uid);
 
-/* The UIDs a set names: by UID, or by sequence number. ERR_INVALID (BAD) for sequence numbers that
- * the client cannot know. */
+/* Resolves a sequence set or UID set to UIDs. ERR_INVALID (BAD): a sequence number is beyond the
+ * view. */
 MUST_CHECK struct error *imap_view_uids(struct op *op, struct imap_args *args,
 	const struct imap_view *view, const struct imap_sequence *sequence, bool by_uid,
 	struct uid_set *ret_uids);
@@ -57,6 +57,7 @@ void imap_view_save(struct imap_view *view, const struct uid_set *uids);
 void uid_set_intersect(struct arena *arena, const struct uid_set *a, const struct uid_set *b,
 	struct uid_set *ret_both);
 
-/* UIDs of `set` with and without a message in the snapshot; either may be NULL. */
+/* Splits `set` into the UIDs that are in the snapshot and those that are not. Either result may be
+ * NULL. */
 void uid_set_split(struct arena *arena, const struct uid_set *set, const struct snapshot *snapshot,
 	struct uid_set *ret_there, struct uid_set *ret_gone);

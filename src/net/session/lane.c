@@ -18,12 +18,12 @@ struct worker {
 	struct lane_queue *queue;
 	pthread_t thread;
 	struct worker *next_idle; /* under the queue's lock */
-	struct lane_task *given;  /* to one that was idle; NULL: it is to end */
+	struct lane_task *given;  /* handed to an idle worker; NULL: it must exit */
 	bool was_spare;           /* no other was idle when it was given its task */
 	sem_t wake;
 };
 
-/* Either tasks wait or workers. */
+/* Never has both queued tasks and idle workers. */
 struct lane_queue {
 	struct mutex lock;
 	struct lane_task *first, **last; /* under lock */
@@ -83,9 +83,9 @@ static bool wait_for_task(struct worker *worker)
 	return true;
 }
 
-/* Whoever worked last is asked first: what he needs is still in the processor's caches. He is woken
- * by something of his own, since all who wait on one condition take its lock again when they wake.
- */
+/* Returns the worker's next task, waiting if there is none. Idle workers form a stack, because the
+ * last one to run still has warm CPU caches. Each waits on its own semaphore: waiters on a shared
+ * condition would contend for its lock when they wake. */
 static struct lane_task *take(struct worker *worker, bool is_new)
 {
 	struct lane_queue *queue = worker->queue;
@@ -164,8 +164,8 @@ static void queue_join(struct lane_queue *queue)
 	free(queue->workers);
 }
 
-/* A thread that waits costs little, and what it asks goes out together with what others ask: the
- * changes of one commit are no more than the threads that bring them. */
+/* With remote stores, more threads pay: a waiting thread is cheap, and concurrent requests are
+ * batched. A group commit cannot have more changes than there are threads to submit them. */
 static uint64_t threads_of(enum lane lane, bool waits)
 {
 	static const uint64_t usual[LANE_COUNT] = {
@@ -194,7 +194,7 @@ void lanes_stop(void)
 		queue_stop(&queues[i]);
 	for (size_t i = 0; i < LANE_COUNT; i++)
 		queue_join(&queues[i]);
-	/* A thread of one lane may have been telling another. */
+	/* Only now, because a thread of one lane may have been submitting to another. */
 	for (size_t i = 0; i < LANE_COUNT; i++) {
 		mutex_done(&queues[i].lock);
 		queues[i] = (struct lane_queue){0};

@@ -1,30 +1,29 @@
 #pragma once
 
-/* Worker threads in lanes: each lane has its own queue and its own threads, so that an engine that
- * hangs under one kind of work leaves the others alone. A worker waits only for I/O or for a worker
- * that is already running. Any thread. */
+/* Pools of worker threads. Each lane has its own queue and threads, so an engine that hangs under
+ * one kind of work does not block the others. To rule out deadlock, a worker waits only for I/O or
+ * for a worker that is already running, never for a queued task. Thread-safe. */
 
 #include "base/op.h"
 
 enum lane {
 	LANE_QUICK,   /* memory only: NOOP, CAPABILITY, EHLO */
 	LANE_STORE,   /* short reads and writes of the stores */
-	LANE_BULK,    /* long answers: FETCH, SEARCH, RETR */
+	LANE_BULK,    /* long responses: FETCH, SEARCH, RETR */
 	LANE_DELIVER, /* incoming mail */
 	LANE_LOGIN,   /* logins, which may wait for a directory or an OpenID provider */
-	LANE_AUTH,    /* password hashes: tens of milliseconds of processor each */
+	LANE_AUTH,    /* password hashes, tens of milliseconds of CPU time each */
 	LANE_COUNT,
 };
 
-/* Embedded in what is to be run; in one queue at a time. */
+/* Embed it in the work item. It can be in only one queue at a time. */
 struct lane_task {
 	void (*run)(struct lane_task *task);
 	struct lane_task *next;
 };
 
-/* Starts each lane with one thread; more start and end with the load. `waits`: work in them mostly
- * waits for servers elsewhere, so that a lane without a number of its own gets more threads than it
- * would have use for otherwise. */
+/* Starts each lane with one thread; more start and end with the load. `waits`: the stores are
+ * remote, so work mostly waits, and lanes without a configured size get more threads. */
 void lanes_start(bool waits);
 
 /* Lets queued tasks finish, then joins the threads. */

@@ -6,12 +6,13 @@
 #include "net/session/session_settings.h"
 
 static struct mutex lock = MUTEX_INIT;
-static struct condition *emptied; /* under lock; NULL while nobody waits */
+static struct condition *emptied; /* under lock; NULL unless sessions_stop is waiting */
 static struct session *sessions;  /* under lock */
 static uint64_t last_number;      /* under lock */
 static bool stopping;             /* under lock */
-static struct hash_map accounts;  /* under lock: count as pointer-sized number */
-static struct hash_map ended; /* under lock: since when they may stay, as such a number, of 1970 */
+static struct hash_map accounts;  /* under lock: account -> connection count, as a pointer */
+/* Under lock: account -> time before which its sessions must end, as a pointer. */
+static struct hash_map ended;
 
 void registry_add(struct session *session)
 {
@@ -64,7 +65,7 @@ void session_list(struct op *op, struct session_info **ret_sessions, size_t *ret
 		count++;
 	*ret_sessions = ARENA_ARRAY(&op->arena, struct session_info, count + 1);
 	*ret_count = count;
-	/* The newest stands first. */
+	/* The list has the newest first, so fill the array backwards. */
 	for (struct session *session = sessions; session; session = session->next)
 		(*ret_sessions)[--count] = tell(op, session);
 }
@@ -119,7 +120,8 @@ bool registry_sign_in(struct session *session, struct uuid account)
 	hash_map_put(&accounts, uuid_as_slice(&account), (void *)(count + 1));
 	session->account = account;
 	session->is_counted = true;
-	/* Its password may have been looked at before those of the account were ended. */
+	/* The credential may have been checked before the account's sessions were ended; see
+	 * README.md. */
 	if (session->begun_us < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)) ||
 		session->begun_us <
 			(uintptr_t)hash_map_find(&ended, uuid_as_slice(&session->actor)))

@@ -8,9 +8,9 @@
 #include "base/metric.h"
 #include "net/session/session_private.h"
 
-/* Of a name that is wrong; an address is shorter. */
+/* Logged user names are cut to this length, which is above that of any address. */
 #define LOGGED_NAME_MAX 320
-/* Of one session, before others have their turn. */
+/* Limits on what one session runs in one turn on a thread. */
 #define TURN_COMMANDS_MAX 64
 #define TURN_SHORT_MAX 8 /* on the reactor's thread */
 #define TURN_OUTPUT_MAX KIB(16)
@@ -76,7 +76,7 @@ void session_unref(struct session *session)
 	free(session);
 }
 
-/* ---- What may run next; with the lock held ---- */
+/* ---- Scheduling; the caller holds session->lock ---- */
 
 static enum work next_work(const struct session *session, enum lane *ret_lane)
 {
@@ -99,7 +99,7 @@ static enum work next_work(const struct session *session, enum lane *ret_lane)
 				    : protocol->greet_lane;
 		return WORK_GREET;
 	}
-	/* Who does not read his answers gets no more of them. */
+	/* Backpressure: run no more commands for a client that does not read its responses. */
 	if (session->unsent > session_config.output_high_bytes)
 		return WORK_NONE;
 	if (session->woken && session->protocol->woken) {
@@ -146,7 +146,8 @@ void session_attend(struct session *session)
 	session_ref(session);
 }
 
-/* The references that the two took keep the session until each has run. */
+/* session_schedule and session_attend have each taken a reference, which keeps the session alive
+ * after the unlock. */
 void session_unlock_(struct session **held)
 {
 	struct session *session = *held;
@@ -184,9 +185,9 @@ void session_drain(struct session *session, bool by_administrator)
 	session_schedule(session);
 }
 
-/* ---- Steps; on a worker's thread ---- */
+/* ---- Steps, on a worker's thread ---- */
 
-/* What was appended so far; NULL: nothing. */
+/* Detaches the output so far; NULL if there is none. */
 static struct chunk *take_output(struct session *session)
 {
 	if (!session->output.len)
@@ -197,7 +198,7 @@ static struct chunk *take_output(struct session *session)
 	return chunk;
 }
 
-/* With the lock held. */
+/* Passes output to the reactor. The caller holds AUTO_LOCK_SESSION. */
 static void hand_over(struct session *session, struct chunk *chunk)
 {
 	if (!chunk)
@@ -272,7 +273,7 @@ static void run_closed(struct session *session)
 		registry_sign_out(session);
 }
 
-/* With the lock held. */
+/* Makes the first queued command the current one. The caller holds session->lock. */
 static void take_command(struct session *session)
 {
 	struct queued *queued = session->first;
@@ -292,7 +293,8 @@ static void take_command(struct session *session)
 	}
 }
 
-/* Takes what is next off the queue; the session is ours from here to finish_step. */
+/* Chooses the step to run. The choice is made again here, because the state may have changed since
+ * the step was submitted. This thread owns the step's state until finish_step. */
 static enum work begin_step(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
@@ -335,7 +337,8 @@ static enum step run_work(struct session *session, enum work work, uint64_t *ino
 	return step;
 }
 
-/* With the lock held. Returns the command that has ended, or NULL. */
+/* Records the step's result, and returns the command that it finished, or NULL. The caller holds
+ * session->lock. */
 static struct queued *settle(struct session *session, enum work work, enum step step)
 {
 	session->busy = false;
@@ -383,20 +386,21 @@ static void finish_step(struct session *session, enum work work, enum step step)
 	queued_free(ended);
 }
 
-/* With the lock held. */
+/* The caller holds session->lock. */
 static bool is_next_short(const struct session *session)
 {
 	return session->first->command.flags & COMMAND_IS_SHORT;
 }
 
-/* Takes no time: memory only, or the same again as what took none. Answers wait for it. */
+/* Is `next` likely to be quick, so that the response to `done` can wait for it? It is if it needs
+ * only memory, or is the same command as the one that has just been quick. */
 static bool is_quick_next(const struct command *done, const struct command *next)
 {
 	return next->lane == done->lane &&
 	       (next->lane == LANE_QUICK || (next->row && next->row == done->row));
 }
 
-/* With the lock held: after a quick command comes another that is here already. */
+/* May this turn continue with the next queued command? The caller holds session->lock. */
 static bool goes_on(const struct session *session, enum work work, enum step step, bool has_time)
 {
 	return work == WORK_COMMAND && step == STEP_DONE && !session->hold_ms &&
@@ -406,8 +410,8 @@ static bool goes_on(const struct session *session, enum work work, enum step ste
 							       &session->first->command)));
 }
 
-/* Without a turn of its own for each pipelined NOOP or STATUS: their answers go out together.
- * False: the step is to be finished. */
+/* Starts the next command in the same turn, so that pipelined commands such as NOOP or STATUS share
+ * one thread switch and one write. False: the caller must finish the step. */
 static bool take_next(struct session *session, enum work work, enum step step, bool has_time)
 {
 	struct queued *ended;
@@ -446,7 +450,8 @@ static bool begin_short(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	enum lane lane;
-	/* Posted, the reactor's task is in its list, and must not be done with before that. */
+	/* While `attention` is posted it is linked into the reactor's queue, and the caller could
+	 * not use it. */
 	if (session->attention_posted || session->draining || session->expected ||
 		next_work(session, &lane) != WORK_COMMAND || !is_next_short(session))
 		return false;

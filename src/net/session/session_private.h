@@ -1,9 +1,7 @@
 #pragma once
 
-/* Within session only. Who owns what: the reactor's thread cuts input into commands and writes
- * output; the running step owns the state, the output buffer and the current command; the lock
- * guards what they hand each other. Order of locks: a watch's shard, a session, a lane or reactor
- * queue. */
+/* Private to net/session. The members of struct session are grouped by their owner. README.md has
+ * the rules and the lock order. */
 
 #include "base/buf.h"
 #include "base/setting.h"
@@ -24,18 +22,18 @@ struct session_config {
 };
 extern struct session_config session_config;
 
-/* A command on its way: being framed, queued, or run. */
+/* A command that is being framed, is queued, or is running. */
 struct queued {
 	struct queued *next;
 	struct command command;
 	struct buf line;
 	size_t body_capacity;
 	struct spool *open_body;
-	size_t bytes; /* towards the pipeline's limit */
+	size_t bytes; /* counted against the pipeline's limit */
 	step_handler handler;
 	struct op op;
 	bool begun;        /* op is initialised */
-	bool may_not_wait; /* it is run as a short one, where others are held up */
+	bool may_not_wait; /* its next step runs on a thread that must not block */
 };
 
 struct chunk {
@@ -56,26 +54,27 @@ struct session {
 	uint64_t number;
 	uint64_t begun_us;
 
-	/* The reactor's */
+	/* Owned by the reactor's thread. */
 	struct connection *connection; /* NULL once closed */
 	void *framer;
 	struct queued *framing;
-	struct slice say; /* waits until all earlier commands are answered */
+	struct slice say; /* sent once all earlier commands are answered */
 	bool input_ended;
 	uint64_t last_active_ns;
 	uint64_t second_began_ns;
 	uint64_t commands_this_second;
-	uint64_t last_command_ns; /* when the last one was whole */
-	bool was_barred;          /* since then: what comes next may have come with it */
+	uint64_t last_command_ns; /* when the last command was complete */
+	/* Framing has paused since then, so the next command may have arrived with it. */
+	bool was_barred;
 	struct reactor_task hold_over;
 
-	/* The running step's */
+	/* Owned by the running step. */
 	void *state;
 	struct buf output;
 	struct watch *watches;
-	uint64_t hold_ms; /* to hold this step's answer back */
+	uint64_t hold_ms; /* the delay for this step's response */
 	uint64_t auth_failures;
-	const char *tls_version, *tls_cipher; /* set between steps */
+	const char *tls_version, *tls_cipher; /* set by the reactor, between steps */
 	uint8_t binding[CHANNEL_BINDING_SIZE];
 	size_t binding_size;
 	bool signed_in;
@@ -88,33 +87,34 @@ struct session {
 	struct uuid actor;             /* under the registry's lock; nil: none */
 
 	struct mutex lock;
-	/* Under lock */
+	/* Guarded by `lock`. */
 	struct lane_task step;
 	enum lane step_lane;
-	bool step_waits; /* is given to its lane when the lock is released */
+	bool step_waits; /* submit `step` when the lock is released */
 	struct reactor_task attention;
 	bool attention_posted;
-	bool attention_waits; /* is posted when the lock is released */
-	bool busy;            /* a step is queued on a lane or runs */
+	bool attention_waits; /* post `attention` when the lock is released */
+	bool busy;            /* a step is queued on a lane or running */
 	bool greeted;
 	bool greets_again;
 	bool woken;
-	bool closing; /* no more commands: the last answer is written, or nobody reads it */
-	bool closed;  /* the last step is done */
-	bool gone;    /* the connection is closed: the reactor has no more to do with it */
-	bool hung_up; /* the client has closed its side */
-	bool is_left; /* the client waits for no answer */
+	bool closing; /* no more commands run; only the last step is left */
+	bool closed;  /* the last step has run */
+	bool gone;    /* the connection is closed */
+	bool hung_up; /* the client has closed its sending side */
+	bool is_left; /* see session_is_left */
 	bool draining;
-	bool disconnected;       /* by an administrator */
-	bool pipeline_ended;     /* nothing is framed until the command that said so is answered */
-	bool held;               /* output waits for hold_ms to pass */
-	bool securing;           /* output goes out, then TLS begins */
-	bool compressing;        /* output goes out, then what follows is compressed */
-	bool ending_compression; /* output goes out, then what follows is not */
-	bool idle_is_known;      /* `signed_in`, for the reactor */
+	bool disconnected; /* an administrator caused the draining */
+	/* Framing waits for the response to a command that ends the pipeline. */
+	bool pipeline_ended;
+	bool held;               /* the output is delayed by held_ms */
+	bool securing;           /* send the output, then start TLS */
+	bool compressing;        /* send the output, then start compression */
+	bool ending_compression; /* send the output, then end compression */
+	bool idle_is_known;      /* the reactor's copy of `signed_in` */
 	bool is_proxied;         /* output goes out, then the proxy takes over */
 	uint64_t held_ms;
-	uint64_t wake_ns; /* session_wake_at; 0: never */
+	uint64_t wake_ns; /* set by session_wake_at; 0: never */
 	unsigned mode;
 	step_handler expected;
 	enum lane expected_lane;
@@ -122,15 +122,15 @@ struct session {
 	size_t queued_count, queued_bytes;
 	struct queued *current;
 	struct chunk *chunks, **chunks_last;
-	size_t unsent; /* written by steps, not yet taken by the client */
+	size_t unsent; /* bytes written by steps and not yet sent */
 	struct slice last_words;
 
-	/* Under the registry's lock */
+	/* Guarded by the registry's lock. */
 	struct session *next, **link;
-	bool is_counted; /* as one of `account` */
+	bool is_counted; /* among the connections of `account` */
 };
 
-/* registry.c: all sessions, and how many each account has. */
+/* registry.c: the list of sessions, and each account's connection count. */
 void registry_add(struct session *session);
 void registry_remove(struct session *session);
 bool registry_sign_in(struct session *session, struct uuid account);
@@ -143,29 +143,31 @@ void session_unwatch_all(struct session *session);
 void session_drain(struct session *session, bool by_administrator);
 void queued_free(struct queued *queued);
 
-/* Holds the session's lock to the end of the scope, and wakes after it whoever session_schedule and
- * session_attend want to be woken: they would only wait for the lock. */
+/* Holds session->lock until the end of the scope. What session_schedule and session_attend have
+ * requested is submitted only after the unlock, since the woken thread would otherwise just block
+ * on the lock. */
 #define AUTO_LOCK_SESSION(session)                                                              \
 	__attribute__((cleanup(session_unlock_))) struct session *SYNC_JOIN_(held_, __LINE__) = \
 		(session);                                                                      \
 	mutex_lock(&SYNC_JOIN_(held_, __LINE__)->lock)
 void session_unlock_(struct session **held);
 
-/* With the lock held: gives the next step to a lane if one can run. */
+/* Requests the next step, if one can run. The caller holds AUTO_LOCK_SESSION. */
 void session_schedule(struct session *session);
 
-/* With the lock held: has the reactor look at the session. */
+/* Requests the reactor's attention, to send output or resume framing. The caller holds
+ * AUTO_LOCK_SESSION. */
 void session_attend(struct session *session);
 
-/* On the reactor's thread: runs the next command if it is a short one, instead of waking a worker
- * who wakes the reactor. True: the session wants the reactor's attention now, and has not posted
- * for it. */
+/* Runs the next command on the reactor's thread if it is a short one, which saves two thread
+ * switches. True: it has run, and the caller must now attend to the session, for which nothing was
+ * posted. */
 bool session_run_short(struct session *session);
 
 struct session *session_new(struct connection *connection, const struct protocol *protocol,
 	void *context, uint64_t begun_us);
 
-/* session_reactor.c: on the reactor's thread. */
+/* session_reactor.c; these run on the reactor's thread. */
 void session_attended(struct reactor_task *task);
 void session_on_closed(struct connection *connection);
 

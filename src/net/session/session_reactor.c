@@ -1,4 +1,4 @@
-/* The reactor's half of a session: cuts input into commands, writes output, keeps time. */
+/* The reactor's half of a session: it frames input, writes output and handles timeouts. */
 
 #include <stdlib.h>
 
@@ -71,7 +71,8 @@ static size_t weight(const struct queued *queued)
 	return bytes;
 }
 
-/* A client that sends a command and its farewell together wants the answer. */
+/* A logout that follows a command sooner than this was pipelined with it, and the client expects
+ * both responses. */
 #define LEAVES_AFTER_NS NS_PER_S
 
 static void queue_command(
@@ -102,7 +103,8 @@ static void queue_command(
 	session->queued_count++;
 	session->queued_bytes += queued->bytes;
 	session->is_left = (frame->flags & COMMAND_LEAVES) && is_late;
-	/* What comes behind a dialog's line is cut in a mode that its handler chooses. */
+	/* The handler of an expected line chooses the mode for the next one, so framing must wait
+	 * for it. */
 	if (frame->flags & COMMAND_ENDS_PIPELINE || now->mode)
 		session->pipeline_ended = true;
 }
@@ -119,7 +121,8 @@ static void end_with(struct session *session, struct slice words)
 	session_attend(session);
 }
 
-/* A sign-in ends the pipeline: nothing is framed while it is under way. */
+/* Reading `signed_in` without the lock is safe: a login ends the pipeline, so nothing is framed
+ * while it runs. */
 static void add_to_body(struct session *session, struct slice bytes)
 {
 	struct spool *body = body_get(session);
@@ -127,7 +130,7 @@ static void add_to_body(struct session *session, struct slice bytes)
 		spool_append(body, bytes);
 }
 
-/* False: nothing more can be done with the input now. */
+/* Frames once. False: no progress is possible now. */
 static bool frame_once(struct session *session)
 {
 	struct framing now = framing_now(session);
@@ -168,12 +171,12 @@ static bool frame_once(struct session *session)
 	return true;
 }
 
-/* A compressed connection may hold a thousand times what arrived: after so many frames others have
- * their turn. */
+/* Compressed input can expand a thousandfold, so yield to other connections after this many
+ * frames. */
 #define COMPRESSED_FRAMES_MAX 64
 
-/* Commands that came together are given to a worker together: it would have done the first before
- * the second is cut, and be woken for each. True: there may be more. */
+/* Frames all available commands before any is scheduled. Otherwise a worker would finish the first
+ * before the second is queued, and be woken for each. True: there may be more. */
 static bool cut_input(struct session *session)
 {
 	unsigned count = 0;
@@ -202,7 +205,7 @@ static void hand_on(struct session *session, bool has_more)
 	session->input_ended |= connection_is_broken(session->connection);
 	struct framing now = framing_now(session);
 	bool is_reading = now.may_frame && !session->input_ended;
-	/* A literal's text is in `framing`, half a line still in the input. */
+	/* Part of a command has arrived: as `framing`, or as an incomplete line. */
 	if (is_reading && (session->framing || connection_input(session->connection).len))
 		connection_acknowledge(session->connection);
 	connection_read(session->connection, is_reading);
@@ -215,7 +218,7 @@ static void frame_all(struct session *session)
 	hand_on(session, cut_input(session));
 }
 
-/* ---- From answers to output ---- */
+/* ---- From responses to output ---- */
 
 struct orders {
 	bool is_logged_in;
@@ -300,7 +303,8 @@ static void begin_hold(struct session *session)
 static void follow_orders(struct session *session)
 {
 	struct orders orders = take_orders(session);
-	/* Behind it: an answer that is held from then on posts again. */
+	/* After take_orders has cleared attention_posted, so that a response which is delayed from
+	 * now on posts again. */
 	begin_hold(session);
 	if (session->connection)
 		connection_set_logged_in(session->connection, orders.is_logged_in);
@@ -333,10 +337,10 @@ void session_attended(struct reactor_task *task)
 	session_unref(session);
 }
 
-/* ---- What happens to the connection ---- */
+/* ---- Connection events ---- */
 
 struct session_listener {
-	struct net_events events; /* first: found again by its address */
+	struct net_events events; /* must be first: the listener is found by its address */
 	const struct protocol *protocol;
 	void *context;
 	struct session_listener *next;
@@ -374,8 +378,8 @@ static void on_secured(struct connection *connection)
 {
 	struct session *session = connection_user(connection);
 	if (session->tls_version)
-		return; /* from the first byte */
-	/* Nothing that was said before counts. */
+		return; /* implicit TLS: the session has just begun */
+	/* Discard all state from before the handshake, which was not authenticated. */
 	memset(session->framer, 0, session->protocol->framer_size);
 	queued_free(session->framing);
 	session->framing = NULL;
@@ -426,7 +430,7 @@ static bool is_silent(struct session *session, uint64_t now_ns)
 	return now_ns - session->last_active_ns > *timeout_ms * NS_PER_MS;
 }
 
-/* While a command runs the end of the input may stand behind others, and not be read. */
+/* While a command runs, reading may be paused before the end of the input, so ask the socket. */
 static void note_hang_up(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
@@ -503,6 +507,6 @@ struct error *session_listen(struct op *op, struct net *net, const struct protoc
 		.context = context,
 		.next = listeners};
 	listener->events.say_busy = protocol->say_busy;
-	listeners = listener; /* kept: connections point at it to the end of the process */
+	listeners = listener; /* never freed, because connections point to it */
 	return net_listen(op, net, addresses, implicit_tls, &listener->events, listener);
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What sessions and lanes can be told. */
+/* Settings of sessions and lanes. */
 
 #include "base/setting.h"
 

@@ -38,7 +38,7 @@ static int begun_count;
 static int slow_count;
 static int gated_slow; /* the "slow" with this number does not end while it is set */
 static const struct uuid somebody = {{1}};
-static size_t longest_input; /* that the framer was shown at once */
+static size_t longest_input; /* the most that the framer has seen at once */
 static uint64_t idle_ms = 600000;
 
 static struct frame toy_body(struct toy_framer *framer, struct slice input)
@@ -105,7 +105,7 @@ static enum step toy_answer(struct op *op, struct session *session, struct comma
 	return STEP_DONE;
 }
 
-/* A megabyte, a kilobyte at a time. */
+/* Writes a megabyte, a kilobyte at a time. */
 static enum step toy_big(struct op *op, struct session *session, struct command *command)
 {
 	if (!command->cursor)
@@ -176,7 +176,7 @@ static enum step toy_run(struct op *op, struct session *session, struct command 
 	if (slice_equal(line, SLICE("slow")))
 		run_slowly();
 	if (slice_equal(line, SLICE("sign in"))) {
-		clock_sleep_ns(50 * NS_PER_MS); /* as a password takes to be looked at */
+		clock_sleep_ns(50 * NS_PER_MS); /* as long as a password check */
 		assert_true(session_sign_in(session, somebody, SLICE("somebody"), SLICE("PLAIN")));
 	}
 	if (slice_equal(line, SLICE("binding")))
@@ -260,7 +260,7 @@ static void set(const char *name, const char *value)
 	for (size_t t = 0; t < ARRAY_SIZE(tables); t++)
 		for (size_t i = 0; i < tables[t].count; i++) {
 			const struct setting *row = &tables[t].rows[i];
-			/* Text is kept for ever, so it is set once (in main). */
+			/* Text settings are never freed, so main sets them only once. */
 			if (name ? strcmp(row->name, name) != 0 : row->type == SETTING_TEXT)
 				continue;
 			const char *text = value ? value : row->default_value;
@@ -416,7 +416,7 @@ static void what_came_together_is_read_together(void **state)
 	int fd = client();
 	hear(fd, "hello\n");
 	__atomic_store_n(&longest_input, 0, __ATOMIC_RELAXED);
-	/* The reader may be quicker than the writer, once. */
+	/* Repeat, because the server may read before the whole body has arrived. */
 	for (int i = 0; i < 50 && __atomic_load_n(&longest_input, __ATOMIC_RELAXED) < 20000; i++) {
 		say(fd, "body 30000\n");
 		hear(fd, "+\n");
@@ -459,7 +459,7 @@ static void a_slow_reader_pauses_its_command_and_nobody_else(void **state)
 		snprintf(expected, sizeof(expected), "%01023d\n", i);
 		hear(slow, expected);
 	}
-	/* The command counts its calls: one for each time that it went on. */
+	/* The command reports how often it was resumed. */
 	char c = 0;
 	while (c != ' ')
 		assert_int_equal(recv(slow, &c, 1, 0), 1);
@@ -467,7 +467,7 @@ static void a_slow_reader_pauses_its_command_and_nobody_else(void **state)
 	close(slow);
 }
 
-/* Each answer is small, and there is no end to them. */
+/* The responses are small, but there are very many. */
 static void who_does_not_read_gets_no_more_answers(void **state)
 {
 	(void)state;
@@ -496,7 +496,7 @@ static void who_does_not_read_gets_no_more_answers(void **state)
 	close(fd);
 }
 
-/* What was sent in one go wants its answers, however late its end is looked at. */
+/* A logout that was pipelined expects the earlier responses, however late it is framed. */
 static void a_farewell_that_had_to_wait_is_not_late(void **state)
 {
 	(void)state;
@@ -594,7 +594,7 @@ static void what_came_before_the_handshake_is_forgotten(void **state)
 	close(fd);
 }
 
-/* RFC 9266: both ends of the line derive the same, by either version of TLS. */
+/* RFC 9266: both ends derive the same binding, in both versions of TLS. */
 static void both_ends_know_the_line_by_the_same_binding(void **state)
 {
 	(void)state;
@@ -630,7 +630,7 @@ static void wrong_passwords_wait_longer_each_time(void **state)
 	say(fd, "wrong\nwrong\nwrong\nnever\n");
 	hear(fd, "hello\n1 wrong\n2 wrong\n3 wrong\n");
 	hear_end(fd);
-	/* Timers go by the coarse clock: each may end a tick early, 10 ms at the most. */
+	/* Timers use the coarse clock, so each may end up to 10 ms early. */
 	assert_true(clock_monotonic_ns() - began_ns >= (50 + 100 + 200 - 3 * 10) * NS_PER_MS);
 }
 

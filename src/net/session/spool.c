@@ -16,7 +16,7 @@ METRIC_COUNTER(spool_failures, "spool_failures_total", "Message bodies that coul
 
 struct spool {
 	uint64_t size;     /* all bytes */
-	struct buf memory; /* those not in the file yet */
+	struct buf memory; /* the bytes not yet in the file */
 	int fd;            /* -1: no file */
 	int failure;       /* errno of the first failed write */
 	void *mapped;
@@ -55,7 +55,7 @@ static int open_unnamed(void)
 	return open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 }
 
-/* Moves what is in memory to the file's end. */
+/* Appends the buffered bytes to the file. */
 static void spill(struct spool *spool)
 {
 	if (spool->fd < 0) {

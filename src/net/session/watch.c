@@ -7,12 +7,12 @@
 
 #define SHARDS 64
 
-/* One session's wish for one key, in two lists: the key's and the session's. */
+/* One session's subscription to one key. It is in the key's list and in the session's. */
 struct watch {
 	struct session *session;
 	struct watch_key *key;
 	struct watch *next_of_key, **link_of_key; /* under the shard's lock */
-	struct watch *next_of_session;            /* the session's step's own */
+	struct watch *next_of_session;            /* owned by the session's running step */
 };
 
 struct watch_key {

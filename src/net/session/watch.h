@@ -1,23 +1,23 @@
 #pragma once
 
-/* Who wants to hear of what: sessions watch opaque keys (an account's id, say); whoever changed
- * something wakes the key, and each watching session gets one coalesced `woken` step in its serial
- * queue. Hints only: the step reads the truth. */
+/* Subscriptions of sessions to opaque keys, such as account ids. Waking a key gives each subscribed
+ * session one `woken` step; several wake-ups may be merged into one. A wake-up carries no data, so
+ * the step reads the current state. */
 
 #include "net/session/session.h"
 
-/* Called by the session's own steps. Watching a key twice is watching it once. */
+/* Call them from the session's own steps. Subscribing twice is the same as once. */
 void session_watch(struct session *session, struct slice key);
 void session_unwatch(struct session *session, struct slice key);
 
-/* `listener` is told of each key when the first session watches it, and when the last one does no
- * more: in that order for one key, and under a lock, so it must be quick and not come back here.
- * Set before any session is there; NULL: nobody. */
+/* `listener` is called when a key gets its first subscriber and when it loses its last, in that
+ * order for each key. It runs under a shard's lock, so it must be quick and must not call into this
+ * module. Set it before any session exists. It may be NULL. */
 void watch_listen(
 	void (*listener)(void *context, struct slice key, bool is_watched), void *context);
 
-/* The keys that are watched now, in the arena. Any thread. */
+/* Returns the keys that have subscribers, in the arena. Thread-safe. */
 void watch_keys(struct arena *arena, struct slice **ret_keys, size_t *ret_count);
 
-/* Any thread; cheap when nobody watches. */
+/* Thread-safe, and cheap if the key has no subscriber. */
 void watch_wake(struct slice key);

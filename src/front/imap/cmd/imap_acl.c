@@ -4,7 +4,7 @@
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_private.h"
 
-/* Who may do what (RFC 4314), and LIST's MYRIGHTS (RFC 8440). */
+/* The ACL commands (RFC 4314), and MYRIGHTS in LIST (RFC 8440). */
 
 void imap_write_rights(struct buf *out, unsigned rights)
 {

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Arguments of the commands about rights (RFC 4314). Included only inside front/imap. */
+/* Arguments of the ACL commands (RFC 4314). Private to front/imap. */
 
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/folders/acl.h"
 
-/* In the order in which they are told; the last two are what some were once (RFC 4314 2.1.1). */
+/* In the order of output. The last two are the obsolete rights of RFC 4314 2.1.1. */
 #define RIGHT_LETTERS 13
 struct right_letter {
 	char letter;
@@ -22,7 +22,8 @@ struct acl_args {
 	unsigned rights;
 };
 
-/* From the space before the mailbox to the end: DELETEACL and LISTRIGHTS, which leave no rights. */
+/* Parses the arguments of DELETEACL or LISTRIGHTS, which have no rights, from the space before the
+ * mailbox. */
 MUST_CHECK struct error *imap_identifier_parse(
 	struct op *op, struct imap_args *args, struct acl_args *ret_acl);
 MUST_CHECK struct error *imap_setacl_parse(

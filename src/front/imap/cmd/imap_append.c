@@ -5,13 +5,13 @@
 #include "front/imap/parse/imap_framer.h"
 #include "front/imap/imap_limit.h"
 
-/* Messages put together of parts are on the heap until they are appended. */
+/* Messages built by CATENATE, on the heap until they are appended. */
 struct assembled {
 	struct buf contents[APPEND_BATCH_MAX];
 	size_t count;
 };
 
-/* The content of each message, and all together, within the limits. */
+/* Returns a message's content, and enforces the limits on its size and on the total. */
 static struct error *assemble(struct op *op, struct imap_session *session, struct imap_args *args,
 	const struct append_message *message, uint64_t *inout_left, struct assembled *assembled,
 	struct slice *ret_content)
@@ -115,7 +115,7 @@ static struct error *run(struct op *op, struct imap_session *session, struct ima
 	else if (err && err->kind == ERR_LIMIT)
 		args->no_code = SLICE("OVERQUOTA");
 	TRY(err);
-	/* RFC 4315 3: not to who may not select it. */
+	/* RFC 4315 3: no APPENDUID for a client that may not select the mailbox. */
 	*ret_code = access_allows(&batch->target->mailbox, ACCESS_READ)
 			    ? uid_code(op, results, append->count)
 			    : SLICE_NONE;
@@ -145,7 +145,7 @@ IMAP_HANDLER(imap_append)
 	return append_messages(op, session, args, &append, &batch, &args->ok_code);
 }
 
-/* REPLACE (RFC 8508): the new message and the end of the old one are one commit. */
+/* REPLACE (RFC 8508): appending the new message and expunging the old one are one commit. */
 IMAP_HANDLER(imap_replace)
 {
 	struct imap_sequence sequence;

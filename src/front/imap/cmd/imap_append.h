@@ -1,12 +1,12 @@
 #pragma once
 
-/* What APPEND and REPLACE were given (RFC 9051 6.3.12, RFC 3502, RFC 4469, RFC 8508). Included only
- * inside front/imap. */
+/* Arguments of APPEND and REPLACE (RFC 9051 6.3.12, RFC 3502, RFC 4469, RFC 8508). Private to
+ * front/imap. */
 
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/mailbox.h"
 
-/* A literal, or a URL whose message is to be read. */
+/* A literal, or a URL of stored data. */
 struct append_part {
 	bool is_url;
 	struct slice text;
@@ -22,12 +22,12 @@ struct append_message {
 
 struct append_args {
 	struct slice path;
-	struct append_message *messages; /* APPEND_BATCH_MAX of room */
+	struct append_message *messages; /* has room for APPEND_BATCH_MAX */
 	size_t count;
-	bool may_utf8; /* "UTF8 (…)" is understood (RFC 9755 4) */
+	bool may_utf8; /* "UTF8 (…)" is accepted (RFC 9755 4) */
 };
 
-/* From the space before the mailbox's name to the end. */
+/* Parses from the space before the mailbox name to the end of the command. */
 MUST_CHECK struct error *imap_append_parse(
 	struct op *op, struct imap_args *args, bool may_utf8, struct append_args *ret_append);
 
@@ -35,7 +35,7 @@ MUST_CHECK struct error *imap_append_parse(
 
 struct imap_session;
 
-/* Puts the parts together behind what `out` holds; at most `most` bytes in all. */
+/* Appends the message's parts to `out`, which may grow to `most` bytes. */
 MUST_CHECK struct error *imap_catenate(struct op *op, struct imap_session *session,
 	struct imap_args *args, const struct append_message *message, uint64_t most,
 	struct buf *out);

@@ -5,7 +5,7 @@
 #include "format/imap/imap_string.h"
 #include "front/imap/imap_limit.h"
 
-/* What a client can count on, in the state it is in. */
+/* The capabilities, and the states in which each is advertised. */
 static const struct capability {
 	struct slice name;
 	unsigned states;
@@ -132,7 +132,7 @@ void imap_enable_utf8(struct imap_session *session)
 	session->has_utf8 = true;
 }
 
-/* RFC 5464 4.1. A MODSEQ is a time: what is changed from now on is told. */
+/* RFC 5464 4.1. MODSEQs are timestamps, so the current time selects the changes from now on. */
 void imap_enable_metadata(struct imap_session *session)
 {
 	if (!session->has_metadata)
@@ -145,7 +145,7 @@ void imap_enable_uidonly(struct imap_session *session)
 	session->has_uidonly = true;
 }
 
-/* ENABLE (RFC 5161): what is not known is passed over. */
+/* ENABLE (RFC 5161). Unknown names are ignored. */
 IMAP_HANDLER(imap_enable)
 {
 	struct buf enabled = buf_in(&op->arena);

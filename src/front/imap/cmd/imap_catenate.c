@@ -4,7 +4,8 @@
 #include "front/imap/cmd/imap_fetch.h"
 #include "front/imap/imap_private.h"
 
-/* NO [BADURL "…"] (RFC 4469 4.1): what a response code cannot have is written as in a URL. */
+/* Fails with NO [BADURL "…"] (RFC 4469 4.1). Bytes that a response code cannot contain are
+ * percent-encoded. */
 static struct error *bad_url(struct op *op, struct imap_args *args, struct slice text)
 {
 	struct buf code = buf_in(&op->arena);
@@ -27,7 +28,7 @@ static struct error *too_big(struct op *op, struct imap_args *args)
 	return op_fail(op, ERR_LIMIT, "The message is too large");
 }
 
-/* *ret_found: the mailbox is there, and is the one that was meant. */
+/* *ret_found: the mailbox exists, and has the URL's UIDVALIDITY. */
 static struct error *find_mailbox(struct op *op, struct imap_session *session,
 	const struct imap_url *url, struct account_id *ret_account, struct mailbox_id *ret_mailbox,
 	bool *ret_found)
@@ -56,7 +57,7 @@ static struct error *find_mailbox(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* "1.2.MIME" of a URL, as FETCH would read it. */
+/* Parses a URL's section, such as "1.2.MIME", with FETCH's parser. */
 static bool parse_section(struct op *op, struct slice text, struct section *ret_section)
 {
 	struct imap_args args = {0};
@@ -117,7 +118,7 @@ struct error *imap_catenate(struct op *op, struct imap_session *session, struct 
 {
 	for (size_t i = 0; i < message->part_count; i++) {
 		const struct append_part *part = &message->parts[i];
-		/* What one URL took is given back before the next is read. */
+		/* Free each URL's memory before reading the next. */
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (part->is_url)
 			TRY(append_url(op, session, args, part->text, most, out));

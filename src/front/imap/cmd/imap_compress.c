@@ -1,7 +1,7 @@
 #include "front/imap/imap_private.h"
 
-/* COMPRESS (RFC 4978): behind its OK both sides' bytes are compressed, until the connection ends or
- * its user signs out. */
+/* COMPRESS (RFC 4978). After the OK, both directions are compressed until the connection ends or
+ * the user unauthenticates. */
 IMAP_HANDLER(imap_compress)
 {
 	struct slice mechanism;
@@ -10,7 +10,8 @@ IMAP_HANDLER(imap_compress)
 	TRY(imap_end(op, args));
 	if (!slice_equal_nocase(mechanism, SLICE("DEFLATE")))
 		return imap_bad(op, args, "Unsupported compression mechanism");
-	/* NO is for another layer that compresses (RFC 4978 3); TLS does not here. */
+	/* BAD, because NO is for compression by another layer (RFC 4978 3), and our TLS never
+	 * compresses. */
 	if (session_is_compressed(session->session))
 		return imap_bad(op, args, "[COMPRESSIONACTIVE] DEFLATE is already active");
 	session->next_step = STEP_COMPRESS;

@@ -28,7 +28,7 @@ static void print_numbers(struct op *op, struct buf *out, const uint32_t *number
 	uid_set_print(&set, out);
 }
 
-/* "COPYUID validity from to": both sets ascend, so the n-th of one is the n-th of the other. */
+/* Returns "COPYUID validity from to". Both sets ascend, so their n-th members correspond. */
 static struct slice copyuid(struct op *op, const struct copy_result *result)
 {
 	struct buf code = buf_in(&op->arena);
@@ -48,13 +48,13 @@ static struct error *find_target(struct op *op, struct imap_session *session,
 	return err;
 }
 
-/* RFC 4315 3: not who may not select it. */
+/* RFC 4315 3: no COPYUID for a client that may not select the target. */
 static bool may_know_uids(const struct imap_found *target)
 {
 	return access_allows(&target->access, ACCESS_READ);
 }
 
-/* A COPY or MOVE of many messages, which is one step. */
+/* Sends progress responses during a long COPY or MOVE, which runs as a single step. */
 struct telling {
 	struct op_progress watcher;
 	struct imap_session *session;
@@ -125,7 +125,7 @@ IMAP_HANDLER(imap_copy)
 	return NULL;
 }
 
-/* RFC 6851 4.4: behind the EXPUNGE lines, whether all have moved or not. */
+/* RFC 6851 4.4: HIGHESTMODSEQ follows the EXPUNGE responses, also after a partial move. */
 static void tell_modseq(struct op *op, struct imap_session *session)
 {
 	if (session->has_condstore && imap_sync_done(op, session))
@@ -146,7 +146,7 @@ IMAP_HANDLER(imap_move)
 	imap_limit_keep(op, args, &copy.uids);
 	struct error *err =
 		copy_or_move(op, session, args, &copy.uids, &target, ACCESS_MOVE, &result);
-	/* What has moved has moved, even if the rest could not. */
+	/* Report the messages that have moved, even if the rest failed. */
 	if (result.count && may_know_uids(&target)) {
 		struct slice code = copyuid(op, &result);
 		buf_printf(session->out, "* OK [" SLICE_FMT "] Moved\r\n", SLICE_ARG(code));

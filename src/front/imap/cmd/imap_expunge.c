@@ -2,7 +2,7 @@
 #include "front/imap/imap_limit.h"
 #include "mail/store/mailbox.h"
 
-/* RFC 9738 3.1: what is \Deleted counts, and what one command may not take is left as it is. */
+/* RFC 9738 3.1: only \Deleted messages count against the limit, and those beyond it stay. */
 static struct error *limit_deleted(
 	struct op *op, struct imap_session *session, struct imap_args *args, struct uid_set *uids)
 {
@@ -23,8 +23,8 @@ static struct error *limit_deleted(
 	return NULL;
 }
 
-/* EXPUNGE (RFC 9051 6.4.3) and UID EXPUNGE (6.4.9). The update that follows every command tells
- * which messages went. */
+/* EXPUNGE (RFC 9051 6.4.3) and UID EXPUNGE (6.4.9). The update that follows every command reports
+ * the expunged messages. */
 IMAP_HANDLER(imap_expunge)
 {
 	struct expunge_result result;

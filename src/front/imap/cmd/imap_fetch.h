@@ -1,6 +1,6 @@
 #pragma once
 
-/* What FETCH was asked for (RFC 9051 6.4.5). Included only inside front/imap. */
+/* Arguments of FETCH (RFC 9051 6.4.5). Private to front/imap. */
 
 #include "format/imap/section.h"
 #include "front/imap/parse/imap_parser.h"
@@ -8,11 +8,11 @@
 
 #define FETCH_ITEMS_MAX 100
 
-/* Where an item's answer comes from; each needs what stands before it. */
+/* The data that an item needs. Each level includes the earlier ones. */
 enum fetch_need {
 	FETCH_NEEDS_SNAPSHOT, /* memory */
 	FETCH_NEEDS_ROW,
-	FETCH_NEEDS_SUMMARY, /* what was printed when the message arrived */
+	FETCH_NEEDS_SUMMARY, /* precomputed when the message arrived */
 	FETCH_NEEDS_CONTENT,
 };
 
@@ -28,7 +28,7 @@ enum fetch_kind {
 	FETCH_ENVELOPE,
 	FETCH_BODY,
 	FETCH_BODYSTRUCTURE,
-	FETCH_SECTION, /* from here on they are made of content */
+	FETCH_SECTION, /* this and the later kinds need the content */
 	FETCH_BINARY,
 	FETCH_BINARY_SIZE,
 	FETCH_PREVIEW,
@@ -37,16 +37,16 @@ enum fetch_kind {
 
 struct fetch_item {
 	enum fetch_kind kind;
-	struct slice label; /* as it is answered; of a section without its `<origin>` */
+	struct slice label; /* its name in the response; for a section, without `<origin>` */
 	struct section section;
 	bool has_partial;
 	uint32_t offset, length;
-	bool is_lazy; /* of a PREVIEW or SNIPPET: only if it costs little */
+	bool is_lazy; /* LAZY: a PREVIEW or SNIPPET only if it is cheap */
 };
 
 struct fetch_request {
 	struct imap_sequence messages;
-	struct fetch_item *items; /* FETCH_ITEMS_MAX of room */
+	struct fetch_item *items; /* has room for FETCH_ITEMS_MAX */
 	size_t item_count;
 	enum fetch_need need;
 	bool sets_seen;
@@ -61,15 +61,15 @@ struct fetch_request {
 MUST_CHECK struct error *imap_fetch_parse(
 	struct op *op, struct imap_args *args, struct fetch_request *ret_request);
 
-/* The items alone, "(UID FLAGS)": for whoever fetches without the command. */
+/* Parses just an item list, such as "(UID FLAGS)", for NOTIFY and search updates. */
 MUST_CHECK struct error *imap_fetch_items(
 	struct op *op, struct imap_args *args, struct fetch_request *ret_request);
 
-/* The same, kept as text: for whoever fetches again and again. */
+/* Validates an item list and returns its text, for callers that store it. */
 MUST_CHECK struct error *imap_fetch_items_text(
 	struct op *op, struct imap_args *args, struct slice *ret_items);
 
-/* What stands between the brackets of BODY[…], and the bracket behind it. */
+/* Parses the section inside BODY[…], and the closing bracket. */
 MUST_CHECK struct error *imap_section(
 	struct op *op, struct imap_args *args, struct section *ret_section);
 
@@ -77,15 +77,15 @@ MUST_CHECK struct error *imap_section(
 
 struct imap_session;
 
-/* A message as FETCH reads it: from memory first, from the store when an item needs it. */
+/* One message of a FETCH. Its data is read from the store only when an item needs it. */
 struct fetch_message {
 	const struct snapshot *snapshot;
 	struct snapshot_message at;
 	uint32_t sequence;
 	const struct message *row; /* NULL if no item needs it */
-	bool seen_changed;         /* by this command: the client is told */
+	bool seen_changed;         /* this command set \Seen, so FLAGS is reported */
 	bool may_leave_backlog;    /* the caller has further steps: imap_backlog.h */
-	/* Out: it failed since BINARY was asked of a part whose transfer encoding is not known. */
+	/* Result: BINARY failed because the part's transfer encoding is unknown. */
 	bool has_unknown_encoding;
 };
 

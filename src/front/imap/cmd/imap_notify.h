@@ -1,18 +1,18 @@
 #pragma once
 
-/* What a client wants to hear of without asking (RFC 5465). Included only inside front/imap. */
+/* NOTIFY (RFC 5465): the events that a client wants reported unsolicited. Private to front/imap. */
 
 #include "front/imap/parse/imap_parser.h"
 #include "mail/store/mailbox.h"
 
 #define NOTIFY_GROUPS_MAX 20
-/* Of all groups together. */
+/* The limit on mailbox names in all groups together. */
 #define NOTIFY_NAMES_MAX 1000
-/* More would be looked through at each change of the account. */
+/* Every change of the account scans the matching mailboxes, so their number is limited. */
 #define NOTIFY_MAILBOXES_MAX 2000
-/* Other users whose mailboxes are meant: each is looked at too. */
+/* The limit on other users with matching mailboxes, since each account is read too. */
 #define NOTIFY_OTHERS_MAX 100
-/* New messages of which items are told by themselves. */
+/* The limit on new messages whose FETCH items are sent unsolicited. */
 #define NOTIFY_ADDED_MAX 500
 
 enum notify_filter {
@@ -41,7 +41,7 @@ struct notify_group {
 	unsigned events;     /* 0: NONE */
 	struct slice *paths; /* of SUBTREE and MAILBOXES */
 	size_t path_count;
-	struct slice items; /* what FETCH would be asked for of each new message; empty: nothing */
+	struct slice items; /* the FETCH items for each new message; may be empty */
 };
 
 struct notify_request {
@@ -51,7 +51,7 @@ struct notify_request {
 	size_t name_count;
 };
 
-/* From the space before SET or NONE to the end. */
+/* Parses from the space before SET or NONE to the end of the command. */
 MUST_CHECK struct error *imap_notify_parse(
 	struct op *op, struct imap_args *args, struct notify_request *ret_request);
 
@@ -60,35 +60,37 @@ MUST_CHECK struct error *imap_notify_parse(
 struct imap_session;
 struct imap_notify;
 
-/* Nothing is told any more. */
+/* Ends all notifications. */
 void imap_notify_end(struct imap_session *session);
 void imap_notify_free(struct imap_notify *notify);
 
-/* Is anything told of this other user's mailboxes? */
+/* Does NOTIFY cover any mailbox of this other account? */
 bool imap_notify_watches(const struct imap_session *session, struct account_id account);
 
-/* Is the selected mailbox's news told at once? *ret_may_expunge: expunges too. */
+/* Are the selected mailbox's changes reported immediately? *ret_may_expunge: expunges too. */
 bool imap_notify_reports_selected(const struct imap_session *session, bool *ret_may_expunge);
 
-/* Has the client said that it wants none of them? Then IDLE has none either (RFC 5465 4). */
+/* Has the client asked for no events of the selected mailbox? Then IDLE reports none either (RFC
+ * 5465 4). */
 bool imap_notify_silences_idle(const struct imap_session *session);
 
-/* FETCH lines of messages that are new in a snapshot: with what NOTIFY asked for, if it did, or
- * with these items, kept as text. */
+/* Write FETCH responses for messages that are new in a snapshot. The first uses the items that
+ * NOTIFY asked for, if any; the second takes an item list as text. */
 void imap_notify_added(struct op *op, struct imap_session *session, const struct snapshot *now,
 	const struct uid_set *added);
 void imap_notify_fetch(struct op *op, struct imap_session *session, const struct snapshot *now,
 	const struct uid_set *added, struct slice items);
 
-/* The selected mailbox, still there, becomes one of the others: what the client has not heard of it
- * yet is told as theirs is, when imap_notify_report is called. */
+/* Call it when an existing mailbox is deselected. imap_notify_report then reports its unreported
+ * changes as for any other mailbox. */
 void imap_notify_leave(struct imap_session *session);
 bool imap_notify_has_left(const struct imap_session *session);
 
-/* Is anything told of changed metadata; and of that of this mailbox, or (NULL) of the server's? */
+/* Does NOTIFY cover metadata at all? Does it cover that of this mailbox, or for NULL that of the
+ * server? */
 bool imap_notify_wants_metadata(const struct imap_session *session);
 bool imap_notify_means_metadata(
 	const struct imap_session *session, const struct mailbox_status *status);
 
-/* What has become of other mailboxes. */
+/* Reports the changes of mailboxes other than the selected one. */
 MUST_CHECK struct error *imap_notify_report(struct op *op, struct imap_session *session);

@@ -32,24 +32,24 @@ enum search_return {
 
 struct search_request {
 	struct search_node *root; /* SEARCH_AND */
-	bool is_extended;         /* RETURN was said */
+	bool is_extended;         /* the command has RETURN */
 	unsigned returns;
 	struct query_page page; /* of PARTIAL */
 	bool uses_modseq;
-	bool has_fuzzy;      /* some key is searched for by FUZZY */
-	unsigned fuzzy_keys; /* that the key being read is within */
-	bool has_charset;    /* it was said */
+	bool has_fuzzy;      /* some key has FUZZY */
+	unsigned fuzzy_keys; /* FUZZY keys enclosing the one being parsed */
+	bool has_charset;    /* the command has CHARSET */
 	struct slice charset;
-	struct slice keys;  /* as they were written */
-	struct slice items; /* of UPDATE, to be fetched of new messages (RFC 5465 7) */
+	struct slice keys;  /* the keys' original text */
+	struct slice items; /* with UPDATE: the FETCH items for new matches (RFC 5465 7) */
 	size_t node_count;
 };
 
 MUST_CHECK struct error *imap_search_parse(
 	struct op *op, struct imap_args *args, struct search_request *ret_request);
 
-/* Its parts, for commands that search too. "RETURN" and "CHARSET" have been taken; each takes the
- * space behind it. */
+/* Parsers of SEARCH's parts, for SORT and THREAD. The caller has consumed the word "RETURN" or
+ * "CHARSET", and each of those parsers consumes the trailing space. */
 MUST_CHECK struct error *imap_search_take_returns(
 	struct op *op, struct imap_args *args, struct search_request *request);
 MUST_CHECK struct error *imap_search_take_charset(
@@ -59,13 +59,13 @@ MUST_CHECK struct error *imap_search_parse_keys(
 
 /* ---- imap_search.c ---- */
 
-/* RFC 5182 2.1, RFC 7162 3.1.10, RFC 9394 3.2: with MIN, MAX and PARTIAL alone, what these name is
- * saved, and theirs is the mod-sequence; with ALL and COUNT every message's. */
+/* Do SAVE and MODSEQ refer to all matches? With only MIN, MAX and PARTIAL they refer to the
+ * messages that those return (RFC 5182 2.1, RFC 7162 3.1.10, RFC 9394 3.2). */
 bool imap_search_tells_of_all(unsigned returns);
 
 struct imap_session;
 
-/* A search under way: in the operation's arena, from step to step. */
+/* A search in progress. It lives in the operation's arena across steps. */
 struct search_run {
 	const struct search_request *request;
 	struct query_run query;
@@ -75,14 +75,14 @@ struct search_run {
 /* The selected mailbox, as query/ needs it. */
 struct query_scope imap_query_scope(const struct imap_session *session);
 
-/* Borrows the request, which was parsed. */
+/* Borrows the parsed request. */
 MUST_CHECK struct error *imap_search_begin(struct op *op, struct imap_session *session,
 	struct imap_args *args, struct search_request *request, struct search_run *ret_run);
 
-/* As much as fits into one step. *ret_more: call again. */
+/* Searches for one step. *ret_more: call again. */
 MUST_CHECK struct error *imap_search_run(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct search_run *run, bool *ret_more);
 
-/* RFC 5182 2.1: one that fails saves nothing, and what was saved is gone. */
+/* RFC 5182 2.1: a failed search with SAVE empties the saved result. */
 void imap_search_failed(struct op *op, struct imap_session *session, const struct imap_args *args,
 	const struct search_request *request);

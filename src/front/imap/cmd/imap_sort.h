@@ -1,8 +1,6 @@
 #pragma once
 
-/* SORT and THREAD (RFC 5256, RFC 5957, RFC 5267, RFC 6203): what is wanted. Included only inside
- * front/imap.
- */
+/* Arguments of SORT and THREAD (RFC 5256, RFC 5957, RFC 5267, RFC 6203). Private to front/imap. */
 
 #include "front/imap/cmd/imap_search.h"
 #include "search/query/order.h"
