@@ -43,7 +43,7 @@ static void what_is_packed_is_unpacked_at_once(void **state)
 }
 
 /* zlib still holds output after it has consumed all input. */
-static void much_comes_by_the_piece(void **state)
+static void large_input_is_inflated_in_pieces(void **state)
 {
 	struct both *both = *state;
 	size_t len = MIB(3) + 5, got = 0;
@@ -116,7 +116,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(what_is_packed_is_unpacked_at_once, begin, end),
-		cmocka_unit_test_setup_teardown(much_comes_by_the_piece, begin, end),
+		cmocka_unit_test_setup_teardown(large_input_is_inflated_in_pieces, begin, end),
 		cmocka_unit_test_setup_teardown(one_byte_after_the_other, begin, end),
 		cmocka_unit_test_setup_teardown(it_ends_where_the_client_flushed, begin, end),
 		cmocka_unit_test_setup_teardown(rubbish_breaks_it_for_good, begin, end),

@@ -104,7 +104,7 @@ static void forget_if_quiet(const struct peer_address *address, struct peer *pee
 }
 
 /* The map must not change during iteration, so keys are collected first, a batch at a time. */
-static void forget_the_quiet(bool failures_too)
+static void forget_idle_peers(bool failures_too)
 {
 	uint64_t now_ns = clock_monotonic_ns();
 	struct peer_address found[64];
@@ -150,9 +150,9 @@ uint64_t peer_failed(const struct peer_address *address)
 {
 	AUTO_LOCK(&lock);
 	if (peers.count > REMEMBERED_MAX)
-		forget_the_quiet(false);
+		forget_idle_peers(false);
 	if (peers.count > REMEMBERED_MAX)
-		forget_the_quiet(true);
+		forget_idle_peers(true);
 	struct peer *peer = peer_get(address);
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns - peer->last_failure_ns > FORGET_AFTER_NS)

@@ -321,7 +321,7 @@ static struct error *finish(
 	/* RFC 7162 3.2: the command may have returned higher MODSEQs than those of unreported
 	 * changes. */
 	if (imap->state == IMAP_SELECTED && imap->has_condstore &&
-		(imap->view->is_behind || imap->view->flags_told_to))
+		(imap->view->is_behind || imap->view->flags_reported_to))
 		imap_write_highest_modseq(imap, "Some changes are not yet reported");
 	return NULL;
 }
@@ -352,10 +352,10 @@ static void answer(struct op *op, struct imap_session *imap, const struct imap_c
 		/* Only a read-only command fails with its update. A change has been committed, and
 		 * a client that got NO would repeat it and duplicate its mail. An IDLE has begun
 		 * regardless, and responds when it ends. */
-		if (!err && !leaves && (row->flags & IMAP_ONLY_SHOWS))
+		if (!err && !leaves && (row->flags & IMAP_IS_READ_ONLY))
 			err = sync_err;
 	}
-	imap_limit_tell(op, imap, args, !err);
+	imap_limit_report(op, imap, args, !err);
 	if (err) {
 		metric_add(&imap_failures, 1);
 		fail(op, imap, row, args, err);
@@ -368,7 +368,7 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 	const struct imap_command *row, struct imap_args *args)
 {
 	args->wants_more = false;
-	op->allows_stale_read = row->flags & IMAP_ONLY_SHOWS;
+	op->allows_stale_read = row->flags & IMAP_IS_READ_ONLY;
 	op->accepts_cached_head = false;
 	op->refuses_copies = imap_refuses_copies();
 	struct error *err = row->handler(op, imap, args);

@@ -60,7 +60,7 @@ const char *imap_explain_refusal(struct op *op, struct imap_session *session,
 {
 	struct principal who = imap_principal(session);
 	bool is_for_selected = row->states == IMAP_SELECTED, is_away;
-	if (err->kind != ERR_UNAVAILABLE || row->flags & IMAP_ONLY_SHOWS ||
+	if (err->kind != ERR_UNAVAILABLE || row->flags & IMAP_IS_READ_ONLY ||
 		session->state == IMAP_NOT_AUTHED)
 		return NULL;
 	if (is_for_selected && session->selected.is_home_away)

@@ -56,7 +56,7 @@ struct error *imap_limit_check(
 		op, args, imap_message_limit, uids ? lowest_kept(uids, imap_message_limit) : 0);
 }
 
-void imap_limit_tell(
+void imap_limit_report(
 	struct op *op, struct imap_session *session, struct imap_args *args, bool is_ok)
 {
 	if (!args->limited_to)

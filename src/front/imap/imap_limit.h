@@ -23,5 +23,5 @@ MUST_CHECK struct error *imap_limit_refuse(
 	struct op *op, struct imap_args *args, uint64_t most, uint32_t lowest);
 
 /* Reports how far a limited command got, before or in the tagged response. */
-void imap_limit_tell(
+void imap_limit_report(
 	struct op *op, struct imap_session *session, struct imap_args *args, bool is_ok);

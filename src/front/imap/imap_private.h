@@ -35,8 +35,8 @@ struct imap_session {
 
 	/* Extensions that the client has enabled, for the rest of the session (RFC 5161). */
 	bool has_condstore, has_qresync, has_rev2, has_utf8, has_uidonly, has_metadata;
-	uint64_t metadata_told; /* metadata changes are reported up to this MODSEQ */
-	uint64_t metadata_own;  /* the client's own change, which is not reported */
+	uint64_t metadata_reported; /* metadata changes are reported up to this MODSEQ */
+	uint64_t metadata_own;      /* the client's own change, which is not reported */
 
 	/* The tag of an IDLE or a SASL exchange in progress. On the heap. */
 	struct slice dialog_tag;

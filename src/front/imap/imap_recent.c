@@ -24,9 +24,9 @@ void imap_recent_write(struct imap_session *session, const struct snapshot *now,
 {
 	struct imap_view *view = session->view;
 	uint32_t count = imap_view_count_recent(view, now);
-	if (session->has_rev2 || (if_changed && count == view->recent_told))
+	if (session->has_rev2 || (if_changed && count == view->recent_reported))
 		return;
-	view->recent_told = count;
+	view->recent_reported = count;
 	buf_printf(session->out, "* %u RECENT\r\n", count);
 }
 

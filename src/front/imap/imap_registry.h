@@ -24,7 +24,7 @@ enum imap_command_flag {
 	IMAP_TRIES_SIGN_IN = 1 << 4,
 	IMAP_NO_UPDATE = 1 << 5,      /* no updates follow it: it deselects, or reads nothing */
 	IMAP_ENDS_BY_ITSELF = 1 << 6, /* the handler writes the tagged response */
-	IMAP_ONLY_SHOWS = 1 << 7,     /* it is read-only, so it allows stale reads */
+	IMAP_IS_READ_ONLY = 1 << 7,   /* it is read-only, so it allows stale reads */
 	IMAP_LEAVES = 1 << 8,         /* a logout, which cancels running searches */
 	IMAP_ADDS_MESSAGES = 1 << 9,  /* a retry after it was applied would store them twice */
 };

@@ -126,16 +126,16 @@ static void hold_back(
 {
 	struct uid_cursor cursor = {0};
 	uint32_t uid;
-	while (!view->flags_told_to && uid_cursor_next(changed, &cursor, &uid))
+	while (!view->flags_reported_to && uid_cursor_next(changed, &cursor, &uid))
 		if (!told || !uid_set_contains(told, uid))
-			view->flags_told_to = snapshot_highest_modseq(view->shown);
+			view->flags_reported_to = snapshot_highest_modseq(view->shown);
 }
 
 void imap_report_held_back(struct imap_session *session)
 {
 	const struct snapshot *shown = session->view->shown;
-	uint64_t from = session->view->flags_told_to;
-	session->view->flags_told_to = 0;
+	uint64_t from = session->view->flags_reported_to;
+	session->view->flags_reported_to = 0;
 	for (uint32_t i = 0; from && i < snapshot_count(shown); i++) {
 		struct snapshot_message message = snapshot_at(shown, i);
 		if (message.modseq > from)
@@ -201,7 +201,7 @@ static void tell(struct op *op, struct imap_session *session, const struct snaps
 }
 
 /* RFC 5465 6.2: with SELECTED-DELAYED, only the expunges are deferred. */
-static void tell_all_but_expunges(struct op *op, struct imap_session *session,
+static void report_all_but_expunges(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct snapshot_difference *difference,
 	const struct uid_set *told)
 {
@@ -242,7 +242,7 @@ void imap_sync_to(struct op *op, struct imap_session *session, struct snapshot *
 	/* Otherwise all changes wait with the expunge, because the view moves as a whole. */
 	bool tells_expunges;
 	if (imap_notify_reports_selected(session, &tells_expunges) && !tells_expunges)
-		tell_all_but_expunges(op, session, takes, &difference, told);
+		report_all_but_expunges(op, session, takes, &difference, told);
 	snapshot_unref(takes);
 }
 

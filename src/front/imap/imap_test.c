@@ -191,7 +191,7 @@ static void then_it_is_done(struct world *w, const char *command)
 		fail_msg("%s: %s", command, w->heard);
 }
 
-static void what_is_done_is_not_refused_for_want_of_its_news(void **state)
+static void a_committed_command_succeeds_if_its_update_fails(void **state)
 {
 	struct world *w = *state;
 	assert_true(when_asked(w, "APPEND INBOX {1+}\r\nA"));
@@ -297,7 +297,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
-			what_is_done_is_not_refused_for_want_of_its_news, set_up, tear_down),
+			a_committed_command_succeeds_if_its_update_fails, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			an_uncertain_outcome_closes_the_session_without_a_tagged_reply, set_up,
 			tear_down),

@@ -27,7 +27,8 @@ void imap_view_move(struct imap_view *view, struct snapshot *takes)
 
 uint64_t imap_view_modseq(const struct imap_view *view)
 {
-	return view->flags_told_to ? view->flags_told_to : snapshot_highest_modseq(view->shown);
+	return view->flags_reported_to ? view->flags_reported_to
+				       : snapshot_highest_modseq(view->shown);
 }
 
 uint32_t imap_view_sequence(const struct imap_view *view, uint32_t uid)

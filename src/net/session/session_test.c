@@ -468,7 +468,7 @@ static void a_slow_reader_pauses_its_command_and_nobody_else(void **state)
 }
 
 /* The responses are small, but there are very many. */
-static void who_does_not_read_gets_no_more_answers(void **state)
+static void a_client_that_does_not_read_is_paused(void **state)
 {
 	(void)state;
 	enum { COMMANDS = 40000 };
@@ -497,7 +497,7 @@ static void who_does_not_read_gets_no_more_answers(void **state)
 }
 
 /* A logout that was pipelined expects the earlier responses, however late it is framed. */
-static void a_farewell_that_had_to_wait_is_not_late(void **state)
+static void a_pipelined_logout_cancels_nothing(void **state)
 {
 	(void)state;
 	set("session.pipeline_commands", "3");
@@ -595,7 +595,7 @@ static void what_came_before_the_handshake_is_forgotten(void **state)
 }
 
 /* RFC 9266: both ends derive the same binding, in both versions of TLS. */
-static void both_ends_know_the_line_by_the_same_binding(void **state)
+static void both_ends_derive_the_same_channel_binding(void **state)
 {
 	(void)state;
 	for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
@@ -679,7 +679,7 @@ static void a_half_closed_client_still_gets_its_answers(void **state)
 	hear_end(fd);
 }
 
-static void an_accounts_sessions_end_with_those_about_to_be_its(void **state)
+static void disconnecting_an_account_ends_logins_in_progress(void **state)
 {
 	(void)state;
 	int working = client(), late = client();
@@ -766,19 +766,19 @@ int main(void)
 		SERVED(what_came_together_is_read_together),
 		SERVED(a_big_body_goes_through_a_file_unharmed),
 		SERVED(a_slow_reader_pauses_its_command_and_nobody_else),
-		SERVED(who_does_not_read_gets_no_more_answers),
-		SERVED(a_farewell_that_had_to_wait_is_not_late),
+		SERVED(a_client_that_does_not_read_is_paused),
+		SERVED(a_pipelined_logout_cancels_nothing),
 		SERVED(an_expected_line_goes_to_its_own_handler),
 		SERVED(a_woken_session_speaks_by_itself_once),
 		SERVED(the_first_and_the_last_watch_of_a_key_are_told),
 		SERVED(what_came_before_the_handshake_is_forgotten),
-		SERVED(both_ends_know_the_line_by_the_same_binding),
+		SERVED(both_ends_derive_the_same_channel_binding),
 		SERVED(wrong_passwords_wait_longer_each_time),
 		SERVED(a_silent_client_is_told_and_closed),
 		SERVED(an_endless_line_is_refused),
 		SERVED(connections_past_the_limit_are_told_so),
 		SERVED(a_half_closed_client_still_gets_its_answers),
-		SERVED(an_accounts_sessions_end_with_those_about_to_be_its),
+		SERVED(disconnecting_an_account_ends_logins_in_progress),
 		SERVED(a_stopping_server_says_bye),
 		SERVED(many_clients_at_once_each_get_their_own),
 	};

@@ -136,7 +136,8 @@ void imap_enable_utf8(struct imap_session *session)
 void imap_enable_metadata(struct imap_session *session)
 {
 	if (!session->has_metadata)
-		session->metadata_told = MAX_OF(session->metadata_told, clock_realtime_us());
+		session->metadata_reported =
+			MAX_OF(session->metadata_reported, clock_realtime_us());
 	session->has_metadata = true;
 }
 

@@ -55,7 +55,7 @@ static bool may_know_uids(const struct imap_found *target)
 }
 
 /* Sends progress responses during a long COPY or MOVE, which runs as a single step. */
-struct telling {
+struct reporter {
 	struct op_progress watcher;
 	struct imap_session *session;
 	const struct imap_args *args;
@@ -63,11 +63,11 @@ struct telling {
 	uint64_t goal;
 };
 
-static void tell_part(struct op_progress *watcher, uint64_t done)
+static void report_progress(struct op_progress *watcher, uint64_t done)
 {
-	struct telling *telling = (struct telling *)watcher;
-	struct imap_session *session = telling->session;
-	imap_progress_report(session, telling->args, &telling->progress, done, telling->goal);
+	struct reporter *reporter = (struct reporter *)watcher;
+	struct imap_session *session = reporter->session;
+	imap_progress_report(session, reporter->args, &reporter->progress, done, reporter->goal);
 	session_flush(session->session);
 }
 
@@ -75,12 +75,12 @@ static struct error *copy_or_move(struct op *op, struct imap_session *session,
 	const struct imap_args *args, const struct uid_set *uids, const struct imap_found *target,
 	enum access_copy_kind kind, struct copy_result *result)
 {
-	struct telling telling = {.watcher.part_done = tell_part,
+	struct reporter reporter = {.watcher.part_done = report_progress,
 		.session = session,
 		.args = args,
 		.goal = uid_set_size(uids)};
-	imap_progress_begin(&telling.progress);
-	op->watcher = &telling.watcher;
+	imap_progress_begin(&reporter.progress);
+	op->watcher = &reporter.watcher;
 	struct error *err = access_copy(op, imap_principal(session), &session->selected, uids,
 		&target->access, kind, result);
 	op->watcher = NULL;
@@ -126,7 +126,7 @@ IMAP_HANDLER(imap_copy)
 }
 
 /* RFC 6851 4.4: HIGHESTMODSEQ follows the EXPUNGE responses, also after a partial move. */
-static void tell_modseq(struct op *op, struct imap_session *session)
+static void report_modseq(struct op *op, struct imap_session *session)
 {
 	if (session->has_condstore && imap_sync_done(op, session))
 		imap_write_highest_modseq(session, "Moved");
@@ -152,7 +152,7 @@ IMAP_HANDLER(imap_move)
 		buf_printf(session->out, "* OK [" SLICE_FMT "] Moved\r\n", SLICE_ARG(code));
 	}
 	if (result.count)
-		tell_modseq(op, session);
+		report_modseq(op, session);
 	TRY(note_quota(args, err));
 	return check_all(op, args, &copy, result.count);
 }

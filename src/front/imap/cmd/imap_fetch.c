@@ -6,24 +6,24 @@
 #include "format/list_fields.h"
 #include "mail/store/messages/details.h"
 
-/* Rows are read by the page; the output is looked at behind each message. */
+/* Rows are read this many at a time. The output limit is checked after each message. */
 #define PAGE_SIZE 64
-/* So many messages without a row are looked at once more. */
+/* At most this many messages without a row are checked by check_rowless. */
 #define ROWLESS_MAX 16
 
 struct fetch {
 	struct fetch_request request;
-	struct uid_set uids;           /* what is to be answered */
-	struct uid_set seen;           /* what this command has made \Seen */
-	struct uid_cursor cursor;      /* behind what is done */
+	struct uid_set uids;           /* the messages to return */
+	struct uid_set seen;           /* those on which this command has set \Seen */
+	struct uid_cursor cursor;      /* the position after the last finished message */
 	uint32_t next;                 /* UIDs below are done */
-	uint32_t read_ahead_to;        /* the last UID whose content was asked for early */
+	uint32_t read_ahead_to;        /* the last UID whose content was read ahead */
 	bool reads_each;               /* the content of every message is needed */
-	bool misses_some;              /* sequence numbers of messages that are gone */
-	bool has_unknown_encoding;     /* BINARY was asked of a part that has one */
-	uint32_t rowless[ROWLESS_MAX]; /* UIDs in the snapshot, of which no row was found */
+	bool misses_some;              /* a sequence number names an expunged message */
+	bool has_unknown_encoding;     /* BINARY met an unknown transfer encoding */
+	uint32_t rowless[ROWLESS_MAX]; /* UIDs for which no row was found */
 	size_t rowless_count;
-	/* Of the first message that is damaged, and how many are. */
+	/* The error of the first damaged message, and the number of such messages. */
 	struct error *damage;
 	size_t damaged_count;
 };
@@ -40,7 +40,7 @@ static void add_changed(const struct snapshot *now, const struct fetch_request *
 			uid_set_add(uids, uid);
 }
 
-/* Of what the set names, the page alone (RFC 9394 3.3); CHANGEDSINCE chooses among that (3.4). */
+/* Reduces the set to the PARTIAL range (RFC 9394 3.3). CHANGEDSINCE applies afterwards (3.4). */
 static void keep_page(struct op *op, const struct query_page *page, struct uid_set *uids)
 {
 	struct uid_set kept;
@@ -55,7 +55,8 @@ static void keep_page(struct op *op, const struct query_page *page, struct uid_s
 	*uids = kept;
 }
 
-/* A message that the view shows still is told of when the view moves, and not twice. */
+/* Removes the UIDs that the view still shows. Their expunge is reported when the view moves, and
+ * must not be reported twice. */
 static void leave_out_shown(struct arena *arena, const struct snapshot *shown,
 	const struct uid_set *uids, struct uid_set *ret_rest)
 {
@@ -76,7 +77,7 @@ static void leave_out_shown(struct arena *arena, const struct snapshot *shown,
 	}
 }
 
-/* "VANISHED (EARLIER)" for UIDs asked about that are there no more. */
+/* Writes "VANISHED (EARLIER)" for the requested UIDs that were expunged. */
 static struct error *write_vanished(struct op *op, struct imap_session *session,
 	const struct fetch_request *request, struct snapshot *now)
 {
@@ -123,7 +124,7 @@ static struct error *choose_messages(struct op *op, struct imap_session *session
 	return NULL;
 }
 
-/* Reading a body without PEEK makes it \Seen: one commit for the whole command. */
+/* Sets \Seen for a fetch without PEEK, in one change for the whole command. */
 static struct error *set_seen(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct fetch *fetch)
 {
@@ -150,7 +151,7 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 		OP_MODE(op, allows_stale_read, false);
 		err = access_change_flags(op, who, &session->selected, &unseen, &change, &result);
 	}
-	/* Refused, so certainly not set: what can be read is read all the same. */
+	/* The flag was certainly not set. Return the mail anyway, since it can be read. */
 	if (err && err->kind == ERR_UNAVAILABLE)
 		return NULL;
 	/* A cut has just begun. If the flag was set, a later update reports it. */
@@ -161,9 +162,10 @@ static struct error *set_seen(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* Does it name messages that the client has heard of, one by one, and ask for what never changes of
- * them? With a `*`, or beyond the last, there may be news. */
-static bool wants_news(const struct imap_session *session, const struct fetch_request *request)
+/* Does the command need the account's current state? It does not if it asks only for immutable data
+ * of messages that are in the view. A `*`, or a number beyond the view, may match new messages. */
+static bool needs_current_state(
+	const struct imap_session *session, const struct fetch_request *request)
 {
 	const struct imap_sequence *messages = &request->messages;
 	const struct snapshot *shown = session->view->shown;
@@ -189,7 +191,7 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 		return imap_bad(op, args, "Enable QRESYNC first");
 	if (fetch->request.has_changed_since || fetch->request.wants_modseq)
 		imap_enable_condstore(session);
-	op->accepts_cached_head = !wants_news(session, &fetch->request);
+	op->accepts_cached_head = !needs_current_state(session, &fetch->request);
 	TRY(imap_selected_snapshot(op, session, &now));
 	struct error *err = choose_messages(op, session, args, now, fetch);
 	if (!err && fetch->request.sets_seen &&
@@ -229,7 +231,8 @@ static struct error *write_one(struct op *op, struct imap_session *session,
 		.sequence = imap_view_sequence(session->view, uid),
 		.seen_changed = uid_set_contains(&fetch->seen, uid)};
 	uint32_t position;
-	/* To this client it is there until it is told otherwise (RFC 2180 4.1.1). */
+	/* An expunged message exists for this client until its expunge is reported (RFC 2180
+	 * 4.1.1). */
 	if (!snapshot_find(now, uid, &position, &message.at)) {
 		message.snapshot = session->view->shown;
 		snapshot_find(message.snapshot, uid, &position, &message.at);
@@ -240,15 +243,15 @@ static struct error *write_one(struct op *op, struct imap_session *session,
 	if (is_there)
 		err = imap_fetch_write(op, session, &fetch->request, &message);
 	fetch->has_unknown_encoding = message.has_unknown_encoding;
-	/* Its content is kept for a time only. */
+	/* The content of an expunged message may have been collected. */
 	if (!is_there || (err && err->kind == ERR_NOT_FOUND && row && row->is_expunged)) {
-		/* The log tells of it no more, or its row is lost. */
+		/* Either it was expunged too long ago for the log, or its row is lost. */
 		if (!row && fetch->rowless_count < ROWLESS_MAX)
 			fetch->rowless[fetch->rowless_count++] = uid;
 		fetch->misses_some = fetch->misses_some || !fetch->request.by_uid;
 		return NULL;
 	}
-	/* Those behind it are to be had all the same. */
+	/* A damaged message must not keep the client from the ones after it. */
 	if (err && err->kind == ERR_CORRUPT) {
 		err = op_release(op, mark, err);
 		fetch->damage = fetch->damage ? fetch->damage : err;
@@ -260,7 +263,7 @@ static struct error *write_one(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* Rows of a page: of what is there, and of what is gone and still shown. */
+/* Reads a page's rows, including those of expunged messages that the view still shows. */
 static struct error *read_rows(struct op *op, struct imap_session *session,
 	const struct snapshot *now, const struct uid_set *page, struct message **ret_rows,
 	size_t *ret_count)
@@ -273,7 +276,7 @@ static struct error *read_rows(struct op *op, struct imap_session *session,
 		session->selected.id, &there, ret_rows, ret_count));
 	if (*ret_count == uid_set_size(page))
 		return NULL;
-	/* Rows are newer than the snapshot: more may have gone since. */
+	/* The rows are newer than the snapshot, so more messages may have been expunged since. */
 	struct uid_cursor cursor = {0};
 	for (uint32_t uid; uid_cursor_next(&there, &cursor, &uid);)
 		if (!find_row(*ret_rows, *ret_count, uid))
@@ -311,7 +314,7 @@ static bool reads_summaries(const struct fetch_request *request)
 	return false;
 }
 
-/* `rows`: of the next message, and those behind it. */
+/* `rows` starts at the next message to write. */
 static struct error *read_ahead(struct op *op, struct imap_session *session, struct fetch *fetch,
 	const struct message *rows, size_t count)
 {
@@ -322,7 +325,7 @@ static struct error *read_ahead(struct op *op, struct imap_session *session, str
 	return NULL;
 }
 
-/* Answers a page; *ret_more when there is more to come. */
+/* Writes the responses for one page. *ret_more: more pages follow. */
 static struct error *write_page(struct op *op, struct imap_session *session,
 	const struct snapshot *now, struct fetch *fetch, bool *ret_more)
 {
@@ -354,8 +357,8 @@ static struct error *write_page(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-/* Messages of which the client has heard the flags as they are in this step's snapshot. */
-static void told_since(
+/* Returns the messages whose flags this step has reported, as of its snapshot. */
+static void reported_in_step(
 	struct op *op, const struct fetch *fetch, uint32_t from, struct uid_set *ret_told)
 {
 	struct uid_set step;
@@ -387,14 +390,14 @@ static struct error *write_pages(
 			more && (session->backlog || session_output_is_full(session->session) ||
 					clock_monotonic_ns() > until_ns);
 	}
-	told_since(op, fetch, from, &told);
+	reported_in_step(op, fetch, from, &told);
 	imap_sync_to(op, session, now, args->is_uid, &told);
 	return err;
 }
 
-/* Messages that are still there, and could not be told of: that is said, and not that they are
- * gone.
- */
+/* Checks the UIDs for which FETCH found no row. If one is still in the current snapshot, it was not
+ * expunged and its row is lost. That is ERR_CORRUPT, so that the client is not told
+ * EXPUNGEISSUED. */
 static struct error *check_rowless(
 	struct op *op, struct imap_session *session, const struct fetch *fetch)
 {

@@ -8,7 +8,7 @@
 #include "format/list_fields.h"
 #include "front/imap/imap_backlog.h"
 
-/* What has been read of a message so far. */
+/* The parts of one message that have been read so far. */
 struct content {
 	struct fetch_message *message;
 	bool has_summary;
@@ -76,7 +76,7 @@ static const struct mime_part *scan(struct op *op, struct content *content)
 	return content->root;
 }
 
-/* A section of the whole message, for which no part need be found. */
+/* Locates a section of the message as a whole, which needs no MIME scan. */
 static struct error *locate_whole(struct op *op, struct imap_session *session,
 	struct content *content, const struct section *section, struct slice *ret_bytes)
 {
@@ -283,9 +283,9 @@ static void write_date(struct buf *out, struct slice name, uint64_t us)
 	buf_append_char(out, '"');
 }
 
-/* A text stands at the start of most mails: of a large one that is looked at first. */
+/* Most messages begin with their text, so the preview is tried on this prefix first. */
 #define PREVIEW_LEAD_BYTES KIB(256)
-/* What is made at once for those who want only what costs little. */
+/* The largest message for which a LAZY preview is made on demand. */
 #define PREVIEW_LAZY_BYTES KIB(64)
 
 /* For a message whose summary has no preview. */
@@ -324,7 +324,7 @@ static struct error *write_preview_text(struct op *op, struct imap_session *sess
 	return NULL;
 }
 
-/* PREVIEW (RFC 8970), and SNIPPET, as its drafts called it. */
+/* PREVIEW (RFC 8970), and SNIPPET, its name in the drafts. */
 static struct error *write_preview(struct op *op, struct imap_session *session,
 	struct content *content, const struct fetch_item *item)
 {
@@ -355,7 +355,7 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 		write_date(out, SLICE("INTERNALDATE"), message->row->internal_date_us);
 		return NULL;
 	case FETCH_SAVEDATE:
-		/* Of what is gone it is not known (RFC 8514 4.2). */
+		/* It is unknown for an expunged message (RFC 8514 4.2). */
 		if (message->row->is_expunged)
 			buf_append(out, SLICE("SAVEDATE NIL"));
 		else
@@ -391,7 +391,7 @@ static struct error *write_item(struct op *op, struct imap_session *session,
 	}
 }
 
-/* What belongs to the answer although nobody asked. */
+/* Writes the items that the response must have although they were not requested. */
 static void write_unasked(struct imap_session *session, const struct fetch_request *request,
 	const struct fetch_message *message, bool by_uid, bool *first)
 {
@@ -415,8 +415,8 @@ static void write_unasked(struct imap_session *session, const struct fetch_reque
 	}
 }
 
-/* A line is made before it is sent. One that names a large text again and again would be as many
- * times as large. */
+/* A response is built in memory, so limit its size. Otherwise a client could request a large
+ * section many times in one command. */
 #define LINE_COPIES_MAX 4
 #define LINE_BESIDES_MAX MIB(4)
 
@@ -428,7 +428,7 @@ static struct error *write_all(struct op *op, struct imap_session *session,
 	uint64_t most = LINE_BESIDES_MAX;
 	if (request->need > FETCH_NEEDS_SNAPSHOT)
 		most += message->row->size * LINE_COPIES_MAX;
-	/* What has become \Seen is told as any change is. */
+	/* Setting \Seen is reported like any flag change. */
 	bool by_uid = message->seen_changed
 			      ? imap_names_uid(session, request->by_uid)
 			      : (request->by_uid || session->has_qresync) && !session->has_uidonly;
@@ -454,7 +454,7 @@ struct error *imap_fetch_write(struct op *op, struct imap_session *session,
 {
 	size_t start = session->out->len;
 	struct error *err = write_all(op, session, request, message);
-	/* Half a line must not be sent. */
+	/* Discard the partial response. */
 	if (err && message->may_leave_backlog)
 		imap_backlog_drop(session);
 	if (err)

@@ -71,7 +71,7 @@ IMAP_HANDLER(imap_delete)
 	TRY(parse_one(op, args, &path));
 	TRY(imap_find(op, session, path, ACCESS_DELETE, &found));
 	TRY(access_delete(op, imap_principal(session), &found.access, found.place.path));
-	/* Deleting the mailbox one stands in is leaving it. */
+	/* Deleting the selected mailbox deselects it. */
 	if (session->state == IMAP_SELECTED && ID_EQUAL(session->selected.id, found.status.id))
 		imap_leave_mailbox(session);
 	return NULL;

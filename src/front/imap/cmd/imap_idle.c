@@ -32,7 +32,7 @@ static enum step idle_done(struct op *op, struct session *session, struct comman
 	return imap->next_step;
 }
 
-/* IDLE (RFC 2177): updates come in `woken` until the client says DONE. */
+/* IDLE (RFC 2177). The `woken` step sends updates until the client says DONE. */
 IMAP_HANDLER(imap_idle)
 {
 	TRY(imap_end(op, args));
@@ -40,7 +40,8 @@ IMAP_HANDLER(imap_idle)
 	session->dialog_tag = slice_of(heap_cstr(args->tag), args->tag.len);
 	session->is_idle = true;
 	buf_append(session->out, SLICE("+ idling\r\n"));
-	/* Watching first: what changes behind the update that follows this step wakes us. */
+	/* Subscribe before the update that follows this step, so that no change falls between the
+	 * two. */
 	session_watch(session->session, ID_SLICE(session->account));
 	session_expect(session->session, IMAP_MODE_LINE, LANE_STORE, idle_done);
 	return NULL;

@@ -16,7 +16,7 @@ enum list_option {
 	LIST_SELECT_SUBSCRIBED = 1 << 0,
 	LIST_SELECT_SPECIAL_USE = 1 << 1,
 	LIST_RECURSIVE_MATCH = 1 << 2,
-	LIST_REMOTE = 1 << 3, /* there are none */
+	LIST_REMOTE = 1 << 3, /* accepted; we have no remote mailboxes */
 	LIST_RETURN_SUBSCRIBED = 1 << 4,
 	LIST_RETURN_CHILDREN = 1 << 5,
 	LIST_RETURN_SPECIAL_USE = 1 << 6,
@@ -28,7 +28,7 @@ enum list_option {
 };
 
 #define PATTERNS_MAX 100
-/* Of all patterns together: each byte may cost a walk over each name. */
+/* The limit on all patterns together, since matching costs their length times that of each name. */
 #define PATTERN_BYTES_MAX 4000
 
 struct list_request {
@@ -37,31 +37,31 @@ struct list_request {
 	struct slice patterns[PATTERNS_MAX];
 	size_t pattern_count;
 	size_t pattern_bytes;
-	bool has_empty_pattern; /* without its reference */
+	bool has_empty_pattern; /* before the reference is prepended */
 	struct imap_status_items status;
 	struct imap_words metadata_names;
 	struct access_metadata metadata; /* of the user; if it is asked for */
 };
 
-/* A name that a list speaks of: a mailbox, or a subscription to what is not there. */
+/* A candidate for the response: a mailbox, or a subscribed name without one. */
 struct entry {
 	struct slice path;
 	const struct mailbox_status *mailbox;   /* NULL: no such mailbox */
-	const struct access_metadata *metadata; /* of its account; if it is asked for */
+	const struct access_metadata *metadata; /* its account's, if requested */
 	const struct access_mailbox *access;    /* with `mailbox` */
 	bool is_root;   /* only a level of the hierarchy: a namespace, a user, a deleted parent */
 	bool is_hidden; /* such a level in another account: shown only if no child is */
 	bool has_children;
 	bool is_subscribed;
-	bool is_matched;  /* by a pattern */
-	bool is_selected; /* by the selection options; else shown for its children alone */
-	bool has_matched_child, has_unmatched_child; /* that is selected */
+	bool is_matched;  /* a pattern matches it */
+	bool is_selected; /* by the selection options; else it can appear only for its children */
+	bool has_matched_child, has_unmatched_child; /* among its selected descendants */
 };
 
 struct entries {
 	struct entry *items;
 	size_t count;
-	struct hash_map by_path; /* to 1 + the place in `items`; heap */
+	struct hash_map by_path; /* path -> 1 + index in `items`; on the heap */
 };
 
 struct option {
@@ -128,7 +128,7 @@ static struct error *take_pattern(
 		return imap_bad(op, args, "Too many patterns");
 	struct slice pattern;
 	TRY(imap_list_pattern(op, args, &pattern));
-	/* RFC 5258 3: with others, or in an extended LIST, it means nothing. */
+	/* RFC 5258 3: an empty pattern matches nothing in an extended LIST. */
 	request->has_empty_pattern |= !pattern.len;
 	if (!pattern.len)
 		return NULL;
@@ -140,7 +140,7 @@ static struct error *take_pattern(
 	if (request->pattern_bytes > PATTERN_BYTES_MAX)
 		return op_fail(op, ERR_LIMIT, "The patterns are too long");
 	struct slice text = buf_as_slice(&whole);
-	/* INBOX in any case. */
+	/* INBOX is case-insensitive. */
 	if (slice_starts_with_nocase(text, SLICE("INBOX")) &&
 		(text.len == 5 || text.ptr[5] == '/' || text.ptr[5] == '*' || text.ptr[5] == '%'))
 		memcpy(whole.ptr, "INBOX", 5);
@@ -195,18 +195,18 @@ static struct entry *find_entry(struct entries *entries, struct slice path)
 	return place ? &entries->items[place - 1] : NULL;
 }
 
-/* Of those that stand there under one name the first is found. */
+/* Indexes the entry by its path. If two have the same path, the first stays. */
 static void note_path(struct entries *entries, size_t at)
 {
 	if (!find_entry(entries, entries->items[at].path))
 		hash_map_put(&entries->by_path, entries->items[at].path, (void *)(at + 1));
 }
 
-/* A list of subscriptions may be made to have very many. */
+/* A client could subscribe to names with a huge number of missing parents. */
 #define LOST_PARENTS_MAX 10000
 
 struct collecting {
-	unsigned lost_parents; /* that were looked for */
+	unsigned lost_parents; /* parents looked up so far */
 	unsigned levels;       /* that were added for missing parents */
 	struct imap_session *session;
 	struct list_request *request;
@@ -269,7 +269,7 @@ static struct error *read_metadata(struct op *op, struct collecting *c, struct a
 		       : NULL;
 }
 
-/* Could a name that begins so match? Patterns are compared up to their first wildcard. */
+/* Could a name with this prefix match? It compares each pattern up to its first wildcard. */
 static bool may_match_below(const struct list_request *request, struct slice prefix)
 {
 	for (size_t i = 0; i < request->pattern_count; i++) {
@@ -313,7 +313,7 @@ static struct error *add_other_users(struct op *op, struct collecting *c)
 	*add_entry(op, c) = (struct entry){.path = root, .is_root = true};
 	for (size_t i = 0; i < count; i++)
 		TRY(add_shared(op, c, &sharers[i]));
-	/* Nothing that may be shown: no root either. */
+	/* If no mailbox is visible, drop the namespace's root too. */
 	if (c->entries.count == before + 1)
 		c->entries.count = before;
 	else
@@ -346,7 +346,8 @@ static struct error *note_subscribed(struct op *op, struct collecting *c, size_t
 	return NULL;
 }
 
-/* They may match where what is below them does not (RFC 3501 6.3.9, RFC 5258 3.5). */
+/* Adds the missing parents of a subscribed name. A pattern may match them although it does not
+ * match the name (RFC 3501 6.3.9, RFC 5258 3.5). */
 static void add_lost_parents(struct op *op, struct collecting *c, struct slice path)
 {
 	for (size_t at = path.len; at-- > 0 && c->lost_parents < LOST_PARENTS_MAX;) {
@@ -360,7 +361,7 @@ static void add_lost_parents(struct op *op, struct collecting *c, struct slice p
 	}
 }
 
-/* Subscriptions to mailboxes that are gone, behind the mailboxes. */
+/* Appends the subscribed names that have no mailbox. */
 static struct error *add_lost_subscriptions(struct op *op, struct collecting *c)
 {
 	struct slice *names;
@@ -417,7 +418,7 @@ static struct error *collect_all(struct op *op, struct collecting *c)
 	return c->request->options & LIST_SELECT_SUBSCRIBED ? add_lost_subscriptions(op, c) : NULL;
 }
 
-/* Whatever it returns, the map is for the caller to release. */
+/* The caller must free entries->by_path, also after an error. */
 static struct error *collect(struct op *op, struct imap_session *session,
 	struct list_request *request, struct entries *ret_entries)
 {
@@ -437,18 +438,19 @@ static bool is_matched(struct op *op, const struct list_request *request, struct
 	return false;
 }
 
-static void tell_parent(struct entry *above, const struct entry *child)
+static void mark_parent(struct entry *above, const struct entry *child)
 {
 	*(child->is_matched ? &above->has_matched_child : &above->has_unmatched_child) = true;
 }
 
-/* To all entries above it. What has been said to one has been said to those above that. */
-static void tell_parents(struct entries *entries, const struct entry *child)
+/* Marks all ancestors of a selected entry. It stops at one that is marked already, because then its
+ * ancestors are too. */
+static void mark_ancestors(struct entries *entries, const struct entry *child)
 {
 	struct entry *inbox = find_entry(entries, SLICE("INBOX"));
 	if (naming_config.has_inbox_prefix && inbox && inbox != child &&
 		!path_is_reserved(child->path))
-		tell_parent(inbox, child);
+		mark_parent(inbox, child);
 	for (size_t at = child->path.len; at-- > 0;) {
 		struct entry *above = child->path.ptr[at] == '/'
 					      ? find_entry(entries, slice_range(child->path, 0, at))
@@ -457,7 +459,7 @@ static void tell_parents(struct entries *entries, const struct entry *child)
 			continue;
 		if (child->is_matched ? above->has_matched_child : above->has_unmatched_child)
 			return;
-		tell_parent(above, child);
+		mark_parent(above, child);
 	}
 }
 
@@ -494,13 +496,13 @@ static void write_attributes(
 		write_attribute(out,
 			entry->has_children ? SLICE("\\HasChildren") : SLICE("\\HasNoChildren"),
 			&first);
-	/* RFC 5819 2: why there is no STATUS. */
+	/* RFC 5819 2: \Noselect explains why no STATUS follows. */
 	if ((options & LIST_RETURN_STATUS) && entry->mailbox &&
 		!access_allows(entry->access, ACCESS_READ))
 		write_attribute(out, SLICE("\\Noselect"), &first);
 	if ((options & LIST_RETURN_SUBSCRIBED) && entry->is_subscribed)
 		write_attribute(out, SLICE("\\Subscribed"), &first);
-	/* RFC 6154 2: a plain LIST may tell them too, and clients rely on it. */
+	/* RFC 6154 2: a plain LIST may return the special uses too, and clients rely on it. */
 	for (size_t i = 0; entry->mailbox && i < SPECIAL_USE_COUNT; i++)
 		if (!(options & LIST_IS_LSUB) &&
 			(entry->mailbox->special_use & special_use_names[i].use))
@@ -520,7 +522,7 @@ static struct error *write_details(struct op *op, struct imap_session *session,
 		TRY(access_is_home_away(
 			op, imap_principal(session), entry->access->owner, &is_away));
 	}
-	/* RFC 5819 2, RFC 5464 3.3: as STATUS and GETMETADATA would be answered. */
+	/* RFC 5819 2, RFC 5464 3.3: these need the same rights as STATUS and GETMETADATA. */
 	if ((request->options & LIST_RETURN_STATUS) && !is_away &&
 		access_allows(entry->access, ACCESS_READ))
 		TRY(imap_answer_status(
@@ -558,13 +560,13 @@ static struct error *write_entry(struct op *op, struct imap_session *session,
 		(entry->has_matched_child || entry->has_unmatched_child))
 		write_childinfo(out, request->options);
 	buf_append(out, SLICE("\r\n"));
-	/* RFC 5819 2, RFC 8440 4: not of what is shown for its children alone. */
+	/* RFC 5819 2, RFC 8440 4: no details for an entry that appears only for its children. */
 	return entry->mailbox && entry->is_selected ? write_details(op, session, request, entry)
 						    : NULL;
 }
 
-/* RFC 3501 6.3.9: LSUB "%" shows a parent whose child alone is subscribed, as \Noselect, but not
- * beside the child. */
+/* RFC 3501 6.3.9: LSUB "%" shows an unsubscribed parent of a subscribed child as \Noselect, unless
+ * a child is shown itself. */
 static bool shows_lsub_parent(const struct list_request *request, const struct entry *entry)
 {
 	return (request->options & LIST_IS_LSUB) && !entry->is_subscribed &&
@@ -581,7 +583,7 @@ static struct error *write_matches(struct op *op, struct imap_session *session,
 	}
 	for (size_t i = 0; i < entries->count; i++)
 		if (entries->items[i].is_selected)
-			tell_parents(entries, &entries->items[i]);
+			mark_ancestors(entries, &entries->items[i]);
 	for (size_t i = 0; i < entries->count; i++) {
 		struct entry entry = entries->items[i];
 		/* RFC 4314 4: an invisible parent is not listed beside its children. */
@@ -592,7 +594,7 @@ static struct error *write_matches(struct op *op, struct imap_session *session,
 			entry.mailbox = NULL;
 			entry.is_selected = true;
 		}
-		/* RFC 5258 3.5: nothing is shown for children that are shown themselves. */
+		/* RFC 5258 3.5: a parent appears only for children that do not match themselves. */
 		if (entry.is_selected ||
 			((request->options & LIST_RECURSIVE_MATCH) && entry.has_unmatched_child))
 			TRY(write_entry(op, session, request, &entry));

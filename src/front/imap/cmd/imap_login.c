@@ -38,7 +38,7 @@ void imap_free_dialog(struct imap_session *session)
 	session->dialog_tag = SLICE_NONE;
 }
 
-/* The tagged OK carries the capabilities that are now there. */
+/* The tagged OK lists the capabilities of the authenticated state. */
 static void write_signed_in(struct imap_session *session, struct slice tag)
 {
 	const struct proxy_terms *proxy = session_proxy(session->session);
@@ -67,8 +67,7 @@ static void write_refusal(
 
 bool imap_unauthenticate_is_offered;
 
-/* UNAUTHENTICATE (RFC 8437): all that belonged to the user is forgotten, and of the connection only
- * TLS stays. */
+/* UNAUTHENTICATE (RFC 8437) resets all of the session's state except TLS. */
 IMAP_HANDLER(imap_unauthenticate)
 {
 	TRY(imap_end(op, args));
@@ -87,7 +86,7 @@ IMAP_HANDLER(imap_unauthenticate)
 	return NULL;
 }
 
-/* What an exchange came to, or LOGIN by itself. */
+/* The result of a SASL exchange or of LOGIN. */
 struct attempt {
 	enum sasl_outcome outcome;
 	struct account_id account; /* SASL_SIGNED_IN */
@@ -110,7 +109,7 @@ static enum step sign_in(
 	return STEP_DONE;
 }
 
-/* RFC 9051 3.4: who is closed on is told so. */
+/* RFC 9051 3.4: the server sends BYE before it closes. */
 static enum step note_failure(struct imap_session *session, const struct attempt *attempt)
 {
 	if (session_auth_failed(session->session, attempt->user_name))
@@ -119,7 +118,7 @@ static enum step note_failure(struct imap_session *session, const struct attempt
 	return STEP_CLOSE;
 }
 
-/* Answers any outcome that ends an exchange. */
+/* Responds to any outcome that ends an exchange. */
 static enum step end_exchange(
 	struct imap_session *session, struct slice tag, const struct attempt *attempt)
 {
@@ -147,7 +146,7 @@ static enum step end_exchange(
 
 static enum step auth_line(struct op *op, struct session *session, struct command *command);
 
-/* One step; the next line comes here too if the mechanism wants it. */
+/* Runs one SASL step. If the mechanism continues, the client's next line comes here too. */
 static struct error *auth_step(
 	struct op *op, struct imap_session *session, struct slice input, enum step *ret_step)
 {

@@ -8,18 +8,18 @@
 const char *imap_server_admin = "";
 const char *imap_server_comment = "";
 
-/* RFC 6154 4: another way to see and set what a mailbox is for. */
+/* RFC 6154 4: this entry reads and sets a mailbox's special use. */
 static const struct slice special_use_entry = SLICE_INIT("/private/specialuse");
 
 /* ---- Reading ---- */
 
-/* What is told of one mailbox. */
-struct telling {
+/* One mailbox's METADATA response, while it is being written. */
+struct response {
 	struct imap_session *session;
 	const struct getmetadata *request;
 	struct slice path;
 	bool has_begun;
-	uint64_t longest; /* of what is too large */
+	uint64_t longest; /* the longest value omitted for MAXSIZE */
 };
 
 static void write_value(struct buf *out, struct slice value)
@@ -32,32 +32,33 @@ static void write_value(struct buf *out, struct slice value)
 	imap_print_nstring(out, value);
 }
 
-/* `value` without a pointer: NIL. */
-static void tell(struct op *op, struct telling *telling, struct slice name, struct slice value)
+/* Writes one entry. A `value` with a NULL pointer is NIL. */
+static void write_entry(
+	struct op *op, struct response *response, struct slice name, struct slice value)
 {
-	struct buf *out = telling->session->out;
-	if (telling->request->has_max_size && value.len > telling->request->max_size) {
-		telling->longest = MAX_OF(telling->longest, value.len);
+	struct buf *out = response->session->out;
+	if (response->request->has_max_size && value.len > response->request->max_size) {
+		response->longest = MAX_OF(response->longest, value.len);
 		return;
 	}
-	if (!telling->has_begun) {
+	if (!response->has_begun) {
 		buf_append(out, SLICE("* METADATA "));
-		imap_write_name(op, telling->session, telling->path);
+		imap_write_name(op, response->session, response->path);
 	}
-	buf_append(out, telling->has_begun ? SLICE(" ") : SLICE(" ("));
-	telling->has_begun = true;
+	buf_append(out, response->has_begun ? SLICE(" ") : SLICE(" ("));
+	response->has_begun = true;
 	imap_print_string(out, name);
 	buf_append_char(out, ' ');
 	write_value(out, value);
 }
 
-static void end_telling(struct telling *telling)
+static void end_response(struct response *response)
 {
-	if (telling->has_begun)
-		buf_append(telling->session->out, SLICE(")\r\n"));
+	if (response->has_begun)
+		buf_append(response->session->out, SLICE(")\r\n"));
 }
 
-/* Is the name what was asked for, or so far below it? */
+/* Is `name` the requested entry, or below it within the depth? */
 static bool is_meant(struct slice asked, enum metadata_depth depth, struct slice name)
 {
 	if (slice_equal(name, asked))
@@ -69,9 +70,10 @@ static bool is_meant(struct slice asked, enum metadata_depth depth, struct slice
 	return depth == METADATA_DEPTH_INFINITY || slice_find_char(below, '/') == below.len;
 }
 
-static void tell_asked(struct op *op, struct telling *telling, const struct metadata_list *entries)
+static void write_requested(
+	struct op *op, struct response *response, const struct metadata_list *entries)
 {
-	const struct getmetadata *request = telling->request;
+	const struct getmetadata *request = response->request;
 	for (size_t i = 0; i < request->names.count; i++) {
 		bool is_there = false;
 		for (size_t n = 0; n < entries->count; n++) {
@@ -80,10 +82,10 @@ static void tell_asked(struct op *op, struct telling *telling, const struct meta
 				continue;
 			is_there |= slice_equal(name, request->names.items[i]);
 			struct slice value = entries->items[n].value;
-			tell(op, telling, name, value.ptr ? value : SLICE(""));
+			write_entry(op, response, name, value.ptr ? value : SLICE(""));
 		}
 		if (!is_there && request->depth == METADATA_DEPTH_0)
-			tell(op, telling, request->names.items[i], SLICE_NONE);
+			write_entry(op, response, request->names.items[i], SLICE_NONE);
 	}
 }
 
@@ -125,14 +127,14 @@ void imap_metadata_write(struct op *op, struct imap_session *session,
 	const struct mailbox_status *status, const struct imap_words *names)
 {
 	struct getmetadata request = {.names = *names};
-	struct telling telling = {.session = session, .request = &request, .path = status->path};
+	struct response response = {.session = session, .request = &request, .path = status->path};
 	struct metadata_list entries = whole_list(op, metadata, mailbox, status);
-	tell_asked(op, &telling, &entries);
-	end_telling(&telling);
+	write_requested(op, &response, &entries);
+	end_response(&response);
 }
 
-/* The mailbox, or the server: then *ret_status is NULL. RFC 5464 3.3: who may not look up a
- * mailbox, nor do anything with its messages, has nothing to do with its entries. */
+/* Finds the mailbox; for the server's entries, *ret_status is NULL. RFC 5464 3.3: a user needs the
+ * right to look up the mailbox, and some right to its messages. */
 static struct error *find_subject(struct op *op, struct imap_session *session, struct slice name,
 	struct imap_found *found, const struct mailbox_status **ret_status)
 {
@@ -159,13 +161,13 @@ IMAP_HANDLER(imap_getmetadata)
 		op, imap_principal(session), found.place.account, &metadata));
 	struct metadata_list entries =
 		whole_list(op, &metadata, status ? &found.access : NULL, status);
-	struct telling telling = {
+	struct response response = {
 		.session = session, .request = &request, .path = status ? status->path : SLICE("")};
-	tell_asked(op, &telling, &entries);
-	end_telling(&telling);
-	if (telling.longest)
+	write_requested(op, &response, &entries);
+	end_response(&response);
+	if (response.longest)
 		args->ok_code = slice_from_cstr(arena_printf(&op->arena,
-			"METADATA LONGENTRIES %llu", (unsigned long long)telling.longest));
+			"METADATA LONGENTRIES %llu", (unsigned long long)response.longest));
 	return NULL;
 }
 
@@ -187,7 +189,7 @@ static struct error *read_special_use(
 	return NULL;
 }
 
-/* Takes out of the entries what is kept elsewhere. */
+/* Moves the special-use entry out of the list, because it is stored in the mailbox's row. */
 static struct error *set_apart(
 	struct op *op, struct setmetadata *request, struct metadata_change *change)
 {
@@ -216,7 +218,7 @@ static struct error *name_fault(
 	return NULL;
 }
 
-/* SETMETADATA (RFC 5464 4.3): all of it or nothing. */
+/* SETMETADATA (RFC 5464 4.3). It sets all entries or none. */
 IMAP_HANDLER(imap_setmetadata)
 {
 	struct setmetadata request;
@@ -237,7 +239,7 @@ IMAP_HANDLER(imap_setmetadata)
 	return err;
 }
 
-/* ---- News ---- */
+/* ---- Change notifications ---- */
 
 static void write_names(struct op *op, struct imap_session *session, struct slice path,
 	const struct metadata_change_seen *change)
@@ -279,8 +281,8 @@ struct error *imap_metadata_report(struct op *op, struct imap_session *session)
 	if (!session->has_metadata && !imap_notify_wants_metadata(session))
 		return NULL;
 	TRY(mailbox_metadata_since(
-		op, session->store, session->account, session->metadata_told, &news));
-	session->metadata_told = MAX_OF(session->metadata_told, news.modseq);
+		op, session->store, session->account, session->metadata_reported, &news));
+	session->metadata_reported = MAX_OF(session->metadata_reported, news.modseq);
 	if (!news.count)
 		return NULL;
 	TRY(access_list(op, imap_principal(session), session->account, &list, NULL));

@@ -15,29 +15,29 @@
 METRIC_COUNTER(overflows, "imap_notify_overflows_total",
 	"Times NOTIFY was turned off for a client because of an overflow");
 
-/* A mailbox as the client was told of it last. */
+/* A mailbox's state as last reported to the client. */
 struct known {
 	struct mailbox_id id;
 	struct slice path;
 	uint32_t uidnext, messages, unseen;
 	uint64_t modseq;
 	bool is_subscribed, has_children;
-	unsigned events; /* that are told of it */
+	unsigned events; /* the events requested for it */
 };
 
-/* Everything is compared with what was told before: the sources are the accounts' mailboxes as they
- * are, so that no hint, lost or late, makes a difference. */
+/* A session's NOTIFY state. Each report compares the accounts' current mailboxes with `known`, so a
+ * lost or late wake-up only delays events. */
 struct imap_notify {
-	struct arena arena; /* what was asked for */
+	struct arena arena; /* holds the request */
 	struct notify_group groups[NOTIFY_GROUPS_MAX];
 	size_t group_count;
 	const struct notify_group *selected; /* one of them, or NULL */
-	struct imap_mailbox_ref *others;     /* users whose mailboxes are meant */
+	struct imap_mailbox_ref *others;     /* other users with matching mailboxes */
 	size_t other_count;
 	struct arena known_arena;
-	struct known *known; /* ascending by id */
+	struct known *known; /* sorted by id */
 	size_t known_count;
-	bool has_left; /* the selected mailbox, since something was told */
+	bool has_left; /* a mailbox was deselected since the last report */
 };
 
 void imap_notify_free(struct imap_notify *notify)
@@ -117,7 +117,7 @@ static struct error *write_added(struct op *op, struct imap_session *session,
 	struct message *rows;
 	size_t count;
 	args.line = args.rest = items;
-	/* So many at once the client fetches in its own time. */
+	/* With so many new messages, leave the fetching to the client. */
 	if (uid_set_size(added) > NOTIFY_ADDED_MAX)
 		return NULL;
 	TRY(imap_fetch_items(op, &args, &request));
@@ -145,7 +145,7 @@ void imap_notify_fetch(struct op *op, struct imap_session *session, const struct
 {
 	if (!items.len || uid_set_is_empty(added))
 		return;
-	/* EXISTS has been said: the client can fetch them itself. */
+	/* A failure is only logged: the client has seen EXISTS, and can fetch them itself. */
 	struct error *err = write_added(op, session, now, added, items);
 	if (err)
 		log_warn(op, "imap-notify-fetch-failed", FIELD_ERROR(op, err));
@@ -159,7 +159,7 @@ void imap_notify_added(struct op *op, struct imap_session *session, const struct
 		imap_notify_fetch(op, session, now, added, selected->items);
 }
 
-/* ---- The others ---- */
+/* ---- The other mailboxes ---- */
 
 static bool is_below(struct slice path, struct slice parent)
 {
@@ -194,7 +194,7 @@ static bool is_meant(
 	}
 }
 
-/* Of all groups that mean a mailbox (RFC 5465 6). */
+/* Returns the events of all groups that match the mailbox (RFC 5465 6). */
 static unsigned events_of(
 	const struct imap_notify *notify, const struct mailbox_status *status, bool is_own)
 {
@@ -292,7 +292,7 @@ static bool is_selected(const struct imap_session *session, struct mailbox_id id
 	return session->state == IMAP_SELECTED && ID_EQUAL(id, session->selected.id);
 }
 
-static void tell_messages(struct op *op, struct imap_session *session, const struct known *old,
+static void report_messages(struct op *op, struct imap_session *session, const struct known *old,
 	const struct known *new, const struct mailbox_status *status)
 {
 	static const struct known none = {.uidnext = 1};
@@ -317,8 +317,8 @@ static struct slice split_path(struct slice path, struct slice *ret_name)
 	return slice_range(path, 0, at ? at - 1 : 0);
 }
 
-/* Its parent was renamed, which is told, and it went along: nothing is said of it (RFC 5465 5.4).
- */
+/* Was it renamed only as the child of a parent whose rename is reported? Then it gets no response
+ * of its own (RFC 5465 5.4). */
 static bool went_along(const struct imap_notify *notify, const struct known *known, size_t count,
 	const struct known *old, const struct known *new)
 {
@@ -356,12 +356,12 @@ bool imap_notify_has_left(const struct imap_session *session)
 	return session->notify->has_left;
 }
 
-/* That a child comes first or goes last concerns the parent too. */
-static void tell_one(struct op *op, struct imap_session *session, const struct known *old,
+/* Reports one mailbox's changes. Gaining its first child or losing its last counts as one. */
+static void report_mailbox(struct op *op, struct imap_session *session, const struct known *old,
 	const struct known *new, const struct mailbox_status *status, bool is_renamed)
 {
 	bool has_news = !old || is_renamed || old->has_children != new->has_children;
-	/* Under its old name, or while it was subscribed to, more may have been told of it. */
+	/* Other groups may have matched it under its old name or subscription. */
 	unsigned events = new->events | (old ? old->events : 0);
 	if ((events & NOTIFY_MAILBOX_NAME) && has_news)
 		write_list(op, session, attributes_of(status), new->path,
@@ -369,11 +369,11 @@ static void tell_one(struct op *op, struct imap_session *session, const struct k
 	else if ((events & NOTIFY_SUBSCRIPTION_CHANGE) &&
 		 new->is_subscribed != (old && old->is_subscribed))
 		write_list(op, session, attributes_of(status), new->path, SLICE_NONE);
-	tell_messages(op, session, old, new, status);
+	report_messages(op, session, old, new, status);
 }
 
-/* What was told of and is not any more: deleted, renamed away, unsubscribed from. */
-static void tell_lost(struct op *op, struct imap_session *session, const struct known *old,
+/* Reports a mailbox that no group matches any more: it was deleted, renamed or unsubscribed. */
+static void report_unmatched(struct op *op, struct imap_session *session, const struct known *old,
 	const struct mailbox_status *now)
 {
 	if (!now && (old->events & NOTIFY_MAILBOX_NAME))
@@ -394,7 +394,7 @@ static const struct mailbox_status *find_status(
 	return NULL;
 }
 
-/* RFC 5465 5.8: as if NOTIFY NONE had been said. */
+/* RFC 5465 5.8: an overflow acts like NOTIFY NONE. */
 static void overflow(struct imap_session *session)
 {
 	metric_add(&overflows, 1);
@@ -404,10 +404,10 @@ static void overflow(struct imap_session *session)
 	session->unwanted_events = NOTIFY_OF_MESSAGES;
 }
 
-/* What is told of, as it stands. */
+/* The current state of the mailboxes. */
 struct look {
 	struct mailbox_list list;
-	struct known *known; /* some of them, ascending by id */
+	struct known *known; /* those that a group matches, sorted by id */
 	size_t known_count;
 	size_t capacity; /* of both */
 };
@@ -428,8 +428,8 @@ static void add_seen(
 		look->known[look->known_count++] = known_of(status, events);
 }
 
-/* RFC 5465 5.9: of what may be looked up but not read its name alone is told. */
-static struct error *look_at_other(struct op *op, struct imap_session *session,
+/* RFC 5465 5.9: a mailbox that may be looked up but not read gets only events about its name. */
+static struct error *read_other(struct op *op, struct imap_session *session,
 	const struct imap_mailbox_ref *other, const struct hash_map *subscribed, struct look *look)
 {
 	struct mailbox_list list;
@@ -446,7 +446,7 @@ static struct error *look_at_other(struct op *op, struct imap_session *session,
 	return NULL;
 }
 
-static struct error *look_at_others(
+static struct error *read_others(
 	struct op *op, struct imap_session *session, struct imap_notify *notify, struct look *look)
 {
 	struct slice *names;
@@ -460,13 +460,13 @@ static struct error *look_at_others(
 	for (size_t i = 0; i < count; i++)
 		hash_map_put(&subscribed, names[i], notify);
 	for (size_t i = 0; i < notify->other_count && !err; i++)
-		err = look_at_other(op, session, &notify->others[i], &subscribed, look);
+		err = read_other(op, session, &notify->others[i], &subscribed, look);
 	hash_map_done(&subscribed);
 	return err;
 }
 
-/* *ret_fits false: there are too many, and nothing is told any more. */
-static struct error *look_around(struct op *op, struct imap_session *session,
+/* *ret_fits false: too many mailboxes match, and notifications have been turned off. */
+static struct error *read_mailboxes(struct op *op, struct imap_session *session,
 	struct imap_notify *notify, struct look *ret_look, bool *ret_fits)
 {
 	struct mailbox_list own;
@@ -474,7 +474,7 @@ static struct error *look_around(struct op *op, struct imap_session *session,
 	TRY(access_list(op, imap_principal(session), session->account, &own, NULL));
 	for (size_t i = 0; i < own.count; i++)
 		add_seen(op, ret_look, &own.items[i], events_of(notify, &own.items[i], true));
-	TRY(look_at_others(op, session, notify, ret_look));
+	TRY(read_others(op, session, notify, ret_look));
 	if (ret_look->known_count)
 		qsort(ret_look->known, ret_look->known_count, sizeof(struct known), compare_known);
 	*ret_fits = ret_look->known_count <= NOTIFY_MAILBOXES_MAX;
@@ -503,13 +503,13 @@ struct error *imap_notify_report(struct op *op, struct imap_session *session)
 	struct imap_notify *notify = session->notify;
 	struct look look;
 	bool fits;
-	TRY(look_around(op, session, notify, &look, &fits));
+	TRY(read_mailboxes(op, session, notify, &look, &fits));
 	if (!fits)
 		return NULL;
 	notify->has_left = false;
 	for (size_t i = 0; i < notify->known_count; i++)
 		if (!find_known(look.known, look.known_count, notify->known[i].id))
-			tell_lost(op, session, &notify->known[i],
+			report_unmatched(op, session, &notify->known[i],
 				find_status(&look.list, notify->known[i].id));
 	for (size_t i = 0; i < look.list.count; i++) {
 		const struct known *new =
@@ -519,14 +519,14 @@ struct error *imap_notify_report(struct op *op, struct imap_session *session)
 		const struct known *old = find_known(notify->known, notify->known_count, new->id);
 		bool is_renamed = old && !slice_equal(old->path, new->path) &&
 				  !went_along(notify, look.known, look.known_count, old, new);
-		tell_one(op, session, old, new, &look.list.items[i], is_renamed);
+		report_mailbox(op, session, old, new, &look.list.items[i], is_renamed);
 	}
 	keep(notify, look.known, look.known_count);
 	return NULL;
 }
 
-/* RFC 5465 3.1: mailboxes of others that were named, and may be looked up but not read. */
-static struct error *tell_closed(
+/* RFC 5465 3.1: reports \NoAccess for named mailboxes that may be looked up but not read. */
+static struct error *report_no_access(
 	struct op *op, struct imap_session *session, const struct notify_group *group)
 {
 	for (size_t i = 0; i < group->path_count; i++) {
@@ -540,8 +540,8 @@ static struct error *tell_closed(
 	return NULL;
 }
 
-/* Whoever is watched first: what changes behind the look that follows wakes us. *ret_fits false:
- * they are too many. */
+/* Subscribes to another user's account. That comes before its mailboxes are read, so that no change
+ * is missed. *ret_fits false: there are too many users. */
 static void add_other(struct imap_session *session, struct imap_notify *notify,
 	const struct imap_mailbox_ref *place, bool *ret_fits)
 {
@@ -558,8 +558,8 @@ static void add_other(struct imap_session *session, struct imap_notify *notify,
 	session_watch(session->session, ID_SLICE(place->account));
 }
 
-/* A name that was given: it may mean all who share something, and is kept as their mailboxes are
- * called. */
+/* Resolves a name from the request, and replaces it by its canonical form. The root of the other
+ * users' namespace stands for all users who share a mailbox. */
 static struct error *add_named(struct op *op, struct imap_session *session,
 	struct imap_notify *notify, struct slice *inout_name, bool is_subtree, bool *ret_fits)
 {
@@ -599,7 +599,7 @@ static struct error *add_subscribed(
 	return NULL;
 }
 
-/* The other users whose mailboxes were meant. */
+/* Finds the other users whose mailboxes the groups name. */
 static struct error *add_others(
 	struct op *op, struct imap_session *session, struct imap_notify *notify, bool *ret_fits)
 {
@@ -626,7 +626,7 @@ static struct error *begin(
 	bool fits;
 	TRY(add_others(op, session, notify, &fits));
 	if (fits)
-		TRY(look_around(op, session, notify, &look, &fits));
+		TRY(read_mailboxes(op, session, notify, &look, &fits));
 	if (!fits)
 		return NULL;
 	for (size_t i = 0; wants_status && i < look.list.count; i++) {
@@ -638,7 +638,7 @@ static struct error *begin(
 				session->has_condstore || (known->events & NOTIFY_FLAG_CHANGE));
 	}
 	for (size_t i = 0; i < notify->group_count; i++)
-		TRY(tell_closed(op, session, &notify->groups[i]));
+		TRY(report_no_access(op, session, &notify->groups[i]));
 	keep(notify, look.known, look.known_count);
 	return NULL;
 }
@@ -649,7 +649,7 @@ IMAP_HANDLER(imap_notify)
 	struct notify_request *request = ARENA_NEW(&op->arena, struct notify_request);
 	TRY(imap_notify_parse(op, args, request));
 	imap_notify_end(session);
-	/* What has gathered is told whole, whatever is wanted from now on. */
+	/* First report everything pending, whatever the new request asks for. */
 	if (session->state == IMAP_SELECTED)
 		TRY(imap_sync(op, session, true));
 	if (session->state == IMAP_SELECTED)
@@ -661,8 +661,9 @@ IMAP_HANDLER(imap_notify)
 	if (session->notify->selected)
 		session->unwanted_events &= ~session->notify->selected->events;
 	if (!session->has_metadata)
-		session->metadata_told = MAX_OF(session->metadata_told, clock_realtime_us());
-	/* Watching first: what changes behind the look below wakes us. */
+		session->metadata_reported =
+			MAX_OF(session->metadata_reported, clock_realtime_us());
+	/* Subscribe before the mailboxes are read, so that no change falls between the two. */
 	session_watch(session->session, ID_SLICE(session->account));
 	struct error *err = begin(op, session, session->notify, request->wants_status);
 	if (err)

@@ -4,8 +4,8 @@
 #include "front/imap/imap_private.h"
 #include "mail/store/mailbox.h"
 
-/* One root for all mailboxes of an account (RFC 9208), named "" to its owner and by the owner's
- * address to others. */
+/* An account has one quota root (RFC 9208). Its name is "" for the owner, and the owner's address
+ * for others. */
 static struct error *write_quota(struct op *op, struct imap_session *session,
 	const struct access_quota_root *found, struct slice root)
 {
@@ -38,7 +38,7 @@ IMAP_HANDLER(imap_getquota)
 	return write_quota(op, session, &found, root);
 }
 
-/* RFC 9208 4.1.2: of one's own mailboxes it may be one that is yet to be made. */
+/* RFC 9208 4.1.2: in the user's own account, the mailbox need not exist. */
 static struct error *find_rooted(struct op *op, struct imap_session *session, struct slice path,
 	struct imap_found *found, struct access_quota_root *ret_root)
 {
@@ -79,7 +79,7 @@ static struct error *take_limit(struct op *op, struct imap_args *args, struct qu
 	bool is_storage = slice_equal_nocase(name, SLICE("STORAGE"));
 	if (!is_storage && !slice_equal_nocase(name, SLICE("MESSAGE")))
 		return op_fail(op, ERR_INVALID, "The supported resources are STORAGE and MESSAGE");
-	/* 0 stands for none of the user's own. */
+	/* A stored 0 means that the limit is inherited, so 0 cannot be set. */
 	if (limit == 0 || limit > INT64_MAX / 1024)
 		return op_fail(op, ERR_INVALID, "Invalid limit");
 	*(is_storage ? &limits->bytes : &limits->count) = is_storage ? limit * 1024 : limit;
@@ -100,7 +100,7 @@ struct error *imap_quota_parse(
 	return imap_end(op, args);
 }
 
-/* SETQUOTA (RFC 9208 4.1.3): what is not named has no limit of the user's own any more. */
+/* SETQUOTA (RFC 9208 4.1.3). A resource that is not named returns to its inherited limit. */
 IMAP_HANDLER(imap_setquota)
 {
 	struct slice root;

@@ -4,7 +4,7 @@
 #include "front/imap/imap_limit.h"
 #include "front/imap/imap_live.h"
 
-/* Turns the sets in the tree into UIDs of the view. Depth is bounded by the parser. */
+/* Resolves the message sets in the tree to UIDs of the view. The parser bounds the recursion. */
 static struct error *resolve_sets(struct op *op, struct imap_session *session,
 	struct imap_args *args, struct search_node *node)
 {
@@ -22,12 +22,12 @@ static struct error *resolve_sets(struct op *op, struct imap_session *session,
 }
 
 struct summary {
-	uint32_t min, max; /* as the client counts */
+	uint32_t min, max; /* UIDs or sequence numbers, as requested */
 	uint64_t count;
-	uint64_t modseq;        /* the highest of what is told */
-	struct uid_set uids;    /* what is told of: all, or MIN, MAX and the page */
-	struct uid_set numbers; /* all or the page, as the client counts */
-	struct buf scores;      /* of these, as they are told (RFC 6203 4) */
+	uint64_t modseq;        /* the highest among `uids` */
+	struct uid_set uids;    /* the returned messages: all, or MIN, MAX and the page */
+	struct uid_set numbers; /* all or the page, as UIDs or sequence numbers */
+	struct buf scores;      /* their relevancy scores, as text (RFC 6203 4) */
 };
 
 static uint64_t modseq_of(const struct snapshot *now, uint32_t uid)
@@ -37,7 +37,7 @@ static uint64_t modseq_of(const struct snapshot *now, uint32_t uid)
 	return snapshot_find(now, uid, &position, &message) ? message.modseq : 0;
 }
 
-bool imap_search_tells_of_all(unsigned returns)
+bool imap_search_covers_all_matches(unsigned returns)
 {
 	const unsigned some = SEARCH_RETURN_MIN | SEARCH_RETURN_MAX | SEARCH_RETURN_PARTIAL;
 	return !(returns & some) || (returns & (SEARCH_RETURN_ALL | SEARCH_RETURN_COUNT));
@@ -51,7 +51,7 @@ static void summarise(struct op *op, struct imap_session *session, const struct 
 	bool has_scores = request->returns & SEARCH_RETURN_RELEVANCY;
 	struct uid_cursor cursor = {0};
 	uint64_t count = uid_set_size(found), from = 0, to = count;
-	bool all = imap_search_tells_of_all(request->returns);
+	bool all = imap_search_covers_all_matches(request->returns);
 	uint32_t uid;
 	if (request->page.is_wanted)
 		query_page_bounds(&request->page, count, &from, &to);
@@ -147,7 +147,7 @@ static void write_result(struct op *op, struct imap_session *session, const stru
 	summarise(op, session, now, run, args->is_uid, &summary);
 	if (request->returns & SEARCH_RETURN_SAVE)
 		imap_view_save(session->view, &summary.uids);
-	/* SAVE alone saves and says nothing (RFC 5182 2.1). */
+	/* SAVE alone has no ESEARCH response (RFC 5182 2.1). */
 	if ((request->returns & ~(SEARCH_RETURN_UPDATE | SEARCH_RETURN_CONTEXT)) ==
 		SEARCH_RETURN_SAVE)
 		return;

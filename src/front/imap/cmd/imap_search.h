@@ -61,7 +61,7 @@ MUST_CHECK struct error *imap_search_parse_keys(
 
 /* Do SAVE and MODSEQ refer to all matches? With only MIN, MAX and PARTIAL they refer to the
  * messages that those return (RFC 5182 2.1, RFC 7162 3.1.10, RFC 9394 3.2). */
-bool imap_search_tells_of_all(unsigned returns);
+bool imap_search_covers_all_matches(unsigned returns);
 
 struct imap_session;
 

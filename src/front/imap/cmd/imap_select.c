@@ -49,12 +49,12 @@ void imap_enable_condstore(struct imap_session *session)
 	if (session->has_condstore)
 		return;
 	session->has_condstore = true;
-	/* RFC 7162 3.1.2.1: the client must learn where it stands. */
+	/* RFC 7162 3.1.2.1: the client needs the selected mailbox's HIGHESTMODSEQ. */
 	if (session->state == IMAP_SELECTED)
 		imap_write_highest_modseq(session, "CONDSTORE is enabled");
 }
 
-/* Known UIDs are a set without `*`. */
+/* Converts a set of known UIDs, with `*` as the highest possible UID. */
 static void sequence_to_set(
 	struct op *op, const struct imap_sequence *sequence, struct uid_set *ret_uids)
 {
@@ -66,8 +66,8 @@ static void sequence_to_set(
 	}
 }
 
-/* "(67890007 90060115194045000 41:211,214 (1,3 5,9))" (RFC 7162 3.2.5). The pairs of sequence
- * numbers and UIDs only save a server work that has no exact log. */
+/* Parses "(67890007 90060115194045000 41:211,214 (1,3 5,9))" (RFC 7162 3.2.5). The pairs of
+ * sequence numbers and UIDs are ignored: they only help a server that has no exact log. */
 static struct error *parse_qresync(struct op *op, struct imap_args *args, struct qresync *qresync)
 {
 	struct imap_sequence sequence;
@@ -118,7 +118,7 @@ static struct error *parse_select(struct op *op, struct imap_session *session,
 	} while (imap_take_char(args, ' '));
 	if (!imap_take_char(args, ')'))
 		return imap_bad(op, args, "Unterminated list");
-	/* RFC 9586 3.3: with numbers nothing can be told to such a client. */
+	/* RFC 9586 3.3: a UIDONLY client must not send sequence numbers. */
 	if (ret_request->qresync.has_numbers && session->has_uidonly)
 		return imap_bad(op, args, "[UIDREQUIRED] Use UIDs instead of sequence numbers");
 	if (ret_request->qresync.wanted && !session->has_qresync)
@@ -165,14 +165,14 @@ static uint64_t hash_keywords(const struct snapshot *snapshot)
 
 void imap_announce_keywords(struct imap_session *session, const struct snapshot *snapshot)
 {
-	if (hash_keywords(snapshot) != session->view->keywords_told)
+	if (hash_keywords(snapshot) != session->view->keywords_reported)
 		imap_write_flag_lists(session, snapshot);
 }
 
 void imap_write_flag_lists(struct imap_session *session, const struct snapshot *snapshot)
 {
 	struct buf *out = session->out;
-	session->view->keywords_told = hash_keywords(snapshot);
+	session->view->keywords_reported = hash_keywords(snapshot);
 	buf_append(out, SLICE("* FLAGS ("));
 	write_system_flags(out, FLAGS_ALL);
 	write_keywords(session, snapshot);
@@ -190,7 +190,7 @@ void imap_write_flag_lists(struct imap_session *session, const struct snapshot *
 	buf_append(out, SLICE(")] Flags permitted\r\n"));
 }
 
-/* What only rev1 knows. */
+/* RECENT and UNSEEN exist only in IMAP4rev1. */
 static void write_rev1_counts(struct imap_session *session, const struct snapshot *snapshot)
 {
 	uint32_t unseen = snapshot_first_unseen(snapshot);
@@ -231,7 +231,7 @@ static void write_changed_fetches(struct imap_session *session, const struct sna
 	}
 }
 
-/* What the client missed since it was here last. */
+/* QRESYNC: reports the changes since the client's last session. */
 static struct error *write_missed(struct op *op, struct imap_session *session,
 	const struct qresync *qresync, struct snapshot *snapshot)
 {
@@ -260,8 +260,8 @@ static struct error *open_mailbox(
 {
 	struct select_request request;
 	TRY(parse_select(op, session, args, &request));
-	/* A SELECT that fails leaves nothing selected (RFC 9051 6.3.2); who offers QRESYNC says so
-	 * to everybody (RFC 7162 3.2.11). */
+	/* Deselect first, because a failed SELECT leaves nothing selected (RFC 9051 6.3.2). A
+	 * server with QRESYNC sends CLOSED to every client (RFC 7162 3.2.11). */
 	if (session->state == IMAP_SELECTED)
 		buf_append(session->out, SLICE("* OK [CLOSED] The previous mailbox is closed\r\n"));
 	imap_leave_mailbox(session);
@@ -310,12 +310,12 @@ IMAP_HANDLER(imap_unselect)
 	return NULL;
 }
 
-/* CLOSE (RFC 9051 6.4.1): what is \Deleted goes, and nobody is told; nor of a new HIGHESTMODSEQ,
- * by which a client would miss what went (RFC 7162 3.2.8). */
+/* CLOSE (RFC 9051 6.4.1) expunges silently. It sends no HIGHESTMODSEQ either, which would make the
+ * client miss those expunges (RFC 7162 3.2.8). */
 IMAP_HANDLER(imap_close)
 {
 	TRY(imap_end(op, args));
-	/* RFC 4314 4: without the right it only closes. */
+	/* RFC 4314 4: without the right to expunge, it only closes. */
 	if (access_allows(&session->selected, ACCESS_EXPUNGE)) {
 		struct expunge_result result;
 		TRY(access_expunge(

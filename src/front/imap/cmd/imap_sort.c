@@ -5,7 +5,7 @@
 #include "front/imap/imap_thread_print.h"
 #include "search/query/sort.h"
 
-/* In the operation's arena, from step to step. */
+/* The command's state across steps, in the operation's arena. */
 struct sort_command {
 	struct sort_request request;
 	struct search_run run;
@@ -28,7 +28,7 @@ static uint64_t highest_modseq(
 	return modseq;
 }
 
-/* "5,3:4,1": runs only where they go up. */
+/* Writes the numbers in sorted order, such as "5,3:4,1". Only ascending runs become ranges. */
 static void write_ordered(struct buf *out, const struct sort_command *sorting)
 {
 	for (size_t i = 0; i < sorting->sorted.count;) {
@@ -57,7 +57,7 @@ static void write_scores(struct buf *out, const struct sort_command *sorting)
 	buf_append_char(out, ')');
 }
 
-/* RFC 5267 3: of MIN and MAX, the first and the last in the order asked for. */
+/* RFC 5267 3: MIN and MAX are the first and the last message in the sort order. */
 static void write_extended(struct imap_session *session, const struct imap_args *args,
 	const struct sort_command *sorting, uint64_t modseq)
 {
@@ -84,13 +84,13 @@ static void write_extended(struct imap_session *session, const struct imap_args 
 	buf_append(out, SLICE("\r\n"));
 }
 
-/* Of MIN and MAX alone, those two. False: all stay. */
+/* If only MIN or MAX is requested, keeps just those messages and returns true. */
 static bool keep_ends(struct sort_command *sorting)
 {
 	unsigned returns = sorting->request.search.returns;
 	bool wants_min = returns & SEARCH_RETURN_MIN;
 	bool wants_max = returns & SEARCH_RETURN_MAX;
-	if (!sorting->sorted.count || imap_search_tells_of_all(returns))
+	if (!sorting->sorted.count || imap_search_covers_all_matches(returns))
 		return false;
 	const struct sort_item first = sorting->sorted.items[0];
 	const struct sort_item last = sorting->sorted.items[sorting->sorted.count - 1];
@@ -124,7 +124,7 @@ static void write_sort(struct op *op, struct imap_session *session, const struct
 	bool has_ends_alone = keep_ends(sorting);
 	if (returns & SEARCH_RETURN_SAVE)
 		save(op, session, sorting, has_ends_alone);
-	/* RFC 5182 2.1: nothing else was asked for. */
+	/* RFC 5182 2.1: SAVE alone has no response. */
 	if (returns == SEARCH_RETURN_SAVE)
 		return;
 	uint64_t modseq =
@@ -181,7 +181,7 @@ static struct error *step(struct op *op, struct imap_session *session, struct im
 		write_thread(session, sorting);
 	else if (!err && !args->wants_more)
 		write_sort(op, session, args, now, sorting);
-	/* A search and a reading of keys: how far that is in all is not known. */
+	/* The total work of searching and reading sort keys is unknown, so report no count. */
 	if (!err && args->wants_more)
 		imap_progress_report(session, args, &sorting->run.progress, 0, 0);
 	snapshot_unref(now);
@@ -198,7 +198,7 @@ static struct error *begin(struct op *op, struct imap_session *session, struct i
 	TRY(imap_search_begin(op, session, args, &sorting->request.search, &sorting->run));
 	sorting->sorted =
 		(struct sorting){.order = &sorting->request.order, .run = &sorting->run.query};
-	/* RFC 9738 3.3: what is put in order is all there or worth nothing. */
+	/* RFC 9738 3.3: a partial sort would be useless, so refuse. */
 	return args->limited_to ? imap_limit_refuse(op, args, imap_message_limit, 0) : NULL;
 }
 

@@ -149,7 +149,7 @@ IMAP_HANDLER(imap_status)
 	TRY(imap_status_items_parse(op, args, &wanted));
 	TRY(imap_end(op, args));
 	TRY(imap_find(op, session, path, ACCESS_READ, &found));
-	/* RFC 7162 3.1: asking for it turns it on. */
+	/* RFC 7162 3.1: asking for HIGHESTMODSEQ enables CONDSTORE. */
 	for (unsigned i = 0; i < ARRAY_SIZE(items); i++)
 		if ((wanted.bits & 1U << i) && items[i].value == value_modseq)
 			imap_enable_condstore(session);

@@ -65,7 +65,7 @@ static void write_modseq_fetch(struct imap_session *session, uint32_t sequence, 
 	buf_append(session->out, SLICE(")\r\n"));
 }
 
-/* What the client hears of one message; false if it hears nothing. */
+/* Writes one message's FETCH response, if one is due. False: it is not in the view. */
 static bool write_one(struct imap_session *session, const struct snapshot *now,
 	const struct snapshot_message *message, bool by_uid, bool is_silent)
 {
@@ -103,8 +103,8 @@ static bool known_keywords(const struct snapshot *shown, const struct snapshot_m
 	return true;
 }
 
-/* Does the change make of the flags that the client knows those that the message has? Else others
- * have changed it too, and a silent answer would hide that. */
+/* Are the message's flags what the client expects from applying its change to the flags that it
+ * knows? If not, another session has changed them too, and a silent STORE would hide that. */
 static bool is_as_expected(const struct imap_session *session, const struct snapshot *now,
 	const struct snapshot_message *message, const struct flag_change *change,
 	const struct keyword_set *wanted)
@@ -125,7 +125,8 @@ static bool is_as_expected(const struct imap_session *session, const struct snap
 	       keyword_set_equal(&keywords, snapshot_keywords(now, message));
 }
 
-/* The new flags of what was named and is there; silently, only the new mod-sequences. */
+/* Reports the new flags of the named messages that exist. A silent STORE reports only new
+ * MODSEQs. */
 static void write_result(struct op *op, struct imap_session *session, struct snapshot *takes,
 	bool by_uid, const struct store_request *request, const struct uid_set *uids,
 	const struct flag_result *result)
@@ -151,7 +152,8 @@ static void write_result(struct op *op, struct imap_session *session, struct sna
 	imap_sync_to(op, session, takes, by_uid, &told);
 }
 
-/* "MODIFIED 7,9" in the client's own numbers (RFC 7162 3.1.3). */
+/* Sets the code "MODIFIED 7,9", in UIDs or sequence numbers as the command used (RFC 7162
+ * 3.1.3). */
 static void set_modified(struct op *op, struct imap_session *session, struct imap_args *args,
 	const struct uid_set *modified)
 {
@@ -190,7 +192,7 @@ static void report_expunged(struct op *op, struct imap_session *session, struct 
 }
 
 /* Messages that another session has expunged are skipped, and the command succeeds. */
-static void tell_result(struct op *op, struct imap_session *session, struct imap_args *args,
+static void report_result(struct op *op, struct imap_session *session, struct imap_args *args,
 	const struct store_request *request, const struct uid_set *uids,
 	const struct flag_result *result)
 {
@@ -198,7 +200,7 @@ static void tell_result(struct op *op, struct imap_session *session, struct imap
 	struct uid_set gone;
 	struct error *err = imap_selected_snapshot(op, session, &now);
 	if (err) {
-		/* What is set is set; the next command tells it. */
+		/* The change is committed, so only log this. The next command reports it. */
 		log_warn(op, "imap-sync-failed", FIELD_ERROR(op, err));
 		return;
 	}
@@ -210,7 +212,7 @@ static void tell_result(struct op *op, struct imap_session *session, struct imap
 	write_result(op, session, now, args->is_uid, request, uids, result);
 }
 
-/* Has nobody touched the flags that this is about, since the client knows the message? */
+/* Are the flags that this change names still as the client's view has them? */
 static bool is_untouched(const struct imap_session *session, const struct snapshot *now,
 	const struct flag_change *change, const struct keyword_set *wanted, uint32_t uid)
 {
@@ -232,8 +234,8 @@ static bool is_untouched(const struct imap_session *session, const struct snapsh
 	return true;
 }
 
-/* RFC 7162 3.1.12: what has a higher mod-sequence for another flag's sake is no reason to refuse
- * one. Such messages are tried again, unchanged since we have looked. */
+/* RFC 7162 3.1.12: a higher MODSEQ that is only due to other flags should not fail a conditional
+ * STORE. Such messages are retried, conditional on the snapshot that we have just checked. */
 static struct error *try_untouched(struct op *op, struct imap_session *session,
 	const struct flag_change *change, struct flag_result *result)
 {
@@ -243,7 +245,8 @@ static struct error *try_untouched(struct op *op, struct imap_session *session,
 	uint32_t uid;
 	struct flag_change second = *change;
 	struct flag_result more;
-	/* Who has seen later flags than the view shows means those. */
+	/* If UNCHANGEDSINCE is above the view's MODSEQ, the view is not the state that the client
+	 * means. */
 	if (change->mode == FLAGS_REPLACE || uid_set_is_empty(&result->modified) ||
 		change->unchanged_since > imap_view_modseq(session->view))
 		return NULL;
@@ -282,11 +285,11 @@ IMAP_HANDLER(imap_store)
 	struct error *err = try_untouched(op, session, &request.change, &result);
 	if (err && uid_set_is_empty(&result.changed))
 		return err;
-	/* What is set is set; the others are told as left alone. */
+	/* The first change is committed, so succeed, and report the rest as MODIFIED. */
 	if (err)
 		log_warn(op, "imap-store-left", FIELD_ERROR(op, err));
 	if (!uid_set_is_empty(&result.modified))
 		set_modified(op, session, args, &result.modified);
-	tell_result(op, session, args, &request, &uids, &result);
+	report_result(op, session, args, &request, &uids, &result);
 	return NULL;
 }

@@ -12,7 +12,7 @@ const struct right_letter right_letters[RIGHT_LETTERS] = {
 	{'t', RIGHT_DELETE_MAIL},
 	{'e', RIGHT_EXPUNGE},
 	{'a', RIGHT_ADMIN},
-	/* RFC 4314 2.1.1: what they were once. */
+	/* The obsolete rights of RFC 4314 2.1.1. */
 	{'c', RIGHT_CREATE | RIGHT_DELETE},
 	{'d', RIGHT_DELETE_MAIL | RIGHT_EXPUNGE},
 };

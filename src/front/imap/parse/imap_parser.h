@@ -1,8 +1,8 @@
 #pragma once
 
-/* Arguments of a command (RFC 9051 9). Each function takes its argument off the front of the
- * command's text, or fails with ERR_INVALID and marks the arguments as bad: the answer is BAD, not
- * NO. Pure. */
+/* Parses a command's arguments (RFC 9051 9). Each function consumes one argument from the front of
+ * the text. On a syntax error it fails with ERR_INVALID and sets is_bad, so that the response is
+ * BAD instead of NO. It does no I/O. */
 
 #include "base/op.h"
 #include "mail/model/uid_set.h"
@@ -11,7 +11,7 @@
 
 /* Lists within lists; levels of a search after ORs within ORs are flattened. */
 #define IMAP_NESTING_MAX 50
-/* Ranges of a sequence set, names in a list, … */
+/* The maximum length of a list, such as the ranges of a sequence set. */
 #define IMAP_ITEMS_MAX 10000
 
 struct command_body;
@@ -19,26 +19,26 @@ struct command_body;
 struct imap_args {
 	struct slice tag;
 	struct slice rest;
-	struct slice line; /* all of it: bodies are placed by their offset in it */
+	struct slice line; /* the whole text, to which the bodies' offsets refer */
 	const struct command_body *bodies;
 	size_t body_count;
 	bool is_uid;
-	bool is_bad;          /* the grammar was broken */
-	bool has_utf8;        /* mailbox names come as UTF-8 (rev2), not as modified UTF-7 */
-	bool has_fuzzy;       /* words can be searched for by how near they come */
-	bool wants_more;      /* the handler's answer: call again when the output has drained */
-	void *cursor;         /* for that */
+	bool is_bad;          /* there was a syntax error */
+	bool has_utf8;        /* mailbox names are UTF-8, not modified UTF-7 */
+	bool has_fuzzy;       /* FUZZY search is available */
+	bool wants_more;      /* set by the handler: call it again when the output has drained */
+	void *cursor;         /* the handler's state between those calls */
 	struct slice ok_code; /* response code of the tagged OK: "APPENDUID 1 2" */
 	struct slice ok_text; /* NULL: "<command> completed" */
 	const char *no_text;  /* NULL: the text for the error's kind */
-	struct slice no_code; /* response code instead of the error kind's own */
-	uint32_t limited_to;  /* RFC 9738: UIDs below were left out; 0: none were */
+	struct slice no_code; /* overrides the response code of the error's kind */
+	uint32_t limited_to;  /* RFC 9738: lower UIDs were skipped; 0: none were */
 };
 
-/* Splits tag and command name off; false when there is no tag to answer to. */
+/* Splits off the tag and the command's name. False: the line does not begin with both. */
 bool imap_args_begin(struct slice line, struct imap_args *ret_args, struct slice *ret_name);
 
-/* Marks the arguments as bad and makes the error. */
+/* Sets is_bad, and returns the error. */
 MUST_CHECK struct error *imap_bad_error(struct op *op, struct imap_args *args, const char *what);
 MUST_CHECK static inline struct error *imap_bad(
 	struct op *op, struct imap_args *args, const char *what)
@@ -61,19 +61,20 @@ MUST_CHECK struct error *imap_login_argument(
 MUST_CHECK struct error *imap_u64(struct op *op, struct imap_args *args, uint64_t *ret_number);
 MUST_CHECK struct error *imap_u32(struct op *op, struct imap_args *args, uint32_t *ret_number);
 
-/* A mailbox name as its path: UTF-8 in NFC, INBOX in upper case, no delimiter at its end. */
+/* Parses a mailbox name into a path: UTF-8 in NFC, with INBOX in upper case and no trailing
+ * delimiter. */
 MUST_CHECK struct error *imap_mailbox(
 	struct op *op, struct imap_args *args, struct slice *ret_path);
 
-/* A name from elsewhere in the protocol, by the same rules. */
+/* Converts a name that was parsed elsewhere, by the same rules. */
 MUST_CHECK struct error *imap_name_to_path(
 	struct op *op, struct imap_args *args, struct slice name, struct slice *ret_path);
 
-/* As a mailbox, but with wildcards. */
+/* Like imap_mailbox, but allows wildcards. */
 MUST_CHECK struct error *imap_list_pattern(
 	struct op *op, struct imap_args *args, struct slice *ret_pattern);
 
-/* What comes next? Takes it if it is that. */
+/* Consume the character or word if it comes next, and return whether it did. */
 bool imap_take_char(struct imap_args *args, char c);
 bool imap_take_word(struct imap_args *args, struct slice word);
 /* A space and "(word)". */
@@ -83,7 +84,7 @@ bool imap_list_follows(const struct imap_args *args, struct slice start);
 bool imap_next_is(const struct imap_args *args, char c);
 bool imap_at_end(const struct imap_args *args);
 
-/* "(a b c)" of atoms or astrings; also one without parentheses if `bare` allows. */
+/* A list of astrings, "(a b c)". */
 struct imap_words {
 	struct slice *items;
 	size_t count;
@@ -91,7 +92,7 @@ struct imap_words {
 MUST_CHECK struct error *imap_astring_list(
 	struct op *op, struct imap_args *args, struct imap_words *ret_words);
 
-/* Flags: "(\Seen $x)" or, where `bare`, without parentheses. */
+/* A flag list, "(\Seen $x)". With `bare`, the parentheses are optional. */
 struct imap_flags {
 	uint16_t flags;
 	struct slice *keywords;
@@ -100,7 +101,7 @@ struct imap_flags {
 MUST_CHECK struct error *imap_flag_list(
 	struct op *op, struct imap_args *args, bool bare, struct imap_flags *ret_flags);
 
-/* A set of numbers with `*` still in it. */
+/* A sequence set, with `*` unresolved. */
 struct imap_sequence {
 	struct uid_range *ranges; /* 0 stands for `*`; in the order written */
 	size_t count;
@@ -115,5 +116,5 @@ MUST_CHECK struct error *imap_page_range(
 
 void imap_page_print(const struct query_page *page, struct buf *out);
 
-/* A bracketed list of atoms up to its end, nesting allowed, passed over. */
+/* Skips one value, which may be a nested list. */
 MUST_CHECK struct error *imap_skip_value(struct op *op, struct imap_args *args);
