@@ -1,7 +1,7 @@
 #pragma once
 
-/* Address lists of header fields (RFC 5322 3.4), leniently: whatever is written between two commas
- * yields an address. Quoting is removed, encoded words stay as they are. Pure, any thread. */
+/* Parses the address lists of header fields (RFC 5322 3.4). It is lenient: any text between two
+ * commas yields an address. Quoting is removed, but encoded words are not decoded. Thread-safe. */
 
 #include "base/arena.h"
 
@@ -18,7 +18,7 @@ struct header_address {
 	struct slice name;  /* ptr NULL when there is none */
 	struct slice route; /* "@a,@b" (RFC 5322 4.4); ptr NULL when there is none */
 	struct slice local;
-	struct slice host; /* empty when none is written */
+	struct slice host; /* empty if there is none */
 };
 
 struct address_list {
@@ -26,5 +26,5 @@ struct address_list {
 	size_t count;
 };
 
-/* Groups are always closed. What stands past ADDRESSES_MAX is left out. */
+/* Every group gets its ADDRESS_GROUP_END. Addresses beyond ADDRESSES_MAX are dropped. */
 void address_list_parse(struct arena *arena, struct slice text, struct address_list *ret_list);

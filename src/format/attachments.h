@@ -1,30 +1,30 @@
 #pragma once
 
-/* What is attached to a message that is none of its own texts (find_text.h): files that something
- * else must read. Pure, any thread. */
+/* Finds a message's attachments: the parts that are not its own text (find_text.h), and need an
+ * external text extractor. Thread-safe. */
 
 #include "base/arena.h"
 
 struct attachment_rules {
-	/* Media types that are left out, with blanks between, as media_type_is_listed()
-	 * takes them. NULL: none. */
+	/* Media types to skip, in the format of media_type_is_listed(). NULL: none. */
 	const char *left_out;
-	uint64_t bytes; /* as it stands in the message; larger ones are left out */
+	uint64_t bytes; /* larger parts, before decoding, are skipped */
 };
 
-/* Of one message; what comes behind them is left out. */
+/* The limit per message. Later attachments are skipped. */
 #define ATTACHMENTS_MAX 20
 
-/* Takes the decoded content of one, which lives as long as the call; false: no more are wanted. */
+/* Receives one attachment's decoded content, valid during the call. It returns false to stop. */
 typedef bool (*attachment_visitor)(void *context, struct arena *arena, struct slice content);
 
-/* What was allocated is released after each of them. */
+/* Releases the arena's allocations after each attachment. */
 void attachments_visit(struct arena *arena, struct slice message,
 	const struct attachment_rules *rules, attachment_visitor visit, void *context);
 
-/* Would any be visited? */
+/* Would attachments_visit find any? */
 bool attachments_are_there(
 	struct arena *arena, struct slice message, const struct attachment_rules *rules);
 
-/* "text/plain", or with a star as subtype all of a type, blanks between; in any case. */
+/* `list` has space-separated types, such as "text/plain". A star as the subtype matches all
+ * subtypes. Case is ignored. */
 bool media_type_is_listed(const char *list, struct slice type, struct slice subtype);

@@ -1,30 +1,29 @@
 #pragma once
 
-/* Mail in files of other programs: mbox ("From " lines) and Maildir (names of files and folders).
- * Pure, any thread. */
+/* Parses mbox files ("From " lines), and the names of Maildir files and folders. Thread-safe. */
 
 #include "format/date.h"
 
 enum mbox_format {
 	MBOX_AUTO, /* mboxcl2 for a message with a correct Content-Length, otherwise mboxrd */
-	MBOX_RD,   /* a line of any number of '>' and "From " has one '>' more than it had */
-	MBOX_O,    /* only "From " itself got one: what had it before is not told apart */
+	MBOX_RD,   /* every line matching ">*From " was quoted with one more '>' */
+	MBOX_O,    /* only "From " was quoted, so an original ">From " is ambiguous */
 	MBOX_CL,   /* mboxo with Content-Length */
 	MBOX_CL2,  /* Content-Length without quoting */
 };
 
 struct mbox_message {
-	struct slice from; /* the line that begins it, without its end */
-	struct slice body; /* up to the empty line before the next one, as it stands in the file */
-	uint64_t received; /* of the "From " line, else of Date; seconds since 1970, or 0 */
+	struct slice from;       /* the "From " line, without its line end */
+	struct slice body;       /* the raw bytes, up to the empty line before the next message */
+	uint64_t received;       /* of the "From " line, else of Date; seconds since 1970, or 0 */
 	enum mbox_format format; /* for mbox_content(); never MBOX_AUTO */
 };
 
-/* Takes the next message off the front; false at the end, and for what does not begin with "From ".
- */
+/* Consumes the next message from *rest. False at the end, or if *rest does not begin with "From
+ * ". */
 bool mbox_next(struct slice *rest, enum mbox_format format, struct mbox_message *ret_message);
 
-/* Without the quoting, every line with CRLF. */
+/* Removes the quoting, and converts line ends to CRLF. */
 struct slice mbox_content(struct arena *arena, struct slice body, enum mbox_format format);
 
 /* Every bare LF becomes CRLF; borrows when there is none. */
@@ -39,6 +38,6 @@ struct maildir_name maildir_name_parse(struct slice file);
 
 #define MAILDIR_KEYWORDS_MAX 26
 
-/* The names of the letters a to z out of lines like "0 Work" (dovecot-keywords). They point into
- * the text; empty: the letter has none. Other lines are passed over. */
+/* Reads the keywords of the letters a to z from dovecot-keywords, with lines such as "0 Work".
+ * Other lines are skipped. The names point into `text`, and are empty for unused letters. */
 void maildir_keywords_parse(struct slice text, struct slice ret_names[static MAILDIR_KEYWORDS_MAX]);

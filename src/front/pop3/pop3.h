@@ -1,7 +1,6 @@
 #pragma once
 
-/* POP3 (RFC 1939) over an account's INBOX. `app` hands the service to session_listen as the
- * context. */
+/* POP3 (RFC 1939) over an account's INBOX. The service is the context for session_listen. */
 
 #include "users/auth/backend.h"
 #include "users/directory/account.h"

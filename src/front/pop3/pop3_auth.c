@@ -3,11 +3,13 @@
 #include "front/pop3/pop3_private.h"
 #include "net/session/proxy.h"
 
-/* The lane for passwords has few threads, and a maildrop may be large: it is read in another. */
+/* Continues in LANE_BULK, because reading a large maildrop must not occupy one of the few threads
+ * for passwords. */
 static enum step signed_in(struct pop3 *pop3, struct command *command, struct account_id account,
 	struct slice name, struct slice mechanism)
 {
-	/* Once: a maildrop that could not be read may be asked for again. */
+	/* The session may be logged in already, if an earlier attempt failed to read the
+	 * maildrop. */
 	if (!session_is_signed_in(pop3->session) &&
 		!session_sign_in(pop3->session, account.uuid, name, mechanism)) {
 		pop3_reply(pop3, "-ERR [IN-USE] Too many connections for this account");

@@ -37,7 +37,7 @@ const struct pop3_verb *pop3_verb_find(struct slice line, struct slice *ret_argu
 struct frame pop3_feed(void *state, unsigned mode, struct slice input)
 {
 	struct frame frame;
-	bool is_clean; /* nothing depends on it here: each line is a command of its own */
+	bool is_clean; /* unused: each line is a separate command */
 	size_t max = (size_t)MIN_OF(pop3_config.max_line, POP3_LINE_MAX);
 	if (!line_framer_cut(state, input, max, &frame, &is_clean) || mode == POP3_MODE_LINE)
 		return frame;

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Every command is a line. Pure. */
+/* Frames POP3 commands, each of which is one line. It does no I/O. */
 
 #include "net/session/line_framer.h"
 #include "net/session/session.h"
 
-enum { POP3_MODE_LINE = 1 }; /* an answer in AUTH */
+enum { POP3_MODE_LINE = 1 }; /* a SASL response */
 
 struct pop3_config {
 	uint64_t max_line;
@@ -44,8 +44,8 @@ struct pop3_verb {
 	enum pop3_when when;
 };
 
-/* The row for this line's first word; the row for unknown commands if there is none. Arguments are
- * all behind the first space: passwords may have spaces. */
+/* Returns the row for the line's first word, or the row for unknown commands. The arguments are
+ * everything after the first space, because a password may contain spaces. */
 const struct pop3_verb *pop3_verb_find(struct slice line, struct slice *ret_arguments);
 
 struct frame pop3_feed(void *state, unsigned mode, struct slice input);

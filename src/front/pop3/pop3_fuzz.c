@@ -39,7 +39,8 @@ static struct slice stuff_in_pieces(struct op *op, struct slice mail, size_t pie
 	return buf_as_slice(&out);
 }
 
-/* However a mail comes in pieces it is sent alike, and no line of it is its end. */
+/* The output must not depend on how the mail is split, and no line of the mail may look like the
+ * terminator. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (!size)

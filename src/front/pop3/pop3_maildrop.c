@@ -1,4 +1,4 @@
-/* The maildrop: what the INBOX held at sign-in, and what is to be deleted from it. */
+/* The maildrop: the INBOX as of the login, and the deletions to apply at QUIT. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 #include "front/pop3/pop3_private.h"
 #include "mail/store/folders/uidls.h"
 
-/* UIDs asked for at a time. */
+/* Messages read at a time. */
 #define PAGE 500
 
 static struct principal principal_of(const struct pop3 *pop3)
@@ -46,7 +46,7 @@ static int compare_places(const void *a, const void *b)
 	return left->uid < right->uid ? -1 : left->uid > right->uid;
 }
 
-/* Messages that came at the same place are copies of one. */
+/* Messages with the same first location are copies, and need distinct unique-ids. */
 static void number_copies(struct pop3_maildrop *maildrop)
 {
 	struct pop3_message **sorted =
@@ -174,7 +174,7 @@ enum step pop3_stat(struct op *op, struct pop3 *pop3, struct command *command, s
 	return STEP_DONE;
 }
 
-/* ---- LIST and UIDL: one line for one message, or for each ---- */
+/* ---- LIST and UIDL ---- */
 
 typedef void (*line_writer)(struct pop3 *pop3, const char *before, size_t index);
 

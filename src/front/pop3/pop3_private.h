@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within front/pop3 only. */
+/* Private to front/pop3. */
 
 #include "users/access/messages.h"
 #include "users/auth/auth.h"
@@ -11,10 +11,10 @@
 
 struct pop3_message {
 	uint32_t uid;
-	bool is_deleted; /* will be at QUIT */
+	bool is_deleted; /* marked; QUIT deletes it */
 	uint64_t size;
-	/* Its unique-id: where in the account it came first, and which of those in the maildrop
-	 * that came there it is. */
+	/* The unique-id is the UIDVALIDITY and UID with which the message first arrived in the
+	 * account, and its number among the maildrop's copies of that message. */
 	uint64_t first_place;
 	uint32_t copy;
 	bool is_uidl_taken;   /* a kept UIDL has the text that these two give */
@@ -22,7 +22,7 @@ struct pop3_message {
 	struct message_id id; /* with `drops`: replaces the UID, and is the unique-id */
 };
 
-/* What the INBOX held when the client signed in (RFC 1939 3: numbers do not change later). */
+/* The INBOX as of the login (RFC 1939 3: message numbers never change in a session). */
 struct pop3_maildrop {
 	struct maildrops *drops; /* NULL: the messages are in `mailbox` */
 	struct access_mailbox mailbox;
@@ -37,15 +37,15 @@ struct pop3 {
 	const struct pop3_service *service;
 	struct sasl_exchange *exchange;
 	char user[512]; /* after USER, before PASS */
-	bool is_open;   /* signed in, and the maildrop is read */
+	bool is_open;   /* logged in, and the maildrop has been read */
 	struct account_id account;
 	struct pop3_maildrop maildrop;
 };
 
-/* One line, of the server's own words. */
+/* Writes one reply line. Control characters become spaces. */
 void pop3_reply(struct pop3 *pop3, const char *format, ...) PRINTF_LIKE(2, 3);
 
-/* "-ERR [SYS/TEMP] …" by the error's kind, and logs it. */
+/* Logs the error, and replies according to its kind, as in "-ERR [SYS/TEMP] …". */
 void pop3_answer_error(struct op *op, struct pop3 *pop3, const struct error *err);
 
 /* pop3_auth.c */
@@ -62,7 +62,7 @@ enum step pop3_dele(struct op *op, struct pop3 *pop3, struct command *command, s
 enum step pop3_rset(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 enum step pop3_quit(struct op *op, struct pop3 *pop3, struct command *command, struct slice args);
 
-/* NULL when it has said why there is no such message. */
+/* Returns NULL, after an error reply, if there is no such message. */
 struct pop3_message *pop3_message_get(struct pop3 *pop3, struct slice number);
 
 /* pop3_retrieve.c */

@@ -1,4 +1,4 @@
-/* RETR and TOP: a piece at a time, as fast as the client reads. */
+/* RETR and TOP send a message in pieces, as fast as the client reads. */
 
 #include "front/pop3/pop3_private.h"
 #include "mail/store/content/download.h"
@@ -10,7 +10,7 @@ struct retrieval {
 	bool is_announced;
 };
 
-/* Finds where the content is kept; *ret_retrieval is NULL when the message has gone since. */
+/* Reads the message's row. *ret_retrieval is NULL if it has been expunged since the login. */
 static struct error *begin(struct op *op, struct pop3 *pop3, const struct pop3_message *wanted,
 	struct retrieval **ret_retrieval)
 {
@@ -74,7 +74,7 @@ static enum step go_on(struct op *op, struct pop3 *pop3, struct command *command
 		return STEP_MORE;
 	}
 	pop3_end_download(pop3);
-	/* Amid a mail there is no way to say so but to end it. */
+	/* Once the mail has begun, closing the connection is the only way to signal an error. */
 	if (err && retrieval->is_announced)
 		return STEP_CLOSE;
 	if (err)

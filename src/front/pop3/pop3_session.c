@@ -1,4 +1,4 @@
-/* The commands there are, and those that need no file of their own. */
+/* Dispatch, replies and the small commands. */
 
 #include <assert.h>
 #include <stdlib.h>
@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "front/pop3/pop3_private.h"
 
-/* ---- Answers ---- */
+/* ---- Replies ---- */
 
 void pop3_reply(struct pop3 *pop3, const char *format, ...)
 {
@@ -17,7 +17,7 @@ void pop3_reply(struct pop3 *pop3, const char *format, ...)
 	size_t begin = out->len;
 	buf_append(out, slice_from_cstr(arena_vprintf(&scratch.arena, format, args)));
 	va_end(args);
-	/* Whatever an error's words hold, a reply is one line. */
+	/* A reply must stay one line, whatever the error's message contains. */
 	for (size_t i = begin; i < out->len; i++)
 		if ((unsigned char)out->ptr[i] < 0x20)
 			out->ptr[i] = ' ';

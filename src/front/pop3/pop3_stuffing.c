@@ -1,6 +1,6 @@
 #include "front/pop3/pop3_stuffing.h"
 
-/* What one line end means for the header and the count of lines. False: enough. */
+/* Counts a finished line for TOP. False: the limit is reached. */
 static bool line_ended(struct pop3_stuffing *stuffing, bool was_empty)
 {
 	if (!stuffing->is_limited)
@@ -12,7 +12,8 @@ static bool line_ended(struct pop3_stuffing *stuffing, bool was_empty)
 	return !stuffing->is_in_body || stuffing->lines_left > 0;
 }
 
-/* A lone LF goes out as CRLF: a client that looks for these alone would keep the dots behind it. */
+/* A bare LF becomes CRLF. A client that splits only at CRLF would not remove a stuffed dot after
+ * it. */
 static void write_run(struct pop3_stuffing *stuffing, struct buf *out, struct slice run)
 {
 	bool is_line = run.ptr[run.len - 1] == '\n';
@@ -25,7 +26,7 @@ static void write_run(struct pop3_stuffing *stuffing, struct buf *out, struct sl
 	stuffing->had_cr = run.ptr[run.len - 1] == '\r';
 }
 
-/* Nothing but its end. */
+/* Does `run` complete a line that has only its line end? */
 static bool is_empty_line(const struct pop3_stuffing *stuffing, struct slice run)
 {
 	if (stuffing->line == LINE_CR)

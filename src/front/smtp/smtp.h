@@ -1,7 +1,7 @@
 #pragma once
 
-/* SMTP for our domains (RFC 5321), submission (RFC 6409) and LMTP (RFC 2033). `app` hands the
- * service to session_listen as the context of all three. */
+/* SMTP for our domains (RFC 5321), submission (RFC 6409) and LMTP (RFC 2033). The service is the
+ * context for session_listen in all three. */
 
 #include "users/auth/backend.h"
 #include "base/setting.h"

@@ -1,4 +1,4 @@
-/* What a client hears of an error: one row for each kind. */
+/* The reply for each kind of error. */
 
 #include <assert.h>
 
@@ -9,7 +9,7 @@ struct answer {
 	const char *reply;
 	enum log_level level;
 	bool is_temporary;
-	bool shows_message; /* the error's own words may be shown */
+	bool shows_message; /* the error's message may be sent to the client */
 };
 
 static const struct answer answers[] = {

@@ -1,4 +1,4 @@
-/* DATA and BDAT: the mail itself, and what becomes of it for each recipient. */
+/* DATA and BDAT: receives the mail, and replies for its recipients. */
 
 #include <stdlib.h>
 
@@ -8,7 +8,7 @@
 #include "mta/intake/admission.h"
 #include "mta/intake/intake.h"
 
-/* ---- Answers: one for each recipient in LMTP, one for all in SMTP ---- */
+/* ---- Replies: one per recipient in LMTP, one for all in SMTP ---- */
 
 static void reply_to_all(struct smtp *smtp, const char *reply)
 {
@@ -44,7 +44,7 @@ static void send_reply(struct op *op, struct smtp *smtp, const struct intake_rep
 		smtp_reply(smtp, "250 2.0.0 accepted as %s", uuid_text(&op->arena, op->id));
 }
 
-/* ---- The whole mail is here ---- */
+/* ---- The complete mail ---- */
 
 /* Without an error, the replies have been sent. */
 static struct error *take_in(
@@ -165,7 +165,7 @@ static struct error *add_chunk(struct op *op, struct envelope *envelope, struct 
 	return NULL;
 }
 
-/* A chunk that cannot be had makes the mail impossible: what follows of it is refused, too. */
+/* After a refused chunk the mail is incomplete, so its later chunks are refused too. */
 static enum step break_off(struct op *op, struct smtp *smtp, bool is_last, const char *reply)
 {
 	struct envelope *envelope = smtp->envelope;
@@ -206,7 +206,7 @@ enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, s
 {
 	if (command->flags & SMTP_BAD_CHUNK_SIZE) {
 		smtp_reply(smtp, "501 5.5.4 Syntax: BDAT size [LAST]");
-		return STEP_CLOSE; /* where the next command begins cannot be known */
+		return STEP_CLOSE; /* the start of the next command is unknown */
 	}
 	uint64_t size = 0;
 	bool is_last = false;

@@ -1,7 +1,7 @@
 #pragma once
 
-/* For the tests: runs the framer over bytes as a session would, `piece` at a time, and writes down
- * what it cut out of them. */
+/* For tests: feeds bytes to the framer as a session would, `piece` at a time, and records the
+ * frames. */
 
 #include "base/buf.h"
 #include "front/smtp/smtp_framer.h"
@@ -24,8 +24,8 @@ static inline void frame_trace_command(struct buf *out, const struct frame *fram
 						     : SMTP_MODE_COMMAND;
 }
 
-/* Returns false when the framer broke its promises. What came of a body before it was found to be
- * refused, or of one that never ended, depends on the cuts and is left out. */
+/* Returns false if the framer violates its contract. The trace omits a body that was refused or
+ * never ended, because how much of it was framed depends on the pieces. */
 static inline bool frame_trace(struct buf *out, struct slice input, size_t piece)
 {
 	struct smtp_framer framer = {0};

@@ -39,7 +39,7 @@ static struct frame feed_line(struct smtp_framer *framer, unsigned mode, struct 
 	bool has_cr = slice_find_char(frame.bytes, '\r') < frame.bytes.len;
 	frame.flags |= has_cr ? SMTP_BAD_LINE_END : 0;
 	if (mode == SMTP_MODE_LINE)
-		return frame; /* goes where its handler wants it */
+		return frame; /* session_expect chooses its handler */
 	struct slice arguments;
 	const struct smtp_verb *verb = smtp_verb_find(frame.bytes, &arguments);
 	frame.row = verb;
@@ -79,7 +79,7 @@ static struct frame body_part(struct smtp_framer *framer, struct slice bytes, si
 	if (framer->size > smtp_config.max_message_bytes)
 		framer->flags |= COMMAND_TOO_BIG;
 	if (framer->flags & COMMAND_TOO_BIG)
-		bytes.len = 0; /* refused in any case */
+		bytes.len = 0; /* the mail will be refused, so keep nothing */
 	return (struct frame){.kind = FRAME_BODY, .taken = taken, .bytes = bytes};
 }
 
@@ -100,7 +100,8 @@ static bool has_byte(uint64_t eight, char c)
 	return (zero_where_same - ones) & ~zero_where_same & ones << 7;
 }
 
-/* The next CR or LF, or the end. Every byte of every mail passes here. */
+/* Finds the next CR or LF, or the end. It tests eight bytes at a time, because every byte of every
+ * mail passes here. */
 static size_t plain_run(struct slice input, size_t from)
 {
 	for (uint64_t eight; input.len - from >= sizeof(eight); from += sizeof(eight)) {
@@ -113,7 +114,7 @@ static size_t plain_run(struct slice input, size_t from)
 	return from;
 }
 
-/* The state behind `c`; *at moves past it unless it is to be looked at again. */
+/* Returns the state after `c`. It advances *at, unless `c` must be examined again in that state. */
 static enum smtp_data_state data_next(struct smtp_framer *framer, char c, size_t *at)
 {
 	switch (framer->data_state) {
@@ -146,8 +147,8 @@ static struct frame feed_data(struct smtp_framer *framer, struct slice input)
 	size_t at = 0;
 	while (at < input.len) {
 		char c = input.ptr[at];
-		/* A dot at a line's start is taken away (RFC 5321 4.5.2), and what may be the
-		 * end's CR behind it is held back. */
+		/* Remove a dot at the start of a line (RFC 5321 4.5.2). Hold back a CR after it,
+		 * which may belong to the terminator. */
 		if (framer->data_state == DATA_LINE_START && c == '.') {
 			framer->data_state = DATA_AFTER_DOT;
 			return body_part(framer, slice_range(input, 0, at), at + 1);

@@ -13,14 +13,14 @@
 
 enum smtp_mode {
 	SMTP_MODE_COMMAND = 0,
-	SMTP_MODE_LINE, /* an answer in AUTH */
+	SMTP_MODE_LINE, /* a SASL response */
 	SMTP_MODE_DATA,
 };
 
 enum smtp_frame_flag {
 	SMTP_BAD_LINE_END = COMMAND_FLAG_FIRST_FREE, /* a lone CR or LF */
 	SMTP_TAKES_CHUNK = COMMAND_FLAG_FIRST_FREE << 1,
-	SMTP_BAD_CHUNK_SIZE = COMMAND_FLAG_FIRST_FREE << 2, /* where it ends is not known */
+	SMTP_BAD_CHUNK_SIZE = COMMAND_FLAG_FIRST_FREE << 2, /* the chunk's end is unknown */
 };
 
 enum smtp_data_state {
@@ -33,7 +33,7 @@ enum smtp_data_state {
 
 struct smtp_framer {
 	struct line_framer line;
-	bool has_chunk; /* within BDAT's bytes */
+	bool has_chunk; /* inside a BDAT chunk */
 	uint64_t chunk_left;
 	enum smtp_data_state data_state;
 	uint64_t size;                /* of this mail or chunk so far */
@@ -43,8 +43,8 @@ struct smtp_framer {
 
 struct frame smtp_feed(void *state, unsigned mode, struct slice input);
 
-/* No line may be longer. */
+/* The hard limit on a command line. */
 #define SMTP_LINE_MAX KIB(64)
 
-/* "BDAT 1000 LAST" (RFC 3030 2); arguments only. */
+/* Parses the arguments of "BDAT 1000 LAST" (RFC 3030 2). */
 bool smtp_parse_bdat(struct slice arguments, uint64_t *ret_size, bool *ret_is_last);

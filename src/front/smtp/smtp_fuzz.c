@@ -21,7 +21,7 @@ static void check_paths(struct op *op, struct slice text)
 	}
 }
 
-/* However the network cuts the bytes, the same commands come out. */
+/* The commands must not depend on how the network splits the bytes. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (!size)

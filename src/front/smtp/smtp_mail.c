@@ -18,7 +18,7 @@ static struct envelope *envelope_new(const struct smtp_path *path)
 	return envelope;
 }
 
-/* True when the sender is accepted; else it has been told why not. */
+/* True if the sender is accepted. Otherwise the refusal has been sent. */
 static bool mail_is_accepted(struct op *op, struct smtp *smtp, const struct smtp_path *path,
 	struct envelope *envelope, enum step *ret_step)
 {
@@ -73,11 +73,12 @@ enum step smtp_mail(struct op *op, struct smtp *smtp, struct command *command, s
 
 /* ---- RCPT ---- */
 
-/* What is put before a mail's own header, and was not in the size that its sender knows. */
+/* An allowance for the trace fields that we prepend, which the declared SIZE does not include. */
 #define TRACE_BYTES_MAX KIB(2)
 
-/* SMTP has one answer to the mail for all who are named. Would one of them be too full for it, the
- * others would have it, and its sender would hear that nobody has. */
+/* Might one of these accounts be over quota for the mail? SMTP has one reply for all recipients, so
+ * such a recipient needs a transaction of its own. Otherwise the others would get the mail while
+ * the sender is told that it failed. */
 static struct error *needs_own_answer(struct op *op, struct smtp *smtp,
 	const struct delivery_target *targets, size_t count, bool *ret_needs)
 {
@@ -96,7 +97,8 @@ static struct error *needs_own_answer(struct op *op, struct smtp *smtp,
 	return NULL;
 }
 
-/* Named twice, and not owed an answer for each behind the mail. */
+/* Is this a duplicate recipient that can be ignored? In LMTP it cannot, because each RCPT gets its
+ * own reply to the mail. */
 static bool is_named_already(const struct smtp *smtp, const struct smtp_path *path)
 {
 	const struct envelope *envelope = smtp->envelope;
@@ -127,7 +129,7 @@ static void add_recipient(struct envelope *envelope, const struct smtp_path *pat
 	}
 }
 
-/* *ret_waits: it is for another mail. */
+/* *ret_waits: the client must send to this recipient in a separate transaction. */
 static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct smtp_path *path,
 	bool *ret_waits, struct slice *ret_refusal)
 {
@@ -164,7 +166,7 @@ static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct
 	struct slice refusal;
 	struct error *err = rcpt_resolve(op, smtp, path, &waits, &refusal);
 	if (err && op->has_to_wait)
-		return STEP_MORE; /* nobody has asked for this recipient of late */
+		return STEP_MORE; /* not cached: retry on a worker */
 	if (err && err->kind == ERR_INVALID)
 		return smtp_refuse(smtp, "553 5.1.3 %s", err->message);
 	if (!err && refusal.len) {
@@ -177,8 +179,8 @@ static enum step answer_recipient(struct op *op, struct smtp *smtp, const struct
 				       : "250 2.1.5 Recipient accepted");
 		return STEP_DONE;
 	}
-	/* Guessing at addresses is a way to find them, and each guess is a line in the log. Who
-	 * hands on mail by LMTP does not guess. */
+	/* Unknown recipients count as errors, to limit address harvesting and the log lines that it
+	 * causes. An LMTP client is our own MTA, and is exempt. */
 	bool guessed = err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED;
 	smtp->errors += guessed && smtp->kind != SMTP_LMTP;
 	if (smtp->errors > smtp_config.max_errors) {
@@ -207,8 +209,8 @@ enum step smtp_rcpt(struct op *op, struct smtp *smtp, struct command *command, s
 	if (!path.is_ascii && !envelope->given.is_utf8)
 		return smtp_refuse(smtp, "553 5.6.7 This address requires SMTPUTF8");
 	if (envelope->recipient_count >= smtp_config.max_recipients) {
-		/* No mistake of the client's (RFC 5321 4.5.3.1.10): those before it are to get
-		 * their mail, however many it names behind them. */
+		/* This is not counted as an error (RFC 5321 4.5.3.1.10): the accepted recipients
+		 * must get the mail, however many more the client names. */
 		smtp_reply(smtp, "452 4.5.3 Too many recipients");
 		return STEP_DONE;
 	}

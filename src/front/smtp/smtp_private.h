@@ -1,6 +1,6 @@
 #pragma once
 
-/* Within front/smtp only. */
+/* Private to front/smtp. */
 
 #include "users/auth/auth.h"
 #include "mta/envelope/smtp_parameters.h"
@@ -10,7 +10,7 @@
 #include "front/smtp/smtp_verb.h"
 #include "mta/rules/rules.h"
 
-/* A mail on its way in; dies with RSET, or when it is delivered. */
+/* One mail transaction. It ends with RSET, or with the reply to the mail. */
 struct envelope {
 	struct arena arena;
 	struct slice sender;
@@ -18,10 +18,10 @@ struct envelope {
 	struct mail_parameters given;
 	struct delivery_recipient *recipients;
 	size_t recipient_count;
-	bool is_for_one;      /* who may be too full for it: the answer is to be his alone */
-	struct spool *chunks; /* BDAT so far */
-	bool is_broken;       /* a chunk was refused: the rest is, too */
-	struct smtp_firings *firings;    /* of rules at MAIL and RCPT */
+	bool is_for_one;              /* its recipient may be over quota, so no other is accepted */
+	struct spool *chunks;         /* BDAT so far */
+	bool is_broken;               /* a chunk was refused, so the rest are too */
+	struct smtp_firings *firings; /* of rules at MAIL and RCPT */
 	const struct auth_results *auth; /* of smtp.mx_checks, during the last command */
 };
 
@@ -31,7 +31,7 @@ struct smtp {
 	enum smtp_kind kind;
 	bool is_extended; /* EHLO or LHLO, not HELO */
 	bool must_greet;  /* before MAIL; a plain SMTP client may leave that out */
-	char hello[256];  /* what the client calls itself; empty before it did */
+	char hello[256];  /* the client's HELO name; empty before it */
 	struct envelope *envelope;
 	struct sasl_exchange *exchange;
 	struct account_id account; /* signed in */
@@ -45,13 +45,13 @@ typedef enum step (*smtp_handler)(
 
 #define SMTP_LINE_END_REPLY "500 5.5.2 Bare CR or LF is not allowed; end lines with CRLF"
 
-/* One line: "250 2.1.0 OK". */
+/* Writes one reply line, such as "250 2.1.0 OK". */
 void smtp_reply(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2, 3);
 
-/* The same for the client's mistakes, which are counted. */
+/* The same for a client's error, which counts towards the limit on errors. */
 enum step smtp_refuse(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2, 3);
 
-/* Answers with the row of the error's kind, and logs it. */
+/* Logs the error, and sends the reply for its kind. */
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about);
 

@@ -1,4 +1,4 @@
-/* The commands there are, and those that need no file of their own. */
+/* Dispatch, replies and the small commands. */
 
 #include <assert.h>
 #include <stdlib.h>
@@ -6,14 +6,14 @@
 #include "front/smtp/smtp_private.h"
 #include "net/networks.h"
 
-/* ---- Answers ---- */
+/* ---- Replies ---- */
 
 static PRINTF_LIKE(2, 0) void reply_line(struct smtp *smtp, const char *format, va_list args)
 {
 	struct buf *out = session_output(smtp->session);
 	size_t begin = out->len;
 	buf_vprintf(out, format, args);
-	/* Whatever an error's words hold, a reply is one line. */
+	/* A reply must stay one line, whatever the error's message contains. */
 	for (size_t i = begin; i < out->len; i++)
 		if ((unsigned char)out->ptr[i] < 0x20)
 			out->ptr[i] = ' ';
@@ -63,7 +63,8 @@ void smtp_forget_envelope(struct smtp *smtp)
 	smtp->envelope = NULL;
 }
 
-/* A name is kept for the Received field, where it must not end a comment or a line. */
+/* Keeps the HELO name for the Received field, and replaces characters that could end a comment or a
+ * line there. */
 static bool keep_name(struct smtp *smtp, struct slice name)
 {
 	if (!name.len)
@@ -206,7 +207,7 @@ static enum step smtp_starttls(
 		return smtp_refuse(smtp, "503 5.5.1 STARTTLS is not allowed now");
 	if (!session_can_start_tls(smtp->session))
 		return smtp_refuse(smtp, "454 4.7.0 TLS is not available");
-	/* RFC 3207 4.2: what was said in the open does not count. */
+	/* RFC 3207 4.2: discard everything that was said before TLS. */
 	smtp_forget_envelope(smtp);
 	smtp->hello[0] = '\0';
 	smtp->must_greet = true;
@@ -271,7 +272,7 @@ enum step smtp_execute(struct op *op, struct session *session, struct command *c
 	struct smtp *smtp = session_state(session);
 	if (!command->row)
 		return smtp_refuse(smtp, "500 5.5.2 Line too long");
-	/* Of a mail in chunks it takes one, and with it the rest: BDAT knows. */
+	/* BDAT handles a bad line end itself, because it must also refuse the rest of the mail. */
 	if (command->flags & SMTP_BAD_LINE_END && !(command->flags & SMTP_TAKES_CHUNK))
 		return smtp_refuse(smtp, SMTP_LINE_END_REPLY);
 	struct slice arguments;
@@ -290,7 +291,7 @@ void smtp_closed(struct op *op, struct session *session)
 	free(smtp->login);
 }
 
-/* Whose address the sender's is, is asked of the store. */
+/* Submission has no short commands, because checking the sender's address reads the store. */
 static struct frame submission_feed(void *framer, unsigned mode, struct slice input)
 {
 	struct frame frame = smtp_feed(framer, mode, input);

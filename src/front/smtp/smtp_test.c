@@ -11,7 +11,7 @@ static int set_up(void **state)
 	return 0;
 }
 
-/* Whole, and cut in every way into equal pieces: the same comes out. */
+/* Expects the same trace for the whole input and for every size of piece. */
 static void expect(const char *input, const char *expected)
 {
 	AUTO_OP(op, "test");

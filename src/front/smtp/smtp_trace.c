@@ -32,7 +32,7 @@ struct slice smtp_received(struct op *op, const struct smtp *smtp)
 		buf_printf(&out, "\r\n\t(%s, %s)", session_tls_version(smtp->session),
 			session_tls_cipher(smtp->session));
 	buf_printf(&out, "\r\n\tid %s", uuid_text(&op->arena, op->id));
-	/* With several, naming one to the other would tell who gets blind copies. */
+	/* With several recipients, naming one could reveal a Bcc to the others. */
 	if (smtp->envelope->recipient_count == 1)
 		buf_printf(&out, "\r\n\tfor <" SLICE_FMT ">",
 			SLICE_ARG(smtp->envelope->recipients[0].address));

@@ -1,6 +1,6 @@
 #pragma once
 
-/* The commands there are. Pure: the framer needs to know them too. */
+/* The table of commands, which the framer uses too. */
 
 #include "net/session/session.h"
 
@@ -34,8 +34,8 @@ struct smtp_verb {
 	struct slice name;
 	enum lane lane;
 	unsigned flags; /* enum command_flag, enum smtp_frame_flag */
-	unsigned kinds; /* enum smtp_kind: who knows it */
+	unsigned kinds; /* enum smtp_kind: the services that accept it */
 };
 
-/* The row for this line's first word; the row for unknown commands if there is none. */
+/* Returns the row for the line's first word, or the row for unknown commands. */
 const struct smtp_verb *smtp_verb_find(struct slice line, struct slice *ret_arguments);

@@ -11,7 +11,7 @@ static struct error *take_date(struct op *op, struct imap_args *args, uint64_t *
 	TRY(imap_string(op, args, &text));
 	if (!date_parse_imap(text, &date))
 		return imap_bad(op, args, "Invalid date");
-	/* None is before 1970 here; 0 would be now. */
+	/* We store no date before 1970, and 0 would mean "now". */
 	*ret_us = date.seconds > 0 ? (uint64_t)date.seconds * US_PER_S : 1;
 	return imap_space(op, args);
 }

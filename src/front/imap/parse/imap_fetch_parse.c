@@ -75,7 +75,7 @@ static struct error *take_section_text(
 	return imap_bad(op, args, "Unknown section");
 }
 
-/* Behind the `[`, up to and with the `]`. */
+/* Parses from after the `[` through the `]`. */
 struct error *imap_section(struct op *op, struct imap_args *args, struct section *section)
 {
 	bool dotted = true;
@@ -114,7 +114,7 @@ static struct error *take_partial(struct op *op, struct imap_args *args, struct 
 	return NULL;
 }
 
-/* "BODY[…]" with the names of fields as the client wrote them. */
+/* Builds the response's "BODY[…]", keeping the client's spelling of field names. */
 static struct slice section_label(
 	struct op *op, const struct item_name *name, struct slice section_text)
 {
@@ -166,7 +166,7 @@ static struct error *take_item(struct op *op, struct imap_args *args, struct fet
 		*item = (struct fetch_item){.kind = name->kind, .label = name->name};
 		item->section.text = name->text;
 		note_item(request, name);
-		/* RFC 8970 3.1; any other list behind it is the command's modifiers. */
+		/* RFC 8970 3.1. Any other list that follows holds the command's modifiers. */
 		if (name->kind == FETCH_PREVIEW)
 			item->is_lazy = imap_take_list_of(args, SLICE("LAZY"));
 		if (name->kind == FETCH_SNIPPET && !imap_take_list_of(args, SLICE("FUZZY")))

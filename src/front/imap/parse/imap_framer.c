@@ -44,7 +44,7 @@ static struct slice take_word(struct slice *rest)
 	return word;
 }
 
-/* Looks the command up once its first line is here. */
+/* Looks the command up from its first line. */
 static void read_command(struct imap_framer *framer, struct slice line)
 {
 	struct slice rest = without_line_break(line);
@@ -61,7 +61,7 @@ static void read_command(struct imap_framer *framer, struct slice line)
 		framer->row = NULL;
 	if (framer->row && (framer->row->flags & IMAP_TRIES_SIGN_IN))
 		framer->may_append = true;
-	/* A literal at the very start is the mailbox's name, not the message. */
+	/* A literal that is the first argument is the mailbox name, not the message. */
 	framer->has_arguments = rest.len && slice_trim(rest).ptr[0] != '{';
 }
 
@@ -102,7 +102,7 @@ static bool text_fits(const struct imap_framer *framer, uint64_t size)
 	       size <= imap_limits.line_bytes - framer->text_bytes;
 }
 
-/* A line ended in a literal: says what becomes of its bytes. */
+/* Decides where the bytes of the literal that ends this line go. */
 static struct frame begin_literal(
 	struct imap_framer *framer, struct frame frame, struct literal literal)
 {
@@ -111,7 +111,8 @@ static struct frame begin_literal(
 	if (!fits || framer->is_too_big) {
 		framer->message_is_too_big |= is_message && !fits;
 		framer->is_too_big = true;
-		/* The client waits for leave, which it does not get. */
+		/* The client is waiting for a continuation, so the command can be refused before
+		 * the literal is sent. */
 		if (literal.is_synchronising)
 			return end_command(framer, frame);
 	}
@@ -130,19 +131,19 @@ static struct frame begin_literal(
 	return frame;
 }
 
-/* A line too long to be kept is passed over up to its end. */
+/* Skips an overlong line up to its end. */
 static struct frame feed_long_line(struct imap_framer *framer, struct slice input)
 {
 	if (input.len <= imap_limits.line_bytes)
 		return (struct frame){.kind = FRAME_MORE};
-	/* The start is kept: the tag is in it. */
+	/* Keep the start, which has the tag. */
 	size_t kept = framer->is_too_big || framer->is_continued ? 0 : MIN_OF(input.len, 256);
 	if (!framer->is_continued && !framer->is_too_big)
 		read_command(framer, slice_range(input, 0, 256));
 	framer->is_too_big = true;
 	framer->is_continued = true;
 	framer->text_bytes += input.len - 1;
-	/* The last byte stays, for a CR that ends in the next input. */
+	/* Leave the last byte unconsumed, in case it is the CR of the line end. */
 	return (struct frame){
 		.kind = FRAME_TEXT, .taken = input.len - 1, .bytes = slice_range(input, 0, kept)};
 }
@@ -191,7 +192,7 @@ static struct frame feed_literal(struct imap_framer *framer, struct slice input)
 		.kind = is_body ? FRAME_BODY : FRAME_TEXT, .taken = bytes.len, .bytes = bytes};
 }
 
-/* DONE, or base64 in a SASL exchange: one line, whatever it holds. */
+/* Frames DONE or a SASL response: one line, without literals. */
 static struct frame feed_plain_line(struct imap_framer *framer, struct slice input)
 {
 	size_t end = slice_find_char(input, '\n');

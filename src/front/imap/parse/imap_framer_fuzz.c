@@ -4,8 +4,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* The framer always gets on: it uses bytes up, changes its state, or wants more. The first byte
- * says in which pieces the rest arrives. */
+/* The framer must always make progress: it consumes bytes, changes its state, or asks for more. The
+ * first byte sets the size of the pieces in which the rest arrives. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (size == 0)

@@ -3,8 +3,8 @@
 #include "base/buf.h"
 #include "front/imap/parse/imap_framer.h"
 
-/* Runs the framer over bytes given in pieces of `step` and writes down what it made of them:
- * "T<text>", "B<body>", "E", "S", "C<text>" with the flags that matter. */
+/* Feeds the input to the framer in pieces of `step` bytes, and returns a trace of the frames and
+ * their flags. */
 static struct slice framed(struct arena *arena, struct slice input, size_t step, unsigned mode)
 {
 	struct imap_framer framer = {0};
@@ -63,13 +63,13 @@ static const struct framer_case {
 		"C[b NOOP\r\n] "},
 	{SLICE_INIT("l LOGIN u p\r\na APPEND x {0+}\r\n\r\n"),
 		"C[l LOGIN u p\r\n]| B[]C[a APPEND x {0+}\r\n\r\n] "},
-	/* Before anybody tried to sign in, nothing is spooled. */
+	/* Nothing is spooled before a login has been attempted. */
 	{SLICE_INIT("a APPEND box {4}\r\nb NOOP\r\n"), "C[a APPEND box {4}\r\n]! C[b NOOP\r\n] "},
 	{SLICE_INIT("a APPEND box {4+}\r\nb NO\r\nb NOOP\r\n"),
 		"C[a APPEND box {4+}\r\n]! C[b NOOP\r\n] "},
 	{SLICE_INIT("a LOGIN {99999999999999999999}\r\n"),
 		"C[a LOGIN {99999999999999999999}\r\n]| "},
-	/* The greatest number there is, which with what stands before it would be a small one. */
+	/* UINT64_MAX, which would wrap around if it were added to the length so far. */
 	{SLICE_INIT("a LOGIN {18446744073709551615}\r\nb NOOP\r\n"),
 		"C[a LOGIN {18446744073709551615}\r\n]!| C[b NOOP\r\n] "},
 	{SLICE_INIT("a LOGIN {99999999}\r\nb NOOP\r\n"),

@@ -1,6 +1,6 @@
 #include "front/imap/cmd/imap_metadata.h"
 
-/* RFC 5464 3.2: no wildcards, nothing but printable ASCII, no empty part. */
+/* RFC 5464 3.2: printable ASCII, without wildcards or empty components. */
 static bool is_entry_name(struct slice name)
 {
 	if (name.len > METADATA_NAME_MAX || slice_ends_with(name, SLICE("/")) ||
@@ -15,7 +15,7 @@ static bool is_entry_name(struct slice name)
 	       slice_equal(name, SLICE("/shared"));
 }
 
-/* What can hold a value: not the two roots, and vendors' names of four parts or more. */
+/* The two roots cannot hold a value, nor can a vendor entry with fewer than four components. */
 static bool may_be_set(struct slice name)
 {
 	size_t parts = 0;
@@ -111,8 +111,9 @@ static bool options_follow(const struct imap_args *args)
 	return imap_list_follows(args, SLICE("MAXSIZE")) || imap_list_follows(args, SLICE("DEPTH"));
 }
 
-/* The RFC's grammar has the options before the mailbox and several names in parentheses, its
- * examples (4.2.1, 4.4.1) have them behind it and names without: either is taken. */
+/* The RFC's grammar has the options before the mailbox, and several names in parentheses. Its
+ * examples (4.2.1, 4.4.1) have the options after it, and names without parentheses. Both are
+ * accepted. */
 struct error *imap_getmetadata_parse(
 	struct op *op, struct imap_args *args, struct getmetadata *ret_request)
 {

@@ -71,7 +71,7 @@ static struct error *take_filter(struct op *op, struct imap_args *args,
 	return imap_bad(op, args, "Unknown mailbox filter");
 }
 
-/* " (UID FLAGS)" behind MessageNew. */
+/* Parses the optional " (UID FLAGS)" after MessageNew. */
 static struct error *take_items(struct op *op, struct imap_args *args, struct notify_group *group)
 {
 	if (!imap_list_follows(args, SLICE("")))
@@ -83,7 +83,7 @@ static struct error *take_items(struct op *op, struct imap_args *args, struct no
 	return imap_fetch_items_text(op, args, &group->items);
 }
 
-/* RFC 5465 5: NO [BADEVENT (…)] with those there are. */
+/* RFC 5465 5: NO [BADEVENT (…)] lists the supported events. */
 static struct error *bad_event(struct op *op, struct imap_args *args)
 {
 	args->no_code = SLICE("BADEVENT (MessageNew MessageExpunge FlagChange MailboxName "
@@ -106,7 +106,8 @@ static struct error *take_event(
 	return NULL;
 }
 
-/* RFC 5465 5.1 to 5.3: these are told together, or numbers would not fit. */
+/* RFC 5465 5.1 to 5.3: MessageNew and MessageExpunge require each other, and FlagChange requires
+ * both, or sequence numbers would go wrong. */
 static bool fit_together(const struct notify_group *group)
 {
 	bool is_new = group->events & NOTIFY_MESSAGE_NEW;

@@ -17,7 +17,7 @@ static bool is_atom_char(char c)
 	return (unsigned char)c > ' ' && (unsigned char)c < 0x7f && !memchr("(){%*\"\\]", c, 8);
 }
 
-/* astring-char: `]` as well; 8-bit where names are UTF-8. */
+/* An astring also allows `]`, and 8-bit characters once UTF-8 is enabled. */
 static bool is_astring_char(const struct imap_args *args, char c)
 {
 	return is_atom_char(c) || c == ']' || ((unsigned char)c >= 0x80 && args->has_utf8);
@@ -37,7 +37,8 @@ bool imap_args_begin(struct slice line, struct imap_args *ret_args, struct slice
 		ret_args->rest.len--;
 	if (slice_ends_with(ret_args->rest, SLICE("\r")))
 		ret_args->rest.len--;
-	/* Some clients end a command with a space. Behind a literal it may be the literal's. */
+	/* Some clients end a command with a space. Keep it if there is a literal, to which it may
+	 * belong. */
 	bool has_literal = slice_find_char(ret_args->rest, '\n') < ret_args->rest.len;
 	while (!has_literal && slice_ends_with(ret_args->rest, SLICE(" ")))
 		ret_args->rest.len--;
@@ -194,7 +195,7 @@ static struct error *take_body(
 	return NULL;
 }
 
-/* At "{n}" or "{n+}" and its line break; the bytes follow, or stand in a body. */
+/* Parses "{n}" or "{n+}" and its line break. The bytes follow it, or are in a spooled body. */
 static struct error *take_literal(
 	struct op *op, struct imap_args *args, bool may_hold_nul, struct slice *ret_text)
 {
@@ -296,7 +297,7 @@ struct error *imap_name_to_path(
 	if (!utf8_to_nfc(&op->arena, utf8, ret_path))
 		return op_fail(op, ERR_INVALID, "The mailbox name is not valid UTF-8");
 	*ret_path = name_to_path(&op->arena, *ret_path);
-	/* A delimiter at the end says that there will be children (RFC 9051 6.3.4). */
+	/* A trailing delimiter only announces children (RFC 9051 6.3.4). */
 	if (ret_path->len > 1 && slice_ends_with(*ret_path, SLICE("/")))
 		ret_path->len--;
 	if (slice_equal_nocase(*ret_path, SLICE("INBOX")))
@@ -333,7 +334,7 @@ struct error *imap_list_pattern(struct op *op, struct imap_args *args, struct sl
 	TRY(take_name(op, args, &name));
 	if (name.len > MAILBOX_PATH_MAX * 3)
 		return op_fail(op, ERR_INVALID, "The pattern is too long");
-	/* What is no valid name matches nothing, but is no reason to refuse the list. */
+	/* A pattern with an invalid encoding matches nothing, but does not fail the command. */
 	struct slice utf8 = name;
 	if (!args->has_utf8 && !utf7_to_utf8(&op->arena, name, &utf8))
 		utf8 = name;
@@ -379,7 +380,7 @@ static const struct {
 	{SLICE_INIT("Seen"), FLAG_SEEN}, {SLICE_INIT("Answered"), FLAG_ANSWERED},
 	{SLICE_INIT("Flagged"), FLAG_FLAGGED}, {SLICE_INIT("Deleted"), FLAG_DELETED},
 	{SLICE_INIT("Draft"), FLAG_DRAFT},
-	{SLICE_INIT("Recent"), 0}, /* the server's alone: asked for in vain (RFC 3501 2.3.2) */
+	{SLICE_INIT("Recent"), 0}, /* ignored: only the server sets it (RFC 3501 2.3.2) */
 };
 
 static struct error *take_system_flag(struct op *op, struct imap_args *args, uint16_t *flags)

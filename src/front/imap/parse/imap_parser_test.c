@@ -88,7 +88,7 @@ static void mailbox_names_become_paths(void **state)
 	static const struct {
 		const char *text;
 		bool has_utf8;
-		const char *want; /* NULL: refused, but not as bad grammar */
+		const char *want; /* NULL: refused, but not as a syntax error */
 	} cases[] = {
 		{"inbox", false, "INBOX"},
 		{"Inbox/x", false, "Inbox/x"},

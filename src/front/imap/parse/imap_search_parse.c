@@ -97,7 +97,7 @@ static struct error *new_node(struct op *op, struct imap_args *args, struct sear
 	return NULL;
 }
 
-/* What is looked for, folded as the messages will be. */
+/* Parses the text to search for, and folds it as the messages will be folded. */
 static struct error *take_text(struct op *op, struct imap_args *args,
 	const struct search_request *request, struct search_node *node)
 {
@@ -132,8 +132,8 @@ static struct error *take_interval(struct op *op, struct imap_args *args, struct
 	return NULL;
 }
 
-/* "MODSEQ "/flags/\\draft" all 620162338" (RFC 7162 3.1.5): per-flag values are not kept, so the
- * entry is passed over as the RFC allows. */
+/* Parses "MODSEQ "/flags/\\draft" all 620162338" (RFC 7162 3.1.5). We keep no MODSEQ per flag, so
+ * the entry is ignored, as the RFC allows. */
 static struct error *take_modseq(struct op *op, struct imap_args *args,
 	struct search_request *request, struct search_node *node)
 {
@@ -149,7 +149,7 @@ static struct error *take_modseq(struct op *op, struct imap_args *args,
 	return imap_u64(op, args, &node->number);
 }
 
-/* "UIDAFTER 25000", "UIDBEFORE 25000" (RFC 9738 3.2): the UIDs on one side of it. */
+/* Parses "UIDAFTER 25000" or "UIDBEFORE 25000" (RFC 9738 3.2) into a range. */
 static struct error *take_bound(
 	struct op *op, struct imap_args *args, bool is_upper, struct imap_sequence *ret_sequence)
 {
@@ -161,7 +161,8 @@ static struct error *take_bound(
 	struct uid_range range =
 		is_upper ? (struct uid_range){1, uid - 1} : (struct uid_range){uid + 1, UINT32_MAX};
 	*ret_sequence = (struct imap_sequence){0};
-	/* 0 would be `*`: there is nothing below 1, nor above the highest. */
+	/* The range is empty below 1 or above the highest UID. It must not be stored, because 0
+	 * means `*`. */
 	if (!range.first || !range.last)
 		return NULL;
 	ret_sequence->ranges = ARENA_NEW(&op->arena, struct uid_range);
@@ -342,7 +343,7 @@ static const struct {
 	{SLICE_INIT("RELEVANCY"), SEARCH_RETURN_RELEVANCY},
 };
 
-/* RFC 9394 3.1: one page a search. */
+/* RFC 9394 3.1: a search has at most one PARTIAL. */
 static struct error *take_page(
 	struct op *op, struct imap_args *args, struct search_request *request)
 {

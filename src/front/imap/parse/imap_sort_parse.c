@@ -46,7 +46,7 @@ static struct error *take_keys(struct op *op, struct imap_args *args, struct sor
 	return NULL;
 }
 
-/* The charset must be said (RFC 5256 3). */
+/* The charset is mandatory (RFC 5256 3). */
 static struct error *take_search(
 	struct op *op, struct imap_args *args, struct search_request *request)
 {
@@ -61,7 +61,7 @@ struct error *imap_sort_parse(
 	TRY(imap_space(op, args));
 	if (imap_take_word(args, SLICE("RETURN")))
 		TRY(imap_search_take_returns(op, args, &ret_request->search));
-	/* That would be CONTEXT=SORT. */
+	/* These would require CONTEXT=SORT. */
 	if (ret_request->search.returns &
 		(SEARCH_RETURN_PARTIAL | SEARCH_RETURN_UPDATE | SEARCH_RETURN_CONTEXT))
 		return imap_bad(op, args, "PARTIAL and UPDATE are supported only for SEARCH");

@@ -51,7 +51,7 @@ struct jmap_pusher {
 	uint64_t creations_ns;
 };
 
-/* With the lock held. */
+/* The caller holds pusher->lock. */
 static void enqueue(struct jmap_pusher *pusher, struct job *job)
 {
 	due_queue_set(&pusher->queue, &job->due, MAX_OF(job->wanted_ns, job->paused_ns));
@@ -59,7 +59,7 @@ static void enqueue(struct jmap_pusher *pusher, struct job *job)
 		condition_signal(&pusher->changed);
 }
 
-/* With the lock held. */
+/* The caller holds pusher->lock. */
 static struct job *want(struct jmap_pusher *pusher, enum job_kind kind, struct account_id account,
 	uint64_t delay_ms)
 {
