@@ -2,7 +2,7 @@
 
 #include "base/buf.h"
 
-/* A longer source route is taken for an address without one. */
+/* A longer source route is not recognised as one. */
 #define ROUTE_MAX 1000
 
 struct parser {
@@ -128,7 +128,7 @@ static struct slice take_domain(struct parser *parser)
 		struct slice atom = take_atom(parser);
 		if (atom.len == 0)
 			break;
-		/* "host name" without a dot between is two things. */
+		/* Two words without a dot between them are not one domain. */
 		bool dotted =
 			domain.len == 0 || domain.ptr[domain.len - 1] == '.' || atom.ptr[0] == '.';
 		if (!dotted) {
@@ -142,11 +142,11 @@ static struct slice take_domain(struct parser *parser)
 
 struct words {
 	struct slice phrase; /* joined by spaces; SLICE_NONE without any */
-	struct slice local;  /* the last of them with what dots tie to it: "a . b" is a.b */
-	size_t before;       /* so much of the phrase is none of the local part */
+	struct slice local;  /* the last word, with those joined by dots: "a . b" is a.b */
+	size_t before;       /* the length of the phrase before `local` */
 };
 
-/* Words up to something that is none. */
+/* Consumes a sequence of words. */
 static struct words take_words(struct parser *parser)
 {
 	struct buf phrase = buf_in(parser->arena);
@@ -171,7 +171,7 @@ static struct words take_words(struct parser *parser)
 		local.ptr ? buf_as_slice(&local) : SLICE(""), before};
 }
 
-/* All words as a local part. */
+/* Uses all the words as a local part. */
 static struct slice as_local(struct words words)
 {
 	if (!words.phrase.ptr)
@@ -179,7 +179,7 @@ static struct slice as_local(struct words words)
 	return words.before ? words.phrase : words.local;
 }
 
-/* After the `<`, up to and with the `>`. */
+/* Parses an address from its `<` through its `>`. */
 static void take_angle(struct parser *parser, struct header_address *address)
 {
 	do {
@@ -206,8 +206,8 @@ static void take_angle(struct parser *parser, struct header_address *address)
 	skip(parser, end + is_closed);
 }
 
-/* An address has ended. What is left before the next separator is rubbish, unless it has an `@`:
- * then it is an address whose comma is missing. */
+/* Skips junk between an address and the next separator. Text with an `@` is kept, as an address
+ * whose comma is missing. */
 static void end_address(struct parser *parser)
 {
 	skip_space(parser);
@@ -289,7 +289,7 @@ void address_list_parse(struct arena *arena, struct slice text, struct address_l
 		} else if (parser.rest.len) {
 			size_t before = parser.rest.len;
 			take_address(&parser);
-			/* A NUL or a stray bracket that no rule takes. */
+			/* Skip a NUL or a stray bracket that no rule consumes. */
 			if (parser.rest.len == before)
 				skip(&parser, 1);
 		}

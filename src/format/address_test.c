@@ -67,8 +67,7 @@ static void addresses_are_read_as_people_write_them(void **state)
 	}
 }
 
-/* Each of these has no end in sight. If each looked to the end of the field, it would take hours.
- */
+/* None of the brackets is closed. Scanning to the field's end for each would take hours. */
 static void a_megabyte_of_brackets_is_read_at_once(void **state)
 {
 	(void)state;

@@ -1,4 +1,4 @@
-/* A mail whose attachments are looked for. The first line says which media types are left out. */
+/* The input is a mail, and its first line lists the media types to skip. */
 
 #include <stdlib.h>
 
@@ -13,7 +13,7 @@ struct seen {
 	size_t count, bytes;
 };
 
-/* What something else makes of it is any bytes at all. */
+/* A text extractor may return any bytes, so feed the content to the indexer's functions. */
 static bool see(void *context, struct arena *arena, struct slice content)
 {
 	struct seen *seen = context;

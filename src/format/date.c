@@ -10,8 +10,8 @@ struct civil {
 	unsigned hour, minute, second;
 };
 
-/* Days since 1970 of a day in the Gregorian calendar (years begin in March, so that the leap day is
- * the last). */
+/* Converts a Gregorian date to days since 1970. It counts years from March, so that the leap day
+ * comes last. */
 static int64_t days_of(int64_t year, unsigned month, unsigned day)
 {
 	year -= month <= 2;
@@ -65,7 +65,7 @@ static bool civil_is_valid(const struct civil *civil)
 
 static int64_t seconds_of(const struct civil *civil, int32_t zone_minutes)
 {
-	/* A leap second is of the day that it ends. */
+	/* A leap second belongs to the day that it ends. */
 	int64_t of_day = MIN_OF(
 		civil->hour * 3600 + civil->minute * 60 + civil->second, DATE_DAY_SECONDS - 1U);
 	return days_of(civil->year, civil->month, civil->day) * DATE_DAY_SECONDS + of_day -

@@ -40,7 +40,7 @@ static bool line_continues(struct slice rest)
 	return rest.len && (rest.ptr[0] == ' ' || rest.ptr[0] == '\t');
 }
 
-/* The name before the colon; empty when what stands there cannot be one. */
+/* Returns the name before the colon, or an empty slice if it is no valid field name. */
 static struct slice name_of(struct slice line, size_t colon)
 {
 	if (colon == line.len)

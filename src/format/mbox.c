@@ -220,7 +220,7 @@ static struct slice take_to_separator(struct slice *rest, bool is_patch)
 		empty_line = without_end(line).len ? 0 : line.len;
 		body.len += line.len;
 	}
-	/* The empty line belongs to the format, also before the end of the file. */
+	/* The empty line is a separator, also at the end of the file. */
 	body.len -= empty_line;
 	return body;
 }
@@ -289,7 +289,7 @@ struct maildir_name maildir_name_parse(struct slice file)
 	if (at == file.len)
 		at = MIN_OF(slice_find(file, SLICE(";2,")), slice_find(file, SLICE("!2,")));
 	struct slice flags = slice_from(file, at + 3);
-	/* What a server puts behind a comma is its own affair. */
+	/* What follows a comma is server-specific. */
 	return (struct maildir_name){.unique = slice_range(file, 0, at),
 		.flags = slice_range(flags, 0, slice_find_char(flags, ','))};
 }

@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* No byte is lost between the messages but their "From " lines and the empty lines behind them. */
+/* The parser must consume the whole file, and return content with CRLF line ends. */
 static void check_mbox(struct arena *arena, struct slice rest, enum mbox_format format)
 {
 	struct mbox_message message;

@@ -10,7 +10,7 @@ struct scan {
 	struct slice message;
 	struct mime_part *root;
 	struct mime_part *current; /* innermost open part */
-	size_t at;                 /* start of the line in hand */
+	size_t at;                 /* start of the current line */
 	uint64_t lines;            /* line breaks before it */
 	uint32_t part_count;
 	bool in_header;
@@ -62,7 +62,8 @@ static enum mime_kind kind_of(const struct mime_part *part)
 	return MIME_LEAF;
 }
 
-/* What cannot be opened must not be called a container: its BODYSTRUCTURE would promise parts. */
+/* A container that cannot be scanned must get a leaf's type, or its BODYSTRUCTURE would be invalid
+ * for lack of parts. */
 static void make_opaque(struct mime_part *part)
 {
 	part->kind = MIME_LEAF;
@@ -92,7 +93,7 @@ static void end_header(struct scan *scan, size_t body)
 	part->kind = kind_of(part);
 	if (part->kind == MIME_LEAF)
 		return;
-	/* One more is kept back for the child that every container has. */
+	/* A container always has a child, so the limits must leave room for one. */
 	if (part->depth + 1 >= mime_limits.depth || scan->part_count >= mime_limits.parts ||
 		(part->kind == MIME_MESSAGE && !is_identity(part->encoding)))
 		make_opaque(part);
@@ -102,7 +103,7 @@ static void end_header(struct scan *scan, size_t body)
 		open_part(scan, part, body);
 }
 
-/* A multipart in which no delimiter was found: its text is the one part there is. */
+/* A multipart without any delimiter gets its whole body as its only part. */
 static void add_implicit_child(struct scan *scan, struct mime_part *part)
 {
 	struct mime_part *child = open_part(scan, part, part->body_start);
@@ -112,12 +113,12 @@ static void add_implicit_child(struct scan *scan, struct mime_part *part)
 	scan->in_header = false;
 }
 
-/* Ends the open parts below `keep` (NULL: all) at `end`, which stands `breaks` line breaks before
- * the line in hand. */
+/* Ends the open parts below `keep` (NULL: all) at the offset `end`, which is `breaks` line breaks
+ * before the current line. */
 static void close_parts(struct scan *scan, struct mime_part *keep, size_t end, unsigned breaks)
 {
 	if (scan->in_header) {
-		/* May open the message within; then that one's header ends here as well. */
+		/* Ending a header may open an attached message, whose header then ends here too. */
 		while (scan->in_header)
 			end_header(scan, MAX_OF(end, scan->current->header_start));
 	}
@@ -130,8 +131,8 @@ static void close_parts(struct scan *scan, struct mime_part *keep, size_t end, u
 		}
 		if (part->kind == MIME_MULTIPART && !part->first_child)
 			add_implicit_child(scan, part);
-		/* An empty body begins behind the line break that the delimiter claims: what holds
-		 * the part then reaches as far. */
+		/* An empty body starts after the line break that belongs to the delimiter. Extend
+		 * its parents so that they still contain it. */
 		if (part->body_end > end) {
 			end = part->body_end;
 			breaks = 0;
@@ -155,7 +156,7 @@ static enum delimiter match_delimiter(struct slice line, struct slice boundary)
 	return slice_trim(rest).len == 0 ? DELIMITER_OPEN : DELIMITER_NONE;
 }
 
-/* Offset of the line break before the line in hand: it belongs to the delimiter. */
+/* Returns the offset of the line break before the current line, which belongs to the delimiter. */
 static size_t before_line_break(const struct scan *scan, unsigned *ret_breaks)
 {
 	size_t end = scan->at;

@@ -1,17 +1,17 @@
 #pragma once
 
-/* The structure of a message (RFC 2045, 2046): one pass over its bytes gives a tree of parts with
- * exact byte ranges. Nothing is decoded and nothing copied; every slice borrows from the message or
- * lives in the arena. Lines may end in CRLF or LF. Broken mail gets the tree a lenient reader would
- * see. Pure, any thread. */
+/* Scans a message's MIME structure (RFC 2045, 2046) in one pass, into a tree of parts with exact
+ * byte ranges. Bodies are neither decoded nor copied: every slice borrows from the message or lives
+ * in the arena. Lines may end in CRLF or LF. Malformed mail gets the tree that a lenient reader
+ * would see. Thread-safe. */
 
 #include "base/setting.h"
 
 #define MIME_DEPTH_MAX 100
 #define MIME_PARTS_MAX 10000
 
-/* What is looked at of a mail, at most the two above. Structure that was printed before a change of
- * them stays as it was printed. */
+/* The configured limits, which cannot exceed the two above. Changing them does not change a stored
+ * BODYSTRUCTURE. */
 struct mime_limits {
 	uint64_t depth;
 	uint64_t parts;
@@ -30,7 +30,7 @@ enum mime_kind {
 
 struct mime_parameter {
 	struct slice name;
-	struct slice value; /* unquoted; a name ending in `*` is encoded as RFC 2231 has it */
+	struct slice value; /* unquoted; RFC 2231-encoded if the name ends in `*` */
 	struct mime_parameter *next;
 };
 
@@ -40,25 +40,25 @@ struct mime_part {
 	uint32_t child_count;
 	uint32_t depth;
 
-	/* Offsets into the message; the header reaches up to and with its empty line. */
+	/* Offsets into the message. The header includes its empty line. */
 	size_t header_start, body_start, body_end;
 	uint32_t lines; /* line breaks in the body */
 
 	struct slice type, subtype;
 	struct mime_parameter *parameters;
-	struct slice id, description, encoding; /* unfolded; encoding "7BIT" when none is said */
+	struct slice id, description, encoding; /* unfolded; the encoding defaults to "7BIT" */
 	struct slice md5, language, location;
 	struct slice disposition; /* the word alone; empty without the field */
 	struct mime_parameter *disposition_parameters;
 
-	/* The scanner's own. */
+	/* Private to the scanner. */
 	struct slice boundary;
-	bool closed; /* its last delimiter was seen, or it may have no more parts */
+	bool closed; /* it takes no more parts: closed, or at the limit */
 	uint64_t lines_before;
 };
 
-/* Never fails, never NULL. A container deeper than mime_limits.depth comes as a leaf of type
- * application/octet-stream; parts past mime_limits.parts are their multipart's epilogue. */
+/* Always returns a tree. A container deeper than mime_limits.depth becomes a leaf of type
+ * application/octet-stream. Parts beyond mime_limits.parts become their multipart's epilogue. */
 struct mime_part *mime_scan(struct arena *arena, struct slice message);
 
 static inline struct slice mime_header(const struct mime_part *part, struct slice message)

@@ -63,7 +63,8 @@ static bool take_char(struct slice *text, char c)
 	return true;
 }
 
-/* After the opening quote. Copies only when something must go. */
+/* Parses from after the opening quote. It copies only if there are escapes or line breaks to
+ * remove. */
 static struct slice take_quoted(struct arena *arena, struct slice *text)
 {
 	size_t end = 0;
@@ -89,7 +90,8 @@ static struct slice take_quoted(struct arena *arena, struct slice *text)
 	return slice_of(value, len);
 }
 
-/* An unquoted value: as RFC 2045's token, but broken mail writes anything up to the next `;`. */
+/* Parses an unquoted value. RFC 2045 requires a token, but we accept anything up to a `;`, a space
+ * or a comment. */
 static struct slice take_bare_value(struct slice *text)
 {
 	skip_space(text);
@@ -107,7 +109,7 @@ static bool take_parameter(
 {
 	while (text->len) {
 		if (!take_char(text, ';')) {
-			/* Rubbish: go to the next separator. */
+			/* Skip junk up to the next separator. */
 			*text = slice_from(*text, slice_find_char(*text, ';'));
 			continue;
 		}
@@ -149,7 +151,7 @@ static bool split_continuation(struct slice name, struct slice *ret_base, struct
 	return true;
 }
 
-/* In the order of their numbers; those of equal numbers as they came. */
+/* Keeps the pieces sorted by number, and equal numbers in their original order. */
 static void add_piece(struct pieces *pieces, struct piece piece)
 {
 	size_t at = pieces->count++;
@@ -174,7 +176,7 @@ static bool is_whole(const struct pieces *pieces, const struct mime_parameter *p
 	return false;
 }
 
-/* A plain piece among encoded ones: its percent signs are no escapes. */
+/* Escapes the percent signs of a plain piece that is joined to encoded ones. */
 static void append_escaped(struct buf *out, struct slice text)
 {
 	for (size_t i = 0; i < text.len; i++) {
@@ -264,7 +266,8 @@ static void read_type(struct arena *arena, struct slice value, struct mime_part 
 	struct slice type = mime_token(&text);
 	struct slice subtype = take_char(&text, '/') ? mime_token(&text) : SLICE_NONE;
 	if (type.len == 0 || subtype.len == 0) {
-		/* Unreadable: RFC 2045 5.2 says text/plain; "text" alone is common and is that. */
+		/* RFC 2045 5.2: a malformed type means text/plain. That suits the common bare
+		 * "text". */
 		part->type = SLICE("text");
 		part->subtype = SLICE("plain");
 	} else {

@@ -1,25 +1,23 @@
 #pragma once
 
-/* The structured fields of a part: Content-Type, Content-Disposition and the plain ones. Pure, any
- * thread. */
+/* Parses a part's Content-* fields. Thread-safe. */
 
 #include "format/mime.h"
 
-/* A token at the front of *text, past white space and comments; empty if something else is there.
- */
+/* Consumes a token from *text, after white space and comments. Empty if no token comes next. */
 struct slice mime_token(struct slice *text);
 
-/* The parameters of a field, from its first `;` on. RFC 2231 continuations (name*0, name*1) are
- * joined by their numbers; the joined name ends in `*` if any piece was encoded, and plain pieces
- * are escaped then. */
+/* Parses a field's parameters, from its first `;`. RFC 2231 continuations (name*0, name*1) are
+ * joined in numerical order. If any piece was encoded, the joined name ends in `*` and the plain
+ * pieces are escaped. */
 struct mime_parameter *mime_parameters(struct arena *arena, struct slice text);
 
-/* What a parameter is, encoded (`name*`) or not, for those that are no text to be shown: a
- * boundary, the name of a charset. SLICE_NONE if absent. */
+/* Returns a parameter's bytes, decoding `name*` but converting no charset. It is for values such as
+ * a boundary or a charset's name. SLICE_NONE if absent. */
 struct slice mime_parameter_bytes(
 	struct arena *arena, const struct mime_parameter *first, struct slice name);
 
-/* Fills in what a part's header says of it. `default_message`: without a Content-Type the part is
- * message/rfc822 (RFC 2046 5.1.5), otherwise text/plain. */
+/* Fills in the part from its header. Without a Content-Type it is text/plain, or with
+ * `default_message` message/rfc822 (RFC 2046 5.1.5). */
 void mime_read_fields(
 	struct arena *arena, struct slice header, bool default_message, struct mime_part *part);

@@ -1,21 +1,21 @@
 #pragma once
 
-/* What a message row keeps of a message so that FETCH and SEARCH seldom need its content. Pure, any
- * thread. */
+/* Computes a message's summary, which is stored so that FETCH and SEARCH rarely need the content.
+ * Thread-safe. */
 
 #include "base/op.h"
 
-/* To be raised when mime_summarise makes another summary of some message than before: the task
- * `summaries` then makes the stored ones anew, which are served as they are until then. */
+/* Increase it whenever mime_summarise changes its result for some message. The task `summaries`
+ * then rebuilds the stored ones, which are served unchanged until then. */
 #define SUMMARY_FORMAT 6
 /* The preview, the references, the list fields and has_attachment of older ones are not used. */
 #define SUMMARY_FORMAT_DETAILS 5
-/* What clients are shown is the same since this one. 3: message_id_hash is stored. */
+/* What clients are shown has not changed since this format. Format 3 added message_id_hash. */
 #define SUMMARY_FORMAT_SHOWN 2
 
 struct message_summary {
-	uint32_t header_length; /* bytes up to and with the empty line */
-	/* Printed as IMAP wants them, without the item's name; literals inside where needed. */
+	uint32_t header_length; /* including the empty line */
+	/* In IMAP syntax, without the item's name. They may contain literals. */
 	struct slice envelope;
 	struct slice body;
 	struct slice bodystructure;
@@ -27,12 +27,12 @@ struct message_summary {
 	struct slice references;  /* see header_references() */
 	struct slice list_fields; /* see list_fields_pick() */
 	bool has_attachment;      /* some part is meant to be saved rather than shown */
-	bool is_current;          /* of SUMMARY_FORMAT_SHOWN or later: it stays as it is */
+	bool is_current;          /* SUMMARY_FORMAT_SHOWN or later: it will not change */
 };
 
-/* The slices live in the operation's arena. Broken mail is summarised as well as it can be. */
+/* The slices live in the operation's arena. Malformed mail gets a best-effort summary. */
 MUST_CHECK struct error *mime_summarise(
 	struct op *op, struct slice message, struct message_summary *ret_summary);
 
-/* Of a Message-ID, with or without its brackets; 0 is kept for "none". */
+/* Hashes a Message-ID, with or without its brackets. The value 0 is reserved for "none". */
 uint64_t message_id_hash(struct slice value);

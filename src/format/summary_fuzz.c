@@ -37,8 +37,8 @@ static void check_map(struct arena *arena, struct slice message, const struct mi
 	}
 }
 
-/* Any bytes are a message; its parts lie within it and within their parents. Its envelope is read
- * back, and so are the bytes themselves, as a row that is damaged would be. */
+/* Any bytes are a message, and each part must lie within its parent. The envelope's reader also
+ * gets the raw input, as if a stored row were damaged. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");

@@ -3,12 +3,12 @@
 #include "base/buf.h"
 #include "format/summary.h"
 
-/* What FETCH would say of a message, for mails good and bad. */
+/* The ENVELOPE and BODYSTRUCTURE of valid and malformed mails. */
 static const struct summary_case {
 	const char *name;
 	struct slice message;
-	const char *envelope;      /* NULL: not looked at */
-	const char *bodystructure; /* NULL: not looked at */
+	const char *envelope;      /* NULL: not checked */
+	const char *bodystructure; /* NULL: not checked */
 } cases[] = {
 	{"a plain mail",
 		SLICE_INIT("Date: Mon, 7 Feb 1994 21:52:25 -0800\r\n"
@@ -199,7 +199,7 @@ static void words_are_bounded(void **state)
 	struct message_summary summary;
 	assert_null(mime_summarise(&op, buf_as_slice(&message), &summary));
 	assert_true(summary.envelope.len > MIB(1) && summary.envelope.len < MIB(1) + 200);
-	/* The word that crosses the bound is whole, those behind it are left out. */
+	/* The value that crosses the limit is complete, and later ones are omitted. */
 	assert_true(summary.bodystructure.len > MIB(6) && summary.bodystructure.len < MIB(7));
 	struct slice end = SLICE(" NIL NIL) \"mixed\" NIL NIL NIL NIL)");
 	assert_true(slice_ends_with(summary.bodystructure, end));

@@ -93,7 +93,7 @@ static struct slice without_leaders(struct slice text, bool *inout_is_reply)
 {
 	while (take_leader(&text, inout_is_reply))
 		;
-	/* What is behind them begins no leader, so each is looked at once. */
+	/* No leader follows these blobs, so one pass over them is enough. */
 	struct slice rest = text;
 	while (take_blob(&rest) && rest.len)
 		text = rest;

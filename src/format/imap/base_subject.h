@@ -1,9 +1,9 @@
 #pragma once
 
-/* What subjects of one conversation have in common (RFC 5256 2.1). Pure, any thread. */
+/* The base subject of RFC 5256 2.1, for sorting and threading. Thread-safe. */
 
 #include "base/arena.h"
 
-/* The subject is UTF-8, decoded; the base subject is borrowed from it or in the arena.
- * *ret_is_reply: something says that it answers or passes on another message. */
+/* `subject` is decoded UTF-8. The result borrows from it or is in the arena. *ret_is_reply: it had
+ * a marker of a reply or a forward. */
 struct slice base_subject(struct arena *arena, struct slice subject, bool *ret_is_reply);

@@ -14,8 +14,8 @@ struct printer {
 
 static void print_part(struct printer *printer, const struct mime_part *part);
 
-/* A structure is to be smaller than its message, not larger: past this the parts are told, and no
- * words of theirs. */
+/* Bounds the size of a BODYSTRUCTURE. Beyond this, parts are still listed, but their parameters and
+ * texts are NIL. */
 #define WORDS_MAX MIB(4)
 
 static bool is_full(const struct buf *out)
@@ -74,7 +74,7 @@ static void print_nstring_after_space(struct buf *out, struct slice text)
 	imap_print_nstring(out, is_full(out) ? SLICE_NONE : text);
 }
 
-/* What both kinds of part end with. */
+/* The extension data that multiparts and single parts share. */
 static void print_extension(struct buf *out, const struct mime_part *part)
 {
 	buf_append_char(out, ' ');
@@ -118,7 +118,8 @@ static void print_leaf(struct printer *printer, const struct mime_part *part)
 	buf_append_char(out, ' ');
 	imap_print_string(out, part->subtype);
 	buf_append_char(out, ' ');
-	/* RFC 2045 5.2: text without a charset is US-ASCII, and clients like to see it said. */
+	/* RFC 2045 5.2: text without a charset is US-ASCII, and clients expect that to be
+	 * stated. */
 	if (is_text && !part->parameters)
 		buf_append(out, SLICE("(\"charset\" \"us-ascii\")"));
 	else

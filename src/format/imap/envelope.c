@@ -43,7 +43,7 @@ void envelope_read(struct slice header, struct envelope *ret_envelope)
 	}
 }
 
-/* A field of a message that nobody has held to a limit: the rest is in the message. */
+/* Longer fields are truncated, since not every message has passed a header limit. */
 #define FIELD_MAX MIB(1)
 
 static void print_text(struct buf *out, struct arena *scratch, struct slice value)

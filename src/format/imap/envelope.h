@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "format/date.h"
 
-/* What a header says in its first fields of each name, for the envelope and the message row. */
+/* The first occurrence of each header field that the envelope needs. */
 struct envelope {
 	struct slice date, subject, from, sender, reply_to, to, cc, bcc, in_reply_to, message_id;
 };
@@ -16,5 +16,5 @@ void envelope_read(struct slice header, struct envelope *ret_envelope);
 /* "(date subject (from) ...)". `scratch` is for temporaries and may be out's own arena. */
 void envelope_print(struct buf *out, struct arena *scratch, const struct envelope *envelope);
 
-/* The date in a printed envelope; false when there is none that can be read. */
+/* Reads the date from a printed envelope. False: it is missing or malformed. */
 bool envelope_date(struct slice printed, struct date *ret_date);

@@ -1,7 +1,7 @@
 #include "format/imap/imap_list_match.h"
 
-/* One row of the usual table at a time: reach[i] says that the pattern so far can match the first i
- * bytes of the name. No pattern can make it take more than length times length. */
+/* Dynamic programming, one row at a time: reach[i] says that the pattern so far can match the first
+ * i bytes of the name. There is no backtracking for a pattern to exploit. */
 bool imap_list_match(struct slice pattern, struct slice name)
 {
 	uint8_t reach[IMAP_LIST_NAME_MAX + 1];

@@ -7,5 +7,5 @@
 /* A mailbox path after the prefix of its namespace. No longer name matches anything. */
 #define IMAP_LIST_NAME_MAX 1500
 
-/* Linear in the name for each pattern character at worst. */
+/* Takes time proportional to the pattern's length times the name's, at worst. */
 bool imap_list_match(struct slice pattern, struct slice name);

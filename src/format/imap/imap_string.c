@@ -1,6 +1,6 @@
 #include "format/imap/imap_string.h"
 
-/* Longer ones are literals: clients read lines into buffers of their own. */
+/* Longer strings become literals, because some clients have a fixed line buffer. */
 #define QUOTED_MAX 1000
 
 static bool fits_quotes(struct slice text, bool *ret_has_nul)

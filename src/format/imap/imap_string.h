@@ -5,11 +5,12 @@
 
 #include "base/buf.h"
 
-/* NULs, which no string may hold, are left out. */
+/* NULs are dropped, because no string may contain them. */
 void imap_print_string(struct buf *out, struct slice text);
 
 /* NIL when the slice has no pointer. */
 void imap_print_nstring(struct buf *out, struct slice text);
 
-/* Quoted although it holds UTF-8: mailbox names for rev2. No NUL, CR or LF may be in it. */
+/* Prints a quoted string that may contain UTF-8, for mailbox names in IMAP4rev2. The text must have
+ * no NUL, CR or LF. */
 void imap_print_utf8(struct buf *out, struct slice text);

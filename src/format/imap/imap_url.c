@@ -11,7 +11,6 @@ static bool take_word(struct slice *rest, struct slice word)
 	return true;
 }
 
-/* From 1, as UIDs are. */
 static bool take_number(struct slice *rest, uint32_t *ret_number)
 {
 	size_t len = 0;
@@ -31,7 +30,7 @@ static bool take_partial(struct slice *rest, struct imap_url *url)
 	return !take_word(rest, SLICE(".")) || (take_number(rest, &url->length) && url->length);
 }
 
-/* What stands behind the mailbox: "/;UID=20/;SECTION=1.2/;PARTIAL=0.1024" */
+/* Parses what follows the mailbox: "/;UID=20/;SECTION=1.2/;PARTIAL=0.1024". */
 static bool take_message(struct arena *arena, struct slice rest, struct imap_url *url)
 {
 	take_word(&rest, SLICE("/"));

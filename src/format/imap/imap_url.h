@@ -1,8 +1,8 @@
 #pragma once
 
-/* IMAP URLs of messages (RFC 5092), as CATENATE has them:
- * "/Drafts;UIDVALIDITY=1/;UID=2/;SECTION=1.2". Those with a server's name are for other servers.
- * Pure, any thread. */
+/* Parses the IMAP URLs (RFC 5092) that CATENATE uses, such as
+ * "/Drafts;UIDVALIDITY=1/;UID=2/;SECTION=1.2". A URL with a host name counts as another server's.
+ * Thread-safe. */
 
 #include "base/arena.h"
 

@@ -34,12 +34,12 @@ const struct mime_part *section_part(
 	return part;
 }
 
-/* More names are not compared one by one. */
+/* More field names than this are looked up in a hash map. */
 #define NAMES_FEW 16
 
 struct picking {
 	const struct section *section;
-	struct hash_map names; /* of many, in small letters */
+	struct hash_map names; /* in lower case; used above NAMES_FEW */
 };
 
 static struct slice lower(struct arena *arena, struct slice name)
@@ -83,7 +83,7 @@ struct slice section_pick_fields(
 		len += field.raw.len;
 	}
 	hash_map_done(&picking.names);
-	/* The empty line as the message has it; a message that is all header gets one of ours. */
+	/* Keep the message's own empty line, or add one if it has none. */
 	struct slice end = rest.len ? rest : SLICE("\r\n");
 	memcpy(picked + len, end.ptr, MIN_OF(end.len, 2));
 	return slice_of(picked, len + MIN_OF(end.len, 2));
@@ -96,7 +96,7 @@ bool section_range(const struct mime_part *root, const struct section *section, 
 	const bool is_all = section->text == SECTION_ALL;
 	if (!part || (section->text == SECTION_MIME && !section->part_count))
 		return false;
-	/* The others speak of a message: the outer one, or one within. */
+	/* HEADER and TEXT refer to a message, so a numbered part must be an attached one. */
 	if (section->part_count && !is_all && section->text != SECTION_MIME) {
 		if (part->kind != MIME_MESSAGE)
 			return false;

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What FETCH BODY[...] names (RFC 9051 6.4.5.1), found in a scanned message. Pure, any thread. */
+/* Locates the sections of FETCH BODY[...] (RFC 9051 6.4.5.1) in a scanned message. Thread-safe. */
 
 #include "base/buf.h"
 #include "format/mime.h"

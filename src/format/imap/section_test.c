@@ -88,7 +88,7 @@ static void part_one_of_a_plain_message_is_its_body(void **state)
 	arena_done(&arena);
 }
 
-/* Few and many names are looked for in different ways. */
+/* Few and many names take different code paths. */
 static void many_fields_are_picked_as_few_are(void **state)
 {
 	(void)state;

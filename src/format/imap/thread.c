@@ -31,7 +31,7 @@ void message_ids_read(struct arena *arena, struct slice value, size_t most, stru
 		rest = slice_from(rest, 1);
 		size_t end = slice_find_char(rest, '>');
 		struct slice id = slice_range(rest, 0, end);
-		/* Two that were run together: the last begins the id. */
+		/* If an id lacks its `>`, the last `<` starts the one that counts. */
 		for (size_t again; (again = slice_find_char(id, '<')) < id.len;)
 			id = slice_from(id, again + 1);
 		if (end < rest.len && id.len)

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-/* Ids of a Message-ID, References or In-Reply-To field's value, without brackets and quotes, in
- * order; at most so many, the last ones. */
+/* Parses the ids in a Message-ID, References or In-Reply-To value, in order, without brackets and
+ * quotes. Of more than `most`, it returns the last ones. */
 void message_ids_read(struct arena *arena, struct slice value, size_t most, struct slice **ret_ids,
 	size_t *ret_count);

@@ -51,7 +51,7 @@ static void what_replies_and_forwards_add_is_taken_away(void **state)
 	}
 }
 
-/* Anybody may send it: what is looked at once for each of the others never ends. */
+/* Any sender could exploit a quadratic algorithm with this subject. */
 static void a_subject_of_many_blobs_is_read_in_one_go(void **state)
 {
 	AUTO_OP(op, "test");

@@ -39,7 +39,7 @@ static bool take_literal(struct slice *rest, struct slice *ret_text)
 	return true;
 }
 
-/* A string or NIL, and the space behind it, if there is one. */
+/* Consumes a string or NIL, and a space after it. */
 static bool take_string(struct arena *arena, struct slice *rest, struct slice *ret_text)
 {
 	bool taken;
@@ -126,5 +126,5 @@ void envelope_texts_read(
 		     take_addresses(arena, &printed, &skipped, &nobody) &&
 		     take_addresses(arena, &printed, &texts->to, &texts->first_to) &&
 		     take_addresses(arena, &printed, &texts->cc, &texts->first_cc);
-	(void)taken; /* what was read up to a fault stays */
+	(void)taken; /* after a syntax error, the earlier fields are kept */
 }

@@ -1,11 +1,11 @@
 #pragma once
 
-/* What a printed ENVELOPE tells people. Pure, any thread. */
+/* Decodes a printed ENVELOPE into readable text. Thread-safe. */
 
 #include "base/arena.h"
 #include "format/date.h"
 
-/* One address of it: the first, be it a group's name (which is its `local`, without a host). */
+/* The first address of a list. For a group, `local` is its name and there is no host. */
 struct envelope_address {
 	struct slice name; /* UTF-8, decoded */
 	struct slice local, host;

@@ -97,7 +97,7 @@ bool header_texts_visit(struct arena *arena, struct slice header, text_visitor v
 	return goes_on;
 }
 
-/* A name that is encoded by RFC 2231, or as it must not be, by RFC 2047. */
+/* Decodes a file name by RFC 2231, or by RFC 2047, which is forbidden there but common. */
 static bool visit_name(struct arena *arena, const struct mime_parameter *first, struct slice name,
 	text_visitor visit, void *context)
 {

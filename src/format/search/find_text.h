@@ -1,19 +1,19 @@
 #pragma once
 
-/* The texts of a message as people see them (encoded words and transfer encodings decoded,
- * charsets made equal, HTML without its tags), and whether one of them holds a needle. What is
- * indexed is made of the same texts (format/search/search_texts.h), so the two agree. Needles are
- * folded (utf8_fold). Pure, any thread. */
+/* Extracts a message's texts as a reader sees them: with encoded words and transfer encodings
+ * decoded, converted to UTF-8, and without HTML tags. It also searches them for a needle, which
+ * must be folded (utf8_fold). The index is built from the same texts (search_texts.h), so both give
+ * the same results. Thread-safe. */
 
 #include "base/arena.h"
 #include "format/header.h"
 #include "format/mime.h"
 
-/* Takes one text, UTF-8, that lives as long as the call; false: no more are wanted. */
+/* Receives one UTF-8 text, valid during the call. It returns false to stop. */
 typedef bool (*text_visitor)(void *context, struct arena *arena, struct slice text);
 
-/* The text of a leaf of type text as it is shown, UTF-8; of at most its first `most` encoded bytes.
- */
+/* Returns the displayed text of a text part in UTF-8, from at most its first `most` encoded
+ * bytes. */
 struct slice part_shown_text(
 	struct arena *arena, struct slice message, const struct mime_part *part, size_t most);
 
@@ -46,8 +46,8 @@ bool part_headers_visit(
 /* A visitor that stops at the first text with the needle. Its context is a `struct slice *`. */
 bool text_lacks(void *folded, struct arena *arena, struct slice text);
 
-/* Some field of the header holds it, its name included. */
+/* Does a field of the header contain the needle? Field names count too. */
 bool header_contains(struct arena *arena, struct slice header, struct slice folded);
 
-/* Some text of the body holds it. */
+/* Does a text of the body contain the needle? */
 bool body_contains(struct arena *arena, struct slice message, struct slice folded);

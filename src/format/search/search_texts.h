@@ -1,8 +1,8 @@
 #pragma once
 
-/* What a search index is told of a message: its texts as find_text.h sees them, folded, by the part
- * of the message that SEARCH names (RFC 9051 6.4.4). If a message has a needle in a part, the
- * folded needle is a substring of that part's text here. Pure, any thread. */
+/* The input of a search index: a message's texts from find_text.h, folded, and grouped by the parts
+ * that SEARCH can name (RFC 9051 6.4.4). If a search finds a needle in a part, the folded needle is
+ * a substring of that part's text here. Thread-safe. */
 
 #include "base/arena.h"
 
@@ -22,25 +22,25 @@ enum text_field {
 
 struct search_texts {
 	struct slice fields[TEXT_FIELD_COUNT]; /* texts of one part are separated by line breaks */
-	bool is_whole;                         /* false: there was more than the limit */
+	bool is_whole;                         /* false: truncated at the limit */
 
-	/* Not of search_texts_make(), nor of the fingerprint: what something else has read of the
-	 * attachments, folded, and how much of it that is (index.h). */
+	/* The folded text that an extractor has read from the attachments, and its INDEX_ATTACHED_*
+	 * state (index.h). search_texts_make() does not set them, and the fingerprint ignores
+	 * them. */
 	struct slice attached;
 	unsigned attached_state;
 };
 
-/* Where the fields of a header by this name go, in any case. */
+/* Returns the group of the header field with this name, ignoring case. */
 enum text_field text_field_of(struct slice name);
 
 /* At most `limit` bytes of text in all. */
 void search_texts_make(struct arena *arena, struct slice message, size_t header_length,
 	size_t limit, struct search_texts *ret_texts);
 
-/* Of the texts as they are: equal texts have equal ones. Never above INT64_MAX, which is what
- * stores of indexes can hold. */
+/* Returns a hash of the texts. It never exceeds INT64_MAX, so that every index can store it. */
 uint64_t search_texts_fingerprint(const struct search_texts *texts);
 
-/* Differs between processes that would make other texts of the same message: what was made by
- * other rules is of no use. Never 0. */
+/* Returns a non-zero hash of the rules that produce the texts. An index built under another value
+ * is unusable. */
 uint32_t search_texts_rules(void);

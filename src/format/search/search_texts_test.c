@@ -89,7 +89,7 @@ static void each_text_is_where_it_belongs(void **state)
 	then_field_holds(TEXT_BODY, "preamble", false);
 }
 
-/* Every run of bytes of the mail, and every run of what its texts are, is a needle. */
+/* Tries every substring of the mail, and of its texts, as a needle. */
 static void what_is_found_in_a_mail_is_in_its_texts(void **state)
 {
 	(void)state;

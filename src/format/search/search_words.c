@@ -10,15 +10,14 @@
 
 #include "base/buf.h"
 
-/* Of a word that is asked for: shorter ones are like too many others. */
+/* Minimum lengths of a query word for inexact matches. Shorter words would match too much. */
 #define NEAR_CHARACTERS_MIN 4
 #define FAR_CHARACTERS_MIN 8
 #define BEGINNING_CHARACTERS_MIN 3
 /* From here on a character is a syllable or a word. */
 #define IDEOGRAPHS_BEGIN 0x2e80
 
-/* Letters that have no decomposition, and are written without their strokes where they are missing
- * on the keyboard. */
+/* Letters without a Unicode decomposition, and how people type them without the right keyboard. */
 static const struct {
 	UChar32 letter;
 	struct slice plain;
@@ -39,7 +38,7 @@ struct words {
 	struct buf altered;
 	size_t start;           /* of the word under way, in `out` */
 	bool is_altered;        /* that word */
-	size_t characters;      /* of the word under way; 0: none is */
+	size_t characters;      /* of the current word; 0: between words */
 	UBreakIterator *breaks; /* NULL: none was needed yet */
 };
 
@@ -61,7 +60,7 @@ static void add_character(struct words *words, struct slice bytes)
 	words->characters++;
 }
 
-/* Marks that may stand on letters of any script are accents; those of one script are its vowels. */
+/* Combining marks that any script can use are accents. A script's own marks are its vowels. */
 static bool is_accent(UChar32 c)
 {
 	UErrorCode status = U_ZERO_ERROR;
@@ -105,7 +104,8 @@ static void add_letter(struct words *words, UChar32 c, struct slice bytes)
 	add_character(words, bytes);
 }
 
-/* Where such words end, ICU's dictionaries know. Without them each run is one word. */
+/* Splits a run of such a script with ICU's dictionaries. If they are missing, the run is one
+ * word. */
 static void add_run(struct words *words, struct slice run)
 {
 	UErrorCode status = U_ZERO_ERROR;
@@ -188,7 +188,7 @@ static void add_text(struct words *words, struct slice text)
 	end_word(words);
 }
 
-/* The text of a field of the header begins with its name. */
+/* A header field's text begins with the field's name, which is not a word of it. */
 static struct slice without_name(enum text_field field, struct slice line)
 {
 	size_t colon = slice_find(line, SLICE(":"));
@@ -246,7 +246,7 @@ void search_words_ask(struct arena *arena, struct slice folded, struct search_wo
 	}
 }
 
-/* ---- How near ---- */
+/* ---- Similarity ---- */
 
 static size_t count_characters(struct slice word)
 {
@@ -277,7 +277,8 @@ static size_t spell(struct slice word, UChar32 *ret_characters)
 	return count;
 }
 
-/* Optimal string alignment: letters put in, left out, changed, or two that change places. */
+/* The optimal string alignment distance: insertions, deletions, substitutions and
+ * transpositions. */
 static unsigned distance(
 	const UChar32 *a, size_t a_count, const UChar32 *b, size_t b_count, unsigned most)
 {
@@ -294,8 +295,8 @@ static unsigned distance(
 				row[j] = MIN_OF(row[j], rows[(i - 2) % 3][j - 2] + 1);
 			least = MIN_OF(least, row[j]);
 		}
-		/* A change of places reaches over a row, but what it gives is no less than that
-		 * row's least. */
+		/* Later rows cannot do better. A transposition skips a row, but costs no less than
+		 * that row's minimum. */
 		if (least > most)
 			return least;
 	}

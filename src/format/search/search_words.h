@@ -1,30 +1,28 @@
 #pragma once
 
-/* The words of texts, and how near one word is to another: what FUZZY (RFC 6203) goes by, the same
- * in every index and where a message is looked at itself. Texts are folded (search_texts.h); here
- * the accents go too. Nothing is known of languages but where their words end: what stemming would
- * find is found as a beginning or as near. Pure, any thread. */
+/* Splits texts into words, and measures their similarity, for FUZZY (RFC 6203). Every index and the
+ * search without one use these same rules. The texts are already folded (search_texts.h), and
+ * accents are removed here too. There is no stemming: prefix and edit-distance matches take its
+ * place. Thread-safe. */
 
 #include "format/search/search_texts.h"
 
-/* To be raised with every change of what words are made of a text. */
+/* Increase it whenever the words of some text change. */
 #define SEARCH_WORDS_VERSION 1
 
-/* What is longer is cut. */
+/* Longer words are truncated. */
 #define SEARCH_WORD_CHARACTERS_MAX 40
 
-/* Parts of a message that have words: the other fields are no prose. */
+/* The groups that are split into words. Other header fields are not prose. */
 #define SEARCH_WORDS_FIELDS (((1U << TEXT_FIELD_COUNT) - 1) & ~(1U << TEXT_OTHER_FIELDS))
 
-/* How much one word is like another, in percent. */
+/* Similarity scores, in percent. */
 #define WORD_IS_SAME 100U
-#define WORD_BEGINS 70U /* so */
-#define WORD_IS_NEAR                                                                            \
-	50U             /* one letter is wrong, missing or too many, or two have changed places \
-			 */
-#define WORD_IS_FAR 30U /* two of that */
+#define WORD_BEGINS 70U  /* a prefix */
+#define WORD_IS_NEAR 50U /* one edit */
+#define WORD_IS_FAR 30U  /* two edits */
 
-/* The words of a text as bytes of letters and digits, with one space between them. */
+/* Returns the text's words, which consist of letters and digits, separated by single spaces. */
 struct slice search_words_make(struct arena *arena, enum text_field field, struct slice folded);
 
 /* The same for a body. *ret_altered: those of the words that the text does not contain as they are,
@@ -35,22 +33,22 @@ struct slice search_words_make_body(
 /* Is the text exactly one word, unaltered? */
 bool search_words_is_one(struct arena *arena, struct slice folded);
 
-/* What is asked for: each of them is to be found. */
+/* The words of a query. All of them must match. */
 struct search_words {
-	struct slice items[8]; /* in the arena; what comes behind them narrows no more */
+	struct slice items[8]; /* in the arena; further words are ignored */
 	size_t count;
 };
 
 void search_words_ask(struct arena *arena, struct slice folded, struct search_words *ret_words);
 
-/* How many letters may differ from a word that is asked for. Its first one never does. */
+/* Returns how many edits a query word tolerates. Its first letter must always match. */
 unsigned search_word_edits(struct slice wanted);
 
-/* May a word that is asked for be the beginning of another? */
+/* May the query word match as a prefix? */
 bool search_word_may_begin(struct slice wanted);
 
-/* 0: not at all. */
+/* Returns the similarity score, or 0 for no match. */
 unsigned search_word_likeness(struct slice wanted, struct slice word);
 
-/* Of all that is asked for, on the average; 0 unless each is among the words. */
+/* Returns the mean of the query words' best scores, or 0 unless each matches one of `words`. */
 unsigned search_words_likeness(const struct search_words *wanted, struct slice words);

@@ -34,7 +34,7 @@ static void texts_have_words(void **state)
 		{" \n.-", ""},
 		{"The quick, brown fox", "the quick brown fox"},
 		{"don't mail@example.org 3.14", "don t mail example org 3 14"},
-		/* With and without marks, however they are written. */
+		/* Precomposed and combining accents are both removed. */
 		{"Caf\xc3\xa9 cafe\xcc\x81 \xc3\x85ngstr\xc3\xb6m", "cafe cafe angstrom"},
 		{"Stra\xc3\x9f"
 		 "e",

@@ -165,7 +165,7 @@ bool utf8_is_valid(struct slice text)
 	return true;
 }
 
-/* UTF-16 in the arena, U+FFFD for what is no UTF-8; text.len < 2^30. */
+/* Converts to UTF-16 in the arena, with U+FFFD for invalid UTF-8. text.len must be below 2^30. */
 static UChar *to_utf16(struct arena *arena, struct slice text, int32_t *ret_len)
 {
 	UErrorCode status = U_ZERO_ERROR;
@@ -188,7 +188,7 @@ static UChar *normalise_wide(
 	return U_FAILURE(status) ? NULL : normal;
 }
 
-/* `then` NULL: the one form is all. */
+/* Applies `form`, and then `then` unless that is NULL. */
 static bool normalise(struct arena *arena, const UNormalizer2 *form, const UNormalizer2 *then,
 	struct slice text, struct slice *ret_text)
 {
@@ -273,8 +273,8 @@ static struct slice fold_piece(struct arena *arena, struct slice text)
 	return folded;
 }
 
-/* Where the text may be cut: after a line break if one is near, since no character combines with
- * it; else before a byte that begins a character. */
+/* Chooses where to split the text: after a line break if the piece has one, since nothing combines
+ * with that, and otherwise at a character boundary. */
 static size_t piece_length(struct slice text)
 {
 	if (text.len <= PIECE_SIZE)

@@ -1,15 +1,15 @@
 #pragma once
 
-/* Characters: from a mail's charset to UTF-8, to normal form, to the folded form that searching
- * compares. Through ICU. Pure, any thread. */
+/* Converts a mail's charsets to UTF-8, and normalises and folds text for searching, with ICU.
+ * Thread-safe. */
 
 #include "base/arena.h"
 
-/* The charset is one of those we take (an empty name is US-ASCII). */
+/* Is the charset supported? An empty name means US-ASCII. */
 bool charset_is_known(struct slice charset);
 
-/* Bytes that the charset does not have become U+FFFD. False for an unknown charset. Borrows what is
- * UTF-8 or ASCII already. */
+/* Converts to UTF-8, with U+FFFD for invalid bytes. False: the charset is unknown. The result
+ * borrows from `bytes` if they are UTF-8 or ASCII already. */
 bool charset_to_utf8(
 	struct arena *arena, struct slice label, struct slice bytes, struct slice *ret_utf8);
 
@@ -27,6 +27,6 @@ bool utf8_to_nfc(struct arena *arena, struct slice text, struct slice *ret_nfc);
  * is found with and without its marks behind it. Invalid bytes become U+FFFD. */
 struct slice utf8_fold(struct arena *arena, struct slice text);
 
-/* True if the folded text holds the folded needle. Works through the text in pieces, so memory does
- * not grow with it; what was allocated is released. */
+/* Does the text, once folded, contain the needle? It folds piece by piece in constant memory, and
+ * releases what it allocates. */
 bool utf8_contains(struct arena *arena, struct slice text, struct slice folded_needle);

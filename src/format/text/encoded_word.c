@@ -13,7 +13,7 @@ struct word {
 	struct slice charset;
 	char encoding;
 	struct slice text;
-	size_t length; /* of the whole, with its marks */
+	size_t length; /* of the whole word, including "=?" and "?=" */
 };
 
 /* At an "=?". */
@@ -76,8 +76,8 @@ static bool continues(const struct word *last, const struct word *next, struct s
 	return !charset || charset->kind != CHARSET_UTF7;
 }
 
-/* Decodes the word at the front of *text and those that follow it with nothing but space between.
- * Neighbours in one charset are joined before conversion: some senders cut characters in two. */
+/* Decodes a run of encoded words with only white space between them. Adjacent words in the same
+ * charset are joined before conversion, because some senders split a character between two. */
 static void decode_run(struct arena *arena, struct buf *out, struct slice *text, struct word word)
 {
 	struct buf bytes = buf_in(arena);

@@ -43,8 +43,8 @@ static int base64_digit(char c)
 	return plus_one[(uint8_t)c] - 1;
 }
 
-/* Behind padding more base64 may follow, where two encodings were joined; a line that is none is
- * what somebody has added below, such as a list's footer. */
+/* More base64 may follow the padding, if two encodings were concatenated. Any other line is
+ * appended text, such as a mailing list's footer. */
 static bool is_base64_line(struct slice text, size_t at)
 {
 	struct slice line = slice_from(text, at);
@@ -96,7 +96,8 @@ static size_t trailing_space(struct slice text, size_t at)
 	return ends_line ? end - at : 0;
 }
 
-/* Bytes used up by an `=`; *ret_byte is -1 for a soft line break, -2 for a stray sign. */
+/* Returns the length of the escape at an `=`. *ret_byte is -1 for a soft line break, and -2 for a
+ * stray `=`. */
 static size_t decode_escape(struct slice text, size_t at, int *ret_byte)
 {
 	if (at + 2 < text.len && hex_digit(text.ptr[at + 1]) >= 0 &&
@@ -134,7 +135,7 @@ static struct slice decode_quoted_printable(struct arena *arena, struct slice te
 			i += space;
 			continue;
 		}
-		/* A long run of spaces is looked at once, not once for each. */
+		/* Copy a whole run of spaces here, or trailing_space would rescan it for each. */
 		do {
 			bytes[len++] = text.ptr[i++];
 		} while (i < text.len && (c == ' ' || c == '\t') &&

@@ -13,9 +13,9 @@ enum transfer_encoding {
 
 enum transfer_encoding transfer_encoding_of(struct slice name);
 
-/* Leniently: rubbish is passed over, a cut end gives what it can, and base64 ends where lines that
- * are none follow its padding. Borrows for identity; unknown
- * encodings are not decoded. */
+/* Decodes leniently: invalid characters are skipped, and truncated input gives what it can. After
+ * base64's padding, a line that is not base64 ends the data. Identity and unknown encodings return
+ * the input itself. */
 struct slice transfer_decode(
 	struct arena *arena, enum transfer_encoding encoding, struct slice bytes);
 
@@ -26,6 +26,6 @@ void base64_encode(struct buf *out, struct slice bytes);
 /* 0 to 15, or -1. */
 int hex_digit(char c);
 
-/* "%20" and its like (RFC 3986 2.1); false for a wrong one, and for NUL. An empty text has a
- * pointer too. */
+/* Decodes percent escapes (RFC 3986 2.1). False for a malformed escape or NUL. An empty result
+ * still has a pointer. */
 bool percent_decode(struct arena *arena, struct slice text, struct slice *ret_text);

@@ -12,7 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	arena_init(&arena);
 	struct slice text = html_to_text(&arena, html);
 	assert(text.len <= size * 4 + 4);
-	/* Nothing is cut within a character. */
+	/* Valid UTF-8 must stay valid. */
 	assert(utf8_is_valid(text) || !utf8_is_valid(html));
 	arena_done(&arena);
 	return 0;

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "format/text/html_entity.h"
 
-/* Text goes on through these; every other tag ends what stands before it. */
+/* These tags do not break a word. Every other tag ends the line. */
 static const struct slice inline_tags[] = {
 	SLICE_INIT("a"),
 	SLICE_INIT("abbr"),
@@ -47,10 +47,10 @@ static const struct slice told_attributes[] = {
 struct document {
 	struct slice rest;
 	struct buf text;
-	struct buf aside; /* what goes behind the text */
-	bool is_shown;    /* what is not shown is left out */
-	bool has_no_ends; /* no tag ends in what is left: `<` is a character */
-	bool wants_space; /* white space was seen, and nothing behind it yet */
+	struct buf aside; /* appended after the text */
+	bool is_shown;    /* only displayed text is wanted */
+	bool has_no_ends; /* no `>` is left, so `<` is literal */
+	bool wants_space; /* a space is pending before the next character */
 	bool is_line_begun;
 };
 
@@ -150,7 +150,7 @@ static void put_aside(struct document *document, struct slice value)
 	buf_append_char(&document->aside, '\n');
 }
 
-/* Attributes up to and with the `>`; false when none follows. */
+/* Consumes the attributes and the `>`. False if there is no `>`. */
 static bool take_attributes(struct document *document, struct slice *rest)
 {
 	while (rest->len) {
@@ -176,7 +176,7 @@ static bool take_attributes(struct document *document, struct slice *rest)
 	return false;
 }
 
-/* Behind what is no text: "</name" ends it, or the document does. */
+/* Skips a script's or a style's content, up to "</name" or the end of the document. */
 static void skip_element(struct slice *rest, struct slice name)
 {
 	while (rest->len) {
@@ -200,7 +200,7 @@ static bool is_passed_over(const struct document *document, struct slice name)
 	       (document->is_shown && slice_equal_nocase(name, SLICE("title")));
 }
 
-/* At a `<`. False when it is no tag, but a character. */
+/* Consumes a tag at a `<`. False: the `<` is literal text. */
 static bool take_tag(struct document *document)
 {
 	struct slice rest = slice_from(document->rest, 1);
@@ -224,7 +224,7 @@ static bool take_tag(struct document *document)
 	struct slice name = take_name(&rest);
 	if (!take_attributes(document, &rest)) {
 		document->has_no_ends = true;
-		/* Nobody is shown a tag that was cut off. */
+		/* A browser would not display a truncated tag. */
 		if (document->is_shown)
 			document->rest = SLICE_NONE;
 		return document->is_shown;

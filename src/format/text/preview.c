@@ -6,7 +6,7 @@
 #include "base/buf.h"
 #include "format/search/find_text.h"
 
-/* Style sheets may stand before the first word. */
+/* The limit is large because style sheets may come before the first word. */
 #define TEXT_BYTES_MAX KIB(256)
 #define TEXT_BYTES_FIRST KIB(2)
 /* A character or an entity at the end of a cut text may be incomplete. */
@@ -17,8 +17,8 @@ static bool is_blank(UChar32 c)
 	return u_isUWhiteSpace(c) || u_charType(c) == U_CONTROL_CHAR;
 }
 
-/* Joiners stand between letters; by themselves senders pad with them, so that nothing of the body
- * is shown. */
+/* Joiners have a purpose between letters. On their own, senders use them as padding to keep the
+ * body out of the preview. */
 static bool is_padding(UChar32 c, bool stands_alone)
 {
 	return stands_alone && u_hasBinaryProperty(c, UCHAR_DEFAULT_IGNORABLE_CODE_POINT);
@@ -89,7 +89,7 @@ struct slice preview_of_parts(
 	struct arena *arena, struct slice message, const struct mime_part *root)
 {
 	struct slice words = SLICE("");
-	/* What is encrypted has no words, whatever stands beside it. */
+	/* An encrypted message gets no preview, even if it has a readable part. */
 	if (slice_equal_nocase(root->subtype, SLICE("encrypted")))
 		return words;
 	for (const struct mime_part *part = root; part && !words.len; part = mime_next(root, part))

@@ -1,14 +1,14 @@
 #pragma once
 
-/* The first words of a message, as a list of mail shows them (RFC 8970). Pure, any thread. */
+/* A message's preview: its first words, as a message list shows them (RFC 8970). Thread-safe. */
 
 #include "base/arena.h"
 
 /* RFC 8970 3.2 allows 256 and recommends 200. */
 #define PREVIEW_CHARACTERS_MAX 200
 
-/* UTF-8, white space collapsed, no control characters; empty when the message has no text. Also of
- * the first bytes of a message. */
+/* Returns UTF-8 with collapsed white space and no control characters, or nothing if the message has
+ * no text. `message` may be truncated. */
 struct slice preview_make(struct arena *arena, struct slice message);
 
 /* The same for a message that has been scanned. */

@@ -31,7 +31,7 @@ static void check_dates(struct arena *arena, struct slice text)
 	assert(again.seconds == date.seconds);
 }
 
-/* The first byte chooses what the rest is taken for. */
+/* The first byte chooses the parser for the rest. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	static const struct slice charsets[] = {SLICE_INIT("utf-8"), SLICE_INIT("iso-2022-jp"),

@@ -25,7 +25,7 @@ static void append_utf8(struct buf *out, UChar32 c)
 }
 
 struct unit_state {
-	uint16_t high; /* a surrogate that waits for its other half, or 0 */
+	uint16_t high; /* a pending high surrogate, or 0 */
 };
 
 /* One UTF-16 unit out of a shifted run. */
@@ -65,7 +65,7 @@ static bool decode_run(struct buf *out, struct slice digits)
 		if (!take_unit(out, &state, (uint16_t)(bits >> count)))
 			return false;
 	}
-	/* What pads the last digit must be zero and less than a digit. */
+	/* The padding must be fewer than six bits, all zero. */
 	return count < 6 && (bits & ((1U << count) - 1)) == 0 && !state.high;
 }
 
@@ -87,7 +87,7 @@ bool utf7_to_utf8(struct arena *arena, struct slice text, struct slice *ret_utf8
 			buf_append_char(&out, '&');
 		else if (!decode_run(&out, slice_range(rest, 0, end)))
 			return false;
-		/* Two runs side by side could have been one: a second name for the same mailbox. */
+		/* Adjacent runs are not canonical, and would give a mailbox a second name. */
 		if (end && end + 2 < rest.len && rest.ptr[end + 1] == '&' &&
 			rest.ptr[end + 2] != '-')
 			return false;

@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-/* False for what is not modified UTF-7 in its one allowed form. */
+/* False unless the text is modified UTF-7 in its canonical form. */
 bool utf7_to_utf8(struct arena *arena, struct slice text, struct slice *ret_utf8);
 
 /* `utf8` must be valid. */
