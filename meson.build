@@ -39,8 +39,9 @@ add_project_arguments(
   '-DHOLDFAST_VERSION="' + meson.project_version() + '"',
   language: 'c',
 )
-if get_option('b_sanitize') != 'none'
-  # These follow the flow of data, which the instrumentation's own branches confuse.
+is_test_build = get_option('buildtype') == 'debug' or get_option('b_sanitize') != 'none'
+if is_test_build
+  # These need the optimiser's data flow analysis, and a sanitizer's own branches confuse it.
   add_project_arguments(
     cc.get_supported_arguments(
       '-Wno-format-truncation',
@@ -54,7 +55,7 @@ if get_option('b_sanitize') != 'none'
     language: 'c',
   )
 endif
-if get_option('buildtype') != 'debug' and get_option('b_sanitize') == 'none'
+if not is_test_build
   add_project_arguments(
     '-D_FORTIFY_SOURCE=2',
     # Test builds go without zeroed locals, which would hide a missing initialisation.

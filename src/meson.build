@@ -144,6 +144,13 @@ executable(
   install: true,
 )
 
+case_filter = static_library(
+  'case_filter',
+  'testing/case_filter.c',
+  include_directories: includes,
+  dependencies: cmocka,
+  build_by_default: false,
+)
 concurrent_programs = []
 foreach name, file : unit_tests
   program = executable(
@@ -151,6 +158,7 @@ foreach name, file : unit_tests
     file,
     include_directories: includes,
     link_with: [testing, holdfast],
+    link_whole: case_filter,
     dependencies: dependencies + [cmocka],
   )
   test(

@@ -1,4 +1,5 @@
-# The parts of ./test, one function each. Sourced by ./test, which sets $tier, $scratch and $results.
+# The parts of ./test, one function each. Sourced by ./test, which sets $tier, $scratch, $results, $single_build and
+# $options.
 # shellcheck shell=bash disable=SC2154
 
 # add NAME PASSED FAILED
@@ -30,8 +31,14 @@ compile() {
 }
 
 # -O1 compiles much faster than -O2. -g1 gives a sanitizer report its functions and lines.
+# shellcheck disable=SC2120
 build_asan() {
-	configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 && compile build-asan
+	configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 && compile build-asan "$@"
+}
+
+# For single tests: neither optimised nor instrumented, so it compiles, links and starts fastest.
+build_debug() {
+	configure build-debug -Dbuildtype=debug -Dc_args=-g1 && compile build-debug "$@"
 }
 
 # build_tsan TARGET...: not optimised, so it compiles in a third of the time.
@@ -78,16 +85,16 @@ meson_suite() {
 	add "$name" "${passed:-0}" "${failed:-1}"
 }
 
-# python_tests NAME BUILD PORTS MARKERS ARGUMENTS...: servers listen from port PORTS on, so that rows do not collide.
+# python_tests NAME BUILD MARKERS ARGUMENTS...
 python_tests() {
-	local name=$1 build=$2 ports=$3 markers=$4 passed failed
-	shift 4
+	local name=$1 build=$2 markers=$3 passed failed
+	local report=$scratch/$name.xml
+	shift 3
 	step "python packages" tools/install-python || return
-	rm -f "$build/$name.xml"
-	HOLDFAST_BUILD=$PWD/$build HOLDFAST_PORTS=$ports build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" \
-		--junitxml="$build/$name.xml"
+	rm -f "$report"
+	HOLDFAST_BUILD=$PWD/$build build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" --junitxml="$report"
 	local status=$?
-	read -r passed failed < <(tools/count-tests "$build/$name.xml")
+	read -r passed failed < <(tools/count-tests "$report")
 	# An interrupted run reports only the tests that it reached.
 	((status == 0 || failed > 0)) || failed=1
 	add "$name" "${passed:-0}" "${failed:-1}"
@@ -103,7 +110,7 @@ simulate() {
 	local name=$1 said
 	shift
 	# ASan warns about fibers in every scenario.
-	said=$(build-asan/tests/simulation/simulation "$@" 2> >(grep -v "makecontext/swapcontext" >&2))
+	said=$("build-${simulation_build:-asan}/tests/simulation/simulation" "$@" 2> >(grep -v "makecontext/swapcontext" >&2))
 	local status=$?
 	printf '%s\n' "$said"
 	if [[ ${said##*$'\n'} =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed ]] && ((status == 0 || BASH_REMATCH[2] > 0)); then
@@ -130,7 +137,7 @@ part_seeds() {
 }
 
 part_transcripts() {
-	step "ASan build" build_asan && python_tests transcripts build-asan 10000 "" tests/front/sessions/test_transcripts.py
+	step "ASan build" build_asan && python_tests transcripts build-asan "" tests/front/sessions/test_transcripts.py
 }
 
 # Each commit gets other scenarios, and the same ones wherever it is tested. Without git, the seed is random.
@@ -168,32 +175,32 @@ transfer_folders() {
 part_server() {
 	local others
 	mapfile -t others < <(transfer_folders --ignore=)
-	prepare_server_tests && python_tests server build-asan 10000 "$(tier_markers)" tests \
+	prepare_server_tests && python_tests server build-asan "$(tier_markers)" tests \
 		--ignore=tests/engines --ignore=tests/release --ignore=tests/programs/deploy "${others[@]}"
 }
 
 part_transfer() {
 	local folders
 	mapfile -t folders < <(transfer_folders "")
-	prepare_server_tests && python_tests transfer build-asan 16000 "$(tier_markers)" "${folders[@]}" \
+	prepare_server_tests && python_tests transfer build-asan "$(tier_markers)" "${folders[@]}" \
 		--deselect operation/test_year.py::test_400_days
 }
 
 # On the release build, because ASan keeps freed memory for a while, which looks like growth.
 part_year() {
 	prepare_server_tests && step "release build" build_release &&
-		python_tests year build 16000 "" tests/operation/test_year.py -k 400_days
+		python_tests year build "" tests/operation/test_year.py -k 400_days
 }
 
 part_engines() {
 	step "ASan build" build_asan && step engines install_engines &&
-		python_tests engines build-asan 16000 "$(tier_markers)" tests/engines --ignore=tests/engines/data_centres
+		python_tests engines build-asan "$(tier_markers)" tests/engines --ignore=tests/engines/data_centres
 }
 
 # Six Cassandra nodes need the machine for themselves.
 part_centres() {
 	step "ASan build" build_asan && step engines install_engines &&
-		python_tests centres build-asan 16000 "$(tier_markers)" tests/engines/data_centres
+		python_tests centres build-asan "$(tier_markers)" tests/engines/data_centres
 }
 
 # TSan needs address space randomisation switched off on recent kernels. The time limits are tripled, because this
@@ -225,30 +232,30 @@ part_optimised() {
 
 part_release() {
 	step "release build" build_release &&
-		python_tests release build 22000 "$(tier_markers)" tests/release/test_{run,smoke}.py
+		python_tests release build "$(tier_markers)" tests/release/test_{run,smoke}.py
 }
 
 part_deploy() {
 	step "ASan build" build_asan && step counterparts tools/install-counterparts prometheus &&
 		{ [ "$tier" != full ] || step "Helm and Compose" tools/install-deploy-tools; } &&
-		python_tests deploy build-asan 10000 "$(tier_markers)" tests/programs/deploy
+		python_tests deploy build-asan "$(tier_markers)" tests/programs/deploy
 }
 
 # It tests the last commit, not the working tree.
 part_package() {
 	step packages tools/install-packages full && mkdir -p build-debian &&
-		python_tests package build-debian 10000 "" tests/release --ignore=tests/release/test_{run,smoke}.py
+		python_tests package build-debian "" tests/release --ignore=tests/release/test_{run,smoke}.py
 }
 
 part_browser() {
 	step "ASan build" build_asan && step packages tools/install-packages full && step engines install_engines &&
 		step counterparts tools/install-counterparts roundcube && step clients tools/install-jmap-clients &&
-		python_tests browser build-asan 10000 browser tests
+		python_tests browser build-asan browser tests
 }
 
 part_clients() {
 	step "ASan build" build_asan && step packages tools/install-packages full && step clients tools/install-jmap-clients &&
-		python_tests clients build-asan 10000 clients tests
+		python_tests clients build-asan clients tests
 }
 
 part_clang() {
@@ -265,12 +272,35 @@ part_fuzz() {
 part_nemesis() {
 	step "ASan build" build_asan && step engines install_engines &&
 		HOLDFAST_NEMESIS_SECONDS=${HOLDFAST_NEMESIS_SECONDS:-600} \
-			python_tests nemesis build-asan 16000 "" tests/engines/test_nemesis.py tests/storage/postgresql/test_nemesis_over_postgresql.py
+			python_tests nemesis build-asan "" tests/engines/test_nemesis.py tests/storage/postgresql/test_nemesis_over_postgresql.py
 }
 
-# part_path PATH: every test of a file or folder, whatever its tier.
-part_path() {
-	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples && step engines install_engines &&
-		{ [ "$tier" != full ] || step counterparts tools/install-counterparts roundcube; } &&
-		python_tests selected build-asan 16000 "" "$1"
+# ---- Single tests ----
+
+# unit_path PATH[::CASE]: the unit tests of a file or folder, or the seeds of a fuzz target.
+unit_path() {
+	local path=${1%%::*} pattern='' found names targets
+	[[ $1 != *::* ]] || pattern=${1#*::}
+	[ ${#options[@]} -eq 0 ] || pattern="*${options[1]}*"
+	step build "build_$single_build" build.ninja || return
+	found=$(tools/find-unit-tests "build-$single_build" "$path") || { add "$1" 0 1 && return; }
+	mapfile -t names < <(cut -d' ' -f1 <<<"$found")
+	mapfile -t targets < <(cut -d' ' -f2 <<<"$found")
+	step build "build_$single_build" "${targets[@]}" &&
+		HOLDFAST_TEST_CASE=$pattern meson_suite selected "build-$single_build" "${names[@]}"
+}
+
+# run_path PATH: every test of a file or folder, whatever its tier. The tests install and build what else they use.
+run_path() {
+	case ${1%/} in
+	src | src/*) unit_path "$1" ;;
+	tests/simulation)
+		step build "build_$single_build" tests/simulation/simulation &&
+			simulation_build=$single_build simulate simulation "${options[@]}"
+		;;
+	*)
+		step build "build_$single_build" src/holdfastd src/holdfastctl &&
+			HOLDFAST_BUILD_ON_DEMAND=1 python_tests selected "build-$single_build" "" --durations=3 "$1" "${options[@]}"
+		;;
+	esac
 }

@@ -1,8 +1,12 @@
 """Fixtures for tests on real engines. Each size of Cassandra's cluster is started once in a run: the tests
 are put into that order. A test gets its cluster whole, whatever the one before did to it."""
 
+import os
+import pathlib
+
 import pytest
 
+from support import claims
 from support.centres import Centres
 from support.engines import PAXOS, S3, Cassandra, OpenSearch, RabbitMQ
 
@@ -25,6 +29,17 @@ def pytest_collection_modifyitems(items):
         return max((sizes.index(name) for name in names if name in SIZES), default=-1)
 
     items.sort(key=size_of)
+
+
+def pytest_collection_finish(session):
+    """The engines have fixed ports, so runs take turns. They wait here, where no test's time limit is running."""
+    is_needed = any(pathlib.Path(__file__).parent in item.path.parents for item in session.items)
+    if not is_needed or session.config.option.collectonly or os.environ.get("HOLDFAST_HAS_ENGINES"):
+        return
+    if not claims.claim(claims.ENGINES):
+        print("Waiting for another test run to finish with the engines", flush=True)
+        claims.claim(claims.ENGINES, wait=True)
+    os.environ["HOLDFAST_HAS_ENGINES"] = "1"  # for a pytest that a test starts
 
 
 @pytest.fixture(scope="session")

@@ -13,9 +13,10 @@ import pytest
 
 from support.engines import PATIENT_BUS
 from support.nodes import is_live, nodes_over
+from support.on_demand import built
 from support.patience import until
 from support.receiver import Receiver
-from support.server import BUILD, Server
+from support.server import Server
 
 PATIENCE = 60  # seconds, where something must happen by itself
 
@@ -26,7 +27,7 @@ class Node:
     def __init__(self, *arguments, **settings):
         words = [*arguments, *(f"{name}={value}" for name, value in settings.items())]
         self.process = subprocess.Popen(
-            [BUILD / "tests/engines/bus_node", *words],
+            [built("tests/engines/bus_node"), *words],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -110,7 +111,7 @@ def account():
 
 def test_every_bus_s_suite_passes_over_the_broker(rabbitmq):
     environment = {**os.environ, "HOLDFAST_RABBITMQ": rabbitmq.HOST}
-    done = subprocess.run([BUILD / "src/test_bus_rabbitmq"], env=environment, capture_output=True, text=True)
+    done = subprocess.run([built("src/test_bus_rabbitmq")], env=environment, capture_output=True, text=True)
     said = done.stdout + done.stderr
     assert done.returncode == 0 and "runtime error" not in said, said
     assert sum(map(int, re.findall(r"PASSED  \] (\d+) test", said))) >= 16

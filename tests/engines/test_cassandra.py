@@ -14,12 +14,13 @@ from cassandra.query import SimpleStatement
 
 from support.cql_proxy import REFUSE, CqlProxy, Fault, names
 from support.nodes import Nodes, nodes_over
+from support.on_demand import built
 from support.patience import deadline, until
-from support.server import BUILD, HOLDFASTCTL
+from support.server import HOLDFASTCTL
 
 ALICE, BOB = "alice@example.org", "bob@example.org"
 MAIL = "Subject: {0}\r\n\r\n{0}\r\n"
-CONTRACT = BUILD / "tests/engines/cassandra_contract"
+CONTRACT = built("tests/engines/cassandra_contract")
 
 
 def keeps_the_contract(cluster):

@@ -1,8 +1,6 @@
 """The CQL client against real nodes: `cql_client` (cql_client.c) carries the scenarios out, this starts the nodes,
 kills and pauses them, and puts TLS in front."""
 
-import os
-import pathlib
 import re
 import socket
 import ssl
@@ -12,9 +10,10 @@ import time
 
 import pytest
 
+from support.on_demand import built
 from support.patience import until
 
-CLIENT = pathlib.Path(os.environ.get("HOLDFAST_BUILD", "build-asan")) / "tests/engines/cql_client"
+CLIENT = built("tests/engines/cql_client")
 SCENARIOS = ["hosts", "types", "large", "paging", "conditional", "batches", "schema_change", "faults", "tracing", "tokens"]
 FRAMINGS = {"v5-lz4": [], "v5": ["-z"], "v4-lz4": ["-v", "4"], "v4": ["-v", "4", "-z"]}
 LOAD = re.compile(

@@ -16,12 +16,12 @@ import pytest
 from support.engines import PATIENT_OPENSEARCH, SCRIPTS, run
 from support.mailbox import Mailbox
 from support.nodes import restart_without
+from support.on_demand import built
 from support.patience import timed, until
 from support.searching import FRUIT, answers, fill, fuzzy_answers, index, mail, wait_for_index
 from support.server import Server
 from support.slow_proxy import SlowProxy
 
-BUILD = pathlib.Path(os.environ["HOLDFAST_BUILD"])
 URL = "http://127.0.0.1:9200"
 SETTINGS = {
     "search.index": "opensearch",
@@ -72,7 +72,7 @@ def then_whole(mailbox, messages):
 
 def test_it_keeps_the_contract_of_an_index(opensearch_engine):
     name = f"contract-{uuid.uuid4().hex[:8]}"
-    command = [BUILD / "src/test_opensearch_contract", URL, name]
+    command = [built("src/test_opensearch_contract"), URL, name]
     done = subprocess.run(command, capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stdout + done.stderr
 

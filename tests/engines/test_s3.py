@@ -14,9 +14,10 @@ from support.engines import S3
 from support.findings import QUICK_PROBES, findings, wait_for_finding, wait_until_healthy
 from support.mailbox import Mailbox
 from support.nodes import PATIENT_CASSANDRA, nodes_over
+from support.on_demand import built
 from support.patience import timed
 from support.searching import wait_for_index
-from support.server import BUILD, Server
+from support.server import Server
 
 PREFIX = "server/"
 
@@ -88,7 +89,7 @@ def test_every_blob_store_s_suite_passes_on_the_gateway(s3, tmp_path):
         "HOLDFAST_S3_ACCESS_KEY": S3.ACCESS_KEY,
         "HOLDFAST_S3_SECRET_FILE": str(secret),
     }
-    done = subprocess.run([BUILD / "src/test_blob_s3"], env={**os.environ, **told}, capture_output=True, text=True)
+    done = subprocess.run([built("src/test_blob_s3")], env={**os.environ, **told}, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
     assert sum(map(int, re.findall(r"PASSED  \] (\d+) test", done.stdout + done.stderr))) >= 15
 

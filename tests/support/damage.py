@@ -1,13 +1,11 @@
 """Rows as a store keeps them, and damage to them, past everything that the server would do about it."""
 
 import collections
-import os
-import pathlib
 import random
 import subprocess
 import time
 
-BUILD = pathlib.Path(os.environ.get("HOLDFAST_BUILD", pathlib.Path(__file__).parents[2] / "build"))
+from support.on_demand import built
 
 Row = collections.namedtuple("Row", "partition key version value")
 
@@ -22,7 +20,7 @@ class RocksRows:
         self.directory = server.data / "rows"
 
     def _run(self, table, verb, lines=""):
-        command = [BUILD / "tests/storage/damage/rocksdb_rows", self.directory, table, verb]
+        command = [built("tests/storage/damage/rocksdb_rows"), self.directory, table, verb]
         done = subprocess.run(command, input=lines, capture_output=True, text=True, timeout=60)
         assert done.returncode == 0, done.stderr
         return done.stdout
@@ -66,7 +64,7 @@ def index_file(server, address):
 
 def change_index(file, sql):
     """Of a server that has been stopped, as if by a fault of its own: nothing in the file tells of it."""
-    done = subprocess.run([BUILD / "tests/storage/damage/index_rows", file, sql], capture_output=True, text=True, timeout=60)
+    done = subprocess.run([built("tests/storage/damage/index_rows"), file, sql], capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stderr
 
 

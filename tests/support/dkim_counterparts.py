@@ -7,11 +7,13 @@ import pickle
 import re
 import subprocess
 
+from support.on_demand import unpacked
+
 ROOT = pathlib.Path(__file__).parents[2] / "build-counterparts/dkim"
 
 
 def environment():
-    assert (ROOT / "packages").exists(), "run tools/install-counterparts dkim"
+    unpacked("dkim")
     return {
         "PATH": f"{ROOT}/usr/sbin:{os.environ['PATH']}",
         "LD_LIBRARY_PATH": ":".join(map(str, [*ROOT.glob("usr/lib/*-linux-gnu"), ROOT / "usr/lib"])),

@@ -12,6 +12,7 @@ import subprocess
 import tempfile
 
 from support.debian import ENVIRONMENT, checked, inside, loopback_only
+from support.on_demand import unpacked
 from support.patience import until
 from support.server import BUILD, HOLDFASTCTL, HOLDFASTD
 
@@ -180,7 +181,7 @@ def site(logs, addresses, own_address):
     """Yields running hosts by name, with this thread on their switch. They ask `own_address` for names, and their
     logs end up in `logs`."""
     assert os.geteuid() == 0, "the hosts need root"
-    assert (COUNTERPART / "packages").exists(), "run tools/install-counterparts patroni"
+    unpacked("patroni")
     with tempfile.TemporaryDirectory(prefix="hosts-") as name, loopback_only() as network, inside(network):
         folder = pathlib.Path(name)
         lay_out_packages(folder / "packages", own_address)

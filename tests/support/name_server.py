@@ -9,7 +9,6 @@ Records below a name in `unsigned` are served without DNSSEC, and those below a 
 With `strips`, nothing is signed, as behind a resolver that removes DNSSEC records.
 """
 
-import itertools
 import os
 import pathlib
 import re
@@ -20,14 +19,11 @@ import subprocess
 import tempfile
 import time
 
+from support import claims
+from support.on_demand import unpacked
 from support.patience import deadline, until
-from support.server import FIRST_PORT
 
-COUNTERPARTS = pathlib.Path(__file__).parents[2] / "build-counterparts"
 START_SECONDS = 90
-# Below the ports that the system hands out, and apart for each row of tests (HOLDFAST_PORTS).
-PORTS = range(30000, 32700)[FIRST_PORT // 6000 % 3 :: 3]
-port_numbers = itertools.count(os.getpid() * 37)
 
 
 def txt(text):
@@ -48,19 +44,13 @@ def can_bind(port):
     return True
 
 
-def free_port():
-    """A loopback port that no other test takes before its server has started, or while it restarts."""
-    for _ in PORTS:
-        port = PORTS[next(port_numbers) % len(PORTS)]
-        if can_bind(port):
-            return port
-    raise RuntimeError("no free ports")
+# A loopback port that no other test takes before its server has started, or while it restarts.
+free_port = claims.Ports(range(30000, 32700), [0], 200, can_bind).take
 
 
 def counterpart(name):
     """The folder of an unpacked counterpart, and an environment that finds its programs and libraries."""
-    root = (COUNTERPARTS / name).resolve()
-    assert (root / "packages").exists(), f"run tools/install-counterparts {name}"
+    root = unpacked(name).resolve()
     libraries = [*root.glob("usr/lib/*-linux-gnu"), *root.glob("lib/*-linux-gnu"), root / "usr/lib" / name]
     return root, {
         "PATH": f"{root}/usr/sbin:{root}/usr/bin:{os.environ['PATH']}",

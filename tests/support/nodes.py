@@ -4,9 +4,10 @@ import contextlib
 import subprocess
 import uuid
 
+from support.on_demand import built
 from support.patience import until
 from support.postgresql import PATIENT_POSTGRESQL, Pair, PostgreSQL
-from support.server import BUILD, Server
+from support.server import Server
 
 # For tests that put no fault into Cassandra. With the defaults, a machine that stalls for a second gives temporary failures.
 PATIENT_CASSANDRA = {
@@ -113,7 +114,7 @@ class Neighbours:
         self.strangers = []
 
     def stranger(self, *arguments):
-        command = [BUILD / "tests/engines/bus_node", f"hosts={self.rabbitmq.HOST}", f"prefix={self.prefix}", *arguments]
+        command = [built("tests/engines/bus_node"), f"hosts={self.rabbitmq.HOST}", f"prefix={self.prefix}", *arguments]
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.strangers.append(process)
         process.stdin.write("status\n")

@@ -12,6 +12,8 @@ import tempfile
 import threading
 import uuid
 
+from support import claims
+from support.on_demand import unpacked
 from support.patience import until
 
 IN_POSTGRESQL = pathlib.Path(__file__).parents[2] / "tools/in-postgresql"
@@ -38,10 +40,11 @@ PATIENT_POSTGRESQL = {
 
 
 def new_address():
-    return f"127.43.{os.getpid() % 250}.{next(NUMBERS) % 250 + 1}"
+    return f"127.43.{claims.subnet()}.{next(NUMBERS) % 250 + 1}"
 
 
 def run(*command, cwd="/", check=True):
+    unpacked("postgresql")
     done = subprocess.run([IN_POSTGRESQL, *command], cwd=cwd, capture_output=True, text=True, timeout=120)
     assert not check or done.returncode == 0, done.stdout + done.stderr
     return done

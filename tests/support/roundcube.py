@@ -9,12 +9,12 @@ import subprocess
 import time
 import urllib.request
 
+from support.on_demand import unpacked
 from support.patience import deadline
 from support.server import counterpart
 
 PROGRAM = pathlib.Path("/var/lib/roundcube")
 DEFAULTS = pathlib.Path("/etc/roundcube")
-UNPACKED = pathlib.Path(__file__).parents[2] / "build-counterparts/roundcube"
 
 CONFIGURATION = """<?php
 $config['db_dsnw'] = 'sqlite:///{folder}/roundcube.db';
@@ -49,7 +49,7 @@ class Roundcube:
             + more_configuration
         )
         with sqlite3.connect(folder / "roundcube.db") as database:
-            database.executescript((UNPACKED / "usr/share/roundcube/SQL/sqlite.initial.sql").read_text())
+            database.executescript((unpacked("roundcube") / "usr/share/roundcube/SQL/sqlite.initial.sql").read_text())
         database.close()
         address = f"127.0.0.1:{server.port('webmail')}"
         self.url = f"http://{address}/"

@@ -19,10 +19,10 @@ import urllib.parse
 import uuid
 import weakref
 
-from support import control
+from support import claims, control
+from support.on_demand import BUILD, unpacked
 from support.patience import TIME_FACTOR, deadline
 
-BUILD = pathlib.Path(os.environ.get("HOLDFAST_BUILD", pathlib.Path(__file__).parents[2] / "build"))
 HOLDFASTD = BUILD / "src/holdfastd"
 HOLDFASTCTL = BUILD / "src/holdfastctl"
 PASSWORD = "holdfast"
@@ -52,11 +52,6 @@ OFFSETS = {
 }
 
 
-# Those of tests that run beside each other are apart.
-FIRST_PORT = int(os.environ.get("HOLDFAST_PORTS", "10000"))
-given_out = []
-
-
 def is_free(port):
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -67,16 +62,8 @@ def is_free(port):
     return True
 
 
-def free_port_base():
-    """Below the ports that the system hands out by itself, apart for each test process. No two OFFSETS are a multiple of
-    125 apart: servers of one process have no port in common."""
-    for step in range(200):
-        base = FIRST_PORT + (os.getpid() * 7 + step * 125) % 5000
-        if base not in given_out and all(is_free(base + offset) for offset in OFFSETS.values()):
-            given_out.append(base)
-            del given_out[:-20]  # a long run of tests comes back to the first ones
-            return base
-    raise RuntimeError("no free ports")
+# Below the ports that the system hands out by itself.
+free_port_base = claims.Ports(range(10000, 28999), [0, *OFFSETS.values()], 20, is_free).take
 
 
 def known_to_the_release(configuration):
@@ -364,5 +351,6 @@ def needs(program):
 
 
 def counterpart(name, program):
-    """The command for a program that tools/install-counterparts has unpacked."""
+    """The command for a program of a counterpart from tools/packages."""
+    unpacked(name)
     return [pathlib.Path(__file__).parents[2] / "tools/in-counterpart", name, program]

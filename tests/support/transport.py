@@ -3,9 +3,9 @@
 import json
 import subprocess
 
-from support.server import BUILD
+from support.on_demand import built
 
-DRIVER = BUILD / "src/test_transport_driver"
+DRIVER = built("src/test_transport_driver")
 MAIL = b"Subject: test\r\n\r\n.dot\r\nbody\r\n"
 
 

@@ -8,11 +8,13 @@ import pytest
 
 from support.dkim_counterparts import Dkimpy, Key
 from support.mailauth_driver import Driver
+from support.on_demand import built
 from support.server import BUILD
 
 
 @pytest.fixture(scope="module")
 def driver():
+    built("src/test_mailauth_driver")
     with Driver(BUILD) as running:
         yield running
 

@@ -11,11 +11,11 @@ import time
 import pytest
 
 from support.name_server import NameServer, txt
+from support.on_demand import built
 from support.patience import until
-from support.server import BUILD
 
 A, PTR, MX, TXT, AAAA = 1, 12, 15, 16, 28
-DRIVER = BUILD / "src/test_dns_driver"
+DRIVER = built("src/test_dns_driver")
 RECORDS = [
     "example.test. MX 10 mx.example.test.",
     "null.test. MX 0 .",

@@ -13,6 +13,7 @@ from storage.postgresql.test_database_failover import ALICE, deliver, inbox, mai
 from support import certificates
 from support.jmap import Jmap
 from support.nodes import Nodes, is_live, nodes_over
+from support.on_demand import built
 from support.patience import timed, until
 from support.postgresql import (
     IN_POSTGRESQL,
@@ -26,12 +27,12 @@ from support.postgresql import (
     new_address,
     run,
 )
-from support.server import BUILD, HOLDFASTCTL, Server
+from support.server import HOLDFASTCTL, Server
 from support.sieve import put_script
 
 
 def run_contract(connection, *mode):
-    command = [BUILD / "tests/engines/postgresql_contract", connection, *mode]
+    command = [built("tests/engines/postgresql_contract"), connection, *mode]
     done = subprocess.run(command, env=os.environ | {"PGPASSWORD": SECRET}, capture_output=True, text=True, timeout=280)
     assert done.returncode == 0 and "PASSED" in done.stderr + done.stdout, done.stdout + done.stderr
 
