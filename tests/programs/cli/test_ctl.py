@@ -49,8 +49,7 @@ def test_a_fault_is_told_in_a_line_and_by_the_exit_code(tmp_path, arguments, cod
 
 
 def test_who_may_not_use_the_socket_is_told_so(shared_server):
-    if os.geteuid() != 0:
-        return
+    assert os.geteuid() == 0, "this test needs root to become another user"
     shared_server.folder.chmod(0o755)
     done = subprocess.run(
         [shutil.which("setpriv"), "--reuid=65534", "--clear-groups", HOLDFASTCTL, "--data", shared_server.data, "status"],
