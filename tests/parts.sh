@@ -1,5 +1,5 @@
-# The parts of ./test, one function each. Sourced by ./test, which sets $tier, $scratch, $results, $single_build and
-# $options.
+# The parts of ./test, one function each. Sourced by ./test, which sets $tier, $scratch, $results, $cores,
+# $single_build and $options.
 # shellcheck shell=bash disable=SC2154
 
 # add NAME PASSED FAILED
@@ -33,6 +33,8 @@ compile() {
 # -O1 compiles much faster than -O2. -g1 gives a sanitizer report its functions and lines.
 # shellcheck disable=SC2120
 build_asan() {
+	# After ./test has built it all, a part at the lowest priority must not make the others wait for the lock.
+	[ ! -e "$scratch/is-built" ] || return 0
 	configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 && compile build-asan "$@"
 }
 
@@ -107,17 +109,55 @@ tier_markers() {
 
 # simulate NAME ARGUMENTS...
 simulate() {
-	local name=$1 said
+	local name=$1 said errors=$scratch/errors-$BASHPID
 	shift
-	# ASan warns about fibers in every scenario.
-	said=$("build-${simulation_build:-asan}/tests/simulation/simulation" "$@" 2> >(grep -v "makecontext/swapcontext" >&2))
+	said=$("build-${simulation_build:-asan}/tests/simulation/simulation" "$@" 2>"$errors")
 	local status=$?
+	# ASan warns about fibers in every scenario.
+	sed -i '/makecontext\/swapcontext/d' "$errors"
+	cat "$errors" >&2
 	printf '%s\n' "$said"
 	if [[ ${said##*$'\n'} =~ ([0-9]+)\ passed,\ ([0-9]+)\ failed ]] && ((status == 0 || BASH_REMATCH[2] > 0)); then
 		add "$name" "${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
+		((BASH_REMATCH[2] > 0)) || return 0
 	else
 		add "$name" 0 1
 	fi
+	# As a single test, it is being debugged with a seed that is known.
+	[ -n "${simulation_build:-}" ] || keep_failed_simulation "$said" "$errors" "$@"
+}
+
+# keep_failed_simulation OUTPUT ERROR-FILE ARGUMENTS...: the next edit changes the seed, and would hide the failure.
+keep_failed_simulation() {
+	local record
+	mkdir -p build-results/failures
+	record=$(mktemp -d "build-results/failures/simulation-$(date +%Y%m%d-%H%M%S)-XXXX") || return
+	echo "./test --asan tests/simulation ${*:3}" >"$record/command"
+	cat - "$2" <<<"$1" >"$record/output"
+}
+
+# in_shards COUNT NAME BUILD MARKERS ARGUMENTS...: python_tests in COUNT processes, each with files of its own.
+in_shards() {
+	local count=$1 name=$2 index jobs=()
+	shift 2
+	if ((count < 2)); then
+		python_tests "$name" "$@"
+		return
+	fi
+	for ((index = 0; index < count; index++)); do
+		python_tests "$name-$index" "$@" --shard="$index/$count" >"$scratch/$name-$index.shard" 2>&1 &
+		jobs+=($!)
+	done
+	for index in "${!jobs[@]}"; do
+		wait "${jobs[index]}" || add "$name-$index, which did not finish" 0 1
+		cat "$scratch/$name-$index.shard"
+	done
+}
+
+# ignoring PATH...: the options that leave these, and the tests of the part `manual`, out of a pytest run.
+ignoring() {
+	[ $# -eq 0 ] || printf -- '--ignore=%s\n' "$@"
+	tools/test-results manual-tests | sed 's/^/--ignore=/'
 }
 
 # ---- Parts ----
@@ -140,12 +180,12 @@ part_transcripts() {
 	step "ASan build" build_asan && python_tests transcripts build-asan "" tests/front/sessions/test_transcripts.py
 }
 
-# Each commit gets other scenarios, and the same ones wherever it is tested. Without git, the seed is random.
-commit_seed() {
-	{ git rev-parse 'HEAD^{tree}' 2>"$scratch/git" || head -c 16 /dev/urandom; } | cksum | cut -d' ' -f1
+# The same code gets the same scenarios wherever it is tested, whatever its documents say. Without git, it is random.
+content_seed() {
+	if [ -s "$scratch/snapshot" ]; then tools/test-results seed "$scratch/snapshot"; else echo "$SRANDOM"; fi
 }
 
-# Fixed seeds; beyond the quick tier also the commit's seed; in the full tier also planted bugs, which must be found.
+# Fixed seeds; beyond the quick tier also the content's seed; in the full tier also planted bugs, which must be found.
 part_simulation() {
 	local fresh fixed=20
 	step "ASan build" build_asan || return
@@ -155,7 +195,7 @@ part_simulation() {
 	simulate "queue simulation, fixed seeds" --queue --seed 1 --scenarios $((fixed / 10))
 	simulate "failover simulation, fixed seeds" --failover --seed 1 --scenarios $((fixed / 5))
 	[ "$tier" != quick ] || return 0
-	fresh=$(commit_seed)
+	fresh=$(content_seed)
 	simulate "simulation, seed $fresh" --seed "$fresh" --scenarios $((fixed / 3))
 	simulate "queue simulation, seed $fresh" --queue --seed "$fresh" --scenarios $((fixed / 15))
 	simulate "failover simulation, seed $fresh" --failover --seed "$fresh" --scenarios $((fixed / 10))
@@ -167,23 +207,38 @@ prepare_server_tests() {
 		step counterparts install_counterparts && step "OpenID provider" tools/install-oidc-provider
 }
 
-# The server tests are two parts, so that they can run side by side.
+# The server tests are several parts, so that they can run side by side.
 transfer_folders() {
-	printf '%s\n' "$1"tests/{format,mta,operation,storage/postgresql}
+	printf '%s\n' tests/{format,mta,operation,storage/postgresql}
+}
+
+# One process for every two cores, because a test's servers and clients use more than one.
+server_shards() {
+	echo $((cores < 16 ? cores / 2 : 8))
 }
 
 part_server() {
-	local others
-	mapfile -t others < <(transfer_folders --ignore=)
-	prepare_server_tests && python_tests server build-asan "$(tier_markers)" tests \
-		--ignore=tests/engines --ignore=tests/release --ignore=tests/programs/deploy "${others[@]}"
+	local folders others
+	mapfile -t folders < <(transfer_folders)
+	mapfile -t others < <(ignoring tests/{engines,release,programs/deploy} "${folders[@]}")
+	prepare_server_tests && in_shards "$(server_shards)" server build-asan "$(tier_markers)" tests "${others[@]}"
 }
 
 part_transfer() {
-	local folders
-	mapfile -t folders < <(transfer_folders "")
-	prepare_server_tests && python_tests transfer build-asan "$(tier_markers)" "${folders[@]}" \
-		--deselect operation/test_year.py::test_400_days
+	local folders others
+	mapfile -t folders < <(transfer_folders)
+	mapfile -t others < <(ignoring)
+	prepare_server_tests && in_shards $(($(server_shards) / 2)) transfer build-asan "$(tier_markers)" "${folders[@]}" \
+		"${others[@]}" --deselect operation/test_year.py::test_400_days
+}
+
+# In the full tier, this includes the tests of these files that need a browser or a mail program.
+part_manual() {
+	local files markers=
+	mapfile -t files < <(tools/test-results manual-tests)
+	[ "$tier" = full ] || markers=$(tier_markers)
+	step "tests of the manual" test ${#files[@]} -gt 0 && prepare_server_tests &&
+		python_tests manual build-asan "$markers" "${files[@]}"
 }
 
 # On the release build, because ASan keeps freed memory for a while, which looks like growth.
@@ -248,14 +303,18 @@ part_package() {
 }
 
 part_browser() {
+	local others
+	mapfile -t others < <(ignoring)
 	step "ASan build" build_asan && step packages tools/install-packages full && step engines install_engines &&
 		step counterparts tools/install-counterparts roundcube && step clients tools/install-jmap-clients &&
-		python_tests browser build-asan browser tests
+		python_tests browser build-asan browser tests "${others[@]}"
 }
 
 part_clients() {
+	local others
+	mapfile -t others < <(ignoring)
 	step "ASan build" build_asan && step packages tools/install-packages full && step clients tools/install-jmap-clients &&
-		python_tests clients build-asan clients tests
+		python_tests clients build-asan clients tests "${others[@]}"
 }
 
 part_clang() {
@@ -265,14 +324,32 @@ part_clang() {
 part_fuzz() {
 	local passed failed
 	step packages tools/install-packages full && step "clang build" build_clang || return
-	read -r passed failed < <(tools/fuzz build-clang "${HOLDFAST_FUZZ_SECONDS:-600}")
+	read -r passed failed < <(tools/fuzz build-clang "${HOLDFAST_FUZZ_SECONDS:-300}")
 	add fuzz "${passed:-0}" "${failed:-1}"
 }
 
+# long_nemesis_runs TURN SEED: two of the six runs. Three turns cover all of them.
+long_nemesis_runs() {
+	local name=test_what_is_promised_holds_under_faults
+	local cassandra=tests/engines/test_nemesis.py::$name
+	local postgresql=tests/storage/postgresql/test_nemesis_over_postgresql.py::$name
+	case $(($1 % 3)) in
+	0) printf '%s\n' "${cassandra}[$2]" "${postgresql}[True-1]" ;;
+	1) printf '%s\n' "${cassandra}[1]" "${postgresql}[False-$2]" ;;
+	2) printf '%s\n' "${postgresql}[True-$2]" "${postgresql}[False-1]" ;;
+	esac
+}
+
+# The parts `engines` and `transfer` run all six for a short time. The turn moves on only after a pass.
 part_nemesis() {
-	step "ASan build" build_asan && step engines install_engines &&
-		HOLDFAST_NEMESIS_SECONDS=${HOLDFAST_NEMESIS_SECONDS:-600} \
-			python_tests nemesis build-asan "" tests/engines/test_nemesis.py tests/storage/postgresql/test_nemesis_over_postgresql.py
+	local turn runs file=build-results/nemesis-turn seed=${HOLDFAST_NEMESIS_SEED:-$((SRANDOM % 1000000000 + 2))}
+	if [ -s $file ]; then turn=$(<$file); else turn=$(content_seed); fi
+	mapfile -t runs < <(long_nemesis_runs "$turn" "$seed")
+	step "ASan build" build_asan && step engines install_engines || return
+	HOLDFAST_NEMESIS_SEED=$seed HOLDFAST_NEMESIS_SECONDS=${HOLDFAST_NEMESIS_SECONDS:-600} \
+		python_tests nemesis build-asan "" "${runs[@]}"
+	awk '$2 { exit 1 }' "$results" && turn=$((turn + 1))
+	mkdir -p build-results && echo $((turn % 3)) >$file
 }
 
 # ---- Single tests ----

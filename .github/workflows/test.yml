@@ -43,6 +43,12 @@ jobs:
       - if: env.IS_FULL == 'true'
         run: ./test full
         timeout-minutes: 340
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failures-${{ github.run_attempt }}
+          path: build-results/failures
+          if-no-files-found: ignore
       - uses: actions/cache/save@v4
         if: always()
         with:

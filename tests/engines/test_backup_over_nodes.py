@@ -99,6 +99,7 @@ def test_a_restore_waits_for_a_database_that_hangs(postgresql, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 900)
 def test_postgresql_is_backed_up_under_faults(postgresql, tmp_path):
     both = settings_in(tmp_path)
@@ -110,6 +111,7 @@ def test_postgresql_is_backed_up_under_faults(postgresql, tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 1800)
 def test_cassandra_and_its_bucket_are_destroyed_and_restored(cassandra_3, s3, tmp_path):
     content = content_in_s3(tmp_path)

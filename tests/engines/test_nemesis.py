@@ -43,6 +43,7 @@ class HastyWorld(World):
             restart_without(server, PATIENT_CASSANDRA)
 
 
+@pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 900)
 @pytest.mark.parametrize("seed", [1, pytest.param(SEED, marks=pytest.mark.full)])
 def test_what_is_promised_holds_under_faults(cassandra_3, s3, servers, remote, tmp_path, seed):

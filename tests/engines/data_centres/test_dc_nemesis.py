@@ -13,6 +13,7 @@ SEED = int(os.environ.get("HOLDFAST_NEMESIS_SEED", "0")) or random.randrange(1, 
 
 
 @pytest.mark.full
+@pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 1500)
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_only_the_stated_exceptions_occur(centres, tmp_path, scenario):

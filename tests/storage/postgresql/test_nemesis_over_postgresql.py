@@ -11,6 +11,7 @@ from support.postgresql import Pair
 FULL = pytest.mark.full
 
 
+@pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 900)
 @pytest.mark.parametrize(
     ("is_synchronous", "seed"),

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.full
 DOWN_S = int(os.environ.get("HOLDFAST_DOWN_SECONDS", "600"))
 
 
+@pytest.mark.nemesis
 @pytest.mark.timeout(DOWN_S + 3600)
 def test_any_one_host_may_fail(tmp_path):
     with built_from_guide(tmp_path) as (site, nodes):

@@ -1,0 +1,76 @@
+"""The pytest plugin behind ./test: it divides files among processes, reports the files that a run has read, and keeps
+the evidence of a failed nemesis run."""
+
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import time
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+opened = set()
+
+
+def pytest_addoption(parser):
+    parser.addoption("--shard", metavar="I/N", help="run every Nth file, starting with number I (from 0)")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    if not config.option.shard:
+        return
+    index, count = map(int, config.option.shard.split("/"))
+    own = set(sorted({item.path for item in items})[index::count])
+    config.hook.pytest_deselected(items=[item for item in items if item.path not in own])
+    items[:] = [item for item in items if item.path in own]
+
+
+def note_open(event, arguments):
+    if event == "open" and not isinstance(arguments[0], int):
+        opened.add(os.path.abspath(os.fsdecode(arguments[0])))
+
+
+def pytest_configure():
+    if os.environ.get("HOLDFAST_READS"):
+        sys.addaudithook(note_open)
+
+
+def pytest_unconfigure():
+    if not os.environ.get("HOLDFAST_READS"):
+        return
+    # A module with cached byte code is imported without opening its source.
+    modules = {vars(module).get("__file__") for module in list(sys.modules.values()) if hasattr(module, "__dict__")}
+    paths = {pathlib.Path(os.path.realpath(name)) for name in opened | modules if name}
+    with open(os.environ["HOLDFAST_READS"], "ab", buffering=0) as reads:
+        reads.write(b"".join(bytes(path.relative_to(ROOT)) + b"\n" for path in paths if path.is_relative_to(ROOT)))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    # A failure in the set-up comes before the first fault.
+    if report.failed and report.when != "setup" and item.get_closest_marker("nemesis"):
+        report.sections.append(("Evidence", f"Kept in {keep_evidence(item, report)}"))
+    return report
+
+
+def keep_evidence(item, report):
+    """pytest removes a test's folder three runs later, and the seed does not repeat the timing."""
+    failures = ROOT / "build-results/failures"
+    failures.mkdir(parents=True, exist_ok=True)
+    record = pathlib.Path(tempfile.mkdtemp(prefix=time.strftime("nemesis-%Y%m%d-%H%M%S-"), dir=failures))
+    settings = {name: getattr(item.module, name) for name in ("SEED", "SECONDS") if hasattr(item.module, name)}
+    variables = "".join(f"HOLDFAST_NEMESIS_{name}={value} " for name, value in settings.items())
+    (record / "command").write_text(f"{variables}./test --asan 'tests/{item.nodeid}'\n")
+    (record / "output").write_text(f"{report.longreprtext}\n{report.capstdout}{report.capstderr}")
+    if folder := (item.funcargs or {}).get("tmp_path"):
+        for path in {path for pattern in ("history*", "log", "*.log", "*.conf") for path in folder.rglob(pattern)}:
+            # RocksDB's write-ahead logs are data.
+            if path.is_file() and not path.stem.isdigit():
+                copy = record / "files" / path.relative_to(folder)
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(path, copy)
+    return record
