@@ -1,3 +1,6 @@
+/* The cache of accounts, an LRU list in shards, and the functions that take leadership of an
+ * account and replace its head. */
+
 #include "storage/commit/commit_private.h"
 
 #include <assert.h>
@@ -109,12 +112,14 @@ void account_release_leader(struct commit_account *account)
 {
 	account->is_led = false;
 	condition_broadcast(&account->led_no_more);
-	/* Of those who wait to commit, the first is enough: it takes the others along. */
+	/* Waking the first queued change is enough: its thread leads a group that includes the next
+	 * ones. */
 	if (account->queue)
 		condition_signal(&account->queue->wake);
 }
 
-/* With the lock held. What this node has written for one epoch says nothing about another. */
+/* Resets the progress marks when the epoch changes, since they are valid for one epoch only. The
+ * caller holds account->lock. */
 static void reset_marks(struct commit_account *account, struct epoch epoch)
 {
 	if (epoch_equal(account->marked, epoch))
@@ -125,7 +130,7 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 	account->dirty_bucket = 0;
 }
 
-/* Takes the head. `looked_ns`: 0 if it is not loaded. */
+/* Takes ownership of `fresh`. The time is when its read began, or 0 if it is not loaded. */
 static void replace_head(struct commit_account *account, struct head *fresh, uint64_t looked_ns)
 {
 	mutex_lock(&account->lock);
@@ -147,7 +152,8 @@ struct error *account_reload(struct op *op, struct commit *commit, struct commit
 	struct error *err = account_load(op, commit, account, &fresh);
 	if (err) {
 		head_done(&fresh);
-		/* What cannot be read now is no reason to forget what was: it may be shown. */
+		/* Keep the cached head after a failed read, because stale reads may still use it.
+		 * Only damage discards it. */
 		if (err->kind != ERR_CORRUPT)
 			return err;
 		head_init(&fresh);

@@ -1,3 +1,11 @@
+/* The applier: writes the projections of committed log rows in the background.
+ *
+ * Each account with unapplied rows has an entry in a queue, guarded by commit->pending_lock. A
+ * thread claims due accounts and gives each a turn: it reads the log above `applied`, computes the
+ * projection rows, writes them, and raises `applied_pending`, which the next CAS stores. A failed
+ * turn is retried with exponential backoff. The invariants and races are in
+ * storage/consistency/README.md. */
+
 #include "storage/commit/commit_private.h"
 
 #include <stdlib.h>
@@ -27,24 +35,27 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 /* Consecutive failures of one account that make a health finding: a few seconds of them. */
 #define FAILURES_REPORTED 6
 
-/* A quiet account gets a commit of its own so that `applied` moves: later where a commit costs
- * several round trips, since reading its log's tail along costs none. */
+/* After this long without a commit, an account gets an empty one that advances `applied`. The wait
+ * is longer on a shared engine, where a commit costs several round trips and reading the tail with
+ * the head costs none. */
 #define QUIET_NS (1 * NS_PER_S)
 #define QUIET_SHARED_NS (30 * NS_PER_S)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_DOUBLINGS 7
-/* An edit costs a read and a write, and many of one partition little more than one. So an account
- * rests after a turn, for each change in it that edited: from 250 a second on each rest is longer
- * than the one before (decision 58). */
+/* Editing a stored row costs a read and a write, but many edits in one partition cost little more
+ * than one. So after a turn the account pauses this long for each log row that edited. From 250
+ * such changes a second, each pause is longer than the last, up to the maximum. See
+ * docs/design/consistency.md#reads-and-projections. */
 #define REST_EACH_NS (4 * NS_PER_MS)
 #define REST_MAX_NS NS_PER_S
-/* Of several accounts that owe something at the same time so much goes together. */
+/* Limits on the accounts and projection rows that are batched into one write. */
 #define TOGETHER_ACCOUNTS 32
 #define TOGETHER_ROWS 512
 #define COUNTED_ROWS 1000
 #define PAGE_ROWS_MIN ((size_t)16)
 
-/* What log rows mean for the projections. *ret_editing: how many of them edit stored rows. */
+/* Computes the projection rows for these log rows. *ret_editing is the number of log rows whose
+ * first change edits a stored row. */
 static struct error *derive_rows(struct op *op, struct commit *commit, struct account_id account,
 	const struct log_row *rows, size_t count, struct mutations *out, size_t *ret_editing)
 {
@@ -63,7 +74,8 @@ static struct error *derive_rows(struct op *op, struct commit *commit, struct ac
 	return NULL;
 }
 
-/* Newest first, as two appliers may do it: all but the oldest row are applied before it. */
+/* Only for the planted bug BUG_APPLIED_ALONE: applies all rows but the oldest first, as two racing
+ * appliers might. */
 static struct error *apply_newest(struct op *op, struct commit *commit, struct account_id account,
 	const struct log_row *rows, size_t count)
 {
@@ -78,7 +90,7 @@ static struct error *move_applied(struct op *op, struct commit_plan *plan, void 
 {
 	(void)op;
 	(void)context;
-	/* The commit point itself puts `applied` into each CAS. */
+	/* The entry can be empty, because build_cas() puts `applied` into every CAS. */
 	plan_log(plan, SLICE(""));
 	return NULL;
 }
@@ -93,7 +105,7 @@ static uint64_t quiet_ns(const struct commit *commit)
 	return commit->engine->is_shared ? QUIET_SHARED_NS : QUIET_NS;
 }
 
-/* An account whose log is applied now, together with others'. */
+/* One pass of the applier over one account. */
 struct turn {
 	struct commit_account *account;
 	struct unapplied log;
@@ -106,9 +118,9 @@ struct turn {
 	uint64_t checkpointed;   /* as it was before this turn */
 	const struct commit *commit;
 	struct error *err;
-	bool is_clean;     /* nothing is owed any more */
-	bool is_quiet;     /* `applied` moves by a commit of its own */
-	uint64_t again_ns; /* when to come back */
+	bool is_clean;     /* no work is left */
+	bool is_quiet;     /* needs an empty commit to advance `applied` */
+	uint64_t again_ns; /* when the next turn is due */
 };
 
 /* What the turns of several accounts write together. The log goes first. */
@@ -137,7 +149,7 @@ static struct error *prepare_checkpoint(struct op *op, const struct head *head, 
 	return NULL;
 }
 
-/* Adds what the account owes to the batch. */
+/* Adds the account's pending writes to the batch. */
 static struct error *gather(
 	struct op *op, struct commit *commit, struct turn *turn, struct batch *batch)
 {
@@ -178,7 +190,8 @@ static void count_left_out(struct op *op, struct commit *commit, const struct un
 		commit->left_out_messages += commit->rules.count_arrivals(op, &log->rows[i]);
 }
 
-/* After its rows are written. */
+/* Records the progress of a turn whose rows have been written, and decides what the account needs
+ * next. */
 static struct error *note_applied(struct op *op, struct commit *commit, struct turn *turn)
 {
 	struct commit_account *account = turn->account;
@@ -219,7 +232,8 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 	}
 	bool owes_map;
 	TRY(map_after_commit(op, commit, account, is_quiet, &owes_map));
-	/* Rows without content, such as the quiet account's own commit, owe nothing. */
+	/* Rows with an empty entry, such as the quiet account's own commit, need no further
+	 * turn. */
 	bool meant_something = false;
 	for (size_t i = 0; i < count; i++)
 		meant_something |= rows[i].row.entry.len != 0;
@@ -238,16 +252,16 @@ struct backlog {
 	uint64_t counted; /* the log has been counted up to here */
 };
 
-/* An account whose log is not applied yet. */
+/* The applier's entry for an account with unapplied log rows. Guarded by pending_lock. */
 struct owed {
-	struct due_entry entry; /* first: the queue's entries are these */
+	struct due_entry entry; /* must be first: queue entries are cast to this type */
 	struct account_id account;
 	uint64_t due_ns;
-	uint64_t rested_ns; /* news waits until then */
+	uint64_t rested_ns; /* new commits do not bring the turn before this time */
 	unsigned failures;  /* since the last success */
 	struct backlog backlog;
-	bool is_taken;   /* somebody works on it */
-	bool is_renewed; /* meanwhile it has come to owe more */
+	bool is_taken;   /* a thread is working on it */
+	bool is_renewed; /* scheduled again since the turn began */
 };
 
 void schedule_projections(struct commit *commit, struct account_id account)
@@ -290,7 +304,8 @@ static size_t list_due(struct op *op, struct commit *commit, struct account_id *
 	return count;
 }
 
-/* It may fail again, and slowly: it goes by itself. */
+/* Did the account's last turn fail? It may fail again, and slowly, so it is not batched with
+ * others. */
 static bool has_failed(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
@@ -298,7 +313,7 @@ static bool has_failed(struct commit *commit, struct account_id account)
 	return owed && owed->failures;
 }
 
-/* False when another thread has it, or it is done. */
+/* Claims the account for a turn. Returns false if another thread has it or no work is left. */
 static bool take_owed(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
@@ -487,8 +502,8 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 	give_back(op, commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
 }
 
-/* Those that need a commit come last: it may be slow, and the others are free for whoever has news
- * of them. */
+/* Ends the turns. Those that need an empty commit come last, because it may be slow and the other
+ * accounts should be free for their next turn meanwhile. */
 static void end_turns(struct op *op, struct commit *commit, struct turn *turns, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
@@ -522,7 +537,8 @@ static struct error *write_spans(struct op *op, struct commit *commit, const str
 		projections.count, DURABLE_EVERYWHERE);
 }
 
-/* All at once; where that fails each by itself, so that none is held up by what is another's. */
+/* Writes the whole batch at once. If that fails, it writes each turn separately, so that one
+ * account's failure does not block the others. */
 static void write_turns(struct op *op, struct commit *commit, struct turn *turns, size_t count,
 	const struct batch *batch)
 {
@@ -536,9 +552,8 @@ static void write_turns(struct op *op, struct commit *commit, struct turn *turns
 							 turns[i].written);
 }
 
-/* Applies the logs of the first accounts, in one write: where that is a round trip, and a request
- * has room for the rows of several commits, many small ones cost more than they carry. Returns of
- * how many. */
+/* Applies the logs of the first few accounts in one batch, because on a remote store many small
+ * writes cost far more than one large one. Returns how many of `accounts` it has dealt with. */
 static size_t apply_together(
 	struct op *op, struct commit *commit, const struct account_id *accounts, size_t count)
 {

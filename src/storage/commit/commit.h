@@ -1,9 +1,10 @@
 #pragma once
 
-/* The commit point: turns many wishes into one CAS on an account, and its log into everybody's
- * news. Changes of one account that are queued while a CAS is under way go together in the next
- * one; each is planned in order against the head as the ones before it leave it, and has a MODSEQ,
- * a log row and an outcome of its own. Any thread. */
+/* The commit point. It writes an account's changes with one compare-and-set (CAS) on the account's
+ * partition, and gives readers the account's head and log. Changes that are queued while a CAS is
+ * in progress go together in the next one. Each is planned in order, on the state that the earlier
+ * ones leave, and has its own MODSEQ, log row and outcome. Thread-safe. README.md in this folder
+ * has the terms, invariants and locks. */
 
 #include "base/buf.h"
 #include "base/sync.h"
@@ -14,7 +15,7 @@
 
 struct commit;
 
-/* Does the account have the mailbox, a deleted one that is not cleaned up included? */
+/* Checks whether the account has a mailbox. A deleted one counts until its row is removed. */
 struct mailbox_finder {
 	struct error *(*find)(struct op *op, const struct mailbox_finder *finder,
 		struct mailbox_id id, bool *ret_found);
@@ -35,20 +36,22 @@ struct account_diff {
 	size_t other_count;
 };
 
-/* What the owner of the log entries tells the commit point about them. All pure or read-only. */
+/* Callbacks that interpret log entries, which are opaque to the commit point. Only `undo` and
+ * `resend` write to the store. */
 struct commit_rules {
 	/* Adds the changed account rows to the entry of a planned change. May be NULL. */
 	struct error *(*describe)(
 		struct op *op, const struct account_diff *diff, struct slice *inout_entry);
-	/* The rows that a log row means in all projections. */
+	/* Adds the changes that a log row makes to the rows of all projections. */
 	struct error *(*derive)(struct op *op, struct account_id account, const struct log_row *log,
 		struct row_changes *out);
-	/* The rows of mailbox_map that a stretch of the log changes, as of its last row; none of
-	 * mailboxes that are not there any more. */
+	/* Adds the mailbox_map rows that these log rows change, as of the last one. Mailboxes that
+	 * no longer exist are skipped. */
 	struct error *(*map)(struct op *op, struct engine *engine,
 		const struct mailbox_finder *finder, const struct log_row *rows, size_t count,
 		struct mutations *out);
-	/* An uncertain change turned out not to be applied: `detail` is what it gave the ledger. */
+	/* Cleans up after a ledger entry was resolved as not applied. `detail` is the change's
+	 * `ledger_detail`. */
 	struct error *(*undo)(struct op *op, struct engine *engine, struct slice detail);
 	/* The rest is needed only with several data centres. */
 	/* Advances the rows of an account by the log rows that follow them. The result has no log
@@ -62,16 +65,17 @@ struct commit_rules {
 };
 
 struct commit_settings {
-	uint64_t group_changes; /* at most so many changes in one CAS */
-	uint64_t group_bytes;   /* of log entries and content */
+	uint64_t group_changes; /* maximum number of changes in one CAS */
+	uint64_t group_bytes;   /* maximum bytes of `content` rows in one CAS */
 	uint64_t tail_entries;  /* trim when the log tail holds more */
 	uint64_t tail_bytes;
-	uint64_t resolve_budget_ms; /* how long a client waits for an uncertain outcome */
+	uint64_t resolve_budget_ms; /* time to resolve an uncertain CAS while the client waits */
 	uint64_t cached_accounts;
-	uint64_t projection_delay_ms; /* so that one write serves several commits */
-	uint64_t waiting_changes;     /* of one account; beyond it: ERR_UNAVAILABLE */
-	/* A commit is not sent later than this after its content was put: it must be well below
-	 * the grace period of content. An hour; less in the simulation only. */
+	uint64_t projection_delay_ms; /* delay that lets one write serve several commits */
+	uint64_t waiting_changes;     /* queue limit per account; beyond it, ERR_UNAVAILABLE */
+	/* A change fails with ERR_TIMEOUT if its content was stored longer ago than this. The limit
+	 * must be well below the content's grace period, or garbage collection could delete what
+	 * the commit refers to. It is one hour; only the simulation lowers it. */
 	uint64_t content_age_ms;
 };
 
@@ -81,14 +85,16 @@ struct commit *commit_new(
 	struct engine *engine, struct ledger *ledger, const struct commit_rules *rules);
 void commit_free(struct commit *commit);
 
-/* Called after each commit, by the thread that made it, with the MODSEQ of its change. Set before
- * the first one. */
+/* Sets the function that is called with the MODSEQ of each committed change. It runs in the thread
+ * that called commit_run(), or in the one that resolved the change from the ledger. Set it before
+ * the first commit. */
 void commit_listen(struct commit *commit,
 	void (*listener)(void *context, struct account_id account, uint64_t modseq), void *context);
 
-/* Somebody follows the logs of accounts: while it is behind with one, the note in `dirty` that
- * finds the account after a crash is kept. Asked only about notes that are hours old: it may read a
- * row. Set before the first sweep, and ended (NULL) by the same context behind the last one. */
+/* Registers a consumer of account logs. While `is_behind` returns true for an account, the sweep
+ * keeps the account's dirty marker, by which the consumer finds it after a crash. The callback is
+ * used only in background work, so it may read a row. Register before the first sweep. To
+ * unregister after the last one, pass NULL with the same context. */
 #define COMMIT_FOLLOWERS_MAX 4
 void commit_follow(struct commit *commit,
 	bool (*is_behind)(void *context, struct account_id account), void *context);
@@ -101,22 +107,22 @@ struct ledger *commit_ledger(struct commit *commit);
  * runs only there. */
 bool commit_is_at_home(const struct engine *engine, const struct head *head);
 
-/* Runs `read` on the account's head, fresh and locked: it must copy what it needs and not wait.
- * ERR_NOT_FOUND: no such account. */
+/* Brings the account's head up to date and calls `read` on it with account->lock held. The callback
+ * must copy what it needs and must not block. ERR_NOT_FOUND: no such account. */
 MUST_CHECK struct error *commit_read(struct op *op, struct commit *commit,
 	struct account_id account,
 	struct error *(*read)(struct op *op, const struct head *head, void *context),
 	void *context);
 
-/* The same on the head as this node knows it: loaded if need be, but nobody is asked whether others
- * have changed the account since. For what the commit that follows checks again, and for what may
- * be late. */
+/* Like commit_read, but uses a cached head without checking for other nodes' commits. Use it where
+ * a later commit checks the result again, or where stale data is acceptable. */
 MUST_CHECK struct error *commit_read_cached(struct op *op, struct commit *commit,
 	struct account_id account,
 	struct error *(*read)(struct op *op, const struct head *head, void *context),
 	void *context);
 
-/* The numbers of the account's own row, as commit_read gives them: its texts are left out. */
+/* Copies the numeric fields of the account's static row, as commit_read sees it. The slices are
+ * left empty. */
 MUST_CHECK struct error *commit_read_state(struct op *op, struct commit *commit,
 	struct account_id account, struct account_static *ret_state);
 
@@ -124,18 +130,17 @@ MUST_CHECK struct error *commit_read_state(struct op *op, struct commit *commit,
 struct log_walk {
 	struct log_row *rows;
 	size_t count;
-	bool is_complete; /* false: it does not reach back so far, or has a hole */
-	uint64_t
-		*damaged; /* MODSEQs of rows that cannot be read any more: what they said is lost */
+	bool is_complete;  /* false if the log has a gap or starts too late */
+	uint64_t *damaged; /* MODSEQs of rows that cannot be decoded */
 	size_t damaged_count;
 };
 
-/* The log above `modseq` up to the head, from account_log and the tail. */
+/* Reads the log from after `modseq` up to the head, from account_log and the tail. */
 MUST_CHECK struct error *commit_log_walk(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_walk *ret_walk);
 
-/* The same for who does not ask what is damaged: it is missing. Only for a part that is
- * bounded, such as what is not applied or mapped yet; else see log_rows.h. */
+/* Like commit_log_walk, but treats damaged rows as missing. Use it only for a bounded range, such
+ * as the rows not yet applied or mapped; otherwise see log_rows.h. */
 MUST_CHECK struct error *commit_log_since(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_row **ret_rows, size_t *ret_count,
 	bool *ret_complete);
@@ -151,8 +156,8 @@ MUST_CHECK struct error *commit_log_back(struct op *op, struct commit *commit,
 	struct account_id account, struct log_rewind *rewind, size_t most,
 	struct log_row **ret_rows, size_t *ret_count);
 
-/* What commit_log_walk gives, a page at a time; is_complete is not set. A page is freed when it was
- * taken, with what `take` has put into the arena. */
+/* Receives the rows of commit_log_walk one page at a time; is_complete is not set. When `take`
+ * returns, the page is freed, along with anything that `take` allocated in the arena. */
 struct log_taker {
 	size_t page_rows;
 	struct error *(*take)(struct op *op, void *context, const struct log_walk *page);
@@ -163,17 +168,17 @@ struct log_taker {
 MUST_CHECK struct error *commit_log_each(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, const struct log_taker *taker);
 
-/* The same as commit_log_since up to the head as this node knows it. */
+/* Like commit_log_since, but up to the cached head (see commit_read_cached). */
 MUST_CHECK struct error *commit_log_cached_since(struct op *op, struct commit *commit,
 	struct account_id account, uint64_t modseq, struct log_row **ret_rows, size_t *ret_count,
 	bool *ret_complete);
 
-/* The account's MODSEQ as it is stored, whatever is cached: how a node without other news learns of
- * another's commits. 0: no such account. One read of one row. */
+/* Reads the account's MODSEQ from the store, bypassing the cache, or 0 if there is no such account.
+ * It costs one row read. A node polls with this to learn of other nodes' commits. */
 MUST_CHECK struct error *commit_stored_modseq(
 	struct op *op, struct commit *commit, struct account_id account, uint64_t *ret_modseq);
 
-/* The same of `count` accounts, asked for at once. It fails if any of them cannot be read. */
+/* Like commit_stored_modseq, for `count` accounts at once. Fails if any of the reads fails. */
 MUST_CHECK struct error *commit_stored_modseqs(struct op *op, struct commit *commit,
 	const struct account_id *accounts, size_t count, uint64_t *ret_modseqs);
 
@@ -182,36 +187,37 @@ MUST_CHECK struct error *commit_stored_modseqs(struct op *op, struct commit *com
 struct commit_plan;
 
 struct commit_change {
-	/* Checks the wish against the plan and says what becomes of the account; called again when
-	 * another node was faster. An error drops this change alone. May return without calling
-	 * plan_log: then there is nothing to do. */
+	/* Validates the change against the planned state and records its effects with the plan_
+	 * functions. It runs in the leader's thread, and again each time the group is replanned. An
+	 * error fails only this change. Returning without calling plan_log makes the change a
+	 * no-op. */
 	struct error *(*plan)(struct op *op, struct commit_plan *plan, void *context);
 	void *context;
 	bool makes_account; /* the account must not exist yet */
-	/* A client hears that it is so even if there was nothing to do. Where other nodes write too
-	 * that is certain behind a commit only: a read, even a serial one, may miss an earlier
-	 * change that few replicas have heard of, and that becomes true afterwards. */
+	/* Set this if the client is told of success even when the change is a no-op. On a shared
+	 * engine the no-op then waits for a CAS. A read is not enough: even a serial read can miss
+	 * an earlier CAS that few replicas have accepted and that takes effect later. */
 	bool commits_if_noop;
-	bool is_resolving; /* goes on although the ledger is full: it is what empties it */
+	bool is_resolving; /* runs even if the ledger is full, and never enters it */
 	struct slice once_key;
 	struct slice ledger_detail; /* for commit_rules.undo */
 	const struct mutations
-		*content;        /* plain rows to be written with it (atomic engines only) */
-	uint64_t content_put_ns; /* clock_boottime_ns() when its content was put; 0: none */
+		*content;        /* plain rows to write with the CAS (atomic engines only) */
+	uint64_t content_put_ns; /* clock_boottime_ns() when the content was stored, or 0 */
 
 	/* Results. */
-	uint64_t modseq; /* 0: there was nothing to do */
+	uint64_t modseq; /* 0 for a no-op */
 
-	/* The commit point's own. */
+	/* Private to the commit point. README.md describes the states. */
 	struct operation_id operation;
 	struct op *op;
 	struct error *err;
 	struct commit_change *next;
-	unsigned stale_retries; /* times that rows did not agree with the head */
-	bool is_settled;        /* the leader knows its outcome */
-	bool is_idle;           /* there is nothing to do; the group's commit says so */
-	bool is_done;           /* its owner may know it too, and go on */
-	struct condition wake;  /* it is done, or it is the first in the queue and nobody leads */
+	unsigned stale_retries; /* replans because stored rows disagreed with the head */
+	bool is_settled;        /* the leader has set the outcome */
+	bool is_idle;           /* a no-op or refusal that stands only if the group commits */
+	bool is_done;           /* the caller may read the outcome and free the change */
+	struct condition wake;  /* signalled when it is done, or may become the leader */
 };
 
 MUST_CHECK struct error *commit_run(struct op *op, struct commit *commit, struct account_id account,
@@ -222,7 +228,7 @@ MUST_CHECK struct error *commit_run(struct op *op, struct commit *commit, struct
 struct account_id plan_account(const struct commit_plan *plan);
 struct operation_id plan_operation(const struct commit_plan *plan);
 
-/* The MODSEQ that this change will have. */
+/* Returns the MODSEQ that this change will have. */
 uint64_t plan_modseq(const struct commit_plan *plan);
 
 /* Makes it higher than `floor`. Only before it is used. */
@@ -232,16 +238,17 @@ void plan_raise_modseq(struct commit_plan *plan, uint64_t floor);
  * can issue the same one. */
 uint32_t plan_take_uidvalidity(struct commit_plan *plan, uint32_t floor);
 
-/* The static row as it will be; modseq, applied, trimmed, mapped and segment are not the plan's. */
+/* Returns the static row as the change will leave it. The caller may modify it, except for modseq,
+ * applied, trimmed, mapped and segment, which the commit point maintains. */
 struct account_static *plan_state(struct commit_plan *plan);
 
-/* As earlier changes of the group leave it; NULL when there is none. */
+/* Returns the mailbox's row as planned so far, or NULL if there is none. */
 const struct account_mailbox *plan_mailbox(struct commit_plan *plan, struct mailbox_id id);
 
-/* By path, live ones only. */
+/* Finds a mailbox by its path. Deleted mailboxes are ignored. */
 bool plan_find_path(struct commit_plan *plan, struct slice path, struct mailbox_id *ret_id);
 
-/* Every mailbox row: ids and rows in the arena. */
+/* Lists all mailbox rows, deleted ones included. The two arrays are in the arena. */
 void plan_all_mailboxes(struct op *op, struct commit_plan *plan, struct mailbox_id **ret_ids,
 	const struct account_mailbox ***ret_rows, size_t *ret_count);
 
@@ -249,7 +256,8 @@ void plan_all_mailboxes(struct op *op, struct commit_plan *plan, struct mailbox_
 size_t plan_descendants(
 	struct op *op, struct commit_plan *plan, struct slice path, struct mailbox_id **ret_ids);
 
-/* A row to change; its slices must live in the change's op. */
+/* Returns a row that the caller may modify, or NULL if there is no such mailbox. Slices stored in
+ * it must live as long as the change's op. */
 struct account_mailbox *plan_change_mailbox(struct commit_plan *plan, struct mailbox_id id);
 struct account_mailbox *plan_add_mailbox(struct commit_plan *plan, struct mailbox_id id);
 void plan_remove_mailbox(struct commit_plan *plan, struct mailbox_id id);
@@ -261,7 +269,7 @@ bool plan_has_intent(struct commit_plan *plan, struct uuid operation_id);
 void plan_subscribe(struct commit_plan *plan, struct slice name, bool subscribed);
 bool plan_is_subscribed(struct commit_plan *plan, struct slice name);
 
-/* Annotations of mailboxes, and, under the nil id, of the account. */
+/* Sets an annotation of a mailbox. The nil id stands for the account. */
 void plan_annotate(
 	struct commit_plan *plan, struct mailbox_id mailbox, struct slice name, struct slice value);
 void plan_remove_annotation(struct commit_plan *plan, struct mailbox_id mailbox, struct slice name);
@@ -270,7 +278,7 @@ void plan_remove_annotation(struct commit_plan *plan, struct mailbox_id mailbox,
 MUST_CHECK struct error *plan_annotation(struct commit_plan *plan, struct mailbox_id mailbox,
 	struct slice name, struct slice *ret_value);
 
-/* All of them as earlier changes of the group, and this one, leave them; in the op's arena. */
+/* An annotation as planned so far. plan_annotations lists them all in the op's arena. */
 struct planned_annotation {
 	struct mailbox_id mailbox;
 	struct slice name;
@@ -279,7 +287,7 @@ struct planned_annotation {
 void plan_annotations(struct op *op, struct commit_plan *plan,
 	struct planned_annotation **ret_annotations, size_t *ret_count);
 
-/* What this change did; the entry's bytes must live in the change's op. */
+/* Sets the change's log entry. The bytes must live as long as the change's op. */
 void plan_log(struct commit_plan *plan, struct slice entry);
 
 /* Ends one step of a change and begins the next. Each step that calls plan_log has a MODSEQ and a
@@ -287,25 +295,27 @@ void plan_log(struct commit_plan *plan, struct slice entry);
  * error drops them all. The last row carries the idempotency key. */
 MUST_CHECK struct error *plan_next_step(struct commit_plan *plan);
 
-/* The head that the group is planned on. The leader's alone: nothing changes under it. */
+/* Returns the head that the group is planned on. Only the leader changes the head, so a plan
+ * function reads it without a lock. */
 const struct head *plan_head(const struct commit_plan *plan);
 
-/* What it means when rows do not agree with the head that is planned on. Where other nodes write
- * too, the head may be behind: ERR_CONFLICT, and the change is planned anew on a fresh one. Else:
+/* Returns the error kind for stored rows that disagree with the head. On a shared engine the head
+ * may be stale, so it is ERR_CONFLICT, which replans the change on a reloaded head. Otherwise it is
  * ERR_CORRUPT. */
 enum error_kind plan_mismatch(const struct commit_plan *plan);
 
-/* Log rows of earlier changes of this group, not yet committed. */
+/* Returns the log rows that this group has planned so far. They are not committed yet. */
 void plan_earlier(
 	const struct commit_plan *plan, const struct log_row **ret_rows, size_t *ret_count);
 
-/* As commit_log_since, up to the head that is planned on and the earlier changes of this group. */
+/* Like commit_log_since, up to the planned head and including the group's rows so far. */
 MUST_CHECK struct error *plan_log_since(struct op *op, struct commit_plan *plan, uint64_t modseq,
 	struct log_row **ret_rows, size_t *ret_count, bool *ret_complete);
 
-/* Before somebody is told that an earlier change has done it: the other data centres have its row,
- * too, which whoever made it may not have come to. ERR_UNAVAILABLE. Nothing to do where there are
- * none, and for changes of this group. */
+/* Call this before acknowledging a retry because `row` has done the work already. It sends the row
+ * to the other data centres, which the first attempt may have failed to do. Fails with
+ * ERR_UNAVAILABLE. With one data centre it does nothing, and a row of the current group is sent
+ * with that group instead. */
 MUST_CHECK struct error *plan_replicate(
 	struct op *op, const struct commit_plan *plan, const struct log_row *row);
 
@@ -323,16 +333,16 @@ MUST_CHECK struct error *commit_find_idempotency_key(struct op *op, struct commi
 	struct account_id account, struct slice once_key, uint64_t modseq,
 	const struct log_row **ret_row);
 
-/* The latest log row above `modseq` with this once-key, those of earlier changes included; NULL:
- * none. It lasts as long as the plan. Below head_log_floor() account_log is read; ERR_CORRUPT when
- * that has a hole. */
+/* Finds the latest log row above `modseq` with this idempotency key, including the group's rows so
+ * far, or NULL. The row lives as long as the plan. Below head_log_floor() it reads account_log, and
+ * returns ERR_CORRUPT if that has a gap. */
 MUST_CHECK struct error *plan_find_idempotency_key(struct op *op, struct commit_plan *plan,
 	struct slice once_key, uint64_t modseq, const struct log_row **ret_row);
 
-/* ---- Work of its own, to be called now and then by a background thread ---- */
+/* ---- Background work, which a thread must call periodically ---- */
 
-/* Writes the projections that are still owed and due; returns how many accounts still owe some.
- * *ret_is_any: any were due; NULL: it does not matter. Several threads may do it at once. */
+/* Writes the pending projections that are due, and returns the number of accounts that still have
+ * some. *ret_is_any (optional) says whether any were due. Several threads may call it at once. */
 size_t commit_apply_pending(struct op *op, struct commit *commit, bool *ret_is_any);
 
 /* Writes the account's pending projections now, whichever node committed them, and with several
@@ -347,8 +357,8 @@ struct replication_backlog {
 };
 struct replication_backlog commit_backlog(struct commit *commit);
 
-/* Finds accounts that a crash left with unapplied log rows, by the `dirty` slices that have ended.
- */
+/* Reads the dirty markers to find accounts that a crash left with unapplied log rows, and schedules
+ * their projections. See sweep.c. */
 MUST_CHECK struct error *commit_sweep(struct op *op, struct commit *commit);
 /* A sweep that is under way ends with ERR_CANCELLED, and so does each further one. Applying and
  * resolving stop too; the next start finds what they leave. */
@@ -357,14 +367,16 @@ void commit_stop_sweeping(struct commit *commit);
 /* Has mailbox_map brought up to date soon, for a caller that is about to open many mailboxes. */
 void commit_hurry_map(struct commit *commit, struct account_id account);
 
-/* Works off one of `parts` parts of the ledger, so that several threads may share it; returns the
- * first error. An engine that does not answer is not asked about every entry. */
+/* Resolves the ledger entries in one of `parts` partitions by account, so that several threads can
+ * share the ledger. Returns the first error. It stops after a few consecutive failures, since the
+ * engine is then probably down. */
 MUST_CHECK struct error *commit_resolve_pending(
 	struct op *op, struct commit *commit, unsigned part, unsigned parts);
 
-/* Finds out the truth about one uncertain operation: ERR_UNCERTAIN when it cannot be had now. */
+/* Resolves one ledger entry and removes it from the ledger. After any error the outcome must still
+ * be treated as unknown. */
 MUST_CHECK struct error *commit_resolve(
 	struct op *op, struct commit *commit, const struct ledger_entry *entry, bool *ret_applied);
 
-/* Forgets cached heads: for tests, and after another process changed the rows. */
+/* Discards all cached heads. For tests, and for when another process has changed the rows. */
 void commit_forget_heads(struct commit *commit);

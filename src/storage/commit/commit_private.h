@@ -1,6 +1,7 @@
 #pragma once
 
-/* Inside commit/ only: the cache of accounts, the plan, and what its files call of each other. */
+/* Private to commit/: the account cache, the plan, and the functions that its files share.
+ * README.md says which lock guards what. */
 
 #include <stdatomic.h>
 
@@ -29,8 +30,8 @@ struct commit_account {
 	bool is_frozen;      /* a pin whose head is never read anew */
 	uint32_t generation; /* of a pin */
 	struct mutex lock;
-	struct condition led_no_more; /* leadership is free */
-	struct head head;             /* read under lock; changed by the leader, under lock */
+	struct condition led_no_more; /* broadcast when is_led becomes false */
+	struct head head; /* the leader changes it under `lock`; others read it under `lock` */
 	bool is_led;
 	struct commit_change *queue;
 	struct commit_change **queue_end;
@@ -41,29 +42,29 @@ struct commit_account {
 	uint64_t head_copy_pending; /* account_copy is written up to here */
 	uint64_t applied_pending;   /* projections are written up to here; goes into the next CAS */
 	uint64_t mapped_pending;    /* the same of mailbox_map */
-	uint64_t unmapped;          /* changes made here since mailbox_map was written */
-	uint64_t copied;            /* log rows up to here stand in this segment of account_log */
+	uint64_t unmapped;          /* changes committed here since mailbox_map was written */
+	uint64_t copied;            /* log rows up to here are in segment `copied_segment` */
 	uint32_t copied_segment;
 	/* Since a failure, the applier takes only so many rows at once. 0: no such limit. */
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
-	/* The leader's to know. */
+	/* Only the leader uses these five. */
 	uint64_t spread; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
-	uint64_t cas_took_ns; /* the last one */
-	uint64_t yielded_ns;  /* when other nodes last had time to come first */
-	uint64_t lost_ns;     /* when one did */
+	uint64_t cas_took_ns; /* latency of the last successful CAS */
+	uint64_t yielded_ns;  /* when other nodes last had a chance to commit */
+	uint64_t lost_ns;     /* when this node last lost a CAS */
 
-	uint64_t looked_ns;  /* the head is no older than what was stored then */
-	uint64_t looking_ns; /* since when somebody asks whether anything is newer; 0: nobody */
+	uint64_t looked_ns;  /* the head has every commit made before this time */
+	uint64_t looking_ns; /* start of the poll in progress, or 0 */
 	struct condition looked;
-	uint32_t dirty_bucket; /* last one this node noted */
+	uint32_t dirty_bucket; /* the last bucket in which this node wrote a dirty marker */
 
 	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `looked`
 			   */
 	struct log_index indexes[LOG_INDEXES];
 
-	/* The cache's, under the shard's lock. */
+	/* The cache's bookkeeping, guarded by the shard's lock. */
 	size_t references;
 	struct commit_account *newer;
 	struct commit_account *older;
@@ -94,8 +95,8 @@ struct commit {
 	struct account_shard shards[ACCOUNT_SHARDS];
 	struct mutex pending_lock;
 	struct sweep_state sweep;
-	struct hash_map owed; /* account_id -> struct owed: log rows not applied yet */
-	struct due_queue due; /* those of them that nobody works on */
+	struct hash_map owed; /* account_id -> pending projection work (apply.c) */
+	struct due_queue due; /* those of them that no thread is working on */
 	size_t failing;       /* those of them that keep failing */
 	size_t unreplicated;  /* those of them that have a backlog */
 	/* What this node has applied while a data centre was out, until that one has rejoined. */
@@ -109,27 +110,32 @@ void account_put(struct commit *commit, struct commit_account *account);
 /* Releases the last reference, and removes the account from the cache. */
 void account_drop(struct commit *commit, struct commit_account *account);
 
-/* Waits until nobody leads, then leads; the lock is held before and after. */
+/* Waits until the account has no leader, then makes the caller the leader. The caller holds
+ * account->lock, which is released during the wait. */
 void account_lead(struct commit_account *account);
 void account_release_leader(struct commit_account *account);
 
-/* For the leader, without the lock: replaces the head by what is stored. */
+/* Replaces the head with a serial read of the stored one. The caller is the leader and does not
+ * hold account->lock. */
 MUST_CHECK struct error *account_reload(
 	struct op *op, struct commit *commit, struct commit_account *account);
 
-/* The same after that has failed: replaces it by a copy that can be shown, if there is one. */
+/* For when account_reload has failed: replaces the head with a possibly stale copy, if there is
+ * one. */
 MUST_CHECK struct error *account_reload_copy(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_has_copy);
 
 /* ---- locate.c ---- */
 
-/* For the leader. A copy that does not exist means that none may or can be shown. */
+/* Only the leader calls these. If the loaded copy has `exists` false, no copy is available or
+ * allowed. */
 MUST_CHECK struct error *account_load(
 	struct op *op, struct commit *commit, struct commit_account *account, struct head *head);
 MUST_CHECK struct error *account_load_copy(
 	struct op *op, struct commit *commit, struct commit_account *account, struct head *head);
 
-/* Without the lock: may the cached head's epoch still be taken for the live one? */
+/* Checks whether the cached head's epoch is still the live one. The caller does not hold
+ * account->lock. */
 MUST_CHECK struct error *account_check_epoch(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_live);
 
@@ -160,19 +166,19 @@ struct slice head_copy_encode(struct arena *arena, const struct head *head);
 MUST_CHECK struct error *head_copy_write(struct op *op, struct engine *engine,
 	struct account_id generation, struct slice image, uint64_t modseq);
 
-/* read.c: reads the account at the serial level, so that a commit which is decided and not written
- * everywhere is seen by every later read. */
+/* read.c: reloads the head with a serial read. That completes a commit which is decided but has not
+ * reached a quorum, so that later reads see it. */
 MUST_CHECK struct error *commit_read_serial(
 	struct op *op, struct commit *commit, struct account_id id);
 
-/* apply.c: the account's log is not applied; it is looked at again at once. */
+/* apply.c: schedules the account's projections, after projection_delay_ms or its current pause. */
 void schedule_projections(struct commit *commit, struct account_id account);
 void pending_projections_free(struct commit *commit);
 
-/* A row whose slices live in the operation. */
+/* Copies a row, with its slices in the operation's arena. */
 void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_copy);
 
-/* Does each row name the one before it? */
+/* Returns true if each row's `previous` is the MODSEQ of the row before it. */
 bool log_is_unbroken(const struct log_row *rows, size_t count);
 
 /* Where a head's trimmed log rows are read. */
@@ -188,8 +194,7 @@ MUST_CHECK struct error *log_read_segment(struct op *op, struct commit *commit,
 	const struct log_source *place, uint32_t segment, uint64_t from, uint64_t to,
 	struct log_walk *ret_walk);
 
-/* Log rows above `from` that have been trimmed from the account. Whether they are complete is not
- * said. */
+/* Reads the trimmed log rows above `from` from account_log. It does not set is_complete. */
 MUST_CHECK struct error *log_read_trimmed(struct op *op, struct commit *commit,
 	const struct log_source *place, const struct account_static *state, uint64_t from,
 	struct log_walk *ret_walk);
@@ -217,7 +222,7 @@ MUST_CHECK struct error *log_index_find(struct op *op, struct commit *commit,
 	struct commit_account *account, const struct trimmed_log *log, log_key_lister list_keys,
 	const struct slice *keys, size_t key_count, struct log_walk *ret_walk);
 
-/* With the lock held, or by the last owner. Does nothing while an index is in use. */
+/* The caller holds account->lock or the last reference. Does nothing while an index is in use. */
 void log_indexes_drop(struct commit_account *account);
 
 /* The log above `applied`, or its first page, and the head that it is of. */
@@ -243,7 +248,7 @@ struct plan_mailbox {
 	struct mailbox_id id;
 	struct account_mailbox row;
 	bool is_removed;
-	size_t index; /* in the plan: later rows of the same mailbox stand behind earlier ones */
+	size_t index;               /* position in the plan; a mailbox's highest one is current */
 	struct plan_mailbox *older; /* in the same bucket */
 };
 
@@ -253,12 +258,12 @@ struct commit_plan {
 	struct commit_account *account;
 	const struct head *head;
 	struct account_static state;
-	struct account_static state_before; /* of the change being planned */
+	struct account_static state_before; /* the state before the current step */
 	struct plan_mailbox **mailboxes;
 	size_t mailbox_count;
 	size_t mailbox_capacity;
 	struct plan_mailbox **buckets; /* `mailbox_capacity` lists by id, the latest row first */
-	size_t layer;                  /* first mailbox row of the change being planned */
+	size_t layer;                  /* index of the current step's first mailbox row */
 	struct mutations extras;
 	size_t extras_layer;
 	struct log_row *logs;
@@ -276,14 +281,14 @@ bool is_follower_behind(const struct commit *commit, struct account_id account, 
 void plan_begin(struct commit_plan *plan, struct op *op, struct commit *commit,
 	struct commit_account *account);
 
-/* Plans one change: true when it is part of the group now; else its err or modseq 0 says why not.
- */
+/* Plans one change. Returns true if it added log rows to the group. Otherwise the plan is
+ * unchanged, and the change either has `err` set or is a no-op. */
 bool plan_one(struct commit_plan *plan, struct commit_change *change);
 
-/* A log row without content for a change that has nothing to do. */
+/* Plans a log row with an empty entry, so that a group of no-ops has something to commit. */
 void plan_empty(struct commit_plan *plan, struct commit_change *change);
 
-/* The rows of the account that the plan changes, each named once. */
+/* Adds the account rows that the plan changes, each key once. The static row is not included. */
 void plan_mutations(struct commit_plan *plan, struct slice partition, struct mutations *out);
 
 /* ---- replicate.c ---- */
@@ -306,18 +311,20 @@ MUST_CHECK struct error *replicate_unapplied(struct op *op, struct commit *commi
 
 /* ---- trim.c ---- */
 
-/* Moves the older part of a full tail out of the account: adds the deletes to `account_rows` and
- * the copies to `plain` or writes them. */
+/* If the tail is full, plans to move its older part to account_log. The deletes are added to
+ * `account_rows`. The copies are added to `plain` on an atomic engine, and written at once on
+ * others. */
 MUST_CHECK struct error *trim_if_full(struct op *op, struct commit *commit,
 	struct commit_plan *plan, struct mutations *account_rows, struct mutations *plain);
 
-/* Where projections are written behind the commit: brings mailbox_map up to the log, so that
- * opening a mailbox needs little of it. *ret_is_lagging: it is still behind, or no commit has said
- * yet how far it is. ERR_*: what it could not write is tried again. */
+/* Brings mailbox_map up to date, so that opening a mailbox needs few log rows. Does nothing on an
+ * atomic engine. *ret_is_lagging is true if the map was behind, or if no commit has recorded its
+ * progress yet. After an error the applier tries again. */
 MUST_CHECK struct error *map_after_commit(struct op *op, struct commit *commit,
 	struct commit_account *account, bool is_quiet, bool *ret_is_lagging);
 
-/* There too: copies what a trim will move before it has to wait for it. */
+/* Copies the tail to account_log ahead of a trim, so that the trimming commit need not wait for
+ * that write. Does nothing on an atomic engine. */
 MUST_CHECK struct error *copy_after_commit(
 	struct op *op, struct commit *commit, struct commit_account *account);
 
@@ -330,7 +337,9 @@ void gaps_find(struct arena *arena, const struct head *head, struct cas *cas);
 
 enum verdict { VERDICT_UNKNOWN, VERDICT_APPLIED, VERDICT_NOT_APPLIED };
 
-/* For the leader: reads the truth once. VERDICT_UNKNOWN: the account still stands at `expected`. */
+/* Reloads the head and looks for `operation` in the log. The verdict is VERDICT_UNKNOWN while the
+ * account's MODSEQ is still `expected`, and is valid only if there is no error. The caller is the
+ * leader. */
 MUST_CHECK struct error *resolve_read(struct op *op, struct commit *commit,
 	struct commit_account *account, uint64_t expected, struct uuid operation,
 	enum verdict *ret_verdict);

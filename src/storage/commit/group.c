@@ -1,3 +1,8 @@
+/* Group commit. Each caller of commit_run() queues its change on the account. If the account has no
+ * leader, the caller becomes the leader: it takes a group of changes from the queue, plans them,
+ * sends one CAS, and wakes their callers. The others sleep until their change is done or they can
+ * lead. README.md has the states of a change and the rules for an uncertain CAS. */
+
 #include "storage/commit/commit_private.h"
 
 #include "base/clock.h"
@@ -20,8 +25,7 @@ METRIC_COUNTER(
 	changes_refused, "commit_busy_total", "Changes rejected because too many were queued");
 METRIC_HISTOGRAM(commit_time, "commit_seconds", "Latency of a change, from arrival to outcome");
 
-/* Beside nodes that commit without a break a group may lose many times, which takes some seconds.
- */
+/* A group may lose many times, over several seconds, to nodes that commit back to back. */
 #define ATTEMPTS 100
 #define STALE_RETRIES_MAX 5
 #define LEDGER_MAX 10000
@@ -30,7 +34,8 @@ METRIC_HISTOGRAM(commit_time, "commit_seconds", "Latency of a change, from arriv
 #define RIVAL_LASTS_NS (30 * NS_PER_S)
 #define UNBROKEN_MAX_NS NS_PER_S
 #define REMOTE_HEAD_LASTS_NS NS_PER_S
-/* Of what was trimmed so many full tails stay in memory at the most. */
+/* Limit on the trimmed log rows that the head keeps cached, as a multiple of the tail's limits. Not
+ * used on atomic engines. See head_keep_recent(). */
 #define RECENT_TAILS 8
 
 struct commit_settings commit_settings = {
@@ -44,7 +49,7 @@ struct commit_settings commit_settings = {
 	.content_age_ms = 3600 * 1000,
 };
 
-/* One group on its way. */
+/* The state of one group's commit, across all its attempts. */
 struct group_commit {
 	struct op *op; /* the leader's */
 	struct commit *commit;
@@ -52,14 +57,14 @@ struct group_commit {
 	struct commit_change *group;
 	struct commit_plan plan;
 	struct mutations account_rows;
-	struct mutations plain; /* with the CAS, on atomic engines */
+	struct mutations plain; /* rows of other tables that go with the CAS on atomic engines */
 	struct cas cas;
 	struct epoch epoch; /* where the CAS goes */
 	uint64_t expected_modseq;
-	uint32_t marked_bucket; /* of the note that goes with the CAS; 0: none does */
-	bool head_is_behind;    /* a plan found rows that are newer, or needs a fresh head */
-	bool head_is_fresh;     /* it was read by this leader, for this group */
-	bool wants_look;        /* another node has had time to change the account */
+	uint32_t marked_bucket; /* bucket of the dirty marker in `plain`, or 0 */
+	bool head_is_behind;    /* a change must be replanned on a reloaded head */
+	bool head_is_fresh;     /* this leader has reloaded it for this group */
+	bool wants_look;        /* we yielded to other nodes, so reload the head */
 	int pauses;
 	unsigned tries; /* CASes sent */
 };
@@ -78,7 +83,8 @@ static void fail_group(struct commit_change *group, const struct error *err)
 			fail_change(change, err);
 }
 
-/* A CAS on a stale head costs a round trip more than a look first, which counts across sites. */
+/* Is the home remote, and the cached head old? A CAS on a stale head wastes a round trip between
+ * data centres, so the leader reloads first. */
 static bool is_far_and_old(const struct group_commit *s)
 {
 	AUTO_LOCK(&s->account->lock);
@@ -109,7 +115,8 @@ static bool content_is_too_old(const struct commit_change *change)
 		       commit_settings.content_age_ms * NS_PER_MS;
 }
 
-/* Asked right before a group is sent, since planning may have waited for long. */
+/* Is the content of any unsettled change too old to commit? Checked just before each CAS, because
+ * planning may have taken long. */
 static bool group_is_too_old(const struct group_commit *s)
 {
 	for (const struct commit_change *change = s->group; change; change = change->next)
@@ -118,9 +125,9 @@ static bool group_is_too_old(const struct group_commit *s)
 	return false;
 }
 
-/* Where other nodes write too, "there is nothing to do" and "that cannot be done" are said of a
- * head that was read since the change came. Rows that disagree with it again and again are damaged.
- */
+/* The change has produced no log row. Returns true if it must be replanned on a reloaded head. On a
+ * shared engine, a no-op or a refusal stands only if the head was read for this group. ERR_CONFLICT
+ * means that stored rows disagreed with the head; if that keeps happening, they are damaged. */
 static bool needs_fresh_head(const struct group_commit *s, struct commit_change *change)
 {
 	if (change->err && change->err->kind == ERR_CONFLICT) {
@@ -132,9 +139,11 @@ static bool needs_fresh_head(const struct group_commit *s, struct commit_change 
 	return s->commit->engine->is_shared && !s->head_is_fresh;
 }
 
-/* Planned on the head that the group is sent on: true as soon as that is. Where others of the group
- * were planned before it, "that is done already" and "that cannot be" may be said because of them,
- * and they may come to nothing. */
+/* The change has produced no log row: it was a no-op, or was refused. Returns true if that result
+ * must wait for the group's CAS. Either earlier changes of the group may have caused it, and their
+ * CAS can still fail; or the client will be told that the no-op succeeded, and on a shared engine
+ * only a commit proves that our head was current. ERR_CONFLICT never waits: the caller reloads the
+ * head. */
 static bool waits_for_group(const struct group_commit *s, const struct commit_change *change)
 {
 	if (change->err && change->err->kind == ERR_CONFLICT)
@@ -143,7 +152,8 @@ static bool waits_for_group(const struct group_commit *s, const struct commit_ch
 	       (change->commits_if_noop && !change->err && s->commit->engine->is_shared);
 }
 
-/* Plans what is not done yet. False: nothing is left to be sent. */
+/* Plans all unsettled changes. Returns false if that settled them all, so that nothing is left to
+ * send. */
 static bool plan_group(struct group_commit *s)
 {
 	bool any = false;
@@ -175,7 +185,7 @@ static bool plan_group(struct group_commit *s)
 	return any || idle || s->head_is_behind;
 }
 
-/* The rows of all projections that these log rows mean. */
+/* Computes the projection rows for the group's log rows. */
 static struct error *derive_rows(struct group_commit *s, struct mutations *out)
 {
 	struct row_changes changes;
@@ -185,14 +195,15 @@ static struct error *derive_rows(struct group_commit *s, struct mutations *out)
 	return projection_rows(s->op, s->commit->engine, &changes, out);
 }
 
-/* Its row is what tells whether the group has become true. */
+/* Is the change unsettled, with a log row in the CAS? Finding that row later proves that the CAS
+ * was applied. */
 static bool has_row(const struct commit_change *change)
 {
 	return !change->is_settled && change->modseq;
 }
 
-/* Where one write can span partitions, content and projections go with the CAS; then nothing is
- * owed. */
+/* On an atomic engine, adds the content and the projections to the CAS, which leaves nothing for
+ * the applier. If earlier log rows are still unapplied, the projections are left to the applier. */
 static struct error *add_plain_rows(struct group_commit *s)
 {
 	bool nothing_owed =
@@ -229,15 +240,17 @@ static void put_note(struct group_commit *s, struct mutations *out, unsigned sha
 		row_encode_in(arena, &dirty_row, &row), now_us);
 }
 
-/* So that a sweeper on any node finds what a kill leaves unapplied, and who follows the account
- * what it was not told. */
+/* Writes the account's dirty marker before the CAS, or with it on an atomic engine. If this node
+ * dies, the marker lets another node's sweep write the projections, and lets the indexer and the
+ * consumers find changes whose notification was lost. */
 static struct error *note_dirty(struct group_commit *s)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint32_t slice = (uint32_t)(now_us / DIRTY_BUCKET_US);
 	unsigned shard = dirty_shard(s->account->owner);
 	bool is_atomic = engine_is_atomic(s->commit->engine);
-	/* Nothing is ever owed there but intents. */
+	/* An atomic engine writes projections with the CAS, so only intents leave work for the
+	 * sweep. */
 	bool owes = !is_atomic || has_intents(&s->plan);
 	s->marked_bucket = 0;
 	if (s->account->dirty_bucket == slice && !(is_atomic && owes))
@@ -254,7 +267,8 @@ static struct error *note_dirty(struct group_commit *s)
 	struct error *err =
 		engine_write(s->commit->engine, s->op, note.items, note.count, DURABLE_HERE);
 	if (err) {
-		/* A note too many does no harm: whatever became of it, no commit was sent. */
+		/* The change has certainly failed, since no CAS was sent. A stray marker is
+		 * harmless. */
 		error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(s->op, err, "write the dirty marker");
 	}
@@ -325,7 +339,7 @@ static void finish_committed(struct group_commit *s)
 	int64_t count = 0;
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled) {
-			/* What was judged of one that waited is true with the others. */
+			/* An idle change keeps its result, which the commit has now confirmed. */
 			if (!change->is_idle)
 				change->err = NULL;
 			change->is_settled = true;
@@ -342,8 +356,8 @@ static void finish_committed(struct group_commit *s)
 		owe(s);
 }
 
-/* What the other data centres do not have yet stays uncertain to whoever made it, although it is
- * true here: the resolver brings it to them. */
+/* Sends the committed log rows to the other data centres. If that fails, the callers get
+ * ERR_UNCERTAIN although the commit stands in the home, and the resolver sends the rows later. */
 static struct error *replicate_group(struct group_commit *s)
 {
 	if (!s->commit->engine->has_remote_datacenters)
@@ -360,7 +374,8 @@ static struct error *replicate_group(struct group_commit *s)
 	return error_reclassify(err, ERR_UNCERTAIN);
 }
 
-/* The head is what the CAS made of it, and so no older than the moment that it was sent. */
+/* Updates the cached head with the applied CAS. The head is then current as of the time that the
+ * CAS was sent. */
 static void install(struct group_commit *s, uint64_t sent_ns)
 {
 	mutex_lock(&s->account->lock);
@@ -410,8 +425,9 @@ static void record_uncertain(
 		log_error(s->op, "ledger-write-failed", FIELD_ERROR(s->op, err));
 }
 
-/* All in one write: whoever begins a commit meanwhile waits for no more than that. What only was to
- * decide another's outcome is nobody's to know. */
+/* Records the group's changes in the ledger and fails them with `err`. One write covers them all,
+ * so the account's next group waits for only one sync. An empty commit that was made to resolve
+ * another is not recorded, because nothing depends on its own outcome. */
 static void leave_uncertain(struct group_commit *s, struct error *err)
 {
 	size_t count = 0;
@@ -423,7 +439,7 @@ static void leave_uncertain(struct group_commit *s, struct error *err)
 		if (has_row(change) && !change->is_resolving)
 			entries[count++] = entry_of(s, change);
 	record_uncertain(s, entries, count);
-	/* Of who only waited for the others nothing was sent. */
+	/* A change without a log row was not in the CAS, so its failure is certain. */
 	struct error *certain = op_error_copy(s->op, err);
 	error_reclassify(certain, ERR_UNAVAILABLE);
 	for (struct commit_change *change = s->group; change; change = change->next)
@@ -457,9 +473,9 @@ static void pause_before(int attempt)
 	clock_sleep_ns(random_below(MIN_OF(most, RETRY_MAX_NS)) + 1);
 }
 
-/* Finds out what became of the CAS just sent. Undecided as long as the account stands where it
- * stood: then the same CAS is sent again, on the same condition, so that at most one of them can
- * win. */
+/* Tries to resolve the CAS just sent. While the account's MODSEQ is still the expected one, the CAS
+ * may yet take effect. So the same CAS is sent again, with the same condition: at most one of them
+ * can be applied. */
 static enum verdict resolve_until(struct group_commit *s, uint64_t until)
 {
 	metric_add(&uncertain_groups, 1);
@@ -475,7 +491,8 @@ static enum verdict resolve_until(struct group_commit *s, uint64_t until)
 			break;
 		if (!err) {
 			err = send_cas(s);
-			/* Even now the read decides: it also brings the head up to date. */
+			/* Even after a success, let the next read give the verdict, because it also
+			 * updates the head. */
 			if (!err || err->kind == ERR_CONFLICT)
 				continue;
 		}
@@ -484,7 +501,7 @@ static enum verdict resolve_until(struct group_commit *s, uint64_t until)
 	return VERDICT_UNKNOWN;
 }
 
-/* Within the budget: what hangs is cut off there too. */
+/* Resolves within resolve_budget_ms. The deadline also ends requests that hang. */
 static enum verdict resolve_group(struct group_commit *s)
 {
 	uint64_t until = clock_monotonic_ns() + commit_settings.resolve_budget_ms * NS_PER_MS;
@@ -494,7 +511,7 @@ static enum verdict resolve_group(struct group_commit *s)
 	return verdict;
 }
 
-/* What became of one try, for each change that it was for. */
+/* Records a trace event about this attempt for each unsettled change. */
 static void note_try(const struct group_commit *s, const char *step, const char *outcome)
 {
 	for (const struct commit_change *change = s->group; change; change = change->next)
@@ -508,7 +525,8 @@ static void note_try(const struct group_commit *s, const char *step, const char 
 				.modseq = change->modseq});
 }
 
-/* True when the group must be planned and sent again. */
+/* Handles an uncertain CAS. Returns true if it was not applied, so that the group must be planned
+ * and sent again. */
 static bool settle_uncertain(struct group_commit *s, const struct error *cause)
 {
 	switch (resolve_group(s)) {
@@ -528,7 +546,8 @@ static bool settle_uncertain(struct group_commit *s, const struct error *cause)
 	return false;
 }
 
-/* An earlier attempt of this change turns out to be applied. */
+/* Replicates the row of a change whose earlier attempt turned out to be applied. A failure puts the
+ * change in the ledger. */
 static struct error *replicate_change(struct group_commit *s, struct commit_change *change)
 {
 	if (!s->commit->engine->has_remote_datacenters)
@@ -542,9 +561,9 @@ static struct error *replicate_change(struct group_commit *s, struct commit_chan
 	return op_error_copy(change->op, err);
 }
 
-/* The account has changed meanwhile: look for our own operations among what is new, then plan anew.
- * Whoever waits does so before the look, never between it and the next CAS: another node that
- * commits without a break would have been there again, each time. */
+/* The head was stale. Reloads it, and settles the changes whose operation ids are in the new tail;
+ * the caller replans the rest. The backoff comes before the reload. If it came between the reload
+ * and the next CAS, a node that commits back to back would win every time. */
 static struct error *settle_conflict(struct group_commit *s)
 {
 	metric_add(&conflicts, 1);
@@ -573,7 +592,8 @@ static bool is_all_done(const struct commit_change *group)
 	return true;
 }
 
-/* One attempt; NULL with work left over means: try again. */
+/* Makes one attempt to commit the group. If changes are still unsettled afterwards, the caller
+ * tries again. */
 static struct error *attempt_group(struct group_commit *s)
 {
 	TRY(load_head(s));
@@ -582,7 +602,7 @@ static struct error *attempt_group(struct group_commit *s)
 	if (s->head_is_behind)
 		return settle_conflict(s);
 	TRY(build_cas(s));
-	/* Planned anew, without what is too old. */
+	/* The next attempt fails the changes that are too old, and replans the rest. */
 	if (group_is_too_old(s))
 		return NULL;
 	metric_add(&groups_sent, 1);
@@ -607,10 +627,11 @@ static struct error *attempt_group(struct group_commit *s)
 	return op_wrap(s->op, err, "commit");
 }
 
-/* A node that has lost must look at the account before it tries again, and one that commits without
- * a break would have changed it by then, each time. So whoever has just committed leaves the others
- * as long as a look and a commit take: always while there are any, and else now and then, since
- * nobody knows of one that has not won yet. */
+/* Keeps a busy node from starving the others. A node that loses a CAS must reload the head before
+ * it retries, and if we commit back to back, its reload is always out of date. So we wait until
+ * three CAS latencies (at most 200 ms) have passed since our last commit. We do so before every
+ * commit if we lost a CAS in the last 30 s, and otherwise once a second, because we cannot see a
+ * competitor that has never won. */
 static void yield_to_other_nodes(struct group_commit *s)
 {
 	struct commit_account *account = s->account;
@@ -672,8 +693,8 @@ static size_t change_bytes(const struct commit_change *change)
 	return bytes;
 }
 
-/* Takes the first changes off the queue; at least one. A change that makes the account goes alone.
- */
+/* Takes the first changes off the queue, at least one. A change that creates the account goes
+ * alone. The caller holds account->lock. */
 static struct commit_change *take_group(struct commit_account *account)
 {
 	struct commit_change *first = account->queue;
@@ -699,7 +720,7 @@ static struct commit_change *take_group(struct commit_account *account)
 static struct error *enqueue(struct op *op, struct commit *commit, struct commit_account *account,
 	struct commit_change *change)
 {
-	/* What cannot be remembered must not be begun. */
+	/* Any commit may become uncertain, so none starts while the ledger is full. */
 	if (!change->is_resolving && ledger_length(commit->ledger) >= LEDGER_MAX)
 		return op_fail(op, ERR_UNAVAILABLE, "too many commits have an unknown outcome");
 	if (account->waiting >= commit_settings.waiting_changes) {
@@ -713,7 +734,9 @@ static struct error *enqueue(struct op *op, struct commit *commit, struct commit
 	return NULL;
 }
 
-/* Only now, all at once: a change that knows it is done takes its memory with it. */
+/* Wakes every member of the group. This must come last: each change is in its caller's memory,
+ * which the leader uses until the whole group has finished, and which the caller may free once
+ * is_done is set. The caller holds account->lock. */
 static void tell_group(struct commit_change *group)
 {
 	while (group) {
@@ -726,7 +749,8 @@ static void tell_group(struct commit_change *group)
 	}
 }
 
-/* Leads a group of its own account for as long as its change is not done, with the lock held. */
+/* Waits until `change` is done, leading groups whenever the account has no leader. The caller holds
+ * account->lock, which is released while waiting and while leading. */
 static void lead_while_needed(
 	struct commit *commit, struct commit_account *account, struct commit_change *change)
 {

@@ -1,3 +1,6 @@
+/* Builds a head from an account's stored rows, checks its log for gaps, and updates it after a
+ * CAS. */
+
 #include "storage/commit/head.h"
 
 #include <stdlib.h>
@@ -5,7 +8,8 @@
 #include "base/clock.h"
 #include "base/world.h"
 
-/* By MODSEQs, which are the times of their commits. */
+/* How long trimmed rows stay cached. Age is measured in MODSEQs, which are commit times in
+ * microseconds. */
 #define RECENT_US (10 * US_PER_S)
 
 void head_init(struct head *head)
@@ -282,7 +286,7 @@ static struct error *install_annotation(
 	if (id.len < sizeof(struct uuid))
 		return op_fail(op, ERR_CORRUPT, "an annotation has a key of %zu bytes", id.len);
 	struct head_annotation *annotation = HEAP_NEW(struct head_annotation);
-	/* The key behind the value, in one piece of memory. */
+	/* One allocation holds the value and then the key. */
 	annotation->bytes = heap_realloc(NULL, value.len + id.len);
 	memcpy(annotation->bytes, value.ptr, value.len);
 	memcpy(annotation->bytes + value.len, id.ptr, id.len);
@@ -322,7 +326,8 @@ static struct error *install_row(
 	return op_fail(op, ERR_CORRUPT, "an account has a row of kind %d", key.ptr[0]);
 }
 
-/* A poll that found a new MODSEQ without its rows, or a log with a hole, is no head. */
+/* Checks that the log runs without a gap from `trimmed` to the account's MODSEQ. A read that races
+ * with a commit can see the new MODSEQ without its rows. */
 static struct error *check_whole(struct op *op, const struct head *head)
 {
 	if (!head->exists || is_planted(BUG_TORN_HEAD))
@@ -367,7 +372,8 @@ struct error *head_build(struct op *op, const struct engine_rows *rows, struct h
 		head_init(head);
 		return err;
 	}
-	/* Rows below `trimmed` may come back from the dead; they are not part of the tail. */
+	/* Deleted rows at or below `trimmed` can reappear in a replicated store. They are not part
+	 * of the tail. */
 	while (head->tail_count && head->tail[0].modseq <= head->state.trimmed)
 		remove_log(head, head->tail[0].modseq);
 	head->is_loaded = true;

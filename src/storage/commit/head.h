@@ -1,9 +1,9 @@
 #pragma once
 
-/* The image of an account's partition at one MODSEQ: its static row, its mailboxes, its
- * subscriptions, its open intents and the tail of its log. A head is whole or it is nothing: it
- * holds the log row at its own MODSEQ and an unbroken chain of `previous` behind it. Not
- * thread-safe; commit.c guards it. */
+/* The head is an account's partition in memory, at one MODSEQ: its static row, mailboxes,
+ * subscriptions, annotations, open intents and log tail. A head is never partial. It has the log
+ * row of its own MODSEQ, and an unbroken chain of `previous` back to `trimmed`. It is not
+ * thread-safe: commit_account.lock and leadership guard it (see README.md). */
 
 #include "base/hash_map.h"
 #include "storage/engine/engine.h"
@@ -23,7 +23,7 @@ struct log_row {
 };
 
 struct head_annotation {
-	struct slice key; /* mailbox id and name; into `bytes`, as the row's slices */
+	struct slice key; /* mailbox id and name; points into `bytes` */
 	struct account_annotation row;
 	char *bytes;
 };
@@ -34,11 +34,11 @@ struct head_intent {
 	char *bytes;
 };
 
-/* Log rows that this node has trimmed moments ago. A busy account trims its tail sooner than its
- * projections are written: without them the applier, and each change that is planned meanwhile,
- * would read back from account_log what has just gone there. They end where the tail begins. */
+/* Log rows that this node trimmed in the last few seconds. A busy account trims its tail before its
+ * projections are written. Without this cache, the applier and each planned change would read those
+ * rows back from account_log. They end where the tail begins. */
 struct recent_log {
-	struct log_row *rows; /* ascending by MODSEQ, without a break */
+	struct log_row *rows; /* ascending by MODSEQ, without a gap */
 	size_t count;
 	size_t bytes;
 };
@@ -57,7 +57,7 @@ static inline bool epoch_equal(struct epoch a, struct epoch b)
 
 struct head {
 	struct epoch epoch;
-	/* It was not read in its home and may be behind, so it is only shown. */
+	/* It was not read serially in its home and may be stale, so no commit is planned on it. */
 	bool is_copy;
 	uint64_t orders; /* sites_digest() when the epoch was found */
 	bool is_loaded;
@@ -76,12 +76,12 @@ struct head {
 	size_t tail_capacity;
 	size_t tail_bytes;
 	struct recent_log recent;
-	/* Where somebody reads it: this node has written the projections up to here, which
-	 * `applied` of the state says only with the next commit. */
+	/* This node has written the projections up to here. `state.applied` catches up only with
+	 * the next commit. Set just before a commit_read callback runs. */
 	uint64_t applied_here;
 };
 
-/* All projections up to here are what this node's reads find. */
+/* Returns the MODSEQ up to which this node's reads find all projections written. */
 static inline uint64_t head_applied(const struct head *head)
 {
 	return MAX_OF(head->state.applied, head->applied_here);
@@ -109,17 +109,17 @@ MUST_CHECK struct error *head_build(
 struct engine_rows head_rows(
 	struct arena *arena, const struct head *head, const struct account_static *state);
 
-/* Installs the rows of a CAS that was applied: exactly the mutations that were sent. */
+/* Updates the head with the mutations of a CAS that was applied. */
 MUST_CHECK struct error *head_install(
 	struct op *op, struct head *head, const struct mutation *mutations, size_t count);
 
-/* Right before the CAS that leads to `next` is installed: the rows that it trims become recent
- * ones. Of those, what is some seconds old goes, and what is beyond the bounds. */
+/* Call this just before installing the CAS that leads to `next`. It moves the rows that the CAS
+ * trims to `recent`, then drops the recent rows that are over 10 s old or beyond the limits. */
 void head_keep_recent(
 	struct head *head, const struct account_static *next, size_t most_rows, size_t most_bytes);
 
-/* A head that was read anew takes the recent rows of the one before it, unless another node has
- * trimmed in between. */
+/* Moves the recent rows from `old` to a reloaded head, unless `trimmed` or the epoch has
+ * changed. */
 void head_inherit_recent(struct head *head, struct head *old);
 
 const struct head_mailbox *head_mailbox(const struct head *head, struct mailbox_id id);
@@ -138,7 +138,7 @@ static inline bool path_is_below(struct slice path, struct slice parent)
 	       slice_starts_with(path, parent);
 }
 
-/* NULL when the log tail does not hold it. */
+/* Finds an operation's last row in the tail, or returns NULL. */
 const struct log_row *head_find_operation(const struct head *head, struct uuid operation_id);
 
 /* Might the log above `modseq` hold a row with an entry? Rows without one have no projections. */

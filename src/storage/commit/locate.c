@@ -54,8 +54,8 @@ static struct error *load_epoch(struct op *op, struct engine *engine, struct acc
 	ROUTE_HOME(op, engine, epoch);
 	struct error *err = head_load(
 		op, engine, partition, is_planted(BUG_TORN_HEAD) ? READ_NORMAL : READ_SERIAL, head);
-	/* Replicas are read one after another while others commit: what does not fit together is
-	 * read again before it is called damaged. */
+	/* Replicas are read at different moments while other nodes commit, so an inconsistent
+	 * result is read again before it counts as damage. */
 	for (int again = 0;
 		err && err->kind == ERR_CORRUPT && engine->is_shared && again < LOAD_AGAIN_MAX;
 		again++)
@@ -93,7 +93,7 @@ static struct error *open_successor(struct op *op, struct engine *engine, struct
 		.mutation_count = rows.count};
 	ROUTE_HOME(op, engine, next);
 	struct error *err = engine_cas(engine, op, &cas, &current);
-	/* The next read tells what came of it. */
+	/* The next read shows whether the epoch was created. */
 	return err && (err->kind == ERR_CONFLICT || err->kind == ERR_UNCERTAIN) ? NULL : err;
 }
 
@@ -114,7 +114,7 @@ static struct error *take_over(
 	if (err->kind == ERR_TIMEOUT)
 		account->next_takeover_ns = clock_monotonic_ns() + TAKEOVER_NS;
 	err = op_wrap(op, err, "take the account over");
-	/* Whatever became of its steps, nothing that the caller asked for was done. */
+	/* Whatever the takeover has written, the caller's own change was not sent. */
 	return err->kind == ERR_NOT_FOUND ? err : error_reclassify(err, ERR_UNAVAILABLE);
 }
 

@@ -1,7 +1,7 @@
 #include "storage/commit/commit_private.h"
 #include "storage/commit/log_rows.h"
 
-/* Reading the log: its tail stands in the account, what was trimmed in account_log. */
+/* Reads an account's log. The tail is in the head, and the trimmed rows are in account_log. */
 
 void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_copy)
 {
@@ -10,11 +10,11 @@ void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_
 	ret_copy->row.entry = arena_dup(&op->arena, row->row.entry);
 }
 
-/* The part of the log above `after` that is in memory. */
+/* A request for the in-memory log rows above `after`, and its result. */
 struct tail_request {
 	uint64_t after;
-	bool with_recent;            /* if they reach back so far */
-	struct account_static state; /* `trimmed`: where the part in memory begins */
+	bool with_recent;            /* use the recent rows too, if they reach back to `after` */
+	struct account_static state; /* its `trimmed` is where the in-memory part begins */
 	struct log_source place;
 	struct log_row *rows;
 	size_t count;
@@ -42,7 +42,7 @@ static struct tail_request tail_after(struct commit *commit, struct account_id i
 	return request;
 }
 
-/* The rows point into the head; `more` have room behind them. */
+/* Fills the request with rows that point into the head, leaving room for `more` rows after them. */
 static void view_tail(
 	struct op *op, const struct head *head, size_t more, struct tail_request *request)
 {
@@ -88,7 +88,7 @@ static struct error *read_segment(struct op *op, struct commit *commit,
 		key_u64_row(arena, to + 1), most, ret_rows);
 }
 
-/* A row that is damaged is as good as missing, and told. */
+/* Decodes a segment's rows. A damaged row is left out and listed in `damaged`. */
 static struct error *decode_segment(
 	struct op *op, const struct engine_rows *rows, struct log_walk *ret_segment)
 {
@@ -119,8 +119,9 @@ struct error *log_read_segment(struct op *op, struct commit *commit, const struc
 	return decode_segment(op, &found, ret_walk);
 }
 
-/* A row that was spread before the next segment was begun stands in both. *inout_room: so many rows
- * have room before the walk's first, so that a long log is not copied for each segment. */
+/* Merges an older segment's rows into the walk, skipping duplicates: a row that was copied before
+ * the next segment began is in both. *inout_room is the free space before the walk's first row,
+ * which avoids copying a long log once per segment. */
 static void put_before(
 	struct op *op, const struct log_walk *older, struct log_walk *walk, size_t *inout_room)
 {
@@ -163,7 +164,8 @@ static bool is_told(const struct log_walk *walk, uint64_t modseq)
 	return false;
 }
 
-/* What is damaged in one segment may be whole in the next. */
+/* Merges a segment's damaged MODSEQs into the walk's, except those for which another segment had an
+ * intact row. */
 static void tell_damaged(struct op *op, const struct log_walk *segment, struct log_walk *walk)
 {
 	uint64_t *damaged =
@@ -196,7 +198,8 @@ struct error *log_read_trimmed(struct op *op, struct commit *commit, const struc
 		if (older.damaged_count || ret_walk->damaged_count)
 			tell_damaged(op, &older, ret_walk);
 		bool reaches_back = older.count && older.rows[0].row.previous <= from;
-		/* A segment that holds nothing newer ends the walk, except the one being filled. */
+		/* A segment with no row above `from` ends the walk, unless it is the current one,
+		 * which may be empty. */
 		if (!segment || reaches_back || (!found.count && segment != state->segment))
 			return NULL;
 	}
@@ -280,7 +283,7 @@ struct error *log_find_segment(struct op *op, struct commit *commit, const struc
 	return NULL;
 }
 
-/* What a page lacks up to `last` may stand in the next segment. */
+/* Fills gaps in the page, up to `last`, from the next segment. */
 static struct error *fill_page(
 	struct op *op, const struct paging *p, uint64_t last, struct log_walk *page)
 {

@@ -1,3 +1,6 @@
+/* The plan of a group: what its changes do to the account, kept as layers on top of the head. The
+ * head is not modified, so a failed change is undone by dropping its layers. */
+
 #include "storage/commit/commit_private.h"
 
 #include "base/clock.h"
@@ -23,7 +26,7 @@ static void append_log(struct commit_plan *plan, const struct log_row *row)
 	plan->logs[plan->log_count++] = *row;
 }
 
-/* The last bytes of an id are random. */
+/* The last bytes of an id are random, so they serve as its hash. */
 static struct plan_mailbox **bucket_of(const struct commit_plan *plan, struct mailbox_id id)
 {
 	uint32_t bits;
@@ -434,7 +437,7 @@ void plan_remove_annotation(struct commit_plan *plan, struct mailbox_id mailbox,
 		key_annotation(&plan->op->arena, mailbox, name), 0);
 }
 
-/* The last of the plan's rows with this key, at `from` or behind it; NULL: none. */
+/* Returns the last of the plan's extra rows with this key at index `from` or later, or NULL. */
 static const struct mutation *last_extra(
 	const struct commit_plan *plan, struct slice key, size_t from)
 {
@@ -510,7 +513,8 @@ void plan_earlier(
 	*ret_count = plan->log_count;
 }
 
-/* Adds a row unless a later one of the same key is there already: rows come latest first. */
+/* Adds a row unless `out` has its key already. The caller passes rows newest first, so the newest
+ * wins. */
 static void add_latest(struct mutations *out, size_t from, const struct mutation *mutation)
 {
 	for (size_t i = from; i < out->count; i++)

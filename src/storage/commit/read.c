@@ -3,18 +3,20 @@
 #include "base/clock.h"
 #include "base/metric.h"
 
-/* Reading an account's head: fresh, under its lock. */
+/* Gives readers an account's head. It polls or reloads the head if it may be stale, then runs the
+ * reader's callback under account->lock. */
 
 METRIC_COUNTER(copy_reads, "account_copy_reads_total",
 	"Reads of an account from a copy, because its home did not answer");
 
 #define ATTEMPTS 24
-/* Operations may last long. */
+/* A long operation polls again once its last poll is this old. */
 #define LOOK_LASTS_NS NS_PER_S
-/* What has been removed on other nodes is not shown for longer. */
+/* The age limit for op->accepts_cached_head. It bounds how long something deleted on another node
+ * stays visible. */
 #define KNOWN_LASTS_NS (60 * NS_PER_S)
-/* Who has asked a store that does not answer is not waited for: others would ask it one after the
- * other. */
+/* Readers wait only this long for another's poll. Otherwise, with an unresponsive store, they would
+ * time out one after another. */
 #define AWAIT_LOOK_NS (250 * NS_PER_MS)
 /* While its home does not answer, a copy hardly changes. */
 #define COPY_LASTS_NS (2 * NS_PER_S)
@@ -57,9 +59,9 @@ static struct error *poll_head(
 	return NULL;
 }
 
-/* Too few replicas are left to tell what is the latest. Where nothing is decided by it, a head in
- * memory goes on to be shown if those that the read fallback asks know of nothing newer; it is not
- * taken for fresh by anybody else. Anything newer, or nothing in memory: *ret_is_shown false. */
+/* For when too few replicas answer a normal poll. Polls at the relaxed level, and sets
+ * *ret_is_shown if that finds nothing newer than the cached head. This operation, which allows
+ * stale reads, may then use the head. The head is not marked as current for other operations. */
 static struct error *show_head(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_shown)
 {
@@ -69,17 +71,19 @@ static struct error *show_head(
 	return NULL;
 }
 
-/* With the lock held. One look serves all that an operation reads: what it is told was true at some
- * moment since it began. */
+/* Was the head confirmed as current after the operation began, and within the last second? One poll
+ * then serves all the operation's reads. The caller holds account->lock. */
 static bool was_looked_at(const struct op *op, const struct commit_account *account)
 {
 	return account->looked_ns > op->begun_ns &&
 	       clock_monotonic_ns() - account->looked_ns < LOOK_LASTS_NS;
 }
 
-/* With the lock held. Of many who ask at once (a folder that an office shares, and something has
- * come) one looks, and the next one for all who came after his look had begun. True: it is the
- * caller's turn; false: he has been told, or a look takes so long that he asks too. */
+/* Lets concurrent readers share one poll of the account. A poll counts for an operation only if it
+ * began after the operation did. Waits for a poll in progress, until 250 ms after its start.
+ * Returns true if the caller must poll on behalf of the others. Returns false if a poll has covered
+ * this operation, or if the wait timed out and the caller must poll for itself. The caller holds
+ * account->lock. */
 static bool await_look(const struct op *op, struct commit_account *account)
 {
 	while (account->looking_ns && !was_looked_at(op, account))
@@ -89,7 +93,8 @@ static bool await_look(const struct op *op, struct commit_account *account)
 	return !was_looked_at(op, account);
 }
 
-/* *ret_is_fresh: is the head in memory the latest there is? */
+/* Polls the account, or shares another reader's poll. Sets *ret_is_fresh if the cached head is
+ * current. */
 static struct error *look_once(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_fresh)
 {
@@ -125,8 +130,9 @@ static struct error *fall_back_to_copy(
 	return has_copy ? NULL : failure;
 }
 
-/* `if_needed`: not if somebody has done so since the operation began, and a copy will do.
- * `failure`: why a poll has just failed, if it has. */
+/* Takes leadership and reloads the head. With `if_needed`, it skips the reload if the head was
+ * confirmed since the operation began, and may fall back to a copy. `failure` is the error of a
+ * poll that has just failed, or NULL. */
 static struct error *reload_serially(struct op *op, struct commit *commit,
 	struct commit_account *account, bool if_needed, struct error *failure)
 {
@@ -146,7 +152,7 @@ static struct error *reload_serially(struct op *op, struct commit *commit,
 	return err;
 }
 
-/* With the lock held: is the head a copy that need not be read again yet? */
+/* Is the head a copy that need not be read again yet? The caller holds account->lock. */
 static bool is_recent_copy(const struct commit *commit, const struct commit_account *account)
 {
 	struct sites *sites = commit->engine->sites;
@@ -157,8 +163,8 @@ static bool is_recent_copy(const struct commit *commit, const struct commit_acco
 	       clock_monotonic_ns() - account->looked_ns < COPY_LASTS_NS;
 }
 
-/* With the lock held: may the head in memory be taken as it is? That there is no account is never
- * known: another node may have made it. */
+/* May the cached head be used without a poll? A cached "no such account" never may, because another
+ * node may have created it. The caller holds account->lock. */
 static bool is_known(const struct op *op, const struct commit_account *account, bool as_known)
 {
 	if (op->accepts_cached_head)
@@ -166,7 +172,8 @@ static bool is_known(const struct op *op, const struct commit_account *account, 
 	return as_known && account->head.exists;
 }
 
-/* Loads the head if need be, and brings it up to date: where other nodes write too, asks them. */
+/* Loads the head if necessary. On a shared engine it also polls the store for other nodes' commits,
+ * and reloads if there are any. */
 static struct error *freshen(
 	struct op *op, struct commit *commit, struct commit_account *account, bool as_known)
 {
@@ -202,7 +209,7 @@ static struct error *read_head(struct op *op, struct commit *commit, struct comm
 		TRY(freshen(op, commit, account, as_known));
 		AUTO_LOCK(&account->lock);
 		if (!account->head.is_loaded)
-			continue; /* forgotten meanwhile, by an uncertain commit */
+			continue; /* discarded meanwhile, as after an uncertain commit */
 		if (!account->head.exists)
 			return op_fail(op, ERR_NOT_FOUND, "no such account");
 		if (op->refuses_copies && account->head.is_copy && !account->is_pinned &&

@@ -80,7 +80,7 @@ struct error *plan_replicate(
 			commit->engine->sites, now_ns - MIN_OF(now_ns, FALLBACK_LASTS_NS)))
 		err = commit->rules.resend(op, commit->engine, plan->account->owner, row, 1);
 	if (err)
-		error_reclassify(err, ERR_UNAVAILABLE); /* of who asks nothing was written */
+		error_reclassify(err, ERR_UNAVAILABLE); /* the retry itself wrote nothing */
 	return err;
 }
 

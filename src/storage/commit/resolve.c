@@ -8,12 +8,13 @@
 #include "base/world.h"
 #include "base/memory.h"
 
-/* Was an uncertain commit applied? Its operation id stands in the log or it does not; and where the
- * account has moved past the MODSEQ that it expected, it never will, because a MODSEQ does not come
- * back. While the account still stands there, nothing is decided. */
+/* Resolves uncertain commits. A commit was applied if its operation id is in the log. If it is not,
+ * and the account has moved past the MODSEQ that the CAS expected, it never will be, because a
+ * MODSEQ never recurs. While the account is still at that MODSEQ, the outcome is open. See
+ * README.md. */
 
 #define RESOLVE_ATTEMPTS 8
-/* So many entries in a row without an answer: the engine is away. */
+/* After this many consecutive failures the engine is presumed down, and the round ends. */
 #define FAILURES_MAX 4
 
 static struct error *find_verdict(struct op *op, struct commit *commit,
@@ -43,7 +44,8 @@ static struct error *find_verdict(struct op *op, struct commit *commit,
 				*ret_verdict = VERDICT_APPLIED;
 				return NULL;
 			}
-		/* Only an unbroken chain from `expected` on proves that it is not there. */
+		/* Only an unbroken chain from `expected` to `trimmed` proves that the operation is
+		 * absent. */
 		if (!count || rows[0].row.previous > expected || !log_is_unbroken(rows, count) ||
 			rows[count - 1].modseq != head->state.trimmed)
 			return op_fail(op, ERR_UNCERTAIN, "the log after %llu is incomplete",
@@ -53,9 +55,10 @@ static struct error *find_verdict(struct op *op, struct commit *commit,
 	return NULL;
 }
 
-/* A serial read also shows what one replica was told while it read: a commit that is decided, and
- * that its coordinator is still sending round. Other nodes ask a quorum. Another serial read, begun
- * after that, brings a quorum up to it, and only then may anybody be told. */
+/* A serial read can return a commit that is decided but has reached only one replica, because its
+ * coordinator is still distributing it. Other nodes read from a quorum and could miss it. A second
+ * serial read, begun after the first, brings a quorum up to date. Only then may the commit be
+ * acknowledged. */
 static struct error *make_sure_of_quorum(
 	struct op *op, struct commit *commit, struct account_id account, struct epoch epoch)
 {
@@ -76,7 +79,8 @@ struct error *resolve_read(struct op *op, struct commit *commit, struct commit_a
 		       : NULL;
 }
 
-/* An empty commit on the same condition: it or the uncertain one wins, and then it is decided. */
+/* Plans an empty commit. Either it or the uncertain CAS moves the account past the expected MODSEQ,
+ * which decides the outcome. */
 static struct error *plan_nothing(struct op *op, struct commit_plan *plan, void *context)
 {
 	(void)op;
@@ -124,7 +128,7 @@ static struct error *replicate_resolved(struct op *op, struct commit *commit,
 	mutex_lock(&account->lock);
 	account_lead(account);
 	mutex_unlock(&account->lock);
-	/* Forgotten meanwhile, it cannot say which row that is. */
+	/* If the head was discarded meanwhile, the operation's row cannot be found in it. */
 	struct error *err = account->head.is_loaded
 				    ? replicate_log(op, commit, account, &entry->operation.uuid, 1)
 				    : op_fail(op, ERR_UNCERTAIN, "the account is being reloaded");
@@ -134,7 +138,8 @@ static struct error *replicate_resolved(struct op *op, struct commit *commit,
 	return err;
 }
 
-/* Does what follows from the verdict, and closes the entry. */
+/* Acts on the verdict, then removes the entry from the ledger. After a failure the entry stays, and
+ * is resolved again. */
 static struct error *settle(
 	struct op *op, struct commit *commit, const struct ledger_entry *entry, bool is_applied)
 {
@@ -177,7 +182,7 @@ struct error *commit_resolve(
 
 struct round {
 	struct commit *commit;
-	size_t failures; /* in a row */
+	size_t failures; /* consecutive */
 	struct error *first;
 };
 
@@ -193,11 +198,12 @@ static void count_outcome(struct round *round, struct error *err)
 		round->first = err;
 }
 
-/* What an account has done since the oldest of its entries. One reading decides all that the
- * account has moved past; each by itself would read most of it again. */
+/* The operations in an account's log since its oldest ledger entry. One read of the log decides
+ * every entry whose expected MODSEQ the account has passed. Resolving them one by one would read
+ * most of it again each time. */
 struct history {
 	struct hash_map operations;
-	uint64_t up_to; /* 0: it is not whole, and decides nothing */
+	uint64_t up_to; /* the last MODSEQ; 0 if the log is incomplete */
 };
 
 static struct error *copy_epoch(struct op *op, const struct head *head, void *context)
@@ -235,8 +241,9 @@ static struct error *resolve_by(struct op *op, struct commit *commit, const stru
 	return settle(op, commit, entry, is_applied);
 }
 
-/* `entries`: the oldest first. They are taken from the newest on, since a hole in the log leaves
- * those before it open for good. */
+/* Resolves one account's entries, which are sorted oldest first. It starts with the newest, because
+ * a gap in the log leaves the entries before it unresolvable, and their failures would end the
+ * round. */
 static void resolve_account(
 	struct op *op, struct round *round, const struct ledger_entry *entries, size_t count)
 {
@@ -264,7 +271,7 @@ static int by_account_and_age(const void *one, const void *other)
 
 static bool is_of_part(const struct ledger_entry *entry, unsigned part, unsigned parts)
 {
-	/* By account: two threads in one would wait for each other. */
+	/* Split by account, because two threads in one account would wait for each other. */
 	return entry->account.uuid.bytes[15] % parts == part;
 }
 
@@ -285,7 +292,7 @@ struct error *commit_resolve_pending(
 		if (!ID_EQUAL(entries[i].account, entries[i - 1].account))
 			starts[accounts++] = i;
 	starts[accounts] = count;
-	/* Not always from the same one: what cannot be resolved must not bar the rest. */
+	/* Start at a random account, so that unresolvable entries cannot always block the rest. */
 	size_t first_at = random_below(accounts);
 	for (size_t i = 0; i < accounts && goes_on(&round); i++) {
 		const size_t *start = &starts[(first_at + i) % accounts];

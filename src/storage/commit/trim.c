@@ -1,3 +1,6 @@
+/* Trims an account's log tail by moving its older rows to account_log, and keeps mailbox_map up to
+ * date so that opening a mailbox seldom needs those rows. */
+
 #include "storage/commit/commit_private.h"
 
 #include "base/log.h"
@@ -9,9 +12,10 @@ METRIC_COUNTER(
 	map_failures, "map_write_failures_total", "mailbox_map rows that could not be written");
 
 #define SEGMENT_ENTRIES 4096
-/* Log rows that whoever opens a mailbox may have to read beside its map. */
+/* A busy account's map is written after this many changes. It bounds the log that opening a mailbox
+ * must read. */
 #define UNMAPPED_MAX 2048
-/* Past these a commit does not go on without a trim. */
+/* Beyond these limits, a commit fails if its trim fails. */
 #define TAIL_ENTRIES_HARD 512
 #define TAIL_BYTES_HARD KIB(256)
 
@@ -28,8 +32,8 @@ static struct error *find_in_head(
 	return NULL;
 }
 
-/* Brings mailbox_map up to the head within the commit, where one write can do both. Without it the
- * log is read from account_log instead: a failure is counted and costs nothing but time. */
+/* On an atomic engine, adds the mailbox_map rows up to the head to the CAS. A failure is only
+ * counted: readers then use account_log, which is slower but correct. */
 static void map_with_commit(
 	struct op *op, struct commit *commit, struct commit_plan *plan, struct mutations *plain)
 {
@@ -40,7 +44,7 @@ static void map_with_commit(
 	size_t before = plain->count;
 	struct error *err =
 		plan_log_since(op, plan, plan->head->state.mapped, &rows, &count, &complete);
-	/* The rows of the group itself are not true yet. */
+	/* Leave out the group's own rows, which are not committed yet. */
 	while (!err && count && rows[count - 1].modseq > plan->head->state.modseq)
 		count--;
 	if (!err && count)
@@ -97,8 +101,8 @@ static size_t count_mappable(const struct commit *commit, struct commit_account 
 	return count;
 }
 
-/* While changes come one after the other, a chunk of the map is written for many of them; the first
- * one as soon as part of the log has been trimmed. */
+/* Should the map be written now? A busy account's map is written once for many changes. The first
+ * map is written as soon as part of the log has been trimmed. */
 static bool wants_map(
 	struct commit_account *account, bool is_quiet, uint64_t *ret_mapped, bool *ret_is_lagging)
 {
@@ -143,8 +147,8 @@ struct error *map_after_commit(struct op *op, struct commit *commit, struct comm
 	mutations_init(&out, &op->arena);
 	struct error *err =
 		commit_log_cached_since(op, commit, account->id, mapped, &rows, &count, &complete);
-	/* A hole stays one, and the map must not stop at it for ever: a mailbox whose map does not
-	 * hold what is counted is made anew from its rows. */
+	/* A gap in the log is permanent, so the map must move past it. A mailbox whose map then
+	 * disagrees with its counters is rebuilt from its rows. */
 	if (!err && !complete)
 		metric_add(&map_failures, 1);
 	count = err ? 0 : count_mappable(commit, account, rows, count);
@@ -159,7 +163,7 @@ struct error *map_after_commit(struct op *op, struct commit *commit, struct comm
 		err = op_wrap(op, err, "update the map from the log");
 		if (err->kind != ERR_CORRUPT)
 			return err;
-		/* Damage is nothing that waiting mends; the rest of the account's work goes on. */
+		/* Retrying does not repair damage, so let the account's other work go on. */
 		log_error(op, "map-not-written", FIELD_ID("account", op, account->id.uuid),
 			FIELD_ERROR(op, err));
 		*ret_is_lagging = false;
@@ -173,9 +177,9 @@ struct error *map_after_commit(struct op *op, struct commit *commit, struct comm
 	return NULL;
 }
 
-/* ---- Rows on their way to account_log ---- */
+/* ---- Moving rows to account_log ---- */
 
-/* Which segment takes so many rows more, and how many it has. */
+/* Returns the segment that takes `count` more rows, and in *ret_entries how many it has so far. */
 static uint32_t segment_for(const struct account_static *state, size_t count, uint32_t *ret_entries)
 {
 	*ret_entries = state->segment_entries;
@@ -185,7 +189,8 @@ static uint32_t segment_for(const struct account_static *state, size_t count, ui
 	return state->segment + 1;
 }
 
-/* Up to which row the segment has been given copies already. With the lock held. */
+/* Returns the MODSEQ up to which this node has copied rows to the segment. The caller holds
+ * account->lock. */
 static uint64_t copied_in(const struct commit_account *account, uint32_t segment)
 {
 	return account->copied_segment == segment ? account->copied : 0;
@@ -287,7 +292,7 @@ struct error *trim_if_full(struct op *op, struct commit *commit, struct commit_p
 	const struct head *head = plan->head;
 	bool is_full = head->tail_count >= commit_settings.tail_entries ||
 		       head->tail_bytes >= commit_settings.tail_bytes;
-	/* The older half by number, or whatever brings the bytes down; never the newest row. */
+	/* Trim a full tail down to half of both limits, but keep the newest row. */
 	size_t count = 0;
 	size_t bytes = head->tail_bytes;
 	while (is_full && count + 1 < head->tail_count &&
@@ -302,8 +307,8 @@ struct error *trim_if_full(struct op *op, struct commit *commit, struct commit_p
 		map_with_commit(op, commit, plan, plain);
 	struct error *err = move_rows(op, commit, plan, count, account_rows, plain);
 	if (err && (head->tail_count >= TAIL_ENTRIES_HARD || head->tail_bytes >= TAIL_BYTES_HARD)) {
-		/* The copy is idempotent and nobody reads it before the CAS: nothing is uncertain.
-		 */
+		/* The change has certainly failed: no CAS was sent, and a stray copy is
+		 * harmless. */
 		error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(op, err, "the log tail is full and cannot be trimmed");
 	}

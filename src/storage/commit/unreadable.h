@@ -1,7 +1,7 @@
 #pragma once
 
-/* The accounts that a long walk could not read: each is tried once, and not for everything that is
- * its own. The last ones only: a store that has lost more is down. */
+/* Remembers the accounts that a long scan failed to read, so that it tries each once and not for
+ * every item of the account. Only the last few are kept: if more fail, the store is down. */
 
 #include "storage/schema/ids.h"
 
@@ -10,10 +10,10 @@
 /* Starts zeroed. */
 struct unreadable_accounts {
 	struct account_id accounts[UNREADABLE_ACCOUNTS_MAX];
-	size_t count; /* that were noted: more than there is room for, maybe */
+	size_t count; /* total added; may exceed the array's size */
 };
 
 bool unreadable_has(const struct unreadable_accounts *unread, struct account_id account);
 
-/* False: it was noted before. */
+/* Returns false if the account was in the set already. */
 bool unreadable_add(struct unreadable_accounts *unread, struct account_id account);

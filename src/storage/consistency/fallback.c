@@ -60,7 +60,8 @@ enum level fallback_failed(struct fallback *state, struct fallback_attempt attem
 	*ret_warning = (struct fallback_warning){0};
 	if (!fallback_may_try_again(state, attempt) || !failure_means_fallback(failure))
 		return LEVEL_NONE;
-	/* What was on its way when the level changed says nothing about the level now in force. */
+	/* An attempt that began before the last change of level says nothing about the current
+	 * level. */
 	if (attempt.turn == state->turn) {
 		*ret_changed = true;
 		state->failures++;
@@ -91,7 +92,7 @@ void fallback_end_probe(struct fallback *state, bool has_worked, uint64_t now_ns
 	*ret_changed = false;
 	*ret_warning = (struct fallback_warning){0};
 	state->is_probing = false;
-	/* Pinned while it was under way: the hand decides. */
+	/* The level was pinned during the probe, and the pin takes precedence. */
 	if (!state->is_down || state->pin != FALLBACK_FREE)
 		return;
 	if (has_worked) {

@@ -1,9 +1,9 @@
 #pragma once
 
-/* Which of two consistency levels the queries of one kind go out at: the primary one, or after a
- * failure that means fallback the other, until the primary is seen to work again. No user pays for
- * finding that out: the primary is tried by a probe only. Pure: times (monotonic, nanoseconds) are
- * parameters, and nothing is locked. */
+/* The state machine that chooses the consistency level for one kind of query. Queries use the
+ * primary level until it fails in a way that calls for the fallback. They then use the fallback
+ * until a probe succeeds at the primary, so no client waits for that test. It does no I/O or
+ * locking, and takes times (monotonic nanoseconds) as parameters. */
 
 #include "storage/engine/failure.h"
 
@@ -15,26 +15,27 @@ enum fallback_pin {
 	FALLBACK_PINNED_FALLBACK,
 };
 
-/* The state of one kind. Its fields may be read by whoever owns it. */
+/* The state of one kind of query. The owner may read the fields. */
 struct fallback {
 	enum level primary;
-	enum level fallback; /* LEVEL_NONE: there is none, and then there is no state either */
+	enum level fallback; /* LEVEL_NONE: the primary is always used */
 	enum fallback_pin pin;
-	bool is_down;           /* the primary failed and has not been seen to work since */
+	bool is_down;           /* the fallback level is in force */
 	bool is_probing;        /* a probe is under way */
-	uint64_t turn;          /* counts the changes of the level in force */
-	uint64_t since_ns;      /* of the level in force */
-	uint64_t next_probe_ns; /* while it is down */
+	uint64_t turn;          /* counts the changes of level */
+	uint64_t since_ns;      /* when the current level took effect */
+	uint64_t next_probe_ns; /* valid while is_down */
 	uint64_t back_off_ns;   /* between the end of a failed probe and the next */
-	uint64_t failures;      /* switches to the fallback and failed probes, for ever */
-	/* Warnings: one a minute. */
+	uint64_t failures;      /* total of switches to the fallback and failed probes */
+	/* Warnings are limited to one a minute. */
 	bool has_warned;
 	uint64_t warned_ns;
 	uint64_t swallowed;
-	bool is_told; /* somebody was warned of the fallback now in force */
+	bool is_told; /* a warning was logged for the current fallback period */
 };
 
-/* One attempt of a query: what fallback_begin() gave it and what became of it is told with it. */
+/* One attempt of a query. The caller gets it from fallback_begin() and passes it to
+ * fallback_failed(). */
 struct fallback_attempt {
 	enum level level;
 	uint64_t turn;
@@ -42,13 +43,13 @@ struct fallback_attempt {
 
 struct fallback_warning {
 	bool is_due;
-	uint64_t swallowed; /* since the last one that was due */
+	uint64_t swallowed; /* warnings suppressed since the last one */
 };
 
 void fallback_init(
 	struct fallback *state, enum level primary, enum level fallback, uint64_t now_ns);
 
-/* The level in force. */
+/* Returns the level in force. */
 enum level fallback_level(const struct fallback *state);
 
 struct fallback_attempt fallback_begin(const struct fallback *state);
@@ -56,25 +57,29 @@ struct fallback_attempt fallback_begin(const struct fallback *state);
 /* Could the same query be tried once more, should this attempt fail? */
 bool fallback_may_try_again(const struct fallback *state, struct fallback_attempt attempt);
 
-/* The attempt failed. Returns the level to try the same query at once more, LEVEL_NONE when there
- * is none. However many attempts of one turn fail, the level changes once. *ret_changed: it did. */
+/* Reports a failed attempt. Returns the level at which to retry the query, or LEVEL_NONE. If
+ * several attempts that began in the same turn fail, only the first changes the level and sets
+ * *ret_changed. */
 enum level fallback_failed(struct fallback *state, struct fallback_attempt attempt,
 	const struct failure *failure, uint64_t now_ns, bool *ret_changed,
 	struct fallback_warning *ret_warning);
 
-/* When the primary is to be probed next; UINT64_MAX: not now, nothing is wrong or it is pinned. */
+/* Returns when the next probe is due, or UINT64_MAX if the primary is in force, the level is
+ * pinned, or a probe is running. */
 uint64_t fallback_next_probe_ns(const struct fallback *state);
 
-/* True when a probe is due: the caller makes it, at the primary level, and tells how it ended. */
+/* Returns true if a probe is due. The caller then sends it at the primary level and calls
+ * fallback_end_probe(). */
 bool fallback_begin_probe(struct fallback *state, uint64_t now_ns);
 
-/* The back-off counts from now. *ret_changed: the primary is in force again. The warning is due for
- * a primary that still fails, or, with ret_changed, for a fallback that somebody was warned of. */
+/* Reports a probe's result. After a failure, the next backoff starts now and a warning may be due.
+ * After a success, *ret_changed says that the primary is in force again, and a message is due if
+ * the fallback was warned of. */
 void fallback_end_probe(struct fallback *state, bool has_worked, uint64_t now_ns, bool *ret_changed,
 	struct fallback_warning *ret_warning);
 
-/* Holds the level until it is released. False: there is no fallback to hold it at. */
+/* Pins the level until fallback_release(). Returns false if there is no fallback level. */
 bool fallback_hold(struct fallback *state, enum fallback_pin pin, uint64_t now_ns);
 
-/* From the primary: it stays in force. From the fallback: it stays in force and a probe is due. */
+/* Unpins the level, which stays in force. If it is the fallback, a probe is due at once. */
 void fallback_release(struct fallback *state, uint64_t now_ns);

@@ -172,7 +172,7 @@ static void there_is_one_probe_at_a_time_and_one_failure_for_it(void **unused)
 	assert_true(fallback_begin_probe(&state, START + 50 * MS));
 	assert_false(fallback_begin_probe(&state, START + 5000 * MS));
 	assert_true(fallback_next_probe_ns(&state) == UINT64_MAX);
-	/* Queries that fail meanwhile do not make the wait longer. */
+	/* Queries that fail meanwhile do not lengthen the backoff. */
 	fails_at(&state, fallback_begin(&state), START + 60 * MS);
 	fails_at(&state, (struct fallback_attempt){.level = LEVEL_EACH_QUORUM}, START + 60 * MS);
 	end_probe(&state, false, START + 70 * MS);
@@ -218,7 +218,7 @@ static void there_is_one_warning_a_minute_and_it_counts_the_others(void **unused
 		assert_true(fallback_begin_probe(&state, now + 50 * MS));
 		told = end_probe(&state, true, now + 50 * MS);
 		assert_true(told.changed);
-		/* That all is well again is told of what was warned of. */
+		/* The recovery is logged only if the fallback was. */
 		assert_int_equal(told.warning.is_due, i == 0);
 	}
 	struct told told = fails_at(&state, fallback_begin(&state), START + 60 * NS_PER_S - 1);
@@ -274,7 +274,7 @@ static void pinned_to_the_fallback_nothing_is_probed_until_it_is_released(void *
 	assert_int_equal(fallback_level(&state), LEVEL_LOCAL_QUORUM);
 	assert_false(fallback_begin_probe(&state, START + 100 * NS_PER_S));
 	fallback_release(&state, START + 101 * NS_PER_S);
-	/* No user pays for finding out. */
+	/* Queries stay at the fallback level until a probe has succeeded. */
 	assert_int_equal(fallback_level(&state), LEVEL_LOCAL_QUORUM);
 	assert_true(fallback_begin_probe(&state, START + 101 * NS_PER_S));
 	end_probe(&state, true, START + 102 * NS_PER_S);

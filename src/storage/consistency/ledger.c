@@ -1,3 +1,7 @@
+/* The ledger is an append-only file: a magic line, then records, each with its length and CRC-32. A
+ * record opens or settles an entry. The open entries are also kept in memory, and the file is
+ * rewritten from them at startup and after 1,000 settlements. */
+
 #include "storage/consistency/ledger.h"
 
 #include <errno.h>
@@ -37,10 +41,9 @@ struct ledger {
 	int descriptor; /* -1: in memory */
 	char *path;
 	struct open_entry *first;
-	atomic_size_t count; /* changed under the lock: every commit asks for it */
+	atomic_size_t count; /* changed under `lock`; every commit reads it without */
 	size_t settled_since_compaction;
-	bool is_broken; /* a torn record stands in the file: it is written anew before the next one
-			 */
+	bool is_broken; /* the file ends in a torn record, so rewrite it before appending */
 };
 
 static struct error *fail_io(struct op *op, const struct ledger *ledger, const char *what)
@@ -130,7 +133,7 @@ static struct error *write_records(
 	if (written == (ssize_t)records->len && (!sync || fdatasync(ledger->descriptor) == 0))
 		return NULL;
 	struct error *err = fail_io(op, ledger, "write");
-	/* A torn record in the middle would hide those behind it. */
+	/* Cut off the partial write, because replay cannot read past a torn record. */
 	if (before < 0 || ftruncate(ledger->descriptor, before) != 0) {
 		ledger->is_broken = true;
 		err = op_wrap(op, err, "and cannot be truncated");
@@ -155,8 +158,9 @@ static struct error *read_whole(struct op *op, const struct ledger *ledger, stru
 	return NULL;
 }
 
-/* A last record may be torn: nobody was told of it. One with whole records behind it is damage, and
- * they must not be lost with it. */
+/* Checks the bytes after a bad record. A torn last record comes from an unfinished write and may be
+ * dropped. If a valid record follows, the file is damaged, and dropping the rest would lose
+ * entries. */
 static struct error *check_torn(struct op *op, const struct ledger *ledger, struct slice rest)
 {
 	for (size_t at = 0; at + 9 < rest.len; at++) {
@@ -222,7 +226,7 @@ static struct error *sync_folder_of(struct op *op, struct ledger *ledger)
 	return err;
 }
 
-/* Writes the open entries alone into a new file that takes the old one's place. */
+/* Replaces the file atomically with one that has only the open entries. */
 static struct error *compact(struct op *op, struct ledger *ledger)
 {
 	const char *temporary = arena_printf(&op->arena, "%s.new", ledger->path);
@@ -329,7 +333,8 @@ struct error *ledger_settle(
 	bool applied = strcmp(verdict, "applied") == 0;
 	metric_add(applied ? &settled_applied : &settled_not_applied, 1);
 	update_metrics(ledger);
-	/* Behind a torn record another one would not be read. */
+	/* A record appended after a torn one could not be replayed, so a broken file is
+	 * rewritten. */
 	bool is_due = ++ledger->settled_since_compaction > 1000 || ledger->is_broken;
 	if (is_due && ledger->descriptor >= 0)
 		return compact(op, ledger);

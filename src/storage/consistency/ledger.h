@@ -1,8 +1,9 @@
 #pragma once
 
-/* A node's durable record of what it does not know yet. A commit whose outcome could not be found
- * out in time is recorded here, fsynced, before anybody is told of a temporary failure; it is
- * settled when the truth has been read. Survives kill -9. Any thread. */
+/* A node's durable list of uncertain commits. A commit that could not be resolved in time is
+ * recorded and synced here before its caller gets the temporary failure. If that write fails, the
+ * failure is logged and the caller gets the same error, but nothing resolves the commit later. An
+ * entry is removed once its outcome is known. The ledger survives kill -9 and is thread-safe. */
 
 #include "base/op.h"
 #include "storage/schema/ids.h"
@@ -12,23 +13,25 @@ struct ledger;
 struct ledger_entry {
 	struct operation_id operation;
 	struct account_id account;
-	uint64_t expected_modseq; /* what the commit was conditional on */
-	uint64_t modseq;          /* what it would have become */
+	uint64_t expected_modseq; /* the MODSEQ in the CAS's condition */
+	uint64_t modseq;          /* the change's MODSEQ if it was applied */
 	uint64_t recorded_us;
 	struct slice once_key;
-	struct slice detail; /* what the owner of the change needs to undo it */
+	struct slice detail; /* passed to commit_rules.undo if it was not applied */
 };
 
-/* `path`: a file, made if missing; NULL: in memory, for tests. ERR_CORRUPT when the file is no
- * ledger; a torn last record is one that nobody was told of, and is dropped. */
+/* Opens or creates the ledger at `path`. With NULL it is kept in memory, for tests. Returns
+ * ERR_CORRUPT if the file is not a ledger or is damaged before its end. A torn last record comes
+ * from a write that never finished, and is dropped. */
 MUST_CHECK struct error *ledger_open(struct op *op, const char *path, struct ledger **ret_ledger);
 void ledger_close(struct ledger *ledger);
 
-/* All durable when it returns NULL, none otherwise. */
+/* Adds the entries and syncs them. After an error, none of them is in the list. */
 MUST_CHECK struct error *ledger_record(
 	struct op *op, struct ledger *ledger, const struct ledger_entry *entries, size_t count);
 
-/* Forgets an entry; durable with the next record, since settling twice is harmless. */
+/* Removes an entry. The removal is not synced until the next record, since resolving an entry twice
+ * is harmless. */
 MUST_CHECK struct error *ledger_settle(
 	struct op *op, struct ledger *ledger, struct operation_id operation, const char *verdict);
 
@@ -38,6 +41,6 @@ void ledger_list(
 
 size_t ledger_length(struct ledger *ledger);
 
-/* An open entry with this once-key; false when there is none. */
+/* Finds an open entry with this idempotency key. Returns false if there is none. */
 bool ledger_find_idempotency_key(struct op *op, struct ledger *ledger, struct account_id account,
 	struct slice once_key, struct ledger_entry *ret_entry);

@@ -107,7 +107,7 @@ static void a_torn_last_record_is_dropped(void **state)
 	assert_int_equal(ledger_length(w->ledger), 2);
 }
 
-/* As a file system leaves them after a power cut. */
+/* A file system can leave zeros at the end of a file after a power cut. */
 static void zeros_at_the_end_are_dropped(void **state)
 {
 	struct world *w = *state;

@@ -55,7 +55,7 @@ struct levels_engine {
 	struct replicated *store;
 	struct levels_config config;
 	struct mutex lock;
-	struct fallback kinds[FALLBACK_KIND_COUNT]; /* under the lock */
+	struct fallback kinds[FALLBACK_KIND_COUNT]; /* guarded by `lock` */
 };
 
 static struct levels_engine *self(struct engine *engine)
@@ -63,7 +63,7 @@ static struct levels_engine *self(struct engine *engine)
 	return (struct levels_engine *)engine;
 }
 
-/* ---- What the state of a kind is, and who is told ---- */
+/* ---- State, metrics and log messages ---- */
 
 static int64_t as_realtime_us(uint64_t monotonic_ns)
 {
@@ -73,7 +73,7 @@ static int64_t as_realtime_us(uint64_t monotonic_ns)
 	return (int64_t)clock_realtime_us() + from_now_us;
 }
 
-/* With the lock held. */
+/* Updates the kind's metrics. The caller holds levels->lock. */
 static void show(const struct levels_engine *levels, enum fallback_kind kind)
 {
 	const struct fallback *state = &levels->kinds[kind];
@@ -112,7 +112,7 @@ static bool may_try_again(
 	return fallback_may_try_again(&levels->kinds[kind], attempt);
 }
 
-/* An attempt has failed: the level to try it at again, or LEVEL_NONE. */
+/* Records a failed attempt. Returns the level to retry at, or LEVEL_NONE. */
 static enum level note_failure(struct levels_engine *levels, struct op *op, enum fallback_kind kind,
 	struct fallback_attempt attempt, const struct failure *failure, const struct error *err)
 {
@@ -146,7 +146,7 @@ struct request {
 	const struct mutation *mutations;
 	size_t count;
 	struct engine_read *reads; /* `count` of them */
-	/* Results, by what is sent. */
+	/* Results; which are set depends on `send`. */
 	bool *ret_found;
 	struct engine_row *ret_row;
 	struct engine_rows *ret_rows;
@@ -234,7 +234,7 @@ static struct error *send_at(
 		op, err, "%s %s at %s", request->verb, request->table->name, level_name(level));
 }
 
-/* Until when the first of two attempts may last. */
+/* Returns the deadline for the first of two attempts. */
 static uint64_t share_of_first(const struct levels_engine *levels, const struct op *op)
 {
 	uint64_t share_ns = levels->config.attempt_timeout_ms * NS_PER_MS;
@@ -279,9 +279,9 @@ static struct error *send_request(struct op *op, const struct request *request)
 
 /* ---- Reads ---- */
 
-/* A CAS's own EACH_QUORUM is no promise: the answers to a commit are counted without regard to data
- * centres and may leave out the quorum here that every poll relies on. What other data centres are
- * to have is written to them apart. */
+/* Returns the commit level of a CAS. EACH_QUORUM guarantees nothing there: Cassandra counts the
+ * commit's acknowledgements without regard to data centres, so they may not include the local
+ * quorum that polls rely on. The other data centres get the data by a separate write. */
 static enum level commit_level(enum level write)
 {
 	return write == LEVEL_EACH_QUORUM ? LEVEL_LOCAL_QUORUM : write;
@@ -295,7 +295,8 @@ static bool sees_pair(enum level read, const struct levels_pair *writes, bool is
 	       (writes->fallback == LEVEL_NONE || level_sees(read, fallback));
 }
 
-/* Everything that was acknowledged in this table, at whatever level was in force then? */
+/* Does a read at this level see every acknowledged write to the table, at both the primary and the
+ * fallback level? */
 static bool sees_all(const struct levels_config *config, enum level read, const struct table *table)
 {
 	if (table->kind == TABLE_CAS)
@@ -304,7 +305,8 @@ static bool sees_all(const struct levels_config *config, enum level read, const 
 	       sees_pair(read, &config->kinds[FALLBACK_DELETE], false);
 }
 
-/* The first that sees all; where writes are so low that none does, what was asked for. */
+/* Returns the first candidate level that sees every acknowledged write. If the write levels are so
+ * low that none does, returns the configured read level. */
 static enum level seeing_level(const struct levels_config *config, const struct table *table)
 {
 	const enum level candidates[] = {
@@ -315,7 +317,8 @@ static enum level seeing_level(const struct levels_config *config, const struct 
 	return candidates[0];
 }
 
-/* What has no home can be changed anywhere: the replicas of all data centres decide together. */
+/* A row without a home can be changed in any data centre, so the replicas of all of them must
+ * decide together. */
 static enum level serial_level(
 	const struct op *op, const struct levels_engine *levels, const struct table *table)
 {
@@ -370,7 +373,8 @@ static struct error *levels_get(struct engine *engine, struct op *op, const stru
 	return send_read(op, &request, level);
 }
 
-/* The rows of one table together: it decides which level sees all. */
+/* Sends one request for each run of reads in the same table, because the level depends on the
+ * table. */
 static struct error *levels_get_many(struct engine *engine, struct op *op,
 	struct engine_read *reads, size_t count, enum read_level level)
 {
@@ -431,7 +435,7 @@ static struct slice full_key(struct arena *arena, const struct mutation *mutatio
 	return buf_as_slice(&key);
 }
 
-/* Higher version; at equal ones a delete. */
+/* The higher version wins. At equal versions a delete wins. */
 static bool wins(const struct mutation *a, const struct mutation *b)
 {
 	if (a->version != b->version)
@@ -439,8 +443,8 @@ static bool wins(const struct mutation *a, const struct mutation *b)
 	return a->is_delete;
 }
 
-/* Of a row that is named more than once only what wins is sent: a batch never deletes and inserts
- * the same row. */
+/* Keeps only the winning mutation of each row, so that a batch never both deletes and inserts a
+ * row. */
 static size_t keep_winners(
 	struct op *op, const struct mutation *mutations, size_t count, struct mutation *ret_kept)
 {
@@ -509,7 +513,7 @@ static bool levels_agree(struct levels_engine *levels)
 	       puts->fallback == deletes->fallback && puts->pin == deletes->pin;
 }
 
-/* Puts and deletes, each at its own level. */
+/* Writes the puts and then the deletes, each at their own level. */
 static struct error *write_apart(struct op *op, struct levels_engine *levels,
 	const struct mutation *mutations, size_t count, size_t delete_count)
 {
@@ -555,7 +559,8 @@ static struct error *levels_write(struct engine *engine, struct op *op,
 
 /* ---- CAS ---- */
 
-/* Another commit level helps only where the commit level was in the way. */
+/* Could the fallback level have avoided this failure? Not if both give the same commit level, or if
+ * the serial quorum was unavailable. */
 static bool concerns_commit_level(const struct levels_engine *levels, const struct failure *failure)
 {
 	const struct levels_pair *pair = &levels->config.kinds[FALLBACK_WRITE];
@@ -584,8 +589,8 @@ static struct error *levels_cas(
 	if (is_planted(BUG_RESENT_CAS) && failure_means_fallback(&failure))
 		return levels->store->ops->cas(
 			levels->store, op, cas, serial, level, &failure, ret_current);
-	/* It is not tried again: its commit level can fail after the decision. The next one uses
-	 * the fallback level. */
+	/* Never retry a CAS here: its commit phase can fail after it was decided, so it may have
+	 * been applied. The next CAS uses the fallback level. */
 	if (concerns_commit_level(levels, &failure))
 		note_failure(levels, op, FALLBACK_WRITE, attempt, &failure, err);
 	return err;
@@ -662,7 +667,7 @@ uint64_t levels_probe(struct op *op, struct engine *engine)
 	return next_ns;
 }
 
-/* ---- Status, and the administrator's hand ---- */
+/* ---- Status and pinning ---- */
 
 void levels_get_status(struct engine *engine, struct levels_status ret_status[FALLBACK_KIND_COUNT])
 {

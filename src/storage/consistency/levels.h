@@ -1,7 +1,8 @@
 #pragma once
 
-/* Makes a struct engine of a replicated store: chooses the level of each call, tries once more at
- * the fallback level, and keeps what is uncertain uncertain. Any thread. */
+/* Wraps a replicated store as a struct engine. It chooses each call's consistency level and retries
+ * once at the fallback level. If the first attempt was uncertain and the retry fails, the result
+ * stays uncertain. Thread-safe. */
 
 #include "base/setting.h"
 #include "storage/consistency/fallback.h"
@@ -14,21 +15,21 @@ struct levels_pair {
 
 struct levels_config {
 	struct levels_pair kinds[FALLBACK_KIND_COUNT];
-	/* Of a CAS and of serial reads, where the home data centre decides; elsewhere it is serial.
-	 * It has no fallback. */
+	/* The serial level for a CAS or serial read that one data centre decides. Others use
+	 * LEVEL_SERIAL. It has no fallback. */
 	enum level serial;
-	/* A first attempt that can be followed by another gets this, and half of the time left at
-	 * most; a probe gets this. */
+	/* Timeout of a probe, and of a first attempt that can be retried at the fallback level.
+	 * Such an attempt also gets at most half of the operation's remaining time. */
 	uint64_t attempt_timeout_ms;
-	struct uuid node_id; /* whose row of probe_table the probes use */
+	struct uuid node_id; /* the partition of probe_table that the probes use */
 };
 
-/* Takes the store: closing the engine closes it. */
+/* Takes ownership of the store: closing the engine closes it. */
 struct engine *levels_engine_new(struct replicated *store, const struct levels_config *config);
 
-/* Makes the probes that are due. For a background thread of the caller's, which calls it again when
- * the time that is returned has come (monotonic, nanoseconds; UINT64_MAX: nothing is wrong now, ask
- * again soon). */
+/* Sends the probes that are due, and returns when to call again (monotonic nanoseconds). UINT64_MAX
+ * means that none is scheduled; a failure can change that at any time, so the background thread
+ * should check again soon. */
 uint64_t levels_probe(struct op *op, struct engine *engine);
 
 struct levels_status {
@@ -37,17 +38,17 @@ struct levels_status {
 	enum level fallback;
 	enum level in_force;
 	enum fallback_pin pin;
-	uint64_t in_force_ms;   /* for so long */
+	uint64_t in_force_ms;   /* time since the level took effect */
 	uint64_t next_probe_ms; /* from now; UINT64_MAX: none is planned */
-	uint64_t failures;      /* of the primary, since the start: one a switch, one a probe */
+	uint64_t failures;      /* switches to the fallback and failed probes since the start */
 };
 
 void levels_get_status(struct engine *engine, struct levels_status ret_status[FALLBACK_KIND_COUNT]);
 
-/* By "read", "write", "delete". */
+/* Parses "read", "write" or "delete". */
 bool levels_kind_by_name(struct slice name, enum fallback_kind *ret_kind);
 
-/* By an administrator's hand. ERR_INVALID: the kind has no fallback. */
+/* Pins a level at an administrator's request. ERR_INVALID: the kind has no fallback. */
 MUST_CHECK struct error *levels_pin(
 	struct op *op, struct engine *engine, enum fallback_kind kind, enum fallback_pin pin);
 void levels_release(struct engine *engine, enum fallback_kind kind);
@@ -57,8 +58,8 @@ void levels_release(struct engine *engine, enum fallback_kind kind);
 extern const struct setting levels_settings[];
 extern const size_t levels_setting_count;
 
-/* Levels from the settings as they were read; node_id is left alone. ERR_INVALID: *ret_setting is
- * the name of the one at fault, for config_fault(). */
+/* Fills the configuration from the loaded settings, except for node_id. On ERR_INVALID,
+ * *ret_setting names the faulty setting, for config_fault(). */
 MUST_CHECK struct error *levels_config_read(
 	struct op *op, struct levels_config *ret_config, const char **ret_setting);
 

@@ -10,7 +10,7 @@ static const char *const presets[] = {[PRESET_SINGLE_DC] = "single-dc",
 static struct {
 	int preset; /* enum preset */
 	const char *data_centre;
-	const char *primary[FALLBACK_KIND_COUNT]; /* NULL: as the preset says */
+	const char *primary[FALLBACK_KIND_COUNT]; /* NULL: use the preset's */
 	const char *fallback[FALLBACK_KIND_COUNT];
 	const char *serial;
 	uint64_t attempt_timeout_ms;
@@ -57,7 +57,7 @@ static const struct levels_pair preset_levels[][FALLBACK_KIND_COUNT] = {
 		},
 };
 
-/* What each text setting of a level is about. */
+/* Maps each level setting to its kind of query. */
 static const struct {
 	const char *name;
 	enum fallback_kind kind;

@@ -9,13 +9,13 @@
 #include "storage/schema/cluster.h"
 #include "storage/schema/dirty.h"
 
-/* A replicated store that does what the test wrote down, and writes down what it was asked. */
+/* The tests use a fake replicated store, which gives scripted answers and records its calls. */
 
 #define CALLS_MAX 32
 
 struct answer {
-	enum failure_code code; /* NONE: it works */
-	enum level names;       /* of an UNAVAILABLE */
+	enum failure_code code; /* FAILURE_NONE: success */
+	enum level names;       /* the level that an UNAVAILABLE failure names */
 	uint64_t takes_ms;
 };
 
@@ -349,7 +349,7 @@ static void uncertainty_is_sticky(void **state)
 	}
 	open_with(w, &two_centres);
 	given_answer(0, FAILURE_WRITE_TIMEOUT, 1);
-	/* A write may be repeated: what the second says is so. */
+	/* A plain write is idempotent, so a successful retry settles it. */
 	assert_null(write_rows(w, 1, 0));
 }
 
@@ -373,7 +373,7 @@ static void a_serial_read_never_falls_back(void **state)
 	THEN_CALLS_WERE({"get", LEVEL_LOCAL_SERIAL}, {"get", LEVEL_LOCAL_QUORUM});
 }
 
-/* Both levels count for a commit, as they are within one data centre. */
+/* Chooses write levels that give a CAS two different commit levels. */
 static void given_commit_levels_apart(struct world *w)
 {
 	struct levels_config config = two_centres;
@@ -398,8 +398,8 @@ static void a_cas_is_not_tried_again_and_the_next_uses_the_fallback(void **state
 		{"cas", LEVEL_LOCAL_SERIAL, LEVEL_LOCAL_QUORUM}, {"write", LEVEL_LOCAL_QUORUM});
 }
 
-/* Its each_quorum would be no promise: the commit is made durable here, and says nothing of other
- * data centres when it fails. */
+/* EACH_QUORUM guarantees nothing for a CAS. It commits locally, so its failure must not switch
+ * plain writes to the fallback level. */
 static void a_cas_commits_in_its_own_data_centre(void **state)
 {
 	struct world *w = *state;
@@ -411,7 +411,8 @@ static void a_cas_commits_in_its_own_data_centre(void **state)
 		{"cas", LEVEL_LOCAL_SERIAL, LEVEL_LOCAL_QUORUM}, {"write", LEVEL_EACH_QUORUM});
 }
 
-/* Nobody's home is known of a user or a domain: two data centres would each decide alone. */
+/* Users and domains have no home. With LOCAL_SERIAL, two data centres could each decide
+ * differently. */
 static void what_has_no_home_is_decided_by_all_data_centres(void **state)
 {
 	struct world *w = *state;
@@ -467,7 +468,8 @@ static void the_first_attempt_leaves_time_for_the_second(void **state)
 	assert_int_equal(fake.calls[1].time_left_ms, 300);
 	assert_true(w->op.deadline_ns == 10 * NS_PER_S + 600 * NS_PER_MS);
 
-	/* With much time it is the setting's, with none to follow it is all there is. */
+	/* With a distant deadline, the first attempt gets the configured timeout. An attempt that
+	 * cannot be retried gets all the remaining time. */
 	open_with(w, &two_centres);
 	w->op.deadline_ns = now_ns + 60 * NS_PER_S;
 	given_answer(0, FAILURE_CLIENT_TIMEOUT, 1000);
@@ -506,7 +508,7 @@ static void a_write_with_any_delete_in_it_is_a_delete(void **state)
 	THEN_CALLS_WERE({"write", LEVEL_EACH_QUORUM, .count = 2, .deletes = 1},
 		{"write", LEVEL_LOCAL_QUORUM, .count = 2, .deletes = 1});
 
-	/* The deletes' level has fallen, the puts' has not: each goes out at its own. */
+	/* Deletes are now at the fallback level and puts are not, so they are sent separately. */
 	assert_null(write_rows(w, 2, 1));
 	THEN_CALLS_WERE({"write", LEVEL_EACH_QUORUM}, {"write", LEVEL_LOCAL_QUORUM},
 		{"write", LEVEL_EACH_QUORUM, .count = 2, .deletes = 0},
@@ -576,18 +578,18 @@ static void a_batch_never_deletes_and_inserts_one_row(void **state)
 	assert_int_equal(fake.call_count, 0);
 }
 
-/* What decides anything sees all that was acknowledged, at whatever level that was written. */
+/* A normal read must see every acknowledged write, whichever level it was written at. */
 static void a_normal_read_sees_all_whatever_the_read_level(void **state)
 {
 	struct world *w = *state;
 	static const struct {
 		struct levels_pair reads, writes;
-		enum level normal; /* first attempt, and the only one unless ... */
+		enum level normal; /* level of the first attempt */
 		enum level again;
 	} cases[] = {
 		{{LEVEL_LOCAL_QUORUM, LEVEL_NONE}, {LEVEL_EACH_QUORUM, LEVEL_LOCAL_QUORUM},
 			LEVEL_LOCAL_QUORUM, LEVEL_NONE},
-		/* A quorum of all does not see what the quorum here has. */
+		/* QUORUM may miss a write made at LOCAL_QUORUM, so there is no retry. */
 		{{LEVEL_LOCAL_QUORUM, LEVEL_QUORUM}, {LEVEL_EACH_QUORUM, LEVEL_LOCAL_QUORUM},
 			LEVEL_LOCAL_QUORUM, LEVEL_NONE},
 		{{LEVEL_LOCAL_QUORUM, LEVEL_QUORUM}, {LEVEL_EACH_QUORUM, LEVEL_NONE},
@@ -598,7 +600,7 @@ static void a_normal_read_sees_all_whatever_the_read_level(void **state)
 			LEVEL_NONE},
 		{{LEVEL_QUORUM, LEVEL_LOCAL_ONE}, {LEVEL_QUORUM, LEVEL_NONE}, LEVEL_QUORUM,
 			LEVEL_NONE},
-		/* Nothing sees it: as was asked for. */
+		/* No level is sure to see such a write, so the configured one is used. */
 		{{LEVEL_ONE, LEVEL_NONE}, {LEVEL_ONE, LEVEL_NONE}, LEVEL_ONE, LEVEL_NONE},
 	};
 	for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

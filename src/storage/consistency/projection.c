@@ -5,10 +5,9 @@
 
 METRIC_COUNTER(repaired, "projection_repairs_total", "Derived rows repaired");
 
-/* A partition from which more rows than this are needed is read by one scan. The embedded engine
- * steps over all that lately written rows have been before in a scan, and in reads of each does
- * not.
- */
+/* If more rows than this are needed from one partition, they are read with one scan. The threshold
+ * is higher for the embedded engine, whose scans step over the old versions of recently written
+ * rows, while its point reads do not. */
 #define SCAN_FROM_ROWS 8
 #define SCAN_FROM_ROWS_EMBEDDED 32
 
@@ -29,12 +28,12 @@ void row_changes_add(struct row_changes *changes, const struct row_change *chang
 	changes->items[changes->count++] = *change;
 }
 
-/* One row on its way through the changes. */
+/* The state of one row while the changes are applied to it. */
 struct pending {
 	const struct table *table;
 	struct slice partition;
 	struct slice key;
-	bool is_read; /* the stored row was looked at */
+	bool is_read; /* the stored row has been read, or is not needed */
 	bool exists;
 	struct slice value;
 	uint64_t version;
@@ -43,8 +42,8 @@ struct pending {
 	bool is_unreadable;
 	struct pending *next; /* in order of first appearance */
 	/* Repair: */
-	bool is_known;  /* the changes tell all about it */
-	bool is_stored; /* a row is there */
+	bool is_known;  /* the changes alone determine its value */
+	bool is_stored; /* the table has a row with this key */
 	struct pending *next_unlike;
 };
 
@@ -137,7 +136,7 @@ static struct error *scan_partition(struct op *op, struct engine *engine, struct
 	return NULL;
 }
 
-/* Reads these rows, all at once. */
+/* Reads these rows with concurrent point reads. */
 static struct error *read_apart(
 	struct op *op, struct engine *engine, struct pending **rows, size_t count)
 {
@@ -152,7 +151,8 @@ static struct error *read_apart(
 	return NULL;
 }
 
-/* Reads the stored rows that edits need: by one scan where many stand together, else each. */
+/* Reads the stored rows that edits need: with a scan if a partition has many, otherwise with point
+ * reads. */
 static struct error *read_stored(
 	struct op *op, struct engine *engine, struct pending *first, size_t most)
 {
@@ -179,8 +179,8 @@ static struct error *read_stored(
 	return read_apart(op, engine, apart, apart_count);
 }
 
-/* A stored row that cannot be read is left as it is, and put right by who knows it from its
- * beginning (projection_repair): it must not hold up the others. */
+/* Applies one change unless the row has it already. An edit skips a damaged row, so that it does
+ * not block the others; projection_repair can rebuild it from its first change. */
 static struct error *compute_row(
 	struct op *op, const struct row_change *change, struct pending *row)
 {
@@ -198,8 +198,8 @@ static struct error *compute(struct op *op, struct engine *engine,
 {
 	for (size_t i = 0; i < changes->count; i++) {
 		struct pending *row = pending_of(op, work, &changes->items[i]);
-		/* A row that is put before anything else needs no look at what is stored: an older
-		 * stored row loses to it, a newer one wins by its version. */
+		/* A row with a put or a delete need not be read. An older stored row loses to the
+		 * result, and a newer one wins by its version. */
 		if (changes->items[i].kind != ROW_EDIT)
 			row->is_read = true;
 	}
@@ -261,7 +261,7 @@ struct error *projection_write_repairs(struct op *op, struct engine *engine,
 	return NULL;
 }
 
-/* Rows that are held against their changes together. */
+/* The number of rows that are read and compared in one batch. */
 #define REPAIRED_TOGETHER 500
 
 struct repairing {
@@ -271,7 +271,7 @@ struct repairing {
 	struct pending *rows[REPAIRED_TOGETHER];
 	struct engine_read reads[REPAIRED_TOGETHER];
 	size_t count;
-	struct pending *unlike; /* rows that are not as the changes make them */
+	struct pending *unlike; /* rows whose stored value differs from the computed one */
 	bool has_differed;
 };
 
@@ -291,7 +291,7 @@ static bool is_unlike(struct op *op, const struct repair_bounds *bounds, const s
 {
 	if (!read->found)
 		return row->exists;
-	/* Of a damaged row the version is worth no more than the rest. */
+	/* The version of a damaged row cannot be trusted either. */
 	if (!read->row.is_damaged && read->row.version > bounds->newest)
 		return false;
 	return !row->exists || !has_same_values(op, row, read->row.value);
@@ -329,7 +329,7 @@ static bool is_judged(const struct pending *row, const struct repair_bounds *bou
 	       (!bounds->is_certain || bounds->is_certain(bounds->context, &made));
 }
 
-/* What has changed since the changes were read looks like damage, and is none. */
+/* Marks the rows that were changed after the log was read. They differ, but are not damaged. */
 static struct error *pass_over_changed(
 	struct op *op, const struct repairing *r, const struct work *work)
 {
@@ -346,8 +346,9 @@ static struct error *pass_over_changed(
 	return NULL;
 }
 
-/* A comparison that writes nothing ends at the first damage: the repair reads all again. So that a
- * busy account's log is not asked for at each page, only the first page that differs may end it. */
+/* Can a compare-only run stop now? It stops at the first damage, because the repair reads
+ * everything again. Only the first batch with a difference is checked, so that a busy account's log
+ * is not read for every batch. */
 static struct error *is_decided(
 	struct op *op, struct repairing *r, const struct work *work, bool *ret_is)
 {

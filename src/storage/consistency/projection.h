@@ -1,29 +1,29 @@
 #pragma once
 
-/* A projection is a copy in another shape for another read pattern. What makes it is declared once,
- * as the changes of rows that a log row means. From that one declaration come the writes after a
- * commit, their retries, the overlay, the read repair and the solve task.
+/* A projection is a table derived from the account's log to serve one read pattern. It is defined
+ * once, as the row changes that each log row makes. The writes after a commit, their retries, the
+ * overlay, read repair and the repair task all use that definition.
  *
  * An applier writes whole rows, computed from the stored row and all changes above its version, in
- * order: one change by itself would lose another applier's, because the newer version wins whole.
- */
+ * order. Writing one change alone could lose another applier's, because the higher version replaces
+ * the whole row. README.md in this folder has the invariants. */
 
 #include "storage/engine/engine.h"
 
 enum row_change_kind {
-	ROW_PUT,    /* the whole row is known */
-	ROW_DELETE, /* the row is gone */
-	ROW_EDIT,   /* the row changes: computed from what it was; an absent row stays absent */
+	ROW_PUT,    /* sets the whole row */
+	ROW_DELETE, /* deletes the row */
+	ROW_EDIT,   /* computes the row from its old value; an absent row stays absent */
 };
 
 struct row_change {
 	const struct table *table;
 	struct slice partition;
 	struct slice key;
-	uint64_t modseq; /* of the commit; the version of the row that results */
+	uint64_t modseq; /* the commit's, and the version of the resulting row */
 	enum row_change_kind kind;
 	struct slice value; /* ROW_PUT */
-	/* ROW_EDIT: pure; new row in the arena. */
+	/* For ROW_EDIT: a pure function that returns the new value in the arena. */
 	struct error *(*edit)(struct op *op, const struct row_change *change, struct slice old,
 		struct slice *ret_value);
 	const void *edit_data;
@@ -38,68 +38,69 @@ struct row_changes {
 
 void row_changes_init(struct row_changes *changes, struct arena *arena);
 
-/* In the order of their MODSEQs. */
+/* Appends a change. The caller must add them in MODSEQ order. */
 void row_changes_add(struct row_changes *changes, const struct row_change *change);
 
-/* The rows that result from the changes, as writes: reads the stored rows that edits need. */
+/* Adds the rows that result from the changes to `out`. It reads the stored rows that edits need. */
 MUST_CHECK struct error *projection_rows(struct op *op, struct engine *engine,
 	const struct row_changes *changes, struct mutations *out);
 
-/* Overlay: brings one row that was read (found false: absent) up to date with the changes of its
- * key above its version. */
+/* The overlay: updates a row that was just read with the changes to its key above its version.
+ * *inout_found is false for an absent row. */
 MUST_CHECK struct error *projection_overlay(struct op *op, const struct row_changes *changes,
 	const struct table *table, struct slice partition, struct slice key, bool *inout_found,
 	struct engine_row *inout_row);
 
-/* What a comparison of stored rows with their truth found. */
+/* The result of comparing stored rows with the rows that the log produces. */
 struct repair_report {
 	uint64_t checked;
-	uint64_t missing;  /* the truth has it, the table did not */
-	uint64_t stale;    /* the table had another value */
-	uint64_t orphaned; /* the table had it, the truth has not */
+	uint64_t missing;  /* should exist, but was not stored */
+	uint64_t stale;    /* was stored with another value */
+	uint64_t orphaned; /* was stored, but should not exist */
 	uint64_t fixed;
 };
 
-/* A row as the changes make it. */
+/* Describes a row that the changes produce. */
 struct made_row {
 	const struct table *table;
 	struct slice partition;
 	struct slice key;
-	uint64_t begun;   /* its first change */
-	uint64_t version; /* its last one */
+	uint64_t begun;   /* MODSEQ of its first change */
+	uint64_t version; /* MODSEQ of its last change */
 	bool exists;
 };
 
 struct repair_bounds {
-	uint64_t applied; /* rows that changes above it make are still owed, not damaged */
-	uint64_t newest;  /* the changes reach up to here: a row that is newer is not judged by them
-			   */
-	/* The MODSEQ of a commit that the changes reach up to, made for this repair: it wins over
-	 * the damage, and every later commit wins over it. 0: only compare, which may end at the
-	 * first damage. */
+	uint64_t applied; /* rows changed above this are still pending, and are skipped */
+	uint64_t newest;  /* the changes end here; newer stored rows are skipped */
+	/* The version at which repairs are written: the MODSEQ of a commit that was made for this
+	 * repair and that the changes reach. It beats the damaged row, and every later commit beats
+	 * it. With 0, rows are only compared, and the comparison may stop at the first damage. */
 	uint64_t version;
-	/* NULL: always. False: some of its changes may be missing, so nothing is said of it. */
+	/* Optional. Returns false if some of the row's changes may be missing, in which case the
+	 * row is skipped. */
 	bool (*is_certain)(void *context, const struct made_row *row);
-	/* Adds the changes above `newest` that there are by now: asked when rows differ, since
-	 * those that were changed meanwhile are not damaged. NULL: nothing changes. */
+	/* Optional. Adds the changes committed above `newest`. It is called when rows differ,
+	 * because a row that was changed during the comparison is not damaged. */
 	struct error *(*find_later)(
 		struct op *op, void *context, uint64_t newest, struct row_changes *out);
-	/* Asked again and again, with how many rows are read next; an error ends the comparison.
-	 * NULL: it is not to be stopped. */
+	/* Optional. Called regularly with the number of rows about to be read. An error stops the
+	 * comparison. */
 	struct error *(*go_on)(struct op *op, void *context, size_t rows);
 	void *context;
 };
 
-/* Read repair and solve: compares the rows that the changes make with what is stored, and puts
- * right what differs. Rows whose beginning is not among the changes are left alone: for them what
- * is stored is the truth. */
+/* Compares the rows that the changes produce with the stored ones, and repairs those that differ. A
+ * row whose first change here is an edit is skipped, because its value cannot be computed from the
+ * changes alone. */
 MUST_CHECK struct error *projection_repair(struct op *op, struct engine *engine,
 	const struct row_changes *changes, const struct repair_bounds *bounds,
 	struct repair_report *inout_report);
 
-/* Writes what such a comparison found, and counts it. */
+/* Writes repaired rows, and counts them in the report and the metric. */
 MUST_CHECK struct error *projection_write_repairs(struct op *op, struct engine *engine,
 	const struct mutations *mended, struct repair_report *inout_report);
 
-/* How many rows this process has put right: where nobody damages any, each is a bug. */
+/* Returns how many rows this process has repaired. In a test that damages none, each one indicates
+ * a bug. */
 uint64_t projection_repair_count(void);
