@@ -159,7 +159,8 @@ char *arena_cstr(struct arena *arena, struct slice bytes)
 
 char *arena_vprintf(struct arena *arena, const char *format, va_list args)
 {
-	/* Most texts fit into what is left of the block. */
+	/* Try the rest of the current block first. Most strings fit, and are then formatted only
+	 * once. */
 	size_t room = arena->current ? arena->current->size - arena->used : 0;
 	char *rest = room ? arena->current->bytes + arena->used : NULL;
 	va_list again;

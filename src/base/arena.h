@@ -1,7 +1,8 @@
 #pragma once
 
-/* Memory that dies together: a bump allocator for one operation. Not thread-safe; one arena belongs
- * to one operation at a time. Out of memory aborts, so no call returns NULL. */
+/* A bump allocator for the memory of one operation, which is all freed together. It is not
+ * thread-safe: an arena belongs to one operation at a time. Running out of memory aborts, so no
+ * call returns NULL. */
 
 #include <stdarg.h>
 
@@ -57,8 +58,8 @@ void *arena_make_room(struct arena *arena, void *array, size_t count, size_t ele
 	((array) = arena_make_room((arena), (array), (count), sizeof(__typeof__(*(array)))), \
 		&(array)[(count)++])
 
-/* malloc and friends that abort instead of returning NULL; for what lives longer than an operation.
- */
+/* Heap allocation, for memory that outlives an operation. These abort instead of returning NULL.
+ * heap_alloc returns zeroed memory. */
 void *heap_alloc(size_t size);
 void *heap_realloc(void *old, size_t size);
 char *heap_cstr(struct slice bytes);

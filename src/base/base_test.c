@@ -230,9 +230,9 @@ static void an_errand_is_run_once_and_by_the_deadline_it_was_given_with(void **s
 	struct overlapped_work overlapped = {.run = note_deadline, .context = &seen_ns};
 	op.deadline_ns = 1000;
 	op_set_overlapped(&op, &overlapped);
-	op.deadline_ns = 10; /* of a request within it */
+	op.deadline_ns = 10; /* a request's shorter deadline */
 	op_run_overlapped(&op);
-	assert_int_equal(op.deadline_ns, 1000); /* its time is not the request's, up to there */
+	assert_int_equal(op.deadline_ns, 1000); /* extended, up to the operation's deadline */
 	op_run_overlapped(&op);
 	assert_int_equal(seen_ns, 1000);
 	op.deadline_ns = 0;
@@ -268,7 +268,7 @@ static void steps_are_found_by_operation_and_by_name_until_they_are_overwritten(
 	assert_string_equal(notes[0].step, "first");
 	assert_string_equal(notes[1].step, "second");
 	assert_true(notes[0].at_us && notes[0].at_us <= notes[1].at_us);
-	/* By its name all steps of the operation are found. */
+	/* A search by Message-ID finds all steps of the operation. */
 	assert_int_equal(steps_find(&op.arena, NULL, 7, &notes), 2);
 	assert_int_equal(steps_find(&op.arena, NULL, 0, &notes), 0);
 	for (size_t i = 0; i < STEPS_HELD - 1; i++)

@@ -1,8 +1,8 @@
 #pragma once
 
-/* A growing run of bytes in an arena, with the big-endian and varint writers that stored rows use,
- * and the reader for them. A buf made by buf_heap() lives on the heap and is freed with buf_done().
- */
+/* A growable byte buffer, with the big-endian and varint encoders that stored rows use, and a
+ * reader that decodes them. A buffer lives in an arena, unless buf_heap() made it; then buf_done()
+ * frees it. */
 
 #include "base/arena.h"
 
@@ -34,7 +34,7 @@ void buf_append_char(struct buf *buf, char c);
 void buf_printf(struct buf *buf, const char *format, ...) PRINTF_LIKE(2, 3);
 void buf_vprintf(struct buf *buf, const char *format, va_list args) PRINTF_LIKE(2, 0);
 
-/* As "%llu", without what printf costs where thousands are written. */
+/* Appends the number in decimal. Faster than buf_printf, for callers that write thousands. */
 void buf_decimal(struct buf *buf, uint64_t value);
 
 /* Big-endian, so that encoded numbers sort as bytes. */
@@ -66,7 +66,7 @@ static inline struct reader reader_of(struct slice bytes)
 	return (struct reader){.rest = bytes};
 }
 
-/* Borrows from the bytes read. */
+/* The result points into the reader's input. */
 static inline struct slice reader_bytes(struct reader *reader, size_t len)
 {
 	if (reader->failed || reader->rest.len < len) {
@@ -88,10 +88,10 @@ uint16_t reader_u16(struct reader *reader);
 uint32_t reader_u32(struct reader *reader);
 uint64_t reader_u64(struct reader *reader);
 
-/* The rest of a varint whose first byte says that there is more. */
+/* Reads the rest of a varint whose first byte has the continuation bit set. */
 uint64_t reader_long_varint(struct reader *reader, uint8_t first);
 
-/* Most are of one byte, and a stored row has little else. */
+/* Inline for speed: stored rows consist mostly of one-byte varints. */
 static inline uint64_t reader_varint(struct reader *reader)
 {
 	uint8_t first = reader_u8(reader);
@@ -100,7 +100,7 @@ static inline uint64_t reader_varint(struct reader *reader)
 
 struct slice reader_slice(struct reader *reader);
 
-/* True when everything was read and nothing was missing. */
+/* Returns true if all input was consumed and no read went past its end. */
 static inline bool reader_is_complete(const struct reader *reader)
 {
 	return !reader->failed && reader->rest.len == 0;

@@ -5,7 +5,7 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 
-/* Each id has its shard, with a lock and a part of the room of its own. */
+/* Ids are spread over shards. Each has its own lock and an equal share of the capacity. */
 #define SHARDS 16
 
 struct entry {

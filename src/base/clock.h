@@ -1,7 +1,7 @@
 #pragma once
 
-/* Time. CLOCK_REALTIME serves MODSEQ and dates only; every deadline is on the monotonic clock. A
- * simulation replaces both through base/world.h. Any thread. */
+/* Clocks. The realtime clock is for MODSEQs, versions and dates; deadlines use the monotonic clock.
+ * The simulation replaces both through base/world.h. Thread-safe. */
 
 #include "base/macros.h"
 
@@ -11,13 +11,14 @@
 
 uint64_t clock_monotonic_ns(void);
 
-/* Counts the time the machine slept (CLOCK_BOOTTIME): for "not later than an hour after". */
+/* CLOCK_BOOTTIME, which also counts time in suspend. Use it for age limits that must hold across
+ * one. */
 uint64_t clock_boottime_ns(void);
 
 /* Microseconds since 1970. */
 uint64_t clock_realtime_us(void);
 
-/* For tests of clocks that differ: from now on the realtime clock is off by this and jumps. */
+/* For tests of clock skew: from now on, the realtime clock is offset by this much. */
 void clock_set_skew_us(int64_t skew_us);
 
 /* Sleeps; in a simulation, yields until the virtual clock has passed. */

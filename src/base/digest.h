@@ -16,6 +16,6 @@ void sha256_end(struct sha256 *state, uint8_t ret_digest[static SHA256_SIZE]);
 
 void sha256_of(struct slice bytes, uint8_t ret_digest[static SHA256_SIZE]);
 
-/* In lower case, and a NUL. */
+/* sha256_hex writes this many lower-case digits, and a NUL. */
 #define SHA256_HEX_SIZE 64
 void sha256_hex(const uint8_t digest[static SHA256_SIZE], char ret_hex[static SHA256_HEX_SIZE + 1]);

@@ -14,7 +14,7 @@ static void put(struct due_queue *queue, size_t place, struct due_entry *entry)
 	entry->place = place;
 }
 
-/* From a vacant place up or down to where the entry belongs. */
+/* Moves the entry from a vacant position up or down to where it belongs. */
 static void sift(struct due_queue *queue, size_t place, struct due_entry *entry)
 {
 	struct due_entry **heap = queue->heap;

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Things by the time they are due, as a binary heap: those that are due are found without a look at
- * the others. Entries stand in their owners' memory. Not thread-safe; all zero is an empty one. */
+/* A priority queue by due time, as a binary heap, so that finding the due entries does not visit
+ * the others. The caller owns the entries' memory. Not thread-safe. A zeroed queue is empty. */
 
 #include <stdint.h>
 
@@ -9,7 +9,7 @@
 
 struct due_entry {
 	uint64_t at;  /* in any unit; changed by due_queue_set only */
-	size_t place; /* in the heap, from 1; 0: in no queue */
+	size_t place; /* heap index from 1; 0 if not queued */
 };
 
 struct due_queue {
@@ -18,16 +18,16 @@ struct due_queue {
 	size_t capacity;
 };
 
-/* The entries stay their owners'. */
+/* Frees the heap, but not the entries. */
 void due_queue_done(struct due_queue *queue);
 
-/* Adds the entry, or moves it if it is there. */
+/* Adds the entry, or reschedules it if it is queued already. */
 void due_queue_set(struct due_queue *queue, struct due_entry *entry, uint64_t at);
 
-/* It must be there. */
+/* The entry must be in the queue. */
 void due_queue_remove(struct due_queue *queue, struct due_entry *entry);
 
-/* The entries that are due at `now`, the earliest first and the others in no order. They stay in
- * the queue; the list is in the arena. Returns how many. */
+/* Lists the entries that are due at `now` in the arena, and returns their number. The earliest is
+ * first, and the rest are unordered. They stay in the queue. */
 size_t due_queue_list(const struct due_queue *queue, uint64_t now, struct arena *arena,
 	struct due_entry ***ret_entries);

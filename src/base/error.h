@@ -1,23 +1,24 @@
 #pragma once
 
-/* What a function that can fail returns: NULL is success. The kind says what is certain about it;
- * the chain of causes says why. Errors live in the arena of the operation that made them. */
+/* A function that can fail returns a struct error, or NULL for success. The kind says what is known
+ * about the outcome, and the chain of causes says why. An error lives in the arena of the operation
+ * that made it. */
 
 #include "base/arena.h"
 
 enum error_kind {
-	ERR_INVALID, /* the client's mistake; its message may be shown to them */
+	ERR_INVALID, /* the client's mistake; the message may be shown to it */
 	ERR_DENIED,
 	ERR_NOT_FOUND,
 	ERR_EXISTS,
 	ERR_LIMIT,       /* quota, size, rate */
 	ERR_CONFLICT,    /* the condition was false: not applied; re-read and try again */
-	ERR_UNAVAILABLE, /* refused: certainly nothing was written */
-	ERR_TIMEOUT,     /* a read or a wait ran past its deadline: certainly nothing was written */
-	ERR_UNCERTAIN,   /* a write may or may not surface: never delete, never claim */
-	ERR_CORRUPT,     /* stored bytes break their own rules */
-	ERR_CANCELLED,   /* the session or the server went away before anything was written */
-	ERR_INTERNAL,    /* a bug of ours */
+	ERR_UNAVAILABLE, /* refused; nothing was written */
+	ERR_TIMEOUT,     /* a read or a wait timed out; nothing was written */
+	ERR_UNCERTAIN,   /* a write may have been applied, or may be later: assume neither */
+	ERR_CORRUPT,     /* stored data is damaged or inconsistent */
+	ERR_CANCELLED,   /* the session or server stopped before anything was written */
+	ERR_INTERNAL,    /* a bug in Holdfast */
 	ERR_KIND_COUNT,
 };
 
@@ -38,11 +39,13 @@ const char *error_kind_name(enum error_kind kind);
  * only if nothing that the caller asked for can have been applied. */
 struct error *error_reclassify(struct error *err, enum error_kind kind);
 
-/* True when the failed write certainly left nothing behind. Ask before any clean-up that destroys.
- */
+/* Returns true if the failed write certainly had no effect. Check this before any cleanup that
+ * deletes data. */
 bool error_nothing_written(const struct error *err);
 
-/* True when it could not be tried at all, which says nothing of what was to be done. */
+/* Returns true if the store gave no verdict: unavailable, timed out, cancelled or uncertain. An
+ * uncertain write may have been applied, so use error_nothing_written() before you delete
+ * anything. */
 bool error_is_outage(const struct error *err);
 
 /* True if trying again later may succeed, or if the outcome is unknown. False for NULL. */

@@ -12,7 +12,7 @@ static size_t sequence_length(struct slice text, size_t at)
 	for (size_t i = 1; i < length; i++)
 		if ((s[i] & 0xc0) != 0x80)
 			return 0;
-	/* Too long for what it says, a surrogate, or past the last code point. */
+	/* Reject overlong forms, surrogates and values above U+10FFFF. */
 	bool is_wrong = (s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f) ||
 			(s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f);
 	return is_wrong ? 0 : length;

@@ -13,8 +13,8 @@ struct hash_map {
 	size_t count;
 };
 
-/* For a process whose keys others choose: with a seed that they do not know none of them can make
- * keys that all fall into one place. Before the first map is made. */
+/* Sets a secret seed, so that clients who choose keys cannot make them all collide. Call it before
+ * the first map is made. */
 void hash_map_set_seed(uint64_t seed);
 
 void hash_map_init(struct hash_map *map);
@@ -29,7 +29,8 @@ void *hash_map_put(struct hash_map *map, struct slice key, void *value);
 /* Returns the value removed, or NULL. */
 void *hash_map_remove(struct hash_map *map, struct slice key);
 
-/* Walks in no order: start with a zeroed cursor; false at the end. The map must not change. */
+/* Iterates in no particular order. Start with a zeroed cursor; hash_map_next returns false at the
+ * end. The map must not change meanwhile. */
 struct hash_cursor {
 	size_t bucket;
 	struct hash_entry *entry;

@@ -102,7 +102,7 @@ void health_report_add(struct health_report *report, enum health_concern concern
 	health_report_add_all(report, concern, &finding, text ? 1 : 0);
 }
 
-/* With the lock held. */
+/* The caller holds `lock`. */
 static const char *finding_of(const struct health_signal *signal, struct arena *arena)
 {
 	if (signal->failures < signal->threshold)

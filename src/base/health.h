@@ -83,4 +83,4 @@ void health_report_add_signals(struct health_report *report);
 	{                                                                                         \
 		health_register(&(variable));                                                     \
 	}                                                                                         \
-	struct health_declared_##variable /* takes the semicolon */
+	struct health_declared_##variable /* consumes the caller's semicolon */

@@ -109,7 +109,8 @@ void log_event(enum log_level level, struct op *op, const char *event,
 		append_field(&line, json, FIELD_TEXT("op", id));
 	}
 	buf_append(&line, json ? SLICE("}\n") : SLICE("\n"));
-	/* One write per line, so that lines of threads do not mix; a full pipe loses the line. */
+	/* One write per line keeps the threads' lines from mixing. If the write fails, the line is
+	 * lost. */
 	ssize_t written = write(STDERR_FILENO, line.ptr, line.len);
 	(void)written;
 	buf_done(&line);

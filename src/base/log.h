@@ -18,7 +18,7 @@ void log_set_level(enum log_level level);
 void log_set_json(bool json);
 bool log_is_on(enum log_level level);
 
-/* Lines of LOG_LEVEL_ERROR that this process has written. */
+/* Returns how many LOG_LEVEL_ERROR lines this process has written. */
 uint64_t log_error_count(void);
 
 /* op may be NULL. */

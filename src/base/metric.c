@@ -6,7 +6,7 @@
 static struct metric *registered;
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* Kept sorted by name, so that the series of one name stand together. */
+/* The list is sorted by name, so that the series of one name are printed together. */
 void metric_register(struct metric *metric)
 {
 	pthread_mutex_lock(&registry_lock);

@@ -14,14 +14,14 @@ struct metric {
 	const char *help;
 	const char *label; /* `key="value"` without braces, or NULL */
 	enum metric_type type;
-	int64_t value; /* through __atomic builtins, like the two below */
+	int64_t value; /* accessed with __atomic builtins, as are the next two */
 	/* Histograms: bucket i counts observations up to 2^i * 16 microseconds. */
 	uint64_t buckets[METRIC_BUCKETS];
 	uint64_t sum_us;
 	struct metric *next;
 };
 
-/* Of a gauge: it means nothing here, and is not printed. */
+/* A gauge with this value does not apply on this node, and is not printed. */
 #define METRIC_ABSENT INT64_MIN
 
 void metric_register(struct metric *metric);
@@ -44,17 +44,17 @@ static inline int64_t metric_value(const struct metric *metric)
 /* Histograms: one duration in nanoseconds. */
 void metric_observe_ns(struct metric *metric, uint64_t duration_ns);
 
-/* Histograms: what was counted up to now, bucket by bucket. */
+/* Copies a histogram's current bucket counts. */
 void metric_buckets(const struct metric *metric, uint64_t ret_buckets[static METRIC_BUCKETS]);
 
-/* Under which `part` (0 to 1) of the observations counted in these buckets lie, in microseconds, to
- * the bounds of a bucket; 0 when there are none. */
+/* Returns the quantile `part` (0 to 1) of these bucket counts in microseconds, rounded up to a
+ * bucket's bound, or 0 if they are empty. */
 uint64_t metric_quantile_us(const uint64_t buckets[static METRIC_BUCKETS], double part);
 
-/* The first series of this name ("holdfast_…"); NULL: there is none. */
+/* Returns the first series with this full name, including "holdfast_", or NULL. */
 const struct metric *metric_find(const char *name);
 
-/* All metrics, grouped by name. */
+/* Prints all metrics, grouped by name. */
 void metric_print_all(struct buf *out);
 
 #define METRIC_(variable, metric_name, metric_type, metric_help, metric_label, start) \
@@ -67,7 +67,7 @@ void metric_print_all(struct buf *out);
 	{                                                                             \
 		metric_register(&variable);                                           \
 	}                                                                             \
-	struct metric_declared_##variable /* takes the semicolon */
+	struct metric_declared_##variable /* consumes the caller's semicolon */
 
 #define METRIC_COUNTER(variable, name, help) \
 	METRIC_(variable, name, METRIC_TYPE_COUNTER, help, NULL, 0)

@@ -95,7 +95,8 @@ void op_run_overlapped(struct op *op)
 	op->overlapped = NULL;
 	op->deadline_ns = overlapped->deadline_ns;
 	overlapped->run(op, overlapped->context);
-	/* What it took is not taken from whoever waits. */
+	/* Extend the waiting request's deadline by the time spent, up to the operation's own
+	 * deadline. */
 	uint64_t spent_ns = clock_monotonic_ns() - begun_ns;
 	uint64_t most_ns = overlapped->deadline_ns ? overlapped->deadline_ns : UINT64_MAX;
 	op->deadline_ns = deadline_ns ? MIN_OF(deadline_ns + spent_ns, most_ns) : 0;

@@ -1,7 +1,8 @@
 #pragma once
 
-/* One operation: a client's command, a request, a step of background work. First parameter of
- * everything that can fail, wait or allocate. Owned by one thread at a time. */
+/* The context of one operation, such as a client's command, a request or a step of background work.
+ * It is the first parameter of functions that can fail, wait or allocate. One thread owns it at a
+ * time. */
 
 #include "base/actor.h"
 #include "base/error.h"
@@ -9,48 +10,53 @@
 
 struct op;
 
-/* What an operation has to do that need not wait for what it asks of a store next. */
+/* Work that an operation can do while it waits for its next request to a store. */
 struct overlapped_work {
 	void (*run)(struct op *op, void *context);
 	void *context;
-	bool asks_soon; /* the same store, before anybody else: both requests may go together */
-	uint64_t deadline_ns; /* the operation's when it was given: a request's may be sooner */
+	bool asks_soon;       /* it soon sends to the same store, so both may share a packet */
+	uint64_t deadline_ns; /* the operation's deadline at op_set_overlapped() */
 };
 
-/* How a request went out to a store with replicas. Static texts; NULL: there was none. */
+/* The consistency levels of a request to a replicated store, as static strings. NULL means not
+ * applicable. */
 struct op_sent {
 	const char *kind;   /* "read", "write", "delete" */
 	const char *level;  /* the consistency level */
-	const char *failed; /* the level that it was tried at before, in vain */
-	const char *serial; /* of a commit: the level that it was decided at */
+	const char *failed; /* the level of a failed first attempt */
+	const char *serial; /* the serial level of a CAS */
 };
 
-/* Is told between the parts of what is done in many, on the operation's thread. */
+/* Receives progress reports from work that has many parts. It is called in the operation's
+ * thread. */
 struct op_progress {
 	void (*part_done)(struct op_progress *watcher, uint64_t done);
 };
 
 struct op {
 	struct arena arena;
-	struct uuid id;           /* names the operation in logs and answers */
-	uint64_t begun_ns;        /* monotonic clock */
-	uint64_t deadline_ns;     /* monotonic clock; 0: none */
-	const char *name;         /* static text: "imap FETCH", "sweeper" */
-	bool allows_stale_read;   /* what it reads a client is shown; nothing is decided by it */
-	bool accepts_cached_head; /* nothing that may have changed is shown: nobody is asked for
-				     news */
-	bool bypasses_cache;      /* whether content is there and whole is asked: no cache knows */
-	bool may_not_wait;        /* its thread serves others: what would wait for a store fails */
-	bool has_to_wait;         /* and something did */
-	bool may_use_reserve;     /* it may write to a nearly full disk: engine/reserve.h */
+	struct uuid id;       /* identifies the operation in logs and responses */
+	uint64_t begun_ns;    /* monotonic clock */
+	uint64_t deadline_ns; /* monotonic clock; 0: none */
+	const char *name;     /* static text: "imap FETCH", "sweeper" */
+	/* Reads may fall back to a weaker consistency level, because their results are only
+	 * displayed and nothing is decided by them. */
+	bool allows_stale_read;
+	/* The operation reads only data that cannot change, so it may use a cached head that was
+	 * checked within the last 60 s. */
+	bool accepts_cached_head;
+	bool bypasses_cache;  /* read content from the store, to check that it is intact */
+	bool may_not_wait;    /* its thread serves other clients, so op_wait() fails */
+	bool has_to_wait;     /* result: op_wait() has failed for that reason */
+	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
 	bool defers_takeover; /* it does not wait while an account is taken over by another home */
 	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
 	bool reads_all_replicas; /* a read fails unless every replica answers */
 	bool has_unsent_change;  /* result: a change has not reached every data centre */
 	/* The data centre whose coordinators must take its requests; NULL: the engine chooses. */
 	const char *via;
-	struct overlapped_work *overlapped; /* NULL: none, or it is run */
-	struct op_progress *watcher;        /* NULL: nobody wants to know how far it is */
+	struct overlapped_work *overlapped; /* NULL if there is none, or it has run */
+	struct op_progress *watcher;        /* may be NULL */
 	struct actor actor;
 	struct op_sent sent; /* the last request */
 };
@@ -58,15 +64,17 @@ struct op {
 void op_init(struct op *op, const char *name);
 void op_done(struct op *op);
 
-/* One look at an account serves all that an operation reads for a second. What was read since is to
- * be held against a later one: from here on nothing counts that was known before. */
+/* Makes the next read of each account poll the store again. Normally one poll serves all of an
+ * operation's reads for a second. Call this when the head must be at least as new as rows that were
+ * just read. */
 void op_require_fresh_reads(struct op *op);
 
 /* Nanoseconds left before the deadline; UINT64_MAX without one. */
 uint64_t op_time_left_ns(const struct op *op);
 
-/* Asked before anything that may wait for long: a store, or who has asked one. An error where the
- * operation may not: whoever began it does so again where it may, if has_to_wait is set. */
+/* Call this before anything that may block for long, such as a request to a store or a wait for
+ * another thread's request. If may_not_wait is set, it sets has_to_wait and fails. The operation's
+ * owner then repeats it in a thread that may block. */
 MUST_CHECK struct error *op_wait(struct op *op);
 
 static inline void op_report_progress(struct op *op, uint64_t done)
@@ -75,9 +83,9 @@ static inline void op_report_progress(struct op *op, uint64_t done)
 		op->watcher->part_done(op->watcher, done);
 }
 
-/* Whoever is the first to wait for an answer runs the errand meanwhile: a store that is a network
- * away, once its requests are sent. Who gives it runs it himself afterwards, in case nobody had to
- * wait. Each errand is run once. */
+/* Registers work to overlap the next wait. A network store's client runs it after sending its
+ * requests and before waiting for the responses. The caller must call op_run_overlapped()
+ * afterwards, in case nothing waited. The work runs only once. */
 void op_set_overlapped(struct op *op, struct overlapped_work *overlapped);
 void op_run_overlapped(struct op *op);
 
@@ -92,7 +100,8 @@ struct error *op_error_copy(struct op *op, const struct error *err);
 /* Frees everything allocated since the mark but the error, which is returned; it may be NULL. */
 struct error *op_release(struct op *op, struct arena_mark mark, const struct error *err);
 
-/* There is always an error: what a failed call did not write is never looked at. */
+/* Tells the compiler and the analyzer that `err` is not NULL, so that they do not warn about
+ * outputs that a failed call left unset. */
 static inline struct error *op_error_certain(struct error *err)
 {
 	if (!err)
@@ -103,7 +112,7 @@ static inline struct error *op_error_certain(struct error *err)
 #define op_fail(op, kind, ...) \
 	op_error_certain(op_error((op), (kind), __FILE__, __LINE__, __VA_ARGS__))
 
-/* Adds a line and keeps the kind. */
+/* Wraps the error in a further message, and keeps its kind. */
 #define op_wrap(op, err, ...) \
 	op_error_certain(op_error_wrap((op), (err), __FILE__, __LINE__, __VA_ARGS__))
 

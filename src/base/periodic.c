@@ -14,7 +14,7 @@ static struct periodic *running;
 
 struct error periodic_not_due = {.kind = ERR_CANCELLED, .message = "no work was due"};
 
-/* False when it is time to stop. */
+/* Sleeps until the next round is due or the job is woken. Returns false if the job must stop. */
 static bool pause_for(struct periodic *job, uint64_t pause_ns)
 {
 	uint64_t until_ns = clock_monotonic_ns() + pause_ns;

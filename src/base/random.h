@@ -10,6 +10,6 @@ uint64_t random_u64(void);
 /* Uniform in [0, bound); bound > 0. */
 uint64_t random_below(uint64_t bound);
 
-/* The next number of a sequence that its state, any number at first, decides (splitmix64): for what
- * is to run alike again. */
+/* Returns the next number of a deterministic sequence (splitmix64), for runs that must be
+ * repeatable. Any initial state is a valid seed. */
 uint64_t random_seeded(uint64_t *state);

@@ -1,11 +1,11 @@
 #pragma once
 
-/* Files that hold a password or a key, so that the settings need not. */
+/* Reads passwords and keys from files, which keeps them out of the configuration. */
 
 #include "base/op.h"
 
-/* The first line, without its end, in the operation's arena. ERR_INVALID: the file cannot be read,
- * or the line is empty or longer than 1,023 bytes. */
+/* Reads the first line, without its line ending, into the operation's arena. ERR_INVALID: the file
+ * cannot be read, or the line is empty or longer than 1,023 bytes. */
 MUST_CHECK struct error *secret_file_read(struct op *op, const char *path, const char **ret_secret);
 
 /* The whole file without surrounding white space, in the operation's arena. ERR_INVALID: the file

@@ -104,7 +104,7 @@ static struct error *store_choice(struct op *op, const struct setting *setting, 
 		SLICE_ARG(value), all);
 }
 
-/* Texts are kept for ever: readers of the old value may still hold it after a reload. */
+/* String values are never freed, because other threads may still use the old one after a reload. */
 struct kept_text {
 	struct kept_text *next;
 	char text[];

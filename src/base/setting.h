@@ -1,8 +1,8 @@
 #pragma once
 
-/* A setting is a row: where it stands, what it may be, what it is without being set, what it means.
- * The configuration file's checks, the sample file and holdfast.conf(5) all come from these rows.
- * Each module declares the rows of what it can be told; `app` collects them. */
+/* Each setting is declared as a table row with its name, allowed values, default and description.
+ * The validation of the configuration file, the sample file and holdfast.conf(5) all come from
+ * these rows. Each module declares its own, and programs/runtime collects them. */
 
 #include "base/op.h"
 
@@ -26,7 +26,7 @@ struct setting {
 	const char *name; /* "smtp.max_recipients": section and key */
 	enum setting_type type;
 	void *target;               /* written when the file is read; type as above */
-	const char *default_value;  /* as it would stand in the file */
+	const char *default_value;  /* as it would be written in the file */
 	uint64_t min, max;          /* numbers, bytes, durations (ms) */
 	const char *const *choices; /* NULL-ended */
 	bool reloadable;            /* takes effect at SIGHUP */

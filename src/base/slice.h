@@ -1,7 +1,7 @@
 #pragma once
 
-/* A borrowed run of bytes, passed by value. Mail contains NULs: a slice is never NUL-terminated by
- * contract. Pure functions, any thread. */
+/* A borrowed byte string, passed by value. It may contain NULs, as mail does, and need not end with
+ * one. The functions are pure. */
 
 #include <string.h>
 
@@ -66,7 +66,7 @@ bool slice_ends_with(struct slice s, struct slice suffix);
 
 bool slice_is_ascii(struct slice s);
 
-/* Order of memcmp, shorter first. */
+/* Compares like memcmp. A prefix sorts before the longer slice. */
 int slice_compare(struct slice a, struct slice b);
 
 /* Index of the first `c`, or s.len. */

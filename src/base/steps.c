@@ -3,10 +3,10 @@
 #include "base/clock.h"
 #include "base/sync.h"
 
-/* Held while one note is copied. */
+/* Guards `ring` and the count of events. */
 static struct mutex lock = MUTEX_INIT;
 static struct step_event ring[STEPS_HELD]; /* under lock */
-static uint64_t noted;                     /* under lock; how many ever */
+static uint64_t noted;                     /* events recorded since the start */
 
 void steps_record(const struct step_event *note)
 {
@@ -49,7 +49,7 @@ static bool is_of(const struct step_event *note, const struct uuid *ops, size_t 
 	return false;
 }
 
-/* With the lock held: the operations of mails of this name, at most so many. */
+/* Lists the operations that have an event with this Message-ID hash. The caller holds `lock`. */
 static size_t operations_of(uint64_t name_hash, struct uuid *ret_ops, size_t most)
 {
 	size_t count = 0;

@@ -111,7 +111,7 @@ bool condition_wait_until(struct condition *condition, struct mutex *mutex, uint
 
 bool thread_try_start(pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument)
 {
-	/* Signals are the main thread's business. */
+	/* The new thread blocks all signals, so that the main thread receives them. */
 	sigset_t all, before;
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);

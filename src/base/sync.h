@@ -1,7 +1,7 @@
 #pragma once
 
-/* Locks and waits. The only place that touches pthread locks, so that the simulation can run many
- * clients as fibers of one thread (base/world.h). */
+/* Mutexes, condition variables and threads. Code uses these wrappers so that the simulation can run
+ * many clients as fibers of one thread (base/world.h). */
 
 #include <pthread.h>
 
@@ -58,7 +58,7 @@ void thread_start(pthread_t *ret_thread, const char *name, void *(*run)(void *),
 bool thread_try_start(
 	pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument);
 
-/* Lets the calling thread yield to others (nice(1)). Never above those whose process was started
- * with a low priority. */
+/* Raises the calling thread's nice value to `niceness`. It never lowers it, in case the process was
+ * started with a low priority. */
 void thread_be_nice(int niceness);
 void thread_join(pthread_t thread);

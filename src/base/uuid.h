@@ -13,8 +13,8 @@ struct uuid {
 /* Strictly ascending within a process, unless the clock is set back by more than an hour. */
 struct uuid uuid_v7(void);
 
-/* Made as version 7 is, but of version 8 (RFC 9562 5.8): what sets it apart is its maker's affair.
- * Ascends among its own kind. */
+/* Like uuid_v7, but marked as version 8 (RFC 9562 5.8), so that the caller can give such ids a
+ * meaning of its own. They ascend among themselves. */
 struct uuid uuid_v8(void);
 
 static inline unsigned uuid_version(struct uuid uuid)
@@ -22,7 +22,7 @@ static inline unsigned uuid_version(struct uuid uuid)
 	return uuid.bytes[6] >> 4;
 }
 
-/* When one of version 7 was made, to a millisecond. */
+/* Returns when a version 7 UUID was made, with millisecond precision. */
 static inline uint64_t uuid_made_at_us(struct uuid uuid)
 {
 	uint64_t ms = 0;

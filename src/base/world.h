@@ -1,8 +1,8 @@
 #pragma once
 
-/* The four things that make a run unrepeatable (time, randomness, waiting, locking), as hooks. NULL
- * in a server; the simulation sets them before anything else runs and executes every client as a
- * fiber on one thread. */
+/* Hooks for the sources of nondeterminism: time, randomness, waiting and locking. They are NULL in
+ * a server. The simulation sets them before anything else runs, and runs every client as a fiber on
+ * one thread. */
 
 #include "base/macros.h"
 
@@ -10,19 +10,19 @@
  * with a sanitizer. */
 enum planted_bug {
 	BUG_NONE,
-	BUG_LOST_PROJECTION, /* `applied` moves although a row was not written */
-	BUG_DOUBLED_UID,     /* UIDNEXT is not raised now and then */
-	BUG_GUESSED_OUTCOME, /* an uncertain commit is taken for a failed one */
-	BUG_SKIPPED_FSYNC,   /* a crash of the engine loses commits that were acknowledged */
-	BUG_TRIMMED_EARLY,   /* log rows are trimmed without having been copied */
-	BUG_TRIMMED_APPLIED, /* those that are applied need no copy, do they */
-	BUG_TORN_HEAD,       /* a poll is repaired, and a head is read at the level of polls */
-	BUG_HASTY_VERDICT,   /* an account that stands where it stood: not applied, it is said */
-	BUG_RESENT_CAS,      /* a CAS that failed is sent again at the fallback level */
-	BUG_APPLIED_ALONE,   /* each change is applied by itself, not on top of those before it */
-	BUG_FORGOTTEN_LOCATION, /* content is removed although another place shares it */
+	BUG_LOST_PROJECTION,    /* `applied` moves although a row was not written */
+	BUG_DOUBLED_UID,        /* UIDNEXT is sometimes not raised */
+	BUG_GUESSED_OUTCOME,    /* an uncertain commit is treated as failed */
+	BUG_SKIPPED_FSYNC,      /* a crash of the engine loses commits that were acknowledged */
+	BUG_TRIMMED_EARLY,      /* log rows are trimmed without having been copied */
+	BUG_TRIMMED_APPLIED,    /* applied log rows are trimmed without a copy */
+	BUG_TORN_HEAD,          /* heads are read non-serially, and not checked for gaps */
+	BUG_HASTY_VERDICT,      /* an unchanged MODSEQ is taken to mean "not applied" */
+	BUG_RESENT_CAS,         /* a failed CAS is sent again without being resolved */
+	BUG_APPLIED_ALONE,      /* newer changes are applied without the oldest one */
+	BUG_FORGOTTEN_LOCATION, /* content is removed although another location uses it */
 	BUG_LATE_COMMIT,        /* a commit is sent however old its content is */
-	BUG_MIXED_BATCH,        /* a trim's deletes reach as far as the row that its CAS inserts */
+	BUG_MIXED_BATCH,        /* a trim also deletes the row that its CAS inserts */
 	/* These need the scenarios with failover. */
 	BUG_KEPT_UIDVALIDITY, /* a takeover keeps the folders' UIDVALIDITYs */
 	BUG_MERGED_OPEN,      /* an old generation is merged from the copy, not from its home */

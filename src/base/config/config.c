@@ -13,15 +13,15 @@
 
 #define FILE_MAX MIB(16)
 
-/* What the file said of one row. */
+/* The configured value of one setting. */
 struct entry {
 	const struct setting *row;
-	char *value; /* as it stands in the file; NULL: not there */
+	char *value; /* as text; NULL if not set */
 	size_t line;
-	char *before; /* the last reading: what it was, if `is_changed` */
+	char *before; /* the previous value, if `is_changed` */
 	size_t before_line;
 	bool is_changed;
-	char *read_value; /* of the reading under way */
+	char *read_value; /* the value from the read in progress */
 	size_t read_line;
 	bool is_from_environment;
 };
@@ -226,7 +226,7 @@ void config_take_back(struct op *op, struct config *config)
 		entry->line = entry->before_line;
 		entry->before = NULL;
 		entry->is_changed = false;
-		/* It was stored before. */
+		/* This cannot fail, because the same value was stored before. */
 		struct error *err =
 			setting_store(op, entry->row, effective(entry->row, entry->value));
 		assert(!err);

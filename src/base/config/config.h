@@ -1,8 +1,8 @@
 #pragma once
 
-/* The configuration file: YAML, sections of keys, each the name of a setting's row. Nothing is
- * known of a setting but its row, so an unknown key, a bad value and a default are all found here.
- * One thread. */
+/* Loads the configuration file, a YAML mapping of sections and keys. Each key names a struct
+ * setting, whose row is all that is needed to reject unknown keys and bad values and to supply
+ * defaults. Not thread-safe. */
 
 #include <stdio.h>
 
@@ -21,10 +21,11 @@ struct config;
 struct config *config_new(const struct setting_group *groups, size_t group_count);
 void config_free(struct config *config);
 
-/* The file that is read when none is named, if it is there. */
+/* The file that is read if none is named and it exists. */
 extern const char config_usual_path[];
 
-/* The one that is named must be there; the usual one need not: then NULL. */
+/* Returns `named` if it is not NULL. Otherwise returns the usual path or HOLDFAST_DEFAULT_CONFIG,
+ * whichever exists first, or NULL. */
 const char *config_find(const char *named);
 
 /* Reads the file and stores every setting: from the environment, the file or the default.
@@ -32,12 +33,12 @@ const char *config_find(const char *named);
  * NULL: there is no file. */
 MUST_CHECK struct error *config_load(struct op *op, struct config *config, const char *path);
 
-/* Reads it again and stores what may change while running; *ret_waiting names (in the arena) the
- * changed settings that wait for a restart, or is "". After an error nothing has changed. */
+/* Reads the file again and stores the reloadable settings. *ret_waiting lists the changed settings
+ * that need a restart, in the arena, or is "". After an error nothing has changed. */
 MUST_CHECK struct error *config_reload(
 	struct op *op, struct config *config, const char **ret_waiting);
 
-/* What the last config_reload has changed is as it was before. */
+/* Undoes the changes of the last config_reload. */
 void config_take_back(struct op *op, struct config *config);
 
 /* The value in force, as text: what the file says, or the default. A boolean is "yes" or "no",
@@ -47,8 +48,8 @@ const char *config_value(const struct config *config, const char *setting_name);
 /* Whether the file or the environment names the setting. */
 bool config_is_set(const struct config *config, const char *setting_name);
 
-/* ERR_INVALID with file:line of the setting: for checks that need more than the value's own text.
- */
+/* Returns ERR_INVALID with the setting's file and line, for checks that need more than the value
+ * itself. */
 MUST_CHECK struct error *config_fault(
 	struct op *op, const struct config *config, const char *setting_name, const char *what);
 

@@ -9,11 +9,11 @@ struct parse {
 	struct slice text;
 	const struct config_reader *reader;
 	yaml_parser_t parser;
-	struct slice section; /* ptr NULL: at the top */
+	struct slice section; /* ptr is NULL at the top level */
 	struct slice key;     /* ptr NULL: a key comes next */
 	struct buf list;      /* the items so far */
 	size_t list_line;     /* 0: no list is open */
-	bool in_document;     /* its mapping is open */
+	bool in_document;     /* the top-level mapping has begun */
 	bool is_over;
 };
 
@@ -38,7 +38,7 @@ static struct error *take_value(struct parse *parse, const struct config_value *
 	parse->key = SLICE_NONE;
 	if (!parse->section.ptr && value->is_null &&
 		parse->reader->is_section(parse->reader->context, name))
-		return NULL; /* a section of which everything is commented out */
+		return NULL; /* a section whose settings are all commented out */
 	struct error *err = parse->reader->value(parse->op, parse->reader->context, name, value);
 	return err ? fault(parse, value->line, err->message) : NULL;
 }

@@ -15,7 +15,8 @@ struct config_value {
 
 struct config_reader {
 	bool (*is_section)(void *context, struct slice name);
-	/* "section.key" or "key". An error gets "file:line: " put before it. */
+	/* Called for each setting, named "section.key" or "key". The parser prefixes an error with
+	 * "file:line: ". */
 	struct error *(*value)(
 		struct op *op, void *context, struct slice name, const struct config_value *value);
 	void *context;

@@ -4,7 +4,7 @@
 
 struct printer {
 	FILE *out;
-	struct slice section; /* of the row before; ptr NULL: none yet */
+	struct slice section; /* of the previous row; ptr is NULL at first */
 };
 
 static struct slice section_of(const struct setting *row)
