@@ -2,8 +2,8 @@
 
 #include <xxhash.h>
 
-/* Each step takes the last one's sum as its seed, so bytes cannot move from one part to the next.
- */
+/* Each part is hashed with the previous hash as its seed, so moving bytes between parts changes the
+ * result. */
 static uint32_t checksum(const struct table *table, struct slice partition, struct slice key,
 	uint64_t version, struct slice value)
 {

@@ -1,4 +1,4 @@
-/* Wrong bytes of a row are never taken for the row. */
+/* Checks that a damaged row is never accepted as intact. */
 
 #include "testing/test.h"
 #include "testing/engine_memory.h"
@@ -82,7 +82,7 @@ static void a_row_from_before_there_were_seals_is_read(void **state)
 	assert_true(slice_equal(value, a_row(w)));
 }
 
-/* Writes past engine.c, as damage does. */
+/* Bypasses engine.c and its checksums, to simulate damage. */
 static void write_raw(struct world *w, struct slice key, struct slice value)
 {
 	struct mutation change = {

@@ -1,3 +1,6 @@
+/* The layer between callers and every engine. It adds checksums on writes, verifies them on reads,
+ * and enforces the operation's limits on blocking and memory. */
+
 #include "storage/engine/engine.h"
 
 #include <assert.h>
@@ -23,8 +26,8 @@ void engine_close(struct engine *engine)
 	engine->ops->close(engine);
 }
 
-/* What a reader is given of a stored row. One that is damaged has no value: whoever reads it meets
- * bytes that cannot be decoded, and whoever only asks whether it is there is told so. */
+/* Verifies and removes a row's checksum. A damaged row still exists, but gets an empty value, so
+ * decoding it fails. */
 static void take_off_seal(
 	const struct table *table, struct slice partition, struct engine_row *inout_row)
 {
@@ -178,7 +181,8 @@ struct error *engine_cas(
 	struct cas sealed = *cas;
 	sealed.mutations = seal_all(&op->arena, cas->mutations, cas->mutation_count);
 	sealed.also = seal_all(&op->arena, cas->also, cas->also_count);
-	/* An engine may write it back as it is. */
+	/* The expected row needs its checksum too, because an engine may write it back
+	 * unchanged. */
 	if (cas->expected.ptr)
 		sealed.expected = row_add_checksum(
 			&op->arena, cas->table, cas->partition, SLICE_NONE, 0, cas->expected);

@@ -1,22 +1,27 @@
 #pragma once
 
-/* What a row store promises, in four calls, and what is known after each. An error's kind is the
- * outcome of a write:
- *   NULL             applied, durable, in every later read
- *   ERR_CONFLICT     not applied: the condition of a CAS was false (the current static row is
- * returned) ERR_UNAVAILABLE, ERR_TIMEOUT refused: certainly nothing was written, now or later
- *   ERR_UNCERTAIN    may have been applied, or may surface later
- * Any thread may call. What is returned lives in the operation's arena. */
+/* The interface of a row store: get, scan, write and compare-and-set (CAS). It is thread-safe, and
+ * results live in the operation's arena. The result of a write or CAS tells the caller what
+ * happened:
+ *
+ * NULL: it was applied, is as durable as requested, and later reads see it.
+ *
+ * ERR_CONFLICT: it was not applied, because the CAS's condition was false. The current static row
+ * is returned.
+ *
+ * ERR_UNAVAILABLE or ERR_TIMEOUT: it was refused. Nothing was written, and nothing will be.
+ *
+ * ERR_UNCERTAIN: it may have been applied, or may still be applied later. */
 
 #include "storage/schema/table.h"
 
 enum read_level {
-	/* Sees everything that was acknowledged. */
+	/* Sees every acknowledged write. */
 	READ_NORMAL,
-	/* At the read consistency, which may have been set so low that it does not: for what a
-	 * client is only shown, and nothing is decided by. */
+	/* Uses the configured read level or its fallback, which may miss acknowledged writes. Use
+	 * it only for data that is displayed, never to decide anything. */
 	READ_RELAXED,
-	READ_SERIAL, /* sees every CAS that was applied, and excludes older ones still under way */
+	READ_SERIAL,     /* Sees every applied CAS, and completes a pending one that it finds. */
 	READ_EVERYWHERE, /* asks a quorum of every data centre, and fails if one is cut off */
 };
 
@@ -34,8 +39,9 @@ struct engine_rows {
 	size_t count;
 };
 
-/* Was a row of many not read since it is damaged? Then it hides no other: whoever reads them goes
- * on to the next, and the log has it, one line a minute for a table. `err` may be NULL. */
+/* For callers that read many rows, so that one damaged row does not hide the rest. If `err` is
+ * ERR_CORRUPT, logs it and returns true, and the caller goes on to the next row. Repeats for the
+ * same table are logged once a minute. `err` may be NULL. */
 bool engine_skip_damaged(struct op *op, const struct table *table, const struct error *err);
 
 /* One of several rows to be read at once. */
@@ -74,19 +80,20 @@ struct key_gap {
 struct cas {
 	const struct table *table; /* a CAS table */
 	struct slice partition;
-	/* The static row that the condition columns are compared with; ptr NULL: there must be
-	 * none. */
+	/* The static row that the condition columns must match. If ptr is NULL, no static row may
+	 * exist. */
 	struct slice expected;
 	const struct mutation *mutations; /* of this partition only */
 	size_t mutation_count;
-	/* Of the keys from <= key < to every row that there is is deleted by the mutations, and
-	 * none is put: an engine may delete the range instead. `to` empty: no such range. */
+	/* A range of keys, from <= key < to, in which the mutations delete every existing row and
+	 * put none. An engine may use one range deletion instead. An empty `cleared_to` means no
+	 * range. */
 	struct slice cleared_from, cleared_to;
 	/* More ranges of the same kind. */
 	const struct key_gap *gaps;
 	size_t gap_count;
-	/* Written atomically with them, whatever their partition: plain tables, and only where
-	 * engine_is_atomic() says so. */
+	/* Rows of plain tables, in any partition, to write atomically with the CAS. Allowed only if
+	 * engine_is_atomic(). */
 	const struct mutation *also;
 	size_t also_count;
 };
@@ -113,7 +120,7 @@ struct engine_ops {
 	struct error *(*get)(struct engine *engine, struct op *op, const struct table *table,
 		struct slice partition, struct slice key, enum read_level level, bool *ret_found,
 		struct engine_row *ret_row);
-	/* NULL: one after the other is as good. */
+	/* Optional. Without it, the rows are read one by one. */
 	struct error *(*get_many)(struct engine *engine, struct op *op, struct engine_read *reads,
 		size_t count, enum read_level level);
 	struct error *(*scan)(struct engine *engine, struct op *op, const struct table *table,
@@ -125,7 +132,7 @@ struct engine_ops {
 		struct slice *ret_current);
 	struct error *(*partitions)(struct engine *engine, struct op *op, const struct table *table,
 		struct slice after, size_t limit, struct slice **ret_partitions, size_t *ret_count);
-	/* NULL: the engine is not of this machine alone. */
+	/* NULL unless the engine is embedded. */
 	struct error *(*checkpoint)(struct engine *engine, struct op *op, const char *folder);
 	/* NULL: the store compacts by itself. */
 	struct error *(*compact)(
@@ -141,9 +148,9 @@ struct engine {
 	bool is_atomic;
 	/* May other processes write the same rows? Then cached heads are polled. */
 	bool is_shared;
-	/* The data centre that its CASes are decided in; empty: the engine knows none. */
+	/* The local data centre's name. Empty if the engine has no data centres. */
 	struct slice datacenter;
-	/* A CAS is decided, and durable, in one of several data centres: what it did is to be
+	/* There are several data centres. A CAS is durable in only one, so its result must be
 	 * written to the others before it is acknowledged. */
 	bool has_remote_datacenters;
 	struct sites *sites; /* engine/sites.h; NULL: the engine knows no data centres */
@@ -152,44 +159,45 @@ struct engine {
 	bool drops_partitions;
 };
 
-/* Closes and frees. */
 void engine_close(struct engine *engine);
 
-/* One row; *ret_found false when there is none. */
+/* Reads one row. *ret_found is false if it does not exist. */
 MUST_CHECK struct error *engine_get(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice key, enum read_level level, bool *ret_found,
 	struct engine_row *ret_row);
 
-/* The same for several rows, which need not show one moment: in the time of one where the engine is
- * a network away. On an error nothing is known of any. */
+/* Reads several rows, concurrently if the engine is remote. They need not come from one snapshot.
+ * After an error, none of the results is valid. */
 MUST_CHECK struct error *engine_get_many(struct engine *engine, struct op *op,
 	struct engine_read *reads, size_t count, enum read_level level);
 
-/* The rows of one partition with from <= key < to in key order (backwards: from the highest), at
- * most `limit` of them; to.ptr NULL: to the end. The static row is the first when `from` is empty.
- * A scan of one partition is one moment of it. */
+/* Reads up to `limit` rows of one partition with from <= key < to, in ascending key order, or
+ * descending if `backwards`. If to.ptr is NULL, there is no upper bound. If `from` is empty, the
+ * static row is included as the lowest key. A scan of a CAS table does not mix rows from before and
+ * after a CAS; on Cassandra, a long scan of a plain table is read in pages and is no snapshot. */
 MUST_CHECK struct error *engine_scan(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, bool backwards, enum read_level level, struct engine_rows *ret_rows);
 
-/* Idempotent writes of plain rows, all of one durability; not atomic across partitions: after
- * ERR_UNCERTAIN any part of them may be there, and repeating them is right. */
+/* Writes rows of plain tables. The write is idempotent, but not atomic across partitions. After
+ * ERR_UNCERTAIN any of the rows may have been written, and it is safe to repeat the call. */
 MUST_CHECK struct error *engine_write(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability);
 
-/* See struct cas. With ERR_CONFLICT *ret_current is the static row now there (ptr NULL: none). */
+/* See struct cas. On ERR_CONFLICT, *ret_current is the current static row; its ptr is NULL if there
+ * is none. */
 MUST_CHECK struct error *engine_cas(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current);
 
-/* Partition keys that hold rows, in an order of the engine's own, after `after` (empty: from the
- * start). For healing tasks only: it walks the table. */
+/* Lists the keys of partitions that have rows, in the engine's own order, starting after `after`
+ * (empty: from the beginning). It scans the whole table, so it is for maintenance tasks only. */
 MUST_CHECK struct error *engine_partitions(struct engine *engine, struct op *op,
 	const struct table *table, struct slice after, size_t limit, struct slice **ret_partitions,
 	size_t *ret_count);
 
-/* Makes `folder`, which must not be there, on the same file system: all rows as they are at one
- * moment of the call, at the cost of links. Opened as an engine of its own it shows them. Not to be
- * written to: the files are shared. ERR_INVALID: this engine cannot. */
+/* Creates a snapshot of all rows in `folder`, using hard links. The folder must not exist, and must
+ * be on the store's file system. It can be opened as an engine, but must not be written to, because
+ * its files are shared. ERR_INVALID: this engine has no checkpoints. */
 MUST_CHECK struct error *engine_checkpoint(
 	struct engine *engine, struct op *op, const char *folder);
 
@@ -198,8 +206,8 @@ MUST_CHECK struct error *engine_checkpoint(
 MUST_CHECK struct error *engine_compact(
 	struct engine *engine, struct op *op, const struct engine_compaction *request);
 
-/* After a failed read at another level: may READ_RELAXED be tried? Where a client is only shown
- * what is read, when too few replicas answered. */
+/* May a failed read be retried at READ_RELAXED? It may if the store was unavailable or timed out,
+ * the operation allows stale reads, and time is left. */
 static inline bool engine_may_read_relaxed(const struct op *op, const struct error *err)
 {
 	return err && op->allows_stale_read &&
@@ -219,7 +227,7 @@ static inline bool engine_is_atomic(const struct engine *engine)
 	return engine->is_atomic;
 }
 
-/* Building mutations. Keys and values are borrowed: they live in the operation's arena. */
+/* These build a list of mutations. Keys and values are not copied, and must outlive the list. */
 void mutations_init(struct mutations *list, struct arena *arena);
 void mutations_put(struct mutations *list, const struct table *table, struct slice partition,
 	struct slice key, struct slice value, uint64_t version);

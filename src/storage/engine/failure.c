@@ -33,8 +33,8 @@ static bool executed_perhaps(enum failure_request request, const struct failure 
 		return true;
 	if (failure->code == FAILURE_UNAVAILABLE && request == FAILURE_OF_CAS)
 		return !level_usable(failure->level, LEVEL_FOR_SERIAL);
-	/* Too many hints in flight: found as the decided value is sent to the replicas (Paxos v1).
-	 */
+	/* With Paxos v1, "too many hints in flight" can be raised while the decided value is being
+	 * sent to the replicas. */
 	if (failure->code == FAILURE_OVERLOADED && request == FAILURE_OF_CAS)
 		return true;
 	return codes[failure->code].executed_perhaps;

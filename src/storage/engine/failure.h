@@ -1,29 +1,30 @@
 #pragma once
 
-/* Why a replicated engine did not do what it was asked, and what is known for certain after it.
- * One table, for every such engine and for every kind of request. Pure. */
+/* Classifies the failures of a replicated engine, and derives from each what is known about the
+ * request's outcome. The same table serves all such engines and requests. The functions are
+ * pure. */
 
 #include "base/error.h"
 #include "storage/engine/level.h"
 
 enum failure_code {
 	FAILURE_NONE,
-	/* Found before or by the first coordinator: the request was not executed. */
-	FAILURE_NO_HOST,     /* nobody to ask, or refused before a byte was sent */
-	FAILURE_BUSY,        /* our own bound on requests in flight */
+	/* The request was rejected before it ran. A CAS has exceptions: see failure_outcome(). */
+	FAILURE_NO_HOST,     /* no host was reachable, so nothing was sent */
+	FAILURE_BUSY,        /* the client's limit on requests in flight */
 	FAILURE_UNAVAILABLE, /* too few replicas alive for the level that the error names */
 	FAILURE_OVERLOADED,
 	FAILURE_BOOTSTRAPPING,
-	/* Found on the way: it may have been executed. */
+	/* The request failed while running, so it may have been executed. */
 	FAILURE_READ_TIMEOUT,
 	FAILURE_READ_FAILURE,
 	FAILURE_WRITE_TIMEOUT,
 	FAILURE_WRITE_FAILURE,
 	FAILURE_CAS_UNKNOWN, /* CAS_WRITE_UNKNOWN */
 	FAILURE_SERVER_ERROR,
-	FAILURE_CLIENT_TIMEOUT,  /* sent, no answer in time */
-	FAILURE_CONNECTION_LOST, /* sent, no answer will come */
-	/* A mistake of ours, not a state of the cluster: no other level helps. */
+	FAILURE_CLIENT_TIMEOUT,  /* sent, but no response in time */
+	FAILURE_CONNECTION_LOST, /* sent, but the connection closed */
+	/* The request itself is at fault, not the cluster's state, so no other level helps. */
 	FAILURE_REJECTED,
 	FAILURE_CODE_COUNT,
 };
@@ -54,13 +55,14 @@ struct failure {
 
 const char *failure_code_name(enum failure_code code);
 
-/* The outcome (base/error.h) of a request that failed so: ERR_UNAVAILABLE, ERR_TIMEOUT (reads
- * only), ERR_UNCERTAIN or ERR_INTERNAL. A CAS is refused only if that is certain: an UNAVAILABLE
- * must name a serial level, since one that names the commit level comes after the decision. */
+/* Returns the error kind for this failure: ERR_UNAVAILABLE, ERR_TIMEOUT (reads only), ERR_UNCERTAIN
+ * or ERR_INTERNAL. A CAS counts as refused only if that is certain. An UNAVAILABLE must name a
+ * serial level for that, because one that names the commit level can come after the CAS was
+ * decided, as can OVERLOADED. */
 enum error_kind failure_outcome(enum failure_request request, const struct failure *failure);
 
 /* Can the same request succeed at another level? True when replicas are missing or slow. */
 bool failure_means_fallback(const struct failure *failure);
 
-/* The outcome of one request tried twice: as uncertain as its least certain try. */
+/* Returns the outcome of a request that failed twice. It is uncertain if either attempt was. */
 enum error_kind failure_outcome_of_two(enum error_kind first, enum error_kind second);

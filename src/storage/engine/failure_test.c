@@ -2,16 +2,16 @@
 
 #include "storage/engine/failure.h"
 
-/* Sections 4 and 5 of the consistency design, as facts about each failure, written down apart from
- * the code: from them the whole table of (first failure x second failure x write type x request)
- * follows. */
+/* States what is known after each failure, independently of failure.c (see
+ * docs/design/consistency.md). The expected outcome of every combination of first failure, second
+ * failure, write type and request is derived from these facts. */
 
 enum known {
 	REFUSED,  /* raised before anything was done */
-	PERHAPS,  /* found on the way */
-	DEPENDS,  /* an UNAVAILABLE: by the level that it names, if it is of a CAS */
-	OF_A_CAS, /* refused, but a CAS may be decided by then */
-	OUR_FAULT /* a mistake of ours */
+	PERHAPS,  /* raised while the request was running */
+	DEPENDS,  /* UNAVAILABLE: for a CAS it depends on the level named */
+	OF_A_CAS, /* refused, except that a CAS may already be decided */
+	OUR_FAULT /* the request itself is invalid */
 };
 
 static const struct {
@@ -35,7 +35,7 @@ static const struct {
 	{FAILURE_REJECTED, OUR_FAULT, false},
 };
 
-/* One try of one request. */
+/* One attempt of one request. */
 struct
 try {
 	enum failure_request request;
@@ -51,7 +51,8 @@ static bool is_perhaps_executed(const struct try *try)
 		return try->request == FAILURE_OF_CAS;
 	if (try->known != DEPENDS || try->request != FAILURE_OF_CAS)
 		return try->known == PERHAPS;
-	/* The serial level is asked before the proposal, the commit level after the decision. */
+	/* The serial level is checked before the proposal, and the commit level after the
+	 * decision. */
 	return try->failure.level != LEVEL_SERIAL && try->failure.level != LEVEL_LOCAL_SERIAL;
 }
 
@@ -115,8 +116,7 @@ static void each_failure_of_one_try_has_its_outcome(void **state)
 	free(tries);
 }
 
-/* First x second x write type x request: whatever the second says, a first that may have been
- * executed stays uncertain, and a second that may have been makes it so. */
+/* For every combination, the outcome is uncertain if either attempt may have been executed. */
 static void the_outcome_of_two_tries_is_as_uncertain_as_the_least_certain(void **state)
 {
 	(void)state;
@@ -188,8 +188,8 @@ static void levels_are_known_by_name_and_by_what_they_can_serve(void **state)
 static void a_read_sees_what_it_must_meet(void **state)
 {
 	(void)state;
-	/* Replicas of two data centres of five: how many of each must have answered, and of both.
-	 */
+	/* With two data centres of five replicas each: how many must respond locally, remotely and
+	 * in total. */
 	static const struct {
 		enum level level;
 		unsigned here, there, both;

@@ -60,7 +60,7 @@ bool level_sees(enum level read, enum level write)
 		return true;
 	if (read == LEVEL_LOCAL_QUORUM)
 		return write == LEVEL_LOCAL_QUORUM || write == LEVEL_EACH_QUORUM;
-	/* Half of all replicas may be elsewhere: a quorum of all need not meet that of one place.
-	 */
+	/* A global quorum need not overlap a local one, because most replicas may be in other data
+	 * centres. */
 	return read == LEVEL_QUORUM && (write == LEVEL_QUORUM || write == LEVEL_EACH_QUORUM);
 }

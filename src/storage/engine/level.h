@@ -20,19 +20,19 @@ enum level {
 	LEVEL_COUNT,
 };
 
-/* What a level is asked to serve. */
+/* What a level is used for. */
 enum level_use { LEVEL_FOR_READS, LEVEL_FOR_WRITES, LEVEL_FOR_SERIAL };
 
 /* "local_quorum"; never NULL. */
 const char *level_name(enum level level);
 
-/* By name, whatever its case; false for a name that is none. */
+/* Parses a level's name, ignoring case and accepting - for _. Returns false if it is unknown. */
 bool level_parse(struct slice name, enum level *ret_level);
 
-/* Can the level serve this at all? ANY cannot read, EACH_QUORUM cannot read, SERIAL and
- * LOCAL_SERIAL serve LEVEL_FOR_SERIAL only, and nothing else does. */
+/* Is the level valid for this use? ANY and EACH_QUORUM are not valid for reads. SERIAL and
+ * LOCAL_SERIAL are valid for LEVEL_FOR_SERIAL only, and no other level is. */
 bool level_usable(enum level level, enum level_use use);
 
-/* Does a read at one level see whatever was acknowledged at the other by the same data centre,
+/* Is a read at one level sure to see a write that the same data centre acknowledged at the other,
  * however many data centres there are? */
 bool level_sees(enum level read, enum level write);

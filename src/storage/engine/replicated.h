@@ -1,9 +1,9 @@
 #pragma once
 
-/* What a row store with replicas and consistency levels offers below struct engine: the same calls,
- * each with the level it goes out at, and why it failed. consistency/levels.c chooses the levels
- * and makes an engine of it. An error's kind is failure_outcome() of *ret_failure, so no caller has
- * to know the store. Any thread may call. */
+/* The interface of a replicated row store, one layer below struct engine. It has the same calls,
+ * but each takes a consistency level and reports why it failed. consistency/levels.c chooses the
+ * levels and wraps the store as an engine. An error's kind is failure_outcome() of *ret_failure, so
+ * callers need not know the store. Thread-safe. */
 
 #include "storage/engine/engine.h"
 #include "storage/engine/failure.h"
@@ -16,11 +16,12 @@ struct replicated_ops {
 	struct error *(*get)(struct replicated *store, struct op *op, const struct table *table,
 		struct slice partition, struct slice key, enum level level,
 		struct failure *ret_failure, bool *ret_found, struct engine_row *ret_row);
-	/* NULL: one after the other. */
+	/* Optional. Without it, the rows are read one by one. */
 	struct error *(*get_many)(struct replicated *store, struct op *op,
 		struct engine_read *reads, size_t count, enum level level,
 		struct failure *ret_failure);
-	/* All pages at one level; one moment of the partition, or an error. */
+	/* Reads all pages at the same level. For a CAS table it fails rather than mix pages from
+	 * before and after a CAS. */
 	struct error *(*scan)(struct replicated *store, struct op *op, const struct table *table,
 		struct slice partition, struct slice from, struct slice to, size_t limit,
 		bool backwards, enum level level, struct failure *ret_failure,

@@ -19,10 +19,10 @@ METRIC_COUNTER(full_refusals, "engine_disk_full_refusals_total",
 	"Writes rejected because the disk is nearly full");
 METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 
-/* Partitions share this many locks. */
+/* Partitions are hashed onto this many lock stripes. */
 #define LOCK_COUNT 1024
 
-/* How long the last look at the disk's room is believed. */
+/* How long a measurement of free disk space is reused. */
 #define ROOM_CHECK_NS (100 * NS_PER_MS)
 
 /* Of the library's table files. It is pinned so that a newer library, with a newer default, does
@@ -66,7 +66,7 @@ static rocksdb_column_family_handle_t *family_of(
 
 /* ---- partition locks ---- */
 
-/* A few stripes, taken in ascending order so that no two holders wait for each other. */
+/* The lock stripes of one write. They are locked in ascending order, which prevents deadlock. */
 struct held_locks {
 	struct rocksdb_engine *rocks;
 	size_t *stripes;
@@ -89,7 +89,8 @@ static int compare_stripes(const void *a, const void *b)
 	return left < right ? -1 : left > right;
 }
 
-/* A large row's version is looked up before it is written, so its partition is locked too. */
+/* Adds the stripes of large rows. Their stored version is read before they are written, which needs
+ * the partition's lock. */
 static void locks_add(struct arena *arena, struct held_locks *locks,
 	const struct mutation *mutations, size_t count)
 {
@@ -119,7 +120,7 @@ static void locks_release(struct held_locks *locks)
 
 /* ---- reading ---- */
 
-/* The stored bytes of one key, copied; *ret_bytes.ptr NULL when there are none. */
+/* Copies the stored bytes of one key. ret_bytes->ptr is NULL if the key is absent. */
 static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 	const struct table *table, struct slice key, struct slice *ret_bytes)
 {
@@ -136,7 +137,7 @@ static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 	return rocksdb_status(op, status, false, "read a row");
 }
 
-/* What a reader sees of stored bytes; *ret_found false for a tombstone or an expired row. */
+/* Decodes stored bytes. *ret_found is false for a tombstone or an expired row. */
 static struct error *read_row(struct op *op, const struct table *table, struct slice bytes,
 	struct engine_row *ret_row, bool *ret_found)
 {
@@ -173,8 +174,8 @@ static struct error *rocks_get(struct engine *engine, struct op *op, const struc
 	return NULL;
 }
 
-/* A cursor over [from, to) in either direction: one moment of the store. The bounds belong to the
- * library's options, so they live as long as it. */
+/* An iterator over [from, to) in either direction, on one snapshot. RocksDB keeps pointers to the
+ * options and their bounds, so both must outlive the iterator. */
 struct cursor {
 	rocksdb_readoptions_t *options;
 	rocksdb_iterator_t *iterator;
@@ -290,7 +291,7 @@ static struct error *rocks_scan(struct engine *engine, struct op *op, const stru
 	return NULL;
 }
 
-/* Gathers the partitions that hold a live row, hopping over the rest of each. */
+/* Collects the partitions that have a live row, seeking past the rest of each. */
 static struct error *collect_partitions(struct op *op, const struct table *table,
 	struct cursor *cursor, size_t limit, struct slice *found, size_t *count)
 {
@@ -338,8 +339,8 @@ static struct error *rocks_partitions(struct engine *engine, struct op *op,
 
 /* ---- writing ---- */
 
-/* A full disk met in the middle of a flush would be an error of the library's own, so writes stop
- * well before. */
+/* Writes stop well before the disk is full, because running out of space during a flush would be a
+ * fatal error. */
 static bool has_room(struct rocksdb_engine *rocks, bool may_use_reserve)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -381,8 +382,9 @@ static void fail_for_good(struct rocksdb_engine *rocks, struct op *op, const str
 		rocks->owner.engine_failed(rocks->owner.context, err->message);
 }
 
-/* Merging is not for large rows: the library keeps only whole values in its blob files. So the
- * older version is looked up; a new row is not there, which the index says without reading. */
+/* Large rows cannot use the merge operator, because RocksDB puts only whole values in blob files.
+ * So this reads the stored version to compare. For a new row that is cheap: the index shows that it
+ * is absent. */
 static struct error *add_large(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_writebatch_t *batch, const struct mutation *mutation, struct slice key)
 {
@@ -509,8 +511,8 @@ static struct error *rocks_cas(
 
 /* ---- checkpoints ---- */
 
-/* What stands in the log alone is written out first: else a backup would hold all of the log each
- * time. A failed flush is an error of the library's own, as everywhere. */
+/* Flushes the memtables first, or every backup would contain the whole write-ahead log. A failed
+ * flush is a background error of RocksDB, like any other. */
 static struct error *rocks_checkpoint(struct engine *engine, struct op *op, const char *folder)
 {
 	struct rocksdb_engine *rocks = self(engine);
@@ -576,7 +578,8 @@ static const struct engine_ops rocksdb_ops = {
 	.close = rocks_close,
 };
 
-/* Each shard keeps blocks up to its own size. Files of older programs have such of some MiB. */
+/* Few shards, because a shard cannot cache a block larger than itself, and files from older
+ * releases have blocks of several MiB. */
 #define CACHE_SHARD_BITS 3
 
 static rocksdb_cache_t *cache_new(uint64_t bytes)
@@ -597,8 +600,8 @@ static void set_table_options(rocksdb_options_t *options, rocksdb_cache_t *cache
 	rocksdb_block_based_options_set_filter_policy(
 		table, rocksdb_filterpolicy_create_bloom_full(10));
 	rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
-	/* In pieces: as one block a file of small rows has some MiB of each, which have no room in
-	 * the cache beside others and would be read anew for each row that is looked up. */
+	/* Partition the index and the filter. As single blocks they reach several MiB for a file of
+	 * small rows, would not stay in the cache, and would be read again for each lookup. */
 	rocksdb_block_based_options_set_partition_filters(table, 1);
 	rocksdb_block_based_options_set_index_type(
 		table, rocksdb_block_based_table_index_type_two_level_index_search);
@@ -606,7 +609,7 @@ static void set_table_options(rocksdb_options_t *options, rocksdb_cache_t *cache
 	rocksdb_block_based_options_destroy(table);
 }
 
-/* The options own the merge operator once it is set, so each has its own. */
+/* The options take ownership of their merge operator, so each set gets a new one. */
 static rocksdb_options_t *family_options(
 	struct rocksdb_engine *rocks, const struct rocksdb_limits *limits, enum family family)
 {
@@ -642,18 +645,18 @@ static rocksdb_options_t *family_options(
 	} else {
 		rocksdb_options_set_compaction_filter(options, rocks->filter);
 		rocksdb_options_set_merge_operator(options, rocksdb_version_merge());
-		/* A row rewritten over and over is folded as it is written, not at each read. */
+		/* Merge repeated writes of a row as they arrive, not at every read. */
 		rocksdb_options_set_max_successive_merges(options, 1);
 	}
 	return options;
 }
 
-/* Each may add some milliseconds to the start. */
+/* Each file opened ahead may add a few milliseconds to startup. */
 #define OPENED_AHEAD_MAX 64
 
-/* The library opens 16 files with the store. Each other one makes its first reader wait until all
- * has been read that tells where its rows are: asking how large its range is does that now. What
- * fails here is told to that reader. */
+/* RocksDB opens only 16 table files at startup. The first reader of any other must wait for its
+ * index to load. Asking for the size of a file's key range loads it now. Errors are ignored here,
+ * because that reader will get them. */
 static void open_files_ahead(struct rocksdb_engine *rocks)
 {
 	const rocksdb_livefiles_t *files = rocksdb_livefiles(rocks->db);

@@ -1,11 +1,11 @@
 #pragma once
 
-/* The embedded engine: rows in one RocksDB, through its C API. A CAS is a lock on the partition and
- * one write batch; commits of different partitions share an fsync inside the library.
+/* The embedded engine, which keeps all rows in one RocksDB database through the C API. A CAS locks
+ * the partition and writes one batch; RocksDB lets concurrent batches share an fsync.
  *
- * Once the library has met an error of its own (a failed write, flush or compaction), what it holds
- * in memory is not to be trusted: the engine refuses every further write and asks its owner, once,
- * to end the process. Opening the directory again verifies it. */
+ * After a background or write error in RocksDB (a failed write, flush or compaction), its memory
+ * may disagree with the disk. Once a write reports such an error, the engine refuses all further
+ * writes and asks its owner, once, to end the process. Opening the directory again verifies it. */
 
 #include "base/setting.h"
 #include "storage/engine/engine.h"
@@ -14,15 +14,16 @@ struct rocksdb_limits {
 	uint64_t write_buffer_bytes;
 	uint64_t cache_bytes;
 	uint64_t open_files;
-	uint64_t min_free_bytes; /* with less room on the disk, writes are refused */
+	uint64_t min_free_bytes; /* with less free disk space, writes are refused */
 };
 
-/* What the configuration file says. */
+/* The configured limits. */
 extern struct rocksdb_limits rocksdb_limits;
 extern const struct setting rocksdb_settings[];
 extern const size_t rocksdb_setting_count;
 
-/* Called at most once, from any thread, with what went wrong. */
+/* `engine_failed` is called at most once, from any thread, when the engine stops accepting
+ * writes. */
 struct rocksdb_owner {
 	void (*engine_failed)(void *context, const char *reason);
 	void *context;

@@ -1,11 +1,11 @@
 #include "storage/engine/rocksdb_private.h"
 
-/* The C API gives texts only (7.8.3). A prefix names the code; the rest says which file. */
+/* The C API (7.8.3) reports errors only as strings. The prefix names the status code. */
 static const struct {
 	struct slice prefix;
 	enum error_kind read;
 	enum error_kind write;
-	bool is_fatal; /* to a write */
+	bool is_fatal; /* if a write returns it */
 } outcomes[] = {
 	{SLICE_INIT("Corruption: "), ERR_CORRUPT, ERR_UNCERTAIN, true},
 	{SLICE_INIT("IO error: "), ERR_UNAVAILABLE, ERR_UNCERTAIN, true},
@@ -25,7 +25,7 @@ static size_t outcome_find(const char *status)
 	return i;
 }
 
-/* A text nobody knows: a read told nothing, a write may have done anything. */
+/* An unknown status makes a read unavailable, and a write uncertain. */
 enum error_kind rocksdb_outcome(const char *status, bool is_write)
 {
 	size_t i = outcome_find(status);

@@ -1,3 +1,6 @@
+/* The RocksDB encoding of keys and values, with the merge operator that keeps a row's highest
+ * version and the compaction filter that drops expired rows. */
+
 #include "storage/engine/rocksdb_private.h"
 
 #include <assert.h>
@@ -5,11 +8,12 @@
 
 #include "base/clock.h"
 
-/* A write that another still under way could follow is long over by then. */
+/* A tombstone is kept until no write with an older version can still be in progress. */
 #define TOMBSTONE_GRACE_US (7 * 24 * 3600 * US_PER_S)
-#define SHORT_TOMBSTONE_GRACE_US (3600 * US_PER_S) /* of tables whose rows may come back */
+/* For tables whose deleted rows may safely reappear. */
+#define SHORT_TOMBSTONE_GRACE_US (3600 * US_PER_S)
 
-/* Kinds of stored values; on disk for ever. */
+/* These numbers are stored on disk, and must never change. */
 enum value_kind { VALUE_ROW = 1, VALUE_TOMBSTONE = 2 };
 
 static void put_prefix(struct buf *out, const struct table *table, struct slice partition)
@@ -29,8 +33,8 @@ struct slice rocksdb_key(struct arena *arena, const struct table *table, struct 
 	return buf_as_slice(&out);
 }
 
-/* The next key after everything that starts with these bytes. Table ids are below 255, so there is
- * always a byte to raise. */
+/* Returns the first key after all keys with this prefix. Table ids are below 255, so there is
+ * always a byte to increment. */
 static struct slice prefix_end(struct buf *prefix)
 {
 	while ((uint8_t)prefix->ptr[prefix->len - 1] == UINT8_MAX)
@@ -126,8 +130,8 @@ static const char *merge_name(void *state)
 	return "holdfast.version";
 }
 
-/* The library's rule is to return memory from malloc, or NULL with *success 0: the read or the
- * compaction then fails as corrupt, which is what undecodable bytes are. */
+/* RocksDB expects memory from malloc, or NULL with *success 0. The latter fails the read or
+ * compaction as corrupt, which is right for undecodable bytes. */
 static char *merge_answer(const struct stored_value *best, struct slice bytes,
 	unsigned char *success, size_t *ret_len)
 {
@@ -187,14 +191,14 @@ rocksdb_mergeoperator_t *rocksdb_version_merge(void)
 		merge_delete_value, merge_name);
 }
 
-/* ---- forgetting ---- */
+/* ---- expiry ---- */
 
 static const char *filter_name(void *state)
 {
 	return "holdfast.expiry";
 }
 
-/* True drops the row. What cannot be read is kept, for someone to look at. */
+/* Returns true to drop the row. An undecodable row is kept, so that it can be examined. */
 static unsigned char filter_row(void *state, int level, const char *key, size_t key_len,
 	const char *value, size_t value_len, char **new_value, size_t *new_value_len,
 	unsigned char *changed)

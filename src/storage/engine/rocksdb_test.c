@@ -19,8 +19,8 @@ static const struct rocksdb_limits small = {
 	.write_buffer_bytes = KIB(256), .cache_bytes = MIB(4), .open_files = 64};
 static char directory[128];
 
-/* ThreadSanitizer asks for it. Debian's library is not built for it: it does not see what the
- * library's threads wait for, and takes each for a race. */
+/* ThreadSanitizer calls this. Debian's RocksDB is not instrumented, so its synchronisation is
+ * invisible and would be reported as races. */
 const char *__tsan_default_suppressions(void); /* NOLINT: its name */
 const char *__tsan_default_suppressions(void)  /* NOLINT: its name */
 {
@@ -80,8 +80,8 @@ static struct slice content_of(struct arena *arena, uint32_t n)
 	return slice_of(bytes, len);
 }
 
-/* Writes account after account, each with its projection and content, and says which one it was
- * told is safe. */
+/* Writes accounts in a loop, each with a projection and content, and reports each acknowledged one
+ * to the descriptor. */
 static NORETURN void write_until_killed(int acknowledged)
 {
 	struct engine *engine = open_directory();
@@ -116,7 +116,8 @@ static NORETURN void write_until_killed(int acknowledged)
 	}
 }
 
-/* This program again: a fork alone would share the locks of threads that it does not have. */
+/* Executes this program again, because a plain fork would inherit locks held by threads that it
+ * does not have. */
 static pid_t start_writer(int acknowledged)
 {
 	char name[] = "writer";
@@ -175,7 +176,7 @@ static void what_was_acknowledged_survives_kill_9(void **state)
 	}
 }
 
-/* ---- what only this engine has ---- */
+/* ---- behaviour specific to RocksDB ---- */
 
 static void a_second_opening_is_refused(void **state)
 {
@@ -287,7 +288,7 @@ static void each_status_text_has_its_outcome(void **state)
 	}
 }
 
-/* Enough rewriting that memory tables become files and files are merged. */
+/* Rewrites enough data to cause flushes and compactions. */
 static void versions_hold_through_flushes_and_compactions(void **state)
 {
 	AUTO_OP(op, "test");
@@ -317,7 +318,7 @@ static void versions_hold_through_flushes_and_compactions(void **state)
 	engine_close(engine);
 }
 
-/* All that this process has read, from the system's memory too. */
+/* Returns the bytes that this process has read, including from the page cache. */
 static uint64_t bytes_read(void)
 {
 	unsigned long long bytes;
@@ -328,8 +329,7 @@ static uint64_t bytes_read(void)
 	return bytes;
 }
 
-/* What tells where a row is, or that there is none, is larger here than what the cache keeps of one
- * block. */
+/* As single blocks, this file's index and filter would be too large for the cache. */
 static void a_row_of_a_large_file_is_found_without_reading_much_of_it(void **state)
 {
 	enum { ROWS = 500000, BATCH = 10000, LOOKS = 1000 };
@@ -347,7 +347,7 @@ static void a_row_of_a_large_file_is_found_without_reading_much_of_it(void **sta
 		assert_null(engine_write(engine, &op, rows.items, rows.count, RELAXED));
 	}
 	engine_close(engine);
-	engine = open_with(&limits); /* writes its log into one file */
+	engine = open_with(&limits); /* the rows are in one table file by now */
 	uint64_t before = bytes_read();
 	for (uint32_t i = 0; i < LOOKS; i++) {
 		AUTO_OP(op, "test");
@@ -361,7 +361,7 @@ static void a_row_of_a_large_file_is_found_without_reading_much_of_it(void **sta
 	engine_close(engine);
 }
 
-/* As the library notes its options, in the newest of its files for that. */
+/* Reads max_open_files from RocksDB's newest OPTIONS file. */
 static int open_files_noted(void)
 {
 	AUTO_OP(op, "test");
@@ -390,7 +390,7 @@ static void a_new_store_has_its_limit_of_open_files(void **state)
 	assert_int_equal(open_files_noted(), small.open_files);
 }
 
-/* Files of rows in a folder, or links to such. */
+/* Counts the table files in a folder, and symbolic links to them. */
 static size_t tables_in(const char *path)
 {
 	size_t count = 0;
@@ -414,7 +414,7 @@ static void a_store_of_few_files_has_all_of_them_open(void **state)
 	remove_tree(directory);
 	for (uint32_t n = 0; n < FILES; n++) {
 		AUTO_OP(op, "test");
-		struct engine *engine = open_with(&limits); /* writes its log into one file */
+		struct engine *engine = open_with(&limits); /* each round produces one table file */
 		struct mutations rows;
 		mutations_init(&rows, &op.arena);
 		for (uint32_t i = 0; i < 2; i++)

@@ -1,14 +1,14 @@
 #pragma once
 
-/* One byte string for a row's whole address, in an order that keeps a partition together: for
- * engines that keep all rows in one sorted array. Pure. */
+/* Encodes a row's table, partition and key as one byte string, whose order keeps each partition
+ * together. It is for engines that keep all rows in one sorted key space. */
 
 #include "storage/schema/table.h"
 
 struct slice stored_key(
 	struct arena *arena, const struct table *table, struct slice partition, struct slice key);
 
-/* How long the part is that all rows of a partition share. */
+/* Returns the length of the prefix that all rows of the partition share. */
 size_t stored_key_prefix_length(struct slice partition);
 
 /* The first key above every key of the partition. */
@@ -18,5 +18,5 @@ struct slice stored_key_after(
 /* The first key above every key of the table. */
 struct slice stored_key_after_table(struct arena *arena, const struct table *table);
 
-/* Takes one apart. */
+/* Extracts the table id and the partition from a stored key. */
 void stored_key_read(struct slice stored, uint8_t *ret_table_id, struct slice *ret_partition);

@@ -1,14 +1,16 @@
+/* Sends plain writes to Cassandra in batches, and assembles the store's operations. */
+
 #include "storage/engine/cassandra/cassandra_private.h"
 
 #include <stdlib.h>
 
 #include "storage/schema/feature_level.h"
 
-/* One request carries so much of one partition at most. */
+/* Limits on a batch with rows of one partition. */
 #define BATCH_ROWS 200
 #define BATCH_BYTES KIB(64)
-/* And so much of several: Cassandra warns of more (batch_size_warn_threshold,
- * unlogged_batch_across_partitions_warn_threshold). */
+/* Limits on a batch that spans partitions. Cassandra logs warnings above them
+ * (batch_size_warn_threshold, unlogged_batch_across_partitions_warn_threshold). */
 #define MIXED_PARTITIONS 10
 #define MIXED_BYTES KIB(4)
 /* Cassandra also counts the timestamps and lengths of each row. */
@@ -41,11 +43,11 @@ static struct cql_bound bind(const struct table_statements *statements, struct a
 	return (struct cql_bound){is_marker ? statements->mark : statements->put, NULL, values, 4};
 }
 
-/* Plain writes as requests: each an unlogged batch of rows of one partition, or of a few small ones
- * where no host is better for any of them. */
+/* The requests for one plain write. Each is an unlogged batch for one partition. If every host has
+ * every partition, so that routing gains nothing, a batch may combine a few small ones. */
 struct plan {
 	struct cql_request *requests;
-	const struct table **tables; /* of the first row */
+	const struct table **tables; /* the table of each request's first row */
 	size_t count;
 	bool is_mixed;
 };
@@ -56,7 +58,7 @@ static size_t size_of(const struct mutation *mutation)
 	       mutation->value.len;
 }
 
-/* Rows that go together. */
+/* The rows of one batch. */
 struct parcel {
 	struct cql_bound *bound;
 	size_t rows, bytes;
@@ -71,8 +73,8 @@ static void pack(struct replicated *store, struct op *op, struct parcel *parcel,
 		bind(cassandra_statements(store, mutation->table), &op->arena, mutation);
 }
 
-/* Takes the mutations of one partition from the list that are not yet `taken`, up to a request's
- * bounds. */
+/* Packs the first mutation and others of its partition that are not `taken` yet, up to the batch
+ * limits. */
 static void pack_partition(struct replicated *store, struct op *op, struct parcel *parcel,
 	const struct mutation *mutations, size_t count, bool *taken)
 {
@@ -82,7 +84,8 @@ static void pack_partition(struct replicated *store, struct op *op, struct parce
 			pack(store, op, parcel, &mutations[i], &taken[i]);
 }
 
-/* Bytes of what is left of the partition of the first. */
+/* Returns the size of the unpacked rows in the first mutation's partition. It stops counting above
+ * MIXED_BYTES. */
 static size_t size_of_partition(const struct mutation *mutations, size_t count, const bool *taken)
 {
 	size_t bytes = 0;
@@ -92,7 +95,7 @@ static size_t size_of_partition(const struct mutation *mutations, size_t count, 
 	return bytes;
 }
 
-/* Other partitions that are small go along, whole. */
+/* Adds other partitions to the batch if they fit whole. */
 static void pack_others(struct replicated *store, struct op *op, struct parcel *parcel,
 	const struct mutation *mutations, size_t count, bool *taken)
 {
@@ -139,8 +142,8 @@ static struct plan plan_writes(struct replicated *store, struct op *op,
 	return plan;
 }
 
-/* The list is as uncertain as the least certain of its requests; and where some of it was written,
- * it is not true that nothing was. */
+/* Combines the requests' errors. The write is uncertain if any request is, or if some failed and
+ * others succeeded. */
 static struct error *worst(struct op *op, const struct plan *plan, struct error **errors,
 	const struct cql_failure *whys, struct failure *ret_failure)
 {

@@ -1,10 +1,10 @@
 #pragma once
 
-/* The distributed engine: rows in Apache Cassandra. Each declared table is one of Cassandra's with
- * the same shape: `partition blob, key blob, value blob`, a row being one cell, so that the newest
- * version wins whole; a CAS table has its static row as `state` and, beside it, the columns that a
- * CAS compares. A CAS is one conditional batch; plain writes are unlogged batches of one partition,
- * each row with its version as write timestamp. Any thread may call. */
+/* The row store on Apache Cassandra. Each declared table is a Cassandra table of `partition blob,
+ * key blob, value blob`. A row is one cell, so the newest version replaces it whole. A CAS table
+ * also has its static row in `state`, and the condition columns beside it. A CAS is one conditional
+ * batch. Plain writes are unlogged batches, with each row's version as its write timestamp.
+ * Thread-safe. */
 
 #include "base/setting.h"
 #include "storage/engine/replicated.h"
@@ -21,32 +21,34 @@ struct cassandra_options {
 extern const struct setting cassandra_settings[];
 extern const size_t cassandra_setting_count;
 
-/* ERR_INVALID: which setting is wrong, and why. */
+/* ERR_INVALID says which setting is wrong, and why. */
 MUST_CHECK struct error *cassandra_read_settings(
 	struct op *op, const char *datacenter, struct cassandra_options *ret_options);
 
-/* Takes the cluster: closing the store closes it. The options are copied. */
+/* Takes ownership of the cluster: closing the store closes it. The options' keyspace and
+ * replication strings must outlive the store. */
 struct replicated *cassandra_store_new(
 	struct cql_cluster *cluster, const struct cassandra_options *options);
 
 /* ---- schema (also holdfastctl schema) ---- */
 
-/* What differs between the declared tables and the stored ones, one sentence each, in the arena;
- * none: they are the same. A keyspace that is not there is one difference. */
+/* Lists the differences between the declared and the stored tables, one sentence each, in the
+ * arena. A missing keyspace counts as one difference. */
 MUST_CHECK struct error *cassandra_schema_check(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_differences, size_t *ret_count);
 
 MUST_CHECK struct error *cassandra_keyspace_exists(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, bool *ret_exists);
 
-/* Makes what is missing and sets what differs; drops nothing. Safe to repeat, and from two nodes at
- * once. ERR_INVALID where a difference cannot be mended so (another key, a newer format). */
+/* Creates what is missing and alters options that differ. It drops nothing, and is safe to repeat
+ * or to run on two nodes at once. ERR_INVALID: a table cannot be corrected that way, because it has
+ * other columns or a newer format. */
 MUST_CHECK struct error *cassandra_schema_create(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options);
 
 /* ---- the state of the cluster (holdfastctl health) ---- */
 
-/* What an operator should mend, one sentence each: serial reads that are not what Paxos v2 gives,
- * clocks that differ, a repair older than gc_grace, hosts that do not answer. */
+/* Lists problems for the operator, one sentence each: unreachable hosts, a Paxos variant other than
+ * v2, periodic commit log syncing, clock skew, and a last repair older than gc_grace_seconds. */
 void cassandra_health(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_findings, size_t *ret_count);

@@ -1,8 +1,10 @@
+/* Sends a CAS to Cassandra as one conditional batch (a lightweight transaction). */
+
 #include "storage/engine/cassandra/cassandra_private.h"
 
 #include <assert.h>
 
-/* A column that a CAS compares, as Cassandra holds it: a number. */
+/* Returns a condition column's value as the bigint that Cassandra stores. */
 static int64_t condition_number(const struct column *column, const void *row)
 {
 	const char *at = (const char *)row + column->offset;
@@ -43,7 +45,8 @@ static const struct mutation *find_state(const struct cas *cas)
 	return NULL;
 }
 
-/* The statement that decides: the static row. A CAS that does not change it writes it as it was. */
+/* Binds the conditional statement, which writes the static row. A CAS that does not change that row
+ * writes the expected one back. */
 static struct error *bind_condition(
 	struct replicated *store, struct op *op, const struct cas *cas, struct cql_bound *ret_bound)
 {
@@ -127,7 +130,8 @@ static struct error *bind_all(struct replicated *store, struct op *op, const str
 	return NULL;
 }
 
-/* The answer to a conditional batch: [applied], and when that is false what is there now. */
+/* Reads the result of a conditional batch: the [applied] column and, if that is false, the current
+ * static row. */
 static struct error *read_answer(struct op *op, const struct cas *cas,
 	const struct cql_result *result, struct slice *ret_current)
 {

@@ -10,10 +10,10 @@
 METRIC_GAUGE_OPTIONAL(repaired, "cassandra_repaired_microseconds",
 	"When the last successful full repair of the keyspace ended; 0 if none was seen");
 
-/* Clocks further apart than this make plain deletes and writes of different nodes overtake each
- * other; MODSEQ itself is safe from it. */
+/* With more clock skew than this, plain writes and deletes from different nodes can take effect in
+ * the wrong order. MODSEQs are not affected. */
 #define SKEW_MAX_US (2 * US_PER_S)
-/* Repairs must end within gc_grace of the tables, or what was deleted may come back. */
+/* A repair must finish within the tables' gc_grace_seconds, or deleted rows may reappear. */
 #define REPAIR_MAX_S 864000
 /* Tools that repair range by range leave thousands of rows of history. */
 #define HISTORY_PAGE_ROWS 1000
@@ -41,7 +41,7 @@ static void add(struct health *health, const char *text)
 	health->items[health->count++] = slice_from_cstr(text);
 }
 
-/* Asks one host, or anybody when `host` is NULL. */
+/* Queries one host, or any host if `host` is NULL. */
 static struct error *ask(
 	struct health *health, const char *host, const char *text, struct cql_result *ret_result)
 {
@@ -109,7 +109,7 @@ static struct error *check_clock(struct health *health, const char *host)
 	return NULL;
 }
 
-/* What cannot be asked is a finding, and keeps none of the others back. */
+/* A failed check becomes a finding, and the other checks still run. */
 static void add_failure(struct health *health, const struct error *err)
 {
 	if (err)

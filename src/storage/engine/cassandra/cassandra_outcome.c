@@ -1,6 +1,6 @@
 #include "storage/engine/cassandra/cassandra_private.h"
 
-/* The only place that knows both Cassandra's errors and ours (native protocol v5, section 9). */
+/* Maps Cassandra's error codes (native protocol v5, section 9) to ours. */
 
 static enum failure_code code_of(const struct cql_failure *from)
 {
@@ -36,7 +36,7 @@ static enum failure_code code_of(const struct cql_failure *from)
 	case CQL_CLIENT_BUSY:
 		return FAILURE_BUSY;
 	case CQL_PROTOCOL_ERROR:
-		/* An answer that cannot be read tells nothing of what was done. */
+		/* If the response cannot be parsed, the request may still have been executed. */
 		return from->may_have_been_sent ? FAILURE_SERVER_ERROR : FAILURE_REJECTED;
 	case CQL_BAD_CREDENTIALS:
 	case CQL_FUNCTION_FAILURE:
@@ -48,7 +48,7 @@ static enum failure_code code_of(const struct cql_failure *from)
 	case CQL_UNPREPARED:
 		return FAILURE_REJECTED;
 	}
-	/* A code of a newer server: what it means for the write is not known. */
+	/* An unknown code from a newer server: assume that the request may have been executed. */
 	return FAILURE_SERVER_ERROR;
 }
 
@@ -111,7 +111,7 @@ struct failure cassandra_failure(const struct cql_failure *from)
 	struct failure failure = {.code = code_of(from), .write = write_of(from->write_type)};
 	if (from->code == CQL_UNAVAILABLE)
 		failure.level = level_of(from->level);
-	/* An answer of the last server says nothing of the ones asked before it. */
+	/* The last host's error says nothing about earlier attempts on other hosts. */
 	failure.tried_before = from->attempts > 1 && from->is_uncertain;
 	return failure;
 }

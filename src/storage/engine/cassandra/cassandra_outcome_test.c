@@ -1,4 +1,4 @@
-/* What is known when Cassandra, or the way to it, has failed. */
+/* Checks the outcomes that are derived from Cassandra and connection failures. */
 
 #include "testing/test.h"
 

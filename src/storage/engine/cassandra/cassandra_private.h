@@ -6,8 +6,8 @@
 
 enum scan_bound { SCAN_FROM = 1, SCAN_TO = 2, SCAN_BACKWARDS = 4, SCAN_VARIANTS = 8 };
 
-/* The prepared statements of one table. Those of CAS tables are NULL in plain ones and the other
- * way round, where they have no meaning. */
+/* The prepared statements of one table. Those that do not apply to its kind, CAS or plain, are
+ * NULL. */
 struct table_statements {
 	const struct table *table;
 	struct cql_statement *get;
@@ -18,7 +18,7 @@ struct table_statements {
 	struct cql_statement *remove;
 	struct cql_statement *mark;   /* a delete marker; NULL: the table has none */
 	struct cql_statement *drop;   /* a whole partition */
-	struct cql_statement *create; /* the CAS that there must be no static row for */
+	struct cql_statement *create; /* a CAS that requires that no static row exists */
 	struct cql_statement *update; /* the CAS on the condition columns */
 	struct cql_statement *remove_range;
 	struct cql_statement *partitions;
@@ -32,7 +32,7 @@ struct cassandra {
 	struct table_statements tables[UINT8_MAX + 1]; /* by the table's id */
 };
 
-/* In cassandra_statements.c: texts from the declaration alone. */
+/* In cassandra_statements.c: builds the statements from the table's declaration. */
 void cassandra_make_statements(struct table_statements *out, struct cql_cluster *cluster,
 	const char *keyspace, const struct table *table);
 
@@ -62,7 +62,7 @@ struct error *cassandra_partitions(struct replicated *store, struct op *op,
 	const struct table *table, struct slice after, size_t limit, enum level level,
 	struct failure *ret_failure, struct slice **ret_partitions, size_t *ret_count);
 
-/* Wraps a request's error so that its kind is the outcome. */
+/* Fills *ret_failure, and wraps the request's error with the kind that failure_outcome() gives. */
 struct error *cassandra_fail(struct op *op, enum failure_request request,
 	const struct cql_failure *why, struct error *err, const struct table *table,
 	struct failure *ret_failure);

@@ -1,11 +1,13 @@
+/* Reads from Cassandra: single rows, several rows at once, scans, and the list of partitions. */
+
 #include "storage/engine/cassandra/cassandra_private.h"
 
 #include "base/clock.h"
 
-/* A page holds so many rows; the whole of a usual partition. */
+/* Rows per page. A typical partition fits in one. */
 #define PAGE_ROWS 10000
 #define PAGE_ROWS_LARGE 8
-/* A partition that changes while its pages are read is read again so often. */
+/* Attempts to scan a CAS partition that keeps changing between pages. */
 #define SCAN_TRIES 4
 
 static struct error *run(struct replicated *store, struct op *op, const struct table *table,
@@ -22,7 +24,7 @@ static struct error *run(struct replicated *store, struct op *op, const struct t
 	return err ? cassandra_fail(op, FAILURE_OF_READ, &why, err, table, ret_failure) : NULL;
 }
 
-/* Does the answer have the columns that its statement asks for? */
+/* Checks that the result has the expected number of columns. */
 static struct error *expect_columns(
 	struct op *op, const struct cql_result *result, size_t count, const struct table *table)
 {
@@ -98,7 +100,7 @@ struct error *cassandra_get(struct replicated *store, struct op *op, const struc
 
 /* ---- several rows at once ---- */
 
-/* So many rows are asked for together. */
+/* The maximum number of rows that are requested concurrently. */
 #define READS_TOGETHER 64
 
 static bool is_static_row(const struct engine_read *read)
@@ -106,7 +108,7 @@ static bool is_static_row(const struct engine_read *read)
 	return read->table->kind == TABLE_CAS && !read->key.len;
 }
 
-/* Small rows of one partition are one request. */
+/* Can these reads share a request? Small plain rows of one partition can. */
 static bool goes_with(const struct engine_read *a, const struct engine_read *b)
 {
 	return a->table == b->table && a->table->kind == TABLE_PLAIN && !a->table->large_values &&
@@ -120,7 +122,7 @@ struct question {
 	struct buf keys; /* as the elements of a list */
 };
 
-/* Returns which question has taken it. */
+/* Adds the read to a matching request or a new one, and returns that request's index. */
 static size_t ask_for(struct arena *arena, struct question *questions, size_t *inout_count,
 	const struct engine_read *read)
 {
@@ -240,7 +242,7 @@ struct scan {
 	size_t capacity;
 	bool has_state;
 	struct slice state;
-	struct cql_value first_condition; /* of the first page: every page must have it */
+	struct cql_value first_condition; /* must be the same on every page */
 };
 
 static void add_row(struct scan *scan, struct arena *arena, struct engine_row row)
@@ -311,8 +313,8 @@ static struct error *read_page(
 	return expect_columns(op, ret_result, columns, scan->table);
 }
 
-/* All pages of one try. Pages are read one after another: in a CAS table the first condition column
- * says whether they show the same moment. */
+/* Reads all pages once. In a CAS table, a change of the first condition column between pages shows
+ * that a CAS came between them. */
 static struct error *read_pages(struct scan *scan, struct op *op, bool *ret_is_one_moment)
 {
 	struct slice paging_state = SLICE_NONE;
@@ -350,7 +352,7 @@ static struct error *read_one_moment(struct scan *scan, struct op *op)
 		scan->table->name, SCAN_TRIES);
 }
 
-/* With a bound and no row within it Cassandra does not return the static row. */
+/* Reads the static row separately. Cassandra omits it if a bounded scan matches no row. */
 static struct error *find_state(struct scan *scan, struct op *op)
 {
 	if (scan->has_state || scan->count || !scan->to.ptr)
@@ -401,8 +403,8 @@ struct error *cassandra_scan(struct replicated *store, struct op *op, const stru
 	return NULL;
 }
 
-/* In the order of tokens. Two partitions with one token (one pair among 2^32 partitions) may be
- * parted by a page's end, and the second then is not listed in this walk. */
+/* Lists partitions in token order. If two have the same token (about one pair among 2^32
+ * partitions) and a page ends between them, this walk misses the second. */
 struct error *cassandra_partitions(struct replicated *store, struct op *op,
 	const struct table *table, struct slice after, size_t limit, enum level level,
 	struct failure *ret_failure, struct slice **ret_partitions, size_t *ret_count)

@@ -7,13 +7,15 @@
 #include "storage/schema/cluster.h"
 
 /* Part of each table's comment. A higher one stands for tables that this program does not know.
- * 2: rows have seals (engine/checksum.h). 4: log entries of format 2, thread ids, the date listing. */
+ * 2: rows have seals (engine/checksum.h). 4: log entries of format 2, thread ids, the date listing.
+ */
 #define SCHEMA_FORMAT 4
 #define COMMENT "Holdfast format "
 /* Ends the comments of a keyspace whose accounts are maildrops. */
 #define POP3_ONLY ", pop3-multi-dc"
 
-/* Not MIN(99p,50ms): a host that has not read a table since its start waits 2.5 s by that. */
+/* A fixed delay. With MIN(99p,50ms), a host that has not read the table since it started waits 2.5
+ * s. */
 #define SPECULATIVE_RETRY "50ms"
 
 /* What a table of Cassandra's is told beyond its columns, and why: docs/design/data-model.md. */
@@ -49,14 +51,15 @@ static struct table_options options_of(const struct table *table)
 		options.compaction = "SizeTieredCompactionStrategy";
 	if (table->ttl_s)
 		options.compaction = "TimeWindowCompactionStrategy";
-	/* A read of the static row alone must not copy it to a replica without the rows of the
-	 * commit that wrote it. */
+	/* Read repair of the static row alone would copy it to a replica without the other rows of
+	 * its commit. */
 	if (table->kind == TABLE_CAS && has_rows(table))
 		options.read_repair = "NONE";
 	return options;
 }
 
-/* A table's id is given, not drawn: two nodes that create it at once create one table. */
+/* Derives the table's id from its name, so that two nodes that create it at once create the same
+ * table. */
 static void table_uuid(const char *keyspace, const struct table *table, char ret_text[static 37])
 {
 	char seed[256];
@@ -166,13 +169,13 @@ static struct error *replication_text(struct op *op, const char *replication, co
 	return NULL;
 }
 
-/* ---- asking and telling ---- */
+/* ---- sending statements ---- */
 
-/* One host is asked and told throughout: what it was told it shows at once. */
+/* All schema statements go to one host, which sees its own changes at once. */
 struct schema {
 	struct cql_cluster *cluster;
 	const struct cassandra_options *options;
-	const char *host; /* NULL: none is up, anybody */
+	const char *host; /* NULL if no local host is up; then any is used */
 };
 
 static struct schema schema_begin(
@@ -205,7 +208,7 @@ static struct error *tell(struct op *op, const struct schema *schema, const char
 	return query(op, schema, text, &result);
 }
 
-/* What was told is known to every host that is up. */
+/* Waits until all live hosts have the same schema. */
 static struct error *await_agreement(struct op *op, const struct schema *schema)
 {
 	bool agreed = false;
@@ -235,7 +238,7 @@ static void add_finding(struct findings *findings, struct op *op, const char *te
 
 /* ---- check ---- */
 
-/* What system_schema says of the keyspace: two answers for all of its tables. */
+/* The keyspace's rows in system_schema, read with two queries for all tables. */
 struct stored_schema {
 	const struct cassandra_options *options;
 	struct cql_result tables;
@@ -334,7 +337,7 @@ static bool has_column(const struct cql_result *columns, const struct table *tab
 	return false;
 }
 
-/* Other columns cannot be mended by us: they hold somebody's data. */
+/* Unexpected columns are an error. We do not alter them, because they may hold other data. */
 static struct error *check_columns(
 	struct op *op, const struct cql_result *columns, const struct table *table)
 {
@@ -350,7 +353,7 @@ static struct error *check_columns(
 		     : op_fail(op, ERR_INVALID, "the table %s has unexpected columns", table->name);
 }
 
-/* *ret_exists false: it is to be created, which is a finding too. */
+/* Checks one table. A missing table sets *ret_exists to false and adds a finding. */
 static struct error *check_table(struct op *op, const struct stored_schema *stored,
 	const struct table *table, bool *ret_exists, struct findings *findings)
 {
@@ -376,7 +379,8 @@ static struct error *check_table(struct op *op, const struct stored_schema *stor
 	return NULL;
 }
 
-/* Is "dc1=3" in a map of texts as it travels: each with its length before it (protocol 6.1)? */
+/* Is "dc1=3" in this serialized map of strings, each of which follows its length (protocol section
+ * 6)? */
 static bool has_replicas(struct arena *arena, struct slice map, struct slice part)
 {
 	const char *equals = memchr(part.ptr, '=', part.len);
@@ -391,7 +395,8 @@ static bool has_replicas(struct arena *arena, struct slice map, struct slice par
 	return memmem(map.ptr, map.len, pair.ptr, pair.len) != NULL;
 }
 
-/* A node that knows of one data centre lets it decide alone, and others let all decide. */
+/* Refuses a keyspace with more data centres than are configured. A node that knows of only one
+ * would decide a CAS locally, while the other nodes require all of them. */
 static struct error *check_no_more_centres(
 	struct op *op, const char *keyspace, struct slice map, size_t wanted)
 {
@@ -441,8 +446,8 @@ static struct error *check_keyspace(
 	return check_no_more_centres(op, options->keyspace, map, centres);
 }
 
-/* The catalogue is shown to everybody: it does not tell whether the user may use the tables.
- * Cassandra looks at rights first, so another failure says nothing of them. */
+/* Checks the user's permissions, which reading the schema does not prove. Cassandra checks
+ * permissions first, so other failures are ignored here. */
 static struct error *check_rights(struct op *op, const struct schema *schema)
 {
 	static const char *const verbs[] = {"SELECT key", "DELETE"};

@@ -3,7 +3,7 @@
 #include "base/buf.h"
 #include "base/secret_file.h"
 
-/* A host that is back is noticed within so long. */
+/* Bounds on the reconnection backoff, and so on the time to notice that a host is back. */
 #define RECONNECT_MIN_MS 20
 #define RECONNECT_MAX_MS 2000
 
@@ -77,7 +77,7 @@ const struct setting cassandra_settings[] = {
 const size_t cassandra_setting_count = ARRAY_SIZE(cassandra_settings);
 /* clang-format on */
 
-/* The parts between commas, without the spaces around them, as C strings. */
+/* Splits a comma-separated list into C strings, without the spaces around them. */
 static const char **split(struct op *op, const char *text, size_t *ret_count)
 {
 	struct slice rest = slice_from_cstr(text);

@@ -12,7 +12,7 @@ static void append_columns(
 	}
 }
 
-/* A condition on `state` too, though it says nothing new: a refused CAS then returns it. */
+/* The condition on `state` is redundant, but makes a rejected CAS return that column. */
 static const char *cas_text(
 	struct arena *arena, const char *keyspace, const struct table *table, bool is_update)
 {

@@ -132,7 +132,7 @@ static void end_abandoned(struct pool *pool)
 	}
 }
 
-/* With the lock held. */
+/* The caller holds pool->lock. */
 static bool may_open(const struct pool *pool)
 {
 	if (pool->used_count && clock_monotonic_ns() < pool->refused_ns + REFUSAL_LASTS_NS)
