@@ -1,7 +1,7 @@
 #pragma once
 
-/* Immutable content by id. An id is its blob's own, never reused and not a hash; a SHA-256 beside
- * it tells damage. Any thread. */
+/* The interface of a content store, which keeps immutable blobs by id. An id belongs to one blob,
+ * is never reused and is not a hash. A SHA-256 stored with the blob detects damage. Thread-safe. */
 
 #include "base/digest.h"
 #include "storage/engine/engine.h"
@@ -16,7 +16,7 @@ struct blob_part {
 	uint64_t offset;
 	uint64_t length; /* UINT64_MAX: to the end */
 
-	/* Answers, in the operation's arena. */
+	/* Results, in the operation's arena. */
 	struct error *err;
 	struct slice bytes;
 };
@@ -27,19 +27,19 @@ struct blob_ops {
 		struct slice content, struct slice sha256, struct mutations *staged);
 	struct error *(*read)(struct blob_store *store, struct op *op, struct blob_id id,
 		uint64_t offset, uint64_t length, struct slice *ret_bytes);
-	/* NULL: one after another. */
+	/* Optional. Without it, the parts are read one by one. */
 	void (*read_many)(
 		struct blob_store *store, struct op *op, struct blob_part *parts, size_t count);
 	/* NULL where `ahead_max` is 0. */
 	struct error *(*read_ahead)(
 		struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count);
 	struct error *(*remove)(struct blob_store *store, struct op *op, struct blob_id id);
-	/* NULL: one after another. */
+	/* Optional. Without it, the blobs are removed one by one. */
 	struct error *(*remove_many)(
 		struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count);
 	struct error *(*list)(struct blob_store *store, struct op *op, struct slice after,
 		size_t limit, struct blob_id **ret_ids, size_t *ret_count);
-	/* NULL: nothing is ever left over. */
+	/* NULL if an interrupted put leaves nothing behind. */
 	struct error *(*clean_up)(
 		struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed);
 	void (*close)(struct blob_store *store);
@@ -47,11 +47,12 @@ struct blob_ops {
 
 struct blob_store {
 	const struct blob_ops *ops;
-	/* Its puts wait for something else than the engine: rows may be written meanwhile. */
+	/* Puts go somewhere other than the engine, so rows can be written at the same time. */
 	bool is_apart;
-	/* New content up to so many bytes is to stand among the rows of its message; 0: none. */
+	/* New content up to this size is stored inline, in its message's partition. 0 disables
+	 * that. */
 	uint64_t inline_max;
-	/* Content up to so many bytes may be read ahead; 0: none. */
+	/* Content up to this size may be read ahead. 0 disables that. */
 	uint64_t ahead_max;
 	/* Set on the outermost store if other installations can reach the same objects; borrowed.
 	 */
@@ -60,8 +61,8 @@ struct blob_store {
 	struct blob_store *encrypter;
 };
 
-/* An id tells where its content is, so that neither a message's rows nor a setting need to say it:
- * of version 8 among the rows of the message of the same id, else in the store of content. */
+/* The id says where the content is, so no row or setting has to. A version 8 UUID means inline, in
+ * the partition of the message with the same id. Any other means the content store. */
 static inline bool blob_is_inline(struct blob_id id)
 {
 	return uuid_version(id.uuid) == 8;
@@ -72,14 +73,14 @@ static inline struct blob_id blob_new_inline_id(void)
 	return (struct blob_id){uuid_v8()};
 }
 
-/* An id for new content of so many bytes. */
+/* Returns an id for new content of this size. */
 static inline struct blob_id blob_new_id(const struct blob_store *store, uint64_t size)
 {
 	bool is_small = store->inline_max && size <= store->inline_max;
 	return is_small ? blob_new_inline_id() : (struct blob_id){uuid_v7()};
 }
 
-/* When it was put: the first 48 bits of the id are milliseconds (RFC 9562 5.7). */
+/* Returns when the id was made, from its first 48 bits, which are milliseconds (RFC 9562 5.7). */
 static inline uint64_t blob_put_us(struct blob_id id)
 {
 	uint64_t ms = 0;
@@ -93,17 +94,18 @@ static inline bool blob_is_apart(const struct blob_store *store, struct blob_id 
 	return store->is_apart && !blob_is_inline(id);
 }
 
-/* Stores content. With `staged` small content may be added to it and becomes durable with the
- * write that carries it; else it is durable when NULL is returned.
- * ERR_UNAVAILABLE: nothing was written. ERR_UNCERTAIN: something may be there: reclaim finds it. */
+/* Stores content. If `staged` is given, a store may add small content to it instead; that becomes
+ * durable when the caller writes those mutations. Otherwise it is durable on success.
+ * ERR_UNAVAILABLE: nothing was written. ERR_UNCERTAIN: some or all of it may be stored, and must be
+ * left to garbage collection. */
 MUST_CHECK static inline struct error *blob_put(struct blob_store *store, struct op *op,
 	struct blob_id id, struct slice content, struct slice sha256, struct mutations *staged)
 {
 	return store->ops->put(store, op, id, content, sha256, staged);
 }
 
-/* `length` bytes from `offset`, clamped to the blob. ERR_NOT_FOUND; ERR_CORRUPT when a blob read
- * whole does not have its checksum. */
+/* Reads `length` bytes from `offset`, clamped to the blob. Returns ERR_NOT_FOUND if it is missing,
+ * and ERR_CORRUPT if a blob that is read whole fails its checksum. */
 MUST_CHECK static inline struct error *blob_read(struct blob_store *store, struct op *op,
 	struct blob_id id, uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
@@ -127,22 +129,22 @@ static inline void blob_read_many(
 #define BLOB_AHEAD_MAX 128
 #define BLOB_AHEAD_LARGEST 16
 
-/* Gets at the same time what is about to be read one by one. What is missing or damaged is told to
- * whoever reads it. */
+/* Prefetches blobs that are about to be read one by one. A missing or damaged blob is not an error
+ * here; the later read reports it. */
 MUST_CHECK static inline struct error *blob_read_ahead(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
 	return store->ops->read_ahead ? store->ops->read_ahead(store, op, ids, count) : NULL;
 }
 
-/* Removing what is not there is no error. */
+/* Removing a missing blob succeeds. */
 MUST_CHECK static inline struct error *blob_remove(
 	struct blob_store *store, struct op *op, struct blob_id id)
 {
 	return store->ops->remove(store, op, id);
 }
 
-/* After an error some may be gone. */
+/* After an error, some of the blobs may have been removed. */
 MUST_CHECK static inline struct error *blob_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
@@ -153,7 +155,7 @@ MUST_CHECK static inline struct error *blob_remove_many(
 	return NULL;
 }
 
-/* Ids in an order of the store's own, after `after` (16 bytes, or empty): for audits. */
+/* Lists ids in the store's own order, starting after `after` (16 bytes, or empty). For audits. */
 MUST_CHECK static inline struct error *blob_list(struct blob_store *store, struct op *op,
 	struct slice after, size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {
@@ -186,7 +188,7 @@ static inline void blob_store_close(struct blob_store *store)
 /* Content in the engine's own `blob` table (on RocksDB: in its blob files). */
 struct blob_store *blob_engine_new(struct engine *engine);
 
-/* Content as files under `folder`, made if missing: two levels of 256 folders. What would leave
- * less than `min_free` bytes on the disk is refused. */
+/* Stores content as files under `folder`, which is created if missing, in two levels of 256
+ * folders. A put that would leave less than `min_free` bytes on the disk is refused. */
 MUST_CHECK struct error *blob_file_open(
 	struct op *op, const char *folder, uint64_t min_free, struct blob_store **ret_store);

@@ -47,8 +47,8 @@ static struct error *by_size_remove(struct blob_store *store, struct op *op, str
 	return blob_remove(is_file ? self(store)->files : self(store)->rows, op, id);
 }
 
-/* First the rows, then the files. Where a file has gone since the page that it ended, some rows are
- * listed again: none is left out. */
+/* Lists the engine's blobs, then the files. If the file that ended the previous page has been
+ * removed, the listing returns to the engine's blobs, so some are repeated. */
 static struct error *by_size_list(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {

@@ -36,7 +36,7 @@ static bool find(struct blob_store *store, struct op *op, struct blob_part *part
 	return is_found;
 }
 
-/* What is read from memory is not compared any more: it is now. */
+/* Cache hits are not verified, so content is verified before it is cached. */
 static bool has_checksum(struct slice content, struct slice sha256)
 {
 	uint8_t digest[SHA256_SIZE];
@@ -48,17 +48,18 @@ static struct error *cache_put(struct blob_store *store, struct op *op, struct b
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
 	TRY(blob_put(self(store)->below, op, id, content, sha256, staged));
-	/* What was only staged may never be committed: then nobody asks for it. */
+	/* Staged content may never be committed. Caching it is harmless, because nothing then
+	 * refers to it. */
 	if (content.len <= BLOB_CACHE_ENTRY_MAX && has_checksum(content, sha256))
 		byte_cache_put(self(store)->kept, id.uuid, content);
 	return NULL;
 }
 
-/* A little more than an entry may hold: content that ends within it was read whole. */
+/* One byte more than an entry holds, so a shorter result proves that the content was read whole. */
 #define PROBE (BLOB_CACHE_ENTRY_MAX + 1)
 
-/* A part near the start is read with all that stands before and behind it: who asks for one part of
- * a mail asks for the next. */
+/* A read near the start is widened to a full cache entry, because a client that fetches one part of
+ * a message usually fetches the next. */
 static bool is_near_the_start(const struct blob_part *part)
 {
 	return part->offset < PROBE && part->length <= PROBE - part->offset;
@@ -198,7 +199,8 @@ struct blob_store *blob_cache_new(struct blob_store *below, uint64_t max_bytes)
 					     .inline_max = below->inline_max},
 		.below = below,
 		.kept = byte_cache_new(max_bytes, BLOB_CACHE_ENTRY_MAX, &cache_bytes)};
-	/* An eighth of it at a time: it is to be there still when it is read. */
+	/* Read ahead at most an eighth of the cache at once, so that it is not evicted before it is
+	 * used. */
 	cache->store.ahead_max = MIN_OF(BLOB_CACHE_ENTRY_MAX, max_bytes / 8 / BLOB_AHEAD_LARGEST);
 	return &cache->store;
 }

@@ -6,7 +6,7 @@
 #include "testing/blob_contract.h"
 #include "testing/engine_memory.h"
 
-/* A store that counts what it is asked for, over one in the memory engine. */
+/* A store that counts reads, on top of the memory engine. */
 struct counting {
 	struct blob_store store;
 	struct blob_store *below;
@@ -73,7 +73,7 @@ static struct blob_store *cached(struct op *op)
 	return blob_cache_new(&counting_new()->store, MIB(8));
 }
 
-/* So small that nearly everything is dropped at once. */
+/* This cache is so small that it keeps almost nothing. */
 static struct blob_store *hardly_cached(struct op *op)
 {
 	return blob_cache_new(&counting_new()->store, KIB(8));
@@ -201,7 +201,8 @@ static void the_least_used_makes_room(void **state)
 		struct slice bytes;
 		assert_null(blob_read(w->blobs, &w->op, ids[i], 0, 1, &bytes));
 	}
-	/* 16 MiB hold 163 of them, and reading them all in turn drops each before its turn. */
+	/* The cache holds 163 of them, so reading all in order evicts each before it is needed
+	 * again. */
 	assert_true(w->counting->reads - before > COUNT - 164);
 }
 
@@ -226,7 +227,7 @@ struct shared {
 	struct blob_id ids[SHARED];
 };
 
-/* Each content is its own id, many times over. */
+/* Each blob's content is its id, repeated. */
 static void *read_at_random(void *argument)
 {
 	struct shared *shared = argument;

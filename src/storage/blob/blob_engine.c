@@ -1,3 +1,6 @@
+/* Stores content in the engine's `blob` table, as chunks and an info row with the size and
+ * checksum. */
+
 #include "storage/blob/blob.h"
 
 #include <stdlib.h>
@@ -46,8 +49,8 @@ static void add_rows(struct op *op, struct blob_id id, struct slice content, str
 		row_encode_in(arena, &blob_info_row, &info), now_us);
 }
 
-/* Where rows go over a network, all of a large one at once would wait for each other past their
- * deadlines. */
+/* Writes to a remote engine about BYTES_AT_ONCE at a time. Sent all at once, the chunks of a large
+ * blob would queue past their deadlines. */
 static struct error *write_rows(struct op *op, struct engine *engine, const struct mutations *rows)
 {
 	size_t step =
@@ -207,8 +210,9 @@ static struct error *engine_blob_read(struct blob_store *store, struct op *op, s
 	return NULL;
 }
 
-/* Every chunk that is there. A put whose outcome was uncertain may have left chunks without the
- * info row, and rows that no read sees yet: what is certain to have been sent is deleted unseen. */
+/* Deletes the chunks without relying on the info row, which an uncertain put may not have written.
+ * It deletes every number up to the last visible chunk, and always chunk 0, because an uncertain
+ * put may also have left rows that no read sees yet. */
 static struct error *delete_chunks(
 	struct op *op, struct engine *engine, struct slice partition, uint64_t now_us)
 {
@@ -236,7 +240,7 @@ static struct error *engine_blob_remove(struct blob_store *store, struct op *op,
 	uint64_t now_us = clock_realtime_us();
 	struct mutations rows;
 	TRY(delete_chunks(op, engine_of(store), partition, now_us));
-	/* The info row goes last: as long as it is there, removing can be done again. */
+	/* The info row goes last, so that an interrupted removal can be found and repeated. */
 	mutations_init(&rows, arena);
 	mutations_delete(&rows, &blob_table, partition, key_kind_row(arena, BLOB_INFO), now_us);
 	return engine_write(engine_of(store), op, rows.items, rows.count, DURABLE);

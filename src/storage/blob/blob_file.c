@@ -20,9 +20,9 @@ HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 	"content files cannot be read; check the disk and the permissions of the data directory");
 
-/* One file a blob, in two levels of 256 folders by its last two bytes (the first ones are the time,
- * and would put all of a day together). A file is written under another name, synced, renamed, and
- * its folder synced: it is there whole or not at all. */
+/* Stores each blob in a file, in two levels of 256 folders named by the id's last two bytes. The
+ * first bytes are a timestamp, and would not spread the files. A file is written under a temporary
+ * name, synced and renamed, and then its folder is synced, so it is either complete or absent. */
 
 static const struct slice magic = SLICE_INIT("holdblob");
 #define TEMPORARY ".new"
@@ -32,11 +32,11 @@ struct blob_file {
 	struct blob_store store;
 	char *folder;
 	uint64_t min_free;
-	_Atomic uint64_t under_way; /* bytes that are being written */
-	uint64_t next_clean_up_us;  /* whoever removes content is one thread */
-	unsigned cleaned;           /* folders, in the round that is under way */
-	/* By the last byte of an id, and by the last two: this process has seen the folder's entry
-	 * on the disk. */
+	_Atomic uint64_t under_way; /* bytes of puts in progress */
+	uint64_t next_clean_up_us;  /* unlocked: only one thread cleans up */
+	unsigned cleaned;           /* folders finished in the current cleanup */
+	/* Whether this process has synced each folder's directory entry: 256 for the first level,
+	 * then 65,536 for the second. */
 	atomic_bool is_synced[256 + 65536];
 };
 
@@ -76,8 +76,8 @@ static struct error *sync_folder(struct op *op, const char *path)
 	return NULL;
 }
 
-/* Makes both levels. Each entry is synced in its parent by everybody who cannot know that another
- * has done it. */
+/* Creates both levels of folders. A folder that exists may not be durable yet, so its parent is
+ * synced unless this process has done so before. */
 static struct error *make_folders(struct op *op, struct blob_store *store, struct blob_id id)
 {
 	const char *first =
@@ -114,7 +114,8 @@ static bool write_all(int file, struct slice bytes)
 	return true;
 }
 
-/* Rows need room as well: content alone is of no use, and could not even be left to reclaim. */
+/* Leaves `min_free` bytes for the engine. Content is useless without its rows, and even garbage
+ * collection needs to write one. */
 static struct error *refuse_when_full(struct op *op, const struct blob_file *files, uint64_t size)
 {
 	struct statvfs disk;
@@ -152,7 +153,8 @@ static struct error *file_put(struct blob_store *store, struct op *op, struct bl
 {
 	(void)staged;
 	struct blob_file *files = (struct blob_file *)store;
-	/* Whoever came first has his room. */
+	/* Count the other puts in progress too, so that they do not all claim the same free
+	 * space. */
 	uint64_t size = atomic_fetch_add(&files->under_way, content.len) + content.len;
 	struct error *err = refuse_when_full(op, files, size);
 	if (!err) {
@@ -309,8 +311,9 @@ static size_t clean_folder(struct op *op, const char *path, uint64_t before_us)
 	return removed;
 }
 
-/* What a put that was killed has left: looked for once in the time after which it may go, for as
- * long as the caller has time, and then further. */
+/* Removes the temporary files of interrupted puts. A new pass starts only once `before_us` has
+ * reached the end of the previous one. A pass stops at the operation's deadline, and the next call
+ * resumes it. */
 static struct error *file_clean_up(
 	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
 {

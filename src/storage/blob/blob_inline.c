@@ -47,8 +47,8 @@ static struct error *inline_put(struct blob_store *store, struct op *op, struct 
 	return engine_write(self(store)->engine, op, rows.items, rows.count, DURABLE);
 }
 
-/* Content never changes, so a row that is found is right at any level; that there is none is only
- * believed at one that sees all. */
+/* Content never changes, so a row that a relaxed read finds is correct. Its absence must be
+ * confirmed by a normal read. */
 static struct error *find_row(struct blob_store *store, struct op *op, struct blob_id id,
 	bool *ret_found, struct engine_row *ret_row)
 {
@@ -141,8 +141,8 @@ static struct error *inline_remove(struct blob_store *store, struct op *op, stru
 	return inline_remove_many(store, op, &id, 1);
 }
 
-/* Those among the rows: messages whose id says so. The rest of a page that brings more of them than
- * are wanted is read again. */
+/* Lists inline content: the message partitions that have an inline id. If a page has more than fit,
+ * the next call reads the rest again. */
 static struct error *list_rows(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id *ids, size_t *ret_count)
 {
@@ -166,7 +166,7 @@ static struct error *list_rows(struct blob_store *store, struct op *op, struct s
 	return NULL;
 }
 
-/* First those among the rows, then those below. */
+/* Lists the inline blobs first, then those in the store below. */
 static struct error *inline_list(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {

@@ -1,4 +1,4 @@
-/* Small content among the rows of its message, the rest in a store below. */
+/* Tests that small content is stored inline, and the rest in the store below. */
 
 #include "testing/test.h"
 
@@ -15,7 +15,7 @@
 #define LIMIT 4096
 
 static struct engine *rows;
-static struct engine *elsewhere; /* what the store below is in */
+static struct engine *elsewhere; /* the engine of the store below */
 
 static struct blob_store *over(struct engine *engine)
 {
@@ -165,7 +165,7 @@ static void what_was_stored_with_another_limit_is_read_and_removed(void **state)
 	assert_int_equal(partitions_in(w, rows, &message_table), 0);
 }
 
-/* The rest of a message's partition is none of its business. */
+/* Messages without inline content share the table, and must not be listed. */
 static void other_messages_are_not_listed(void **state)
 {
 	struct world *w = *state;

@@ -18,9 +18,9 @@ HEALTH_SIGNAL(versioned, HEALTH_STORAGE, 1,
 #define MARKERS "installation/"
 #define MARKERS_MAX 1000
 
-/* A blob is an object "PREFIXxx/ID", where xx is the last byte of the id (the first ones are the
- * time: all of an hour would be neighbours, and a store divides its work by neighbourhood). Its
- * SHA-256 is the object's user metadata "sha256". */
+/* A blob is the object "PREFIXxx/ID", where xx is the id's last byte. That spreads the load,
+ * because S3 partitions by key prefix and an id starts with a timestamp. The SHA-256 is in the user
+ * metadata "sha256". */
 
 struct blob_s3 {
 	struct blob_store store;
@@ -83,7 +83,7 @@ static struct error *s3_blob_put(struct blob_store *store, struct op *op, struct
 		return NULL;
 	err = op_wrap(op, err, "store content %s", uuid_text(&op->arena, id.uuid));
 	if (err->kind == ERR_EXISTS)
-		error_reclassify(err, ERR_CORRUPT); /* an id is never used again */
+		error_reclassify(err, ERR_CORRUPT); /* ids are never reused */
 	return err;
 }
 
@@ -100,7 +100,8 @@ static struct error *check_whole(
 	return NULL;
 }
 
-/* Whoever gets less than was asked for takes it for all, whatever size the store has told. */
+/* A short read from offset 0 counts as whole, whatever size the store reported, because the caller
+ * will treat it as whole. */
 static bool is_whole(const struct s3_get *get)
 {
 	return !get->offset && (get->bytes.len == get->size || get->bytes.len < get->length);
@@ -116,7 +117,8 @@ static void s3_blob_read_many(
 			.length = parts[i].length};
 	s3_get_many(op, self(store)->s3, gets, count);
 	for (size_t i = 0; i < count; i++) {
-		/* An empty object has no range, and the refusal of one has no checksum. */
+		/* A range request for an empty object is refused without its checksum, so repeat it
+		 * without a range. */
 		if (!gets[i].err && !gets[i].offset && !gets[i].bytes.len && gets[i].length &&
 			gets[i].size == UINT64_MAX) {
 			gets[i].length = UINT64_MAX;
@@ -157,7 +159,7 @@ static struct error *s3_blob_remove_many(
 	return s3_remove_many(op, self(store)->s3, keys, count);
 }
 
-/* Objects that are not named as blobs are somebody else's. */
+/* Objects whose names are not blob names are not ours, and are skipped. */
 static struct error *s3_blob_list(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {
@@ -208,7 +210,8 @@ static const struct blob_ops s3_ops = {
 	.close = s3_blob_close,
 };
 
-/* Keys are signed as they stand: a prefix keeps to what nobody writes in two ways. */
+/* Keys are signed without escaping, so a prefix may use only characters that have one URL
+ * encoding. */
 static struct error *check_prefix(struct op *op, struct slice prefix)
 {
 	for (size_t i = 0; i < prefix.len; i++) {

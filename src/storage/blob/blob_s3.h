@@ -13,16 +13,17 @@ struct blob_s3_config {
 	struct engine *rows;    /* verifies objects without checksum metadata; NULL: none */
 };
 
-/* What the settings say. */
+/* The configured settings. */
 extern struct blob_s3_config blob_s3_config;
 extern const struct setting blob_s3_settings[];
 extern const size_t blob_s3_setting_count;
 
-/* Nothing is sent yet. ERR_INVALID: the configuration cannot be used. */
+/* Sends no request yet. ERR_INVALID: the configuration cannot be used. */
 MUST_CHECK struct error *blob_s3_open(
 	struct op *op, const struct blob_s3_config *config, struct blob_store **ret_store);
 
-/* Asks the store whether the bucket can be used. ERR_DENIED, ERR_NOT_FOUND: it says that not. */
+/* Checks that the bucket is usable. ERR_DENIED and ERR_NOT_FOUND are definite refusals by the
+ * store. */
 MUST_CHECK struct error *blob_s3_check(struct op *op, struct blob_store *store);
 
 /* Raises or clears the health finding about a versioned bucket. One thread at a time. */

@@ -1,5 +1,5 @@
-/* The suite of all blob stores, and what is S3's own, on a gateway that tests/engines starts. It is
- * told of by HOLDFAST_S3_ENDPOINT, _BUCKET, _ACCESS_KEY and _SECRET_FILE. */
+/* Runs the common blob store suite and the S3 tests against a gateway that tests/engines starts.
+ * HOLDFAST_S3_ENDPOINT, _BUCKET, _ACCESS_KEY and _SECRET_FILE describe it. */
 
 #include "testing/test.h"
 
@@ -105,7 +105,7 @@ static void a_bucket_that_is_not_there_is_not_found(void **state)
 	struct error *err = blob_s3_check(&w->op, blobs);
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
-	/* A whole bucket that is missing says nothing about one blob. */
+	/* A missing bucket must not be reported as a missing blob. */
 	struct slice bytes;
 	err = blob_read(blobs, &w->op, (struct blob_id){uuid_v7()}, 0, UINT64_MAX, &bytes);
 	assert_non_null(err);

@@ -7,8 +7,8 @@
 #include "storage/blob/seal.h"
 #include "base/byte_cache.h"
 
-/* A part is read in two steps, the header first. So much is read at first: for most content it
- * holds all there is, or at least the whole header. */
+/* A partial read fetches the header first, with a read of this size. That usually covers the whole
+ * content, or at least the header. */
 #define FIRST_READ KIB(64)
 #define KEY_FILE_MAX KIB(64)
 #define HEADER_CACHE_BYTES MIB(1)
@@ -46,7 +46,8 @@ static struct error *sealed_put(struct blob_store *store, struct op *op, struct 
 	return blob_put(self(store)->below, op, id, sealed, slice_of(digest, SHA256_SIZE), staged);
 }
 
-/* Content that was stored before there were keys. */
+/* With keys, unencrypted content is refused unless accept_plain allows it. It may have been stored
+ * before there were keys. */
 static struct error *check_plain(struct op *op, const struct blob_sealed *sealed, struct blob_id id)
 {
 	if (!sealed->keys.count || sealed->accept_plain)
@@ -83,7 +84,7 @@ static bool is_sealed(struct op *op, const struct blob_sealed *sealed, struct sl
 						       (!missing || start.len >= FIRST_READ)));
 }
 
-/* Opens what was read whole from below. */
+/* Unseals and verifies content that was read whole. */
 static struct error *open_whole(struct op *op, const struct blob_sealed *sealed, struct blob_id id,
 	struct slice bytes, struct slice *ret_content)
 {
@@ -184,7 +185,7 @@ static struct error *sealed_read(struct blob_store *store, struct op *op, struct
 	return open_whole(op, self(store), id, bytes, ret_bytes);
 }
 
-/* Whole contents at once, parts one after another. */
+/* Reads whole blobs concurrently, and parts one by one. */
 static void sealed_read_many(
 	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
 {

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Content compressed and encrypted on its way to another store, whichever that is. */
+/* A layer over any content store that compresses and encrypts content. seal.h has the format. */
 
 #include "storage/blob/blob.h"
 
@@ -9,12 +9,12 @@ enum blob_compression { BLOB_PLAIN, BLOB_ZSTD };
 struct blob_sealed_config {
 	int compression;      /* enum blob_compression, for new content */
 	const char *key_file; /* NULL: content is not encrypted */
-	bool accept_plain;    /* with keys: content that is not encrypted is served too */
+	bool accept_plain;    /* with keys, also serve unencrypted content */
 };
 
 extern struct blob_sealed_config blob_sealed_config;
 
-/* Does the configuration ask for anything? */
+/* Returns true if compression or encryption is configured. */
 bool blob_sealed_is_wanted(const struct blob_sealed_config *config);
 
 /* ERR_INVALID: the keys cannot be used. */

@@ -30,7 +30,7 @@ static struct blob_store *in_files(struct op *op)
 	return blobs;
 }
 
-#define LARGE 200 /* some of what the contract puts, and not all */
+#define LARGE 200 /* the contract suite has blobs on both sides of this */
 
 static struct blob_store *by_size(struct op *op)
 {
@@ -66,7 +66,7 @@ static void then_content_is(struct op *op, struct blob_store *blobs, struct blob
 	assert_true(slice_equal(bytes, slice_range(expected, offset, offset ? offset + 5 : 100)));
 }
 
-/* Sealing may be turned on for a store that has content: what is there stays as it is. */
+/* Encryption can be turned on for a store that already has plain content. */
 static void plain_content_is_read_where_it_is_accepted(void **state)
 {
 	struct op op;
@@ -101,7 +101,7 @@ static void plain_content_is_read_where_it_is_accepted(void **state)
 	op_done(&op);
 }
 
-/* That there is none is believed of a read that sees all. */
+/* Only a normal read may conclude that content is missing. */
 static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 {
 	(void)state;
@@ -118,7 +118,8 @@ static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 	engine_close(rows);
 }
 
-/* Over a network it goes in parts: what one of them has left is not "nothing". */
+/* A remote engine gets large content in several writes. If a later one fails, the error must not
+ * claim that nothing was written. */
 static void a_part_of_a_large_content_is_not_nothing(void **state)
 {
 	(void)state;
@@ -189,7 +190,7 @@ int fsync(int file) /* NOLINT: the name of its argument */
 	return (int)syscall(SYS_fsync, file);
 }
 
-/* Else a power cut may take all of them at once. */
+/* Otherwise a power cut could lose all content files at once. */
 static void the_folder_of_all_files_is_durable(void **state)
 {
 	(void)state;

@@ -16,7 +16,7 @@ METRIC_GAUGE(
 
 #define SUMS_CACHE_BYTES MIB(2)
 
-/* No content is as large: a part that reaches beyond goes to the end. */
+/* Larger than any content, so a read that extends past this means "to the end". */
 #define BEYOND (UINT64_C(1) << 48)
 
 struct blob_verified {
@@ -45,7 +45,8 @@ static struct slice sums_of(struct op *op, struct slice blocks)
 	return buf_as_slice(&sums);
 }
 
-/* What cannot be written now is made again by the next who reads a part. */
+/* Writes the block checksums of large content. A failure is only logged, because the next partial
+ * read rebuilds them. */
 static void write_sums(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, uint64_t version)
 {
@@ -67,7 +68,8 @@ static void write_sums(struct blob_store *store, struct op *op, struct blob_id i
 static struct error *verified_put(struct blob_store *store, struct op *op, struct blob_id id,
 	struct slice content, struct slice sha256, struct mutations *staged)
 {
-	/* Content that is only staged may never be stored: then nobody would remove its row. */
+	/* Large content is not staged. If the staged write never happened, nothing would remove its
+	 * checksum row. */
 	TRY(blob_put(self(store)->below, op, id, content, sha256,
 		content.len < BLOB_BLOCKS_FROM ? staged : NULL));
 	write_sums(store, op, id, content, clock_realtime_us());
@@ -107,7 +109,7 @@ static struct error *find_sums(
 	return NULL;
 }
 
-/* Are these the blocks that were asked for, and all of them? */
+/* Do the blocks that were read have the expected length and checksums? */
 static bool fits(struct op *op, struct slice row, const struct blob_part *wide)
 {
 	struct message_blocks blocks;
@@ -120,8 +122,8 @@ static bool fits(struct op *op, struct slice row, const struct blob_part *wide)
 					 sums.len));
 }
 
-/* Only the part stays in memory. The row's version is from before the content was seen: what is
- * removed later stays away. */
+/* Reads the whole content to serve a part. Of large content, only the part stays in memory. The
+ * checksum row gets a version from before the read, so that it loses to a later removal. */
 static struct error *take_of_whole(
 	struct blob_store *store, struct op *op, bool renews_sums, struct blob_part *part)
 {

@@ -1,14 +1,16 @@
 #pragma once
 
-/* A store compares what is read whole with its SHA-256. This verifies reads of a part as well:
- * small content is read whole, and large content has a checksum for each block, in a row that is
- * made anew of the whole where it is missing or wrong (decision 54). */
+/* A layer that verifies partial reads, since a store checks the SHA-256 only of content that is
+ * read whole. Small content is simply read whole. Large content has a row with a checksum for each
+ * block, which is rebuilt from the whole content if it is missing or wrong. See
+ * docs/design/data-model.md#content. */
 
 #include "storage/blob/blob.h"
 
 #define BLOB_BLOCK KIB(64)
-/* Content of this size and more has checksums of its blocks. */
+/* Content of at least this size has block checksums. */
 #define BLOB_BLOCKS_FROM KIB(256)
 
-/* Owns `below`. An operation that `bypasses_cache` gets what that says. */
+/* Takes ownership of `below`. With op->bypasses_cache, reads go straight to `below`, without block
+ * verification. */
 struct blob_store *blob_verified_new(struct blob_store *below, struct engine *engine);

@@ -49,7 +49,7 @@ static int tear_down(void **state)
 static void put(struct world *w, struct blob_store *store, struct slice bytes)
 {
 	assert_null(blob_put(store, &w->op, w->id, bytes, slice_of(w->sha256, SHA256_SIZE), NULL));
-	clock_sleep_ns(NS_PER_MS); /* the next has a later version */
+	clock_sleep_ns(NS_PER_MS); /* so that the next write has a higher version */
 }
 
 static void given_content(struct world *w, struct blob_store *store, size_t size)
@@ -109,7 +109,7 @@ static void what_is_cut_off_is_not_taken_for_the_end(void **state)
 	then_is_refused(w, 7 * BLOB_BLOCK);
 }
 
-/* Who read all of it would meet the damage. */
+/* Damages one block. Reads of other blocks succeed only if they do not read the whole content. */
 static void then_parts_are_read_alone(struct world *w)
 {
 	when_altered(w, 7 * BLOB_BLOCK);

@@ -10,12 +10,12 @@
 #define FRAME_BYTES KIB(64) /* the least that a read of a part has to open */
 #define FRAME_BYTES_MAX MIB(16)
 #define CONTENT_MAX (UINT64_C(4) << 30)
-#define RESERVE_MAX MIB(64) /* before a frame has shown that it is there */
+#define RESERVE_MAX MIB(64) /* allocation limit before any frame is verified */
 #define TAG_BYTES 16
 #define NONCE_BYTES 12
 #define COMPRESSION_LEVEL 3
 
-/* No mail begins so. The last byte is the version. */
+/* No message starts with these bytes. The last one is the format's version. */
 static const struct slice magic = SLICE_INIT("\x89HFSEAL\x01");
 #define FIXED_BYTES (8 + 1 + SEAL_KEY_ID_BYTES + 4 + 8 + SHA256_SIZE + 4)
 
@@ -86,8 +86,8 @@ struct error *seal_keys_parse(struct op *op, struct slice text, struct seal_keys
 
 struct cipher {
 	EVP_CIPHER_CTX *context;
-	uint8_t key[SEAL_KEY_BYTES]; /* of this content */
-	struct slice header;         /* as far as it does not depend on the frames */
+	uint8_t key[SEAL_KEY_BYTES]; /* derived for this blob */
+	struct slice header;         /* its fixed part, without the frame lengths */
 };
 
 static void cipher_done(struct cipher *cipher)
@@ -118,7 +118,7 @@ static void nonce_of(uint32_t frame, uint8_t *ret_nonce)
 		ret_nonce[NONCE_BYTES - 1 - i] = (uint8_t)(frame >> (8 * i));
 }
 
-/* Appends the text and its tag, which covers the header too. */
+/* Appends the ciphertext and its tag, which also authenticates the fixed header. */
 static struct error *encrypt(
 	struct op *op, struct cipher *cipher, uint32_t frame, struct slice plain, struct buf *out)
 {
@@ -173,7 +173,7 @@ static struct error *decrypt(struct op *op, struct cipher *cipher, uint32_t fram
 	return NULL;
 }
 
-/* What does not become smaller stays as it is: its length tells. */
+/* A frame that does not shrink is stored uncompressed. The reader recognises that by its length. */
 static struct slice compress_frame(struct op *op, ZSTD_CCtx *packer, struct slice plain)
 {
 	size_t room = ZSTD_compressBound(plain.len);
@@ -252,7 +252,7 @@ struct error *seal(struct op *op, const struct seal_keys *keys, bool compress, s
 	struct cipher cipher = {.header = fixed_header(op, key, content, sha256, count)};
 	struct error *err = key ? cipher_init(op, key, id, &cipher) : NULL;
 	struct buf sealed = buf_in(&op->arena);
-	/* The lengths are filled in as the frames come. */
+	/* add_frame() fills in the frame lengths. */
 	size_t start = FIXED_BYTES + (size_t)count * 4;
 	buf_reserve(&sealed, start + content.len + (size_t)count * TAG_BYTES);
 	memset(sealed.ptr, 0, start);

@@ -1,10 +1,12 @@
 #pragma once
 
-/* How sealed content looks: a header, then frames of the content, each compressed and encrypted by
- * itself, so that a part can be read without the rest. Pure but for the libraries; any thread.
+/* The format of sealed content, which means compressed, encrypted or both. A header is followed by
+ * frames, each compressed and encrypted separately, so that a part can be read without the rest.
+ * The functions do no I/O and are thread-safe.
  *
- * Each content has a key of its own, made from the key in the file, its id and its checksum. So no
- * nonce is ever used twice, and content that is sealed again becomes the same bytes. */
+ * Each blob has its own key, derived from the key in the key file, the blob's id and its header,
+ * which includes its checksum. So different content never shares a key and nonce, and sealing the
+ * same content again in the same way gives the same bytes. */
 
 #include "base/digest.h"
 #include "base/op.h"
@@ -15,53 +17,54 @@
 #define SEAL_KEY_ID_BYTES 16
 
 struct seal_key {
-	uint8_t id[SEAL_KEY_ID_BYTES]; /* its name, filled up with NULs */
+	uint8_t id[SEAL_KEY_ID_BYTES]; /* the key's name, padded with NULs */
 	uint8_t bytes[SEAL_KEY_BYTES];
 };
 
-/* The first one seals; all of them open. */
+/* The first key encrypts new content. All of them can decrypt. */
 struct seal_keys {
 	struct seal_key *items;
 	size_t count;
 };
 
-/* Lines of "name key", the key as 64 hexadecimal digits; blank lines and # comments are skipped. In
- * the arena. ERR_INVALID: a line is not so, a name stands twice, or there is none. */
+/* Parses lines of "name key", where the key is 64 hexadecimal digits, into the arena. Blank lines
+ * and # comments are skipped. ERR_INVALID: a line is malformed, a name is repeated, or there is no
+ * key. */
 MUST_CHECK struct error *seal_keys_parse(
 	struct op *op, struct slice text, struct seal_keys *ret_keys);
 
-/* Without keys it is compressed only. */
+/* Seals content. Without keys it is not encrypted. */
 MUST_CHECK struct error *seal(struct op *op, const struct seal_keys *keys, bool compress,
 	struct blob_id id, struct slice content, struct slice sha256, struct slice *ret_sealed);
 
 struct seal_header {
-	struct slice bytes; /* all of it */
+	struct slice bytes; /* the whole header */
 	bool is_encrypted;
 	struct slice key_id;
-	uint32_t frame_bytes; /* of content in each frame but the last */
+	uint32_t frame_bytes; /* content bytes in each frame but the last */
 	uint32_t frame_count;
 	uint64_t size; /* of the content */
 	struct slice sha256;
-	struct slice lengths; /* of the frames as stored: 4 bytes each */
+	struct slice lengths; /* the stored length of each frame, 4 bytes each */
 };
 
-/* Do these bytes, 8 at least, begin sealed content? */
+/* Do these bytes start with the magic of sealed content? It is 8 bytes long. */
 bool seal_is_there(struct slice bytes);
 
-/* Reads the header at the start of `bytes`. *ret_missing: so many more bytes are needed; 0: it was
- * read. ERR_CORRUPT. */
+/* Parses the header at the start of `bytes`. If *ret_missing is not 0, call again with at least
+ * that many more bytes. ERR_CORRUPT: the header is invalid. */
 MUST_CHECK struct error *seal_read_header(
 	struct op *op, struct slice bytes, struct seal_header *ret_header, size_t *ret_missing);
 
 /* Frames that hold `length` bytes from `offset`, which must be within the content. */
 struct seal_span {
 	uint32_t first, count;
-	uint64_t from, to; /* where they stand in the sealed bytes */
+	uint64_t from, to; /* their byte range in the sealed content */
 };
 struct seal_span seal_span_of(const struct seal_header *header, uint64_t offset, uint64_t length);
 
-/* The content of those frames. ERR_CORRUPT: they are damaged, or were never sealed with this key.
- * ERR_UNAVAILABLE: the key is none of ours. */
+/* Decrypts and decompresses the span's frames. ERR_CORRUPT: they are damaged, or were sealed with
+ * another key of the same name. ERR_UNAVAILABLE: the named key is not in `keys`. */
 MUST_CHECK struct error *seal_open(struct op *op, const struct seal_keys *keys, struct blob_id id,
 	const struct seal_header *header, const struct seal_span *span, struct slice frames,
 	struct slice *ret_content);

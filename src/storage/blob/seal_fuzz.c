@@ -19,7 +19,8 @@ static void open_some(struct op *op, const struct seal_keys *keys, struct slice 
 		assert(content.len >= header.size - from);
 }
 
-/* The first byte: whether the rest is taken for keys, for sealed content, or sealed. */
+/* The first byte chooses whether the rest is parsed as keys, opened as sealed content, or
+ * sealed. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (!size)

@@ -109,7 +109,7 @@ static void sealing_again_gives_the_same_bytes(void **state)
 	struct world *w = *state;
 	struct slice bytes = sealed(w, &w->keys, true, text(w, 1000));
 	assert_true(slice_equal(sealed(w, &w->keys, true, text(w, 1000)), bytes));
-	/* Other content of the same length, and the same content elsewhere, share nothing. */
+	/* The same content under another id gives different ciphertext. */
 	struct slice other = sealed(w, &w->keys, false, text(w, 1001));
 	w->id.uuid = uuid_v7();
 	struct slice moved = sealed(w, &w->keys, false, text(w, 1001));
@@ -151,7 +151,8 @@ static void one_changed_byte_never_gives_other_content(void **state)
 			struct slice again = SLICE("");
 			((char *)bytes.ptr)[i] ^= 0x10;
 			struct error *err = opened(w, keys, w->id, bytes, &again);
-			/* Without a key, its name stands there for nothing. */
+			/* In unencrypted content, the key's name is unused, so a change there is
+			 * harmless. */
 			assert_true(err || (how == 2 && slice_equal(again, content)));
 			((char *)bytes.ptr)[i] ^= 0x10;
 		}

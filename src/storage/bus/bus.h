@@ -1,9 +1,11 @@
 #pragma once
 
-/* Says that an account has changed, on this node and on others. What it says is a hint and no more:
- * it may be lost, come twice, late, or out of order. Whoever is told looks at the truth, and
- * whoever must not miss anything has another way to find it. There are two ways to be told: all
- * nodes that watch an account are, and of all nodes in a work group one is. Any thread may call. */
+/* The bus carries change notifications for accounts, within a node and between nodes. A
+ * notification may be lost, duplicated, late or out of order. So a receiver reads the store for the
+ * actual change, and one that must not miss anything needs another way to find it.
+ *
+ * There are two kinds of delivery: to every node that watches the account, and to one node of each
+ * work group. Thread-safe. */
 
 #include "base/op.h"
 #include "storage/schema/ids.h"
@@ -15,30 +17,31 @@ struct bus_notification {
 	uint64_t modseq; /* 0: not known */
 };
 
-/* Names a hint that a work group was given, until its work is done. */
+/* Identifies a notification that was delivered to a work group, for bus_done(). */
 struct bus_work {
 	uint64_t tag;
 	uint32_t generation;
 	uint32_t group;
 };
 
-/* What the bus calls, from a thread of its own: quick, and without waiting for anything. */
+/* Callbacks that run in the bus's own thread. They must be quick and must not block. */
 struct bus_watcher {
-	/* Another node changed an account that this one watches, or may have: hints of others come
-	 * too. */
+	/* Another node has, or may have, changed an account. It can also be called for accounts
+	 * that this node does not watch. */
 	void (*changed)(void *context, const struct bus_notification *hint);
-	/* Hints may have been lost: every watched account wants a look. */
+	/* Notifications may have been lost, so every watched account must be polled. */
 	void (*missed)(void *context);
 	void *context;
 };
 
 struct bus_worker {
-	const char *group; /* a static text: small letters */
-	/* The hint is this node's, its own ones among them. It says bus_done once the effect is
-	 * durable; that may be from within. If it never does, another node is given the hint when
-	 * this one has gone, or the same one again. */
+	const char *group; /* a static string of lower-case letters */
+	/* Delivers a notification to this node, which may also be its sender. The worker calls
+	 * bus_done once the effect is durable, possibly within this callback. Without that, the
+	 * notification is redelivered after this node stops or disconnects. The PostgreSQL bus
+	 * calls `missed` instead. */
 	void (*take)(void *context, const struct bus_notification *hint, struct bus_work work);
-	/* Hints of the group may have been lost. */
+	/* Notifications for the group may have been lost. */
 	void (*missed)(void *context);
 	void *context;
 };
@@ -48,12 +51,12 @@ struct bus_worker {
 struct bus_status {
 	const char *kind;
 	bool is_connected;
-	bool is_live;         /* what this node says to itself comes back in time */
-	uint64_t for_ms;      /* is_connected has been as it is for so long */
-	const char *where;    /* which broker, or the one tried last; NULL: none */
-	const char *trouble;  /* why it is not connected; NULL: nothing is wrong */
-	uint64_t waiting;     /* hints not yet given to the broker */
-	uint64_t unconfirmed; /* and those that it has not confirmed */
+	bool is_live;         /* this node's pings to itself return in time */
+	uint64_t for_ms;      /* time since is_connected last changed */
+	const char *where;    /* the current or last tried broker, or NULL */
+	const char *trouble;  /* why it is not connected, or NULL */
+	uint64_t waiting;     /* notifications not yet sent to the broker */
+	uint64_t unconfirmed; /* sent, but not yet confirmed */
 };
 
 struct bus_ops {
@@ -75,39 +78,39 @@ struct bus {
 	struct bus_watcher follower;
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
-	bool reaches_others; /* nodes of other processes */
+	bool reaches_others; /* it connects nodes in different processes */
 	bool is_stopped;
 };
 
-/* Before bus_start. Contexts are borrowed until bus_close has returned. */
+/* Call these before bus_start. The contexts must stay valid until bus_close returns. */
 void bus_set_watcher(struct bus *bus, struct bus_watcher watcher);
 void bus_set_follower(struct bus *bus, struct bus_watcher follower);
 void bus_join(struct bus *bus, struct bus_worker worker);
 
-/* Never fails: a broker that cannot be reached now is tried again. Once it is, `missed` is called.
- */
+/* Never fails. If the broker is unreachable, the bus keeps trying, and calls `missed` once it
+ * connects. */
 void bus_start(struct bus *bus);
 
-/* Never waits and never fails. What there is no room for is dropped and counted; hints of one
- * account that still wait become one. */
+/* Never blocks or fails. If the queue is full, the notification is dropped and counted. Queued
+ * notifications for the same account are merged. */
 void bus_publish(struct bus *bus, const struct bus_notification *hint);
 
-/* Each watch is ended by one unwatch. If hints may have been lost until the bus knew of the
- * interest, `changed` is called for the account, with MODSEQ 0. */
+/* Each bus_watch needs one bus_unwatch. If notifications may have been lost before the subscription
+ * took effect, `changed` is called for the account with MODSEQ 0. */
 void bus_watch(struct bus *bus, struct account_id account);
 void bus_unwatch(struct bus *bus, struct account_id account);
 
 void bus_done(struct bus *bus, struct bus_work work);
 
-/* False: hints do not arrive now, so that polling must do alone. */
+/* Returns false while notifications are not arriving, so that only polling finds changes. */
 bool bus_is_live(struct bus *bus);
 
-/* Texts are in the arena. */
+/* The strings are in the arena. */
 void bus_get_status(struct bus *bus, struct arena *arena, struct bus_status *ret_status);
 
-/* Sends what waits if that is quick, and calls nobody any more. All other functions may still be
- * called, and do nothing. NULL is fine. */
+/* Briefly tries to send the queued notifications, and then makes no more callbacks. The other
+ * functions may still be called, and do nothing. Accepts NULL. */
 void bus_stop(struct bus *bus);
 
-/* Stops and frees. NULL is fine. */
+/* Stops and frees the bus. Accepts NULL. */
 void bus_close(struct bus *bus);

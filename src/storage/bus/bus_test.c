@@ -60,7 +60,7 @@ static void what_does_not_fit_is_dropped_and_known_as_a_gap(void **state)
 	put(&outbox, 2, 1);
 	assert_false(outbox_take_gap(&outbox));
 	put(&outbox, 3, 1);
-	put(&outbox, 2, 2); /* fits: it waits already */
+	put(&outbox, 2, 2); /* fits, because it replaces a queued one */
 	assert_true(outbox_take_gap(&outbox));
 	assert_false(outbox_take_gap(&outbox));
 	assert_int_equal(outbox_take(&outbox, entries, 8), 2);
@@ -152,7 +152,7 @@ static size_t heard_of(const struct bus_faults *faults)
 		struct bus_status status;
 		struct arena arena;
 		arena_init(&arena);
-		do /* each by itself, so that none is merged with another */
+		do /* wait, so that it is not merged with the next */
 			bus_get_status(speaker, &arena, &status);
 		while (status.waiting);
 		arena_done(&arena);

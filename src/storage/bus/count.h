@@ -1,15 +1,15 @@
 #pragma once
 
-/* What all kinds of bus count. For them only. */
+/* The events that every bus implementation counts in its metrics. Private to bus/. */
 
 #include "storage/bus/bus.h"
 
 enum bus_event {
-	BUS_PUBLISHED, /* given to the broker */
+	BUS_PUBLISHED, /* sent to the broker */
 	BUS_CONFIRMED,
 	BUS_REFUSED,  /* by the broker */
 	BUS_RETURNED, /* nobody listens */
-	BUS_DROPPED,  /* there was no room */
+	BUS_DROPPED,  /* the queue was full, or the send failed */
 	BUS_RECEIVED,
 	BUS_MALFORMED,
 	BUS_CONNECTED,

@@ -7,7 +7,7 @@
 #include "storage/bus/outbox.h"
 #include "storage/bus/slots.h"
 
-/* Work that one node has at the same time. */
+/* The maximum number of unacknowledged notifications per node and group. */
 #define WORK_MAX 1000
 #define GROUP_WAITING_MAX 100000
 #define ROUND 64
@@ -17,11 +17,11 @@ struct local_work {
 	struct bus_work name;
 };
 
-/* A work group: what waits until one of its nodes has room. */
+/* A work group's notifications wait here until one of its nodes has room. */
 struct local_group {
 	const char *name;
 	struct outbox waiting;
-	size_t turn; /* so that all nodes have some */
+	size_t turn; /* round-robin position among its nodes */
 	struct local_group *next;
 };
 
@@ -38,13 +38,13 @@ struct local_bus {
 };
 
 struct local_hub {
-	struct mutex lock; /* of what follows, and of the nodes' work */
+	struct mutex lock; /* guards the fields below, and the nodes' work */
 	struct condition wake;
 	struct condition called; /* `busy` has changed */
 	struct local_bus *nodes;
-	size_t references; /* of nodes, those that have stopped among them */
+	size_t references; /* nodes not yet freed, including stopped ones */
 	struct local_group *groups;
-	const struct local_bus *busy; /* its functions are being called */
+	const struct local_bus *busy; /* the node whose callback is running */
 	uint64_t last_id, last_tag;
 	struct outbox outbox;
 	bool is_running, is_stopping, is_renewed;
@@ -72,7 +72,7 @@ static void renew(struct local_hub *hub)
 	condition_signal(&hub->wake);
 }
 
-/* ---- The thread: under the lock, but for calls ---- */
+/* ---- The thread. It holds hub->lock, except during callbacks. ---- */
 
 static void begin_call(struct local_hub *hub, const struct local_bus *node)
 {
@@ -93,8 +93,8 @@ static bool must_tell(const struct local_bus *node, const struct outbox_entry *e
 	       slots_is_watched(&node->slots, entry->hint.account);
 }
 
-/* Nodes that come or go while one is called only change whom it reaches; the list is begun again
- * by ids, which only grow towards its front. */
+/* The list may change while the lock is released for a callback, so the walk restarts after each.
+ * Ids descend along the list, so `below` skips the nodes that were already called. */
 static void tell_watchers(struct local_hub *hub, const struct outbox_entry *entry)
 {
 	uint64_t below = UINT64_MAX;
@@ -121,7 +121,7 @@ static struct local_bus *find_member(
 		for (size_t i = 0; node->is_started && i < node->bus.worker_count; i++) {
 			if (node->groups[i] != group || node->work_count[i] >= WORK_MAX)
 				continue;
-			/* The one whose turn it is, or the first. */
+			/* Choose the node whose turn it is, or else the first. */
 			if (!found || seen == group->turn) {
 				found = node;
 				*ret_worker = i;
@@ -236,7 +236,7 @@ static void local_publish(struct bus *bus, const struct bus_notification *hint)
 	struct local_hub *hub = node->hub;
 	const struct outbox_entry entry = {.hint = *hint, .origin = node->id};
 	AUTO_LOCK(&hub->lock);
-	/* A node that is alone says nothing. */
+	/* A single node without work groups has no receiver. */
 	if (hub->references == 1 && !hub->groups)
 		return;
 	bus_count(BUS_PUBLISHED, 1);
@@ -299,7 +299,7 @@ static void free_hub(struct local_hub *hub)
 	free(hub);
 }
 
-/* What the node has not done, others do. */
+/* Requeues the node's unacknowledged work for other nodes. */
 static void give_back(struct local_bus *node)
 {
 	for (size_t i = 0; i < node->bus.worker_count && node->is_started; i++)

@@ -1,18 +1,18 @@
 #pragma once
 
-/* How a hint travels. Pure. */
+/* The wire format of a change notification. */
 
 #include "storage/bus/bus.h"
 
 enum notification_kind {
 	NOTIFICATION_CHANGED = 1, /* an account has changed */
-	NOTIFICATION_GAP = 2,     /* hints were dropped before they were sent */
-	NOTIFICATION_PING = 3,    /* a node to itself */
+	NOTIFICATION_GAP = 2,     /* notifications were dropped before they were sent */
+	NOTIFICATION_PING = 3,    /* a liveness check */
 };
 
 struct notification_message {
 	enum notification_kind kind;
-	uint64_t origin; /* drawn at random by each node at its start */
+	uint64_t origin; /* a random id that each node chooses at startup */
 	struct bus_notification hint;
 };
 
@@ -21,5 +21,5 @@ struct notification_message {
 void notification_format(
 	const struct notification_message *message, char ret_bytes[static NOTIFICATION_BYTES]);
 
-/* False: it is none, or of a later program. */
+/* Returns false if the bytes are malformed, or in a newer release's format. */
 bool notification_parse(struct slice bytes, struct notification_message *ret_message);

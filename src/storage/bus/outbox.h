@@ -1,8 +1,8 @@
 #pragma once
 
-/* Hints that wait to be sent, in order, at most one of an account: a newer one takes the place of
- * the one that waits. Bounded: what does not fit is dropped, counted, and remembered as a gap. Any
- * thread. */
+/* A bounded, thread-safe queue of notifications to send. It holds at most one per account: a newer
+ * one replaces the queued one. A notification that does not fit is dropped, counted, and remembered
+ * as a gap. */
 
 #include "base/hash_map.h"
 #include "base/sync.h"
@@ -10,11 +10,11 @@
 
 struct outbox_entry {
 	struct bus_notification hint;
-	uint64_t origin; /* the sender's name for itself, as it likes */
+	uint64_t origin; /* identifies the sender; opaque to the outbox */
 };
 
 struct outbox {
-	struct mutex lock;       /* of what follows */
+	struct mutex lock;       /* guards the fields below */
 	struct hash_map waiting; /* account -> struct waiting_entry */
 	struct waiting_entry *first, **end;
 	size_t most;
@@ -24,16 +24,16 @@ struct outbox {
 void outbox_init(struct outbox *outbox, size_t most);
 void outbox_done(struct outbox *outbox);
 
-/* True when it was empty before: whoever sends may be asleep. */
+/* Returns true if the queue was empty, in which case the caller must wake the sender. */
 bool outbox_put(struct outbox *outbox, const struct outbox_entry *entry);
 
-/* Takes up to `most` of the oldest; returns how many. */
+/* Removes the oldest entries, up to the limit, and returns their number. */
 size_t outbox_take(struct outbox *outbox, struct outbox_entry *ret_entries, size_t most);
 
 size_t outbox_count(struct outbox *outbox);
 
-/* Something was lost after it was taken. */
+/* Records that a notification was lost after it left the queue. */
 void outbox_note_gap(struct outbox *outbox);
 
-/* Was something dropped since the last time that this was asked? */
+/* Returns whether any notification was dropped since the last call. */
 bool outbox_take_gap(struct outbox *outbox);

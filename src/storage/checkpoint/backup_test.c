@@ -134,7 +134,7 @@ static void a_second_backup_copies_what_is_new(void **state)
 	when_taken(w, 3, 3);
 	when_taken(w, 3, 0);
 	given_file(in(w, w->data, "rows/4.sst"), "four");
-	/* Bytes that are there already are not kept twice, whatever they are called. */
+	/* Identical content is stored once, whatever its name. */
 	given_file(in(w, w->data, "rows/5.sst"), "one");
 	when_taken(w, 5, 1);
 	then_faults_are(w, 0, 0);
@@ -178,12 +178,12 @@ static void damage_is_found_and_never_restored(void **state)
 	then_faults_are(w, 1, 0);
 	const char *target = scratch_path(&w->op.arena);
 	assert_int_equal(restore(w, NULL, target)->kind, ERR_CORRUPT);
-	/* Nobody takes what is there for a data directory. */
+	/* The server will not accept the partial restore as a data directory. */
 	then_file_holds(in(w, target, "FORMAT"), "a restore into this directory did not finish\n");
 	assert_int_equal(unlink(object_of(w, "one")), 0);
 	then_faults_are(w, 1, 1);
 	assert_int_equal(restore(w, NULL, scratch_path(&w->op.arena))->kind, ERR_CORRUPT);
-	/* All is read and written again. */
+	/* A full backup copies everything again. */
 	struct backup_manifest manifest;
 	assert_null(take(w, true, NULL, &manifest));
 	assert_int_equal(manifest.copied_files, 3);
@@ -204,7 +204,8 @@ static void a_list_that_is_damaged_anywhere_is_not_read(void **state)
 	fclose(file);
 	assert_null(manifest_parse(&w->op, slice_of(text, len), &manifest));
 	assert_int_equal(manifest.count, 3);
-	/* The last line's counts of what was copied are told, and decide nothing. */
+	/* The last line is left alone: its counts of copied files are informational, and not
+	 * hashed. */
 	const char *end = strstr(text, "{\"files\"");
 	for (size_t i = 0; text + i < end; i++) {
 		text[i] ^= 1;
@@ -221,7 +222,7 @@ static void a_list_that_is_damaged_anywhere_is_not_read(void **state)
 	assert_int_equal(fwrite(text, 1, len, file), len);
 	fclose(file);
 	then_faults_are(w, 1, 0);
-	/* The next one trusts none of it. */
+	/* The next backup copies everything again. */
 	when_taken(w, 3, 3);
 }
 
@@ -269,7 +270,7 @@ static void what_was_cut_off_is_no_backup(void **state)
 	when_taken(w, 3, 3);
 	given_file(in(w, w->data, "rows/4.sst"), "four");
 	given_file(in(w, w->data, "rows/5.sst"), "five");
-	/* After each step on the way, and before the list is written. */
+	/* Interrupt the backup at each step, and just before its manifest is written. */
 	for (unsigned steps = 0; steps < 6; steps++) {
 		unsigned left = steps;
 		const struct file_watch watch = {stop_after, deny, &left};
@@ -281,7 +282,7 @@ static void what_was_cut_off_is_no_backup(void **state)
 		assert_null(backup_folder_open(&w->op, w->backups, BACKUP_WRITES, &w->folder));
 	}
 	then_faults_are(w, 0, 0);
-	/* What one left behind half-written is not taken for the bytes that it is named by. */
+	/* A half-written object from an interrupted backup is not trusted. */
 	given_file(object_of(w, "four"), "fxxr");
 	when_taken(w, 5, 2);
 	then_faults_are(w, 0, 0);
@@ -408,7 +409,7 @@ static void checkpoints_are_few_and_a_restart_drops_them(void **state)
 		taken++;
 	assert_int_equal(err->kind, ERR_EXISTS);
 	assert_int_equal(taken, 8);
-	/* As after a kill: nobody dropped them. */
+	/* As after a kill, the checkpoints were not dropped. */
 	struct checkpoints *again = open_points(w, engine);
 	assert_int_equal(access(point.folder, F_OK), -1);
 	assert_null(checkpoints_take(&w->op, again, &point));

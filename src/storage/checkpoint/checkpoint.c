@@ -13,16 +13,16 @@
 #include "base/sync.h"
 
 #define CHECKPOINTS_MAX 8
-/* Whoever copies renews it far more often, and may be stopped for a while. */
+/* A checkpoint's lease. A backup renews it far more often, so it survives a pause. */
 #define HELD_NS (600 * NS_PER_S)
 
-/* One removal, where a store takes its time. */
+/* How long a checkpoint waits for a round of content removal, which a slow store can prolong. */
 #define REMOVAL_NS (60 * NS_PER_S)
 
 struct held {
-	struct checkpoint point; /* without the texts of an arena */
+	struct checkpoint point; /* without the strings, which are built per call */
 	uint64_t until_ns;
-	bool is_ready; /* it has been made */
+	bool is_ready; /* the snapshot is complete */
 };
 
 struct checkpoints {
@@ -73,7 +73,7 @@ void checkpoints_close(struct checkpoints *points)
 	free(points);
 }
 
-/* With the lock held, as the next ones. */
+/* The caller of this function and the next two holds points->lock. */
 static struct held *find(struct checkpoints *points, struct uuid id)
 {
 	for (size_t i = 0; i < points->count; i++)
@@ -89,7 +89,7 @@ static void forget(struct checkpoints *points, struct uuid id)
 		*held = points->held[--points->count];
 }
 
-/* Takes out one whose time has passed; false when there is none. */
+/* Removes one expired checkpoint from the list. Returns false if there is none. */
 static bool take_expired(struct checkpoints *points, struct uuid *ret_id)
 {
 	for (size_t i = 0; i < points->count; i++) {
@@ -142,7 +142,8 @@ static struct checkpoint tell(
 	return point;
 }
 
-/* From here on no content is removed: a round that does leaves off, and is waited for. */
+/* Adds an entry, which blocks new rounds of content removal. A running round sees it and stops
+ * early, and this waits for that. */
 static struct error *reserve(struct op *op, struct checkpoints *points, struct uuid *ret_id)
 {
 	AUTO_LOCK(&points->lock);
@@ -161,7 +162,7 @@ static struct error *reserve(struct op *op, struct checkpoints *points, struct u
 		"content is being removed and its store does not respond; try again later");
 }
 
-/* The ledger first: what it knows of must not be younger than the rows. */
+/* Copies the files first, because the ledger must not be newer than the rows. */
 static struct error *make(struct op *op, struct checkpoints *points, const char *folder)
 {
 	const char *parent = arena_printf(&op->arena, "%s/" CHECKPOINTS_FOLDER, points->data);

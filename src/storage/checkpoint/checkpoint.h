@@ -1,8 +1,8 @@
 #pragma once
 
-/* Checkpoints: the data of a running server as it was at one moment, under the data directory, for
- * whoever copies it elsewhere. Each is held for a while and has to be renewed; meanwhile no content
- * is removed. A restart drops all of them. Any thread. */
+/* A checkpoint is a snapshot of a running server's data, kept under the data directory for a backup
+ * to copy. It expires unless it is renewed. While any is held, no content is removed. A restart
+ * drops them all. Thread-safe. */
 
 #include "storage/engine/engine.h"
 
@@ -14,15 +14,15 @@ struct checkpoints;
 struct checkpoints_options {
 	struct engine *engine; /* borrowed */
 	const char *data;      /* the data directory */
-	const char *rows;      /* what the engine's folder is called in it */
-	/* Files that are copied before the rows are taken; what is not there is left out.
-	 * NULL-ended. */
+	const char *rows;      /* the name of the engine's folder in it */
+	/* A NULL-terminated list of files to copy before the rows' snapshot. Missing ones are
+	 * skipped. */
 	const char *const *files;
-	const char *content; /* the folder of content in it; NULL: content is not in files */
+	const char *content; /* the content folder in it; NULL: content is not in files */
 	const char *content_store;
 };
 
-/* Borrows the texts. Removes what an earlier process has left. */
+/* Borrows the options' strings. Removes the checkpoints of an earlier process. */
 MUST_CHECK struct error *checkpoints_open(
 	struct op *op, const struct checkpoints_options *options, struct checkpoints **ret_points);
 void checkpoints_close(struct checkpoints *points);
@@ -30,19 +30,19 @@ void checkpoints_close(struct checkpoints *points);
 struct checkpoint {
 	struct uuid id;
 	const char *folder;  /* absolute, in the arena */
-	const char *content; /* the folder of content, absolute; NULL: it is not in files */
+	const char *content; /* absolute; NULL if content is not in files */
 	const char *content_store;
 	uint64_t taken_us;
 	uint64_t held_until_us; /* unless it is renewed */
 };
 
-/* Everything acknowledged before the call is in it. ERR_EXISTS: so many are held already.
- * ERR_INVALID: this server's rows are not its own. ERR_UNAVAILABLE: content was being removed for
- * too long. */
+/* Takes a checkpoint that has everything acknowledged before the call. ERR_EXISTS: too many are
+ * held. ERR_INVALID: the engine is not the embedded one. ERR_UNAVAILABLE: a round of content
+ * removal did not end in time. */
 MUST_CHECK struct error *checkpoints_take(
 	struct op *op, struct checkpoints *points, struct checkpoint *ret_point);
 
-/* ERR_NOT_FOUND: it is not held any more; what was copied from it may lack something. */
+/* ERR_NOT_FOUND: the checkpoint is no longer held, so a copy made from it may be incomplete. */
 MUST_CHECK struct error *checkpoints_renew(
 	struct op *op, struct checkpoints *points, struct uuid id, struct checkpoint *ret_point);
 
@@ -54,13 +54,13 @@ MUST_CHECK struct error *checkpoints_mark_saved(
 MUST_CHECK struct error *checkpoints_drop(
 	struct op *op, struct checkpoints *points, struct uuid id);
 
-/* In the order they were taken in. */
+/* Lists the checkpoints, oldest first. */
 void checkpoints_list(
 	struct op *op, struct checkpoints *points, struct checkpoint **ret_list, size_t *ret_count);
 
-/* A round that removes content begins; false while a checkpoint is held, and NULL holds nothing.
- * None is taken before it has ended. */
+/* Begins a round of content removal, during which no checkpoint is taken. Returns false if a
+ * checkpoint is held or another round is running. With NULL it returns true. */
 MUST_CHECK bool checkpoints_begin_removal(struct checkpoints *points);
-/* Between the two: does somebody wait for the end of it? */
+/* During a round of removal, returns true if a checkpoint is waiting for it to end. */
 bool checkpoints_are_wanted(struct checkpoints *points);
 void checkpoints_end_removal(struct checkpoints *points);

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 
 #define PIECE MIB(1)
-/* Folders within folders. */
+/* The maximum nesting of folders. */
 #define DEPTH_MAX 16
 
 struct error *file_fail(struct op *op, const char *what, const char *path)
@@ -104,7 +104,7 @@ static struct error *write_piece(struct op *op, int file, const char *path, stru
 
 struct copying {
 	const char *from, *to;
-	int in, out; /* `out` -1: nowhere */
+	int in, out; /* `out` is -1 if nothing is written */
 	const struct file_watch *watch;
 	struct sha256 *digest;
 	uint64_t size;
@@ -161,7 +161,7 @@ struct error *file_digest(struct op *op, const char *from, const char *to,
 	sha256_end(c.digest, digest);
 	if (c.in >= 0)
 		close(c.in);
-	/* A network's file system may tell only now that it has no room. */
+	/* A network file system may report a full disk only at close. */
 	if (c.out >= 0 && close(c.out) != 0 && !err)
 		err = file_fail(op, "write", to);
 	*ret_size = c.size;

@@ -8,7 +8,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-/* Says what the folder is; also what is locked. */
+/* This file marks a backup folder, and is also its lock file. */
 #define MARK "holdfast-backups"
 #define SUFFIX ".json"
 

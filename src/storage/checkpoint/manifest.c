@@ -33,7 +33,7 @@ struct writer {
 	bool has_failed;
 };
 
-/* Takes the object. */
+/* Takes ownership of the object. */
 static void write_line(struct writer *writer, json_t *object)
 {
 	char *text = object ? json_dumps(object, JSON_COMPACT) : NULL;
@@ -72,7 +72,7 @@ static void write_lines(struct writer *writer, const struct backup_manifest *man
 	}
 	struct sha256 *digest = writer->digest;
 	digest_end(digest, hex);
-	writer->digest = sha256_new(); /* of the last line nobody asks */
+	writer->digest = sha256_new(); /* a throwaway: the last line is not hashed */
 	write_line(
 		writer, json_pack("{s:I, s:I, s:I, s:s}", "files", (json_int_t)manifest->count,
 				"copied_files", (json_int_t)manifest->copied_files, "copied_bytes",
@@ -139,7 +139,7 @@ static bool read_cstr(struct op *op, const json_t *object, const char *name, con
 	return found;
 }
 
-/* What goes into a path must lead nowhere else. */
+/* A path must be relative, and must not lead out of the target directory. */
 static bool is_path(struct slice path)
 {
 	struct slice part;
@@ -195,7 +195,7 @@ static bool read_end(
 }
 
 struct reading {
-	struct slice text, rest; /* of the whole */
+	struct slice text, rest; /* the whole manifest, and its unread part */
 	struct backup_manifest manifest;
 	bool has_head, has_end;
 };

@@ -2,7 +2,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Whatever stands in a list of files, what is read leads nowhere out of the directory. */
+/* No path in a parsed manifest may be empty, absolute or end with a slash. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	AUTO_OP(op, "fuzz");

@@ -21,7 +21,8 @@ static struct error *must_be_empty(struct op *op, const char *path)
 		"%s is not empty; restore requires an empty or new directory", path);
 }
 
-/* Holds no number, so that nobody takes the directory for whole. */
+/* Writes a placeholder without a format number, so that the directory is refused until the restore
+ * is complete. */
 static struct error *bar(struct op *op, const struct restoring *r)
 {
 	static const char text[] = "a restore into this directory did not finish\n";

@@ -5,17 +5,17 @@
 
 #include "storage/checkpoint/folder.h"
 
-/* What the last whole backup names is on the disk, synced before its list was written. Other bytes
- * that are there may be what a backup that was cut off has left, and are written again. */
+/* The objects in the last complete backup are trusted, because they were synced before its manifest
+ * was written. Any other object may be left from an interrupted backup, and is written again. */
 
 struct taking {
 	const struct backup_folder *folder;
 	const struct file_watch *watch;
 	struct backup_manifest *manifest;
-	struct op own;               /* its arena holds the list */
-	struct backup_manifest last; /* in it too */
-	struct hash_map by_path;     /* of `last` -> struct backup_file */
-	struct hash_map by_sha256;   /* of `last`, and what was written by now -> the same */
+	struct op own;               /* its arena holds the manifest's file list */
+	struct backup_manifest last; /* also in that arena */
+	struct hash_map by_path;     /* the files of `last`: path -> struct backup_file */
+	struct hash_map by_sha256;   /* the set of objects in `last` or written by this backup */
 	const struct backup_source *source;
 	uint64_t unsynced_bytes;
 };
@@ -27,7 +27,7 @@ static bool is_there(struct op *op, const struct taking *t, const struct backup_
 	       S_ISREG(status.st_mode) && (uint64_t)status.st_size == file->size;
 }
 
-/* The checkpoint is not renewed while all is synced at the end: that must not take long. */
+/* Sync regularly, so that the final sync is short: the checkpoint is not renewed during it. */
 #define SYNC_EVERY (1024 * (uint64_t)MIB(1))
 
 static bool is_unchanged(struct op *op, const struct taking *t, struct slice path,
@@ -39,7 +39,7 @@ static bool is_unchanged(struct op *op, const struct taking *t, struct slice pat
 	       file->inode == found->inode && is_there(op, t, file);
 }
 
-/* Takes the temporary file away, in one way or the other. */
+/* Renames the temporary file to its object, or removes it if a trusted object exists. */
 static struct error *keep_object(
 	struct op *op, struct taking *t, const char *temporary, const struct backup_file *file)
 {
@@ -48,7 +48,8 @@ static struct error *keep_object(
 		return unlink(temporary) == 0 ? NULL : file_fail(op, "remove", temporary);
 	TRY(file_make_folder(op,
 		arena_printf(&op->arena, "%s/objects/%.2s", t->folder->path, file->sha256.ptr)));
-	/* Earlier backups may name what is there: a power cut must not leave less in its place. */
+	/* Earlier backups may use the existing object, so its replacement must be durable before
+	 * the rename. */
 	if (access(object, F_OK) == 0)
 		TRY(file_sync(op, temporary));
 	if (rename(temporary, object) != 0)
@@ -95,7 +96,7 @@ static struct error *take_file(struct op *op, void *context, const struct file_f
 		TRY(copy_file(op, t, found, &file));
 	}
 	manifest_add(&t->own.arena, t->manifest, &file);
-	/* The value only says that it is there: the list may move. */
+	/* The map is used as a set, because the file list may be reallocated. */
 	hash_map_put(&t->by_sha256, file.sha256, t);
 	return NULL;
 }
@@ -103,7 +104,7 @@ static struct error *take_file(struct op *op, void *context, const struct file_f
 static struct error *know_last(struct op *op, struct taking *t)
 {
 	struct error *err = backup_folder_manifest(&t->own, t->folder, NULL, &t->last);
-	/* There is none, or none that can be read: all is new. */
+	/* Without a readable previous backup, every file is copied. */
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT))
 		return NULL;
 	if (err)
@@ -144,7 +145,7 @@ struct error *backup_take(struct op *op, const struct backup_folder *folder,
 	hash_map_done(&t.by_path);
 	hash_map_done(&t.by_sha256);
 	op_done(&t.own);
-	/* Its texts went with the arena. */
+	/* The file list was freed with the arena. */
 	inout_manifest->files = NULL;
 	return err;
 }

@@ -9,7 +9,7 @@ struct verifying {
 	const struct backup_folder *folder;
 	void (*tell)(const char *fault);
 	struct backup_verdict *verdict;
-	struct hash_map seen; /* SHA-256 -> anything */
+	struct hash_map seen; /* the set of SHA-256s already verified */
 };
 
 static struct error *verify_file(
@@ -128,7 +128,7 @@ static struct error *sweep(struct op *op, struct sweeping *s)
 		op, arena_printf(&op->arena, "%s/objects", s->folder->path), sweep_object, s);
 }
 
-/* The list goes first: what has none is no backup. */
+/* Removes the manifest first, so that no backup ever lacks its objects. */
 static struct error *remove_and_sweep(struct op *op, struct sweeping *s, const char *id)
 {
 	const char *list = backup_folder_manifest_path(&op->arena, s->folder, id);

@@ -1,7 +1,8 @@
 #pragma once
 
-/* The nodes that serve from one store of rows: each says now and then that it is there. The list is
- * for the administrator and divides the sweep. And what one asks of all others. Any thread. */
+/* The list of nodes that share a row store, in which each announces itself periodically. It is
+ * shown to administrators, and used to divide the sweep. Nodes also use it to ask all others to end
+ * an account's sessions. Thread-safe. */
 
 #include "storage/engine/engine.h"
 
@@ -22,7 +23,7 @@ struct node_info {
 	struct node_settings settings;
 };
 
-/* A node that was not heard of for so long is gone from the list. */
+/* A node that has not announced itself for this long drops out of the list. */
 #define NODE_KEEP_S 86400
 
 MUST_CHECK struct error *node_announce(
@@ -32,7 +33,7 @@ MUST_CHECK struct error *node_announce(
 MUST_CHECK struct error *node_list(
 	struct op *op, struct engine *engine, struct node_info **ret_nodes, size_t *ret_count);
 
-/* The sessions of an account that began before then are to end, on every node. */
+/* A request that every node end the account's sessions that began before `at_us`. */
 struct ended_account {
 	struct uuid account;
 	uint64_t at_us;
@@ -41,6 +42,6 @@ struct ended_account {
 MUST_CHECK struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended);
 
-/* What was told since then, though not longer ago than a day. */
+/* Lists the requests made since `since_us`, going back at most a day. */
 MUST_CHECK struct error *node_find_ended(struct op *op, struct engine *engine, uint64_t since_us,
 	struct ended_account **ret_ended, size_t *ret_count);

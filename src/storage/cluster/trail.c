@@ -5,18 +5,19 @@
 #include "base/clock.h"
 #include "storage/schema/cluster.h"
 
-/* Of one write and minute: some 180 notes. */
+/* The size limit of one row, which is one node's write for one minute: about 180 events. */
 #define NOTES_BYTES KIB(20)
 #define ROWS_MAX 10000
 #define MINUTE_US (60 * US_PER_S)
 
-/* An operation's notes are together, whenever they were made: its id says when it began. */
+/* Events are partitioned by the minute in the operation's id, so that all of one operation are
+ * together. */
 static uint32_t minute_of(struct uuid operation)
 {
 	return (uint32_t)(uuid_made_at_us(operation) / MINUTE_US);
 }
 
-/* ---- Telling ---- */
+/* ---- Publishing ---- */
 
 static void put_note(struct buf *out, const struct step_event *note)
 {
@@ -36,7 +37,7 @@ static struct slice text_or_none(const char *text)
 	return text ? slice_from_cstr(text) : SLICE_NONE;
 }
 
-/* Apart, for programs from before it was told. */
+/* These go in a separate column, so that older releases can still parse the events. */
 static void put_sent(struct buf *out, const struct op_sent *sent)
 {
 	buf_slice(out, text_or_none(sent->kind));
@@ -45,7 +46,7 @@ static void put_sent(struct buf *out, const struct op_sent *sent)
 	buf_slice(out, text_or_none(sent->serial));
 }
 
-/* Those of the first one's minute; they are taken out of `notes`. */
+/* Moves the events of one minute from the array into the row. Returns how many remain. */
 static size_t put_minute(struct arena *arena, struct step_event *notes, size_t count,
 	uint32_t minute, struct node_steps *row)
 {
@@ -145,7 +146,7 @@ static bool is_same(const struct step_event *one, const struct step_event *other
 	       strcmp(one->detail, other->detail) == 0;
 }
 
-/* A write that was tried again may have told it twice. */
+/* Skips duplicates, which a retried write can cause. */
 static void add_note(struct buf *found, const struct step_event *note)
 {
 	for (size_t at = 0; at < found->len; at += sizeof(*note)) {
@@ -185,7 +186,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 			     : NULL;
 }
 
-/* Two tries may be of one microsecond. */
+/* Two attempts can have the same timestamp. */
 static int by_time(const void *one, const void *other)
 {
 	const struct step_event *a = one, *b = other;

@@ -1,19 +1,19 @@
 #pragma once
 
-/* What nodes of one store tell each other of the operations that they worked on (base/steps.h), so
- * that each can say what became of a mail. A node tells all that it noted in one write now and
- * then; no operation waits for it, and nothing is decided by it. It is kept for a day. Any thread,
- * but one teller at a time. */
+/* Shares trace events (base/steps.h) between the nodes of one store, so that any node can say what
+ * happened to a message. A node periodically writes its new events in one batch. No operation waits
+ * for that or depends on it. Events are kept for a day. Thread-safe, but only one thread may
+ * publish at a time. */
 
 #include "base/steps.h"
 #include "storage/engine/engine.h"
 
-/* Tells what was noted since *inout_noted, and moves that when it is told. Of more than there is
- * room for, what took several tries goes first. */
+/* Publishes the events recorded since the cursor, and advances it on success. If they do not all
+ * fit, those of retried steps have priority. */
 MUST_CHECK struct error *trail_publish(struct op *op, struct engine *engine, struct uuid node,
 	struct slice name, uint64_t *inout_noted);
 
-/* What all nodes have told of an operation, the oldest first. *ret_left_out: so many notes of that
- * minute had no room. */
+/* Finds all nodes' events for an operation, oldest first. *ret_left_out is the number of events of
+ * that minute that did not fit. */
 MUST_CHECK struct error *trail_find(struct op *op, struct engine *engine, struct uuid operation,
 	struct step_event **ret_notes, size_t *ret_count, uint64_t *ret_left_out);

@@ -55,7 +55,7 @@ struct waiting {
 
 struct backlog {
 	const struct backlog_options *options;
-	struct mutex lock;        /* of what follows */
+	struct mutex lock;        /* guards the fields below */
 	struct condition wake;    /* of threads that take */
 	struct condition stopped; /* of threads that pause */
 	struct hash_map waiting;  /* account -> struct waiting */

@@ -11,8 +11,7 @@ static const struct backlog_options options = {.held_max = 32, .doublings = 7};
 struct world {
 	struct backlog backlog;
 	struct bus *bus;
-	struct held_notification
-		*hint; /* this test's own reference, so that it stays to be looked at */
+	struct held_notification *hint; /* the test's own reference keeps it alive */
 	struct account_id account;
 };
 
@@ -108,7 +107,7 @@ static void a_hint_that_comes_during_a_turn_is_of_the_next_one(void **state)
 	assert_int_equal(w->hint->references, 1);
 }
 
-/* Or one that hangs would use up what a node may hold. */
+/* Otherwise a stuck consumer would use up the node's limit of unacknowledged notifications. */
 static void only_so_many_hints_are_held(void **state)
 {
 	struct world *w = *state;
@@ -129,7 +128,7 @@ static void who_retries_waits_and_others_have_their_turn(void **state)
 	uint64_t now_ns = clock_monotonic_ns();
 	backlog_give_back(&w->backlog, w->account,
 		&(struct turn){TURN_RETRIES, clock_realtime_us() + 60 * US_PER_S});
-	/* A change of it makes its next try no earlier. */
+	/* A new change does not bring the retry forward. */
 	backlog_put(&w->backlog, w->account, 0, NULL);
 	backlog_put(&w->backlog, other, 0, NULL);
 	take(w, other);
@@ -149,7 +148,7 @@ static void those_that_are_due_come_in_order(void **state)
 		backlog_put(&w->backlog, accounts[at], at * 10000, NULL);
 	}
 	for (size_t i = 0; i < ARRAY_SIZE(accounts); i++) {
-		/* The order is by when they are due, which the time of putting is part of. */
+		/* They come in order of due time, which includes when each was added. */
 		uint64_t due_ns = w->backlog.due.heap[1]->at;
 		for (size_t n = 1; n <= w->backlog.due.count; n++)
 			assert_true(w->backlog.due.heap[n]->at >= due_ns);

@@ -4,26 +4,26 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- account: the commit point. Everything of one account that needs one order. ---- */
+/* ---- account: the commit point's partition, with all that needs one order per account ---- */
 
 /* 1: every message has a thread id, and is in the date listing. */
 #define ACCOUNT_DATA_VERSION 1
 
 struct account_static {
 	uint64_t modseq;  /* hybrid clock, microseconds: max(now, last + 1) */
-	uint32_t epoch;   /* these two are what a CAS compares */
-	uint64_t applied; /* every projection holds the log up to here */
-	uint64_t trimmed; /* log rows up to here are in account_log only */
-	uint64_t mapped;  /* mailbox_map holds the log up to here */
+	uint32_t epoch;   /* a CAS compares modseq and epoch */
+	uint64_t applied; /* all projections are written up to here */
+	uint64_t trimmed; /* log rows up to here have moved to account_log */
+	uint64_t mapped;  /* mailbox_map is written up to here */
 	uint64_t used_bytes;
 	uint32_t used_count;
 	uint32_t uidvalidity_last;
-	uint32_t segment;         /* of account_log, where the next trim writes */
-	uint32_t segment_entries; /* so many it holds */
-	struct slice address;     /* whose account it is */
+	uint32_t segment;         /* the current segment of account_log */
+	uint32_t segment_entries; /* the number of rows trimmed into it */
+	struct slice address;     /* the owner's address */
 	uint64_t oldest_change;   /* changes up to here are no longer listed one by one */
-	struct slice home;        /* the data centre that decides its changes; empty: any */
-	uint8_t is_given_nothing; /* no list of another's mailbox has ever named it */
+	struct slice home;        /* the home data centre; empty: any */
+	uint8_t is_given_nothing; /* no ACL of another account has ever named it */
 	struct slice
 		date_periods; /* the partitions of message_date: mail/store/messages/by_date.h */
 	uint8_t data_version; /* 0: the upgrade task has yet to finish this account */
@@ -56,7 +56,7 @@ struct account_mailbox {
 	uint32_t deleted;
 	uint64_t bytes;
 	uint64_t deleted_bytes;
-	struct slice keywords; /* varint-counted names; the place of a name is its bit, for ever */
+	struct slice keywords; /* varint-counted names; a name's index is its permanent bit */
 	uint32_t special_use;
 	uint64_t created_modseq;
 	uint64_t deleted_modseq;           /* not 0: removed; its contents are being cleaned up */
@@ -73,7 +73,7 @@ struct account_mailbox {
 
 struct account_log {
 	struct uuid operation_id;
-	uint64_t previous; /* the MODSEQ of the log row before this one: a hole is seen */
+	uint64_t previous; /* MODSEQ of the previous log row, which reveals gaps */
 	struct slice once_key;
 	struct slice entry;        /* mail/model/log_entry.h */
 	uint8_t has_local_content; /* its content may be in only one data centre */
@@ -88,8 +88,8 @@ struct account_subscription {
 	uint64_t modseq;
 };
 
-/* Metadata (RFC 5464) of a mailbox or, under the nil id, of the account. The mailbox may be another
- * account's: then it is what this one alone notes of it. */
+/* Metadata (RFC 5464) of a mailbox or, under the nil id, of the account. For another account's
+ * mailbox, it is this account's private annotation. */
 struct account_annotation {
 	uint64_t modseq;
 	struct slice value;
@@ -102,11 +102,11 @@ extern const struct row_type account_static_row, account_mailbox_row, account_lo
 /* The log rows trimmed from `account`, immutable. */
 extern const struct table account_log_table;
 
-/* ---- once: is this delivery done already? ---- */
+/* ---- once: idempotency keys, which show that a delivery was already made ---- */
 
 struct once {
 	struct uuid operation_id;
-	uint8_t released; /* its sender has seen the answer: the same bytes again are meant again */
+	uint8_t released; /* the sender got the reply, so identical bytes are a new message */
 	uint64_t modseq;
 	struct uuid mailbox_id;
 	uint32_t uid;

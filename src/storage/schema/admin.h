@@ -8,10 +8,10 @@
  * used ---- */
 
 struct admin_token {
-	struct slice hash; /* SHA-256 of what its holder knows */
+	struct slice hash; /* SHA-256 of the secret */
 	struct slice name;
 	uint8_t role;
-	struct slice domain; /* empty: of all */
+	struct slice domain; /* empty: all domains */
 	uint64_t created_us;
 	uint64_t expires_us;       /* 0: never */
 	struct slice maker;        /* empty: unknown */
@@ -26,8 +26,8 @@ extern const struct table admin_token_table;
 extern const struct row_type admin_token_row;
 extern const struct row_type admin_token_use_row;
 
-/* ---- tasks of the administrator: all of a data centre in one partition, changed by CAS on its
- * revision. Partition: 0, data centre. ---- */
+/* ---- Administrators' tasks. Those of one data centre share a partition, which is changed by a CAS
+ * on its revision. Partition: 0, data centre. ---- */
 
 struct task_list {
 	uint64_t revision;
@@ -44,27 +44,27 @@ enum task_state {
 struct task {
 	struct slice kind;
 	struct slice subject; /* an address; empty: everything */
-	uint32_t rate;        /* rows in a second; 0: the setting's */
+	uint32_t rate;        /* rows per second; 0: the configured rate */
 	uint8_t state;        /* enum task_state */
 	uint8_t is_cancelling;
 	uint64_t created_us;
-	uint64_t started_us; /* the first time */
+	uint64_t started_us; /* of the first run */
 	uint64_t ended_us;
-	uint32_t runs;       /* how often it was taken up */
-	struct uuid node_id; /* who has it, or had it last */
+	uint32_t runs;       /* how often a node has started or resumed it */
+	struct uuid node_id; /* the current or last node to run it */
 	struct slice node;   /* its name */
-	struct uuid lease;   /* another one each time it is taken up */
+	struct uuid lease;   /* a new id for each run */
 	uint64_t lease_until_us;
 	struct slice cursor;   /* the kind's */
-	struct slice counts;   /* the kind's: varints */
+	struct slice counts;   /* varints, defined by the task's kind */
 	struct slice findings; /* lines of text */
 	uint32_t findings_left_out;
-	struct slice error;  /* why it failed, or was tried again */
-	struct slice source; /* where it reads from, for people; empty: here */
-	/* What it needs besides, the kind's, passwords among it: gone when it has ended, and shown
-	 * to nobody. */
+	struct slice error;  /* why it failed, or was retried */
+	struct slice source; /* its source, for display; empty: this server */
+	/* Further input, defined by the task's kind. It may contain passwords, so it is never
+	 * shown, and is erased when the task ends. */
 	struct slice input;
-	uint32_t abandoned; /* how often a node was killed with it since it last came further */
+	uint32_t abandoned; /* nodes that died running it since it last made progress */
 };
 
 extern const struct table task_table;

@@ -4,7 +4,7 @@
 
 #include "storage/schema/keys.h"
 
-/* The operation that a ledger or a probe writes to show the engine takes writes. */
+/* The row that a probe writes, reads or deletes to test a consistency level. */
 struct probe {
 	uint64_t at_us;
 };
@@ -33,13 +33,13 @@ struct node {
 struct node_steps {
 	struct slice name;    /* the node's */
 	struct slice notes;   /* as cluster/trail.c writes them */
-	uint32_t left_out;    /* there was no room for so many */
-	struct slice sent;    /* how each of them went out to the store */
+	uint32_t left_out;    /* the number of events that did not fit */
+	struct slice sent;    /* the consistency levels of each event */
 	struct slice details; /* the text of each */
 };
 
 struct node_ended {
-	uint64_t at_us; /* later ones may stay */
+	uint64_t at_us; /* sessions that began later may stay */
 };
 
 struct node_challenge {

@@ -4,16 +4,17 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- followers of accounts' logs (consumer/). Partition: the account; of the nil account the
- * cursor is where the consumer begins with accounts that it has no cursor of. ---- */
+/* ---- Cursors of log consumers. Partition: the account. The nil account's cursor is where a
+ * consumer starts in accounts that have none. ---- */
 
 enum cursor_row_kind { CURSOR_AT = 0, CURSOR_RETRY = 1 };
 
 struct cursor {
-	uint64_t modseq; /* everything up to here has had its effect */
+	uint64_t modseq; /* the log is processed up to here */
 };
 
-/* The event that comes next has failed. Of no meaning once the cursor has reached it. */
+/* The retry state of the next event, which has failed. It is obsolete once the cursor reaches that
+ * event. */
 struct cursor_retry {
 	uint64_t modseq; /* of the event */
 	uint32_t attempts;
@@ -25,9 +26,9 @@ struct cursor_retry {
 extern const struct table cursor_table;
 extern const struct row_type cursor_row, cursor_retry_row;
 
-/* What was given up on: an event, or a message that the search index has not (of the nil mailbox:
- * all that is new in the account). Partition: the day of its MODSEQ, or on which the message came;
- * the consumer. */
+/* An event that a consumer gave up on, or a message that could not be indexed. With the nil mailbox
+ * it stands for all new messages of the account. Partition: the day of the event's MODSEQ or of the
+ * message's arrival, and the consumer. */
 #define DEAD_LETTER_DAY_US (86400 * UINT64_C(1000000))
 
 enum dead_letter_kind { DEAD_LETTER_EVENT = 0, DEAD_LETTER_MESSAGE = 1 };
@@ -37,22 +38,22 @@ struct dead_letter {
 	uint64_t first_failed_us;
 	uint64_t failed_us; /* the last time */
 	struct slice last_error;
-	struct slice address; /* of the account, as it was called then */
+	struct slice address; /* the account's address at the time */
 	struct uuid operation_id;
-	struct slice payload; /* the entry of the log, whatever the log still keeps */
-	uint64_t came_us;     /* of a message; so is what follows */
+	struct slice payload; /* a copy of the log entry, which outlasts the log */
+	uint64_t came_us;     /* this and the following are for messages only */
 	struct uuid message_id;
-	struct slice path; /* of its mailbox, as it was called then */
+	struct slice path; /* the mailbox's name at the time */
 };
 
 extern const struct table dead_letter_table;
 extern const struct row_type dead_letter_row;
 
-/* What each account was last seen to hold, for reports alone. Partition: shard, domain. */
+/* The last known usage of each account, used only for reports. Partition: shard, domain. */
 #define USAGE_SHARDS 16
 
 struct usage {
-	uint64_t modseq; /* as of here */
+	uint64_t modseq; /* the account's MODSEQ for these numbers */
 	uint64_t bytes;
 	uint64_t messages;
 };

@@ -22,7 +22,7 @@ struct blob_chunk {
 extern const struct table blob_table;
 extern const struct row_type blob_info_row, blob_chunk_row;
 
-/* Who shares this blob, besides the message of the same id, whose own it is. */
+/* A reference to a blob from a message other than its owner, which has the blob's id. */
 struct blob_ref {
 	struct uuid account_id;
 };
@@ -30,8 +30,9 @@ struct blob_ref {
 extern const struct table blob_ref_table;
 extern const struct row_type blob_ref_row;
 
-/* Messages whose last place may have gone; reclaim looks at nothing else. Partition: shard, day; on
- * day 0 stand those that an administrator has purged, which do not wait. */
+/* Candidates for garbage collection: messages that may have lost their last location. The collector
+ * examines nothing else. Partition: shard, day. Day 0 has the messages that an administrator has
+ * purged, which are not delayed. */
 #define CANDIDATE_DAY_PURGED 0
 
 struct blob_candidate {
@@ -42,7 +43,7 @@ struct blob_candidate {
 extern const struct table blob_candidate_table;
 extern const struct row_type blob_candidate_row;
 
-/* Which of the DIRTY_SHARDS of a day a reclaim candidate belongs to. */
+/* Returns the candidate's shard, below DIRTY_SHARDS. */
 uint8_t candidate_shard(struct message_id message);
 
 /* Keys, each in the arena. */

@@ -4,7 +4,7 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- people ---- */
+/* ---- users, domains and aliases ---- */
 
 struct user {
 	uint32_t revision;

@@ -4,11 +4,12 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- work list: accounts that may hold unapplied log rows. Partition: shard, slice. ---- */
+/* ---- dirty: accounts that may have unapplied log rows. Partition: shard, time bucket. ---- */
 
 #define DIRTY_BUCKET_US (300 * UINT64_C(1000000))
 #define DIRTY_SHARDS 16
-/* As many more, behind them: of accounts that owe nothing, but whose followers may be behind. */
+/* A second set of shards starts here. It marks accounts that have no pending work, but whose log
+ * consumers may be behind. */
 #define DIRTY_FOLLOWED DIRTY_SHARDS
 
 struct dirty {

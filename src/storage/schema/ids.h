@@ -1,6 +1,6 @@
 #pragma once
 
-/* Distinct ids are distinct types: one cannot be passed where another is wanted. */
+/* Each kind of id has its own type, so that the compiler rejects a mix-up. */
 
 #include "base/uuid.h"
 
@@ -16,7 +16,7 @@ struct message_id {
 	struct uuid uuid;
 };
 
-/* A blob's id is its own, never reused and not its hash. */
+/* A blob's id is never reused, and is not a hash of its content. */
 struct blob_id {
 	struct uuid uuid;
 };

@@ -4,27 +4,27 @@
 
 #include "storage/schema/keys.h"
 
-/* ---- what was imported from other servers (import/). Partition: the account, and the source
- * mailbox; of the nil source: the source mailboxes. ---- */
+/* ---- imported. Partition: the account and the source mailbox. The partition of the nil source
+ * lists the source mailboxes. ---- */
 
 enum imported_row_kind { IMPORTED_SOURCE = 0, IMPORTED_MESSAGE = 1 };
 
 struct imported_source {
 	struct slice host;
-	struct slice user;      /* whose mail it is there */
-	struct slice mailbox;   /* as the source has it, in UTF-8 */
+	struct slice user;      /* the user at the source */
+	struct slice mailbox;   /* the name at the source, in UTF-8 */
 	uint32_t uidvalidity;   /* of the source */
-	struct uuid mailbox_id; /* where it goes to */
+	struct uuid mailbox_id; /* the destination mailbox */
 };
 
-/* A message that was put, by UIDVALIDITY and UID of its source: as it came. */
+/* An imported message as it arrived. Key: its UIDVALIDITY and UID at the source. */
 struct imported_message {
-	struct uuid mailbox_id; /* where it was put */
+	struct uuid mailbox_id; /* the destination mailbox */
 	uint32_t uidvalidity;
 	uint32_t uid;
 	struct slice sha256;
 	uint64_t size;
-	struct slice flags; /* names with a space between them */
+	struct slice flags; /* names, separated by spaces */
 	uint64_t received_us;
 };
 

@@ -4,8 +4,6 @@
 
 #include "base/buf.h"
 
-/* 10 was blob_state. */
-
 struct slice key_u32_row(struct arena *arena, uint32_t value)
 {
 	struct buf key = buf_in(arena);

@@ -19,7 +19,8 @@ struct mailbox_message {
 	uint64_t save_date_us;
 	uint64_t size;
 	uint32_t header_length;
-	/* Where in the account it came first, if it was copied or moved here; else 0. */
+	/* The message's first location in the account, if it was copied or moved here; otherwise
+	 * 0. */
 	uint32_t first_uidvalidity;
 	uint32_t first_uid;
 	struct uuid thread_id; /* nil: not assigned yet */
@@ -38,17 +39,17 @@ struct mailbox_map {
 extern const struct table mailbox_map_table;
 extern const struct row_type mailbox_map_row;
 
-/* ---- message: what never changes about it, and where it is ---- */
+/* ---- message: its immutable data and its locations ---- */
 
 enum message_row_kind {
 	MESSAGE_HOLD = 0, /* under the id of content that belongs to no message */
 	MESSAGE_SUMMARY = 1,
 	MESSAGE_LOCATION = 2,
 	MESSAGE_DELETION = 3,
-	/* The last one, so that reads of the others end before it. */
+	/* It sorts after the kinds above, so that a scan of those can stop before the content. */
 	MESSAGE_CONTENT = 4,
-	MESSAGE_SHARER = 5, /* under the id of content: its rows of blob_ref once more */
-	MESSAGE_BLOCKS = 6, /* under the id of content too */
+	MESSAGE_SHARER = 5, /* under a blob's id: a copy of its blob_ref rows */
+	MESSAGE_BLOCKS = 6, /* also under a blob's id */
 };
 
 struct message_summary_columns {
@@ -62,8 +63,8 @@ struct message_summary_columns {
 	uint64_t sent_at; /* seconds since 1970, of the Date field; 0: none */
 	struct slice sha256;
 	struct slice smtp_envelope; /* mta/envelope/smtp_envelope.h; empty: it came by APPEND */
-	uint16_t format;    /* SUMMARY_FORMAT when it was made; 0: from before there was one */
-	uint64_t name_hash; /* of the Message-ID: where its row in message_name is; 0: none */
+	uint16_t format;            /* SUMMARY_FORMAT when written; 0: older than that */
+	uint64_t name_hash;         /* hash of the Message-ID, for message_name; 0: none */
 	uint8_t has_attachment;
 	struct slice details;  /* preview, references and list fields; encrypted like content */
 	struct uuid origin_id; /* the message that this one was restored from; nil: none */
@@ -79,7 +80,8 @@ struct message_location {
 	uint64_t modseq;
 };
 
-/* Where it was when it was last expunged. There may be other places. */
+/* The deletion record says where the message was when it was last expunged. It may still have other
+ * locations. */
 enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
 
 struct message_deletion {
@@ -87,22 +89,22 @@ struct message_deletion {
 	struct uuid account_id;
 	struct uuid blob_id;
 	struct uuid mailbox_id;
-	struct slice path; /* of the mailbox, as it was called then */
+	struct slice path; /* the mailbox's name at the time */
 	uint64_t internal_date_us;
 	uint16_t flags;
 	uint8_t in_vault;      /* the vault was on */
 	uint8_t state;         /* enum gone_state */
-	uint64_t known_modseq; /* when purged, the account had come so far: no place was left */
+	uint64_t known_modseq; /* if purged: the account's MODSEQ when no location was left */
 	struct slice keywords; /* varint-counted names; empty: none */
 };
 
-/* The content of a small message whose blob_id says that it stands here: blob/blob_inline.h. */
+/* The inline content of a small message; see blob/blob_inline.h. */
 struct message_content {
-	struct slice sha256; /* of the bytes as they stand here */
+	struct slice sha256; /* of the bytes as stored here */
 	struct slice bytes;
 };
 
-/* What parts of large content are verified by: blob/blob_verified.h. */
+/* The block checksums of large content; see blob/blob_verified.h. */
 struct message_blocks {
 	uint64_t size;
 	struct slice sums; /* 8 bytes for each block */
@@ -112,10 +114,10 @@ extern const struct table message_table;
 extern const struct row_type message_summary_row, message_location_row, message_deletion_row,
 	message_content_row, message_blocks_row;
 
-/* Messages by their Message-ID, whoever's they are: for administrators who look for one. Written
- * with the summary, and removed with it. Partition: message_id_hash. */
+/* An index of all accounts' messages by Message-ID, for administrators. A row is written and
+ * removed with the summary. Partition: message_id_hash. */
 struct message_name {
-	struct uuid operation_id; /* that brought it; nil: not known */
+	struct uuid operation_id; /* the operation that stored it; nil: unknown */
 };
 
 extern const struct table message_name_table;
@@ -131,8 +133,8 @@ struct vault {
 extern const struct table vault_table;
 extern const struct row_type vault_row;
 
-/* ---- shared_to: which mailboxes of others somebody may do something with, for listings alone: the
- * rights stand with the mailbox. Partition: the account; nil: anyone. ---- */
+/* ---- shared_to: the other accounts' mailboxes on which an account has rights. It is used only for
+ * listing; the mailbox's ACL decides. Partition: the account, or nil for "anyone". ---- */
 
 struct shared_to {
 	uint64_t modseq;

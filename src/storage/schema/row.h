@@ -1,8 +1,8 @@
 #pragma once
 
-/* How a C struct becomes the bytes of a stored row, from one declaration of its columns. The
- * encoding is the number of columns and then each of them, so that columns may be added at the end:
- * a row written before them reads as if they were zero. Pure, any thread. */
+/* Encodes a C struct as a stored row, from one declaration of its columns. The encoding is the
+ * number of columns followed by each column. Columns can therefore be added at the end: in an older
+ * row they read as zero. The functions are pure. */
 
 #include "base/buf.h"
 #include "base/op.h"
@@ -41,8 +41,8 @@ struct row_type {
 		.column_count = ARRAY_SIZE(column_array)                                           \
 	}
 
-/* A stored encoding may stand behind a seal (engine/checksum.h), which what reads one passes over. The
- * mark is no number of columns, and no one bit makes it one. */
+/* A stored row may start with a checksum (engine/checksum.h), which the decoder skips. Its marker
+ * is not a valid column count, and no single bit flip makes it one. */
 #define ROW_CHECKSUM_MARK 0xe6
 #define ROW_CHECKSUM_SIZE 5
 #define ROW_MAX_COLUMNS 63
@@ -61,8 +61,7 @@ static inline bool row_may_be_unsealed(struct slice stored)
 void row_encode(const struct row_type *type, const void *row, struct buf *out);
 struct slice row_encode_in(struct arena *arena, const struct row_type *type, const void *row);
 
-/* Fills *ret_row; slices in it borrow from `bytes`. ERR_CORRUPT when the bytes break the encoding.
- */
+/* Fills *ret_row, whose slices point into `bytes`. ERR_CORRUPT: the encoding is invalid. */
 MUST_CHECK struct error *row_decode(
 	struct op *op, const struct row_type *type, struct slice bytes, void *ret_row);
 

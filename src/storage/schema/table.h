@@ -1,7 +1,7 @@
 #pragma once
 
-/* What a stored table is: its keys, its rows, and who may write it. Engines are generic over these
- * declarations; nothing in an engine knows a particular table. */
+/* The declaration of a stored table: its keys, its rows, and how it is written. Engines work from
+ * these declarations, and know no particular table. */
 
 #include "storage/schema/row.h"
 
@@ -18,7 +18,7 @@ enum key_part_type {
 	KEY_U32,
 	KEY_U64,
 	KEY_UUID,
-	KEY_BYTES, /* 32 bytes fixed, or the rest: last part only */
+	KEY_BYTES, /* 32 bytes, or of any length in the last part */
 };
 
 struct key_part {
@@ -31,23 +31,23 @@ struct key_part {
 
 struct table {
 	const char *name;
-	uint8_t id; /* on disk for ever: never reuse one */
+	uint8_t id; /* stored on disk, so never reuse one */
 	enum table_kind kind;
 	struct key_part partition[TABLE_MAX_KEY_PARTS];
 	/* The row's key after its kind byte, by kind; a table of one kind uses kind 0. */
 	struct key_part row_key[TABLE_MAX_ROW_KINDS][TABLE_MAX_KEY_PARTS];
 	const struct row_type *static_row;
 	const struct row_type *rows[TABLE_MAX_ROW_KINDS];
-	size_t condition_columns; /* a CAS compares the first so many columns of the static row */
-	uint32_t ttl_s;           /* rows vanish so long after they were written; 0: never */
-	/* A quorum read that finds replicas apart does not copy what it read to them: of a part
-	 * of a partition that would be a state that no commit has left. */
+	size_t condition_columns; /* a CAS compares this many leading columns of the static row */
+	uint32_t ttl_s;           /* rows expire this long after they are written; 0: never */
+	/* Read repair must be off, because copying part of a partition to a replica would create a
+	 * state that no commit produced. */
 	bool no_read_repair;
-	/* Its partitions have a home data centre, whose replicas alone decide about them. */
+	/* Each partition has a home data centre, whose replicas alone decide a CAS. */
 	bool has_home;
-	bool large_values; /* rows of many KiB: kept out of the way of small ones */
-	/* Rows are gone soon after they were written, and one that came back would do no harm: what
-	 * marks them as gone need not be kept long. */
+	bool large_values; /* rows of many KiB, stored apart from small ones */
+	/* Rows are deleted soon after they are written, and one that reappears is harmless. So
+	 * tombstones are kept only briefly. */
 	bool short_lived;
 	/* It has no home, and its changes must reach every data centre: engine/unsent.h. A CAS
 	 * table may then have only static rows. */
@@ -63,6 +63,6 @@ struct row_key {
 	struct slice bytes;
 };
 
-/* Every table there is, by id. */
+/* Returns the table with this id, or NULL. */
 const struct table *table_by_id(uint8_t id);
 const struct table *const *table_all(size_t *ret_count);

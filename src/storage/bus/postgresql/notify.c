@@ -50,7 +50,7 @@ struct notify_bus {
 	uint64_t since_ns;
 	char trouble[256];
 
-	/* The thread's own. */
+	/* Only the bus thread uses these. */
 	struct member members[MEMBERS_MAX];
 	size_t member_count;
 	uint64_t ping_due_ns, warned_ns;

@@ -14,7 +14,7 @@ struct exchange {
 	struct op op; /* its arena holds the address */
 	struct exchange_address address;
 	struct rabbitmq_options options;
-	struct mutex lock;                  /* of what follows */
+	struct mutex lock;                  /* guards the fields below */
 	amqp_connection_state_t connection; /* NULL: none */
 	uint64_t used_ns;
 };

@@ -43,7 +43,8 @@ static void remember_fresh(struct rabbitmq *rabbitmq, struct account_id account)
 	rabbitmq->fresh[rabbitmq->fresh_count++] = account;
 }
 
-/* Without a connection nothing is remembered: with the next one comes `missed`. */
+/* While disconnected, the account need not be remembered as fresh, because reconnecting calls
+ * `missed`. */
 static void rabbitmq_watch(struct bus *bus, struct account_id account, bool is_watched)
 {
 	struct rabbitmq *rabbitmq = rabbitmq_of(bus);
@@ -79,7 +80,8 @@ static bool rabbitmq_is_live(struct bus *bus)
 	uint64_t pong_ns = rabbitmq_of(bus)->pong_ns;
 	uint64_t waiting_ns = rabbitmq_of(bus)->waiting_ns;
 	uint64_t now_ns = clock_monotonic_ns();
-	/* Either may be from after `now`. */
+	/* The bus thread sets these two times concurrently, so avoid subtracting them from
+	 * now_ns. */
 	bool answers = pong_ns && now_ns < pong_ns + LIVE_NS;
 	bool confirms = !waiting_ns || now_ns < waiting_ns + LIVE_NS;
 	return answers && confirms;
@@ -101,7 +103,7 @@ static void rabbitmq_status(struct bus *bus, struct arena *arena, struct bus_sta
 		ret_status->trouble = arena_cstr(arena, slice_from_cstr(rabbitmq->trouble));
 }
 
-/* A broker that hangs must not hold up the end of the server: its socket is cut. */
+/* Stops the thread. If it is stuck on a hung broker, shutting down the socket releases it. */
 static void end_thread(struct rabbitmq *rabbitmq)
 {
 	uint64_t until_ns =

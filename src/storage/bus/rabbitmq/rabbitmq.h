@@ -1,8 +1,9 @@
 #pragma once
 
-/* A bus over RabbitMQ. Hints go to one topic exchange, with the account's slot as their key. Each
- * node has a queue of its own, which lives as long as its connection and is bound to the slots that
- * it watches; each work group has a durable quorum queue, which all its nodes consume. */
+/* A bus over RabbitMQ. Notifications go to one topic exchange, with the account's slot as the
+ * routing key. Each node has its own queue, which lasts as long as its connection and is bound to
+ * the slots that it watches. Each work group has a durable quorum queue, which all its nodes
+ * consume. */
 
 #include "base/setting.h"
 #include "storage/bus/bus.h"
@@ -25,9 +26,9 @@ struct rabbitmq_options {
 	const char *tls_ca;          /* NULL: the system's */
 	const char *tls_certificate; /* NULL: none */
 	const char *tls_key;
-	uint64_t waiting;      /* hints that wait to be sent, at the most */
-	uint64_t prefetch;     /* of a work group: hints whose work is not done */
-	uint64_t timeout_ms;   /* to connect, and of each request to the broker */
+	uint64_t waiting;      /* maximum notifications waiting to be sent */
+	uint64_t prefetch;     /* maximum unacknowledged notifications per work group */
+	uint64_t timeout_ms;   /* for connecting, and for each request */
 	uint64_t heartbeat_ms; /* whole seconds */
 	uint64_t reconnect_max_ms;
 	uint64_t closing_ms; /* of each step at the end: the last hints, then the close */
@@ -36,10 +37,11 @@ struct rabbitmq_options {
 extern const struct setting rabbitmq_settings[];
 extern const size_t rabbitmq_setting_count;
 
-/* Names any host? */
+/* Returns true if bus.hosts is set. */
 bool rabbitmq_is_configured(void);
 
-/* What bus.* says, in op's arena. ERR_INVALID: *ret_setting is at fault. */
+/* Reads the bus.* settings into the operation's arena. On ERR_INVALID, *ret_setting names the
+ * faulty one. */
 MUST_CHECK struct error *rabbitmq_read_settings(
 	struct op *op, struct rabbitmq_options *ret_options, const char **ret_setting);
 

@@ -1,5 +1,5 @@
-/* Over a real broker: the contract, and what others may do to exchange and queues.
- * HOLDFAST_RABBITMQ: host:port of one, user and password guest. */
+/* Runs the bus contract against a real broker, and tests interference with the exchange and queues.
+ * HOLDFAST_RABBITMQ is its host:port; the user and password are guest. */
 
 #include "testing/test.h"
 
@@ -51,7 +51,7 @@ static struct bus *open_node(void)
 	return bus_rabbitmq_new(&options);
 }
 
-/* ---- Somebody else at the broker ---- */
+/* ---- Another client of the broker ---- */
 
 struct world {
 	amqp_connection_state_t stranger;
@@ -158,12 +158,12 @@ static void what_is_no_hint_is_passed_over(void **state)
 	bus_publish(w->speaker, &hint);
 	assert_true(comes_to(&w->changed, 1));
 	assert_true(comes_to(&w->taken, 1));
-	/* The connection is the first one. */
+	/* The bus has not reconnected. */
 	assert_int_equal(w->missed, 2);
 }
 
-/* An administrator deletes it, or a broker loses it: it is made again, and what may have been in it
- * is looked for. */
+/* If an administrator deletes a queue or a broker loses it, the bus declares it again and calls
+ * `missed`. */
 static void a_queue_that_is_taken_away_is_declared_again(void **state)
 {
 	struct world *w = *state;
@@ -178,7 +178,7 @@ static void a_queue_that_is_taken_away_is_declared_again(void **state)
 	assert_true(comes_to(&w->taken, 1));
 }
 
-/* It cannot be declared as it should be: that is told, and nothing else happens. */
+/* If the exchange cannot be declared, the bus only reports that in its status. */
 static void an_exchange_of_another_kind_is_a_trouble_and_no_more(void **state)
 {
 	struct world *w = *state;

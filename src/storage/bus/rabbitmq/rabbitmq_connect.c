@@ -6,13 +6,13 @@
 
 #include "base/clock.h"
 
-/* What a node that does not take its hints any more leaves on the broker, at the most. */
+/* Queue length limits, which bound what piles up on the broker when a node stops consuming. */
 #define WATCH_LENGTH_MAX 10000
 #define WORK_LENGTH_MAX 100000
-/* A work group that no node is in any more is forgotten by then. */
+/* The broker deletes a work group's queue after this long without a consumer. */
 #define WORK_EXPIRES_MS (7 * 24 * 3600 * 1000)
 #define WATCH_PREFETCH 500
-/* Sessions come and go: a slot stays bound so long without any. */
+/* A slot stays bound this long after its last watch ends, because sessions come and go. */
 #define UNBIND_AFTER_NS (60 * NS_PER_S)
 #define UNBIND_AT_ONCE 16
 
@@ -63,7 +63,7 @@ static amqp_bytes_t bytes_of(const char *text)
 
 /* ---- The socket ---- */
 
-/* OpenSSL's own check knows addresses too; the library's knows names only. */
+/* The library verifies only host names, so OpenSSL verifies IP addresses. */
 static bool expect_host(amqp_socket_t *socket, const char *host)
 {
 	X509_VERIFY_PARAM *param = SSL_CTX_get0_param(amqp_ssl_socket_get_context(socket));
@@ -186,9 +186,9 @@ static amqp_table_entry_t text_entry(const char *key, const char *value)
 		.value = {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = bytes_of(value)}};
 }
 
-/* The node's own queue goes with its connection: hints from meanwhile would be of no use, as all
- * accounts are looked at once there is a connection again. The broker names it, since the one of
- * the connection before may still be there. */
+/* Declares the node's own queue, which is deleted with its connection. Notifications from a
+ * disconnected period are not needed, because all watched accounts are polled after reconnecting.
+ * The broker chooses the name, since the previous connection's queue may still exist. */
 static struct error *declare_watch(struct op *op, struct rabbitmq *rabbitmq)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
@@ -241,7 +241,8 @@ static struct error *declare_all(struct op *op, struct rabbitmq *rabbitmq)
 	return NULL;
 }
 
-/* The library does not say by itself that it wants to know when a queue that it consumes goes. */
+/* Asks to be notified when a consumed queue is deleted, which the library does not do by
+ * default. */
 static struct error *log_in(struct op *op, struct rabbitmq *rabbitmq)
 {
 	const struct rabbitmq_options *options = &rabbitmq->options;
@@ -298,7 +299,7 @@ struct slot_work {
 	size_t fresh_count;
 };
 
-/* What is to be done, by what is watched now. */
+/* Collects the slots to bind and unbind, and the newly watched accounts. */
 static void collect(struct op *op, struct rabbitmq *rabbitmq, struct slot_work *work)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -328,7 +329,7 @@ const char *rabbitmq_slot_key(struct op *op, unsigned slot)
 	return arena_printf(&op->arena, "slot.%u", slot);
 }
 
-/* All are sent before the answer to any is waited for: the last one stands for all. */
+/* Pipelines the bindings and waits only for the last, whose reply confirms them all. */
 static struct error *bind_many(struct op *op, struct rabbitmq *rabbitmq, struct slot_work *work)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 
-/* So that sending has its turn. */
+/* Limits one round of receiving, so that sending is not starved. */
 #define FRAMES_AT_ONCE 3000
 #define WATCH_ACKNOWLEDGE_EVERY 100
 
@@ -52,7 +52,7 @@ static struct error *content_is_whole(
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
 	struct incoming *incoming = &link->incoming[channel];
-	/* One that is too long is cut off, and so is none. */
+	/* An oversized message was truncated, so treat it as malformed. */
 	struct slice bytes = incoming->size > NOTIFICATION_BYTES
 				     ? SLICE_NONE
 				     : slice_of(incoming->bytes, (size_t)incoming->size);

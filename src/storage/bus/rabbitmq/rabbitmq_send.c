@@ -5,8 +5,9 @@
 #define PING_INTERVAL_NS NS_PER_S
 #define GAP_INTERVAL_NS (5 * NS_PER_S)
 #define BATCH 64
-/* A hint that is refused is sent again by then, on another channel, and dropped when nothing else
- * has come of it for so long: somebody else may have bound a queue that takes no more. */
+/* A refused notification is sent again on another channel after RENEW_NS. It is dropped once the
+ * broker has refused everything for REFUSED_NS, because another client may have bound a queue that
+ * rejects messages. */
 #define RENEW_NS (NS_PER_S / 4)
 #define REFUSED_NS (15 * NS_PER_S)
 
@@ -45,7 +46,7 @@ static struct error *publish(
 	const char *key = published->kind == NOTIFICATION_GAP
 				  ? "gap"
 				  : rabbitmq_slot_key(op, slot_of(published->entry.hint.account));
-	/* Noted first: a send that fails half-way may have arrived, or be repeated. */
+	/* Add it to the window first, so that it is sent again if this send fails. */
 	if (!rabbitmq->waiting_ns)
 		rabbitmq->waiting_ns = clock_monotonic_ns();
 	link->window[link->next_tag++ % WINDOW] = *published;
@@ -76,13 +77,14 @@ struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 			struct error *err = publish(op, rabbitmq, &published);
 			if (!err)
 				continue;
-			/* That one is noted; those behind it wait again. */
+			/* The failed one is in the window. Requeue the rest. */
 			while (++i < count)
 				outbox_put(&rabbitmq->outbox, &entries[i]);
 			return err;
 		}
 	} while (count == BATCH);
-	/* Each has every node look at all that it watches. */
+	/* Gap notifications are rate-limited, because each makes every node poll all its watched
+	 * accounts. */
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns >= rabbitmq->gap_ns && unconfirmed(&rabbitmq->link) < WINDOW &&
 		outbox_take_gap(&rabbitmq->outbox)) {
@@ -94,7 +96,7 @@ struct error *rabbitmq_publish_waiting(struct op *op, struct rabbitmq *rabbitmq)
 	return NULL;
 }
 
-/* On a channel without confirmations, to this node's own queue by its name. */
+/* Sends a ping straight to this node's own queue, on a channel without confirmations. */
 struct error *rabbitmq_ping(struct op *op, struct rabbitmq *rabbitmq)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
@@ -129,7 +131,8 @@ struct error *rabbitmq_acknowledge(struct op *op, struct rabbitmq *rabbitmq)
 	link->watch_unacknowledged = 0;
 	while ((count = take_done(rabbitmq, work, BATCH)) > 0)
 		for (size_t i = 0; i < count; i++) {
-			/* A tag of an earlier connection means nothing: the hint comes again. */
+			/* A tag from an earlier connection is invalid. The broker redelivers that
+			 * notification. */
 			if (work[i].generation != rabbitmq->generation)
 				continue;
 			TRY(rabbitmq_check_status(op,
@@ -141,9 +144,9 @@ struct error *rabbitmq_acknowledge(struct op *op, struct rabbitmq *rabbitmq)
 	return NULL;
 }
 
-/* Where the leader of a group's queue has just been killed, a broker may refuse the first message
- * that a channel has for that queue, and then goes on refusing what comes over this channel. Over
- * another one it takes them. */
+/* Handles a refusal: schedules a change of channel, and returns true if refusals have lasted too
+ * long. After the leader of a group's queue is killed, a broker may refuse a channel's first
+ * message for that queue and then all its later ones, yet accept them on a new channel. */
 static bool is_given_up(struct rabbitmq *rabbitmq)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -166,7 +169,8 @@ struct error *rabbitmq_renew_publishing(struct op *op, struct rabbitmq *rabbitmq
 		"closing a channel"));
 	rabbitmq_keep_unconfirmed(rabbitmq);
 	rabbitmq->waiting_ns = waiting_ns;
-	/* Late answers to the old one are told apart by its number. */
+	/* Use the other channel number, so that late confirmations for the old one can be
+	 * ignored. */
 	return rabbitmq_open_publishing(
 		op, rabbitmq, old == CHANNEL_PUBLISH ? CHANNEL_PUBLISH_OTHER : CHANNEL_PUBLISH);
 }
@@ -201,7 +205,7 @@ void rabbitmq_confirm(struct rabbitmq *rabbitmq, uint64_t tag, bool is_multiple,
 void rabbitmq_keep_unconfirmed(struct rabbitmq *rabbitmq)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
-	/* The oldest last, since they are taken from the end. */
+	/* Save the oldest last, because `unsent` is consumed from its end. */
 	for (uint64_t tag = link->next_tag; tag > link->first_tag; tag--) {
 		struct published *published = &link->window[(tag - 1) % WINDOW];
 		if (published->is_confirmed)

@@ -10,9 +10,9 @@
 #include "base/random.h"
 
 #define BACKOFF_FIRST_MS 100
-/* Looked at so often, whatever happens: pings, heart-beats, slots to be unbound. */
+/* The thread wakes at least this often, for pings, heartbeats and unbinding slots. */
 #define ROUND_MS 500
-/* A connection that lasts less may be one of many: the next try waits as after a failed one. */
+/* A shorter connection may be flapping, so it does not reset the backoff. */
 #define LASTING_NS (10 * NS_PER_S)
 #define WARN_EVERY_NS (60 * NS_PER_S)
 
@@ -56,7 +56,7 @@ static void set_connected(
 	snprintf(rabbitmq->trouble, sizeof(rabbitmq->trouble), "%s", trouble ? trouble : "");
 }
 
-/* Frames that the library holds are not seen by poll. */
+/* Waits for input or a wakeup. poll() cannot see frames that the library has already buffered. */
 static void wait_for_news(struct rabbitmq *rabbitmq)
 {
 	amqp_connection_state_t connection = rabbitmq->link.connection;
@@ -88,7 +88,7 @@ static bool has_last_words(struct rabbitmq *rabbitmq)
 
 static struct error *serve(struct op *op, struct rabbitmq *rabbitmq)
 {
-	/* What was watched while the connection was made may not be bound yet. */
+	/* Accounts that were first watched while connecting may not be bound yet. */
 	TRY(rabbitmq_bind_slots(op, rabbitmq));
 	tell_all_missed(rabbitmq);
 	while (!is_stopping(rabbitmq)) {
@@ -118,7 +118,8 @@ static void warn(struct op *op, struct rabbitmq *rabbitmq, const struct rabbitmq
 		FIELD_U64("port", host->port), FIELD_TEXT("error", trouble));
 }
 
-/* One connection, from its beginning to its end; true if it lasted. */
+/* Connects and serves until the connection ends. Returns true if it lasted long enough to reset the
+ * backoff. */
 static bool live_once(struct rabbitmq *rabbitmq)
 {
 	AUTO_OP(op, "bus");
@@ -159,7 +160,7 @@ void *rabbitmq_run(void *argument)
 	struct rabbitmq *rabbitmq = argument;
 	uint64_t wait_ms = BACKOFF_FIRST_MS;
 	bus_count(BUS_DISCONNECTED, 1);
-	/* Nodes that start together do not all go to the same broker. */
+	/* Start at a random host, to spread nodes over the brokers. */
 	rabbitmq->next_host = random_below(rabbitmq->options.host_count);
 	while (!is_stopping(rabbitmq)) {
 		if (live_once(rabbitmq))
