@@ -31,7 +31,7 @@ struct key_part {
 
 struct table {
 	const char *name;
-	uint8_t id; /* stored on disk, so never reuse one */
+	uint8_t id; /* stored on disk, so never reuse one; 10 is retired */
 	enum table_kind kind;
 	struct key_part partition[TABLE_MAX_KEY_PARTS];
 	/* The row's key after its kind byte, by kind; a table of one kind uses kind 0. */
