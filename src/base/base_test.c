@@ -222,7 +222,7 @@ static void note_deadline(struct op *op, void *context)
 	clock_sleep_ns(NS_PER_MS);
 }
 
-static void an_errand_is_run_once_and_by_the_deadline_it_was_given_with(void **state)
+static void overlapped_work_runs_once_with_the_operations_deadline(void **state)
 {
 	(void)state;
 	AUTO_OP(op, "test");
@@ -322,7 +322,7 @@ static void a_secret_is_a_file_s_first_line(void **state)
 	assert_non_null(secret_file_read(&op, path, &secret));
 }
 
-static void a_due_queue_lists_what_a_look_at_all_would_find(void **state)
+static void a_due_queue_lists_what_a_full_scan_would_find(void **state)
 {
 	(void)state;
 	struct due_entry entries[200] = {0}, **due;
@@ -359,11 +359,11 @@ int main(void)
 		cmocka_unit_test(uuids_ascend_and_survive_their_text),
 		cmocka_unit_test(uuids_follow_a_clock_that_is_corrected),
 		cmocka_unit_test(a_hash_map_finds_replaces_and_forgets),
-		cmocka_unit_test(a_due_queue_lists_what_a_look_at_all_would_find),
+		cmocka_unit_test(a_due_queue_lists_what_a_full_scan_would_find),
 		cmocka_unit_test(numbers_are_digits_and_nothing_else),
 		cmocka_unit_test(a_setting_says_what_it_expected),
 		cmocka_unit_test(a_wrapped_error_keeps_its_kind),
-		cmocka_unit_test(an_errand_is_run_once_and_by_the_deadline_it_was_given_with),
+		cmocka_unit_test(overlapped_work_runs_once_with_the_operations_deadline),
 		cmocka_unit_test(a_skewed_clock_is_off_by_that_and_deadlines_are_not),
 		cmocka_unit_test(
 			steps_are_found_by_operation_and_by_name_until_they_are_overwritten),

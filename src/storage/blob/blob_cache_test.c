@@ -142,7 +142,7 @@ static void what_was_put_is_read_from_memory(void **state)
 	then_read_is(w, id, content, 100, 50, 0);
 }
 
-static void who_asks_for_the_store_is_not_answered_from_memory(void **state)
+static void bypassing_the_cache_reads_the_store(void **state)
 {
 	struct world *w = *state;
 	struct slice content = content_of(w, 5000);
@@ -176,7 +176,7 @@ static void the_limit_of_an_entry_is_exact(void **state)
 	then_read_is(w, id, content, BLOB_CACHE_ENTRY_MAX, 1, 1);
 }
 
-static void a_part_far_behind_is_read_alone(void **state)
+static void a_part_far_from_the_start_is_not_widened(void **state)
 {
 	struct world *w = *state;
 	struct slice content = content_of(w, MIB(2));
@@ -275,10 +275,10 @@ int main(void)
 #define CASE(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		CASE(what_was_put_is_read_from_memory),
-		CASE(who_asks_for_the_store_is_not_answered_from_memory),
+		CASE(bypassing_the_cache_reads_the_store),
 		CASE(what_was_read_is_kept_whole),
 		CASE(the_limit_of_an_entry_is_exact),
-		CASE(a_part_far_behind_is_read_alone),
+		CASE(a_part_far_from_the_start_is_not_widened),
 		CASE(the_least_used_makes_room),
 		CASE(what_was_removed_is_forgotten),
 		CASE(threads_read_what_was_put),

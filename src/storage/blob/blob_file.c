@@ -238,7 +238,7 @@ static struct error *file_remove(struct blob_store *store, struct op *op, struct
 }
 
 /* The order of the listing is that of the folders: last byte, last but one, then the id. */
-static int place_compare(struct blob_id a, struct blob_id b)
+static int compare_by_folder(struct blob_id a, struct blob_id b)
 {
 	for (int i = 15; i >= 14; i--)
 		if (a.uuid.bytes[i] != b.uuid.bytes[i])
@@ -248,7 +248,7 @@ static int place_compare(struct blob_id a, struct blob_id b)
 
 static int compare_ids(const void *left, const void *right)
 {
-	return place_compare(*(const struct blob_id *)left, *(const struct blob_id *)right);
+	return compare_by_folder(*(const struct blob_id *)left, *(const struct blob_id *)right);
 }
 
 static void list_folder(struct op *op, const char *path, const struct blob_id *after,
@@ -262,7 +262,7 @@ static void list_folder(struct op *op, const char *path, const struct blob_id *a
 	while ((entry = readdir(folder))) {
 		struct blob_id id;
 		if (!uuid_parse(slice_from_cstr(entry->d_name), &id.uuid) ||
-			(after && place_compare(id, *after) <= 0))
+			(after && compare_by_folder(id, *after) <= 0))
 			continue;
 		*inout_ids = arena_grow(&op->arena, *inout_ids, *inout_count * sizeof(id),
 			(*inout_count + 1) * sizeof(id));

@@ -249,7 +249,7 @@ static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 	then_read_fails(w, absent, 0, UINT64_MAX, ERR_NOT_FOUND);
 }
 
-static void the_limit_has_a_limit(void **state)
+static void the_inline_limit_is_capped(void **state)
 {
 	struct world *w = *state;
 	when_the_limit_is(w, UINT64_MAX);
@@ -267,7 +267,7 @@ int main(void)
 		SCENARIO(what_is_sealed_does_not_show_among_the_rows),
 		SCENARIO(damage_is_found_whatever_part_is_read),
 		SCENARIO(what_a_relaxed_read_does_not_see_is_not_taken_for_lost),
-		SCENARIO(the_limit_has_a_limit),
+		SCENARIO(the_inline_limit_is_capped),
 	};
 	int failed = blob_contract_run("inline, in memory", in_memory);
 	failed += blob_contract_run("inline, in RocksDB", in_rocksdb);

@@ -120,7 +120,7 @@ static void what_a_relaxed_read_does_not_see_is_not_taken_for_lost(void **state)
 
 /* A remote engine gets large content in several writes. If a later one fails, the error must not
  * claim that nothing was written. */
-static void a_part_of_a_large_content_is_not_nothing(void **state)
+static void a_partly_written_content_is_uncertain(void **state)
 {
 	(void)state;
 	AUTO_OP(op, "test");
@@ -239,7 +239,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(plain_content_is_read_where_it_is_accepted),
 		cmocka_unit_test(what_a_relaxed_read_does_not_see_is_not_taken_for_lost),
-		cmocka_unit_test(a_part_of_a_large_content_is_not_nothing),
+		cmocka_unit_test(a_partly_written_content_is_uncertain),
 		cmocka_unit_test(content_is_found_whatever_the_limit_was),
 		cmocka_unit_test(the_folder_of_all_files_is_durable),
 		cmocka_unit_test(what_a_killed_put_has_left_goes_after_the_grace),

@@ -124,7 +124,7 @@ static bool fits(struct op *op, struct slice row, const struct blob_part *wide)
 
 /* Reads the whole content to serve a part. Of large content, only the part stays in memory. The
  * checksum row gets a version from before the read, so that it loses to a later removal. */
-static struct error *take_of_whole(
+static struct error *read_part_from_whole(
 	struct blob_store *store, struct op *op, bool renews_sums, struct blob_part *part)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -158,7 +158,7 @@ static struct error *read_part(struct blob_store *store, struct op *op, struct b
 		TRY(blob_read(
 			self(store)->below, op, wide.id, wide.offset, wide.length, &wide.bytes));
 	if (!row.len || !fits(op, row, &wide))
-		return take_of_whole(store, op, !unread, part);
+		return read_part_from_whole(store, op, !unread, part);
 	part->bytes = part_of(wide.bytes, part->offset - wide.offset, part->length);
 	return NULL;
 }

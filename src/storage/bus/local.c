@@ -87,7 +87,7 @@ static void end_call(struct local_hub *hub)
 	condition_broadcast(&hub->called);
 }
 
-static bool must_tell(const struct local_bus *node, const struct outbox_entry *entry)
+static bool must_notify(const struct local_bus *node, const struct outbox_entry *entry)
 {
 	return node->is_started && node->id != entry->origin && node->bus.watcher.changed &&
 	       slots_is_watched(&node->slots, entry->hint.account);
@@ -95,11 +95,11 @@ static bool must_tell(const struct local_bus *node, const struct outbox_entry *e
 
 /* The list may change while the lock is released for a callback, so the walk restarts after each.
  * Ids descend along the list, so `below` skips the nodes that were already called. */
-static void tell_watchers(struct local_hub *hub, const struct outbox_entry *entry)
+static void notify_watchers(struct local_hub *hub, const struct outbox_entry *entry)
 {
 	uint64_t below = UINT64_MAX;
 	for (struct local_bus *node = hub->nodes; node;) {
-		if (node->id >= below || !must_tell(node, entry)) {
+		if (node->id >= below || !must_notify(node, entry)) {
 			node = node->next;
 			continue;
 		}
@@ -147,7 +147,7 @@ static void hand_out(struct local_hub *hub, struct local_group *group)
 	}
 }
 
-static void tell_of_gap(struct local_hub *hub)
+static void notify_gap(struct local_hub *hub)
 {
 	uint64_t below = UINT64_MAX;
 	for (struct local_bus *node = hub->nodes; node;) {
@@ -174,7 +174,7 @@ static void deliver(struct local_hub *hub)
 		for (size_t i = 0; i < count; i++) {
 			for (struct local_group *group = hub->groups; group; group = group->next)
 				outbox_put(&group->waiting, &entries[i]);
-			tell_watchers(hub, &entries[i]);
+			notify_watchers(hub, &entries[i]);
 		}
 		bus_count(BUS_CONFIRMED, count);
 	}
@@ -182,7 +182,7 @@ static void deliver(struct local_hub *hub)
 	for (struct local_group *group = hub->groups; group; group = group->next)
 		has_gap |= outbox_take_gap(&group->waiting);
 	if (has_gap)
-		tell_of_gap(hub);
+		notify_gap(hub);
 	for (struct local_group *group = hub->groups; group; group = group->next)
 		hand_out(hub, group);
 }
@@ -300,7 +300,7 @@ static void free_hub(struct local_hub *hub)
 }
 
 /* Requeues the node's unacknowledged work for other nodes. */
-static void give_back(struct local_bus *node)
+static void requeue_work(struct local_bus *node)
 {
 	for (size_t i = 0; i < node->bus.worker_count && node->is_started; i++)
 		for (size_t n = 0; n < node->work_count[i]; n++) {
@@ -320,7 +320,7 @@ static void local_stop(struct bus *bus)
 	*link = node->next;
 	while (hub->busy == node)
 		condition_wait(&hub->called, &hub->lock);
-	give_back(node);
+	requeue_work(node);
 	renew(hub);
 }
 

@@ -77,7 +77,7 @@ size_t outbox_count(struct outbox *outbox)
 	return outbox->waiting.count;
 }
 
-void outbox_note_gap(struct outbox *outbox)
+void outbox_record_gap(struct outbox *outbox)
 {
 	AUTO_LOCK(&outbox->lock);
 	outbox->has_gap = true;

@@ -33,7 +33,7 @@ size_t outbox_take(struct outbox *outbox, struct outbox_entry *ret_entries, size
 size_t outbox_count(struct outbox *outbox);
 
 /* Records that a notification was lost after it left the queue. */
-void outbox_note_gap(struct outbox *outbox);
+void outbox_record_gap(struct outbox *outbox);
 
 /* Returns whether any notification was dropped since the last call. */
 bool outbox_take_gap(struct outbox *outbox);

@@ -130,7 +130,7 @@ static void renew(struct held *held)
 	held->point.held_until_us = clock_realtime_us() + HELD_NS / 1000;
 }
 
-static struct checkpoint tell(
+static struct checkpoint describe(
 	struct op *op, const struct checkpoints *points, const struct held *held)
 {
 	struct checkpoint point = held->point;
@@ -201,7 +201,7 @@ struct error *checkpoints_take(
 	held->is_ready = true;
 	held->point.taken_us = clock_realtime_us();
 	renew(held);
-	*ret_point = tell(op, points, held);
+	*ret_point = describe(op, points, held);
 	return NULL;
 }
 
@@ -214,7 +214,7 @@ struct error *checkpoints_renew(
 	if (!held || !held->is_ready)
 		return fail_unknown(op);
 	renew(held);
-	*ret_point = tell(op, points, held);
+	*ret_point = describe(op, points, held);
 	return NULL;
 }
 
@@ -253,7 +253,7 @@ void checkpoints_list(
 	*ret_count = 0;
 	for (size_t i = 0; i < points->count; i++)
 		if (points->held[i].is_ready)
-			(*ret_list)[(*ret_count)++] = tell(op, points, &points->held[i]);
+			(*ret_list)[(*ret_count)++] = describe(op, points, &points->held[i]);
 	if (*ret_count)
 		qsort(*ret_list, *ret_count, sizeof(**ret_list), compare_points);
 }

@@ -23,7 +23,7 @@ static struct error *must_be_empty(struct op *op, const char *path)
 
 /* Writes a placeholder without a format number, so that the directory is refused until the restore
  * is complete. */
-static struct error *bar(struct op *op, const struct restoring *r)
+static struct error *write_placeholder(struct op *op, const struct restoring *r)
 {
 	static const char text[] = "a restore into this directory did not finish\n";
 	const char *path = arena_printf(&op->arena, "%s/%s", r->target, r->last);
@@ -106,6 +106,6 @@ struct error *backup_restore(struct op *op, const struct backup_folder *folder,
 	const struct restoring r = {
 		.folder = folder, .target = target, .last = last, .watch = watch};
 	TRY(must_be_empty(op, target));
-	TRY(bar(op, &r));
+	TRY(write_placeholder(op, &r));
 	return restore_files(op, &r, manifest);
 }

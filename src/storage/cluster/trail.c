@@ -6,7 +6,7 @@
 #include "storage/schema/cluster.h"
 
 /* The size limit of one row, which is one node's write for one minute: about 180 events. */
-#define NOTES_BYTES KIB(20)
+#define EVENTS_BYTES KIB(20)
 #define ROWS_MAX 10000
 #define MINUTE_US (60 * US_PER_S)
 
@@ -19,7 +19,7 @@ static uint32_t minute_of(struct uuid operation)
 
 /* ---- Publishing ---- */
 
-static void put_note(struct buf *out, const struct step_event *note)
+static void put_event(struct buf *out, const struct step_event *note)
 {
 	buf_append(out, uuid_as_slice(&note->op));
 	buf_append(out, uuid_as_slice(&note->account));
@@ -59,11 +59,11 @@ static size_t put_minute(struct arena *arena, struct step_event *notes, size_t c
 			bool is_first = notes[i].attempt > 1;
 			if (is_first != !pass || minute_of(notes[i].op) != minute)
 				continue;
-			if (out.len + sent.len + details.len >= NOTES_BYTES) {
+			if (out.len + sent.len + details.len >= EVENTS_BYTES) {
 				row->left_out++;
 				continue;
 			}
-			put_note(&out, &notes[i]);
+			put_event(&out, &notes[i]);
 			put_sent(&sent, &notes[i].sent);
 			buf_slice(&details, slice_from_cstr(notes[i].detail));
 		}
@@ -111,7 +111,7 @@ static struct uuid read_id(struct reader *reader)
 	return id;
 }
 
-static struct step_event read_note(struct arena *arena, struct reader *reader)
+static struct step_event read_event(struct arena *arena, struct reader *reader)
 {
 	struct step_event note = {.op = read_id(reader), .account = read_id(reader)};
 	note.at_us = reader_u64(reader);
@@ -147,7 +147,7 @@ static bool is_same(const struct step_event *one, const struct step_event *other
 }
 
 /* Skips duplicates, which a retried write can cause. */
-static void add_note(struct buf *found, const struct step_event *note)
+static void add_event(struct buf *found, const struct step_event *note)
 {
 	for (size_t at = 0; at < found->len; at += sizeof(*note)) {
 		struct step_event other;
@@ -170,7 +170,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 	*left_out += row.left_out;
 	while (reader.rest.len && !reader.failed) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		struct step_event note = read_note(&op->arena, &reader);
+		struct step_event note = read_event(&op->arena, &reader);
 		note.sent = read_sent(&op->arena, &sent);
 		struct slice detail =
 			slice_range(reader_slice(&details), 0, sizeof(note.detail) - 1);
@@ -178,7 +178,7 @@ static struct error *read_row(struct op *op, struct slice value, struct uuid ope
 			memcpy(note.detail, detail.ptr, detail.len);
 		note.node = node;
 		if (!reader.failed && uuid_equal(note.op, operation))
-			add_note(found, &note);
+			add_event(found, &note);
 		else
 			arena_release(&op->arena, mark);
 	}

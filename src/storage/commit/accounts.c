@@ -39,7 +39,7 @@ static void free_account(struct commit_account *account)
 	head_done(&account->head);
 	mutex_done(&account->lock);
 	condition_done(&account->led_no_more);
-	condition_done(&account->looked);
+	condition_done(&account->polled);
 	free(account);
 	metric_add(&cached_accounts, -1);
 }
@@ -72,7 +72,7 @@ struct commit_account *account_get(struct commit *commit, struct account_id id)
 		account->id = account->owner = id;
 		mutex_init(&account->lock);
 		condition_init(&account->led_no_more);
-		condition_init(&account->looked);
+		condition_init(&account->polled);
 		head_init(&account->head);
 		account->queue_end = &account->queue;
 		hash_map_put(&shard->accounts, ID_SLICE(id), account);
@@ -126,7 +126,7 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 		return;
 	account->marked = epoch;
 	account->applied_pending = account->mapped_pending = account->head_copy_pending = 0;
-	account->copied = account->spread = account->unmapped = 0;
+	account->copied = account->replicated = account->unmapped = 0;
 	account->dirty_bucket = 0;
 }
 

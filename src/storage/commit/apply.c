@@ -192,7 +192,7 @@ static void count_left_out(struct op *op, struct commit *commit, const struct un
 
 /* Records the progress of a turn whose rows have been written, and decides what the account needs
  * next. */
-static struct error *note_applied(struct op *op, struct commit *commit, struct turn *turn)
+static struct error *record_applied(struct op *op, struct commit *commit, struct turn *turn)
 {
 	struct commit_account *account = turn->account;
 	const struct log_row *rows = turn->log.rows;
@@ -230,14 +230,14 @@ static struct error *note_applied(struct op *op, struct commit *commit, struct t
 		turn->again_ns = clock_monotonic_ns();
 		return NULL;
 	}
-	bool owes_map;
-	TRY(map_after_commit(op, commit, account, is_quiet, &owes_map));
+	bool needs_map;
+	TRY(map_after_commit(op, commit, account, is_quiet, &needs_map));
 	/* Rows with an empty entry, such as the quiet account's own commit, need no further
 	 * turn. */
 	bool meant_something = false;
 	for (size_t i = 0; i < count; i++)
 		meant_something |= rows[i].row.entry.len != 0;
-	turn->is_clean = !meant_something && !owes_map && !needs_head_copy &&
+	turn->is_clean = !meant_something && !needs_map && !needs_head_copy &&
 			 (!is_behind || (count && !turn->written.count));
 	turn->is_quiet = is_quiet && !turn->is_clean && !awaits_checkpoint;
 	if (awaits_checkpoint)
@@ -314,7 +314,7 @@ static bool has_failed(struct commit *commit, struct account_id account)
 }
 
 /* Claims the account for a turn. Returns false if another thread has it or no work is left. */
-static bool take_owed(struct commit *commit, struct account_id account)
+static bool claim_account(struct commit *commit, struct account_id account)
 {
 	AUTO_LOCK(&commit->pending_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
@@ -428,7 +428,7 @@ struct replication_backlog commit_backlog(struct commit *commit)
 	return backlog;
 }
 
-static void give_back(struct op *op, struct commit *commit, struct account_id account,
+static void release_account(struct op *op, struct commit *commit, struct account_id account,
 	bool is_clean, bool has_failed, const struct turn *turn)
 {
 	const struct backlog backlog =
@@ -499,7 +499,7 @@ static void end_turn(struct op *op, struct commit *commit, struct turn *turn)
 		log_debug(op, "projection-owed", FIELD_ID("account", op, id.uuid),
 			FIELD_ERROR(op, err));
 	}
-	give_back(op, commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
+	release_account(op, commit, id, turn->is_clean || is_gone, err && !is_gone, turn);
 }
 
 /* Ends the turns. Those that need an empty commit come last, because it may be slow and the other
@@ -510,7 +510,7 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 		if (!turns[i].err)
 			turns[i].err = check_running(op, commit);
 		if (!turns[i].err)
-			turns[i].err = note_applied(op, commit, &turns[i]);
+			turns[i].err = record_applied(op, commit, &turns[i]);
 		if (!turns[i].is_quiet)
 			end_turn(op, commit, &turns[i]);
 	}
@@ -566,7 +566,7 @@ static size_t apply_together(
 		is_alone = has_failed(commit, accounts[seen]);
 		if (is_alone && taken)
 			break;
-		if (take_owed(commit, accounts[seen]))
+		if (claim_account(commit, accounts[seen]))
 			begin_turn(op, commit, accounts[seen], false, &turns[taken++], &all);
 		seen++;
 	}
@@ -598,7 +598,7 @@ struct urgency {
 	bool is_at_home, has_work;
 };
 
-static struct error *look_for_work(struct op *op, const struct head *head, void *context)
+static struct error *check_for_work(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
 	struct urgency *urgency = context;
@@ -612,7 +612,7 @@ struct error *commit_apply_now(struct op *op, struct commit *commit, struct acco
 {
 	struct urgency urgency = {.engine = commit->engine};
 	struct turn turn;
-	TRY(commit_read(op, commit, id, look_for_work, &urgency));
+	TRY(commit_read(op, commit, id, check_for_work, &urgency));
 	struct commit_account *account = account_get(commit, id);
 	bool may_apply = urgency.is_at_home || account->is_pinned;
 	account_put(commit, account);
@@ -623,7 +623,7 @@ struct error *commit_apply_now(struct op *op, struct commit *commit, struct acco
 		struct batch rows = batch_in(&op->arena);
 		begin_turn(op, commit, id, true, &turn, &rows);
 		write_turns(op, commit, &turn, 1, &rows);
-		struct error *err = turn.err ? turn.err : note_applied(op, commit, &turn);
+		struct error *err = turn.err ? turn.err : record_applied(op, commit, &turn);
 		account_put(commit, turn.account);
 		TRY(op_release(op, mark, err));
 		if (turn.log.has_more)

@@ -49,18 +49,18 @@ struct commit_account {
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
 	/* Only the leader uses these five. */
-	uint64_t spread; /* every data centre has the log up to here */
+	uint64_t replicated; /* every data centre has the log up to here */
 	uint64_t next_takeover_ns;
 	uint64_t cas_took_ns; /* latency of the last successful CAS */
 	uint64_t yielded_ns;  /* when other nodes last had a chance to commit */
 	uint64_t lost_ns;     /* when this node last lost a CAS */
 
 	uint64_t looked_ns;  /* the head has every commit made before this time */
-	uint64_t looking_ns; /* start of the poll in progress, or 0 */
-	struct condition looked;
+	uint64_t polling_ns; /* start of the poll in progress, or 0 */
+	struct condition polled;
 	uint32_t dirty_bucket; /* the last bucket in which this node wrote a dirty marker */
 
-	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `looked`
+	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `polled`
 			   */
 	struct log_index indexes[LOG_INDEXES];
 

@@ -64,7 +64,7 @@ struct group_commit {
 	uint32_t marked_bucket; /* bucket of the dirty marker in `plain`, or 0 */
 	bool head_is_behind;    /* a change must be replanned on a reloaded head */
 	bool head_is_fresh;     /* this leader has reloaded it for this group */
-	bool wants_look;        /* we yielded to other nodes, so reload the head */
+	bool needs_reload;      /* we yielded to other nodes, so reload the head */
 	int pauses;
 	unsigned tries; /* CASes sent */
 };
@@ -97,13 +97,13 @@ static struct error *load_head(struct group_commit *s)
 {
 	const struct head *head = &s->account->head;
 	bool is_good =
-		head->is_loaded && !head->is_copy && !s->wants_look && !is_far_and_old(s) &&
+		head->is_loaded && !head->is_copy && !s->needs_reload && !is_far_and_old(s) &&
 		(head->exists || s->head_is_fresh || !sites_are_several(s->commit->engine->sites));
 	if (is_good)
 		TRY(account_check_epoch(s->op, s->commit, s->account, &is_good));
 	if (is_good)
 		return NULL;
-	s->wants_look = false;
+	s->needs_reload = false;
 	s->head_is_fresh = true;
 	return account_reload(s->op, s->commit, s->account);
 }
@@ -206,7 +206,7 @@ static bool has_row(const struct commit_change *change)
  * the applier. If earlier log rows are still unapplied, the projections are left to the applier. */
 static struct error *add_plain_rows(struct group_commit *s)
 {
-	bool nothing_owed =
+	bool is_all_applied =
 		!s->plan.head->exists || s->plan.head->state.applied == s->plan.head->state.modseq;
 	for (struct commit_change *change = s->group; change; change = change->next)
 		if (has_row(change) && change->content)
@@ -215,7 +215,7 @@ static struct error *add_plain_rows(struct group_commit *s)
 				mutations_put(&s->plain, row->table, row->partition, row->key,
 					row->value, row->version);
 			}
-	if (!nothing_owed)
+	if (!is_all_applied)
 		return NULL;
 	TRY(derive_rows(s, &s->plain));
 	s->plan.state.applied = s->plan.state.modseq;
@@ -230,8 +230,8 @@ static bool has_intents(const struct commit_plan *plan)
 	return has;
 }
 
-static void put_note(struct group_commit *s, struct mutations *out, unsigned shard, uint32_t slice,
-	uint64_t now_us)
+static void put_dirty_marker(struct group_commit *s, struct mutations *out, unsigned shard,
+	uint32_t slice, uint64_t now_us)
 {
 	struct arena *arena = &s->op->arena;
 	struct dirty row = {0};
@@ -243,7 +243,7 @@ static void put_note(struct group_commit *s, struct mutations *out, unsigned sha
 /* Writes the account's dirty marker before the CAS, or with it on an atomic engine. If this node
  * dies, the marker lets another node's sweep write the projections, and lets the indexer and the
  * consumers find changes whose notification was lost. */
-static struct error *note_dirty(struct group_commit *s)
+static struct error *write_dirty_marker(struct group_commit *s)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint32_t slice = (uint32_t)(now_us / DIRTY_BUCKET_US);
@@ -251,18 +251,19 @@ static struct error *note_dirty(struct group_commit *s)
 	bool is_atomic = engine_is_atomic(s->commit->engine);
 	/* An atomic engine writes projections with the CAS, so only intents leave work for the
 	 * sweep. */
-	bool owes = !is_atomic || has_intents(&s->plan);
+	bool has_pending_work = !is_atomic || has_intents(&s->plan);
 	s->marked_bucket = 0;
-	if (s->account->dirty_bucket == slice && !(is_atomic && owes))
+	if (s->account->dirty_bucket == slice && !(is_atomic && has_pending_work))
 		return NULL;
 	if (is_atomic) {
-		put_note(s, &s->plain, owes ? shard : shard + DIRTY_FOLLOWED, slice, now_us);
+		put_dirty_marker(s, &s->plain, has_pending_work ? shard : shard + DIRTY_FOLLOWED,
+			slice, now_us);
 		s->marked_bucket = slice;
 		return NULL;
 	}
 	struct mutations note;
 	mutations_init(&note, &s->op->arena);
-	put_note(s, &note, shard, slice, now_us);
+	put_dirty_marker(s, &note, shard, slice, now_us);
 	/* This data centre's sweep finishes what this node leaves, wherever the home is. */
 	struct error *err =
 		engine_write(s->commit->engine, s->op, note.items, note.count, DURABLE_HERE);
@@ -298,7 +299,7 @@ static struct error *build_cas(struct group_commit *s)
 		return op_fail(s->op, ERR_UNAVAILABLE, "the account is too busy to be moved now");
 	if (head->exists && !s->plan.state.moved_to)
 		TRY(trim_if_full(s->op, s->commit, &s->plan, &s->account_rows, &s->plain));
-	TRY(note_dirty(s));
+	TRY(write_dirty_marker(s));
 	if (engine_is_atomic(s->commit->engine))
 		TRY(add_plain_rows(s));
 	plan_mutations(&s->plan, partition, &s->account_rows);
@@ -328,7 +329,7 @@ static struct error *send_cas(struct group_commit *s)
 	return engine_cas(s->commit->engine, s->op, &s->cas, &current);
 }
 
-static void owe(const struct group_commit *s)
+static void schedule_apply(const struct group_commit *s)
 {
 	if (!s->account->is_pinned)
 		schedule_projections(s->commit, s->account->id);
@@ -353,7 +354,7 @@ static void finish_committed(struct group_commit *s)
 	s->account->last_commit_ns = clock_monotonic_ns();
 	mutex_unlock(&s->account->lock);
 	if (!engine_is_atomic(s->commit->engine) || s->plan.state.applied != s->plan.state.modseq)
-		owe(s);
+		schedule_apply(s);
 }
 
 /* Sends the committed log rows to the other data centres. If that fails, the callers get
@@ -512,7 +513,7 @@ static enum verdict resolve_group(struct group_commit *s)
 }
 
 /* Records a trace event about this attempt for each unsettled change. */
-static void note_try(const struct group_commit *s, const char *step, const char *outcome)
+static void trace_attempt(const struct group_commit *s, const char *step, const char *outcome)
 {
 	for (const struct commit_change *change = s->group; change; change = change->next)
 		if (!change->is_settled)
@@ -531,16 +532,16 @@ static bool settle_uncertain(struct group_commit *s, const struct error *cause)
 {
 	switch (resolve_group(s)) {
 	case VERDICT_APPLIED:
-		note_try(s, "resolve", "applied");
+		trace_attempt(s, "resolve", "applied");
 		acknowledge_group(s);
 		return false;
 	case VERDICT_NOT_APPLIED:
-		note_try(s, "resolve", "not applied");
+		trace_attempt(s, "resolve", "not applied");
 		return true;
 	case VERDICT_UNKNOWN:
 		break;
 	}
-	note_try(s, "resolve", "not known yet");
+	trace_attempt(s, "resolve", "not known yet");
 	leave_uncertain(s, op_wrap(s->op, cause, "commit"));
 	forget_head(s);
 	return false;
@@ -579,7 +580,7 @@ static struct error *settle_conflict(struct group_commit *s)
 		change->err = replicate_change(s, change);
 		change->modseq = row->modseq;
 		change->is_settled = true;
-		owe(s);
+		schedule_apply(s);
 	}
 	return NULL;
 }
@@ -609,7 +610,7 @@ static struct error *attempt_group(struct group_commit *s)
 	uint64_t sent_ns = clock_monotonic_ns();
 	struct error *err = send_cas(s);
 	s->tries++;
-	note_try(s, "commit", err ? error_kind_name(err->kind) : "applied");
+	trace_attempt(s, "commit", err ? error_kind_name(err->kind) : "applied");
 	if (!err) {
 		install(s, sent_ns);
 		acknowledge_group(s);
@@ -645,7 +646,7 @@ static void yield_to_other_nodes(struct group_commit *s)
 	if (now >= turn_ns || !s->commit->engine->is_shared)
 		return;
 	clock_sleep_ns(turn_ns - now);
-	s->wants_look = true;
+	s->needs_reload = true;
 }
 
 static bool may_all_use_reserve(const struct commit_change *group)
@@ -695,7 +696,7 @@ static size_t change_bytes(const struct commit_change *change)
 
 /* Takes the first changes off the queue, at least one. A change that creates the account goes
  * alone. The caller holds account->lock. */
-static struct commit_change *take_group(struct commit_account *account)
+static struct commit_change *dequeue_group(struct commit_account *account)
 {
 	struct commit_change *first = account->queue;
 	struct commit_change *last = first;
@@ -737,7 +738,7 @@ static struct error *enqueue(struct op *op, struct commit *commit, struct commit
 /* Wakes every member of the group. This must come last: each change is in its caller's memory,
  * which the leader uses until the whole group has finished, and which the caller may free once
  * is_done is set. The caller holds account->lock. */
-static void tell_group(struct commit_change *group)
+static void wake_group(struct commit_change *group)
 {
 	while (group) {
 		struct commit_change *next = group->next;
@@ -760,11 +761,11 @@ static void lead_while_needed(
 			continue;
 		}
 		account->is_led = true;
-		struct commit_change *group = take_group(account);
+		struct commit_change *group = dequeue_group(account);
 		mutex_unlock(&account->lock);
 		lead_group(commit, account, group);
 		mutex_lock(&account->lock);
-		tell_group(group);
+		wake_group(group);
 		account_release_leader(account);
 	}
 }

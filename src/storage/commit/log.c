@@ -156,7 +156,7 @@ static bool has_row(const struct log_walk *walk, uint64_t modseq)
 	return false;
 }
 
-static bool is_told(const struct log_walk *walk, uint64_t modseq)
+static bool is_listed_damaged(const struct log_walk *walk, uint64_t modseq)
 {
 	for (size_t i = 0; i < walk->damaged_count; i++)
 		if (walk->damaged[i] == modseq)
@@ -166,7 +166,7 @@ static bool is_told(const struct log_walk *walk, uint64_t modseq)
 
 /* Merges a segment's damaged MODSEQs into the walk's, except those for which another segment had an
  * intact row. */
-static void tell_damaged(struct op *op, const struct log_walk *segment, struct log_walk *walk)
+static void merge_damaged(struct op *op, const struct log_walk *segment, struct log_walk *walk)
 {
 	uint64_t *damaged =
 		ARENA_ARRAY(&op->arena, uint64_t, walk->damaged_count + segment->damaged_count + 1);
@@ -177,7 +177,8 @@ static void tell_damaged(struct op *op, const struct log_walk *segment, struct l
 		if (!has_row(walk, walk->damaged[i]))
 			damaged[all.damaged_count++] = walk->damaged[i];
 	for (size_t i = 0; i < segment->damaged_count; i++)
-		if (!has_row(walk, segment->damaged[i]) && !is_told(&all, segment->damaged[i]))
+		if (!has_row(walk, segment->damaged[i]) &&
+			!is_listed_damaged(&all, segment->damaged[i]))
 			damaged[all.damaged_count++] = segment->damaged[i];
 	*walk = all;
 }
@@ -196,7 +197,7 @@ struct error *log_read_trimmed(struct op *op, struct commit *commit, const struc
 		TRY(decode_segment(op, &found, &older));
 		put_before(op, &older, ret_walk, &room);
 		if (older.damaged_count || ret_walk->damaged_count)
-			tell_damaged(op, &older, ret_walk);
+			merge_damaged(op, &older, ret_walk);
 		bool reaches_back = older.count && older.rows[0].row.previous <= from;
 		/* A segment with no row above `from` ends the walk, unless it is the current one,
 		 * which may be empty. */
@@ -298,11 +299,11 @@ static struct error *fill_page(
 		op, p->commit, p->place, p->segment + 1, p->after, last, SIZE_MAX, &found));
 	TRY(decode_segment(op, &found, page));
 	put_before(op, &older, page, &room);
-	tell_damaged(op, &older, page);
+	merge_damaged(op, &older, page);
 	return NULL;
 }
 
-static struct error *give_page(struct op *op, struct paging *p)
+static struct error *deliver_page(struct op *op, struct paging *p)
 {
 	struct engine_rows found;
 	struct log_walk page;
@@ -337,13 +338,13 @@ struct error *log_read_page(struct op *op, struct commit *commit, const struct l
 	*ret_walk = (struct log_walk){0};
 	TRY(log_find_segment(op, commit, place, state, after, &p.segment));
 	while (p.after == after && p.segment <= state->segment)
-		TRY(give_page(op, &p));
+		TRY(deliver_page(op, &p));
 	ret_walk->is_complete = ret_walk->count && ret_walk->rows[0].row.previous <= after &&
 				log_is_unbroken(ret_walk->rows, ret_walk->count);
 	return NULL;
 }
 
-static struct error *give_pages(struct op *op, struct commit *commit, struct account_id account,
+static struct error *deliver_pages(struct op *op, struct commit *commit, struct account_id account,
 	struct tail_request *tail, const struct log_taker *taker, const bool *is_done)
 {
 	TRY(commit_read(op, commit, account, copy_tail, tail));
@@ -352,7 +353,7 @@ static struct error *give_pages(struct op *op, struct commit *commit, struct acc
 	if (p.after < tail->state.trimmed)
 		TRY(log_find_segment(op, commit, p.place, p.state, p.after, &p.segment));
 	while (p.after < tail->state.trimmed && p.segment <= tail->state.segment && !*is_done)
-		TRY(op_release(op, mark, give_page(op, &p)));
+		TRY(op_release(op, mark, deliver_page(op, &p)));
 	const struct log_walk page = {.rows = tail->rows, .count = tail->count};
 	return op_release(op, mark, taker->take(op, taker->context, &page));
 }
@@ -362,7 +363,7 @@ struct error *commit_log_each(struct op *op, struct commit *commit, struct accou
 {
 	struct tail_request tail = tail_after(commit, account, modseq);
 	tail.needs_home = taker->needs_home;
-	return give_pages(op, commit, account, &tail, taker, &(bool){false});
+	return deliver_pages(op, commit, account, &tail, taker, &(bool){false});
 }
 
 /* A row may describe one flag or a thousand messages, so the size of a page follows the last. */
@@ -403,7 +404,7 @@ static struct error *visit_all(struct op *op, struct commit *commit, struct acco
 {
 	struct visiting v = {{VISIT_ROWS_MIN, visit_page, &v}, visit};
 	struct tail_request tail = tail_after(commit, account, modseq);
-	TRY(give_pages(op, commit, account, &tail, &v.taker, &visit->is_done));
+	TRY(deliver_pages(op, commit, account, &tail, &v.taker, &visit->is_done));
 	visit->is_complete &= visit->count || modseq >= tail.state.modseq;
 	return check_copy(op, &tail, visit->is_complete);
 }
@@ -485,7 +486,7 @@ struct error *commit_log_back(struct op *op, struct commit *commit, struct accou
 	return NULL;
 }
 
-static void give_rows(const struct log_walk *walk, struct log_row **ret_rows, size_t *ret_count,
+static void unpack_walk(const struct log_walk *walk, struct log_row **ret_rows, size_t *ret_count,
 	bool *ret_complete)
 {
 	*ret_rows = walk->rows;
@@ -498,7 +499,7 @@ struct error *commit_log_since(struct op *op, struct commit *commit, struct acco
 {
 	struct log_walk walk;
 	TRY(commit_log_walk(op, commit, account, modseq, &walk));
-	give_rows(&walk, ret_rows, ret_count, ret_complete);
+	unpack_walk(&walk, ret_rows, ret_count, ret_complete);
 	return NULL;
 }
 
@@ -511,7 +512,7 @@ struct error *commit_log_cached_since(struct op *op, struct commit *commit,
 	tail.with_recent = true;
 	TRY(commit_read_cached(op, commit, account, copy_tail, &tail));
 	TRY(join(op, commit, &tail, &walk));
-	give_rows(&walk, ret_rows, ret_count, ret_complete);
+	unpack_walk(&walk, ret_rows, ret_count, ret_complete);
 	return NULL;
 }
 
@@ -585,7 +586,7 @@ struct error *plan_log_since(struct op *op, struct commit_plan *plan, uint64_t m
 	const struct tail_request tail = planned_tail(op, plan, modseq);
 	struct log_walk walk;
 	TRY(join(op, plan->commit, &tail, &walk));
-	give_rows(&walk, ret_rows, ret_count, ret_complete);
+	unpack_walk(&walk, ret_rows, ret_count, ret_complete);
 	return NULL;
 }
 

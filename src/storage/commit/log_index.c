@@ -87,9 +87,9 @@ static void set_indexing(struct commit_account *account, bool is_indexing)
 {
 	AUTO_LOCK(&account->lock);
 	while (is_indexing && account->is_indexing)
-		condition_wait(&account->looked, &account->lock);
+		condition_wait(&account->polled, &account->lock);
 	account->is_indexing = is_indexing;
-	condition_broadcast(&account->looked);
+	condition_broadcast(&account->polled);
 }
 
 struct error *log_index_find(struct op *op, struct commit *commit, struct commit_account *account,

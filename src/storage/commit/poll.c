@@ -18,12 +18,13 @@ static struct error *find_target(
 		return NULL;
 	struct commit_account *account = account_get(commit, id);
 	mutex_lock(&account->lock);
-	bool is_known = account->head.exists && !account->head.is_copy;
+	bool may_use_cached = account->head.exists && !account->head.is_copy;
 	ret_target->epoch = account->head.epoch;
 	mutex_unlock(&account->lock);
-	struct error *err = is_known ? account_check_epoch(op, commit, account, &is_known) : NULL;
+	struct error *err =
+		may_use_cached ? account_check_epoch(op, commit, account, &may_use_cached) : NULL;
 	account_put(commit, account);
-	if (err || is_known)
+	if (err || may_use_cached)
 		return err;
 	TRY(homes_read(op, engine, id, READ_NORMAL, &homes));
 	ret_target->epoch = homes.live ? homes.live->last : (struct epoch){0};

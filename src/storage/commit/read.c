@@ -11,13 +11,13 @@ METRIC_COUNTER(copy_reads, "account_copy_reads_total",
 
 #define ATTEMPTS 24
 /* A long operation polls again once its last poll is this old. */
-#define LOOK_LASTS_NS NS_PER_S
+#define POLL_LASTS_NS NS_PER_S
 /* The age limit for op->accepts_cached_head. It bounds how long something deleted on another node
  * stays visible. */
-#define KNOWN_LASTS_NS (60 * NS_PER_S)
+#define CACHED_LASTS_NS (60 * NS_PER_S)
 /* Readers wait only this long for another's poll. Otherwise, with an unresponsive store, they would
  * time out one after another. */
-#define AWAIT_LOOK_NS (250 * NS_PER_MS)
+#define AWAIT_POLL_NS (250 * NS_PER_MS)
 /* While its home does not answer, a copy hardly changes. */
 #define COPY_LASTS_NS (2 * NS_PER_S)
 
@@ -62,7 +62,7 @@ static struct error *poll_head(
 /* For when too few replicas answer a normal poll. Polls at the relaxed level, and sets
  * *ret_is_shown if that finds nothing newer than the cached head. This operation, which allows
  * stale reads, may then use the head. The head is not marked as current for other operations. */
-static struct error *show_head(
+static struct error *poll_relaxed(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_shown)
 {
 	bool found;
@@ -73,10 +73,10 @@ static struct error *show_head(
 
 /* Was the head confirmed as current after the operation began, and within the last second? One poll
  * then serves all the operation's reads. The caller holds account->lock. */
-static bool was_looked_at(const struct op *op, const struct commit_account *account)
+static bool was_polled(const struct op *op, const struct commit_account *account)
 {
 	return account->looked_ns > op->begun_ns &&
-	       clock_monotonic_ns() - account->looked_ns < LOOK_LASTS_NS;
+	       clock_monotonic_ns() - account->looked_ns < POLL_LASTS_NS;
 }
 
 /* Lets concurrent readers share one poll of the account. A poll counts for an operation only if it
@@ -84,33 +84,33 @@ static bool was_looked_at(const struct op *op, const struct commit_account *acco
  * Returns true if the caller must poll on behalf of the others. Returns false if a poll has covered
  * this operation, or if the wait timed out and the caller must poll for itself. The caller holds
  * account->lock. */
-static bool await_look(const struct op *op, struct commit_account *account)
+static bool await_poll(const struct op *op, struct commit_account *account)
 {
-	while (account->looking_ns && !was_looked_at(op, account))
+	while (account->polling_ns && !was_polled(op, account))
 		if (!condition_wait_until(
-			    &account->looked, &account->lock, account->looking_ns + AWAIT_LOOK_NS))
+			    &account->polled, &account->lock, account->polling_ns + AWAIT_POLL_NS))
 			return false;
-	return !was_looked_at(op, account);
+	return !was_polled(op, account);
 }
 
 /* Polls the account, or shares another reader's poll. Sets *ret_is_fresh if the cached head is
  * current. */
-static struct error *look_once(
+static struct error *poll_shared(
 	struct op *op, struct commit *commit, struct commit_account *account, bool *ret_is_fresh)
 {
 	mutex_lock(&account->lock);
-	bool is_looker = await_look(op, account);
-	*ret_is_fresh = account->head.is_loaded && was_looked_at(op, account);
-	if (is_looker)
-		account->looking_ns = clock_monotonic_ns();
+	bool is_poller = await_poll(op, account);
+	*ret_is_fresh = account->head.is_loaded && was_polled(op, account);
+	if (is_poller)
+		account->polling_ns = clock_monotonic_ns();
 	mutex_unlock(&account->lock);
 	if (*ret_is_fresh)
 		return NULL;
 	struct error *err = poll_head(op, commit, account, ret_is_fresh);
-	if (is_looker) {
+	if (is_poller) {
 		AUTO_LOCK(&account->lock);
-		account->looking_ns = 0;
-		condition_broadcast(&account->looked);
+		account->polling_ns = 0;
+		condition_broadcast(&account->polled);
 	}
 	return err;
 }
@@ -138,7 +138,7 @@ static struct error *reload_serially(struct op *op, struct commit *commit,
 {
 	mutex_lock(&account->lock);
 	account_lead(account);
-	bool is_done = if_needed && account->head.is_loaded && was_looked_at(op, account) &&
+	bool is_done = if_needed && account->head.is_loaded && was_polled(op, account) &&
 		       !account->head.state.moved_to;
 	mutex_unlock(&account->lock);
 	struct error *err = is_done   ? NULL
@@ -165,48 +165,49 @@ static bool is_recent_copy(const struct commit *commit, const struct commit_acco
 
 /* May the cached head be used without a poll? A cached "no such account" never may, because another
  * node may have created it. The caller holds account->lock. */
-static bool is_known(const struct op *op, const struct commit_account *account, bool as_known)
+static bool may_use_cached(
+	const struct op *op, const struct commit_account *account, bool accepts_cached)
 {
 	if (op->accepts_cached_head)
-		as_known |= clock_monotonic_ns() - account->looked_ns < KNOWN_LASTS_NS;
-	return as_known && account->head.exists;
+		accepts_cached |= clock_monotonic_ns() - account->looked_ns < CACHED_LASTS_NS;
+	return accepts_cached && account->head.exists;
 }
 
 /* Loads the head if necessary. On a shared engine it also polls the store for other nodes' commits,
  * and reloads if there are any. */
 static struct error *freshen(
-	struct op *op, struct commit *commit, struct commit_account *account, bool as_known)
+	struct op *op, struct commit *commit, struct commit_account *account, bool accepts_cached)
 {
 	mutex_lock(&account->lock);
 	bool is_fresh = account->head.is_loaded;
-	bool must_look = commit->engine->is_shared && !is_known(op, account, as_known) &&
-			 !was_looked_at(op, account);
+	bool must_poll = commit->engine->is_shared &&
+			 !may_use_cached(op, account, accepts_cached) && !was_polled(op, account);
 	if (account->head.is_copy)
-		is_fresh = account->is_frozen || was_looked_at(op, account) ||
+		is_fresh = account->is_frozen || was_polled(op, account) ||
 			   is_recent_copy(commit, account);
 	else if (account->head.state.moved_to ||
 		 account->head.orders != sites_digest(commit->engine->sites))
 		is_fresh = false;
-	must_look &= !account->head.is_copy;
+	must_poll &= !account->head.is_copy;
 	mutex_unlock(&account->lock);
-	if (is_fresh && !must_look)
+	if (is_fresh && !must_poll)
 		return NULL;
 	TRY(op_wait(op));
-	struct error *err = is_fresh ? look_once(op, commit, account, &is_fresh) : NULL;
+	struct error *err = is_fresh ? poll_shared(op, commit, account, &is_fresh) : NULL;
 	bool is_shown = false;
 	/* If this fails too, `err` is the better explanation. */
-	if (engine_may_read_relaxed(op, err) && !show_head(op, commit, account, &is_shown) &&
+	if (engine_may_read_relaxed(op, err) && !poll_relaxed(op, commit, account, &is_shown) &&
 		is_shown)
 		return NULL;
 	return is_fresh && !err ? NULL : reload_serially(op, commit, account, true, err);
 }
 
 static struct error *read_head(struct op *op, struct commit *commit, struct commit_account *account,
-	bool as_known, struct error *(*read)(struct op *op, const struct head *head, void *context),
-	void *context)
+	bool accepts_cached,
+	struct error *(*read)(struct op *op, const struct head *head, void *context), void *context)
 {
 	for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-		TRY(freshen(op, commit, account, as_known));
+		TRY(freshen(op, commit, account, accepts_cached));
 		AUTO_LOCK(&account->lock);
 		if (!account->head.is_loaded)
 			continue; /* discarded meanwhile, as after an uncertain commit */

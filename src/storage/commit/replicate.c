@@ -53,7 +53,7 @@ struct error *replicate_log(struct op *op, struct commit *commit, struct commit_
 	 * have been written by the trimming node. */
 	uint64_t floor = sites_wrote_locally_since(sites, lately_ns)
 				 ? head->state.modseq
-				 : replicated_floor(head, account->spread);
+				 : replicated_floor(head, account->replicated);
 	for (size_t i = 0; i < head->tail_count; i++)
 		if (head->tail[i].modseq > floor ||
 			is_among(head->tail[i].row.operation_id, operations, count))
@@ -62,7 +62,7 @@ struct error *replicate_log(struct op *op, struct commit *commit, struct commit_
 	if (err)
 		return op_wrap(op, err, "write the commit to the other data centres");
 	if (!sites_wrote_locally_since(sites, lately_ns))
-		account->spread = head->state.modseq;
+		account->replicated = head->state.modseq;
 	return NULL;
 }
 

@@ -1,6 +1,6 @@
-/* Sweeps the dirty markers: finds unfinished accounts, and retires old slices.
+/* Sweeps the dirty markers: finds unfinished accounts, and retires old buckets.
  *
- * A live node finishes its own work, so a marker is checked only twice: when its slice has closed,
+ * A live node finishes its own work, so a marker is checked only twice: when its bucket has closed,
  * and two hours later, before it is dropped. Accounts that were found unfinished are checked in
  * every sweep. After a node has started or fallen silent, all markers are checked again. */
 
@@ -24,16 +24,16 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 	"store");
 
 /* An operation lasts at most an hour (the age of its content). */
-#define SLICE_KEEP_US (2 * 3600 * US_PER_S)
-/* Commits that began in a slice have usually ended this long after it. */
-#define SLICE_CLOSE_US (60 * US_PER_S)
-/* Slices this far ahead are read too, for nodes whose clock is ahead. */
+#define BUCKET_KEEP_US (2 * 3600 * US_PER_S)
+/* Commits that began in a bucket have usually ended this long after it. */
+#define BUCKET_CLOSE_US (60 * US_PER_S)
+/* Buckets this far ahead are read too, for nodes whose clock is ahead. */
 #define CLOCK_AHEAD_US (900 * US_PER_S)
 #define RETIRE_EVERY_US (600 * US_PER_S)
-/* A dead node's last commits may land late, so open slices are checked this long after a change. */
+/* A dead node's last commits may land late, so open buckets are checked this long after a change. */
 #define ALERT_NS (120 * NS_PER_S)
 /* This many unreadable accounts in a row end the sweep. */
-#define UNREAD_MAX 8
+#define UNREADABLE_RUN_MAX 8
 #define BATCH 256
 
 /* The shards of accounts that may have unfinished work; the others exist only for followers. */
@@ -51,15 +51,15 @@ struct sweep {
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
-static uint32_t slice_at(uint64_t us)
+static uint32_t bucket_at(uint64_t us)
 {
 	return (uint32_t)(us / DIRTY_BUCKET_US);
 }
 
-/* Slices below this one are old enough to be retired. */
+/* Buckets below this one are old enough to be retired. */
 static uint32_t first_kept(uint64_t now_us)
 {
-	return slice_at(now_us - MIN_OF(now_us, SLICE_KEEP_US));
+	return bucket_at(now_us - MIN_OF(now_us, BUCKET_KEEP_US));
 }
 
 static uint64_t used_shards(const struct commit *commit)
@@ -142,7 +142,7 @@ static struct error *skip_unreadable(struct sweep *s, struct account_id account,
 		return NULL;
 	s->is_partial = true;
 	unreadable_add(&s->unread, account);
-	return s->unread.count < UNREAD_MAX ? NULL : err;
+	return s->unread.count < UNREADABLE_RUN_MAX ? NULL : err;
 }
 
 /* Hands pending projections to the applier, and keeps the set of unfinished accounts current. */
@@ -182,7 +182,7 @@ size_t commit_list_unfinished(
 	return count;
 }
 
-/* ---- Recent slices ---- */
+/* ---- Recent buckets ---- */
 
 /* `checked` holds the accounts that this sweep has checked already. */
 static struct error *check_once(
@@ -212,11 +212,11 @@ static struct error *check_recent(struct sweep *s, struct hash_map *checked)
 	struct sweep_state *state = &s->commit->sweep;
 	struct account_id *accounts;
 	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
-	uint32_t first_open = slice_at(s->now_us - MIN_OF(s->now_us, SLICE_CLOSE_US));
-	uint32_t first = MAX_OF(first_kept(s->now_us), MIN_OF(state->next_slice, first_open));
-	bool is_alert = !state->share.count || !state->next_slice ||
+	uint32_t first_open = bucket_at(s->now_us - MIN_OF(s->now_us, BUCKET_CLOSE_US));
+	uint32_t first = MAX_OF(first_kept(s->now_us), MIN_OF(state->next_bucket, first_open));
+	bool is_alert = !state->share.count || !state->next_bucket ||
 			clock_monotonic_ns() < state->changed_ns + ALERT_NS;
-	uint32_t end = is_alert ? slice_at(s->now_us + CLOCK_AHEAD_US) + 1 : first_open;
+	uint32_t end = is_alert ? bucket_at(s->now_us + CLOCK_AHEAD_US) + 1 : first_open;
 	for (uint32_t slice = end; slice-- > first;)
 		for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++) {
 			if (!(s->shards >> shard & 1))
@@ -225,13 +225,13 @@ static struct error *check_recent(struct sweep *s, struct hash_map *checked)
 			TRY(op_release(s->op, mark,
 				check_bucket(s, checked, (struct bucket_id){shard, slice})));
 		}
-	state->next_slice = first_open;
+	state->next_bucket = first_open;
 	for (size_t i = 0; i < count; i++)
 		TRY(check_once(s, checked, accounts[i]));
 	return NULL;
 }
 
-/* ---- Old slices ---- */
+/* ---- Old buckets ---- */
 
 bool is_follower_behind(const struct commit *commit, struct account_id account, const void *except)
 {
@@ -273,8 +273,8 @@ static void find_absent(
 		ret_is_absent[marker_of[i]] = !reads[i].found;
 }
 
-/* Gives a receipt to each marker that is not needed in its slice any more. A marker that only a
- * follower or a damaged account needs moves to the current slice, so that the old one can go. One
+/* Gives a receipt to each marker that is not needed in its bucket any more. A marker that only a
+ * follower or a damaged account needs moves to the current bucket, so that the old one can go. One
  * with unfinished work stays, which commit_applied_before relies on. */
 static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct slice partition,
 	const struct engine_row *markers, size_t count)
@@ -300,7 +300,7 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 		if (is_valid &&
 			(finding == FOUND_DAMAGED || is_follower_behind(s->commit, account, NULL)))
 			mutations_put(&moved, &dirty_table,
-				key_shard(arena, id.shard, slice_at(now_us)), markers[i].key,
+				key_shard(arena, id.shard, bucket_at(now_us)), markers[i].key,
 				row_encode_in(arena, &dirty_row, &(struct dirty){0}), now_us);
 		bucket_put_receipt(
 			&receipts, &dirty_table, partition, markers[i].key, markers[i].version);
@@ -339,7 +339,7 @@ static struct error *retire_old(struct sweep *s)
 		TRY(op_release(s->op, mark, finish_bucket(s, ids[i])));
 	}
 	struct error *err = buckets_retire(s->op, engine, &dirty_list, &old);
-	/* While a data centre is cut off the slices stay, and the next attempt is soon enough. */
+	/* While a data centre is cut off the buckets stay, and the next attempt is soon enough. */
 	if (err && !(engine->has_remote_datacenters && error_is_outage(err)))
 		return err;
 	if (err)
@@ -378,7 +378,7 @@ static uint64_t take_share(struct commit *commit)
 	if (!is_same_share(&state->wanted, &state->share)) {
 		state->share = state->wanted;
 		state->changed_ns = clock_monotonic_ns();
-		state->next_slice = 0;
+		state->next_bucket = 0;
 		state->retired_us = 0;
 	}
 	for (unsigned shard = 0; shard < dirty_list.shards; shard++)
@@ -432,13 +432,13 @@ static struct error *add_accounts(
 	return NULL;
 }
 
-/* Old slices are read first, so a marker that is moved meanwhile is seen in one of them. */
+/* Old buckets are read first, so a marker that is moved meanwhile is seen in one of them. */
 struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count)
 {
 	uint64_t now_us = clock_realtime_us();
 	const struct bucket_range all = {
-		used_shards(commit), first_kept(now_us), slice_at(now_us + CLOCK_AHEAD_US) + 1};
+		used_shards(commit), first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
 	struct bucket_id *ids;
 	size_t count;
 	struct hash_map found;

@@ -17,8 +17,8 @@ struct sweep_state {
 	struct sweep_share wanted; /* under pending_lock; the rest belongs to the sweeping thread */
 	struct sweep_share share;
 	uint64_t changed_ns;        /* when `share` last changed */
-	uint32_t next_slice;        /* earlier slices have been checked; 0: none has */
-	uint64_t retired_us;        /* when old slices were last retired */
+	uint32_t next_bucket;       /* earlier buckets have been checked; 0: none has */
+	uint64_t retired_us;        /* when old buckets were last retired */
 	struct hash_map unfinished; /* account_id -> non-NULL: checked in every sweep */
 };
 

@@ -121,7 +121,7 @@ static void zeros_at_the_end_are_dropped(void **state)
 	assert_int_equal(ledger_length(w->ledger), 1);
 }
 
-static void damage_in_the_middle_is_told_and_nothing_is_dropped(void **state)
+static void damage_in_the_middle_is_reported_and_nothing_is_dropped(void **state)
 {
 	struct world *w = *state;
 	record(w, 1);
@@ -175,7 +175,7 @@ int main(void)
 		SCENARIO(what_is_settled_is_gone),
 		SCENARIO(a_torn_last_record_is_dropped),
 		SCENARIO(zeros_at_the_end_are_dropped),
-		SCENARIO(damage_in_the_middle_is_told_and_nothing_is_dropped),
+		SCENARIO(damage_in_the_middle_is_reported_and_nothing_is_dropped),
 		SCENARIO(a_file_that_is_no_ledger_is_refused),
 		SCENARIO(many_settled_entries_do_not_pile_up),
 	};

@@ -74,7 +74,7 @@ static int64_t as_realtime_us(uint64_t monotonic_ns)
 }
 
 /* Updates the kind's metrics. The caller holds levels->lock. */
-static void show(const struct levels_engine *levels, enum fallback_kind kind)
+static void update_metrics(const struct levels_engine *levels, enum fallback_kind kind)
 {
 	const struct fallback *state = &levels->kinds[kind];
 	metric_set(at_fallback[kind], state->is_down);
@@ -83,7 +83,7 @@ static void show(const struct levels_engine *levels, enum fallback_kind kind)
 	metric_set(primary_failures[kind], (int64_t)state->failures);
 }
 
-static void tell(struct op *op, enum fallback_kind kind, const struct fallback *state,
+static void log_level_change(struct op *op, enum fallback_kind kind, const struct fallback *state,
 	const struct fallback_warning *warning, const struct error *err)
 {
 	if (!warning->is_due)
@@ -113,8 +113,9 @@ static bool may_try_again(
 }
 
 /* Records a failed attempt. Returns the level to retry at, or LEVEL_NONE. */
-static enum level note_failure(struct levels_engine *levels, struct op *op, enum fallback_kind kind,
-	struct fallback_attempt attempt, const struct failure *failure, const struct error *err)
+static enum level record_failure(struct levels_engine *levels, struct op *op,
+	enum fallback_kind kind, struct fallback_attempt attempt, const struct failure *failure,
+	const struct error *err)
 {
 	bool changed;
 	struct fallback_warning warning;
@@ -123,9 +124,9 @@ static enum level note_failure(struct levels_engine *levels, struct op *op, enum
 		&levels->kinds[kind], attempt, failure, clock_monotonic_ns(), &changed, &warning);
 	struct fallback state = levels->kinds[kind];
 	if (changed)
-		show(levels, kind);
+		update_metrics(levels, kind);
 	mutex_unlock(&levels->lock);
-	tell(op, kind, &state, &warning, err);
+	log_level_change(op, kind, &state, &warning, err);
 	return again;
 }
 
@@ -262,7 +263,7 @@ static struct error *send_request(struct op *op, const struct request *request)
 	struct error *first = send_first(op, request, attempt, &failure);
 	if (!first)
 		return NULL;
-	enum level again = note_failure(levels, op, kind, attempt, &failure, first);
+	enum level again = record_failure(levels, op, kind, attempt, &failure, first);
 	if (again == LEVEL_NONE || !op_time_left_ns(op))
 		return first;
 	metric_add(tried_again[kind], 1);
@@ -592,7 +593,7 @@ static struct error *levels_cas(
 	/* Never retry a CAS here: its commit phase can fail after it was decided, so it may have
 	 * been applied. The next CAS uses the fallback level. */
 	if (concerns_commit_level(levels, &failure))
-		note_failure(levels, op, FALLBACK_WRITE, attempt, &failure, err);
+		record_failure(levels, op, FALLBACK_WRITE, attempt, &failure, err);
 	return err;
 }
 
@@ -647,9 +648,9 @@ static void probe_kind(struct op *op, struct levels_engine *levels, enum fallbac
 	mutex_lock(&levels->lock);
 	fallback_end_probe(&levels->kinds[kind], !err, clock_monotonic_ns(), &changed, &warning);
 	struct fallback state = levels->kinds[kind];
-	show(levels, kind);
+	update_metrics(levels, kind);
 	mutex_unlock(&levels->lock);
-	tell(op, kind, &state, &warning, err);
+	log_level_change(op, kind, &state, &warning, err);
 }
 
 uint64_t levels_probe(struct op *op, struct engine *engine)
@@ -708,7 +709,7 @@ struct error *levels_pin(
 	mutex_lock(&levels->lock);
 	bool is_held = fallback_hold(&levels->kinds[kind], pin, clock_monotonic_ns());
 	enum level level = fallback_level(&levels->kinds[kind]);
-	show(levels, kind);
+	update_metrics(levels, kind);
 	mutex_unlock(&levels->lock);
 	if (!is_held)
 		return op_fail(op, ERR_INVALID, "there is no fallback level for the kind \"%s\"",
@@ -723,7 +724,7 @@ void levels_release(struct engine *engine, enum fallback_kind kind)
 	struct levels_engine *levels = self(engine);
 	AUTO_LOCK(&levels->lock);
 	fallback_release(&levels->kinds[kind], clock_monotonic_ns());
-	show(levels, kind);
+	update_metrics(levels, kind);
 }
 
 /* ---- The engine ---- */
@@ -768,7 +769,7 @@ struct engine *levels_engine_new(struct replicated *store, const struct levels_c
 		const struct levels_pair *pair = &config->kinds[kind];
 		fallback_init(
 			&levels->kinds[kind], pair->primary, pair->fallback, clock_monotonic_ns());
-		show(levels, kind);
+		update_metrics(levels, kind);
 	}
 	return &levels->engine;
 }

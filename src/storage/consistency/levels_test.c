@@ -290,7 +290,7 @@ static void a_write_that_fails_is_tried_once_at_the_fallback(void **state)
 		{"write", LEVEL_LOCAL_QUORUM});
 }
 
-static void kinds_fall_back_apart(void **state)
+static void kinds_fall_back_independently(void **state)
 {
 	struct world *w = *state;
 	given_answer(0, FAILURE_UNAVAILABLE, 1);
@@ -313,7 +313,7 @@ static void a_failure_at_both_levels_names_both(void **state)
 		"overloaded");
 }
 
-static void what_is_our_own_fault_is_not_tried_again(void **state)
+static void a_rejected_request_is_not_retried(void **state)
 {
 	struct world *w = *state;
 	given_answer(0, FAILURE_REJECTED, 1);
@@ -641,7 +641,7 @@ static struct levels_status status_of(struct world *w, enum fallback_kind kind)
 	return all[kind];
 }
 
-static void a_probe_is_the_servers_own_and_switches_back(void **state)
+static void a_successful_probe_restores_the_primary_level(void **state)
 {
 	struct world *w = *state;
 	assert_true(levels_probe(&w->op, w->engine) == UINT64_MAX);
@@ -839,9 +839,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		LEVELS(each_call_goes_out_at_its_level),
 		LEVELS(a_write_that_fails_is_tried_once_at_the_fallback),
-		LEVELS(kinds_fall_back_apart),
+		LEVELS(kinds_fall_back_independently),
 		LEVELS(a_failure_at_both_levels_names_both),
-		LEVELS(what_is_our_own_fault_is_not_tried_again),
+		LEVELS(a_rejected_request_is_not_retried),
 		LEVELS(uncertainty_is_sticky),
 		LEVELS(a_read_is_never_uncertain),
 		LEVELS(a_serial_read_never_falls_back),
@@ -857,7 +857,7 @@ int main(void)
 		LEVELS(a_batch_never_deletes_and_inserts_one_row),
 		LEVELS(a_normal_read_sees_all_whatever_the_read_level),
 		LEVELS(heads_are_read_where_commits_are_made_durable),
-		LEVELS(a_probe_is_the_servers_own_and_switches_back),
+		LEVELS(a_successful_probe_restores_the_primary_level),
 		LEVELS(a_probe_keeps_to_the_deadline_of_its_caller),
 		LEVELS(the_status_tells_level_since_when_and_next_probe),
 		LEVELS(a_level_is_pinned_and_released_by_hand),

@@ -44,7 +44,7 @@ struct pending {
 	/* Repair: */
 	bool is_known;  /* the changes alone determine its value */
 	bool is_stored; /* the table has a row with this key */
-	struct pending *next_unlike;
+	struct pending *next_differing;
 };
 
 static struct slice pending_key(struct op *op, const struct row_change *change)
@@ -98,7 +98,7 @@ static struct pending *pending_of(struct op *op, struct work *work, const struct
 	return row;
 }
 
-static void note_stored(struct pending *row, bool found, const struct engine_row *stored)
+static void set_stored(struct pending *row, bool found, const struct engine_row *stored)
 {
 	row->is_read = true;
 	row->exists = found;
@@ -130,14 +130,14 @@ static struct error *scan_partition(struct op *op, struct engine *engine, struct
 	for (struct pending *row = first; row; row = row->next)
 		if (!row->is_read && same_partition(row, first)) {
 			struct engine_row *found = hash_map_find(&stored, row->key);
-			note_stored(row, found != NULL, found);
+			set_stored(row, found != NULL, found);
 		}
 	hash_map_done(&stored);
 	return NULL;
 }
 
 /* Reads these rows with concurrent point reads. */
-static struct error *read_apart(
+static struct error *read_individually(
 	struct op *op, struct engine *engine, struct pending **rows, size_t count)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);
@@ -147,7 +147,7 @@ static struct error *read_apart(
 			.key = rows[i]->key};
 	TRY(engine_get_many(engine, op, reads, count, READ_NORMAL));
 	for (size_t i = 0; i < count; i++)
-		note_stored(rows[i], reads[i].found, &reads[i].row);
+		set_stored(rows[i], reads[i].found, &reads[i].row);
 	return NULL;
 }
 
@@ -176,7 +176,7 @@ static struct error *read_stored(
 		else
 			apart[apart_count++] = row;
 	}
-	return read_apart(op, engine, apart, apart_count);
+	return read_individually(op, engine, apart, apart_count);
 }
 
 /* Applies one change unless the row has it already. An edit skips a damaged row, so that it does
@@ -271,7 +271,7 @@ struct repairing {
 	struct pending *rows[REPAIRED_TOGETHER];
 	struct engine_read reads[REPAIRED_TOGETHER];
 	size_t count;
-	struct pending *unlike; /* rows whose stored value differs from the computed one */
+	struct pending *differing; /* rows whose stored value differs from the computed one */
 	bool has_differed;
 };
 
@@ -286,8 +286,8 @@ static bool has_same_values(struct op *op, const struct pending *row, struct sli
 	       slice_equal(row->value, row_encode_in(&op->arena, type, decoded));
 }
 
-static bool is_unlike(struct op *op, const struct repair_bounds *bounds, const struct pending *row,
-	const struct engine_read *read)
+static bool is_different(struct op *op, const struct repair_bounds *bounds,
+	const struct pending *row, const struct engine_read *read)
 {
 	if (!read->found)
 		return row->exists;
@@ -302,7 +302,7 @@ static struct error *go_on(struct op *op, const struct repair_bounds *bounds, si
 	return bounds->go_on ? bounds->go_on(op, bounds->context, rows) : NULL;
 }
 
-static struct error *hold_rows(struct op *op, struct repairing *r)
+static struct error *compare_rows(struct op *op, struct repairing *r)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	TRY(go_on(op, r->bounds, r->count));
@@ -310,10 +310,10 @@ static struct error *hold_rows(struct op *op, struct repairing *r)
 	for (size_t i = 0; i < r->count; i++) {
 		struct pending *row = r->rows[i];
 		row->is_stored = r->reads[i].found;
-		if (!is_unlike(op, r->bounds, row, &r->reads[i]))
+		if (!is_different(op, r->bounds, row, &r->reads[i]))
 			continue;
-		row->next_unlike = r->unlike;
-		r->unlike = row;
+		row->next_differing = r->differing;
+		r->differing = row;
 	}
 	arena_release(&op->arena, mark);
 	r->report->checked += r->count;
@@ -330,12 +330,11 @@ static bool is_judged(const struct pending *row, const struct repair_bounds *bou
 }
 
 /* Marks the rows that were changed after the log was read. They differ, but are not damaged. */
-static struct error *pass_over_changed(
-	struct op *op, const struct repairing *r, const struct work *work)
+static struct error *skip_changed(struct op *op, const struct repairing *r, const struct work *work)
 {
 	struct row_changes later;
 	row_changes_init(&later, &op->arena);
-	if (!r->unlike || !r->bounds->find_later)
+	if (!r->differing || !r->bounds->find_later)
 		return NULL;
 	TRY(r->bounds->find_later(op, r->bounds->context, r->bounds->newest, &later));
 	for (size_t i = 0; i < later.count; i++) {
@@ -353,21 +352,21 @@ static struct error *is_decided(
 	struct op *op, struct repairing *r, const struct work *work, bool *ret_is)
 {
 	*ret_is = false;
-	if (r->bounds->version || !r->unlike || r->has_differed)
+	if (r->bounds->version || !r->differing || r->has_differed)
 		return NULL;
 	r->has_differed = true;
-	TRY(pass_over_changed(op, r, work));
-	for (const struct pending *row = r->unlike; row; row = row->next_unlike)
+	TRY(skip_changed(op, r, work));
+	for (const struct pending *row = r->differing; row; row = row->next_differing)
 		*ret_is |= !row->is_changed;
 	return NULL;
 }
 
-static struct error *mend_rows(struct op *op, const struct repairing *r)
+static struct error *write_repairs(struct op *op, const struct repairing *r)
 {
 	struct mutations out;
 	uint64_t version = r->bounds->version;
 	mutations_init(&out, &op->arena);
-	for (const struct pending *row = r->unlike; row; row = row->next_unlike) {
+	for (const struct pending *row = r->differing; row; row = row->next_differing) {
 		if (row->is_changed)
 			continue;
 		r->report->missing += !row->is_stored;
@@ -407,14 +406,14 @@ static struct error *repair(
 		if (r->count < REPAIRED_TOGETHER)
 			continue;
 		bool ends;
-		TRY(hold_rows(op, r));
+		TRY(compare_rows(op, r));
 		TRY(is_decided(op, r, work, &ends));
 		if (ends)
-			return mend_rows(op, r);
+			return write_repairs(op, r);
 	}
-	TRY(hold_rows(op, r));
-	TRY(pass_over_changed(op, r, work));
-	return mend_rows(op, r);
+	TRY(compare_rows(op, r));
+	TRY(skip_changed(op, r, work));
+	return write_repairs(op, r);
 }
 
 struct error *projection_repair(struct op *op, struct engine *engine,

@@ -46,7 +46,7 @@ static void a_row_comes_back_as_it_was_given(void **state)
 	assert_true(slice_equal(value, a_row(w)));
 }
 
-static void each_bit_counts(void **state)
+static void every_flipped_bit_is_detected(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
@@ -62,7 +62,7 @@ static void each_bit_counts(void **state)
 			table, SLICE("p"), SLICE("k"), 5, slice_range(w->stored, 0, len), &value));
 }
 
-static void a_row_is_of_its_place_and_version(void **state)
+static void the_checksum_covers_key_and_version(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
@@ -74,7 +74,7 @@ static void a_row_is_of_its_place_and_version(void **state)
 	assert_false(row_strip_checksum(table, SLICE("p"), SLICE("k"), 6, w->stored, &value));
 }
 
-static void a_row_from_before_there_were_seals_is_read(void **state)
+static void a_row_without_a_checksum_is_read(void **state)
 {
 	struct world *w = *state;
 	struct slice value;
@@ -117,9 +117,9 @@ int main(void)
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		SCENARIO(a_row_comes_back_as_it_was_given),
-		SCENARIO(each_bit_counts),
-		SCENARIO(a_row_is_of_its_place_and_version),
-		SCENARIO(a_row_from_before_there_were_seals_is_read),
+		SCENARIO(every_flipped_bit_is_detected),
+		SCENARIO(the_checksum_covers_key_and_version),
+		SCENARIO(a_row_without_a_checksum_is_read),
 		SCENARIO(a_reader_is_told_of_damage_and_gets_no_value),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,7 @@
 
 METRIC_COUNTER(damaged, "rows_damaged_total", "Rows that failed their checksum when read");
 
-#define TELL_EVERY_NS (60 * NS_PER_S)
+#define LOG_EVERY_NS (60 * NS_PER_S)
 
 void engine_close(struct engine *engine)
 {
@@ -28,7 +28,7 @@ void engine_close(struct engine *engine)
 
 /* Verifies and removes a row's checksum. A damaged row still exists, but gets an empty value, so
  * decoding it fails. */
-static void take_off_seal(
+static void verify_checksum(
 	const struct table *table, struct slice partition, struct engine_row *inout_row)
 {
 	struct slice value;
@@ -40,14 +40,14 @@ static void take_off_seal(
 
 bool engine_skip_damaged(struct op *op, const struct table *table, const struct error *err)
 {
-	static _Atomic uint64_t told_ns;
-	static _Atomic(const struct table *) told;
+	static _Atomic uint64_t logged_ns;
+	static _Atomic(const struct table *) logged;
 	if (!err || err->kind != ERR_CORRUPT)
 		return false;
 	uint64_t now_ns = clock_monotonic_ns();
-	if (told != table || now_ns - told_ns > TELL_EVERY_NS) {
-		told = table;
-		told_ns = now_ns;
+	if (logged != table || now_ns - logged_ns > LOG_EVERY_NS) {
+		logged = table;
+		logged_ns = now_ns;
 		log_warn(op, "row-passed-over", FIELD_TEXT("table", table->name),
 			FIELD_ERROR(op, err));
 	}
@@ -62,7 +62,7 @@ struct error *engine_get(struct engine *engine, struct op *op, const struct tabl
 	TRY(memory_check(op));
 	TRY(engine->ops->get(engine, op, table, partition, key, level, ret_found, ret_row));
 	if (*ret_found)
-		take_off_seal(table, partition, ret_row);
+		verify_checksum(table, partition, ret_row);
 	return NULL;
 }
 
@@ -80,7 +80,7 @@ struct error *engine_get_many(struct engine *engine, struct op *op, struct engin
 	TRY(engine->ops->get_many(engine, op, reads, count, level));
 	for (size_t i = 0; i < count; i++)
 		if (reads[i].found)
-			take_off_seal(reads[i].table, reads[i].partition, &reads[i].row);
+			verify_checksum(reads[i].table, reads[i].partition, &reads[i].row);
 	return NULL;
 }
 
@@ -110,7 +110,7 @@ struct error *engine_scan(struct engine *engine, struct op *op, const struct tab
 	TRY(engine->ops->scan(
 		engine, op, table, partition, from, to, limit, backwards, level, ret_rows));
 	for (size_t i = 0; i < ret_rows->count; i++)
-		take_off_seal(table, partition, &ret_rows->rows[i]);
+		verify_checksum(table, partition, &ret_rows->rows[i]);
 	return NULL;
 }
 
@@ -136,18 +136,18 @@ struct error *engine_scan_to_show(struct engine *engine, struct op *op, const st
 		engine, op, table, partition, from, to, limit, false, READ_RELAXED, ret_rows);
 }
 
-static struct mutation *seal_all(
+static struct mutation *add_checksums(
 	struct arena *arena, const struct mutation *mutations, size_t count)
 {
-	struct mutation *sealed = ARENA_ARRAY(arena, struct mutation, count ? count : 1);
+	struct mutation *checksummed = ARENA_ARRAY(arena, struct mutation, count ? count : 1);
 	for (size_t i = 0; i < count; i++) {
-		sealed[i] = mutations[i];
-		if (!sealed[i].is_delete)
-			sealed[i].value =
-				row_add_checksum(arena, sealed[i].table, sealed[i].partition,
-					sealed[i].key, sealed[i].version, sealed[i].value);
+		checksummed[i] = mutations[i];
+		if (!checksummed[i].is_delete)
+			checksummed[i].value = row_add_checksum(arena, checksummed[i].table,
+				checksummed[i].partition, checksummed[i].key,
+				checksummed[i].version, checksummed[i].value);
 	}
-	return sealed;
+	return checksummed;
 }
 
 struct error *engine_write(struct engine *engine, struct op *op, const struct mutation *mutations,
@@ -163,7 +163,7 @@ struct error *engine_write(struct engine *engine, struct op *op, const struct mu
 	bool may_be_unsent = durability == DURABLE && engine->has_remote_datacenters;
 	uint64_t begun_ns = may_be_unsent ? clock_boottime_ns() : 0;
 	struct error *err = engine->ops->write(
-		engine, op, seal_all(&op->arena, mutations, count), count, durability);
+		engine, op, add_checksums(&op->arena, mutations, count), count, durability);
 	return may_be_unsent ? unsent_follow(op, engine, mutations, count, begun_ns, err) : err;
 }
 
@@ -178,19 +178,19 @@ struct error *engine_cas(
 			slice_equal(cas->mutations[i].partition, cas->partition));
 	for (size_t i = 0; i < cas->also_count; i++)
 		assert(cas->also[i].table->kind == TABLE_PLAIN);
-	struct cas sealed = *cas;
-	sealed.mutations = seal_all(&op->arena, cas->mutations, cas->mutation_count);
-	sealed.also = seal_all(&op->arena, cas->also, cas->also_count);
+	struct cas checksummed = *cas;
+	checksummed.mutations = add_checksums(&op->arena, cas->mutations, cas->mutation_count);
+	checksummed.also = add_checksums(&op->arena, cas->also, cas->also_count);
 	/* The expected row needs its checksum too, because an engine may write it back
 	 * unchanged. */
 	if (cas->expected.ptr)
-		sealed.expected = row_add_checksum(
+		checksummed.expected = row_add_checksum(
 			&op->arena, cas->table, cas->partition, SLICE_NONE, 0, cas->expected);
 	*ret_current = SLICE_NONE;
-	struct error *err = engine->ops->cas(engine, op, &sealed, ret_current);
+	struct error *err = engine->ops->cas(engine, op, &checksummed, ret_current);
 	struct engine_row current = {.value = *ret_current};
 	if (err && err->kind == ERR_CONFLICT && ret_current->ptr) {
-		take_off_seal(cas->table, cas->partition, &current);
+		verify_checksum(cas->table, cas->partition, &current);
 		*ret_current = current.is_damaged ? SLICE("") : current.value;
 	}
 	if (!engine->has_remote_datacenters)

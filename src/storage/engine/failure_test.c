@@ -185,7 +185,7 @@ static void levels_are_known_by_name_and_by_what_they_can_serve(void **state)
 	assert_false(level_usable(LEVEL_NONE, LEVEL_FOR_WRITES));
 }
 
-static void a_read_sees_what_it_must_meet(void **state)
+static void a_read_level_sees_the_write_levels_that_it_overlaps(void **state)
 {
 	(void)state;
 	/* With two data centres of five replicas each: how many must respond locally, remotely and
@@ -223,7 +223,7 @@ int main(void)
 		cmocka_unit_test(each_failure_of_one_try_has_its_outcome),
 		cmocka_unit_test(the_outcome_of_two_tries_is_as_uncertain_as_the_least_certain),
 		cmocka_unit_test(levels_are_known_by_name_and_by_what_they_can_serve),
-		cmocka_unit_test(a_read_sees_what_it_must_meet),
+		cmocka_unit_test(a_read_level_sees_the_write_levels_that_it_overlaps),
 	};
 	return cmocka_run_group_tests_name("failure", tests, NULL, NULL);
 }

@@ -354,7 +354,7 @@ static bool has_room(struct rocksdb_engine *rocks, bool may_use_reserve)
 	       (may_use_reserve && rocks->free_bytes >= rocksdb_flush_bytes(&rocks->compactor));
 }
 
-static struct error *refuse_when_unfit(
+static struct error *check_writable(
 	struct rocksdb_engine *rocks, struct op *op, bool may_use_reserve)
 {
 	if (rocks->failed)
@@ -455,7 +455,7 @@ static struct error *rocks_write(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
 	struct rocksdb_engine *rocks = self(engine);
-	TRY(refuse_when_unfit(rocks, op, op->may_use_reserve || only_deletes(mutations, count)));
+	TRY(check_writable(rocks, op, op->may_use_reserve || only_deletes(mutations, count)));
 	struct held_locks locks = {
 		.rocks = rocks, .stripes = ARENA_ARRAY(&op->arena, size_t, count)};
 	locks_add(&op->arena, &locks, mutations, count);
@@ -489,7 +489,7 @@ static struct error *rocks_cas(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
 {
 	struct rocksdb_engine *rocks = self(engine);
-	TRY(refuse_when_unfit(rocks, op, op->may_use_reserve));
+	TRY(check_writable(rocks, op, op->may_use_reserve));
 	struct held_locks locks = {.rocks = rocks,
 		.stripes = ARENA_ARRAY(&op->arena, size_t, cas->also_count + 1),
 		.count = 1};
@@ -517,7 +517,7 @@ static struct error *rocks_checkpoint(struct engine *engine, struct op *op, cons
 {
 	struct rocksdb_engine *rocks = self(engine);
 	char *status = NULL;
-	TRY(refuse_when_unfit(rocks, op, false));
+	TRY(check_writable(rocks, op, false));
 	rocksdb_checkpoint_t *checkpoint = rocksdb_checkpoint_object_create(rocks->db, &status);
 	if (!status)
 		rocksdb_checkpoint_create(checkpoint, folder, 0, &status);
@@ -530,7 +530,7 @@ static struct error *rocks_checkpoint(struct engine *engine, struct op *op, cons
 static struct error *rocks_compact(
 	struct engine *engine, struct op *op, const struct engine_compaction *request)
 {
-	TRY(refuse_when_unfit(self(engine), op, true));
+	TRY(check_writable(self(engine), op, true));
 	return rocksdb_compact(op, &self(engine)->compactor, request);
 }
 

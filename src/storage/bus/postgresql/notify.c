@@ -18,7 +18,7 @@
 #include "format/text/encoding.h"
 
 #define WAITING_MAX 100000
-#define HINTS_PER_PAYLOAD 100
+#define NOTIFICATIONS_PER_PAYLOAD 100
 #define MEMBERS_MAX 256
 #define PING_NS NS_PER_S
 #define SILENT_NS (3 * NS_PER_S)
@@ -64,11 +64,11 @@ static struct notify_bus *self(struct bus *bus)
 
 /* ---- Receiving ---- */
 
-static void tell_missed(const struct bus *bus, bool tells_watcher)
+static void notify_missed(const struct bus *bus, bool notifies_watcher)
 {
-	if (tells_watcher && bus->watcher.missed)
+	if (notifies_watcher && bus->watcher.missed)
 		bus->watcher.missed(bus->watcher.context);
-	if (tells_watcher && bus->follower.missed)
+	if (notifies_watcher && bus->follower.missed)
 		bus->follower.missed(bus->follower.context);
 	for (size_t i = 0; i < bus->worker_count; i++)
 		bus->workers[i].missed(bus->workers[i].context);
@@ -96,7 +96,7 @@ static void drop_silent_members(struct notify_bus *b)
 		if (clock_monotonic_ns() - b->members[i].heard_ns > SILENT_NS)
 			b->members[i] = b->members[--b->member_count];
 	if (b->member_count < before)
-		tell_missed(&b->bus, false);
+		notify_missed(&b->bus, false);
 }
 
 /* Rendezvous hashing: a member that joins or leaves moves only its own accounts. */
@@ -128,7 +128,7 @@ static void take_message(struct notify_bus *b, const struct notification_message
 	}
 	bus_count(BUS_RECEIVED, 1);
 	if (message->kind == NOTIFICATION_GAP) {
-		tell_missed(bus, !is_own);
+		notify_missed(bus, !is_own);
 		return;
 	}
 	if (!is_own && bus->watcher.changed && is_watched(b, message->hint.account))
@@ -182,7 +182,7 @@ static void add_message(const struct notify_bus *b, struct buf *payload,
 
 static struct error *send_waiting(struct op *op, struct notify_bus *b, struct pg_link *link)
 {
-	struct outbox_entry entries[HINTS_PER_PAYLOAD];
+	struct outbox_entry entries[NOTIFICATIONS_PER_PAYLOAD];
 	struct buf payload = buf_in(&op->arena);
 	bool has_gap = false;
 	if (clock_monotonic_ns() >= b->ping_due_ns) {
@@ -203,14 +203,14 @@ static struct error *send_waiting(struct op *op, struct notify_bus *b, struct pg
 	struct error *err = postgresql_notify(op, b->engine, link, buf_as_slice(&payload));
 	bus_count(err ? BUS_DROPPED : BUS_CONFIRMED, count);
 	if (err && (count || has_gap))
-		outbox_note_gap(&b->outbox);
+		outbox_record_gap(&b->outbox);
 	return err;
 }
 
 /* ---- The thread ---- */
 
 /* `socket` may be -1. */
-static void wait_for_news(struct notify_bus *b, int socket, int timeout_ms)
+static void wait_for_input(struct notify_bus *b, int socket, int timeout_ms)
 {
 	struct pollfd fds[] = {
 		{.fd = socket, .events = POLLIN}, {.fd = b->wake_fd, .events = POLLIN}};
@@ -222,7 +222,7 @@ static void wait_for_news(struct notify_bus *b, int socket, int timeout_ms)
 static struct error *serve(struct op *op, struct notify_bus *b, struct pg_link *link)
 {
 	b->ping_due_ns = 0;
-	tell_missed(&b->bus, true);
+	notify_missed(&b->bus, true);
 	for (;;) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		const bool is_last = b->is_stopping;
@@ -236,9 +236,9 @@ static struct error *serve(struct op *op, struct notify_bus *b, struct pg_link *
 		size_t waiting = outbox_count(&b->outbox);
 		uint64_t now_ns = clock_monotonic_ns();
 		if (!waiting && now_ns < b->ping_due_ns)
-			wait_for_news(b, b->hears ? pg_socket(link) : -1,
+			wait_for_input(b, b->hears ? pg_socket(link) : -1,
 				(int)((b->ping_due_ns - now_ns) / NS_PER_MS) + 1);
-		else if (waiting < HINTS_PER_PAYLOAD)
+		else if (waiting < NOTIFICATIONS_PER_PAYLOAD)
 			clock_sleep_ns(SEND_PAUSE_NS);
 	}
 }
@@ -279,7 +279,7 @@ static void *run(void *argument)
 	while (!b->is_stopping) {
 		connect_and_serve(b);
 		if (!b->is_stopping)
-			wait_for_news(b, -1, RETRY_MS);
+			wait_for_input(b, -1, RETRY_MS);
 	}
 	return NULL;
 }

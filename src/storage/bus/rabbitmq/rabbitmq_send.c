@@ -199,7 +199,7 @@ void rabbitmq_confirm(struct rabbitmq *rabbitmq, uint64_t tag, bool is_multiple,
 		rabbitmq->waiting_ns = unconfirmed(link) ? clock_monotonic_ns() : 0;
 	bus_count(is_taken ? BUS_CONFIRMED : BUS_REFUSED, count);
 	if (!is_taken && count)
-		outbox_note_gap(&rabbitmq->outbox);
+		outbox_record_gap(&rabbitmq->outbox);
 }
 
 void rabbitmq_keep_unconfirmed(struct rabbitmq *rabbitmq)

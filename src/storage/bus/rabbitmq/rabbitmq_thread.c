@@ -27,7 +27,7 @@ static bool is_stopping(struct rabbitmq *rabbitmq)
 	return rabbitmq->is_stopping;
 }
 
-static void tell_all_missed(struct rabbitmq *rabbitmq)
+static void notify_all_missed(struct rabbitmq *rabbitmq)
 {
 	const struct bus *bus = &rabbitmq->bus;
 	if (bus->watcher.missed)
@@ -57,7 +57,7 @@ static void set_connected(
 }
 
 /* Waits for input or a wakeup. poll() cannot see frames that the library has already buffered. */
-static void wait_for_news(struct rabbitmq *rabbitmq)
+static void wait_for_input(struct rabbitmq *rabbitmq)
 {
 	amqp_connection_state_t connection = rabbitmq->link.connection;
 	bool has_more = amqp_frames_enqueued(connection) || amqp_data_in_buffer(connection);
@@ -80,7 +80,7 @@ static struct error *serve_round(struct op *op, struct rabbitmq *rabbitmq)
 	return rabbitmq_ping(op, rabbitmq);
 }
 
-static bool has_last_words(struct rabbitmq *rabbitmq)
+static bool has_unsent(struct rabbitmq *rabbitmq)
 {
 	return outbox_count(&rabbitmq->outbox) || rabbitmq->unsent_count ||
 	       rabbitmq->link.first_tag < rabbitmq->link.next_tag;
@@ -90,16 +90,16 @@ static struct error *serve(struct op *op, struct rabbitmq *rabbitmq)
 {
 	/* Accounts that were first watched while connecting may not be bound yet. */
 	TRY(rabbitmq_bind_slots(op, rabbitmq));
-	tell_all_missed(rabbitmq);
+	notify_all_missed(rabbitmq);
 	while (!is_stopping(rabbitmq)) {
 		TRY(serve_round(op, rabbitmq));
-		wait_for_news(rabbitmq);
+		wait_for_input(rabbitmq);
 	}
 	uint64_t until_ns = clock_monotonic_ns() + rabbitmq->options.closing_ms * NS_PER_MS;
 	do {
 		TRY(serve_round(op, rabbitmq));
 		clock_sleep_ns(NS_PER_MS);
-	} while (has_last_words(rabbitmq) && clock_monotonic_ns() < until_ns);
+	} while (has_unsent(rabbitmq) && clock_monotonic_ns() < until_ns);
 	return NULL;
 }
 
@@ -120,7 +120,7 @@ static void warn(struct op *op, struct rabbitmq *rabbitmq, const struct rabbitmq
 
 /* Connects and serves until the connection ends. Returns true if it lasted long enough to reset the
  * backoff. */
-static bool live_once(struct rabbitmq *rabbitmq)
+static bool run_connection(struct rabbitmq *rabbitmq)
 {
 	AUTO_OP(op, "bus");
 	uint64_t begun_ns = clock_monotonic_ns();
@@ -163,7 +163,7 @@ void *rabbitmq_run(void *argument)
 	/* Start at a random host, to spread nodes over the brokers. */
 	rabbitmq->next_host = random_below(rabbitmq->options.host_count);
 	while (!is_stopping(rabbitmq)) {
-		if (live_once(rabbitmq))
+		if (run_connection(rabbitmq))
 			wait_ms = BACKOFF_FIRST_MS;
 		back_off(rabbitmq, &wait_ms);
 	}

@@ -202,7 +202,7 @@ static struct error *query(
 	return err ? op_wrap(op, err, "%.60s", text) : NULL;
 }
 
-static struct error *tell(struct op *op, const struct schema *schema, const char *text)
+static struct error *execute(struct op *op, const struct schema *schema, const char *text)
 {
 	struct cql_result result;
 	return query(op, schema, text, &result);
@@ -452,7 +452,7 @@ static struct error *check_rights(struct op *op, const struct schema *schema)
 {
 	static const char *const verbs[] = {"SELECT key", "DELETE"};
 	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-		struct error *err = tell(op, schema,
+		struct error *err = execute(op, schema,
 			arena_printf(&op->arena, "%s FROM %s.%s WHERE partition = 0x00", verbs[i],
 				schema->options->keyspace, probe_table.name));
 		if (err && err->kind == ERR_INVALID)
@@ -500,14 +500,14 @@ static struct error *create_keyspace(struct op *op, const struct schema *schema)
 	struct findings findings = {0};
 	bool exists;
 	TRY(replication_text(op, options->replication, &replication));
-	TRY(tell(op, schema,
+	TRY(execute(op, schema,
 		arena_printf(&op->arena,
 			"CREATE KEYSPACE IF NOT EXISTS %s WITH replication = %s AND durable_writes "
 			"= true",
 			options->keyspace, replication)));
 	TRY(check_keyspace(op, schema, &exists, &findings));
 	if (findings.count)
-		TRY(tell(op, schema,
+		TRY(execute(op, schema,
 			arena_printf(&op->arena, "ALTER KEYSPACE %s WITH replication = %s",
 				options->keyspace, replication)));
 	return await_agreement(op, schema);
@@ -520,10 +520,10 @@ static struct error *create_table(struct op *op, const struct schema *schema,
 	bool exists;
 	TRY(check_table(op, stored, table, &exists, &findings));
 	if (!exists)
-		return tell(op, schema, create_table_text(&op->arena, schema->options, table));
+		return execute(op, schema, create_table_text(&op->arena, schema->options, table));
 	if (!findings.count)
 		return NULL;
-	return tell(op, schema,
+	return execute(op, schema,
 		arena_printf(&op->arena, "ALTER TABLE %s.%s WITH %s", schema->options->keyspace,
 			table->name, options_text(&op->arena, schema->options, table)));
 }
