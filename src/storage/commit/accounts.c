@@ -110,6 +110,7 @@ void account_lead(struct commit_account *account)
 
 void account_release_leader(struct commit_account *account)
 {
+	INVARIANT(account->is_led); /* README.md, invariant 3 */
 	account->is_led = false;
 	condition_broadcast(&account->led_no_more);
 	/* Waking the first queued change is enough: its thread leads a group that includes the next
@@ -134,6 +135,7 @@ static void reset_marks(struct commit_account *account, struct epoch epoch)
 static void replace_head(struct commit_account *account, struct head *fresh, uint64_t looked_ns)
 {
 	mutex_lock(&account->lock);
+	INVARIANT(account->is_led); /* README.md, invariant 3 */
 	struct head old = account->head;
 	account->head = *fresh;
 	head_inherit_recent(&account->head, &old);

@@ -157,6 +157,9 @@ static struct error *gather(
 	TRY(log_read_unapplied(op, commit, turn->account, prepare_checkpoint, turn, &turn->log));
 	const struct log_row *rows = turn->log.rows;
 	size_t count = turn->log.count;
+	/* consistency/README.md, invariant 2. Reading the log has already failed on a gap. */
+	INVARIANT(!count || rows[0].row.previous <= turn->log.applied);
+	INVARIANT(log_is_unbroken(rows, count));
 	/* The image says that the whole log is applied. */
 	if (turn->log.has_more)
 		turn->checkpoint = SLICE_NONE;
@@ -197,6 +200,7 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	struct commit_account *account = turn->account;
 	const struct log_row *rows = turn->log.rows;
 	size_t count = turn->log.count;
+	INVARIANT(!turn->err); /* consistency/README.md, invariant 3 */
 	metric_add(&rows_applied, (int64_t)turn->written.count);
 	if (turn->checkpoint.len)
 		TRY(write_checkpoint(op, commit, turn));
@@ -435,6 +439,7 @@ static void release_account(struct op *op, struct commit *commit, struct account
 		is_clean ? (struct backlog){0} : backlog_after(op, commit, account, turn);
 	AUTO_LOCK(&commit->pending_lock);
 	struct owed *owed = hash_map_find(&commit->owed, ID_SLICE(account));
+	INVARIANT(owed->is_taken); /* consistency/README.md, invariant 6 */
 	owed->is_taken = false;
 	count_failure(op, commit, owed, has_failed ? turn->err : NULL);
 	commit->unreplicated -= owed->backlog.oldest != 0;

@@ -282,6 +282,8 @@ static struct error *build_cas(struct group_commit *s)
 	struct arena *arena = &s->op->arena;
 	const struct head *head = s->plan.head;
 	struct slice partition = key_epoch(arena, s->account->owner, head->epoch);
+	/* README.md, invariant 1. */
+	INVARIANT(s->plan.log_count && s->plan.state.modseq > s->expected_modseq);
 	s->epoch = head->epoch;
 	s->plan.state.orders = sites_digest(s->commit->engine->sites);
 	mutations_init(&s->account_rows, arena);
@@ -380,6 +382,7 @@ static struct error *replicate_group(struct group_commit *s)
 static void install(struct group_commit *s, uint64_t sent_ns)
 {
 	mutex_lock(&s->account->lock);
+	INVARIANT(s->account->is_led); /* README.md, invariant 3 */
 	s->account->looked_ns = MAX_OF(s->account->looked_ns, sent_ns);
 	s->account->cas_took_ns = clock_monotonic_ns() - sent_ns;
 	if (!engine_is_atomic(s->commit->engine))
@@ -742,6 +745,7 @@ static void wake_group(struct commit_change *group)
 {
 	while (group) {
 		struct commit_change *next = group->next;
+		INVARIANT(group->is_settled && !group->is_done); /* README.md, invariant 7 */
 		if (group->is_idle)
 			group->modseq = 0;
 		group->is_done = true;

@@ -171,6 +171,7 @@ struct error *commit_resolve(
 	enum verdict verdict = VERDICT_UNKNOWN;
 	struct error *err = decide(op, commit, account, entry, &verdict);
 	if (!err) {
+		INVARIANT(verdict != VERDICT_UNKNOWN); /* README.md, invariant 8 */
 		*ret_applied = verdict == VERDICT_APPLIED;
 		err = settle(op, commit, entry, *ret_applied);
 	}
