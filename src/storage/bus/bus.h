@@ -74,7 +74,7 @@ struct bus_ops {
 struct bus {
 	const struct bus_ops *ops;
 	struct bus_watcher watcher;
-	/* Told of every account, watched or not, by a bus that gives each node all hints. */
+	/* Notified of every account, watched or not, by a bus that broadcasts to all nodes. */
 	struct bus_watcher follower;
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;

@@ -55,7 +55,7 @@ struct commit_rules {
 	struct error *(*undo)(struct op *op, struct engine *engine, struct slice detail);
 	/* The rest is needed only with several data centres. */
 	/* Advances the rows of an account by the log rows that follow them. The result has no log
-	 * rows, and its static row is the first. ERR_INVALID: the log does not tell enough. */
+	 * rows, and its static row is the first. ERR_INVALID: the log lacks the information. */
 	struct error *(*replay)(struct op *op, struct engine_rows *inout_rows,
 		const struct log_row *log, size_t count);
 	/* Writes the new content of the rows that have `has_local_content` to every data centre. */

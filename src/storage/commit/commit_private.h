@@ -27,7 +27,7 @@ struct commit_account {
 	struct account_id id;
 	struct account_id owner; /* the same, unless this is a pin */
 	bool is_pinned;
-	bool is_frozen;      /* a pin whose head is never read anew */
+	bool is_frozen;      /* a pin whose head is never reloaded */
 	uint32_t generation; /* of a pin */
 	struct mutex lock;
 	struct condition led_no_more; /* broadcast when is_led becomes false */
@@ -45,7 +45,7 @@ struct commit_account {
 	uint64_t unmapped;          /* changes committed here since mailbox_map was written */
 	uint64_t copied;            /* log rows up to here are in segment `copied_segment` */
 	uint32_t copied_segment;
-	/* Since a failure, the applier takes only so many rows at once. 0: no such limit. */
+	/* The applier's reduced page size after a failure, or 0 for the default. */
 	_Atomic size_t page_rows;
 	uint64_t last_commit_ns;
 	/* Only the leader uses these five. */
@@ -60,8 +60,9 @@ struct commit_account {
 	struct condition polled;
 	uint32_t dirty_bucket; /* the last bucket in which this node wrote a dirty marker */
 
-	bool is_indexing; /* under the lock; whoever sets it owns the indexes, and signals `polled`
-			   */
+	/* Guarded by `lock`. The thread that sets it owns the indexes, and signals `polled` after.
+	 */
+	bool is_indexing;
 	struct log_index indexes[LOG_INDEXES];
 
 	/* The cache's bookkeeping, guarded by the shard's lock. */

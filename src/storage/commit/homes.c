@@ -60,7 +60,7 @@ static struct error *take_row(struct op *op, struct engine *engine, const struct
 }
 
 /* An account from before account_home, or from one data centre, names its home in its static row.
- * That never changes, so any replica may tell. */
+ * That never changes, so any replica may be read. */
 static struct error *read_first_home(struct op *op, struct engine *engine,
 	struct account_id account, bool asks_others, bool *ret_found, unsigned *ret_site)
 {
@@ -170,7 +170,7 @@ static struct error *write_row(struct op *op, struct engine *engine, struct acco
 		.version = VERSION};
 	ROUTE_VIA(op, NULL);
 	struct error *err = engine_write(engine, op, &row, 1, durability);
-	/* The row changes no mail, so whoever asked may simply try again. */
+	/* The row changes no mail, so the caller may simply try again. */
 	if (err && err->kind == ERR_UNCERTAIN)
 		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;

@@ -35,6 +35,6 @@ void commit_on_lost_home(struct commit *commit,
 		struct op *op, void *context, struct account_id account, uint64_t until_ns),
 	void *context);
 
-/* After a change through a pin: reads the account anew, and has its pending work done. */
+/* After a change through a pin: reloads the account, and schedules its pending work. */
 MUST_CHECK struct error *commit_adopt(
 	struct op *op, struct commit *commit, struct account_id account);

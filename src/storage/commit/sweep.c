@@ -30,7 +30,8 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 /* Buckets this far ahead are read too, for nodes whose clock is ahead. */
 #define CLOCK_AHEAD_US (900 * US_PER_S)
 #define RETIRE_EVERY_US (600 * US_PER_S)
-/* A dead node's last commits may land late, so open buckets are checked this long after a change. */
+/* A dead node's last commits may land late, so open buckets are checked this long after a change.
+ */
 #define ALERT_NS (120 * NS_PER_S)
 /* This many unreadable accounts in a row end the sweep. */
 #define UNREADABLE_RUN_MAX 8

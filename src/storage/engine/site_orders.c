@@ -67,7 +67,7 @@ static struct error *append_name(struct op *op, struct engine *engine,
 		.mutation_count = 1};
 	ROUTE_VIA(op, NULL);
 	struct error *err = engine_cas(engine, op, &cas, &current);
-	/* The next serial read tells what came of it. */
+	/* The next serial read shows whether it was applied. */
 	return err && (err->kind == ERR_CONFLICT || err->kind == ERR_UNCERTAIN) ? NULL : err;
 }
 

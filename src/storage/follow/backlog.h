@@ -78,7 +78,7 @@ bool backlog_is_stopping(struct backlog *backlog);
 /* Waits until then, or until the backlog is stopped. */
 void backlog_pause(struct backlog *backlog, uint64_t until_ns);
 
-/* Adds the account; one that is waiting already keeps its time. Takes a reference to the hint, if
+/* Adds the account; one that is waiting already keeps its time. Takes a reference to `hint`, if
  * there is one and it is to be held. False: there is no room. */
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
 	struct held_notification *hint);

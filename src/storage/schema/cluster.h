@@ -1,6 +1,6 @@
 #pragma once
 
-/* Nodes, what they tell each other, and probes. */
+/* The list of nodes, the data that they share, and probes. */
 
 #include "storage/schema/keys.h"
 
@@ -12,8 +12,8 @@ struct probe {
 extern const struct table probe_table;
 extern const struct row_type probe_row;
 
-/* The nodes that serve from these tables (partition 0, 0), what they tell of operations (1, and the
- * minute in which those began), and whose sessions each is to end (2, and the period in which
+/* The nodes that serve from these tables (partition 0, 0), their trace events of operations (1, and
+ * the minute in which those began), and whose sessions each is to end (2, and the period in which
  * that was said). Kind 3 is retired: earlier releases wrote scrub claims there, which expire.
  * Certificate challenges are in partition 4, 0. */
 enum node_row_kind { NODE_SEEN = 0, NODE_STEPS = 1, NODE_ENDED = 2, NODE_CHALLENGE = 4 };

@@ -42,7 +42,7 @@ struct repository_envelope {
 	struct slice recipients;
 	struct slice subject;
 	uint64_t size;
-	uint64_t own_length; /* the content starts with so many bytes of our trace fields */
+	uint64_t own_length; /* length of our trace fields at the start of the content */
 };
 
 extern const struct table repository_mail_table;

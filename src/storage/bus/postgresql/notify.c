@@ -23,7 +23,7 @@
 #define PING_NS NS_PER_S
 #define SILENT_NS (3 * NS_PER_S)
 #define REQUEST_NS (3 * NS_PER_S)
-/* Under load, this gathers hints into one transaction. */
+/* Under load, this gathers notifications into one transaction. */
 #define SEND_PAUSE_NS (2 * NS_PER_MS)
 #define RETRY_MS 500
 #define WARN_EVERY_NS (60 * NS_PER_S)

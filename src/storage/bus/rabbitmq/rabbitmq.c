@@ -10,7 +10,7 @@
 
 /* The thread pings itself every second. */
 #define LIVE_NS (3 * NS_PER_S)
-/* The thread may take so many times closing_ms to end before its connection is cut. */
+/* The socket is shut down if the thread has not ended after this multiple of closing_ms. */
 #define END_FACTOR 4
 
 static struct rabbitmq *rabbitmq_of(struct bus *bus)

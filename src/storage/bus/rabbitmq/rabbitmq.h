@@ -31,7 +31,7 @@ struct rabbitmq_options {
 	uint64_t timeout_ms;   /* for connecting, and for each request */
 	uint64_t heartbeat_ms; /* whole seconds */
 	uint64_t reconnect_max_ms;
-	uint64_t closing_ms; /* of each step at the end: the last hints, then the close */
+	uint64_t closing_ms; /* for the last notifications, and again for the close */
 };
 
 extern const struct setting rabbitmq_settings[];

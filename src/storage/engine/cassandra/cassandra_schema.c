@@ -7,7 +7,8 @@
 #include "storage/schema/cluster.h"
 
 /* Part of each table's comment. A higher one stands for tables that this program does not know.
- * 2: rows have seals (engine/checksum.h). 4: log entries of format 2, thread ids, the date listing.
+ * 2: rows have checksums (engine/checksum.h). 4: log entries of format 2, thread ids, the date
+ * listing.
  */
 #define SCHEMA_FORMAT 4
 #define COMMENT "Holdfast format "
@@ -18,7 +19,7 @@
  * s. */
 #define SPECULATIVE_RETRY "50ms"
 
-/* What a table of Cassandra's is told beyond its columns, and why: docs/design/data-model.md. */
+/* The options of a Cassandra table. docs/design/data-model.md gives the reasons. */
 struct table_options {
 	const char *compaction;
 	const char *read_repair;
