@@ -14,38 +14,40 @@
 #include "mail/gc/gc.h"
 #include "storage/schema/content.h"
 
-/* Holds what is stored as content against what refers to it. Finds what no list of work knows of:
- * what a node left that never came back. It tells, and when told to leaves what is nobody's and old
- * enough to reclaim, which looks once more after another grace period. An audit that only tells
- * then goes the other way, from messages to their content. */
+/* Verifies stored content against the rows that refer to it. This finds orphans: content on no work
+ * list, such as that left by a node that crashed between storing and committing.
+ *
+ * An audit only reports. It then also walks the messages, to find those whose content is missing.
+ * Orphan collection (tidy) files old orphans as candidates for reclaim.c, which checks them again
+ * after another grace period. README.md gives the order of the checks. */
 
 #define PAGE 512
-#define MESSAGES_PAGE 64 /* each is a request to the store of content */
+#define MESSAGES_PAGE 64 /* each message costs a request to the content store */
 
 #define NOT_EXCLUSIVE \
 	"the object store may hold another installation's mail; see holdfastctl health"
 #define TOO_MANY "over 10% and over 100 of the objects look orphaned; see holdfastctl health"
 
-/* A message of content that is old, without a place, and on no list of work. */
+/* A message whose content is old, and which has no location and is not a candidate. */
 struct orphan {
 	struct blob_id blob;
 	struct message_id message;
-	struct uuid account; /* whose it may be nevertheless; nil: never offered to any */
+	struct uuid account; /* the account that may still own it; nil if it has no summary */
 };
 
 struct audit {
 	struct mail_store *store;
-	struct hash_map candidates; /* message_id, and blob_id -> non-NULL */
-	bool knows_candidates;      /* they were read for this page */
-	uint64_t leave_before_us;   /* what was put earlier and is nobody's is left; 0: only tell */
+	struct hash_map candidates; /* message_id or blob_id -> non-NULL */
+	bool knows_candidates;      /* `candidates` was reloaded during this page */
+	uint64_t leave_before_us;   /* collect orphans stored before this time; 0: only report */
 	bool is_forced;
 	bool is_collecting; /* in the second pass of tidy */
 	struct unreadable_accounts unread;
 
-	/* Of the page, in the operation's arena. */
+	/* The state of the current page. */
 	struct audit_report report;
-	struct hash_map mailboxes; /* those that are known to be there: mailbox_id -> non-NULL */
-	struct orphan *orphans;    /* those of one content behind each other */
+	struct hash_map mailboxes; /* mailbox_id -> non-NULL: the mailbox exists */
+	struct orphan *orphans;    /* in the operation's arena; those of one blob are adjacent */
 	size_t orphan_count, orphan_capacity;
 };
 
@@ -58,7 +60,7 @@ static struct error *note_candidates(struct op *op, struct audit *a, struct buck
 		struct error *err =
 			row_decode(op, &blob_candidate_row, bucket.pending[i].value, &candidate);
 		hash_map_put(&a->candidates, slice_from(bucket.pending[i].key, 1), a->store);
-		/* Of a damaged one the message is known, and not the content. */
+		/* A damaged candidate's key still names the message, but its blob is unknown. */
 		if (err && err->kind == ERR_CORRUPT)
 			continue;
 		TRY(err);
@@ -82,14 +84,15 @@ static struct error *find_candidates(struct op *op, struct audit *a)
 	return NULL;
 }
 
-/* ---- Places ---- */
+/* ---- Message locations ---- */
 
 struct search_for_mailbox {
 	struct mailbox_id id;
 	bool has_gone;
 };
 
-/* A mailbox whose own row is lost is missed in what the account counts. */
+/* A mailbox counts as gone only if the remaining ones add up to the account's message count.
+ * Otherwise its row may just be lost. */
 static struct error *look_for_mailbox(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
@@ -123,14 +126,14 @@ static struct error *mailbox_has_gone(struct op *op, struct audit *a, struct acc
 		return NULL;
 	}
 	struct error *err = commit_read(op, a->store->commit, account, look_for_mailbox, &search);
-	/* Of an account that is lost or damaged nothing is known to have gone. */
+	/* If the account is missing or damaged, the mailbox is not known to be gone. */
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
 	*ret_gone = !err && search.has_gone;
 	return NULL;
 }
 
-/* One that is damaged is not found either. */
+/* For a damaged summary, sets *ret_damaged and clears *ret_found. */
 static struct error *find_summary(struct op *op, struct audit *a, struct slice message,
 	bool *ret_found, bool *ret_damaged, struct message_summary_columns *ret_summary)
 {
@@ -146,8 +149,10 @@ static struct error *find_summary(struct op *op, struct audit *a, struct slice m
 	return *ret_damaged ? NULL : err;
 }
 
-/* A message whose row was lost leaves its place behind when its mailbox goes: that is none. Where
- * it is not to be told whose the message is, each counts. */
+/* Is this location row stale? If a message's row in mailbox_message was lost, deleting the mailbox
+ * leaves its location row behind. The location is stale only if that mailbox is known to be gone.
+ * Without a readable summary we do not know the account, so the location counts as live and the
+ * content stays. */
 static struct error *place_has_gone(struct op *op, struct audit *a, struct slice message,
 	const struct engine_row *place, bool *ret_gone)
 {
@@ -166,7 +171,8 @@ static struct error *place_has_gone(struct op *op, struct audit *a, struct slice
 		     : NULL;
 }
 
-/* `out` NULL: only *ret_has is asked. Places that have gone are removed by it. */
+/* Sets *ret_has if the message has a location that is not stale. If `out` is not NULL, adds
+ * deletions of the stale ones to it. */
 static struct error *look_at_places(
 	struct op *op, struct audit *a, struct slice message, bool *ret_has, struct mutations *out)
 {
@@ -194,7 +200,8 @@ static struct error *has_place(struct op *op, struct audit *a, struct slice mess
 
 /* ---- Owners ---- */
 
-/* Of an account that cannot be read nothing is nobody's, and the others are looked at. */
+/* Handles ERR_CORRUPT from an account: the account counts as the owner, and the walk continues with
+ * the others. */
 static struct error *pass_over(struct op *op, struct audit *a, struct account_id account,
 	struct error *err, bool *inout_has_owner)
 {
@@ -207,15 +214,16 @@ static struct error *pass_over(struct op *op, struct audit *a, struct account_id
 	return NULL;
 }
 
-/* A commit may have taken the content although no place says so yet: while its account owes rows,
- * nobody knows. Content without a summary was never offered to any. */
+/* Could the message be committed although it has no location row? It could while its account has
+ * unapplied changes. A message without a summary cannot, because the summary is written before or
+ * with the commit. */
 static struct error *may_have_owner(struct op *op, struct audit *a, struct message_id message,
 	struct uuid *ret_account, bool *ret_may)
 {
 	bool found;
 	struct message_summary_columns summary;
 	*ret_account = (struct uuid){0};
-	/* Damaged: whose it may be is not to be told. */
+	/* A damaged summary sets *ret_may, because the account is unknown. */
 	TRY(find_summary(op, a, ID_SLICE(message), &found, ret_may, &summary));
 	if (!found)
 		return NULL;
@@ -225,9 +233,10 @@ static struct error *may_have_owner(struct op *op, struct audit *a, struct messa
 		op, a, account, account_has_unapplied(op, a->store, account, ret_may), ret_may);
 }
 
-/* No commit takes the content any more, since none is sent long after it was put. But one that was
- * sent in time, and that few replicas have heard of, is finished by whoever comes next: this commit
- * finishes or bars it. *ret_may: that is for the account's home to do, or cannot be done. */
+/* Fences earlier commits with an empty one. The content is too old for a new commit to accept it.
+ * But a commit that was sent in time may have reached only a minority of replicas, and a later
+ * Paxos round could still complete it. Our commit either completes it or rules it out. Sets
+ * *ret_may if we cannot fence: the account's home is elsewhere, or the account is damaged. */
 static struct error *end_earlier_commits(
 	struct op *op, struct audit *a, struct account_id account, bool *ret_may)
 {
@@ -262,7 +271,8 @@ static struct error *note_message(struct op *op, struct audit *a, struct blob_id
 		if (!*ret_has_owner)
 			TRY(may_have_owner(op, a, message, &orphan.account, ret_has_owner));
 	}
-	/* What was applied between the two looks has its place now. */
+	/* A change that was applied since the caller read the locations has written its location by
+	 * now. */
 	if (!*ret_has_owner)
 		TRY(has_place(op, a, ID_SLICE(message), ret_has_owner));
 	if (!*ret_has_owner)
@@ -270,7 +280,7 @@ static struct error *note_message(struct op *op, struct audit *a, struct blob_id
 	return NULL;
 }
 
-/* Content is nobody's when it is no message's: its own, or one that shares it. */
+/* A blob is an orphan only if neither the message with its id nor any sharer may have an owner. */
 static struct error *note_orphans(
 	struct op *op, struct audit *a, struct blob_id blob, const struct sharers *refs)
 {
@@ -286,7 +296,7 @@ static struct error *note_orphans(
 	return NULL;
 }
 
-/* A place may have been lost: the account's mailboxes are asked themselves. */
+/* Searches the account's mailboxes for its orphans, because a location row may have been lost. */
 static struct error *find_owned(
 	struct op *op, struct audit *a, struct account_id account, struct hash_map *inout_owned)
 {
@@ -315,7 +325,8 @@ static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_
 		struct account_id account = {a->orphans[i].account};
 		if (uuid_is_nil(account.uuid) || hash_map_put(&asked, ID_SLICE(account), a))
 			continue;
-		struct arena_mark mark = arena_mark(&op->arena); /* for its whole log */
+		/* The search reads the account's whole log. */
+		struct arena_mark mark = arena_mark(&op->arena);
 		err = find_owned(op, a, account, inout_owned);
 		if (!err)
 			arena_release(&op->arena, mark);
@@ -324,15 +335,15 @@ static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_
 	return err;
 }
 
-/* ---- What is left to reclaim ---- */
+/* ---- Filing orphans as candidates ---- */
 
-/* Some of the orphans: those of one content. */
+/* Files the orphaned messages of one blob as candidates, unless one has gained a location. */
 static struct error *leave_content(
 	struct op *op, struct audit *a, const struct orphan *orphans, size_t count)
 {
 	struct buf detail = buf_in(&op->arena);
 	struct mutations places;
-	bool has_place; /* since it was noted */
+	bool has_place;
 	mutations_init(&places, &op->arena);
 	for (size_t i = 0; i < count; i++) {
 		TRY(look_at_places(op, a, ID_SLICE(orphans[i].message), &has_place, &places));
@@ -371,8 +382,9 @@ static struct error *leave_orphans(struct op *op, struct audit *a)
 
 /* ---- All content ---- */
 
-/* Is reclaim to come for it? What was read for an earlier page does for most; before content is
- * called nobody's the candidates are read again, since mail is deleted meanwhile. */
+/* Is the blob, or a message that shares it, a candidate? A list from an earlier page is enough for
+ * a yes. Before answering no, this reloads the list once per page, because mail is deleted during
+ * the walk. */
 static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id blob,
 	const struct sharers *refs, bool *ret_is)
 {
@@ -388,8 +400,9 @@ static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id
 	return is_candidate(op, a, blob, refs, ret_is);
 }
 
-/* Without its notes what a message shares would seem nobody's. What it has for itself is
- * among the rows, and so is listed before that. */
+/* Restores a message's lost reference to a shared blob, which would otherwise look orphaned. The
+ * message's own part is inline content, which is listed first, so this happens before the walk
+ * reaches the shared blob. */
 static struct error *restore_note(
 	struct op *op, struct audit *a, struct message_id message, bool is_live, bool is_waiting)
 {
@@ -408,7 +421,7 @@ static struct error *restore_note(
 			key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &is_committed,
 			&gone));
 	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->leave_before_us))
-		return NULL; /* it was given up, or may be on its way */
+		return NULL; /* the delivery was abandoned, or may still be running */
 	TRY(sharer_is_recorded(op, a->store->engine, shared, message, &found));
 	if (found)
 		return NULL;
@@ -539,7 +552,8 @@ static struct error *is_held_and_lost(
 	return *ret_is || !err || error_is_outage(err) ? NULL : err;
 }
 
-/* Rows may be there before their content, a place never: so it is asked for once more. */
+/* A message's summary may be written before its content, but a location never is. So the content is
+ * read again after a location or a hold has been found, and only a second miss counts. */
 static struct error *note_suspect(struct op *op, struct audit *a, struct message_id message,
 	struct blob_id blob, bool *ret_is)
 {
@@ -568,7 +582,7 @@ static struct error *note_suspect(struct op *op, struct audit *a, struct message
 	return NULL;
 }
 
-/* The first bytes of the contents of a page of messages; those of one message behind each other. */
+/* One-byte reads of the content of a page of messages. Those of one message are adjacent. */
 struct probes {
 	struct blob_part parts[2 * MESSAGES_PAGE];
 	struct message_id owners[2 * MESSAGES_PAGE];
@@ -581,7 +595,7 @@ static void add_probe(struct probes *probes, struct message_id message, struct u
 	probes->parts[probes->count++] = (struct blob_part){.id.uuid = blob, .length = 1};
 }
 
-/* Only a message whose own part is among its rows may share the rest. */
+/* Only a message whose own part is inline can share a blob, so only its summary is read. */
 static struct error *add_probes(
 	struct op *op, struct audit *a, struct message_id message, struct probes *probes)
 {

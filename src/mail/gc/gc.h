@@ -1,29 +1,31 @@
 #pragma once
 
-/* Garbage collection: removes content that nothing refers to, and audits the content store. */
+/* Garbage collection: removes content that nothing refers to, and audits the content store.
+ * README.md in this folder explains when content may be deleted, and the order of the checks. */
 
 #include "mail/store/store.h"
 
-/* Every stored content, by what becomes of it. */
+/* Counts of stored content objects, by state. */
 struct audit_report {
 	uint64_t blobs;
-	uint64_t live;       /* a message with a place refers to it */
-	uint64_t waiting;    /* its last place has gone, reclaim will come */
-	uint64_t orphaned;   /* neither: left by a crash between content and commit */
-	uint64_t left;       /* orphaned, and now left to reclaim */
-	uint64_t suspect;    /* messages with a place whose content is missing; not by tidy */
+	uint64_t live;       /* referred to by a message with a location, or held */
+	uint64_t waiting;    /* not live, and a collection candidate */
+	uint64_t orphaned;   /* neither, as after a crash between storing and committing */
+	uint64_t left;       /* orphans that were filed as collection candidates */
+	uint64_t suspect;    /* messages in use whose content is missing; audit only */
 	const char *refused; /* why tidy collects nothing, a static text; NULL: it does */
 };
 MUST_CHECK struct error *mail_store_audit(
 	struct op *op, struct mail_store *store, struct audit_report *ret_report);
 
-/* As mail_store_audit, and leaves to reclaim what is nobody's since it was put `grace_us` ago or
- * longer: that must be well above the age at which a commit still takes content. */
+/* Orphan collection (tidy): walks the content like mail_store_audit(), and files orphans that were
+ * stored more than `grace_us` ago as collection candidates. `grace_us` must be well above
+ * commit_settings.content_age_ms, the age up to which a commit accepts content. */
 MUST_CHECK struct error *mail_store_collect_orphans(struct op *op, struct mail_store *store,
 	uint64_t grace_us, struct audit_report *ret_report);
 
-/* The same page by page, for who has time. `grace_us` 0: only tell, as mail_store_audit. One thread
- * at a time. */
+/* The same walk, one page at a time, so that the caller can pace it. If `grace_us` is 0 it only
+ * reports, as mail_store_audit() does. Only one thread at a time may use an audit. */
 struct audit;
 struct audit *audit_begin(struct mail_store *store, uint64_t grace_us);
 void audit_end(struct audit *audit);
@@ -32,7 +34,7 @@ void audit_end(struct audit *audit);
  * with another installation's marker is still refused. */
 void audit_force(struct audit *audit);
 
-/* All zero: the start. */
+/* Zero it to start from the beginning. */
 struct audit_position {
 	struct uuid last;
 	/* The second pass has begun. An audit then checks the messages. Tidy, which only counts in
@@ -46,8 +48,9 @@ struct audit_position {
 MUST_CHECK struct error *audit_page(struct op *op, struct audit *audit,
 	struct audit_position *inout_at, size_t *ret_count, struct audit_report *inout_report);
 
-/* Removes content that nothing refers to since `grace_us` ago or longer. Returns how many. What
- * cannot be dealt with is left for the next round, and does not keep others from their turn: the
- * error is then of the first such. `goes_on` false: so is all the rest; NULL: it does. */
+/* Runs one round: removes content that has been unreferenced for at least `grace_us`, and counts it
+ * in *ret_removed. A candidate that fails is deferred to the next round and does not block the
+ * others; the first such error is returned. If `goes_on` is not NULL and returns false, all
+ * remaining candidates are deferred. */
 MUST_CHECK struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store,
 	uint64_t grace_us, bool (*goes_on)(void *context), void *context, size_t *ret_removed);

@@ -20,10 +20,9 @@
 #include "mail/store/content/download.h"
 #include "storage/commit/log_rows.h"
 
-/* Content last: a blob is removed when nothing has referred to it for the grace period. Reclaim
- * looks at candidates only: messages whose last place may have gone. Content is shared by the
- * messages of one delivery alone, whose commits are sent within an hour of it: nobody comes to
- * share what is old enough to be removed. */
+/* Removes content that nothing has referred to for the grace period. It examines only candidates:
+ * messages that may have lost their last location, and content that was never committed or was
+ * released. README.md lists the invariants and explains the order of the steps in reclaim_one(). */
 
 METRIC_COUNTER(blobs_removed, "blobs_removed_total", "Blobs removed after the grace period");
 METRIC_COUNTER(candidates_left, "blob_candidates_left_total",
@@ -32,12 +31,12 @@ METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
 	"Garbage collection candidates that were still referenced");
 
 #define DAY_US (86400 * US_PER_S)
-/* For so long the log surely tells what a commit did. */
+/* Log rows younger than this have certainly not expired. */
 #define LOG_KEPT_US (account_log_table.ttl_s * US_PER_S - DAY_US)
 #define REMOVE_NS (10 * NS_PER_S)
-/* So many in a row that a store did not answer for end the round: it is down. */
+/* After this many consecutive candidates have failed with an outage, the round ends. */
 #define UNANSWERED_MAX 16
-/* The content of so many candidates is removed by one request. */
+/* The maximum number of blobs that one request removes. */
 #define REMOVED_AT_ONCE 100
 
 static struct error *has_summary(
@@ -48,8 +47,8 @@ static struct error *has_summary(
 		key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL, ret_has, &row);
 }
 
-/* Whose content is it still? Of the message of the same id, as long as that has its summary, and of
- * whoever is noted as sharing it. */
+/* A blob is referenced while the message with the same id has a summary, or any sharer is
+ * recorded. */
 static struct error *is_referred_to(
 	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
 {
@@ -73,7 +72,8 @@ static struct error *is_shared_anywhere(
 	return NULL;
 }
 
-/* The round as a whole has no deadline: a content store that hangs must not make it endless. */
+/* Gives the removal its own deadline. The round has none, and must not hang with the content
+ * store. */
 static struct error *remove_in_time(
 	struct op *op, struct mail_store *store, const struct blob_id *blobs, size_t count)
 {
@@ -85,23 +85,24 @@ static struct error *remove_in_time(
 	return err;
 }
 
-/* One candidate, and what its message's rows say. */
+/* A candidate, with the state of its message's rows. */
 struct candidate {
 	struct message_id message;
 	struct blob_id blob;
 	struct account_id account;
-	uint64_t version; /* when its last place may have gone */
-	bool is_purged;   /* it does not wait for the grace period */
+	uint64_t version; /* the MODSEQ or time at which it became a candidate */
+	bool is_purged;   /* a purge does not wait for the grace period */
 	bool has_place;
 	bool has_gone;
-	bool account_is_unreadable; /* that is why it failed */
+	bool account_is_unreadable; /* the reason why this candidate failed */
 	uint64_t gone_version;
 	struct message_deletion gone;
-	uint64_t name_hash; /* of its summary; 0: none */
+	uint64_t name_hash; /* from its summary; 0: none */
 };
 
-/* An audit that finds a message's own part does not know what else the message shared. Where a
- * damaged summary said that the name is, the row of it stays. */
+/* Takes the blob id from the summary, because a candidate that tidy filed for a message's own part
+ * does not name the shared blob. If the summary is damaged, the name hash is unknown, and the
+ * message's Message-ID index row stays behind. */
 static struct error *take_summary(struct op *op, const struct engine_row *row, struct candidate *c)
 {
 	struct message_summary_columns summary;
@@ -130,7 +131,8 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 			c->has_place = true;
 			continue;
 		}
-		/* A damaged one says nothing but when it was written. */
+		/* A damaged deletion record still gives the time of the deletion, through its
+		 * version. */
 		struct error *err = row_decode(op, &message_deletion_row, row->value, &c->gone);
 		if (err && err->kind != ERR_CORRUPT)
 			return err;
@@ -169,7 +171,8 @@ static struct error *forget_in_vault(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* What made this candidate is no longer to be seen; what is newer stays. */
+/* Removes the deletion record and the vault entries, up to `version`. Those of a later deletion
+ * have a higher version and stay. */
 static struct error *forget_gone(
 	struct op *op, struct mail_store *store, const struct candidate *c, uint64_t version)
 {
@@ -193,7 +196,8 @@ static struct error *forget_gone(
 	return engine_write(store->engine, op, rows.items, rows.count, DURABLE);
 }
 
-/* A message that was committed is noted for as long as it has its summary. */
+/* A committed message keeps its blob reference for as long as it has a summary. If the reference is
+ * missing, other sharers may have lost theirs too, so sharers_doubt() protects the blob. */
 static struct error *keep_if_note_is_lost(
 	struct op *op, struct engine *engine, const struct candidate *c)
 {
@@ -205,7 +209,8 @@ static struct error *keep_if_note_is_lost(
 	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
 }
 
-/* All but the content, and what tells that it is to go. *ret_was_last: that is nobody's now. */
+/* Removes the message's summary, reference, Message-ID row and own part. The blob, the deletion
+ * record and the candidate stay. Sets *ret_was_last if nothing refers to the blob any more. */
 static struct error *remove_message(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_was_last)
 {
@@ -218,7 +223,8 @@ static struct error *remove_message(
 		key_kind_row(arena, MESSAGE_SUMMARY), now_us);
 	if (!ID_EQUAL(c->message, c->blob)) {
 		TRY(keep_if_note_is_lost(op, store->engine, c));
-		/* Before its note, which would else seem lost to whoever tries again. */
+		/* Delete the summary before the reference. In the other order, a retry after a
+		 * crash would conclude that the reference was lost. */
 		TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
 		mutations_init(&rows, arena);
 	}
@@ -232,7 +238,7 @@ static struct error *remove_message(
 			key_message_name(arena, c->account, c->message), now_us);
 	byte_cache_forget(store->summaries, c->message.uuid);
 	TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
-	if (!ID_EQUAL(c->message, c->blob)) /* its own part of what it shared */
+	if (!ID_EQUAL(c->message, c->blob)) /* the message's own part */
 		TRY(remove_in_time(op, store, &(struct blob_id){c->message.uuid}, 1));
 	TRY(is_referred_to(op, store->engine, c->blob, &is_shared));
 	/* The delivery's other recipients may be at home elsewhere, and their references need not
@@ -249,8 +255,9 @@ static struct error *forget_removed(
 	return forget_gone(op, store, c, rows_version_above(c->gone_version));
 }
 
-/* A message that was moved or copied and expunged later has a candidate for each time: the last one
- * counts. One that was purged counts as long as nobody has restored it. */
+/* A message that was moved or copied, and expunged later, has several candidates, and the grace
+ * period runs from its latest deletion. A purge is due if the deletion record is still marked as
+ * purged. */
 static bool is_due(const struct candidate *c, uint64_t before_us)
 {
 	if (c->is_purged)
@@ -258,9 +265,10 @@ static bool is_due(const struct candidate *c, uint64_t before_us)
 	return !c->has_gone || c->gone.modseq <= before_us;
 }
 
-/* Do the rows tell all that was known when this became a candidate? A node may have stopped for
- * long between two rows of one commit: what they say before the rest has come is not so. What was
- * purged was nowhere then, so no later change can bring it back. */
+/* Do the projections include the commit that made this candidate? A node can stall between two rows
+ * of one commit, so a MOVE may have removed the old location without adding the new one yet. For a
+ * purge, the projections must reach `known_modseq`: the message had no location then, so no later
+ * change can give it one. */
 static struct error *is_applied(
 	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
 {
@@ -283,7 +291,7 @@ static struct error *is_applied(
 	return NULL;
 }
 
-/* The places that one change gave the message, and those that it took. */
+/* Counts the locations that one log row gave to the message, and those that it removed. */
 static struct error *count_places(struct op *op, const struct candidate *c,
 	const struct log_row *row, size_t *inout_given, size_t *inout_taken)
 {
@@ -300,7 +308,7 @@ static struct error *count_places(struct op *op, const struct candidate *c,
 	return log.err;
 }
 
-/* Its account's mailboxes themselves are asked. */
+/* Searches the account's mailboxes for the message, and restores the locations that it finds. */
 static struct error *lives_by_rows(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
@@ -330,26 +338,30 @@ static struct error *count_in_row(struct op *op, struct log_visit *visit, const 
 	return NULL;
 }
 
-/* A message that was moved when it became a candidate, and never deleted, has a place; if its rows
- * do not tell of one, that is damage, and no reason to remove anything. */
+/* Decides whether a message with neither a location nor a deletion record is alive. If it became a
+ * candidate by a MOVE and was never deleted, its location row is lost, and the content must stay.
+ * This counts the locations added and removed since that commit. If the log may have expired, it
+ * searches the mailboxes instead. */
 static struct error *lives_by_log(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
-	struct place_count count = {c, .given = 1}; /* the place that it lost */
+	/* The location that the candidate's commit removed. */
+	struct place_count count = {c, .given = 1};
 	struct log_visit log = {count_in_row, &count};
 	*ret_lives = false;
 	if (clock_realtime_us() > c->version + LOG_KEPT_US)
 		return lives_by_rows(op, store, c, ret_lives);
 	struct error *err = commit_log_visit(op, store->commit, c->account, c->version - 1, &log);
-	/* The account has gone, and all that was its own. */
+	/* The account was removed, together with all of its mail. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);
 	if (log.has_damage)
 		return op_fail(op, ERR_CORRUPT,
 			"the log is damaged, so some message locations are unknown");
-	/* Content that no commit took became a candidate at no commit, but perhaps in the same
-	 * microsecond as one. */
+	/* No commit at this version removed the message, so the candidate is uncommitted content.
+	 * Its version is a clock time, which may coincide with the MODSEQ of an unrelated
+	 * commit. */
 	if (!count.taken)
 		return NULL;
 	if (!log.is_complete)
@@ -427,8 +439,8 @@ static bool is_running(void *context, size_t rows)
 	return !store->is_stopping;
 }
 
-/* *ret_settled: the candidate needs no further look, once its content is removed if *ret_was_last.
- */
+/* Decides one candidate. Sets *ret_settled if it needs no further round. If *ret_was_last is set
+ * too, the caller must remove the blob first. */
 static struct error *reclaim_one(struct op *op, struct mail_store *store, struct candidate *c,
 	uint64_t before_us, bool *ret_was_last, bool *ret_settled)
 {
@@ -490,18 +502,19 @@ struct round {
 	struct mail_store *store;
 	uint64_t before_us;
 	uint64_t mail_before_us; /* for content of an account, which the vault may keep longer */
-	bool (*goes_on)(void *context); /* NULL: to the end */
+	bool (*goes_on)(void *context); /* NULL: run to the end */
 	void *context;
 	size_t removed;
 	size_t left;
-	size_t unanswered;                 /* in a row */
-	struct unreadable_accounts unread; /* what else is theirs is left with the first */
-	struct error *first;               /* why the first one was left */
-	struct candidate *last; /* of one partition: their content is still to be removed */
+	size_t unanswered;                 /* consecutive outages */
+	struct unreadable_accounts unread; /* their other candidates are deferred without a read */
+	struct error *first;               /* the error of the first deferred candidate */
+	struct candidate *last; /* candidates of this bucket whose blobs are to be removed */
 	size_t last_count;
 };
 
-/* Of what was purged. Whatever is set, shared content stays while its delivery may go on. */
+/* Must this purge wait? Whatever purge_after_ms is, shared content stays for as long as its
+ * delivery could still commit another recipient. */
 static bool is_too_young(const struct engine *engine, const struct candidate *c)
 {
 	uint64_t age_ms = mail_settings.purge_after_ms;
@@ -571,8 +584,8 @@ static struct error *reclaim_row(struct op *op, struct round *round, struct slic
 	return settled ? forget_candidate(op, round->store, partition, &candidate) : NULL;
 }
 
-/* One that fails, for a store of content that does not answer, an account that cannot be read or a
- * damaged row, does not hold up the others. */
+/* Defers a failed candidate to the next round, so that an outage, an unreadable account or a
+ * damaged row does not block the others. */
 static void leave(struct round *round, struct error *err)
 {
 	metric_add(&candidates_left, 1);
@@ -590,7 +603,8 @@ static struct error *go_on(struct op *op, const struct round *round)
 	return NULL;
 }
 
-/* Behind the work on one candidate, begun at `mark`. Returns what ends the round. */
+/* Ends the work on one candidate, whose allocations began at `mark`. Returns an error only if the
+ * round must end. */
 static struct error *end_step(
 	struct op *op, struct round *round, struct arena_mark mark, struct error *err)
 {
@@ -600,7 +614,7 @@ static struct error *end_step(
 		leave(round, err);
 	if (round->unanswered == UNANSWERED_MAX)
 		return op_wrap(op, err, "%d consecutive content objects", UNANSWERED_MAX);
-	/* The first error is told at the end. */
+	/* The first error is returned at the end of the round, so its memory must stay. */
 	if (!err || round->first != err)
 		arena_release(&op->arena, mark);
 	return NULL;
@@ -618,7 +632,8 @@ static struct error *finish_last(struct op *op, struct round *round, struct slic
 	return forget_candidate(op, round->store, partition, c);
 }
 
-/* A store may refuse one of many, or not know such a request: then each is tried by itself. */
+/* Removes the pending blobs with one request. A store may refuse one of them, or not support bulk
+ * removal; each is then removed separately. */
 static struct error *remove_contents(struct op *op, struct round *round, struct slice partition)
 {
 	struct blob_id blobs[REMOVED_AT_ONCE];
@@ -639,7 +654,7 @@ static struct error *remove_contents(struct op *op, struct round *round, struct 
 	return NULL;
 }
 
-/* Candidates of one day and shard whose time has come. */
+/* Processes the due candidates of one day and shard. */
 static struct error *reclaim_bucket(struct op *op, struct round *round, struct bucket_id id)
 {
 	struct bucket bucket;

@@ -11,7 +11,7 @@
 struct granting {
 	struct mail_store *store;
 	struct account_id account;
-	struct row_changes owed; /* by the log: they are on their way */
+	struct row_changes owed; /* changes from the log that are not applied yet */
 	struct mutations missing;
 	uint64_t checked;
 };
@@ -42,7 +42,7 @@ static struct error *look_at_grants(
 	struct acl acl;
 	if (!status->acl.len)
 		return NULL;
-	/* Whom it names is not known; the rest of the account is looked at. */
+	/* The grantees are unknown, so skip this mailbox and check the others. */
 	if (!acl_decode(&op->arena, status->acl, &acl)) {
 		log_warn(op, "access-list-unreadable", FIELD_ID("mailbox", op, status->id.uuid));
 		return NULL;
@@ -50,8 +50,9 @@ static struct error *look_at_grants(
 	for (size_t i = 0; i < acl.count; i++) {
 		if (acl.entries[i].is_negative)
 			continue;
-		/* It was given this while there was another data centre. Whether that can be told
-		 * now is nothing to the owner's account. */
+		/* A grant made while there were several data centres did not clear the grantee's
+		 * `is_given_nothing`. A failure to clear it now must not fail the owner's
+		 * repair. */
 		struct error *err = expect_gift(op, g->store, acl.entries[i].account);
 		if (err && err->kind != ERR_NOT_FOUND)
 			log_info(op, "gift-untold", FIELD_ERROR(op, err));
@@ -83,7 +84,8 @@ struct error *repair_grants(struct op *op, struct mail_store *store, struct acco
 	inout_report->rows.checked += g.checked;
 	if (!g.missing.count)
 		return NULL;
-	/* Looked at again behind it: what is taken back from then on has a later version. */
+	/* Commit, and then check again. A grant that is revoked after this commit gets a higher
+	 * version than the rows that we write. */
 	TRY(step_modseq(op, store, account, &version));
 	TRY(find_missing(op, &g));
 	for (size_t i = 0; i < g.missing.count; i++)

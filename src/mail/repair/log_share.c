@@ -12,14 +12,14 @@
 METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
 #define PAGE 512
-/* A page is one request: so many of its rows count as one that is read by itself. */
+/* A page of the log takes one request, so for pacing this many of its rows count as one read. */
 #define SCANNED_AS_ONE 16
 
 struct reading {
 	struct account_id account;
 	const struct log_selection *only;
 	uint64_t newest;
-	uint64_t last; /* MODSEQ of the row before */
+	uint64_t last; /* MODSEQ of the previous row */
 	struct log_share *share;
 	struct account_repair_report *report;
 };
@@ -31,7 +31,8 @@ static bool is_gone(const struct row_change *change)
 
 static bool is_selected(const struct log_selection *only, const struct row_change *change)
 {
-	/* A place that came back would hide its message from the vault. */
+	/* Location removals are included, because a stale location would hide its message from the
+	 * vault. */
 	if (only->is_vault)
 		return is_gone(change) ||
 		       (change->table == &message_table && change->kind == ROW_DELETE);
@@ -62,7 +63,8 @@ static void keep_changes(struct op *op, const struct reading *r, const struct ro
 	bool is_kept = false;
 	for (size_t i = 0; i < all->count; i++) {
 		const struct row_change *change = &all->items[i];
-		/* A row of the vault follows its deletion, and goes with it. */
+		/* A vault row directly follows its deletion record, and belongs to the same
+		 * share. */
 		bool is_vault = change->table == &vault_table;
 		if (!is_vault)
 			is_kept = is_selected(r->only, change) && is_in_share(r->only, change);
@@ -89,7 +91,7 @@ static void follow_chain(struct op *op, struct reading *r, const struct log_row 
 	if (!before || row->row.previous == before)
 		return;
 	r->share->whole_from = row->modseq;
-	/* The oldest rows may expire faster than they are read. */
+	/* The oldest rows may expire while the log is read, and such a gap is not damage. */
 	bool has_expired =
 		row->row.previous + account_log_table.ttl_s * US_PER_S <= clock_realtime_us();
 	if (r->only->shares || has_expired)

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "mail/repair/internal.h"
 
-/* What cannot be healed would be tried by every read of it. */
+/* The pause after a repair that fixed nothing. Without it, every read would try again. */
 #define VAIN_FOR_NS (5 * NS_PER_S)
 #define DAMAGED_MAX 10000
 
@@ -67,8 +67,8 @@ static struct error *repair_messages(struct op *op, struct mail_store *store,
 		mail_repair_note_damage(store, account);
 		return NULL;
 	}
-	/* There may have been nothing to put right: somebody else was quicker, or an expunge had
-	 * taken the rows before the head knew of it. By now it does. */
+	/* The rows may be sound after all: another repair was faster, or an expunge had removed
+	 * them before our head showed it. The head is current now, so check again. */
 	TRY(messages_have_rows(op, store, account, mailbox, uids, ret_repaired));
 	if (*ret_repaired)
 		return NULL;

@@ -8,17 +8,19 @@
 #include "mail/repair/internal.h"
 #include "mail/repair/repair_dates.h"
 
-/* Solve: what is derived is compared with its truth. Message rows, places and the vault's rows are
- * held against the log, as far back as it is kept; below it the rows themselves are the truth. The
- * map and the counts are held against the rows. */
+/* Repair compares derived data with its source. Message rows, locations and vault rows are verified
+ * against the log, as far back as it is kept. For older messages, the message rows are
+ * authoritative. The map and the counters are verified against the rows. */
 
-/* The log is read once for each share: beyond so many they grow instead. */
+/* The log is read once per share, so beyond this number the shares grow instead. */
 #define SHARES_MAX 32
 
-/* A message is stored before its commit, and by a clock of its own. */
+/* A margin for comparing a message id's time with a MODSEQ. The id is made before the commit, and
+ * from a different clock. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
 
-/* What this node has written counts as written, as it does for whoever reads here. */
+/* Uses head_applied(), so that projections that this node has written count as applied, as they do
+ * for its readers. */
 static struct error *read_state(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
@@ -37,7 +39,7 @@ struct error *read_applied(
 	return NULL;
 }
 
-/* What is certain across a hole. */
+/* The context for deciding which rows the log still determines when it has a gap. */
 struct crossing {
 	struct op *op;
 	struct mail_store *store;
@@ -46,7 +48,7 @@ struct crossing {
 	uint64_t whole_from;
 	struct known_mailbox {
 		struct mailbox_id id;
-		struct snapshot *snapshot; /* by its map; NULL: that cannot be read */
+		struct snapshot *snapshot; /* built from its map; NULL if that failed */
 		struct known_mailbox *next;
 	} * known;
 };
@@ -61,7 +63,8 @@ static const struct snapshot *known_of(struct crossing *crossing, struct mailbox
 	known->id = mailbox;
 	known->next = crossing->known;
 	crossing->known = known;
-	/* Without one nothing is certain of its messages, and that is no failure. */
+	/* Without a snapshot, the mailbox's messages are uncertain and are skipped. That is not an
+	 * error. */
 	if (snapshot_of_map(
 		    crossing->op, crossing->store, crossing->account, mailbox, &known->snapshot))
 		known->snapshot = NULL;
@@ -74,8 +77,9 @@ static void forget_known(struct crossing *crossing)
 		snapshot_unref(known->snapshot);
 }
 
-/* A message that has gone does not come back. One that is there, and that has not changed since its
- * last change that the log tells, is as the log tells. */
+/* Does the log determine this row despite the gap? It does if the row was created after the gap.
+ * For older message rows and locations, a deletion is final. One that exists is certain if the map
+ * has the message and, for a message row, shows no change after the log's last one. */
 static bool is_certain(void *context, const struct made_row *row)
 {
 	struct crossing *crossing = context;
@@ -120,7 +124,7 @@ struct repairing {
 	struct account_id account;
 	struct log_selection only;
 	struct account_repair_report *report;
-	uint64_t told_from; /* out: the log tells all from there on, 0: from the start */
+	uint64_t told_from; /* result: the log is complete from here on; 0: from the start */
 };
 
 static struct error *hold_share(struct op *op, const struct repairing *r,
@@ -147,7 +151,7 @@ static struct error *hold_share(struct op *op, const struct repairing *r,
 	return repair_idempotency_keys(op, r->store->engine, &share->others, &bounds, report);
 }
 
-/* The first reading of the log finds out how many shares it takes. */
+/* The first pass over the log also determines how many shares are needed. */
 static struct error *read_share(
 	struct op *op, struct repairing *r, uint64_t newest, struct log_share *ret_share)
 {

@@ -4,54 +4,56 @@
 
 #include "mail/store/store.h"
 
-/* Compares everything that is derived with its truth, account by account, and puts right what
- * differs. Online. Drift found where none can be is a bug: it is counted and logged. */
+/* A repair compares an account's derived data with its source, and corrects the differences, while
+ * the account is in use. A difference that should be impossible indicates a bug, and is counted and
+ * logged. */
 struct account_repair_report {
 	struct repair_report rows;
 	uint64_t mailboxes;
 	uint64_t maps_fixed;
-	uint64_t counts_wrong; /* of a mailbox or the account: reported, never guessed at */
-	uint64_t busy;         /* mailboxes that changed each time they were looked at */
-	uint64_t log_holes;    /* rows of the account's log are missing: not to be made up */
-	uint64_t log_damaged;  /* rows of the log are there and cannot be read */
-	uint64_t rows_lost;    /* a message is known to be there, and nothing tells the rest */
-	uint64_t content_lost; /* a message whose content is missing; checked when asked for */
+	uint64_t counts_wrong; /* wrong counters, which are reported but not changed */
+	uint64_t busy;         /* mailboxes that changed during every attempt */
+	uint64_t log_holes;    /* gaps in the log, which cannot be repaired */
+	uint64_t log_damaged;  /* log rows that exist but cannot be read */
+	uint64_t rows_lost;    /* messages that exist but whose row cannot be rebuilt */
+	uint64_t content_lost; /* missing or damaged content; only with REPAIR_CONTENT */
 };
 MUST_CHECK struct error *mail_store_repair(struct op *op, struct mail_store *store,
 	struct account_id account, bool with_content, struct account_repair_report *ret_report);
 
 enum repair_part {
-	REPAIR_ROWS = 1,       /* message rows and places, against the log */
+	REPAIR_ROWS = 1,       /* message rows and locations, against the log */
 	REPAIR_MAPS = 2,       /* mailbox_map, against the rows */
-	REPAIR_COUNTS = 4,     /* counts of mailboxes, against the rows */
-	REPAIR_CONTENT = 8,    /* is the content of every message there? */
-	REPAIR_LOCATIONS = 16, /* with REPAIR_ROWS: messages older than the log have their places */
-	REPAIR_STRAYS = 32,    /* and no others: a read for each */
+	REPAIR_COUNTS = 4,     /* mailbox counters, against the rows */
+	REPAIR_CONTENT = 8,    /* read and verify the content of every message */
+	REPAIR_LOCATIONS = 16, /* with REPAIR_ROWS: restore locations older than the log */
+	REPAIR_STRAYS = 32,    /* also remove stray locations, at one read per message */
 };
 
 struct repair_scope {
 	unsigned parts; /* enum repair_part */
-	/* Called for every page of rows read, with their number; may wait. False: stop, with
-	 * ERR_CANCELLED, what was put right until then stays so. NULL: as fast as it goes. */
+	/* Called with the size of every page of rows that is read. It may sleep. If it returns
+	 * false, the repair stops with ERR_CANCELLED, and keeps what it has repaired. NULL: no
+	 * limit. */
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	bool leaves_pending; /* changes that are not applied yet are skipped */
-	bool keeps_old;      /* summaries of an older format */
+	bool keeps_old;      /* do not rebuild summaries of an older format */
 };
 
-/* As mail_store_repair, of some parts; adds to the report, to which an error has added what was
- * done before it. */
+/* As mail_store_repair(), for the parts in `scope`. Adds to the report, also when it fails part of
+ * the way. */
 MUST_CHECK struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 	struct account_id account, const struct repair_scope *scope,
 	struct account_repair_report *inout_report);
 
-/* Makes the summaries that are missing or of an older format, out of the content. Adds to the
- * report. Of the scope only the pace. */
+/* Rebuilds missing and outdated summaries from the content, and adds to the report. `scope->parts`
+ * is ignored. */
 struct fill_report {
 	uint64_t mailboxes;
 	uint64_t checked;
 	uint64_t missing;    /* or damaged */
-	uint64_t old;        /* made by an earlier format */
+	uint64_t old;        /* in an older format */
 	uint64_t unreadable; /* the content cannot be read either */
 	uint64_t fixed;
 };

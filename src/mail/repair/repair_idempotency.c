@@ -3,16 +3,17 @@
 #include "base/clock.h"
 #include "mail/repair/internal.h"
 
-/* Keys of deliveries. The log tells which delivery had a key last, but not whether its sender saw
- * the answer, and a key that is wrongly held drops a new mail. So a row that is certainly wrong is
- * removed, and none is made: no row means what a released one means. */
+/* Repairs idempotency rows. The log shows the last delivery with a key, but not whether the key was
+ * released, and a key that is wrongly present would drop a new message. So this removes rows that
+ * are certainly wrong, and never creates one. A missing row has the same effect as a released
+ * one. */
 
 #define PAGE 100
 
 struct page {
 	bool writes;
 	struct engine_read reads[PAGE];
-	uint64_t modseqs[PAGE]; /* of the deliveries */
+	uint64_t modseqs[PAGE]; /* of the last delivery with each key */
 	size_t count;
 };
 
@@ -31,7 +32,7 @@ static struct error *solve_page(
 	TRY(engine_get_many(engine, op, page->reads, page->count, READ_NORMAL));
 	for (size_t i = 0; i < page->count; i++) {
 		const struct engine_read *read = &page->reads[i];
-		/* Exactly what was seen: a later delivery wins. */
+		/* Delete exactly the version that was read, so that a later delivery wins. */
 		if (read->found && is_wrong(op, &read->row, page->modseqs[i]))
 			mutations_delete(&out, &idempotency_table, read->partition, read->key,
 				read->row.version);

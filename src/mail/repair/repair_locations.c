@@ -1,8 +1,9 @@
 #include "mail/store/messages/message_rows.h"
 #include "mail/repair/internal.h"
 
-/* Places of messages whose beginning the log does not tell any more: the mailboxes are their truth.
- * A place is written where row and map both have the message, and removed where neither has. */
+/* Repairs the locations of messages that are older than the log, using the mailboxes as the source.
+ * A location is written if both the message row and the map have the message, and removed if
+ * neither has. */
 
 #define PAGE 500
 
@@ -31,7 +32,8 @@ static struct error *find_unplaced(struct op *op, struct engine *engine, struct 
 	return NULL;
 }
 
-/* The snapshot is taken behind the commit: who expunges later has a later version. */
+/* The snapshot is taken after the commit that supplies the version. So an expunge is either in the
+ * snapshot, or has a higher version than the rows that we write. */
 static struct error *put_missing(
 	struct op *op, const struct placing *p, const struct message *messages, size_t count)
 {
@@ -62,7 +64,7 @@ static struct error *put_missing(
 	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
-/* The UID was given out, and is nobody's now: that stays so. */
+/* Has this UID been assigned and expunged? UIDs are never reused, so a yes is final. */
 static struct error *is_vacated(struct op *op, const struct placing *p, struct mailbox_id mailbox,
 	uint32_t uid, bool *ret_is)
 {
@@ -99,10 +101,10 @@ static struct error *is_stray(struct op *op, const struct placing *p, const stru
 	if (ID_EQUAL(mailbox, p->mailbox) && uid == message->uid)
 		return NULL;
 	struct error *err = is_vacated(op, p, mailbox, uid, &is_empty);
-	/* Places in mailboxes that have gone are the audit's. */
+	/* Orphan collection removes the locations in deleted mailboxes. */
 	if (err || !is_empty)
 		return err && err->kind == ERR_NOT_FOUND ? NULL : err;
-	/* Its removal may be owed, or done meanwhile. */
+	/* The location's removal may be pending in the log, or may have been applied meanwhile. */
 	TRY(message_rows_now(op, p->store, p->account, message->id, &now));
 	*ret_is = slice_find(buf_as_slice(&now.places), place) < now.places.len;
 	return NULL;

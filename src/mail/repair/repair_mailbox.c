@@ -5,16 +5,16 @@
 #include "base/metric.h"
 #include "mail/repair/internal.h"
 
-/* One mailbox: its rows, its map and its counts are held against each other. The counts stand in
- * the account and are the truth. Of rows and map the one that fits them is right, and where both
- * know a message the newer of the two: so a row that came back from the dead, or is older than the
- * map, is put right although the log that made it has gone. What fits nowhere is told. */
+/* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
+ * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
+ * if both have a message, the newer entry wins. So a resurrected or stale row can be repaired even
+ * after its log has expired. If neither matches, the damage is reported. */
 
 METRIC_COUNTER(drift, "drift_total", "Counts that differed from the rows; any such count is a bug");
 METRIC_COUNTER(lost, "rows_lost_total", "Messages whose row could not be recovered");
 
-/* A mailbox that changes while its rows are read is read again so often, and so is one that is put
- * right. */
+/* The limit on passes. Another pass is needed if the mailbox changed while it was read, or was
+ * repaired. */
 #define ATTEMPTS 5
 
 struct solving {
@@ -23,15 +23,15 @@ struct solving {
 	struct mailbox_status mailbox;
 	const struct repair_scope *scope;
 	struct account_repair_report *report;
-	bool content_is_seen;         /* once is enough, however often the rows are read */
-	bool writes;                  /* something is to be put right */
-	uint64_t as_of;               /* what is put right is written at */
-	struct snapshot_builder rows; /* the mailbox as its rows tell it */
+	bool content_is_seen;         /* content is checked in the first pass only */
+	bool writes;                  /* an earlier pass found something to repair */
+	uint64_t as_of;               /* the version at which repairs are written */
+	struct snapshot_builder rows; /* the mailbox according to its rows */
 	uint32_t count;
 	uint64_t bytes;
 };
 
-/* Content that is whole may still be another's: its summary knows which bytes came. */
+/* Intact content may still be the wrong content, so this compares it with the summary's digest. */
 static struct error *read_and_compare(
 	struct op *op, struct solving *s, const struct message *message)
 {
@@ -105,9 +105,9 @@ static bool fits_counts(const struct solving *s, const struct snapshot *messages
 	       snapshot_count_flags(messages, FLAG_DELETED, 0) == s->mailbox.deleted;
 }
 
-/* ---- The map, by the rows ---- */
+/* ---- Repairing the map from the rows ---- */
 
-/* Chunks of UIDs that the mailbox has never given out. */
+/* Deletes chunks with an invalid key, or for UIDs that the mailbox has never assigned. */
 static struct error *drop_strange_chunks(
 	struct op *op, struct solving *s, uint32_t last, uint64_t as_of, struct mutations *out)
 {
@@ -125,7 +125,7 @@ static struct error *drop_strange_chunks(
 	return NULL;
 }
 
-/* Writes every chunk anew, as of `as_of`. */
+/* Rewrites every chunk, at the version `rows->as_of`. */
 static struct error *rewrite_map(struct op *op, struct solving *s, const struct snapshot *rows)
 {
 	struct snapshot_builder builder;
@@ -146,19 +146,19 @@ static struct error *rewrite_map(struct op *op, struct solving *s, const struct 
 	return engine_write(s->store->engine, op, out.items, out.count, DURABLE);
 }
 
-/* ---- The rows, by the map ---- */
+/* ---- Repairing the rows from the map ---- */
 
 struct mending {
 	struct solving *solving;
 	const struct snapshot *map;
-	struct mutations out; /* of a page */
+	struct mutations out; /* the writes for the current page */
 	struct uid_set strange;
-	uint64_t known_bytes; /* of the rows that the map has too */
+	uint64_t known_bytes; /* total size of the messages that the map has too */
 	uint64_t known;
 	uint64_t stale;
 };
 
-/* The map has a later change of this message than its row has. */
+/* Updates a row from the map, which has a later change of the message. */
 static void mend_row(struct op *op, struct mending *m, const struct message *message,
 	const struct snapshot_message *right)
 {
@@ -197,7 +197,8 @@ static struct error *mend_page(
 	return engine_write(m->solving->store->engine, op, m->out.items, m->out.count, DURABLE);
 }
 
-/* Rows that the map does not have, which without them is all that is counted, to the byte. */
+/* Deletes rows that the map lacks. The caller has checked that the other rows match the mailbox's
+ * message and byte counts exactly. */
 static struct error *remove_strange(struct op *op, struct solving *s, const struct mending *m)
 {
 	struct mutations out;
@@ -218,7 +219,7 @@ static struct error *mend_rows(
 	struct op *op, struct solving *s, const struct snapshot *map, bool *ret_mended)
 {
 	struct mending m = {.solving = s, .map = map};
-	struct arena strange; /* the pages' own memory is given back */
+	struct arena strange; /* separate, because each page releases the operation's arena */
 	arena_init(&strange);
 	uid_set_init(&m.strange, &strange);
 	struct error *err = walk_messages(op, s->store, s->account, &s->mailbox, mend_page, &m);
@@ -233,7 +234,7 @@ static struct error *mend_rows(
 	return err;
 }
 
-/* ---- Judging ---- */
+/* ---- Comparing ---- */
 
 static void count_lost(
 	struct op *op, struct solving *s, const struct snapshot *map, const struct snapshot *rows)
@@ -263,7 +264,8 @@ static bool rows_are_older(const struct snapshot *map, const struct snapshot *ro
 	return false;
 }
 
-/* *ret_again: rows were put right, or the mailbox has changed: they are to be read again. */
+/* Sets *ret_again if another pass is needed: the mailbox has changed, a repair must first get a
+ * version, or rows were repaired. */
 static struct error *compare_map(
 	struct op *op, struct solving *s, struct snapshot *rows, bool rows_fit, bool *ret_again)
 {
@@ -318,14 +320,16 @@ static struct error *judge(struct op *op, struct solving *s, bool *ret_again)
 	return err;
 }
 
-/* *ret_again: the mailbox has changed meanwhile, or was put right in part. */
+/* Makes one pass. Sets *ret_again if the mailbox changed meanwhile, or the repair is not
+ * finished. */
 static struct error *look(struct op *op, struct solving *s, struct slice path, bool *ret_again)
 {
 	struct mailbox_status after;
 	s->count = 0;
 	s->bytes = 0;
-	/* A map can only be rewritten as of a MODSEQ that it was never written at, and of what is
-	 * looked at after it: a commit that is made only where something is to be written. */
+	/* A rewritten map needs a version that it has never had, and must be built from rows read
+	 * after that version was assigned. This costs a commit, so it is done only once a repair is
+	 * known to be needed. */
 	if (s->writes)
 		TRY(step_modseq(op, s->store, s->account, &s->as_of));
 	TRY(mailbox_find(op, s->store, s->account, path, &s->mailbox));

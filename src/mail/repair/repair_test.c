@@ -1,4 +1,5 @@
-/* Damage to what is derived is found and put right; damage to what is true is found and told. */
+/* Tests that damage to derived data is repaired, and that damage to authoritative data is
+ * reported. */
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -47,7 +48,8 @@ static int tear_down(void **state)
 static void write_row(struct world *w, uint32_t uid, const struct message *message)
 {
 	struct mutations rows;
-	/* Damage is newer than what it damages, and not newer than the account. */
+	/* The damage must outrank the row that it replaces, without being newer than the
+	 * account. */
 	struct mailbox_status status;
 	assert_null(
 		mailbox_find(&w->mail.op, w->mail.store, w->mail.account, SLICE("INBOX"), &status));
@@ -134,7 +136,7 @@ static void what_has_come_right_meanwhile_is_not_taken_for_lost(void **state)
 	w->mail.engine = fault_engine_new(w->mail.engine, 1);
 	mail_world_restart(&w->mail);
 	assert_int_equal(read_all(w, &messages), MESSAGES);
-	for (int steps = 1; steps <= 6; steps++) { /* before and behind each of three reads */
+	for (int steps = 1; steps <= 6; steps++) { /* before and after each of three reads */
 		struct meanwhile meanwhile = {.world = w, .steps_left = steps};
 		write_row(w, (uint32_t)steps, NULL);
 		fault_on_step(w->mail.engine, solve_meanwhile, &meanwhile);
@@ -149,7 +151,7 @@ static bool stop(void *context, size_t rows)
 	return false;
 }
 
-/* A log may be long, and a server that ends does not wait for it. */
+/* A log may be long, and a server that is stopping must not wait for it. */
 static void comparing_rows_with_the_log_can_be_stopped(void **state)
 {
 	struct world *w = *state;
@@ -184,8 +186,8 @@ static void lost_and_damaged_rows_are_put_right(void **state)
 	assert_int_equal(report.maps_fixed, 0);
 }
 
-/* On an engine that changes one partition at a time rows come after the commit, and the account
- * says so with the next one only. */
+/* On a non-atomic engine, rows are written after the commit, and only the next commit records
+ * that. */
 static void what_was_written_and_lost_since_the_last_commit_is_put_right(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
@@ -272,7 +274,7 @@ static void lost_content_is_told(void **state)
 	assert_int_equal(read_all(w, &messages), MESSAGES);
 }
 
-/* Past engine.c, as damage does: what stood there before, with one bit changed. */
+/* Changes one bit of a stored row, bypassing engine.c as real damage would. */
 static void damage_row(
 	struct world *w, const struct table *table, struct slice partition, struct slice key)
 {
@@ -298,7 +300,7 @@ static void damage_message(struct world *w, uint32_t uid)
 		key_u32_row(&w->mail.op.arena, uid));
 }
 
-/* The last change of the account made this row. */
+/* The account's last change wrote this row. */
 static void damage_that_is_newer_than_the_account_is_put_right(void **state)
 {
 	struct world *w = *state;
@@ -337,7 +339,7 @@ static struct flag_result set_flags(struct world *w, uint32_t uid, uint16_t flag
 	return result;
 }
 
-/* So many commits that the log above them is all that the account has in itself. */
+/* Commits enough changes that all earlier ones are trimmed from the head. */
 static void let_the_log_be_trimmed(struct world *w)
 {
 	for (unsigned i = 0; i < commit_settings.tail_entries + 2; i++)
@@ -438,7 +440,8 @@ static void a_damaged_row_of_the_log_is_told_and_stops_nothing(void **state)
 	assert_int_equal(messages[5].flags, FLAG_SEEN);
 }
 
-/* What its row and the log both do not tell any more is not made up from before. */
+/* If both the row and its last change in the log are damaged, the row is not rebuilt from older
+ * changes. */
 static void what_only_a_damaged_row_of_the_log_told_is_told_as_lost(void **state)
 {
 	struct world *w = *state;
@@ -464,7 +467,7 @@ static void what_only_a_damaged_row_of_the_log_told_is_told_as_lost(void **state
 	assert_int_equal(messages[4].uid, 6);
 }
 
-/* The log that knew a message's beginning has gone. */
+/* Destroys the part of the log that recorded the messages' arrival. */
 static void forget_the_log(struct world *w)
 {
 	let_the_log_be_trimmed(w);
@@ -538,7 +541,7 @@ static void a_lost_row_without_its_log_is_told_and_the_map_keeps_it(void **state
 static struct audit_report tidy(struct world *w)
 {
 	struct audit_report report;
-	/* What it leaves is older than a microsecond. */
+	/* The grace period is one microsecond. */
 	clock_sleep_ns(2 * NS_PER_MS);
 	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	return report;
@@ -601,7 +604,7 @@ static void the_scrub_repairs_rows_locations_and_summaries(void **state)
 	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
 }
 
-/* The account's own MODSEQ shows it. */
+/* A commit would advance the account's MODSEQ. */
 static void looking_at_a_sound_account_commits_nothing(void **state)
 {
 	struct world *w = *state;
@@ -636,7 +639,7 @@ static void a_removed_mailbox_goes_though_a_row_of_it_is_lost(void **state)
 	assert_null(
 		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, count - 1);
-	/* The place of the lost one names a mailbox that has gone. */
+	/* The lost message's location names a mailbox that no longer exists. */
 	assert_int_equal(tidy(w).left, 1);
 	assert_null(
 		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
@@ -689,7 +692,7 @@ static void a_removed_mailbox_waits_for_rows_that_may_come_back(void **state)
 
 static unsigned maps_scanned;
 
-/* The first map has gone already, the others do not answer. */
+/* The first scan of a map finds it gone, and later ones time out. */
 static struct error *scan_without_maps(struct engine *engine, struct op *op,
 	const struct table *table, struct slice partition, struct slice from, struct slice to,
 	size_t limit, bool backwards, enum read_level level, struct engine_rows *ret_rows)
@@ -720,7 +723,7 @@ static void an_intent_that_failed_is_not_hidden_by_one_before_it(void **state)
 	assert_null(drive_intents(&w->mail.op, w->mail.store, w->mail.account));
 }
 
-/* ---- Content of which no place tells any more ---- */
+/* ---- Content whose location rows are lost ---- */
 
 static void what_the_log_still_tells_is_not_tidied_away(void **state)
 {
@@ -736,7 +739,7 @@ static void what_the_log_still_tells_is_not_tidied_away(void **state)
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
-/* Nobody knows any more which content is that of the message whose row is lost. */
+/* The message whose row is lost could own any orphaned content. */
 static void an_account_that_lacks_a_row_owns_what_is_in_question(void **state)
 {
 	struct world *w = *state;
@@ -793,7 +796,7 @@ static void an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other(
 	assert_int_equal(mail_world_locations(&w->mail, messages[0].id), 1);
 }
 
-/* Another node that deletes some messages at one of the steps of an operation here. */
+/* Another node that deletes some messages at a chosen step of this node's operation. */
 struct deletion {
 	struct world *world;
 	struct mail_store *elsewhere;
@@ -814,7 +817,7 @@ static void maybe_delete(void *context)
 	assert_int_equal(uid_set_size(&expunged.expunged), 11);
 }
 
-/* False: it had ended before. */
+/* Returns false if the repair ended before that step. */
 static bool solves_while_another_deletes(unsigned step)
 {
 	struct engine *rows = memory_engine_new(true);

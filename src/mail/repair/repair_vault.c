@@ -5,12 +5,13 @@
 #include "mail/repair/internal.h"
 #include "storage/schema/content.h"
 
-/* The vault's rows: what a deletion wrote, and reclaim removes later, which no log tells. So they
- * are known for as long as the deletion waits for reclaim. A restore and a purge mark them, and
- * leave a key in the log. */
+/* Repairs deletion records and vault rows. A deletion writes them, and garbage collection removes
+ * them later without logging that. So the log determines them only while the deletion is still a
+ * candidate. A restore or a purge marks the deletion record, and leaves an idempotency key in the
+ * log. */
 
-/* Reclaim comes to a deletion so long after its grace period at the latest; what is older may be
- * dealt with, and is not read. */
+/* Garbage collection normally handles a deletion within this time after its retention ends. Older
+ * deletions are not verified. */
 #define RECLAIM_LATE_US (86400 * US_PER_S)
 #define PAGE 100
 
@@ -20,7 +21,7 @@ struct deletion {
 	const struct row_change *vault; /* NULL: the vault was off */
 	struct message_id id;
 	enum gone_state state;
-	uint64_t marked; /* the MODSEQ that tells of its purge */
+	uint64_t marked; /* the MODSEQ that logged its purge */
 	bool lacks_gone, lacks_vault, lacks_mark;
 	bool has_rows;
 	struct deletion *next;
@@ -68,7 +69,8 @@ static void find_deletions(struct vault_repair *r, const struct row_changes *cha
 	}
 }
 
-/* What the log tells of a deletion, as MODSEQs. Found by what their keys have in common. */
+/* The MODSEQs at which a deleted message was restored to its own account, restored to another, or
+ * purged. Their idempotency keys differ only in the first byte, so the rest is the map key. */
 struct marks {
 	uint8_t first_byte; /* of vault_idempotency_key */
 	uint64_t back, away, purged;
@@ -122,7 +124,7 @@ static struct engine_read read_of(const struct row_change *change)
 		.table = change->table, .partition = change->partition, .key = change->key};
 }
 
-/* Missing, not to be read, or of an earlier deletion. */
+/* Is the row missing, unreadable, or left from an earlier deletion? */
 static bool is_lacking(
 	struct op *op, const struct row_type *type, const struct engine_read *read, uint64_t modseq)
 {
@@ -135,7 +137,7 @@ static bool is_lacking(
 	return (type == &vault_row ? row.vault.modseq : row.gone.modseq) < modseq;
 }
 
-/* Whether the rows are there; most are. */
+/* Checks which of the page's deletions lack a row. Most lack none. */
 static struct error *look_at_page(struct vault_repair *r, struct repair_report *report)
 {
 	struct engine_read reads[2 * PAGE];
@@ -165,13 +167,13 @@ static struct error *look_at_page(struct vault_repair *r, struct repair_report *
 }
 
 enum fate {
-	FATE_OTHER,   /* it is in a mailbox, or reclaim is about to take it */
-	FATE_WAITING, /* for the end of its grace period */
+	FATE_OTHER,   /* in a mailbox, or about to be collected */
+	FATE_WAITING, /* waiting for its grace period to end */
 	FATE_RECLAIMED,
 };
 
-/* Reclaim removes a message's own content before the rows of its deletion: while that is there,
- * they were lost. */
+/* Garbage collection removes a message's own content before its deletion record and vault row. So
+ * if the content still exists, those rows were lost rather than collected. */
 static struct error *has_content(
 	struct vault_repair *r, const struct deletion *deletion, bool *ret_has)
 {
@@ -213,7 +215,8 @@ static struct error *find_fate(
 	return NULL;
 }
 
-/* Read again: reclaim may have been at it the first time. */
+/* Reads the rows again, because garbage collection may have been removing them at the first
+ * read. */
 static struct error *remove_rows(struct vault_repair *r, const struct deletion *deletion,
 	struct mutations *out, struct repair_report *report)
 {

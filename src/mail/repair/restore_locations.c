@@ -3,18 +3,18 @@
 #include "base/log.h"
 #include "mail/repair/internal.h"
 
-/* Places say which mailboxes have a message, and are a projection like others: one that was lost
- * says nothing. The mailbox's own rows say where their content is, and what their places are; and
- * of a message that has lost its row too the log may tell. */
+/* Restores lost location rows. Locations are a projection, so a missing one does not prove that a
+ * message is gone. The mailboxes' message rows are searched instead, after they have been repaired
+ * from the log. */
 
 struct search_for_places {
 	struct mail_store *store;
 	struct account_id account;
 	const struct hash_map *wanted;
 	struct hash_map *found;
-	uint64_t as_of; /* places are written at: before whatever changes from now on */
+	uint64_t as_of; /* the version for restored locations; any later change outranks it */
 	const struct mailbox_status *mailbox;
-	struct uid_set read; /* of the mailbox: those that have a row */
+	struct uid_set read; /* the UIDs in this mailbox that have a row */
 };
 
 static void write_place(
@@ -45,7 +45,8 @@ static struct error *search_page(
 	return engine_write(s->store->engine, op, out.items, out.count, DURABLE);
 }
 
-/* Looked at behind the rows: what is there now, and was before them, must have been among them. */
+/* Does a message lack its row? The snapshot is taken after the rows were read. A message that is in
+ * it, and whose UID was assigned before that read, must have been among the rows. */
 static struct error *lacks_rows(struct op *op, const struct search_for_places *s, bool *ret_lacks)
 {
 	struct snapshot *snapshot;
@@ -60,7 +61,7 @@ static struct error *lacks_rows(struct op *op, const struct search_for_places *s
 	return NULL;
 }
 
-/* Which content is that of a message without a row nobody knows: it may be any. */
+/* A message without a row could be any of the wanted ones, so all of them count as found. */
 static void find_all(struct op *op, const struct search_for_places *s)
 {
 	struct hash_cursor cursor = {0};
@@ -72,14 +73,15 @@ static void find_all(struct op *op, const struct search_for_places *s)
 
 static struct error *search_mailbox(struct op *op, struct search_for_places *s)
 {
-	struct arena read; /* the pages' own memory is given back */
+	struct arena read; /* separate, because each page releases the operation's arena */
 	bool lacks = false;
 	arena_init(&read);
 	uid_set_init(&s->read, &read);
 	struct error *err = walk_messages(op, s->store, s->account, s->mailbox, search_page, s);
 	if (!err)
 		err = lacks_rows(op, s, &lacks);
-	/* An expunge takes rows before the head knows of it: this commit comes behind that. */
+	/* An expunge can remove rows before our head shows it. This commit is ordered after it, so
+	 * the second check sees it. */
 	if (!err && lacks) {
 		uint64_t modseq;
 		err = step_modseq(op, s->store, s->account, &modseq);
@@ -99,9 +101,9 @@ struct error *restore_locations(struct op *op, struct mail_store *store, struct 
 		.store = store, .account = account, .wanted = wanted, .found = inout_found};
 	struct account_repair_report report = {0};
 	struct mailbox_list list;
-	/* Rows may be lost as well as places. */
+	/* Message rows may be lost too, so repair them first. */
 	struct error *err = repair_by_log(op, store, account, NULL, &report);
-	/* The account has gone, and all that was its own. */
+	/* The account was removed, together with all of its mail. */
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);

@@ -4,10 +4,9 @@
 #include "mail/store/messages/message_rows.h"
 #include "mail/repair/internal.h"
 
-/* Fill-in of summaries: a message whose summary is missing is served from its content, which costs
- * a read of all of it each time. One of an older format is served as it is, and made anew.
- * The notes that were written with it are put back too: its Message-ID, and that it shares content.
- */
+/* Rebuilds missing and outdated summaries. Without a summary, a message has to be parsed from its
+ * whole content; one of an older format is served as it is until it is rebuilt. This also restores
+ * the rows that are written with a summary: the Message-ID index row and the blob_ref row. */
 
 #define PAGE 100
 
@@ -24,7 +23,7 @@ static bool is_outdated(const struct filling *f, const struct message_summary_co
 	return stored->format < SUMMARY_FORMAT && !f->scope->keeps_old;
 }
 
-/* *ret_name_hash 0: it has no Message-ID, or that is not known. */
+/* *ret_name_hash is 0 if the message has no Message-ID, or if it is unknown. */
 static struct error *fill(struct op *op, const struct filling *f, const struct message *message,
 	uint64_t *ret_name_hash)
 {
@@ -72,8 +71,8 @@ static struct error *fill_notes(
 	return NULL;
 }
 
-/* `version` is from before the messages were seen in their mailbox: what reclaim removes later
- * stays away. */
+/* `version` is a time from before the messages were read from their mailbox, so that a later
+ * removal by garbage collection wins. */
 static struct error *fill_messages(struct op *op, const struct filling *f,
 	const struct message *messages, size_t count, uint64_t version, size_t *ret_rows)
 {

@@ -1,4 +1,4 @@
-/* Several messages in one commit, and one in place of another. */
+/* Tests batch appends, and appends that replace a message. */
 
 #include "base/clock.h"
 #include "base/world.h"
@@ -108,7 +108,7 @@ static struct append_batch replacement(struct mail_world *w, const char *path, u
 	return batch;
 }
 
-/* The quota has room for it only when the other is gone. */
+/* The new message fits the quota only once the replaced one is gone. */
 static void a_replaced_message_makes_room(void **state)
 {
 	struct mail_world *w = *state;
@@ -149,7 +149,7 @@ static void what_is_gone_is_not_replaced(void **state)
 	assert_int_equal(mail_world_status(w, "INBOX").messages, 0);
 }
 
-/* In another mailbox too, and after a restart. */
+/* The replacement may go to another mailbox, and survives a restart. */
 static void a_replacement_may_come_elsewhere(void **state)
 {
 	struct mail_world *w = *state;
@@ -174,7 +174,7 @@ static bool is_candidate(struct mail_world *w, struct uuid message)
 	return found;
 }
 
-/* What was undone is noted for reclaim, every message of it. */
+/* Undoing a batch files every one of its messages as a collection candidate. */
 static void undoing_names_all_of_them(void **state)
 {
 	struct mail_world *w = *state;

@@ -10,7 +10,7 @@ struct vanishing {
 	struct uid_set *uids;
 };
 
-/* Up to what the snapshot shows: later news comes with later snapshots. */
+/* Ignores log rows that are newer than the snapshot; a later snapshot reports them. */
 static struct error *collect_vanished(
 	struct op *op, struct log_visit *visit, const struct log_row *row)
 {

@@ -1,3 +1,5 @@
+/* Reads an account's log and status for its followers: see follow.h. */
+
 #include "mail/store/follow.h"
 
 #include "mail/store/internal.h"
@@ -7,9 +9,9 @@
 #include "storage/commit/log_rows.h"
 #include "storage/schema/homes.h"
 
-/* Commits between two reads are met so often at the most. */
+/* The limit on retries when a commit falls between reading the log and reading the head. */
 #define ATTEMPTS 8
-/* Rows of a long log that are read at a time. */
+/* Limits on one page of the log. */
 #define LOG_PAGE 1000
 #define LOG_PAGE_BYTES MIB(4)
 
@@ -20,7 +22,8 @@ static struct error *read_modseq(struct op *op, const struct head *head, void *c
 	return NULL;
 }
 
-/* The log from a point of it on. It is not complete if it has no such point, or begins later. */
+/* Visits the log after `since`. The visit is incomplete unless the log continues from exactly that
+ * MODSEQ. */
 static struct error *log_from(struct op *op, struct mail_store *store, struct account_id account,
 	uint64_t since, struct log_visit *visit)
 {
@@ -95,7 +98,7 @@ struct error *account_changes_since(struct op *op, struct mail_store *store,
 
 struct point {
 	uint64_t modseq;
-	bool is_known; /* the head tells */
+	bool is_known; /* the head alone answers the question */
 	bool has_stood;
 };
 
@@ -129,7 +132,7 @@ struct error *account_has_stood_at(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* ---- Row by row ---- */
+/* ---- Log pages ---- */
 
 struct facts_request {
 	const struct engine *engine;
@@ -208,7 +211,7 @@ struct error *account_log_since(struct op *op, struct mail_store *store, struct 
 	return commit_log_visit(op, store->commit, account, 0, &visit);
 }
 
-/* ---- Notes ---- */
+/* ---- Dirty markers ---- */
 
 struct error *mail_store_dirty_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count)

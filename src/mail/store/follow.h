@@ -1,8 +1,8 @@
 #pragma once
 
-/* For whoever keeps something that is made of an account's mail, beside it and later than it, and
- * must not lose anything: a search index. The account's log is what it follows; its cursor is the
- * MODSEQ up to which it has. */
+/* The interface for log followers: code that asynchronously derives data from an account's mail and
+ * must miss no change, such as a search index. A follower's cursor is the MODSEQ up to which it has
+ * processed the account's log. */
 
 #include "storage/commit/head.h"
 #include "mail/store/mailbox.h"
@@ -13,25 +13,26 @@ struct account_location {
 };
 
 struct account_changes {
-	uint64_t modseq; /* what the cursor becomes when this has been done */
-	/* False: `since` is no point of this account's history (it was restored from an older
-	 * copy), or the log does not reach back so far. What was made of it is of no use. */
+	uint64_t modseq; /* the new cursor, once the caller has processed these changes */
+	/* False if `since` is not in the account's history (it was restored from an older copy), or
+	 * the log does not reach back that far. The caller must then rebuild its data. */
 	bool is_complete;
-	size_t log_rows;               /* that were read for this */
-	struct account_location *gone; /* left their mailboxes since */
+	size_t log_rows;               /* the number of log rows read */
+	struct account_location *gone; /* locations vacated after `since` */
 	size_t gone_count;
-	struct mailbox_list mailboxes; /* that there are, at that moment or later */
+	struct mailbox_list mailboxes; /* the mailboxes that exist at `modseq` or later */
 };
 
-/* `since` 0: nothing is known yet, so nothing has gone. ERR_NOT_FOUND: no such account. */
+/* Returns the changes after the cursor `since`. If `since` is 0, the caller knows nothing yet, so
+ * `gone` is empty. ERR_NOT_FOUND: no such account. */
 MUST_CHECK struct error *account_changes_since(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t since, struct account_changes *ret_news);
 
-/* Has the account stood at this MODSEQ, as far as its log tells? */
+/* Was this ever the account's current MODSEQ? False if the log no longer shows it. */
 MUST_CHECK struct error *account_has_stood_at(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t modseq, bool *ret_has);
 
-/* What the account's head tells of it. */
+/* A summary of the account's head. */
 struct account_status {
 	uint64_t modseq;
 	struct slice address;
@@ -51,25 +52,25 @@ MUST_CHECK struct error *account_status_get(struct op *op, struct mail_store *st
 MUST_CHECK struct error *account_stored_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 
-/* The log, row by row, for who has to see each of them. */
+/* A page of the log, for a follower that must see every row. */
 struct account_log_part {
 	struct account_status facts;
-	/* False: rows between `since` and these are not kept any more, or the log does not know
-	 * `since`: then these are all that it keeps. */
+	/* False if rows between `since` and this page are no longer kept, or `since` is not in the
+	 * log. The page then starts at the next row that is kept, or at the oldest one. */
 	bool is_complete;
-	bool has_more;        /* these are not all up to now */
+	bool has_more;        /* more rows follow this page */
 	struct log_row *rows; /* ascending */
 	size_t count;
 };
 
-/* Above `since`, which the account has stood at, or, if it is no point of its log, is a time.
- * ERR_NOT_FOUND: no such account. */
+/* Reads a page of the log after `since`. With `is_point`, `since` is a MODSEQ that the account once
+ * had; otherwise it is a time. ERR_NOT_FOUND: no such account. */
 MUST_CHECK struct error *account_log_since(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t since, bool is_point,
 	struct account_log_part *ret_part);
 
-/* Every account that has a note for the sweeper, each once, in the arena: those that changed in the
- * last hours, and those that a follower is behind with. */
+/* Lists each account that has a dirty marker, once, in the arena: accounts that changed in the last
+ * few hours, and accounts for which a follower is lagging. */
 MUST_CHECK struct error *mail_store_dirty_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count);
 
@@ -77,13 +78,12 @@ MUST_CHECK struct error *mail_store_dirty_accounts(struct op *op, struct mail_st
 MUST_CHECK struct error *mail_store_all_accounts(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count);
 
-/* Accounts that changed lately, and each that the follower is behind with: found after a crash
- * without a look at all accounts. Where other nodes write the same accounts, none: the notes are
- * everybody's. */
+/* As mail_store_dirty_accounts(), for catching up after a crash without visiting every account.
+ * Returns none on a shared engine, where the markers do not belong to one node. */
 MUST_CHECK struct error *mail_store_unsettled(struct op *op, struct mail_store *store,
 	struct account_id **ret_accounts, size_t *ret_count);
 
-/* While a follower is behind with an account, the notes that mail_store_dirty_accounts reads are
- * kept: see commit_follow. */
+/* Registers a follower. An account's dirty markers are kept while `is_behind` returns true for it.
+ * See commit_follow(). */
 void mail_store_follow(struct mail_store *store,
 	bool (*is_behind)(void *context, struct account_id account), void *context);

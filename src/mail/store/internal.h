@@ -32,11 +32,11 @@ struct mail_helper {
 	unsigned resolve_failures; /* consecutive rounds */
 };
 
-/* Mailboxes and accounts in which healing by reading has found nothing to put right, lately. */
+/* A mailbox or account in which read repair recently found nothing that it could repair. */
 #define VAIN_REPAIRS 64
 struct vain_repair {
 	struct uuid subject;
-	uint64_t until_ns; /* it is not tried again before */
+	uint64_t until_ns; /* no new attempt before this time */
 };
 
 /* How the store reaches mail/repair, which lies above it. *ret_repaired: something was repaired, so
@@ -52,14 +52,14 @@ struct repair_hook {
 };
 
 struct mail_store {
-	struct mail_helper own_helper; /* does their work where there are no others */
+	struct mail_helper own_helper; /* used if no helper was created */
 	bool has_helpers;
 	atomic_bool is_stopping;
 	struct engine *engine;
 	struct commit *commit;
 	struct blob_store *blobs;
-	struct byte_cache *summaries; /* rows, by message_id: those that clients are shown */
-	struct byte_cache *places;    /* rows of mailboxes */
+	struct byte_cache *summaries; /* summary rows read for clients, by message_id */
+	struct byte_cache *places;    /* mailbox_message rows */
 	struct recent_markers *recent;
 	uint64_t next_recent_ns; /* when the markers are stored next */
 	quota_lookup quota;
@@ -73,12 +73,13 @@ struct mail_store {
 	struct mutex outbox_lock; /* held while the finisher runs */
 	outbox_finisher finish_outbox;
 	void *outbox_context;
-	struct uuid instance;            /* of this process: whose intents are its own */
-	struct mutex lock;               /* of what follows */
-	struct hash_map copying;         /* account_id -> how many large COPYs are under way */
-	struct hash_map pending_intents; /* account_id -> non-NULL: intents to be driven */
-	/* Content that no commit took, in gc_add_candidates's terms: its candidates are to be
-	 * noted. A crash forgets them, and the audit finds them. */
+	struct uuid instance;            /* identifies this process in the intents that it writes */
+	struct mutex lock;               /* guards the members below */
+	struct hash_map copying;         /* account_id -> number of COPYs in progress */
+	struct hash_map pending_intents; /* account_id -> non-NULL: it has intents to drive */
+	/* Uncommitted content that still has to be filed as collection candidates; each item is a
+	 * `detail` for gc_add_candidates(). A crash loses the list, and orphan collection then
+	 * finds the content. */
 	struct slice *pending_candidates; /* on the heap */
 	size_t pending_candidate_count;
 	size_t pending_candidate_capacity;
@@ -93,15 +94,16 @@ struct mail_store {
 void snapshot_cache_init(struct mail_store *store);
 void snapshot_cache_done(struct mail_store *store);
 
-/* For plan functions: the mailbox as the earlier changes of the group leave it. */
+/* For plan functions: the mailbox's snapshot, including the earlier changes of the group. */
 MUST_CHECK struct error *plan_snapshot(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, struct mailbox_id mailbox, struct snapshot **ret_snapshot);
 
-/* What messages_named finds it by; no row for a `name_hash` of 0. */
+/* Adds the Message-ID index row that messages_named() reads. Adds none if `name_hash` is 0. */
 void put_message_name(struct mutations *out, struct account_id account, struct message_id message,
 	uint64_t name_hash, struct uuid operation, uint64_t version);
 
-/* The summary as it is stored now; not found: missing, damaged or of no use. */
+/* Reads the stored summary, bypassing the cache. *ret_found is false if it is missing, damaged, or
+ * lacks ENVELOPE or BODYSTRUCTURE. */
 MUST_CHECK struct error *summary_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found,
 	struct message_summary_columns *ret_columns);
@@ -118,18 +120,19 @@ MUST_CHECK struct error *summary_find_part_map(struct op *op, struct mail_store 
 void summary_add_part_map(
 	struct op *op, struct mail_store *store, const struct message *message, struct slice map);
 
-/* Of several at once; one that is not found is all zero. */
+/* As summary_find(), for several messages in one request. A summary that is not found is zeroed. */
 MUST_CHECK struct error *summaries_find(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, enum read_level level,
 	struct message_summary_columns **ret_columns);
 
-/* It was found missing and made of the content. What cannot be written now is made again by the
- * next who reads it. */
+/* Stores a summary that was missing and has been rebuilt from the content. A failure is only
+ * logged, because the next reader rebuilds it again. */
 void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,
 	const struct message *message, const struct message_summary *summary, struct slice content);
 
-/* The two rows that say that the message shares the content, and keep reclaim from it.
- * sharer_record() writes them at once; put_blob_ref() is the first alone. */
+/* A blob reference records that a message shares content, and protects that content from garbage
+ * collection. It is stored as two rows. put_sharer() adds both to `out`, put_blob_ref() adds only
+ * the blob_ref row, and sharer_record() writes both immediately. */
 void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version);
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
@@ -138,16 +141,17 @@ void delete_sharer(
 	struct mutations *out, struct message_id message, struct blob_id blob, uint64_t version);
 MUST_CHECK struct error *sharer_record(struct op *op, struct engine *engine, struct blob_id blob,
 	struct message_id message, struct account_id account);
-/* By both. */
+/* True only if both rows of the reference exist. */
 MUST_CHECK struct error *sharer_is_recorded(struct op *op, struct engine *engine,
 	struct blob_id blob, struct message_id message, bool *ret_is);
 
-/* Where one note is lost, others may be. One in the content's own name keeps it until tidy, which
- * looks at all messages, finds that it is nobody's. */
+/* Protects shared content after one of its references was found missing, since others may be
+ * missing too. It writes a reference under the content's own id, which only orphan collection gives
+ * up, once it has checked all messages and found no owner. */
 MUST_CHECK struct error *sharers_doubt(
 	struct op *op, struct engine *engine, struct blob_id blob, struct account_id account);
 
-/* Those that either row tells of, each once. */
+/* The messages that either reference table lists for a blob, without duplicates. */
 struct sharers {
 	struct message_id *messages;
 	size_t count;
@@ -155,69 +159,69 @@ struct sharers {
 MUST_CHECK struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id blob,
 	size_t most, struct sharers *ret_sharers);
 
-/* As message_content(), of a message that may have no place any more. */
+/* As message_content(), for a message that may no longer be in any mailbox. */
 MUST_CHECK struct error *read_content(struct op *op, struct mail_store *store,
 	struct message_id message, struct blob_id blob, uint64_t offset, uint64_t length,
 	struct slice *ret_bytes);
 
-/* Size and length of the header, of a message of which no row is at hand. */
+/* Fills in the size and header length of a message whose mailbox row is not available. */
 MUST_CHECK struct error *message_measure(
 	struct op *op, struct mail_store *store, struct message *inout_message);
 
-/* As mailbox_messages, within a plan (NULL: as of now). */
+/* As mailbox_messages(), without read repair. Reads the state in `plan`, or the committed state if
+ * `plan` is NULL. */
 MUST_CHECK struct error *read_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_id mailbox,
 	const struct uid_set *uids, struct message **ret_messages, size_t *ret_count);
 
-/* Has each of them that the mailbox still holds its row, and none that is old? */
+/* Does each of these messages that is still in the mailbox have an up-to-date row? */
 MUST_CHECK struct error *messages_have_rows(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	bool *ret_have);
 
-/* Calls `each` for every page of the rows that the mailbox has below its UIDNEXT; those that are
- * lost or damaged are left out. What is put into the operation's arena meanwhile goes with the
- * page. */
+/* Calls `each` for every page of the mailbox's message rows below UIDNEXT. Lost and damaged rows
+ * are skipped. Whatever `each` allocates in the operation's arena is released with the page. */
 MUST_CHECK struct error *walk_messages(struct op *op, struct mail_store *store,
 	struct account_id account, const struct mailbox_status *mailbox,
 	struct error *(*each)(
 		struct op *op, void *context, const struct message *messages, size_t count),
 	void *context);
 
-/* *ret_refused and ERR_NOT_FOUND when some of `wanted` have gone. */
+/* Sets *ret_refused and returns ERR_NOT_FOUND if any UID of `wanted` is not in the snapshot. */
 MUST_CHECK struct error *refuse_incomplete(struct op *op, const struct snapshot *snapshot,
 	const struct uid_set *wanted, bool *ret_refused);
 
-/* As read_messages, and no message that the plan's snapshot has may be missing or older: what is
- * counted by these rows becomes true. *ret_behind: that is why it failed. */
+/* As read_messages(), but fails and sets *ret_behind if a message of the snapshot has a missing or
+ * stale row. A plan computes counters from these rows, so it would commit their errors. */
 MUST_CHECK struct error *read_known(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, const struct snapshot *snapshot, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count, bool *ret_behind);
 
-/* Content is to be left to reclaim by mail_store_work; `detail` is copied. */
+/* Asks mail_store_work() to call gc_add_candidates() with a copy of `detail`. */
 void schedule_gc_candidates(struct mail_store *store, struct slice detail);
 
-/* Intents of the account are to be looked at by mail_store_work. */
+/* Asks mail_store_work() to drive the account's open intents. */
 void schedule_intents(struct mail_store *store, struct account_id account);
 void count_running_copy(struct mail_store *store, struct account_id account, int change);
 bool is_copying(struct mail_store *store, struct account_id account);
 
-/* A snapshot made of the map and the log alone, without the cache. */
+/* Builds a snapshot from the map and the log, bypassing the cache. */
 MUST_CHECK struct error *snapshot_of_map(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, struct snapshot **ret_snapshot);
 
-/* The snapshot that is in the cache, if any; the caller owns a reference. */
+/* Returns the cached snapshot, or NULL. The caller owns one reference. */
 struct snapshot *snapshot_cached(struct mail_store *store, struct mailbox_id mailbox);
 
-/* A commit of nothing, for the MODSEQ that a repair is written at. */
+/* Commits an empty change and returns its MODSEQ, which a repair uses as its row version. */
 MUST_CHECK struct error *step_modseq(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *ret_modseq);
 
-/* The same, to leave a key in the log. */
+/* Commits an empty change that records the idempotency key `key` in the log. */
 MUST_CHECK struct error *commit_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice key);
 
-/* Healing by those who meet damage. *ret_repaired: something was put right, and what failed is to
- * be tried again. What cannot be healed is not tried again by each of many. */
+/* Read repair, for operations that find damage. If *ret_repaired is set, the caller should retry.
+ * After an attempt that repairs nothing, further attempts are suppressed for a few seconds. */
 MUST_CHECK struct error *read_repair_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	bool *ret_repaired);
@@ -229,74 +233,78 @@ MUST_CHECK struct error *read_repair_account(
 bool read_repair_vault(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t from);
 
-/* commit_run; a change that could not be planned because of damage is planned again when that was
- * healed. ERR_CORRUPT: healing did not bring it back, and will not; what kept it from trying is
- * told as that. *rows_are_behind: the plan's last read_known said so. */
+/* As commit_run(), but if planning fails because of damage, repairs the account and tries once
+ * more. ERR_CORRUPT means that the damage could not be repaired. If the repair could not run, its
+ * own error is returned. `rows_are_behind` points to the flag that the plan passes to
+ * read_known(). */
 MUST_CHECK struct error *commit_with_repair(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_change *change, const bool *rows_are_behind);
 
 MUST_CHECK struct error *gc_add_candidates(
 	struct op *op, struct engine *engine, struct slice detail);
 
-/* Adds what the account's log above `modseq` means for other tables. */
+/* Adds to `out` the projection changes that the log rows after `modseq` imply. */
 MUST_CHECK struct error *derive_since(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t modseq, struct row_changes *out);
 
-/* The live mailbox row of a plan; ERR_NOT_FOUND. */
+/* Finds a mailbox that a plan is about to change. Fails if the account is not writable, and with
+ * ERR_NOT_FOUND if the mailbox is missing or deleted. */
 MUST_CHECK struct error *plan_live_mailbox(struct op *op, struct commit_plan *plan,
 	struct mailbox_id mailbox, const struct account_mailbox **ret_row);
 
-/* Who is named by an ACL may do something with the mailbox now, or may no more. */
+/* Logs that everyone to whom `acl` grants rights has gained or lost access to the mailbox. */
 void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct slice acl,
 	bool is_granted);
 
-/* A COPY in several commits: an intent in the account of the target says what has been copied so
- * far, so that a crash leaves nothing of it. The last commit removes it. */
+/* The state of a COPY that takes several commits. An intent in the target account lists the
+ * messages copied so far, so that they can be expunged after a crash. The last commit removes the
+ * intent. */
 struct copy_pieces {
-	struct uuid intent; /* nil: none yet */
+	struct uuid intent; /* nil before the first commit */
 	uint64_t begun_us;
-	struct uid_set copied; /* UIDs in the target, by earlier commits */
+	struct uid_set copied; /* target UIDs assigned by earlier commits */
 	bool is_last;
 };
 
-/* ERR_UNAVAILABLE: it was given up. */
+/* Returns ERR_UNAVAILABLE if the COPY's intent is gone, which means that it is being undone. */
 MUST_CHECK struct error *check_pieces(
 	struct op *op, struct commit_plan *plan, const struct copy_pieces *pieces);
-/* This commit copies `count` more, to UIDs from `first_uid`. */
+/* Adds `count` UIDs from `first_uid` to the intent, or removes the intent in the last commit. */
 void plan_pieces(struct op *op, const struct mail_store *store, struct commit_plan *plan,
 	const struct copy_pieces *pieces, struct mailbox_id to, uint32_t first_uid, size_t count);
 
-/* Gives a new mailbox these entries, or, where there is no room for all of them, none. */
+/* Copies these entries to a new mailbox. Copies none if they do not all fit. */
 void plan_copied_metadata(struct op *op, struct commit_plan *plan, struct buf *entry,
 	const struct metadata_list *metadata, struct mailbox_id to);
 
-/* The annotations of a mailbox go with it; NULL: all of the account. */
+/* Removes a mailbox's annotations, or all of the account's if `mailbox` is NULL. */
 void plan_forget_metadata(
 	struct op *op, struct commit_plan *plan, const struct mailbox_id *mailbox);
 
-/* Bits for keyword names in a mailbox that is being changed; new names are added to it. ERR_LIMIT
- * when the list is full (the message keeps no keyword then, if `may_drop`). */
+/* Converts keyword names to bits, and adds new names to the mailbox row. If the row's keyword list
+ * is full, returns ERR_LIMIT, or drops keywords if `may_drop` is set. */
 MUST_CHECK struct error *plan_keywords(struct op *op, struct account_mailbox *row,
 	const struct slice *names, size_t count, bool may_drop, struct keyword_set *ret_keywords);
 
-/* These messages of the plan's snapshot are deleted: counts, quota, and the log item in `entry`. */
+/* Plans the deletion of these messages of the snapshot: updates the counters and the quota usage,
+ * and adds the log item to `entry`. */
 MUST_CHECK struct error *plan_deletion(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, const struct snapshot *snapshot, const struct uid_set *uids,
 	struct buf *entry);
 
-/* ERR_LIMIT when the account would go over its quota. */
+/* Adds to the account's quota usage. ERR_LIMIT if that would exceed its quota. */
 MUST_CHECK struct error *plan_take_quota(struct op *op, struct mail_store *store,
 	struct commit_plan *plan, uint64_t bytes, uint64_t count);
 
-/* Counts a message in (+1) or out (-1) of a mailbox row. */
+/* Adds a message to (+1) or subtracts it from (-1) the counters of a mailbox row. */
 void count_message(struct account_mailbox *row, uint16_t flags, uint64_t size, int direction);
 
-/* Counts and logs why a step of background work failed; NULL: it did not. */
+/* Counts and logs a failed step of background work. Does nothing if `err` is NULL. */
 void report_step(struct op *op, const char *step, struct error *err);
 
-/* Drives what a crash or an error left half-done in an account: the clean-up of removed mailboxes,
- * a large COPY that could not be finished. Returns the error that says most of what is left to do;
- * the others are reported. */
+/* Completes the work that an account's open intents record, such as emptying a deleted mailbox or
+ * undoing an interrupted COPY. If several fail, returns the error that matters most for a retry,
+ * and logs the others. */
 MUST_CHECK struct error *drive_intents(
 	struct op *op, struct mail_store *store, struct account_id account);
 
@@ -309,19 +317,19 @@ MUST_CHECK struct error *remove_map(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *expunge_removed(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox);
 
-/* Expunges what a COPY that did not get to its end has put into `target`; `rest` is the intent's
- * detail behind the target. Does nothing to one that may still be under way. */
+/* Expunges the messages that an unfinished COPY has put into `target`. `rest` is the part of the
+ * intent's detail after the target. Does nothing if the COPY may still be running. */
 MUST_CHECK struct error *undo_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid intent, struct mailbox_id target,
 	struct reader *rest);
 
-/* As mailbox_expunge, each commit only as long as the intent stands. */
+/* As mailbox_expunge(), but stops as soon as a commit finds that the intent is gone. */
 MUST_CHECK struct error *expunge_for_intent(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct uuid intent);
 
-/* Has the account anything in its log that is not in its projections yet? No account owes nothing.
- */
+/* Does the account's log hold changes that its projections may lack? False if there is no such
+ * account. */
 MUST_CHECK struct error *account_has_unapplied(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending);
 
@@ -334,12 +342,12 @@ MUST_CHECK struct error *drive_send(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *plan_check_document(
 	struct op *op, struct commit_plan *plan, struct document_guard *guard);
 
-/* Entries of one commit: so many messages at the most. */
+/* The maximum number of messages that one commit changes. */
 #define CHUNK_OF_MESSAGES 1000
 
 #define MAILBOXES_MAX 10000
 
-/* INBOX in any case is INBOX, also as the first part of a longer path. */
+/* Converts any spelling of INBOX to upper case, also as the first component of a path. */
 struct slice canonical_path(struct op *op, struct slice path);
 
 MUST_CHECK struct error *check_path(struct op *op, struct slice path);
@@ -349,8 +357,8 @@ void add_mailbox(struct op *op, struct commit_plan *plan, struct buf *entry, str
 
 void plan_removal(struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id);
 
-/* How the message came is not in its content: what the row still has of it is kept, else a report
- * of its delivery is made without it. */
+/* Writes a rebuilt summary. The SMTP envelope cannot be derived from the content, so the caller
+ * passes whatever the old row still holds. Without it, delivery reports lack that information. */
 MUST_CHECK struct error *write_summary(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message *message, struct slice smtp_envelope,
 	const struct message_summary *summary, struct slice content);

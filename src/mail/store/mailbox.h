@@ -1,10 +1,12 @@
 #pragma once
 
-/* What a mailbox does. Every change is one commit on the account: when a call returns NULL it is
- * true, durable, and in every later read; ERR_UNCERTAIN means that it may turn out to be, and that
- * the server finds out by itself; any other error means that nothing has changed. ERR_NOT_FOUND: no
- * such mailbox. ERR_LIMIT: over quota, too many mailboxes, keywords… Any thread may call; results
- * live in the operation's arena. */
+/* Mailbox operations. Every change is a commit on the account. If a call returns NULL, the change
+ * is durable and visible to every later read. ERR_UNCERTAIN means that it may have been applied;
+ * the server resolves that in the background. Any other error means that nothing has changed,
+ * except in the calls below that say that they take several commits.
+ *
+ * ERR_NOT_FOUND: no such mailbox. ERR_LIMIT: over quota, or too many mailboxes or keywords. Any
+ * thread may call these functions. Results are allocated in the operation's arena. */
 
 #include "base/op.h"
 #include "format/summary.h"
@@ -61,14 +63,14 @@ MUST_CHECK struct error *mailbox_list(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *mailbox_find(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, struct mailbox_status *ret_status);
 
-/* ERR_EXISTS; ERR_INVALID for a name that cannot be. Missing parents are made too (RFC 9051 6.3.4).
- */
+/* Also creates missing parents (RFC 9051 6.3.4). ERR_EXISTS if the mailbox exists; ERR_INVALID for
+ * an invalid name. */
 MUST_CHECK struct error *mailbox_create(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, uint32_t special_use,
 	struct mailbox_id *ret_id);
 
-/* The children stay. ERR_INVALID for INBOX. `expected`: ERR_NOT_FOUND if another one has the path;
- * NULL: whichever has it. */
+/* Child mailboxes are kept. ERR_INVALID for INBOX. If `expected` is not NULL and a different
+ * mailbox has the path, returns ERR_NOT_FOUND. */
 MUST_CHECK struct error *mailbox_delete(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct mailbox_id *expected);
 
@@ -82,13 +84,13 @@ MUST_CHECK struct error *mailbox_rename(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice from, const struct mailbox_id *expected,
 	struct slice to);
 
-/* Subscriptions are names: they outlive the mailbox. */
+/* A subscription is to a name, so it outlives the mailbox. */
 MUST_CHECK struct error *mailbox_subscribe(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, bool subscribed);
 MUST_CHECK struct error *mailbox_subscriptions(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice **ret_names, size_t *ret_count);
 
-/* Bytes and messages of the whole account, and its limits (0: none). */
+/* The account's usage and limits. A limit of 0 means unlimited. */
 struct quota {
 	uint64_t used_bytes;
 	uint64_t limit_bytes;
@@ -97,8 +99,8 @@ struct quota {
 };
 MUST_CHECK struct error *mailbox_quota(struct op *op, struct mail_store *store,
 	struct account_id account, struct quota *ret_quota);
-/* Whether one more message of `size` bytes may be taken, as this node knows the account; it is
- * asked anew only before the answer is no. The append decides. */
+/* Would one more message of `size` bytes fit the quota? Uses the cached head, and revalidates it
+ * only before answering no. The result is advisory: the append checks again. */
 MUST_CHECK struct error *mailbox_has_room(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t size, bool *ret_has_room);
 
@@ -107,20 +109,20 @@ MUST_CHECK struct error *mailbox_has_room(struct op *op, struct mail_store *stor
 #define METADATA_NAME_MAX 255
 
 struct metadata_limits {
-	uint64_t value_bytes;   /* of one */
-	uint64_t entries;       /* of one mailbox, or of the account itself */
-	uint64_t account_bytes; /* of all, names included: they are read with the account */
+	uint64_t value_bytes;   /* per value */
+	uint64_t entries;       /* per mailbox, and for the account itself */
+	uint64_t account_bytes; /* in total, with names; all metadata is loaded with the head */
 };
 extern struct metadata_limits metadata_limits;
 
 struct metadata_entry {
-	struct mailbox_id mailbox; /* nil: of the account itself */
+	struct mailbox_id mailbox; /* nil: the account itself */
 	struct slice name;         /* "/private/comment", lower case */
 	struct slice value;
-	bool is_absent; /* to be removed, or removed */
+	bool is_absent; /* the entry is to be removed, or was removed */
 };
 
-/* All that an account has, ascending by mailbox and name. */
+/* All entries of an account, sorted by mailbox and name. */
 struct metadata_list {
 	struct metadata_entry *items;
 	size_t count;
@@ -128,7 +130,7 @@ struct metadata_list {
 MUST_CHECK struct error *mailbox_metadata(struct op *op, struct mail_store *store,
 	struct account_id account, struct metadata_list *ret_list);
 
-/* Those of one mailbox; within the list. */
+/* Returns the part of `list` that belongs to one mailbox, without copying it. */
 struct metadata_list metadata_of(const struct metadata_list *list, struct mailbox_id mailbox);
 
 enum metadata_fault { METADATA_FITS, METADATA_TOO_LARGE, METADATA_TOO_MANY };
@@ -141,17 +143,17 @@ struct metadata_change {
 	bool sets_special_use;
 	uint32_t special_use; /* enum special_use bits */
 	/* Results */
-	enum metadata_fault fault; /* why it is ERR_LIMIT, if it is */
+	enum metadata_fault fault; /* the reason for an ERR_LIMIT */
 	uint64_t modseq;
 };
 
-/* All entries or none. */
+/* Changes all entries atomically. */
 MUST_CHECK struct error *mailbox_change_metadata(struct op *op, struct mail_store *store,
 	struct account_id account, struct metadata_change *change);
 
-/* What others changed: the names, without their values. */
+/* The names, without values, of entries that changed after a MODSEQ. */
 struct metadata_changes {
-	uint64_t modseq; /* of the account, as of now */
+	uint64_t modseq; /* the account's current MODSEQ */
 	struct metadata_change_seen {
 		uint64_t modseq;
 		struct mailbox_id mailbox;
@@ -164,31 +166,33 @@ MUST_CHECK struct error *mailbox_metadata_since(struct op *op, struct mail_store
 
 /* ---- Reading ---- */
 
-/* The mailbox as it is now; the caller owns one reference. */
+/* Returns a current snapshot of the mailbox. The caller owns one reference. */
 MUST_CHECK struct error *mailbox_snapshot(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, struct snapshot **ret_snapshot);
 
-/* The messages with these UIDs, ascending; those that are gone are left out. One call reads many:
- * ask for a page of some hundreds at a time. */
+/* Reads the messages with these UIDs, in ascending order, and skips those that no longer exist. Ask
+ * for a few hundred at a time. */
 MUST_CHECK struct error *mailbox_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count);
 
-/* The same for who wants to know what never changes: flags, keywords and mod-sequences may be old.
- * Of what was read before no store is asked, and who is gone may be there still; else
- * `accepts_cached_head` of the operation ends. */
+/* As mailbox_messages(), for a caller that needs only immutable fields: flags, keywords and MODSEQs
+ * may be stale. If all rows are cached, the engine is not read, and expunged messages may be
+ * included. Otherwise the call clears op->accepts_cached_head and reads the rows. */
 MUST_CHECK struct error *mailbox_known_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count);
 
-/* Messages that have left the mailbox since `modseq`, for those to whom they are still there (RFC
- * 2180 4.1.1): their flags and when they were saved are not told. Those that the log no longer
- * reaches are left out; content may go at any time, which is ERR_NOT_FOUND. */
+/* Reads from the log the messages that left the mailbox after `modseq`, for a session that still
+ * shows them (RFC 2180 4.1.1). Flags and save dates are not filled in. Messages that the log no
+ * longer covers are skipped. Their content may be removed at any time; reading it then returns
+ * ERR_NOT_FOUND. */
 MUST_CHECK struct error *mailbox_expunged_messages(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, uint64_t modseq,
 	const struct uid_set *uids, struct message **ret_messages, size_t *ret_count);
 
-/* ENVELOPE, BODY, BODYSTRUCTURE as they were printed when the message arrived. */
+/* Returns the stored ENVELOPE, BODY and BODYSTRUCTURE. Rebuilds a missing summary from the
+ * content. */
 MUST_CHECK struct error *message_summary_get(struct op *op, struct mail_store *store,
 	struct account_id account, const struct message *message,
 	struct message_summary *ret_summary);
@@ -198,28 +202,30 @@ MUST_CHECK struct error *message_summary_get(struct op *op, struct mail_store *s
 MUST_CHECK struct error *message_details_find(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found, struct message_summary *inout_summary);
 
-/* ENVELOPEs of many, read together; empty where it is not known without the content. */
+/* Reads the ENVELOPEs of many messages in one request. An entry is empty if the summary is
+ * missing. */
 MUST_CHECK struct error *message_envelopes_get(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, struct slice **ret_envelopes);
 
-/* What append_request.smtp_envelope was; empty when there was none, or its row is lost. */
+/* Returns the append_request.smtp_envelope of the message. It is empty if there was none, or if the
+ * summary row is lost. */
 MUST_CHECK struct error *message_smtp_envelope_get(struct op *op, struct mail_store *store,
 	const struct message *message, struct slice *ret_envelope);
 
-/* `length` octets from `offset`, clamped to the message. The whole message: 0, SIZE_MAX.
- * ERR_CORRUPT: the content is damaged or missing; the message stays. */
+/* Reads `length` octets from `offset`, clamped to the message; 0 and SIZE_MAX read all of it.
+ * ERR_CORRUPT: the content is damaged or missing. The message stays in its mailbox. */
 MUST_CHECK struct error *message_content(struct op *op, struct mail_store *store,
 	const struct message *message, uint64_t offset, uint64_t length, struct slice *ret_bytes);
 
-/* The content of these messages is about to be read. Where it is far away, that of the first
- * *ret_count, one at least, is fetched at the same time. */
+/* Prefetches content that the caller is about to read. A remote store fetches it in parallel.
+ * *ret_count is the number of messages covered, from the start of the array. */
 MUST_CHECK struct error *messages_read_ahead(struct op *op, struct mail_store *store,
 	const struct message *messages, size_t count, size_t *ret_count);
 
-/* What has changed in a mailbox since `modseq`: for QRESYNC and CHANGEDSINCE. `changed` holds
- * messages there now whose mod-sequence is higher. `vanished` is exact when `is_exact`; else the
- * log does not reach back so far and it holds every UID below UIDNEXT that is not there (RFC
- * 7162 3.2.5.1 allows it); intersect it with the UIDs that the client knows. */
+/* The changes in a mailbox after `modseq`, for QRESYNC and CHANGEDSINCE. `changed` holds the
+ * existing messages with a higher MODSEQ. If `is_exact` is false, the log does not reach back far
+ * enough, and `vanished` holds every absent UID below UIDNEXT (as RFC 7162 3.2.5.1 allows). The
+ * caller should intersect it with the UIDs that the client knows. */
 struct mailbox_changes {
 	struct uid_set changed;
 	struct uid_set vanished;
@@ -233,32 +239,33 @@ MUST_CHECK struct error *mailbox_changes_since(struct op *op, struct mail_store 
 
 #define IDEMPOTENCY_KEY_SIZE 32
 
-/* Content that the messages of one delivery have in common: {0}, and the first of them stores it.
- */
+/* Content that the messages of one delivery share. Initialise it to {0}; the first append stores
+ * it. */
 struct shared_content {
 	struct blob_id blob;
-	uint64_t made_ns; /* the id, by clock_boottime_ns() */
+	uint64_t made_ns; /* when `blob` was chosen, by clock_boottime_ns() */
 	bool is_stored;
 };
 
-/* To be called before each append that shares it: no commit takes content that is too old, so where
- * there are very many messages the later ones share another copy. */
+/* Call this before each append that shares the content. A commit refuses content that is too old,
+ * so in a long delivery this switches the later messages to a new copy. */
 void shared_content_renew(struct shared_content *shared);
 
 struct append_request {
 	struct account_id account;
-	struct slice path; /* of the mailbox, unless `mailbox` is set */
+	struct slice path; /* the target mailbox, unless `mailbox` is set */
 	struct mailbox_id mailbox;
 	struct slice content;
-	const struct message_summary *summary; /* of the content; NULL: made here */
+	const struct message_summary *summary; /* NULL: the append computes it */
 	uint16_t flags;
 	const struct slice *keywords;
 	size_t keyword_count;
 	uint64_t internal_date_us; /* 0: now */
-	struct slice once_key; /* IDEMPOTENCY_KEY_SIZE bytes, or empty: whoever repeats means two */
-	struct slice smtp_envelope; /* kept beside the message: mta/envelope/smtp_envelope.h */
+	/* IDEMPOTENCY_KEY_SIZE bytes; if empty, a retry appends a duplicate */
+	struct slice once_key;
+	struct slice smtp_envelope; /* stored with the message: mta/envelope/smtp_envelope.h */
 	struct message_id origin;   /* of a restored message: messages/origin.h. Else nil */
-	/* The content from `own_length` on; NULL: nothing is shared. */
+	/* Shares the content after the first `own_length` bytes. NULL: nothing is shared. */
 	struct shared_content *shared;
 	size_t own_length;
 	bool ignores_quota;           /* it is counted, but never refused */
@@ -276,26 +283,28 @@ struct append_result {
 	uint32_t uidvalidity;
 	uint32_t uid;
 	uint64_t modseq;
-	bool was_done_before; /* the once-key was seen: this is the earlier append's result */
+	/* The idempotency key was known: this is the earlier append's result. */
+	bool was_done_before;
 };
 
 MUST_CHECK struct error *mailbox_append(struct op *op, struct mail_store *store,
 	const struct append_request *request, struct append_result *ret_result);
 
-/* Several messages, all or none of them, in one commit; and in place of one that goes with it. */
+/* Appends several messages atomically in one commit, which may also expunge a message that they
+ * replace. */
 #define APPEND_BATCH_MAX 100
 
 struct append_batch {
-	/* The first says where to; none has a once-key. */
+	/* The first request names the target mailbox. No request may have an idempotency key. */
 	const struct append_request *requests;
 	size_t count;
 	struct mailbox_id replaced_mailbox;
 	uint32_t replaced_uid;      /* 0: none */
-	bool replaced_is_gone;      /* result: why it is ERR_NOT_FOUND, if it is */
-	struct copy_pieces *pieces; /* mailbox/ only: part of something larger */
+	bool replaced_is_gone;      /* result: ERR_NOT_FOUND refers to the replaced message */
+	struct copy_pieces *pieces; /* for mail/store only: the batch is part of a larger COPY */
 };
 
-/* `ret_results`: as many as there are requests, their UIDs ascending. */
+/* `ret_results` receives one result per request, with ascending UIDs. */
 MUST_CHECK struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 	struct append_batch *batch, struct append_result *ret_results);
 
@@ -304,46 +313,47 @@ MUST_CHECK struct error *mailbox_release_idempotency_key(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice once_key);
 
 struct flag_result {
-	struct uid_set changed;  /* what has a new mod-sequence now */
-	struct uid_set modified; /* left alone: its mod-sequence is above UNCHANGEDSINCE */
+	struct uid_set changed;  /* messages that got a new MODSEQ */
+	struct uid_set modified; /* skipped because their MODSEQ is above UNCHANGEDSINCE */
 	uint64_t modseq;         /* of the change; 0: nothing changed */
 };
 
-/* UIDs that are gone are passed over. A full keyword list: ERR_LIMIT, nothing changed. Atomic for
- * each thousand messages changed; *ret_result tells what has changed even when an error is
- * returned. */
+/* Skips UIDs that no longer exist. If the keyword list is full, returns ERR_LIMIT and changes
+ * nothing. Each commit changes up to 1,000 messages atomically, and *ret_result lists the changes
+ * made so far even after an error. */
 MUST_CHECK struct error *mailbox_change_flags(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	const struct flag_change *change, struct flag_result *ret_result);
 
 struct expunge_result {
 	struct uid_set expunged;
-	uint64_t modseq; /* 0: nothing was there */
+	uint64_t modseq; /* 0: nothing was expunged */
 };
 
-/* Removes those of `uids` (NULL: all) that are there, only with \Deleted if `only_deleted`. */
+/* Expunges the messages in `uids` (NULL: all), up to 1,000 per commit. With `only_deleted`, it
+ * expunges only those that are marked \Deleted. */
 MUST_CHECK struct error *mailbox_expunge(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	bool only_deleted, struct expunge_result *ret_result);
 
 struct copy_result {
 	uint32_t uidvalidity; /* of the target */
-	/* The n-th UID copied became the n-th of these, both ascending. */
+	/* UID from[n] was copied to UID to[n]. Both arrays are ascending. */
 	uint32_t *from;
 	uint32_t *to;
 	size_t count;
 	uint64_t modseq; /* of the last commit; 0: nothing was there to copy */
-	bool is_refused; /* all were wanted, and some have gone */
+	bool is_refused; /* all messages were required, and some no longer exist */
 };
 
-/* COPY is all or nothing, whatever its size. MOVE is atomic for each thousand messages: none is
- * ever in both mailboxes or in neither; *ret_result holds what has moved even when an error is
- * returned. */
+/* COPY is all or nothing, whatever its size. MOVE is atomic for each 1,000 messages, so no message
+ * is ever in both mailboxes or in neither. After an error, MOVE's *ret_result lists the messages
+ * that have moved. */
 MUST_CHECK struct error *mailbox_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id from, const struct uid_set *uids,
 	struct mailbox_id to, struct copy_result *ret_result);
-/* The same if all of `uids` are there; else ERR_NOT_FOUND with `is_refused`, and nothing is copied.
- */
+/* As mailbox_copy(), but if any of `uids` is missing, copies nothing, sets `is_refused` and returns
+ * ERR_NOT_FOUND. */
 MUST_CHECK struct error *mailbox_copy_all(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id from, const struct uid_set *uids,
 	struct mailbox_id to, struct copy_result *ret_result);
@@ -351,9 +361,9 @@ MUST_CHECK struct error *mailbox_move(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id from, const struct uid_set *uids,
 	struct mailbox_id to, struct copy_result *ret_result);
 
-/* ---- News ---- */
+/* ---- Change notifications ---- */
 
-/* Called after every commit of the account, by the thread that made it, with the MODSEQ of its
- * change; must be quick. Set once, before the first operation. */
+/* The committing thread calls the listener after every commit, with the change's MODSEQ, so it must
+ * be quick. Set it once, before the first operation. */
 typedef void (*mailbox_listener)(void *context, struct account_id account, uint64_t modseq);
 void mail_store_listen(struct mail_store *store, mailbox_listener listener, void *context);

@@ -228,7 +228,7 @@ static void rows_from_before_they_said_where_a_message_came_first_are_read(void 
 	assert_null(message_row_decode(&w->op, 12, stored, &message));
 	assert_int_equal(message.header_length, 4);
 	then_it_came_first(&message, 0, 0);
-	/* And the other way round: a program from before passes over what it does not know. */
+	/* Conversely, an older version skips the columns that it does not know. */
 	stored = row_encode_in(&w->op.arena, &mailbox_message_row, &row);
 	assert_null(row_decode(&w->op, &before, stored, &row));
 	assert_int_equal(row.header_length, 4);
@@ -252,7 +252,7 @@ static void a_large_copy_is_whole(void **state)
 	assert_int_equal(mail_world_status(w, "Archive").messages, count);
 	struct snapshot *snapshot = snapshot_of(w, "INBOX");
 	assert_int_equal(snapshot_count(snapshot), count);
-	/* Blocks are nearly full only where messages came one by one. */
+	/* Blocks are nearly full only if the messages were appended one at a time. */
 	assert_true(snapshot_memory(snapshot) <= 20 * (size_t)count);
 	snapshot_unref(snapshot);
 }
@@ -284,7 +284,7 @@ static void a_copy_that_was_finished_is_not_undone(void **state)
 	append(w, "INBOX", "a\r\n", 0);
 	assert_null(mailbox_copy(&w->op, w->store, w->account, mail_world_status(w, "INBOX").id,
 		&all, mail_world_status(w, "Archive").id, &copied));
-	/* Somebody saw an intent that is gone by the time it is driven. */
+	/* The intent was removed between being listed and being driven. */
 	assert_null(expunge_for_intent(&w->op, w->store, w->account,
 		mail_world_status(w, "Archive").id, &all, uuid_random()));
 	assert_int_equal(mail_world_status(w, "Archive").messages, 1);
@@ -407,7 +407,8 @@ static void a_summary_that_was_lost_is_written_again_by_who_reads_it(void **stat
 	assert_null(summary_find(&w->op, w->store, &message, &found, &columns));
 	assert_true(found);
 	assert_true(uuid_equal(columns.account_id, w->account.uuid));
-	/* Of one that has gone it stays away: reclaim counts on it. */
+	/* The summary of an expunged message is not written back; garbage collection relies on
+	 * that. */
 	rows.items[0].version = clock_realtime_us() + 1;
 	assert_null(engine_write(w->engine, &w->op, rows.items, rows.count, DURABLE));
 	byte_cache_forget(w->store->summaries, message.id.uuid);
@@ -429,7 +430,7 @@ static struct error *room_for_3_mib(struct op *op, void *context, struct account
 	return NULL;
 }
 
-/* Of what does not fit nothing is written; what came before is not told that it does not. */
+/* A message that does not fit is not stored, but the retry of a delivered one still succeeds. */
 static void a_large_mail_that_is_there_is_answered_as_such_when_the_mailbox_is_full(void **state)
 {
 	struct mail_world *w = *state;
@@ -480,7 +481,7 @@ static void a_once_key_makes_one_of_two(void **state)
 	assert_int_equal(mail_world_status(w, "INBOX").messages, 2);
 }
 
-/* For those who still see them; what is not there is left out. */
+/* For sessions that still show expunged messages. Unknown UIDs are skipped. */
 static void what_has_gone_is_read_from_the_log(void **state)
 {
 	struct mail_world *w = *state;
@@ -518,7 +519,7 @@ static void what_has_gone_is_read_from_the_log(void **state)
 	assert_int_equal(count, 0);
 }
 
-/* Its content is purged at any time, which damages nothing. */
+/* The content of an expunged message may be purged at any time, which is not damage. */
 static void what_has_gone_may_be_purged(void **state)
 {
 	struct mail_world *w = *state;
@@ -624,7 +625,7 @@ static void writers_at_once_get_distinct_uids(void **state)
 		assert_int_equal(messages[i].uid, i + 1);
 }
 
-/* A notice that is the same each week: the once row is forgotten by then, the log may not be. */
+/* For an identical weekly notice, the idempotency row has expired, but the log row may remain. */
 static void the_same_mail_a_week_later_is_another_one(void **state)
 {
 	struct mail_world *w = *state;
@@ -647,7 +648,7 @@ static void the_same_mail_a_week_later_is_another_one(void **state)
 
 struct undoer {
 	struct mail_world *w;
-	struct mail_store *store; /* of a node whose clock makes it take the copy for abandoned */
+	struct mail_store *store; /* on a node whose clock makes the copy look abandoned */
 };
 
 static uint32_t copied_by_now(struct undoer *undoer)
@@ -659,7 +660,7 @@ static uint32_t copied_by_now(struct undoer *undoer)
 	return archive.messages;
 }
 
-/* While the last of it is being copied. */
+/* Undoes the copy while its last chunk is being copied. */
 static void *undo_copy_under_way(void *argument)
 {
 	struct undoer *undoer = argument;

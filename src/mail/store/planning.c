@@ -1,7 +1,7 @@
 #include "mail/store/internal.h"
 #include "mail/store/account/mover.h"
 
-/* What the plans of several changes share. */
+/* Helpers for the plan functions of several kinds of change. */
 
 struct error *plan_live_mailbox(struct op *op, struct commit_plan *plan, struct mailbox_id mailbox,
 	const struct account_mailbox **ret_row)

@@ -32,7 +32,8 @@ bool read_repair_vault(
 	return store->repair && store->repair->vault(op, store, account, from);
 }
 
-/* Whatever became of the repair, nothing of the change was written. */
+/* The repair's own writes may be uncertain, but the caller's change was certainly not written, so
+ * the error must not say otherwise. */
 static struct error *not_healed_yet(struct op *op, struct error *failure)
 {
 	bool is_certain = error_nothing_written(failure);
@@ -47,8 +48,8 @@ struct error *commit_with_repair(struct op *op, struct mail_store *store, struct
 {
 	bool is_healed;
 	struct error *err = commit_run(op, store->commit, account, change);
-	/* Where others write the same rows, what does not fit together is first taken for news of
-	 * theirs, and in the end for a conflict. */
+	/* On a shared engine, a plan blames rows that disagree with the head on another node's
+	 * commit. Damaged rows therefore end in ERR_CONFLICT when the retries run out. */
 	bool may_be_rows = err && err->kind == ERR_CONFLICT && *rows_are_behind;
 	if (!err || (err->kind != ERR_CORRUPT && !may_be_rows))
 		return err;

@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
-/* Snapshots are made from mailbox_map and the log above it, kept in a cache, and brought up to date
- * by the log alone. */
+/* Builds mailbox snapshots from mailbox_map and the log after it, caches them, and updates cached
+ * ones from the log. */
 
 struct cached_snapshot {
 	struct snapshot *snapshot; /* one reference */
@@ -82,7 +82,7 @@ static struct snapshot *find_cached(struct mail_store *store, struct mailbox_id 
 	return snapshot_ref(cached->snapshot);
 }
 
-/* Keeps the newer of what is there and this one. */
+/* Caches the snapshot, unless the cached one is at least as new. */
 static void keep(struct mail_store *store, struct snapshot *snapshot)
 {
 	struct snapshot_shard *shard = shard_of(store, snapshot->mailbox);
@@ -130,7 +130,7 @@ static void end_build(struct mail_store *store, struct mailbox_id mailbox)
 	condition_broadcast(&shard->built);
 }
 
-/* The mailbox's own numbers, copied. */
+/* A copy of the mailbox's row and of the account's log positions. */
 struct mailbox_numbers {
 	struct mailbox_id mailbox;
 	struct account_mailbox row;
@@ -189,8 +189,8 @@ static struct error *apply_rows(struct op *op, struct snapshot_builder *builder,
 	return NULL;
 }
 
-/* Up to here each chunk of the map has what the log says; 0 if one is missing. So a hole in the log
- * is none for a map that was made anew since. */
+/* Returns the MODSEQ up to which every chunk of the map is current, or 0 if a chunk is missing. The
+ * log is needed only after it, so an older gap does not affect a map that was rebuilt since. */
 static uint64_t map_has(const struct mailbox_numbers *numbers, const struct builder_scope *scope)
 {
 	uint32_t last = (numbers->row.uidnext - 1) >> MAILBOX_MAP_CHUNK_BITS;
@@ -209,7 +209,7 @@ static bool map_is_ahead(const struct mailbox_numbers *numbers, const struct bui
 	return false;
 }
 
-/* From the map and the log above it. */
+/* Builds from the map and the log after it. */
 static struct error *build_from_map(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, struct mailbox_numbers *numbers,
 	struct snapshot_builder *builder, uint64_t *ret_as_of)
@@ -236,7 +236,8 @@ static struct error *build_from_map(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* From an older snapshot and the log above it; *ret_done false when the log does not reach back. */
+/* Builds from an older snapshot and the log after it. *ret_done is false if the log does not reach
+ * back that far. */
 static struct error *build_from_snapshot(struct op *op, struct mail_store *store,
 	struct account_id account, struct commit_plan *plan, const struct mailbox_numbers *numbers,
 	const struct snapshot *base, struct snapshot_builder *builder, uint64_t *ret_as_of,
@@ -274,7 +275,8 @@ static struct error *build(struct op *op, struct mail_store *store, struct accou
 		builder_begin(&builder, NULL);
 		err = build_from_map(op, store, account, plan, numbers, &builder, &as_of);
 	}
-	/* The log may have grown since the numbers were read: ask again, they must fit. */
+	/* The log has grown since the numbers were read. Read them again, so that they match the
+	 * messages. */
 	if (!err && as_of > numbers->modseq)
 		err = numbers_now(op, store, account, plan, numbers);
 	if (!err)
@@ -320,7 +322,8 @@ static struct error *snapshot_now(struct op *op, struct mail_store *store,
 		err = build(op, store, account, plan, &numbers, base, &built);
 		if (err)
 			break;
-		/* Numbers and messages are of one moment when they agree. */
+		/* The snapshot is consistent if the mailbox row and the messages describe the same
+		 * moment. */
 		bool same_moment = numbers.row.highest_modseq <= built->as_of &&
 				   numbers.modseq >= built->as_of &&
 				   built->count == numbers.row.messages;
@@ -336,8 +339,8 @@ static struct error *snapshot_now(struct op *op, struct mail_store *store,
 			(unsigned long long)built->as_of);
 		snapshot_unref(built);
 		if (plan) {
-			/* Either the head is behind what other nodes have written, or it is damage.
-			 */
+			/* Either our head lags behind another node's commits, or the data is
+			 * damaged. */
 			err->kind = plan_mismatch(plan);
 			break;
 		}
@@ -360,8 +363,8 @@ struct error *mailbox_snapshot(struct op *op, struct mail_store *store, struct a
 		keep(store, *ret_snapshot);
 	if (builds)
 		end_build(store, mailbox);
-	/* A map that cannot be read, or does not hold what is counted, is made anew from the rows.
-	 */
+	/* The map is unreadable or disagrees with the counters. Repair rebuilds it from the
+	 * rows. */
 	bool is_healed;
 	if (!err || err->kind != ERR_CORRUPT)
 		return err;
@@ -380,7 +383,8 @@ struct error *plan_snapshot(struct op *op, struct mail_store *store, struct comm
 	size_t count;
 	plan_earlier(plan, &earlier, &count);
 	TRY(snapshot_now(op, store, plan_account(plan), plan, mailbox, NULL, ret_snapshot));
-	/* With changes of the group in it, it is not true yet, and not kept. */
+	/* A snapshot that includes earlier changes of the group is not committed yet, so it must
+	 * not be cached. */
 	if (!count)
 		keep(store, *ret_snapshot);
 	return NULL;

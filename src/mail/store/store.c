@@ -1,3 +1,5 @@
+/* Creates and frees the mail store, and gives access to its parts. */
+
 #include "mail/snapshot/map.h"
 #include "mail/store/internal.h"
 
@@ -22,7 +24,7 @@ struct mail_settings mail_settings = {.grace_ms = 86400 * 1000,
 	.summary_cache_bytes = MIB(32),
 	.compared_changes = 100000};
 
-/* A longer summary, of a message of very many parts, is read anew each time. */
+/* A larger summary, such as that of a message with very many parts, is not cached. */
 #define SUMMARY_KEPT_MAX KIB(64)
 #define PLACE_KEPT_MAX KIB(1)
 

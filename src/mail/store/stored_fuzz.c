@@ -1,5 +1,5 @@
-/* Stored bytes may be damaged: whatever they are, decoding them ends in a value or an error. The
- * first byte chooses the decoder. */
+/* Stored bytes may be damaged, so decoding any input must give a value or an error. The first byte
+ * selects the decoder. */
 
 #include "mail/model/log_journal.h"
 #include "mail/store/folders/acl.h"
@@ -23,7 +23,7 @@ static void read_chunk(struct op *op, struct slice bytes)
 	struct snapshot_builder builder;
 	builder_begin(&builder, NULL);
 	if (!map_decode_chunk(op, bytes, 1, &builder)) {
-		/* What was read can be written and read again. */
+		/* A decoded chunk must survive encoding and decoding again. */
 		struct slice again = map_encode_chunk(op, &builder, 1);
 		struct snapshot_builder second;
 		builder_begin(&second, NULL);

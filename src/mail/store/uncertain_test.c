@@ -1,5 +1,5 @@
-/* The write path when the engine does not answer: what clients are told, what the ledger holds,
- * what becomes of content. */
+/* Tests the write path when the engine does not respond: the client's result, the ledger, and the
+ * fate of the content. */
 
 #include "base/clock.h"
 #include "base/world.h"
@@ -50,7 +50,7 @@ static void given_next_cas_is(struct world *w, enum fault fault)
 	fault_on_call(w->mail.engine, FAULT_CAS, 1, fault);
 }
 
-/* Reads keep failing from the moment the CAS is answered. */
+/* Makes all reads fail, so that an uncertain CAS cannot be resolved. */
 static void given_reads_fail(struct world *w)
 {
 	commit_settings.resolve_budget_ms = 30;
@@ -177,7 +177,7 @@ static void an_uncertain_append_that_was_not_applied_leaks_nothing(void **state)
 	assert_int_equal(blobs_stored(w), 0);
 }
 
-/* The same delivery by its once-key; 32 characters. */
+/* An idempotency key of 32 characters. */
 #define KEY "0123456789abcdef0123456789abcdef"
 
 static void the_retry_of_an_uncertain_delivery_is_no_duplicate(void **state)
@@ -186,7 +186,7 @@ static void the_retry_of_an_uncertain_delivery_is_no_duplicate(void **state)
 	given_a_head_in_memory(w);
 	given_next_cas_is(w, FAULT_UNCERTAIN_APPLIED);
 	fault_set_rates(w->mail.engine, &(struct fault_rates){0});
-	/* The once row is read before the commit; reads fail behind it. */
+	/* With no time to resolve the commit, the append stays uncertain. */
 	commit_settings.resolve_budget_ms = 0;
 	when_appended(w, KEY);
 	assert_non_null(w->err);
@@ -228,7 +228,7 @@ static void a_refused_append_is_certain(void **state)
 	assert_int_equal(blobs_stored(w), 0);
 }
 
-/* No commit was sent: whatever became of the content, the mail is certainly not there. */
+/* No commit was sent, so the mail is certainly not delivered, even if the content was stored. */
 static void content_whose_put_is_uncertain_is_left_to_reclaim(void **state)
 {
 	struct world *w = *state;
@@ -236,7 +236,7 @@ static void content_whose_put_is_uncertain_is_left_to_reclaim(void **state)
 		FAULT_UNCERTAIN_APPLIED, FAULT_UNCERTAIN_NOT_APPLIED, FAULT_REFUSED};
 	uint64_t left_behind = content_left_behind_count();
 	given_a_head_in_memory(w);
-	/* The first write is the content with what refers to it. */
+	/* The first write holds the content and the rows that refer to it. */
 	for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
 		struct audit_report report;
 		fault_on_call(w->mail.engine, FAULT_WRITES, 1, faults[i]);
@@ -257,7 +257,8 @@ static void content_that_cannot_be_left_to_reclaim_is_counted_and_tried_again(vo
 	struct world *w = *state;
 	struct audit_report report;
 	given_a_head_in_memory(w);
-	/* The content with what refers to it, and then the note that it is nobody's. */
+	/* The first write stores the content and its rows. The second files the collection
+	 * candidate. */
 	fault_set_rates(w->mail.engine, &(struct fault_rates){.refused_cas = 1000});
 	fault_on_call(w->mail.engine, FAULT_WRITES, 2, FAULT_REFUSED);
 	when_appended(w, NULL);
@@ -270,7 +271,8 @@ static void content_that_cannot_be_left_to_reclaim_is_counted_and_tried_again(vo
 	assert_int_equal(blobs_stored(w), 0);
 }
 
-/* What a crash left that nobody has a note of: once it is old enough, and nobody can own it. */
+/* Content that a crash left on no list is collected once it is old enough and no commit can own
+ * it. */
 static void content_that_is_nobodys_is_tidied_away(void **state)
 {
 	struct world *w = *state;
@@ -290,10 +292,12 @@ static void content_that_is_nobodys_is_tidied_away(void **state)
 		mail_store_collect_orphans(&w->mail.op, w->mail.store, 3600 * US_PER_S, &report));
 	assert_int_equal(report.left, 0);
 	clock_sleep_ns(3 * NS_PER_MS);
-	/* The account owes rows: a commit may have taken what has no place yet. */
+	/* The account has unapplied changes, so a committed message may still lack its location
+	 * row. */
 	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
 	assert_int_equal(report.left, 0);
-	clock_sleep_ns(1200 * NS_PER_MS); /* quiet enough for `applied` to be moved by itself */
+	/* Idle long enough for `applied` to advance without a change. */
+	clock_sleep_ns(1200 * NS_PER_MS);
 	for (int i = 0; i < 3; i++)
 		commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
@@ -304,7 +308,7 @@ static void content_that_is_nobodys_is_tidied_away(void **state)
 	then_the_mailbox_holds(w, 1);
 }
 
-/* Nothing is owed, and the account says so. */
+/* Applies all changes, and records that in the head. */
 static void given_an_account_at_rest(struct world *w)
 {
 	struct commit *commit = w->mail.store->commit;
@@ -314,7 +318,7 @@ static void given_an_account_at_rest(struct world *w)
 		;
 }
 
-/* What a crash leaves of a delivery to two. */
+/* The remains of a delivery to two recipients that crashed. */
 static void content_that_two_shared_and_nobody_has_is_tidied_away(void **state)
 {
 	struct world *w = *state;
@@ -329,16 +333,16 @@ static void content_that_two_shared_and_nobody_has_is_tidied_away(void **state)
 			.shared = &shared,
 			.own_length = 9};
 		shared_content_renew(&shared);
-		/* The last of its writes, which would leave the content to reclaim. */
+		/* Fail the append's last write, which would file the collection candidate. */
 		fault_on_call(w->mail.engine, FAULT_WRITES, i == 0 ? 3 : 2, FAULT_REFUSED);
 		assert_non_null(mailbox_append(&w->mail.op, w->mail.store, &request, &w->result));
 	}
-	assert_int_equal(blobs_stored(w), 2); /* among the rows: those below come behind them */
+	assert_int_equal(blobs_stored(w), 2); /* counts inline content only */
 	mail_world_restart(&w->mail);
 	when_the_engine_recovers(w);
 	clock_sleep_ns(3 * NS_PER_MS);
 	assert_null(mail_store_collect_orphans(&w->mail.op, w->mail.store, 1, &report));
-	assert_int_equal(report.left, 2); /* each message's own part; what they share goes along */
+	assert_int_equal(report.left, 2); /* one per message; the shared content goes with them */
 	when_everything_is_reclaimed(w);
 	assert_null(mail_store_audit(&w->mail.op, w->mail.store, &report));
 	assert_int_equal(report.blobs, 0);
@@ -403,7 +407,8 @@ static void reads_are_right_while_no_projection_can_be_written(void **state)
 		&w->mail.op, w->mail.store, w->mail.account, status.id, &all, &messages, &count));
 	assert_int_equal(count, 2);
 	when_the_engine_recovers(w);
-	clock_sleep_ns(1200 * NS_PER_MS); /* quiet enough for `applied` to be moved by itself */
+	/* Idle long enough for `applied` to advance without a change. */
+	clock_sleep_ns(1200 * NS_PER_MS);
 	for (int i = 0; i < 4; i++)
 		commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
 	assert_int_equal(commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL), 0);
@@ -447,7 +452,7 @@ static void what_was_copied_ahead_is_trimmed_without_a_write(void **state)
 	assert_true(count >= 13);
 }
 
-/* Deliveries with the keys "0", "1" and so on, none of them applied, most of them trimmed. */
+/* Makes deliveries with the keys "0", "1" and so on. None is applied, and most are trimmed. */
 static void given_a_busy_account(struct world *w, int mails)
 {
 	struct commit_settings saved = commit_settings;
@@ -471,7 +476,7 @@ static void a_delivery_does_not_read_back_what_was_just_trimmed(void **state)
 {
 	struct world *w = *state;
 	given_a_busy_account(w, 20);
-	/* The first read is that of its once row. */
+	/* The first read is of the idempotency row. */
 	fault_on_call(w->mail.engine, FAULT_READS, 2, FAULT_REFUSED);
 	then_a_retry_is_known(w, "1", 2);
 }
@@ -533,7 +538,7 @@ static void the_map_follows_once_an_account_is_quiet(void **state)
 	assert_true(state_of_account(w).mapped == 0);
 	clock_sleep_ns(1200 * NS_PER_MS);
 	commit_apply_pending(&w->mail.op, w->mail.store->commit, NULL);
-	/* It goes into the next commit. */
+	/* The next commit records the new value of `mapped`. */
 	mail_world_commit_nothing(&w->mail);
 	commit_settings = saved;
 	assert_true(state_of_account(w).mapped >= last);
@@ -541,7 +546,7 @@ static void the_map_follows_once_an_account_is_quiet(void **state)
 	then_the_mailbox_holds(w, 4);
 }
 
-/* ---- Too few replicas for all but relaxed reads ---- */
+/* ---- Only relaxed reads find enough replicas ---- */
 
 static void then_status_is(struct world *w, bool allows_stale_read, enum error_kind wanted)
 {
@@ -569,7 +574,7 @@ static void what_is_in_memory_is_shown_and_decides_nothing(void **state)
 	then_status_is(w, false, ERR_UNAVAILABLE);
 	then_status_is(w, true, ERR_KIND_COUNT);
 	then_status_is(w, false, ERR_UNAVAILABLE);
-	/* Nor is it forgotten by a change that cannot look. */
+	/* A change that fails to revalidate the head must not evict it. */
 	struct expunge_result result;
 	assert_non_null(mailbox_expunge(&w->mail.op, w->mail.store, w->mail.account,
 		w->result.mailbox, NULL, true, &result));
@@ -597,10 +602,10 @@ static void what_is_known_to_be_old_is_not_shown(void **state)
 	then_status_is(w, true, ERR_UNAVAILABLE);
 }
 
-/* ---- A commit that is decided and that few replicas have ---- */
+/* ---- A decided commit that only a minority of replicas has ---- */
 
 static const struct engine_ops *whole_ops;
-static struct engine_row seen_row; /* of the account, by reads below the serial level */
+static struct engine_row seen_row; /* the account's row as non-serial reads see it */
 static bool is_finished;
 static unsigned account_commits;
 
@@ -703,7 +708,7 @@ static struct error *scan_of_others(struct engine *engine, struct op *op, const 
 		engine, op, table, partition, from, to, limit, backwards, level, ret_rows);
 }
 
-/* Before the one candidate that there is, theirs by turns. */
+/* Adds candidates of the unreadable accounts, alternately, ahead of the one real candidate. */
 static void given_candidates_of_unread_accounts(struct world *w, uint8_t count)
 {
 	struct arena *arena = &w->mail.op.arena;
@@ -751,7 +756,7 @@ static void accounts_that_cannot_be_read_do_not_end_a_round(void **state)
 	assert_int_equal(removed, 1);
 }
 
-/* ---- One mail that comes twice at once ---- */
+/* ---- Two concurrent deliveries of one message ---- */
 
 struct delivering {
 	struct world *world;
@@ -775,8 +780,7 @@ static void *deliver_once(void *argument)
 	return NULL;
 }
 
-/* While a first change is on its way both come to wait behind it; they are sent together, in vain.
- */
+/* Queues both deliveries behind the change in progress. They form one group, whose CAS fails. */
 static struct error *cas_with_company(
 	struct engine *engine, struct op *op, const struct cas *cas, struct slice *ret_current)
 {
@@ -813,7 +817,8 @@ static void a_mail_is_not_there_because_another_try_is_about_to_put_it(void **st
 	assert_true(!told || status.messages == 2);
 }
 
-/* What an earlier change that few replicas have would undo. */
+/* A no-op needs a commit, because an earlier change on a minority of replicas could contradict
+ * it. */
 static void what_is_so_already_is_said_behind_a_commit(void **state)
 {
 	struct world *w = *state;
@@ -856,7 +861,7 @@ static void a_commit_that_few_replicas_have_is_found_before_the_last_note_of_it_
 	assert_int_equal(rows.count, 1);
 }
 
-/* However many accounts are noted. */
+/* It must stop however many accounts have dirty markers. */
 static void a_sweep_ends_when_the_server_stops(void **state)
 {
 	struct world *w = *state;
@@ -867,7 +872,7 @@ static void a_sweep_ends_when_the_server_stops(void **state)
 	assert_int_equal(err->kind, ERR_CANCELLED);
 }
 
-/* ---- Several accounts that owe rows ---- */
+/* ---- Several accounts with unapplied changes ---- */
 
 static unsigned message_writes;
 
@@ -881,7 +886,7 @@ static struct error *count_message_writes(struct engine *engine, struct op *op,
 	return whole_ops->write(engine, op, mutations, count, durability);
 }
 
-/* How many writes it takes to apply the logs of two accounts that have each got a mail. */
+/* Counts the writes that apply the logs of two accounts with one new message each. */
 static unsigned writes_for_two_accounts(struct world *w, enum fault fault)
 {
 	static struct engine_ops counting;
@@ -966,7 +971,7 @@ static void commit_elsewhere(void)
 	racing->result = result;
 }
 
-/* The other node gives way too, and then nobody commits. */
+/* The other node yields too, and no node commits during that nested sleep. */
 static void racing_sleep(uint64_t monotonic_ns)
 {
 	static bool is_elsewhere;
@@ -1063,7 +1068,7 @@ static void many_edits_make_the_next_ones_wait_a_second_at_the_most(void **state
 	assert_memory_equal(waited_ms, expected_ms, sizeof(expected_ms));
 }
 
-/* ---- What another node has made ---- */
+/* ---- Accounts created by another node ---- */
 
 static struct error *look(struct op *op, const struct head *head, void *context)
 {
@@ -1079,14 +1084,14 @@ static void an_account_that_another_node_has_made_is_found_by_a_delivery(void **
 	struct mail_world other = w->mail;
 	w->mail.engine->is_shared = true;
 	other.account = w->mail.account = (struct account_id){uuid_v7()};
-	/* This node has looked too early. */
+	/* This node looks the account up before it exists. */
 	assert_non_null(
 		commit_read(&w->mail.op, w->mail.store->commit, w->mail.account, look, NULL));
 	other.store = mail_store_new(w->mail.engine, w->mail.ledger, w->mail.blobs);
 	mail_repair_attach(other.store);
 	assert_null(mail_store_make_account(
 		&w->mail.op, other.store, other.account, SLICE("b@example.org")));
-	w->mail.op.begun_ns = clock_monotonic_ns(); /* an operation of its own */
+	w->mail.op.begun_ns = clock_monotonic_ns(); /* as a new operation */
 	when_appended(w, "key");
 	assert_null(w->err);
 	mail_store_free(other.store);
@@ -1125,7 +1130,7 @@ static void a_log_with_a_hole_is_no_verdict(void **state)
 static const struct engine_ops *full_ops;
 static bool deletions_arrive;
 
-/* Of what is written, only the candidates for reclaim arrive, and maybe what is deleted. */
+/* Writes only the collection candidates and, optionally, the deletions. */
 static struct error *write_some(struct engine *engine, struct op *op,
 	const struct mutation *mutations, size_t count, enum engine_durability durability)
 {
@@ -1143,7 +1148,7 @@ static struct error *write_some(struct engine *engine, struct op *op,
 	return arrive.count == count ? NULL : op_fail(op, ERR_UNAVAILABLE, "the rest is late");
 }
 
-/* Applies what is owed as far as that goes, and reclaims; then the rest arrives. */
+/* Applies the pending changes in part and runs garbage collection. The other rows arrive later. */
 static void when_reclaimed_amidst_a_commit(struct world *w, bool with_deletions)
 {
 	struct engine *engine = w->mail.engine;
@@ -1158,7 +1163,7 @@ static void when_reclaimed_amidst_a_commit(struct world *w, bool with_deletions)
 	assert_null(
 		mail_store_collect_garbage(&w->mail.op, w->mail.store, 0, NULL, NULL, &removed));
 	assert_int_equal(removed, 0);
-	clock_sleep_ns(200 * NS_PER_MS); /* past the pause of the retry */
+	clock_sleep_ns(200 * NS_PER_MS); /* longer than the retry delay */
 }
 
 static struct mailbox_id mailbox_named(struct world *w, const char *path)

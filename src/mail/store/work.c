@@ -1,4 +1,5 @@
-/* The store's background work: sweeps, open intents, pending undos and the ledger. */
+/* The store's background work: sweeps, open intents, pending collection candidates and the
+ * ledger. */
 
 #include "mail/snapshot/map.h"
 #include "mail/store/internal.h"
@@ -29,7 +30,7 @@ HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 
 #define OWED_UNDOS_MAX 100000
 #define SWEEP_EVERY_NS (30 * NS_PER_S)
-#define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after one that failed */
+#define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after a failed sweep */
 #define RECENT_EVERY_NS NS_PER_S
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_MAX_NS (5 * NS_PER_S)
@@ -45,7 +46,8 @@ void report_step(struct op *op, const char *step, struct error *err)
 	if (!err)
 		return;
 	metric_add(&work_failures, 1);
-	/* What waits for an engine is tried again; only surprises deserve a line each time. */
+	/* Outages are expected and the step is retried, so only other errors are logged as
+	 * warnings. */
 	bool is_expected = err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT ||
 			   err->kind == ERR_UNCERTAIN || err->kind == ERR_CANCELLED;
 	if (is_expected)
@@ -69,7 +71,7 @@ void schedule_gc_candidates(struct mail_store *store, struct slice detail)
 {
 	AUTO_LOCK(&store->lock);
 	if (store->pending_candidate_count >= OWED_UNDOS_MAX)
-		return; /* left to the audit */
+		return; /* orphan collection will find the content */
 	if (store->pending_candidate_count == store->pending_candidate_capacity) {
 		store->pending_candidate_capacity = store->pending_candidate_capacity * 2 + 16;
 		store->pending_candidates = heap_realloc(store->pending_candidates,
@@ -88,7 +90,7 @@ static bool take_owed_undo(struct mail_store *store, struct slice *ret_detail)
 	return true;
 }
 
-/* Behind the others: what cannot be done must not bar them. */
+/* Requeues a failed item at the far end of the stack, so that it cannot block the others. */
 static void owe_undo_again(struct mail_store *store, struct slice detail)
 {
 	schedule_gc_candidates(store, detail);
@@ -117,7 +119,7 @@ static void work_on_undos(struct op *op, struct mail_store *store)
 	health_record(&undo_health, op, err);
 }
 
-/* Any of them: those that fail must not bar the others. */
+/* Picks a random account, so that one that keeps failing cannot block the others. */
 static bool take_owed_intents(struct mail_store *store, struct account_id *ret_account)
 {
 	AUTO_LOCK(&store->lock);
@@ -163,7 +165,7 @@ static void work_on_intents(struct op *op, struct mail_store *store)
 		schedule_intents(store, failed[i]);
 }
 
-/* False when it could not be done to the end. */
+/* Returns false if the sweep failed. */
 static bool sweep(struct op *op, struct mail_store *store)
 {
 	struct error *err = commit_sweep(op, store->commit);

@@ -18,7 +18,7 @@ _Atomic uint64_t content_damage_found_us;
 /* An object store that spans data centres may take this long to replicate an object. */
 #define OBJECT_LAG_US (3600 * US_PER_S)
 
-/* What a message has for itself stands before what it shares. */
+/* A message that shares content consists of its own part, followed by the shared blob. */
 static struct error *read_shared(struct op *op, struct mail_store *store, struct message_id message,
 	struct blob_id blob, uint64_t offset, uint64_t length, struct slice *ret_bytes)
 {
@@ -96,7 +96,8 @@ struct error *message_content(struct op *op, struct mail_store *store,
 		content_damage_found_us = clock_realtime_us();
 	if (!err || err->kind != ERR_NOT_FOUND || message->is_expunged)
 		return err;
-	/* The message is there: without its content it is damaged, and is kept as it is. */
+	/* The message has not been expunged, so missing content is damage. The message stays in its
+	 * mailbox. */
 	metric_add(&contents_missing, 1);
 	content_damage_found_us = clock_realtime_us();
 	err = op_wrap(op, err, "read message %s", uuid_text(&op->arena, message->id.uuid));

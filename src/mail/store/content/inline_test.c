@@ -1,4 +1,4 @@
-/* Small mail while the store of content does not answer at all: whoever asks it anything fails. */
+/* Tests that small messages work while the content store is down. */
 
 #include "testing/mail_world.h"
 
@@ -16,7 +16,7 @@
 
 static const char small[] = "Subject: small\r\n\r\nbody\r\n";
 
-/* ---- A store that is down, and counts who asked ---- */
+/* ---- A store that is down, and counts its requests ---- */
 
 static unsigned asked;
 
@@ -43,7 +43,7 @@ static struct error *down_remove(struct blob_store *store, struct op *op, struct
 	return refuse(op);
 }
 
-/* Empty; an audit asks what there is. */
+/* Returns an empty list, because the audit lists the store. */
 static struct error *down_list(struct blob_store *store, struct op *op, struct slice after,
 	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
 {
@@ -70,7 +70,7 @@ static struct blob_store *down_new(void)
 	return store;
 }
 
-/* ---- The world ---- */
+/* ---- Fixture ---- */
 
 static enum { ATOMIC, WEAK, ROCKSDB } engine_kind;
 
@@ -148,7 +148,7 @@ static void when_expunged(struct mail_world *w, const char *path)
 		mailbox_expunge(&w->op, w->store, w->account, box(w, path), NULL, false, &result));
 }
 
-/* Rows that commits owe are written, and the next commit says so. */
+/* Writes the pending projections, and records that with another commit. */
 static void when_applied(struct mail_world *w)
 {
 	if (engine_kind != WEAK)
@@ -174,7 +174,7 @@ static size_t rows_of(struct mail_world *w, struct message_id id)
 	return rows.count;
 }
 
-/* ---- What is told of it ---- */
+/* ---- Tests ---- */
 
 static void small_mail_comes_and_goes_without_the_store_of_content(void **state)
 {
@@ -195,7 +195,7 @@ static void small_mail_comes_and_goes_without_the_store_of_content(void **state)
 	then_all_are_read(w, "Trash", 1);
 	assert_null(mail_store_repair(&w->op, w->store, w->account, true, &solved));
 	assert_int_equal(solved.content_lost, 0);
-	/* Copies share it: the last one counts. */
+	/* Copies share the content, so it stays until the last one is expunged. */
 	when_expunged(w, "Trash");
 	assert_int_equal(when_reclaimed(w), 0);
 	then_all_are_read(w, "Archive", 1);
@@ -231,7 +231,7 @@ static void what_is_deleted_is_restored_with_the_option_off(void **state)
 	assert_null(vault_get(&w->op, w->store, w->account, id, &message));
 	assert_null(vault_content(&w->op, w->store, &message, &bytes));
 	assert_true(slice_equal(bytes, slice_from_cstr(small)));
-	/* What is restored is stored anew: now in the store that is down. */
+	/* A restore stores the content again, this time in the store that is down. */
 	struct error *err =
 		vault_restore(&w->op, w->store, w->account, id, w->account, SLICE("Back"), &result);
 	assert_non_null(err);
@@ -242,7 +242,7 @@ static void what_is_deleted_is_restored_with_the_option_off(void **state)
 	then_all_are_read(w, "Back", 1);
 }
 
-/* The row is not there: damage, which takes nothing else with it. */
+/* A missing content row is damage, and must not remove the message. */
 static void a_message_whose_content_row_is_lost_is_kept(void **state)
 {
 	struct mail_world *w = *state;
@@ -269,7 +269,7 @@ static struct error *no_room(struct op *op, void *context, struct account_id acc
 	return NULL;
 }
 
-/* Else whoever sends it again and again fills the disk with what no commit takes. */
+/* Otherwise a sender that keeps retrying would fill the disk with uncommitted content. */
 static void large_mail_without_room_is_not_written(void **state)
 {
 	struct mail_world *w = *state;

@@ -1,4 +1,4 @@
-/* Messages of one delivery, which have all but their first lines in common. */
+/* Tests messages of one delivery, which share everything but their first lines. */
 
 #include "testing/mail_world.h"
 
@@ -85,7 +85,7 @@ static struct message only_message(struct world *w, struct account_id account)
 	return messages[0];
 }
 
-/* Every part of it, wherever it begins and ends. */
+/* Checks every possible byte range. */
 static void then_is_read(struct world *w, struct account_id account, struct slice wanted)
 {
 	struct slice bytes;
@@ -138,7 +138,7 @@ static struct audit_report audit(struct world *w)
 	return report;
 }
 
-/* ---- What is told of it ---- */
+/* ---- Tests ---- */
 
 static void it_is_kept_for_whoever_is_left(void **state)
 {
@@ -146,7 +146,7 @@ static void it_is_kept_for_whoever_is_left(void **state)
 	given_mail_to_both(w);
 	then_is_read(w, w->alice, SLICE(TO_ALICE COMMON));
 	then_is_read(w, w->bob, SLICE(TO_BOB COMMON));
-	assert_int_equal(audit(w).live, 3); /* two first parts, and what they share */
+	assert_int_equal(audit(w).live, 3); /* two own parts and the shared blob */
 	when_expunged(w, w->alice);
 	assert_int_equal(when_reclaimed(w), 0);
 	then_is_read(w, w->bob, SLICE(TO_BOB COMMON));
@@ -185,7 +185,7 @@ static void a_copy_and_what_is_restored_have_all_of_it(void **state)
 	then_is_read(w, w->bob, SLICE(TO_ALICE COMMON));
 }
 
-/* Damage: what is left of it is not taken for the message. */
+/* The shared part alone must not be served as the message. */
 static void a_lost_first_part_is_told(void **state)
 {
 	struct world *w = *state;
@@ -300,7 +300,7 @@ static void a_lost_second_note_removes_nothing(void **state)
 	then_it_outlasts_alice_and_goes_by_tidy(w);
 }
 
-/* As older programs have stored it. */
+/* Older versions stored only the blob_ref row. */
 static void a_lost_only_note_removes_nothing(void **state)
 {
 	struct world *w = *state;
@@ -310,7 +310,7 @@ static void a_lost_only_note_removes_nothing(void **state)
 	then_it_outlasts_alice_and_goes_by_tidy(w);
 }
 
-/* Whoever stored it may not have taken it. */
+/* The append that stored the shared content may itself have failed. */
 static void what_only_some_have_taken_is_theirs(void **state)
 {
 	struct world *w = *state;
@@ -341,7 +341,7 @@ static void when_purged(struct world *w, struct account_id account)
 	when_applied(w);
 }
 
-/* No grace period is over. A commit takes content for `content_age_ms`. */
+/* Collects while no grace period has ended. A commit accepts content up to `content_age_ms` old. */
 static size_t when_purges_are_reclaimed(struct world *w, uint64_t content_age_ms)
 {
 	size_t removed;

@@ -29,7 +29,7 @@ static unsigned new_rights(unsigned old, const struct acl_change *change)
 	}
 }
 
-/* `acl` has room for one more. *ret_changed: there is something to be done. */
+/* Applies the change to `acl`, which must have room for one more entry. */
 static struct error *edit(
 	struct op *op, struct acl *acl, const struct acl_change *change, bool *ret_changed)
 {
@@ -63,7 +63,7 @@ static bool is_granted(const struct acl *acl, struct account_id account)
 
 struct acl_planned {
 	const struct acl_change *change;
-	struct log_grant grant; /* what came of it */
+	struct log_grant grant; /* result */
 };
 
 static struct error *plan_acl(struct op *op, struct commit_plan *plan, void *context)
@@ -100,8 +100,8 @@ static struct error *plan_acl(struct op *op, struct commit_plan *plan, void *con
 	return NULL;
 }
 
-/* The row that the log owes, at once: whom something is given finds it by his next LIST. If this
- * fails, it comes as the others do. */
+/* Writes the shared_to projection immediately, so that the grantee's next LIST shows the mailbox.
+ * If this fails, the row is written later with the other projections. */
 static void show_grant(struct op *op, struct mail_store *store, struct account_id owner,
 	const struct acl_planned *planned, uint64_t modseq)
 {
@@ -128,8 +128,8 @@ static struct error *plan_given(struct op *op, struct commit_plan *plan, void *c
 	return NULL;
 }
 
-/* Can an account say of itself that it was given nothing? Not where its home may be out of the
- * giver's reach. */
+/* Can `is_given_nothing` in an account's head be trusted? Not with several data centres, where the
+ * granting node may be unable to reach the grantee's home to clear it. */
 static bool accounts_tell_what_they_are_given(const struct mail_store *store)
 {
 	return !store->engine->has_remote_datacenters;
@@ -152,7 +152,8 @@ struct error *expect_gift(struct op *op, struct mail_store *store, struct accoun
 	return is_given_nothing ? commit_run(op, store->commit, grantee, &commit) : NULL;
 }
 
-/* Before anything is given: from then on its listings look for what others share. */
+/* Clears the grantee's `is_given_nothing` before the grant, so that its listings start to look for
+ * shared mailboxes. */
 static struct error *expect_gifts(
 	struct op *op, struct mail_store *store, const struct acl_change *change)
 {
@@ -174,7 +175,7 @@ struct error *mailbox_change_acl(struct op *op, struct mail_store *store, struct
 	return NULL;
 }
 
-/* The names of a list that cannot be read are not known: their rows stay, and show nothing. */
+/* An ACL that cannot be decoded logs nothing. Its shared_to rows then stay, but give no access. */
 void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct slice acl,
 	bool is_granted_now)
 {
@@ -214,7 +215,8 @@ struct error *mailbox_rights(struct op *op, struct mail_store *store, struct acc
 	return NULL;
 }
 
-/* So many mailboxes that one user is named by are looked at: nobody asks him before. */
+/* The limit on shared mailboxes read per grantee. Other users can share with someone without
+ * consent, so the number must be bounded. */
 #define SHARED_ROWS_MAX 10000
 
 static struct error *add_sharers(

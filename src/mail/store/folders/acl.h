@@ -1,8 +1,8 @@
 #pragma once
 
-/* Who may do what with a mailbox (RFC 4314). The account that it belongs to may do everything,
- * always; others what the mailbox's list says. Checks of rights are the front end's; that only who
- * may do so changes a list is seen to here, in the commit. */
+/* Mailbox ACLs (RFC 4314). The owning account always has all rights; other users have those that
+ * the mailbox's ACL grants. The front ends check rights, except the right to change an ACL, which
+ * is checked here, inside the commit. */
 
 #include "mail/store/mailbox.h"
 #include "mail/model/acl.h"
@@ -10,39 +10,40 @@
 enum acl_mode { ACL_REPLACE, ACL_ADD, ACL_REMOVE };
 
 struct acl_change {
-	struct account_id by; /* the owner, or somebody who has the right "a" */
+	struct account_id by; /* the owner, or a user with the right "a" */
 	struct mailbox_id mailbox;
 	struct acl_entry entry;
-	enum acl_mode mode; /* no rights left: the entry goes */
+	enum acl_mode mode; /* an entry with no rights left is removed */
 	struct acl_groups by_groups;
 };
 
-/* ERR_DENIED: `by` may not. */
+/* ERR_DENIED: `by` is not allowed to change the ACL. */
 MUST_CHECK struct error *mailbox_change_acl(struct op *op, struct mail_store *store,
 	struct account_id owner, const struct acl_change *change);
 
-/* What somebody may do with a mailbox now. ERR_NOT_FOUND: it is gone. */
+/* Returns a user's current rights on a mailbox. ERR_NOT_FOUND: the mailbox no longer exists. */
 MUST_CHECK struct error *mailbox_rights(struct op *op, struct mail_store *store,
 	struct account_id owner, struct mailbox_id mailbox, struct acl_user who,
 	unsigned *ret_rights);
 
-/* Accounts that have something for somebody (or, if `for_anyone`, for everybody), ascending, each
- * once. A listing: one that was added a moment ago may be missing, one that is told of may have
- * nothing any more. */
+/* Lists the accounts that share a mailbox with `who` (with `for_anyone`, also those that share with
+ * everyone), sorted and without duplicates. The index may lag: a new grant may be missing, and a
+ * revoked one may still be listed. */
 MUST_CHECK struct error *mailbox_sharers(struct op *op, struct mail_store *store,
 	struct acl_user who, bool for_anyone, struct account_id **ret_owners, size_t *ret_count);
 
-/* COPY and MOVE to another account, or to where not every flag may be set. The content is stored
- * anew: it is the receiving account's, and counted there. COPY is all or nothing. MOVE is a COPY
- * and an EXPUNGE of each hundred: a crash between them leaves some in both, and none in neither. */
+/* COPY and MOVE to another account, or to a mailbox in which some flags may not be set. The content
+ * is stored again, and counts towards the target account's quota. COPY is all or nothing. MOVE
+ * copies and then expunges up to 100 messages at a time, so a crash can leave a message in both
+ * mailboxes, but never in neither. */
 struct copy_across {
 	struct account_id from_account, to_account;
 	struct mailbox_id from, to;
 	const struct uid_set *uids;
-	uint16_t flags; /* that may be set there */
+	uint16_t flags; /* the flags that may be set in the target */
 	bool keeps_keywords;
 	bool is_move;
-	bool needs_all; /* a COPY: as mailbox_copy_all */
+	bool needs_all; /* for COPY: behave as mailbox_copy_all() */
 };
 MUST_CHECK struct error *mailbox_copy_across(struct op *op, struct mail_store *store,
 	const struct copy_across *copy, struct copy_result *ret_result);

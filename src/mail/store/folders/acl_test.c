@@ -5,7 +5,7 @@
 #include "testing/mail_world.h"
 #include "mail/repair/repair.h"
 
-/* Alice's mailboxes, and Bob. */
+/* Alice owns the mailboxes, and shares them with Bob. */
 struct people {
 	struct mail_world w;
 	struct account_id alice, bob;
@@ -129,7 +129,7 @@ static void what_is_shared_is_listed_while_it_is(void **state)
 	assert_int_equal(sharers_with(p, p->bob), 0);
 }
 
-/* With two data centres an account cannot say whether it was ever given anything. */
+/* With two data centres, an account's head does not record whether it has received a grant. */
 static void what_was_shared_while_there_were_two_data_centres_is_listed_once_solved(void **state)
 {
 	struct people *p = *state;
@@ -247,7 +247,7 @@ static void a_copy_is_the_receiving_accounts(void **state)
 	assert_int_equal(result.count, 2);
 	assert_int_equal(used_by(p, p->alice), 32);
 	assert_int_equal(used_by(p, p->bob), 32);
-	/* It stays when the first one goes. */
+	/* The copy survives the removal of the original. */
 	assert_null(mail_store_empty_account(&p->w.op, p->w.store, p->bob));
 	mail_store_work(&p->w.op, p->w.store);
 	struct uid_set all = {.arena = &p->w.op.arena};
@@ -306,7 +306,7 @@ static void a_copy_in_pieces_is_all_or_nothing(void **state)
 	assert_int_equal(status_of(p, p->alice, "Archive").messages, 250);
 }
 
-/* The process ends behind the first piece: the next one finds what it left. */
+/* The process stops after the first piece, and the next process must undo it. */
 static void a_crash_leaves_nothing_of_a_copy_in_pieces(void **state)
 {
 	struct people *p = *state;

@@ -103,7 +103,7 @@ static int compare_paths(const void *left, const void *right)
 	const struct mailbox_status *b = right;
 	if (is_inbox(a->path) != is_inbox(b->path))
 		return is_inbox(a->path) ? -1 : 1;
-	/* '/' sorts before everything else, so that children stand behind their parent. */
+	/* '/' sorts before every other byte, so that children directly follow their parent. */
 	size_t common = MIN_OF(a->path.len, b->path.len);
 	for (size_t i = 0; i < common; i++) {
 		unsigned char x = (unsigned char)a->path.ptr[i];
@@ -135,7 +135,7 @@ struct error *mailbox_list(struct op *op, struct mail_store *store, struct accou
 	for (size_t i = 0; i + 1 < ret_list->count; i++)
 		ret_list->items[i].has_children =
 			path_is_below(ret_list->items[i + 1].path, ret_list->items[i].path);
-	/* INBOX stands first whatever its children are called. */
+	/* INBOX sorts first, so its children need not follow it directly. */
 	for (size_t i = 1; i < ret_list->count; i++)
 		if (is_inbox(ret_list->items[0].path))
 			ret_list->items[0].has_children |=
@@ -166,7 +166,7 @@ struct creation {
 	struct slice path;
 	uint32_t special_use;
 	struct mailbox_id id;
-	const struct metadata_list *metadata; /* that it is to begin with; NULL: none */
+	const struct metadata_list *metadata; /* initial metadata; NULL: none */
 };
 
 /* The entries of INBOX that are for the whole account. A list that cannot be read grants nothing.
@@ -190,7 +190,8 @@ static struct slice account_wide_acl(struct op *op, struct commit_plan *plan)
 	return grants ? acl_encode(&op->arena, &acl) : SLICE_NONE;
 }
 
-/* RFC 4314 4: of the nearest mailbox above. */
+/* A new mailbox inherits the ACL of its nearest existing ancestor (RFC 4314 4), or else the
+ * account-wide entries. */
 static struct slice inherited_acl(struct op *op, struct commit_plan *plan, struct slice path)
 {
 	for (size_t at = path.len; at-- > 0;) {
@@ -307,11 +308,12 @@ struct error *mailbox_create(struct op *op, struct mail_store *store, struct acc
 
 struct deletion {
 	struct slice path;
-	const struct mailbox_id *expected; /* NULL: whichever has the path */
+	const struct mailbox_id *expected; /* NULL: any mailbox with this path */
 	bool only_if_empty;
 };
 
-/* Whoever decided by the mailbox that he saw means that one, not one that has its name by now. */
+/* A caller that based a decision on one mailbox must not affect another that has taken its name
+ * since. */
 static struct error *find_expected(struct op *op, struct commit_plan *plan, struct slice path,
 	const struct mailbox_id *expected, struct mailbox_id *ret_id)
 {
@@ -331,7 +333,7 @@ void plan_removal(struct op *op, struct commit_plan *plan, struct buf *entry, st
 	row->highest_modseq = row->deleted_modseq = plan_modseq(plan);
 	struct account_intent intent = {
 		.kind = INTENT_REMOVE_MAILBOX, .detail = arena_dup(&op->arena, ID_SLICE(id))};
-	/* The mailbox's id names the intent: one removal, one intent. */
+	/* A mailbox is removed only once, so its id can serve as the intent's id. */
 	plan_put_intent(plan, id.uuid, &intent);
 	log_entry_mailbox(entry, id);
 	log_acl(op, entry, id, row->acl, false);
@@ -364,7 +366,7 @@ static struct error *delete_mailbox(struct op *op, struct mail_store *store,
 	if (is_inbox(deletion.path))
 		return op_fail(op, ERR_INVALID, "INBOX cannot be deleted");
 	TRY(commit_run(op, store->commit, account, &change));
-	/* The mailbox is gone; its rows are cleaned up behind everybody's back. */
+	/* The mailbox is deleted. Its rows are cleaned up in the background. */
 	schedule_intents(store, account);
 	return NULL;
 }
@@ -431,8 +433,8 @@ static struct error *plan_rename(struct op *op, struct commit_plan *plan, void *
 	return NULL;
 }
 
-/* INBOX stays, with its id, UIDVALIDITY, metadata and children; its messages move (RFC 9051 6.3.6),
- * and its metadata is copied (RFC 5464 4.1). */
+/* INBOX keeps its id, UIDVALIDITY, metadata and children. Its messages move (RFC 9051 6.3.6), and
+ * its metadata is copied (RFC 5464 4.1). */
 static struct error *rename_inbox(
 	struct op *op, struct mail_store *store, struct account_id account, struct slice to)
 {

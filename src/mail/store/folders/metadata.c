@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include "storage/commit/log_rows.h"
 
-/* Metadata (RFC 5464). It stands among the account's own rows, because it goes with its mailbox, in
- * one commit, and is told of by the account's log; so there is a bound to all of it. */
+/* Metadata (RFC 5464). Entries are stored in the account's head, so that they change in the same
+ * commit as their mailbox and appear in the log. That is why their total size is limited. */
 
-/* Of one command: a commit must not become larger than an engine takes. */
+/* The limit for one command, which keeps a commit within the size that engines accept. */
 #define CHANGE_BYTES_MAX KIB(32)
-/* What an entry costs beside its name and value. */
+/* The bytes charged for an entry in addition to its name and value. */
 #define ENTRY_OVERHEAD 64
 
 struct metadata_limits metadata_limits = {
@@ -94,7 +94,8 @@ static struct error *check_sizes(struct op *op, struct metadata_change *change)
 	return NULL;
 }
 
-/* All bytes as they are in the plan, and the entries of one mailbox. */
+/* Returns the size of all metadata in the plan, and in *ret_beside the number of entries of one
+ * mailbox. */
 static void measure(struct op *op, struct commit_plan *plan, struct mailbox_id mailbox,
 	uint64_t *ret_bytes, uint64_t *ret_beside)
 {
@@ -110,7 +111,7 @@ static void measure(struct op *op, struct commit_plan *plan, struct mailbox_id m
 	}
 }
 
-/* With the entries of this change already in the plan. */
+/* Checks the limits after this change's entries have been added to the plan. */
 static struct error *check_room(
 	struct op *op, struct commit_plan *plan, struct metadata_change *change)
 {
@@ -198,7 +199,7 @@ void plan_forget_metadata(struct op *op, struct commit_plan *plan, const struct 
 			plan_remove_annotation(plan, all[i].mailbox, all[i].name);
 }
 
-/* ---- News ---- */
+/* ---- Change notifications ---- */
 
 static struct error *read_modseq(struct op *op, const struct head *head, void *context)
 {

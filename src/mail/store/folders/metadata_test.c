@@ -91,7 +91,7 @@ static void a_renamed_inbox_leaves_its_entries_and_takes_a_copy(void **state)
 		mailbox_rename(&w->op, w->store, w->account, SLICE("INBOX"), NULL, SLICE("Old")));
 	then_value_is(w, mail_world_status(w, "INBOX").id, "in");
 	then_value_is(w, mail_world_status(w, "Old").id, "in");
-	/* Where there is no room for a copy, there is none. */
+	/* If the copy of the metadata does not fit, it is omitted. */
 	metadata_limits.account_bytes = 200;
 	assert_null(
 		mailbox_rename(&w->op, w->store, w->account, SLICE("INBOX"), NULL, SLICE("Older")));
@@ -125,7 +125,8 @@ static void a_change_beyond_the_limits_changes_nothing(void **state)
 	set(w, inbox, "/private/b", "1");
 	assert_int_equal(change(w, inbox, "/private/c", SLICE("1"), &done)->kind, ERR_LIMIT);
 	assert_int_equal(done.fault, METADATA_TOO_MANY);
-	/* What is there can be changed and removed all the same; others have room of their own. */
+	/* At the limit, existing entries can still be changed and removed. The entry limit is per
+	 * mailbox. */
 	set(w, inbox, "/private/b", "22");
 	set(w, none, "/private/c", "1");
 	assert_int_equal(change(w, none, "/private/d", SLICE("1"), &done)->kind, ERR_LIMIT);
@@ -141,7 +142,7 @@ static void a_mailbox_that_is_not_there_has_no_metadata(void **state)
 	struct metadata_change done;
 	struct mailbox_id other = {uuid_v7()};
 	assert_int_equal(change(w, other, "/private/a", SLICE("1"), &done)->kind, ERR_NOT_FOUND);
-	/* Another account's may be noted of. */
+	/* An account may annotate another account's mailbox. */
 	struct metadata_entry entry = {.name = SLICE("/private/a"), .value = SLICE("1")};
 	struct metadata_change elsewhere = {
 		.mailbox = other, .is_elsewhere = true, .entries = &entry, .count = 1};

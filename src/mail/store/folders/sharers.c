@@ -3,8 +3,9 @@
 #include "base/clock.h"
 #include "storage/schema/content.h"
 
-/* Who shares content is noted twice under the content's id, in two tables: either note keeps it
- * (decision 53). */
+/* Blob references record which messages share a blob. Each is stored twice under the blob's id, in
+ * two tables, and either row protects the blob from garbage collection. See
+ * docs/decisions/0051-share-content-within-one-delivery.md. */
 
 static const struct {
 	const struct table *table;

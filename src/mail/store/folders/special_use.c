@@ -16,7 +16,7 @@ const struct special_use_name special_use_names[SPECIAL_USE_COUNT] = {
 	{SPECIAL_TRASH, SLICE_INIT("\\Trash")},
 };
 
-/* No mailbox here shows all messages (RFC 6154 2), so none is called \All by a client. */
+/* No mailbox here shows all messages (RFC 6154 2), so a client cannot assign \All. */
 uint32_t special_use_find(struct slice name)
 {
 	for (size_t i = 0; i < SPECIAL_USE_COUNT; i++)

@@ -1,6 +1,6 @@
 #pragma once
 
-/* Special uses of mailboxes (RFC 6154) by name. Pure. */
+/* The names of special-use attributes (RFC 6154). These functions do no I/O. */
 
 #include "base/buf.h"
 
@@ -16,7 +16,7 @@ enum {
 };
 #define SPECIAL_USES_OF_IMAP (SPECIAL_OUTBOX - 1U)
 
-/* The bit of enum special_use for a name without its backslash; 0 if there is none. */
+/* Returns the enum special_use bit for a name without its backslash, or 0 if it is unknown. */
 uint32_t special_use_find(struct slice name);
 
 struct special_use_name {

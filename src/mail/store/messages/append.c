@@ -1,3 +1,6 @@
+/* Appends messages: stores the content and the summary, and then commits. An idempotency key
+ * suppresses duplicates. Content that is certainly uncommitted is filed for garbage collection. */
+
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
@@ -22,34 +25,35 @@ METRIC_COUNTER(duplicates, "duplicates_absorbed_total", "Duplicate appends suppr
 METRIC_COUNTER(left_behind, "content_left_behind_total",
 	"Uncommitted content objects that could not be marked for garbage collection");
 
-/* One message of those that are appended together. */
+/* One of the messages that are appended together. */
 struct part {
 	const struct append_request *request;
 	const struct message_summary *summary;
 	struct message message;
-	bool is_put; /* something is stored already, whatever becomes of the commit */
+	bool is_put; /* some of it may be stored, even if the commit fails */
 };
 
 struct append {
 	struct mail_store *store;
-	const struct append_request *request; /* the first: where to */
-	struct append_result *result;         /* of the first */
+	const struct append_request *request; /* the first request, which names the target */
+	struct append_result *result;         /* one per part */
 	struct part *parts;
 	size_t part_count;
-	uint64_t begun_ns;             /* by clock_boottime_ns(): no content is older */
+	uint64_t begun_ns;             /* by clock_boottime_ns(), before any content is stored */
 	const struct append_plan *own; /* NULL: all go to one mailbox */
-	struct append_batch *batch;    /* NULL: one message, in place of none */
-	struct once once;              /* as read before the commit */
+	struct append_batch *batch;    /* NULL: not a batch */
+	struct once once;              /* the idempotency row, as read before the commit */
 	bool has_once;
 	struct thread_lookup threads; /* one candidate for each part */
-	struct op_sent sent;          /* how the content's rows went out */
-	uint64_t once_applied; /* what was applied when the row was read: it tells of the log up to
-				  there */
+	struct op_sent sent;          /* how the content's rows were sent, for the trace */
+	/* `applied` when `once` was read; the row covers the log up to here */
+	uint64_t once_applied;
 };
 
 static struct error *read_once(struct op *op, struct append *append);
 
-/* *ret_row: the log row that says so, if it is not the once row. */
+/* Has an append with this idempotency key been committed? *ret_row is the log row that proves it,
+ * or NULL if the proof is the idempotency row. */
 static struct error *look_for_earlier(struct op *op, struct append *append,
 	struct commit_plan *plan, bool *ret_is_done, const struct log_row **ret_row)
 {
@@ -58,17 +62,18 @@ static struct error *look_for_earlier(struct op *op, struct append *append,
 	*ret_is_done = false;
 	if (!key.len)
 		return NULL;
-	/* Between what was applied when the row was read and the log in memory, neither tells: read
-	 * it again. */
+	/* The cached log starts after the point that the idempotency row covers, so a delivery in
+	 * between would be missed. Read the row again. */
 	const struct head *head = plan_head(plan);
 	if (head_log_floor(head) > append->once_applied) {
 		TRY(read_once(op, append));
 		append->once_applied = head->state.applied;
 	}
-	/* Of what is applied the once row tells, and for as long as it is to count. */
+	/* Search only the later log. For applied changes the idempotency row decides, because it
+	 * expires when the key should. */
 	TRY(plan_find_idempotency_key(op, plan, key, append->once_applied, ret_row));
-	/* The log is newer than the row. A released key counts for nothing, and so does the log row
-	 * that it was made by. */
+	/* The log is newer than the row, so it wins. But a released key is ignored, and so is the
+	 * log row that created it. */
 	bool is_released = append->has_once && append->once.released;
 	if (*ret_row && is_released &&
 		uuid_equal((*ret_row)->row.operation_id, append->once.operation_id))
@@ -132,7 +137,7 @@ static struct error *target_of(struct op *op, const struct append_request *reque
 	return NULL;
 }
 
-/* One message takes its UID. */
+/* Plans one message: charges the quota, assigns the UID and adds the log item. */
 static struct error *plan_part(struct op *op, const struct append *append, struct commit_plan *plan,
 	struct mailbox_id mailbox, const struct keyword_names *slots, size_t index,
 	struct buf *entry)
@@ -176,7 +181,7 @@ static struct error *plan_part(struct op *op, const struct append *append, struc
 	return NULL;
 }
 
-/* What the new message stands in place of goes in the same commit. */
+/* Expunges the replaced message in the same commit. */
 static struct error *plan_replaced(
 	struct op *op, const struct append *append, struct commit_plan *plan, struct buf *entry)
 {
@@ -230,7 +235,7 @@ static struct error *plan_parts(
 	struct keyword_names slots;
 	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
 	struct buf entry = log_entry_begin(&op->arena);
-	/* First, so that what goes makes room for what comes. */
+	/* Expunge first, so that the freed quota is available to the new messages. */
 	if (append->batch && append->batch->replaced_uid)
 		TRY(plan_replaced(op, append, plan, &entry));
 	for (size_t i = first; i < first + count; i++)
@@ -283,7 +288,7 @@ static struct error *read_once_with(
 	if (!append->has_once)
 		return NULL;
 	struct error *err = row_decode(op, &idempotency_row, reads[count].row.value, &append->once);
-	/* A damaged one is as good as none: the mail comes, and at the worst twice. */
+	/* A damaged row counts as missing. The mail is delivered, at worst twice. */
 	append->has_once = !err;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
@@ -301,7 +306,8 @@ static struct error *copy_applied(struct op *op, const struct head *head, void *
 	return NULL;
 }
 
-/* An open ledger entry with this key: find out first what became of it. */
+/* Resolves every uncertain commit with this idempotency key first, so that a retry does not deliver
+ * twice. */
 static struct error *settle_earlier(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
@@ -314,7 +320,8 @@ static struct error *settle_earlier(struct op *op, struct append *append)
 	return NULL;
 }
 
-/* What refers to the content, and the summary: nothing of it is visible before the commit. */
+/* Adds the summary and the Message-ID index row to `staged`. They put the message in no mailbox;
+ * only the commit does. */
 static struct error *stage_rows(struct op *op, struct mail_store *store, const struct part *part,
 	struct slice sha256, struct mutations *staged)
 {
@@ -344,10 +351,11 @@ static struct slice digest_of(struct op *op, struct slice bytes)
 	return slice_of(digest, SHA256_SIZE);
 }
 
-/* What the message has for itself, under its own id, and a note that it shares the rest. Others may
- * share only what was put by the same delivery, and no commit is sent an hour after that: reclaim,
- * which waits for two at the least, cannot have removed it. Whoever lets older content be shared
- * has to see to that. */
+/* Stores the message's own part under its own id, and a reference to the shared blob.
+ *
+ * Only messages of the delivery that stored a blob may share it, and no commit is sent more than an
+ * hour after that. Garbage collection waits at least two hours, so it cannot have removed the blob.
+ * Sharing older content would need a new guarantee: see mail/gc/README.md. */
 static struct error *stage_own_part(struct op *op, const struct append *append,
 	const struct part *part, struct mutations *staged)
 {
@@ -372,8 +380,8 @@ static bool is_stored(const struct append_request *request)
 	return request->shared && request->shared->is_stored;
 }
 
-/* `staged` NULL: all of it is to be durable when this returns, as it has to be before others share
- * it. */
+/* If `staged` is NULL, the content is durable on return. Shared content is always stored that way,
+ * because other messages will refer to it. */
 static struct error *put_content(struct op *op, const struct append *append, struct part *part,
 	struct slice sha256, struct mutations *staged)
 {
@@ -396,8 +404,9 @@ static struct error *put_content(struct op *op, const struct append *append, str
 	return err;
 }
 
-/* Of all messages, or of those of which something is stored. */
-#define UNDO_DETAIL_SIZE (3 * sizeof(struct uuid)) /* of each content */
+/* The `detail` for gc_add_candidates(): a message id, a blob id and an account id for each message.
+ * With `only_put`, it lists only messages of which something may be stored. */
+#define UNDO_DETAIL_SIZE (3 * sizeof(struct uuid)) /* per message */
 
 static struct slice undo_detail(struct op *op, const struct append *append, bool only_put)
 {
@@ -413,8 +422,8 @@ static struct slice undo_detail(struct op *op, const struct append *append, bool
 	return buf_as_slice(&detail);
 }
 
-/* Content that no commit took is left to reclaim, which looks once more before it removes anything.
- */
+/* Files content as collection candidates, dated now. The collector checks again that it is
+ * unreferenced before it removes anything. */
 struct error *gc_add_candidates(struct op *op, struct engine *engine, struct slice detail)
 {
 	struct reader reader = reader_of(detail);
@@ -449,7 +458,7 @@ static struct error *write_rows(struct op *op, struct append *append, const stru
 	return err;
 }
 
-/* Content that is put while the rows are on their way. */
+/* A content upload that overlaps the write of the rows. */
 struct put {
 	const struct append *append;
 	struct part *part;
@@ -473,11 +482,12 @@ static struct error *put_beside_rows(struct op *op, struct append *append, struc
 	part->is_put |= !err || !error_nothing_written(err);
 	if (!err)
 		op_run_overlapped(op);
-	op->overlapped = NULL; /* without its rows content is not put */
+	op->overlapped = NULL; /* if the rows failed, do not start the upload */
 	return put.err ? put.err : err;
 }
 
-/* Puts the content, and what refers to it, unless all of it goes with the commit. */
+/* Stores the content and the rows that refer to it. An atomic engine leaves the rows in `staged`,
+ * to be written with the commit. */
 static struct error *store_content(
 	struct op *op, struct append *append, struct part *part, struct mutations *staged)
 {
@@ -499,13 +509,14 @@ static struct error *store_content(
 			part->is_put |= !err || !error_nothing_written(err);
 		}
 	}
-	/* Whatever became of it, no commit was sent that could make it anybody's mail. */
+	/* The content may be stored, but no commit was sent, so the mail is certainly not
+	 * delivered. */
 	if (err && err->kind == ERR_UNCERTAIN)
 		error_reclassify(err, ERR_UNAVAILABLE);
 	return err;
 }
 
-/* `staged`: what goes with the commit, where it can. */
+/* On an atomic engine, `staged` receives the rows to write with the commit. */
 static struct error *store_parts(struct op *op, struct append *append, struct mutations *staged)
 {
 	struct error *err = NULL;
@@ -530,7 +541,8 @@ static void store_meanwhile(struct op *op, void *context)
 	storing->err = store_parts(op, storing->append, storing->staged);
 }
 
-/* Content is stored while it is asked whether the mail came before, which is seldom so. */
+/* Stores the content while the idempotency row is being read. Duplicates are rare, so the work is
+ * rarely wasted. */
 static struct error *read_once_and_store(
 	struct op *op, struct append *append, struct mutations *staged)
 {
@@ -547,7 +559,7 @@ static struct error *read_once_and_store(
 	return err ? err : storing.err;
 }
 
-/* The client waits for this, mostly behind a request that has timed out already. */
+/* A short timeout, because the client is waiting, usually after another request has timed out. */
 #define LEAVE_NS (500 * NS_PER_MS)
 
 static void leave_to_reclaim(struct op *op, struct mail_store *store, struct slice detail)
@@ -558,7 +570,8 @@ static void leave_to_reclaim(struct op *op, struct mail_store *store, struct sli
 	op->deadline_ns = deadline_ns;
 	if (!err)
 		return;
-	/* Tried again in the background; what a crash then forgets is found by the audit. */
+	/* Retry in the background. If the node crashes first, orphan collection finds the
+	 * content. */
 	metric_add(&left_behind, (int64_t)(detail.len / UNDO_DETAIL_SIZE));
 	log_debug(op, "content-left-behind", FIELD_ERROR(op, err));
 	schedule_gc_candidates(store, detail);
@@ -569,9 +582,9 @@ uint64_t content_left_behind_count(void)
 	return (uint64_t)metric_value(&left_behind);
 }
 
-/* The latest delivery with the key. One that is not applied yet is later than the row, and the row
- * that comes of it must not win. What is applied is asked before the row is read, so that nothing
- * falls between. */
+/* Finds the latest delivery with the key. An unapplied one in the log is newer than the idempotency
+ * row, and a release must outrank the row that it will produce. `applied` is read before the row,
+ * so that no delivery falls between the two. */
 static struct error *find_latest(struct op *op, struct append *append)
 {
 	struct commit *commit = append->store->commit;
@@ -588,9 +601,9 @@ static struct error *find_latest(struct op *op, struct append *append)
 	return NULL;
 }
 
-/* What decides is the commit. But whoever sends much to a full mailbox again and again is not to
- * have it written each time. A mail that came before is answered as such, however full it is by
- * now. */
+/* Refuses a large message that exceeds the quota before it is stored, so that a sender that keeps
+ * retrying does not write it each time. The commit makes the binding check. A duplicate of a
+ * delivered message is let through, because it succeeds however full the account is. */
 static struct error *refuse_early(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
@@ -598,7 +611,7 @@ static struct error *refuse_early(struct op *op, struct append *append)
 	bool has_room;
 	for (size_t i = 0; i < append->part_count; i++)
 		size += request[i].content.len;
-	/* What is replaced makes room. */
+	/* A replacement frees quota, so only the commit can check it. */
 	if (size < BLOB_LARGE || append->own || (append->batch && append->batch->replaced_uid))
 		return NULL;
 	TRY(mailbox_has_room(op, append->store, request->account, size, &has_room));
@@ -647,7 +660,8 @@ static struct error *begin_part(struct op *op, const struct mail_store *store,
 	struct part part = {.request = request,
 		.summary = request->summary,
 		.message = {.flags = request->flags & FLAGS_ALL,
-			/* One id for both, unless the content is shared. */
+			/* The message and its blob have the same id, unless the content is
+			 * shared. */
 			.blob_id = request->shared
 					   ? request->shared->blob
 					   : blob_new_id(store->blobs, request->content.len),

@@ -1,3 +1,5 @@
+/* Changes flags and keywords, with one commit for each CHUNK_OF_MESSAGES changed messages. */
+
 #include "mail/store/messages/keywords.h"
 #include "mail/store/internal.h"
 
@@ -11,9 +13,9 @@ struct flagging {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
 	const struct flag_change *change;
-	uint32_t from_uid; /* what is below is done */
+	uint32_t from_uid; /* earlier commits have handled the lower UIDs */
 
-	/* Of the commit being planned. */
+	/* The state of the commit being planned. */
 	struct uid_set changed;
 	struct uid_set modified;
 	uint64_t modseq;
@@ -22,7 +24,7 @@ struct flagging {
 	bool rows_are_behind;
 };
 
-/* What the change does to one message; false: nothing. */
+/* Computes one message's new flags. Returns false if neither its flags nor its keywords change. */
 static bool changes_message(const struct flag_change *change, const struct keyword_set *wanted,
 	const struct snapshot *snapshot, const struct snapshot_message *message,
 	uint16_t *ret_flags)
@@ -35,7 +37,7 @@ static bool changes_message(const struct flag_change *change, const struct keywo
 	       !keyword_set_equal(&keywords, snapshot_keywords(snapshot, message));
 }
 
-/* Sizes are not in the snapshot; only \Deleted needs them. */
+/* Updates `deleted_bytes`. The snapshot has no sizes, so this reads the message rows. */
 static struct error *count_deleted_bytes(struct op *op, struct flagging *f,
 	struct commit_plan *plan, const struct snapshot *snapshot, struct account_mailbox *row,
 	const struct uid_set *set, int direction)
@@ -51,8 +53,8 @@ static struct error *count_deleted_bytes(struct op *op, struct flagging *f,
 }
 
 struct counted {
-	struct uid_set deleted;   /* \Deleted comes */
-	struct uid_set undeleted; /* \Deleted goes */
+	struct uid_set deleted;   /* \Deleted is set */
+	struct uid_set undeleted; /* \Deleted is cleared */
 };
 
 static void count_flags(struct account_mailbox *row, uint16_t before, uint16_t after, uint32_t uid,
@@ -103,14 +105,15 @@ static void walk_wanted(struct flagging *f, const struct snapshot *snapshot,
 	}
 }
 
-/* Messages that have the same flags afterwards. */
+/* Messages that have the same flags and keywords after the change. */
 struct alike {
 	uint16_t flags;
 	struct keyword_set keywords;
 	struct uid_set uids;
 };
 
-/* An item of the log knows of no flags that are kept: each says what its messages come to have. */
+/* A log item cannot express "replace, but keep these flags". So this logs one FLAGS_REPLACE item
+ * for each distinct result. */
 static void log_results(struct op *op, const struct flagging *f, const struct snapshot *snapshot,
 	const struct keyword_set *wanted, const struct uid_set *toggled, struct buf *entry)
 {

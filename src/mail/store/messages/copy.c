@@ -7,24 +7,24 @@
 #include "mail/store/steps.h"
 #include "mail/store/folders/kept.h"
 
-/* COPY and MOVE within an account: one commit for each thousand messages. A MOVE is done chunk by
- * chunk, each atomic. A COPY must be all or nothing: if it takes more than one commit, an intent
- * says what has been copied so far, and is removed by the last one; what is left of it is expunged.
- */
+/* COPY and MOVE within an account, with one commit for each 1,000 messages. Each chunk of a MOVE is
+ * atomic. A COPY must be all or nothing: if it takes several commits, an intent lists the messages
+ * copied so far, and the last commit removes it. If the COPY does not finish, undo_copy() expunges
+ * those messages. */
 
 struct copying {
 	struct mail_store *store;
 	struct mailbox_id from;
 	struct mailbox_id to;
-	struct uid_set wanted; /* what is still to be done */
+	struct uid_set wanted; /* the source UIDs that remain */
 	bool is_move;
 	bool needs_all;
 	struct copy_result *result;
 	size_t result_capacity;
 
-	struct copy_pieces pieces; /* of a COPY */
+	struct copy_pieces pieces; /* for COPY */
 
-	/* Of the commit being planned. */
+	/* The state of the commit being planned. */
 	struct message *messages;
 	size_t count;
 	uint32_t first_uid;
@@ -49,7 +49,7 @@ struct error *refuse_incomplete(struct op *op, const struct snapshot *snapshot,
 			    : NULL;
 }
 
-/* The first messages of `wanted` that are there. */
+/* Reads the next chunk: the first messages of `wanted` that exist. */
 static struct error *choose(struct op *op, struct copying *c, struct commit_plan *plan)
 {
 	struct snapshot *snapshot;
@@ -286,7 +286,8 @@ static struct error *copy_whole(struct op *op, struct copying *c, struct account
 	struct error *err = copy_chunks(op, c, account);
 	count_running_copy(c->store, account, -1);
 	if (err) {
-		/* If anything was copied, or may turn out to be, its intent says so. */
+		/* If anything was or may have been copied, an intent lists it, and background work
+		 * undoes it. */
 		schedule_intents(c->store, account);
 		*c->result = (struct copy_result){.is_refused = c->result->is_refused};
 	}
@@ -349,7 +350,7 @@ struct error *mailbox_move(struct op *op, struct mail_store *store, struct accou
 
 /* ---- Undoing a COPY ---- */
 
-/* A COPY begun by another node so long ago is not under way any more. */
+/* On a shared engine, a COPY that another process began this long ago counts as abandoned. */
 #define ABANDONED_US (2 * 3600 * US_PER_S)
 
 struct undoing {
@@ -369,10 +370,12 @@ static struct error *plan_undone(struct op *op, struct commit_plan *plan, void *
 
 struct taking {
 	struct uuid intent;
-	struct uid_set copied; /* by the time that it was taken */
+	struct uid_set copied; /* as of the takeover */
 };
 
-/* Gives it another name: whoever is still copying finds his own gone, before anything of it is. */
+/* Takes over the intent by giving it a new id. If the COPY is still running, its next commit finds
+ * its intent gone and fails. This must precede the expunge, or the COPY could report success for
+ * messages that are being removed. */
 static struct error *plan_taken(struct op *op, struct commit_plan *plan, void *context)
 {
 	static const struct uuid nobody;

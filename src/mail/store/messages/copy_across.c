@@ -3,16 +3,18 @@
 #include "mail/store/internal.h"
 #include "mail/store/messages/keywords.h"
 
-/* COPY and MOVE by appending: what is read of the one account is stored anew in the other. */
+/* COPY and MOVE between accounts: reads each message from the source and appends it to the
+ * target. */
 
-/* Of one commit: the messages are in memory until it is done. */
+/* A commit takes no further message once it has this many bytes, because all of them stay in memory
+ * until it ends. */
 #define PIECE_BYTES MIB(16)
 
 struct across {
 	struct mail_store *store;
 	const struct copy_across *copy;
 	const struct snapshot *source;
-	uint32_t *uids; /* what is to be copied */
+	uint32_t *uids; /* the source UIDs */
 	size_t count;
 	size_t done;
 	struct copy_pieces pieces;
@@ -20,7 +22,7 @@ struct across {
 	struct copy_result *result;
 };
 
-/* One commit: in an operation of its own, so that its messages leave memory with it. */
+/* One commit. It has its own operation, so that its messages are freed when it ends. */
 struct piece {
 	struct op op;
 	struct append_request *requests;
@@ -54,7 +56,7 @@ static struct error *take_message(
 	return NULL;
 }
 
-/* Messages that are gone meanwhile are passed over, unless all are needed. */
+/* Reads the next messages. Those expunged meanwhile are skipped, unless `needs_all` is set. */
 static struct error *fill(struct piece *piece, struct across *a)
 {
 	struct op *op = &piece->op;
@@ -151,7 +153,8 @@ static struct error *run_pieces(struct op *op, struct across *a)
 	return err;
 }
 
-/* The last messages were gone, so that no commit of theirs has closed the intent. */
+/* Removes the intent when the last messages had been expunged, so that no final append removed
+ * it. */
 static struct error *plan_closed(struct op *op, struct commit_plan *plan, void *context)
 {
 	const struct across *a = context;
@@ -171,7 +174,8 @@ static struct error *copy_all(struct op *op, struct across *a)
 		err = commit_run(op, a->store->commit, to, &close);
 	count_running_copy(a->store, to, -1);
 	if (err) {
-		/* If anything was copied, or may turn out to be, its intent says so. */
+		/* If anything was or may have been copied, an intent lists it, and background work
+		 * undoes it. */
 		schedule_intents(a->store, to);
 		*a->result = (struct copy_result){.is_refused = a->result->is_refused};
 	}

@@ -1,3 +1,5 @@
+/* Expunges messages, with one commit for each CHUNK_OF_MESSAGES. */
+
 #include "mail/store/internal.h"
 
 #include "storage/engine/reserve.h"
@@ -11,11 +13,12 @@ struct expunging {
 	struct mailbox_id mailbox;
 	const struct uid_set *uids; /* NULL: all */
 	bool only_deleted;
-	bool of_removed_mailbox; /* whose counts are settled already */
-	bool without_lost_rows;  /* of it: messages whose rows are lost go too */
-	struct uuid intent;      /* not nil: only as long as it stands */
-	uint32_t done_uid;       /* earlier commits have examined the messages up to this one */
-	struct uid_set gone;     /* by this commit */
+	bool of_removed_mailbox; /* the mailbox is deleted, and its counters are already zero */
+	/* In a deleted mailbox, also expunge messages whose rows are lost. */
+	bool without_lost_rows;
+	struct uuid intent;  /* if not nil, stop when this intent is gone */
+	uint32_t done_uid;   /* earlier commits have examined the messages up to this one */
+	struct uid_set gone; /* the UIDs that this commit expunges */
 	uint64_t modseq;
 	bool is_complete; /* nothing is left to do */
 	bool rows_are_behind;
@@ -27,7 +30,7 @@ static bool is_wanted(const struct expunging *e, const struct snapshot_message *
 	       (!e->uids || uid_set_contains(e->uids, message->uid));
 }
 
-/* The next so many messages to go. */
+/* Selects the next chunk of messages to expunge. */
 static void choose(struct op *op, struct expunging *e, const struct snapshot *snapshot)
 {
 	uid_set_init(&e->gone, &op->arena);
@@ -78,8 +81,8 @@ static struct error *log_deletion(struct op *op, struct mail_store *store, struc
 	return NULL;
 }
 
-/* What a removed mailbox has; it is counted nowhere any more. Of a message whose row is lost
- * nothing but the UID is known. */
+/* Expunges from a deleted mailbox, whose messages are no longer in any counter. For a message whose
+ * row is lost, only the UID is logged. */
 static struct error *delete_removed(struct op *op, struct expunging *e, struct commit_plan *plan,
 	const struct snapshot *snapshot, struct buf *entry)
 {
@@ -156,7 +159,7 @@ static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void 
 		return op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 	if (!e->of_removed_mailbox)
 		TRY(plan_check_writable(op, plan));
-	/* What the intent was to undo has been finished after all. */
+	/* The intent is gone, so there is nothing left to undo. */
 	if (!uuid_is_nil(e->intent) && !plan_has_intent(plan, e->intent))
 		return NULL;
 	TRY(plan_snapshot(op, e->store, plan, e->mailbox, &snapshot));
@@ -203,7 +206,8 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =
 			commit_with_repair(op, e->store, account, &change, &e->rows_are_behind);
-		/* What healing did not bring back must not keep the rest of it for ever. */
+		/* Rows that cannot be repaired must not block the clean-up of a deleted mailbox for
+		 * ever. */
 		if (err && err->kind == ERR_CORRUPT && e->rows_are_behind &&
 			e->of_removed_mailbox && !e->without_lost_rows) {
 			e->without_lost_rows = true;

@@ -1,17 +1,17 @@
 #include "mail/store/internal.h"
 #include "storage/commit/log_rows.h"
 
-/* Messages that are gone, as the log tells of them. Their content is kept for the grace period. */
+/* Reads expunged messages from the log. Their content is kept for the grace period. */
 
 struct gone {
 	struct mail_store *store;
 	struct mailbox_id mailbox;
 	const struct uid_set *uids;
-	struct message *messages; /* as many as there are UIDs */
+	struct message *messages; /* has room for every UID in `uids` */
 	size_t count;
 };
 
-/* A message that was moved came elsewhere in the same commit, with all that its row had. */
+/* A moved message was appended elsewhere in the same commit, and that log item holds its row. */
 static struct error *find_moved(struct op *op, struct slice entry, struct message *message)
 {
 	struct log_reader log = log_entry_read(op, entry);
@@ -61,7 +61,7 @@ static struct error *read_row(struct op *op, struct log_visit *visit, const stru
 	while (log_reader_next(&log, &item))
 		if (item.kind == LOG_EXPUNGE && ID_EQUAL(item.mailbox, gone->mailbox))
 			TRY(take_gone(op, gone, row, &item));
-	/* A UID goes once: there is room for each. */
+	/* A UID is expunged only once, so the search ends when all are found. */
 	visit->is_done = gone->count == uid_set_size(gone->uids);
 	return log.err;
 }

@@ -2,7 +2,7 @@
 #include "storage/engine/sites.h"
 #include "mail/model/projections.h"
 
-/* ---- What is not applied yet ---- */
+/* ---- Unapplied changes ---- */
 
 struct error *pending_changes_find(struct op *op, struct mail_store *store,
 	struct account_id account, const struct account_static *state, struct owed *owed)
@@ -29,7 +29,7 @@ struct error *pending_changes_find(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* The changes of one message's rows, in order. */
+/* Returns the pending changes to one message's rows, oldest first. */
 static struct row_changes owed_by(struct op *op, const struct owed *owed, struct message_id id)
 {
 	struct row_changes changes;
@@ -49,7 +49,7 @@ static struct row_changes owed_by(struct op *op, const struct owed *owed, struct
 
 /* ---- One message ---- */
 
-/* A damaged row tells nothing, and hides nothing else. */
+/* A damaged row counts as missing, and does not prevent the other rows from being read. */
 static struct error *take_if_whole(struct error *err, bool *ret_has)
 {
 	*ret_has = !err;

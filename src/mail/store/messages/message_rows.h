@@ -1,37 +1,37 @@
 #pragma once
 
-/* Inside mailbox/ only: the rows of single messages as they are now, with what the log means for
- * them laid over. */
+/* Reads a message's rows in message_table, overlaid with the unapplied log. Only folders under
+ * mail/ include this. */
 
 #include "base/buf.h"
 #include "mail/store/internal.h"
 
-/* The changes that the log's tail means for single messages, chained by message. */
+/* The projection changes that the unapplied log implies, chained by message. */
 struct owed {
 	struct account_id account;
 	struct row_changes changes;
-	uint64_t modseq;      /* they, and what is applied, reach up to here */
-	size_t *next;         /* the change of the same message before this one, + 1 */
-	struct hash_map last; /* message_id -> its last change, + 1 */
+	uint64_t modseq;      /* the applied rows plus these changes cover the log up to here */
+	size_t *next;         /* per change: 1 + the index of the same message's previous change */
+	struct hash_map last; /* message_id -> 1 + the index of its last change */
 };
 
 struct message_rows {
-	uint64_t modseq; /* of the account, which they tell of */
+	uint64_t modseq; /* the account's MODSEQ that these rows reflect */
 	bool has_summary;
 	struct message_summary_columns summary;
-	struct buf places; /* the mailbox's id and the UID of each */
+	struct buf places; /* a mailbox id and a UID for each location */
 	bool has_gone;
 	uint64_t gone_version;
 	struct message_deletion gone;
 };
 
-/* `owed->last` is the caller's to init and free. `state` is read before any row is, so that nothing
- * falls between. */
+/* The caller initialises and frees `owed->last`. It must read `state` before any message row, so
+ * that every change is either in the rows or in the overlay. */
 MUST_CHECK struct error *pending_changes_find(struct op *op, struct mail_store *store,
 	struct account_id account, const struct account_static *state, struct owed *owed);
 MUST_CHECK struct error *message_rows_read(struct op *op, struct mail_store *store,
 	const struct owed *owed, struct message_id id, struct message_rows *ret_rows);
 
-/* Both for one message. */
+/* Calls both functions above for one message. */
 MUST_CHECK struct error *message_rows_now(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct message_rows *ret_rows);

@@ -6,9 +6,9 @@
 #include "format/header.h"
 #include "mail/model/uid_gaps.h"
 
-/* Runs of UIDs closer than this are read by one scan. */
+/* UID ranges that are closer than this are read with one scan. */
 #define SCAN_GAP 32
-/* A whole mailbox is read so many UIDs at a time. */
+/* walk_messages() reads this many UIDs at a time. */
 #define PAGE 4096
 
 struct reading {
@@ -41,8 +41,8 @@ static struct error *take_row(struct reading *r, const struct engine_row *row)
 			r->op, ERR_CORRUPT, "a message row has a key of %zu bytes", row->key.len);
 	if (!uid_set_contains(r->uids, uid))
 		return NULL;
-	/* A damaged row is as good as a missing one: whoever knows that there is such a message has
-	 * it put right. */
+	/* A damaged row counts as missing. A caller that finds the message in the snapshot starts a
+	 * read repair. */
 	struct message message;
 	struct error *err = message_row_decode(r->op, uid, row->value, &message);
 	if (err && err->kind == ERR_CORRUPT)
@@ -52,8 +52,8 @@ static struct error *take_row(struct reading *r, const struct engine_row *row)
 	return NULL;
 }
 
-/* What is only shown may come from a level that does not see all: a row that it lacks, or that is
- * older than the snapshot, is found out and looked up in the log. */
+/* An operation that allows stale reads may fall back to a relaxed read. The log overlay and the
+ * comparison with the snapshot then catch missing and stale rows. */
 static struct error *read_run(struct reading *r, uint32_t first, uint32_t last)
 {
 	struct arena *arena = &r->op->arena;
@@ -86,7 +86,7 @@ static struct error *read_run(struct reading *r, uint32_t first, uint32_t last)
 	return NULL;
 }
 
-/* Walks the wanted UIDs as runs within one bucket each. */
+/* Reads the wanted UIDs in runs, each within one bucket. */
 static struct error *read_stored(struct reading *r)
 {
 	const struct uid_set *uids = r->uids;
@@ -232,7 +232,7 @@ static struct error *plan_bounds(struct op *op, struct commit_plan *plan, struct
 	return NULL;
 }
 
-/* "1:*" asks for no buckets above UIDNEXT. */
+/* Drops UIDs from UIDNEXT up and in known gaps, so that "1:*" reads no buckets for them. */
 static struct uid_set clamp(struct op *op, const struct uid_set *uids, const struct bounds *bounds)
 {
 	uint32_t uidnext = bounds->uidnext;
@@ -251,7 +251,8 @@ struct error *read_messages(struct op *op, struct mail_store *store, struct acco
 	struct log_row *rows;
 	size_t count;
 	bool complete;
-	/* What is applied is read before the rows are, so that nothing falls between. */
+	/* Read `applied` before the rows, so that every change is either in the rows or in the
+	 * overlay. */
 	TRY(plan ? plan_bounds(op, plan, &bounds)
 		 : commit_read(op, store->commit, account, read_bounds, &bounds));
 	struct uid_set clamped = clamp(op, uids, &bounds);
@@ -294,10 +295,10 @@ struct error *walk_messages(struct op *op, struct mail_store *store, struct acco
 
 struct behind {
 	struct uid_set uids;
-	uint64_t missing; /* of them; the others are older */
+	uint64_t missing; /* how many have no row; the others have a stale one */
 };
 
-/* The messages of the snapshot among `uids` whose rows are missing or older: damage. */
+/* Finds the snapshot's messages in `uids` whose rows are missing or older than the snapshot. */
 static struct behind find_behind(struct op *op, const struct snapshot *snapshot,
 	const struct uid_set *uids, const struct message *messages, size_t count)
 {
@@ -336,7 +337,8 @@ struct error *read_known(struct op *op, struct mail_store *store, struct commit_
 		(unsigned long long)uid_set_size(uids));
 }
 
-/* What was expunged in between lacks nothing. */
+/* Drops from `behind` the messages that were expunged after the snapshot. Their rows are rightly
+ * gone. */
 static struct error *pass_over_expunged(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, struct behind *behind)
 {
@@ -360,7 +362,8 @@ static struct error *pass_over_expunged(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
-/* Reads once; the snapshot is older than the rows, so what it knows must be there. */
+/* Reads the rows once. The snapshot is taken first, so each of its messages must have a row that is
+ * at least as new, unless it has been expunged since. */
 static struct error *read_and_compare(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
 	struct message **ret_messages, size_t *ret_count, struct behind *ret_behind)
@@ -401,11 +404,11 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 			op, store, account, mailbox, uids, ret_messages, ret_count, &behind));
 	if (uid_set_is_empty(&behind.uids))
 		return NULL;
-	/* Read repair: the log may still tell what they were. */
+	/* Read repair: the log may still hold what the rows should say. */
 	struct error *err =
 		read_repair_messages(op, store, account, mailbox, &behind.uids, &is_healed);
-	/* With too few replicas to tell, a row is old for want of the newer ones: all but its
-	 * flags, which the snapshot has, is right. */
+	/* Too few replicas respond for a repair, which also explains a stale row. Only its flags
+	 * can be out of date, and the snapshot has those. */
 	if (err && op->allows_stale_read && !behind.missing &&
 		(err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT))
 		return NULL;
@@ -415,7 +418,8 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 			 : NULL;
 }
 
-/* The latter half of an id is random, so that hardly two places have one; who reads makes sure. */
+/* The cache key of a location. The second half of a mailbox id is random, so collisions are rare;
+ * recall() checks for them. */
 static struct uuid id_of_place(struct mailbox_id mailbox, uint32_t uid)
 {
 	struct uuid id = mailbox.uuid;

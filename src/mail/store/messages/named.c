@@ -34,7 +34,7 @@ struct error *messages_named(struct op *op, struct mail_store *store, uint64_t n
 	struct message_id highest;
 	struct engine_rows rows;
 	struct slice from = SLICE_NONE, to = SLICE_NONE;
-	memset(&highest, 0xff, sizeof(highest)); /* no UUID is that */
+	memset(&highest, 0xff, sizeof(highest)); /* above every UUID */
 	if (account) {
 		from = key_message_name(&op->arena, *account, (struct message_id){0});
 		to = key_message_name(&op->arena, *account, highest);

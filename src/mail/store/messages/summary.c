@@ -31,18 +31,20 @@ static struct error *read_summary_row(struct op *op, struct mail_store *store,
 		return NULL;
 	struct error *err = row_decode(op, &message_summary_row, row.value, ret_columns);
 	*ret_row = row.value;
-	/* What it said is in the content too, except how the message came. */
+	/* A damaged summary counts as missing. All of it but the SMTP envelope can be rebuilt from
+	 * the content. */
 	*ret_found = !err;
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
 
-/* A summary always has an ENVELOPE and a BODYSTRUCTURE: one without is of no use. */
+/* A valid summary always has an ENVELOPE and a BODYSTRUCTURE. */
 static bool is_of_use(bool found, const struct message_summary_columns *columns)
 {
 	return found && columns->envelope.len && columns->bodystructure.len;
 }
 
-/* For what a client is shown: a summary says the same as long as it is there. */
+/* Reads a summary for display. What it says about a message does not change, so the cache or a
+ * relaxed read will do. */
 static struct error *read_summary(struct op *op, struct mail_store *store,
 	const struct message *message, bool *ret_found, struct message_summary_columns *ret_columns)
 {
@@ -84,7 +86,7 @@ struct error *message_measure(
 	}
 	struct error *err = message_content(op, store, inout_message, 0, SIZE_MAX, &content);
 	if (err && err->kind == ERR_NOT_FOUND)
-		return NULL; /* purged: who reads it is told */
+		return NULL; /* purged; reading the content reports that */
 	TRY(err);
 	inout_message->size = content.len;
 	inout_message->header_length = (uint32_t)header_length(content);
@@ -109,7 +111,7 @@ struct error *message_summary_get(struct op *op, struct mail_store *store,
 	struct message_summary_columns columns;
 	TRY(read_summary(op, store, message, &found, &columns));
 	if (!is_of_use(found, &columns)) {
-		/* Rebuilt from what is certain: the content. */
+		/* Rebuild the summary from the content. */
 		struct slice content;
 		TRY(message_content(op, store, message, 0, UINT64_MAX, &content));
 		TRY(mime_summarise(op, content, ret_summary));
@@ -366,7 +368,8 @@ struct error *write_summary(struct op *op, struct mail_store *store, struct acco
 	mutations_put(&out, &message_table, key_id(&op->arena, message->id.uuid),
 		key_kind_row(&op->arena, MESSAGE_SUMMARY),
 		row_encode_in(&op->arena, &message_summary_row, &columns), clock_realtime_us());
-	/* One that the message came with says more, and is newer than its id. */
+	/* Use the message id's time as the version, so that the original index row wins if it
+	 * exists: it is newer, and it also names the operation. */
 	put_message_name(&out, account, message->id, columns.name_hash, (struct uuid){0},
 		uuid_made_at_us(message->id.uuid));
 	TRY(engine_write(store->engine, op, out.items, out.count, DURABLE));
@@ -394,12 +397,13 @@ static struct error *write_if_missing(struct op *op, struct mail_store *store,
 void summary_write_back(struct op *op, struct mail_store *store, struct account_id account,
 	const struct message *message, const struct message_summary *summary, struct slice content)
 {
-	/* Reclaim has removed it, or will. */
+	/* Garbage collection has removed the summary or will, and nothing would remove a new
+	 * one. */
 	if (message->is_expunged)
 		return;
 	if (store->engine->has_remote_datacenters && sites_are_cut(store->engine->sites))
 		return;
-	/* Whoever only shows may have missed one that is there. */
+	/* A relaxed read may have missed an existing summary, which must not be overwritten. */
 	OP_MODE(op, allows_stale_read, false);
 	struct error *err = write_if_missing(op, store, account, message, summary, content);
 	if (err)
