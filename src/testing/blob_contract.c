@@ -85,7 +85,7 @@ static void what_was_removed_is_gone(void **state)
 	assert_null(blob_read(w->blobs, &w->op, kept, 0, UINT64_MAX, &bytes));
 }
 
-/* A store that compares while it takes the content may refuse it. */
+/* A store that verifies the checksum on upload may refuse the content instead. */
 static void content_with_a_wrong_checksum_is_never_read(void **state)
 {
 	struct world *w = *state;

@@ -4,6 +4,6 @@
 
 #include "storage/blob/blob.h"
 
-/* `open` gives a new, empty store each time, which is closed by its own operation. Returns the
- * number of failed tests. */
+/* `open` returns a new, empty store for each test, which the suite closes. Returns the number of
+ * failed tests. */
 int blob_contract_run(const char *name, struct blob_store *(*open)(struct op *op));

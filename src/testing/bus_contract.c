@@ -20,13 +20,13 @@ struct heard {
 	struct bus_work work;
 };
 
-/* One node and what it was told. */
+/* One node, and the notifications that it has received. */
 struct node {
 	struct bus *bus;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the members below */
 	struct heard changed[HEARD_MAX], taken[HEARD_MAX];
 	size_t changed_count, taken_count, missed_count;
-	bool does_at_once; /* work is done as soon as it is taken */
+	bool does_at_once; /* acknowledge work as soon as it arrives */
 };
 
 struct world {
@@ -57,7 +57,7 @@ static int tear_down(void **state)
 	return 0;
 }
 
-/* ---- What the bus calls ---- */
+/* ---- Callbacks ---- */
 
 static void on_changed(void *context, const struct bus_notification *hint)
 {
@@ -85,7 +85,7 @@ static void on_take(void *context, const struct bus_notification *hint, struct b
 		bus_done(node->bus, work);
 }
 
-/* ---- What a test does ---- */
+/* ---- Helpers ---- */
 
 static void open_node(struct world *w, size_t i)
 {
@@ -120,7 +120,7 @@ static void close_node(struct world *w, size_t i)
 	w->nodes[i].bus = NULL;
 }
 
-/* Each in a slot of its own, as far as there are some. */
+/* Consecutive numbers map to different slots, until the slots run out. */
 static struct account_id account_of(unsigned number)
 {
 	struct account_id account = {.uuid.bytes = {7, (uint8_t)(number >> 8)}};

@@ -11,7 +11,7 @@ struct fault_bus {
 	struct bus bus;
 	struct bus *inner;
 	struct bus_faults faults;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the members below */
 	uint64_t random;
 	struct bus_notification held[HELD_MAX];
 	size_t held_count;
@@ -49,7 +49,7 @@ static void fault_publish(struct bus *bus, const struct bus_notification *hint)
 	bus_publish(fault->inner, hint);
 	if (falls(fault, fault->faults.doubled))
 		bus_publish(fault->inner, hint);
-	/* The youngest first. */
+	/* Release the most recently held notification first. */
 	if (fault->held_count && falls(fault, 500))
 		bus_publish(fault->inner, &fault->held[--fault->held_count]);
 }

@@ -1,16 +1,16 @@
 #pragma once
 
-/* Wraps any bus and mistreats what is published as a bus may: loses it, doubles it, holds it back
- * until others have gone before it; by a seed, so that it can be repeated. Test code only. */
+/* Wraps a bus, and drops, duplicates or reorders published notifications. A seed makes the faults
+ * repeatable. Test code only. */
 
 #include "storage/bus/bus.h"
 
-/* Parts per thousand of the hints. */
+/* Rates per thousand notifications. */
 struct bus_faults {
 	unsigned lost;
 	unsigned doubled;
 	unsigned held_back;
 };
 
-/* Takes the inner bus: closing this one closes it. */
+/* Takes ownership of `inner`, and closes it when it is closed. */
 struct bus *bus_fault_new(struct bus *inner, uint64_t seed, const struct bus_faults *faults);

@@ -61,9 +61,9 @@ struct request {
 	struct slice body;
 };
 
-/* ---- answers ---- */
+/* ---- Responses ---- */
 
-/* As it travels on this connection. */
+/* Wraps the frame in segments if the connection uses them. */
 static struct buf pack(const struct fake_connection *connection, struct buf *frame)
 {
 	if (!connection->segmented)
@@ -123,7 +123,7 @@ static void put_rows_head(struct buf *body, const struct table *table, uint32_t 
 	buf_u32(body, rows);
 }
 
-/* A member as system.local and system.peers_v2 both can say it. */
+/* Writes a member's row, in a form that suits both system.local and system.peers_v2. */
 static void put_member(struct buf *body, const struct fake_server *server, size_t host)
 {
 	const char *datacenter = server->options.datacenter ? server->options.datacenter : "here";
@@ -208,13 +208,13 @@ static void answer_prepare(const struct request *request)
 	cql_put_short_bytes(&body, text);
 	if (request->connection->version >= 5)
 		cql_put_short_bytes(&body, SLICE("shape"));
-	buf_append(&body, SLICE("\0\0\0\4\0\0\0\0\0\0\0\0")); /* no marks told */
+	buf_append(&body, SLICE("\0\0\0\4\0\0\0\0\0\0\0\0")); /* no bind markers */
 	buf_append(&body, SLICE("\0\0\0\4\0\0\0\0"));         /* nor columns */
 	answer(request, CQL_OP_RESULT, buf_as_slice(&body));
 	buf_done(&body);
 }
 
-/* EXECUTE: its first value; QUERY: its text. */
+/* Echoes the first value of an EXECUTE, or the text of a QUERY. */
 static struct buf make_echo(const struct request *request)
 {
 	struct reader in = reader_of(request->body);
@@ -360,7 +360,7 @@ static void take_request(struct fake_server *server, const struct request *reque
 	act(request, &step);
 }
 
-/* ---- starting, and the questions every client asks ---- */
+/* ---- Startup, and the queries that every client sends ---- */
 
 static void take_startup(struct fake_server *server, const struct request *request)
 {
@@ -469,7 +469,7 @@ static void take_frame(struct fake_server *server, const struct request *request
 
 /* ---- bytes ---- */
 
-/* How long the whole frame at the front is; 0: not whole. */
+/* Parses the first frame and returns its length, or 0 if it is incomplete. */
 static size_t whole_frame(struct slice bytes, struct request *request)
 {
 	struct reader in = reader_of(bytes);
@@ -648,7 +648,7 @@ static void put_event(struct fake_connection *connection, struct slice body)
 	answer(&nobody, CQL_OP_EVENT, body);
 }
 
-/* What the test asked for since the last round; false: the end. */
+/* Applies the test's requests since the last round. Returns false when the server must stop. */
 static bool follow_orders(struct fake_server *server)
 {
 	AUTO_LOCK(&server->lock);
@@ -712,7 +712,7 @@ static void *server_run(void *argument)
 	return NULL;
 }
 
-/* ---- orders ---- */
+/* ---- Control by the test ---- */
 
 static void wake(struct fake_server *server)
 {

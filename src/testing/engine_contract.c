@@ -37,7 +37,7 @@ static struct slice text_of(struct world *w, const char *text)
 	return arena_dup(&w->op.arena, slice_from_cstr(text));
 }
 
-/* Plain rows: `once` takes any value here, the contract knows no columns of plain rows. */
+/* Writes a row of a plain table. Engines do not interpret such rows, so any value will do. */
 static void put(
 	struct world *w, const char *partition, uint32_t key, const char *value, uint64_t version)
 {
@@ -394,7 +394,7 @@ struct contender {
 	pthread_t thread;
 };
 
-/* The increment from `seen`, with a log row that says whose it is. */
+/* Increments from `seen`, and adds a log row that identifies the contender. */
 static struct error *try_increment(
 	struct contender *contender, struct op *op, uint64_t seen, struct slice *ret_current)
 {
@@ -415,7 +415,7 @@ static struct error *try_increment(
 	return engine_cas(contender->w->engine, op, &request, ret_current);
 }
 
-/* After ERR_UNCERTAIN: true when the increment from *inout_seen is ours. */
+/* Resolves an ERR_UNCERTAIN. Returns true if the increment from *inout_seen was ours. */
 static bool find_out(struct contender *contender, struct op *op, uint64_t *inout_seen)
 {
 	struct engine_rows rows;
@@ -447,7 +447,7 @@ static void *increment(void *argument)
 			done++;
 			seen++;
 		} else if (err->kind == ERR_UNCERTAIN) {
-			/* Those who contend may time out; what they did is in the rows. */
+			/* A contended CAS may time out. The rows show whether it was applied. */
 			done += find_out(contender, &op, &seen);
 		} else if (err->kind == ERR_CONFLICT) {
 			assert_null(row_decode(&op, &account_static_row, current, &row));

@@ -4,7 +4,7 @@
 
 #include "storage/engine/engine.h"
 
-/* `open` gives a new, empty engine each time; `reopen` closes and opens the same data again, or is
- * NULL for an engine that keeps nothing. Returns the number of failed tests. */
+/* `open` returns a new, empty engine for each test. `reopen` closes an engine and opens its data
+ * again; it is NULL for an engine without persistence. Returns the number of failed tests. */
 int engine_contract_run(const char *name, struct engine *(*open)(void),
 	struct engine *(*reopen)(struct engine *engine));

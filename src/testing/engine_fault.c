@@ -6,7 +6,7 @@
 #include "base/random.h"
 #include "base/sync.h"
 
-/* A write on its way: its own copy of everything. */
+/* A delayed write, with its own copy of all arguments. */
 struct late {
 	struct op op; /* holds the copies */
 	bool is_cas;
@@ -22,7 +22,7 @@ struct fault_engine {
 	struct mutex lock;
 	uint64_t random;
 	struct fault_rates rates;
-	unsigned classes; /* of the n-th call */
+	unsigned classes; /* the call classes that `countdown` counts */
 	unsigned countdown;
 	enum fault planned;
 	bool is_down;
@@ -126,13 +126,13 @@ static struct late *take_late(struct fault_engine *fault)
 	return late;
 }
 
-/* What comes here has its seal already (engine.c), so the inner engine's calls are used as they
- * are.
- */
+/* engine.c has already added the checksums, so this calls the inner engine's operations
+ * directly. */
 static void end_late(struct fault_engine *fault, struct late *late, bool apply)
 {
 	struct slice current;
-	/* Its condition may not hold any more: that is one of the things that happen to it. */
+	/* A delayed CAS may fail its condition. That is a valid outcome, so the error is
+	 * ignored. */
 	struct error *err = NULL;
 	if (apply && late->is_cas)
 		err = fault->inner->ops->cas(fault->inner, &late->op, &late->cas, &current);
@@ -158,7 +158,7 @@ void fault_apply_late(struct engine *engine)
 		end_late(self(engine), late, true);
 }
 
-/* Now and then one of the late writes surfaces. */
+/* Applies one of the delayed writes, with a probability of one in four. */
 static void maybe_surface(struct fault_engine *fault)
 {
 	mutex_lock(&fault->lock);
@@ -258,7 +258,7 @@ static struct error *fault_cas(
 		return refused(op);
 	case FAULT_UNCERTAIN_APPLIED:
 		err = fault->inner->ops->cas(fault->inner, op, cas, ret_current);
-		(void)err; /* applied or refused: nobody is told */
+		(void)err; /* the caller must not learn the outcome */
 		break;
 	case FAULT_UNCERTAIN_NOT_APPLIED:
 		break;

@@ -99,7 +99,7 @@ static void a_late_cas_whose_condition_has_gone_changes_nothing(void **state)
 	fault_on_call(w->engine, FAULT_CAS, 1, FAULT_UNCERTAIN_LATER);
 	expect_kind(set_modseq(w, 1, 2), ERR_UNCERTAIN);
 	if (set_modseq(w, 1, 5))
-		assert_int_equal(stored_modseq(w), 2); /* it surfaced first */
+		assert_int_equal(stored_modseq(w), 2); /* the late CAS was applied first */
 	uint64_t before = stored_modseq(w);
 	fault_apply_late(w->engine);
 	assert_int_equal(stored_modseq(w), before);

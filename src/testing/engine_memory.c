@@ -7,8 +7,8 @@
 #include "base/world.h"
 #include "storage/engine/stored_key.h"
 
-/* Rows in one array sorted by (table, partition, key): what is stored here is small, and a scan is
- * one moment because the lock is held. */
+/* Rows are kept in one array, sorted by table, partition and key, which suffices for test data. A
+ * scan is atomic because it holds the engine's lock. */
 struct stored {
 	struct slice full_key;
 	struct slice value;
@@ -17,7 +17,7 @@ struct stored {
 	bool is_deleted;     /* plain tables keep the tombstone */
 };
 
-/* What a row was before a write that is not durable yet. */
+/* A row's state before a write that is not durable yet. */
 struct undo {
 	struct slice full_key;
 	struct slice value;

@@ -1,12 +1,11 @@
 #pragma once
 
-/* The engine of tests and of the simulation: rows in memory, one lock. */
+/* An in-memory engine with a single lock, for tests and the simulation. */
 
 #include "storage/engine/engine.h"
 
-/* `is_atomic` false makes it as weak as a distributed engine: a CAS changes its own partition only.
- */
+/* If `is_atomic` is false, a CAS changes only its own partition, as on a distributed engine. */
 struct engine *memory_engine_new(bool is_atomic);
 
-/* What a power cut does: RELAXED writes since the last durable one are gone. */
+/* Simulates a power cut: discards the RELAXED writes since the last durable one. */
 void memory_engine_crash(struct engine *engine);

@@ -1,3 +1,5 @@
+/* The cluster model's coordinator: consistency levels, message faults, reads and writes. */
+
 #include "testing/engine_model_private.h"
 
 #include <stdlib.h>
@@ -7,7 +9,7 @@
 #include "base/world.h"
 
 #define STOP_AFTER_MAX 24
-#define HINTED 500 /* of the writes that a replica missed */
+#define HINTED 500 /* per thousand writes that a replica missed */
 
 /* ---- The cluster ---- */
 
@@ -164,7 +166,7 @@ static void keep(struct model *model, const struct model_late *late)
 static void keep_message(
 	struct model *model, unsigned from_centre, const struct model_message *message)
 {
-	/* An answer that comes late interests nobody. */
+	/* These messages are sent only for their reply, which is useless if it is late. */
 	if (message->kind == MESSAGE_PREPARE || message->kind == MESSAGE_READ)
 		return;
 	struct model_late late = {.message = *message, .from_centre = from_centre};
@@ -242,7 +244,7 @@ void model_keep_cas(struct model *model, const struct model_cas *cas)
 	keep(model, &late);
 }
 
-/* A paused coordinator goes on, with a newer ballot. */
+/* Resumes a paused coordinator, with a newer ballot. */
 static void resume_cas(struct model *model, const struct model_cas *cas)
 {
 	AUTO_OP(op, "paused coordinator");
@@ -258,7 +260,7 @@ static bool may_arrive(const struct model *model, const struct model_late *late)
 	return late->cas || is_reachable(model, late->from_centre, late->message.target);
 }
 
-/* False: it cannot arrive now. */
+/* Returns false if the message cannot be delivered now. */
 static bool deliver_late(struct model *model, size_t index)
 {
 	mutex_lock(&model->lock);
@@ -281,7 +283,7 @@ static bool deliver_late(struct model *model, size_t index)
 
 void model_deliver_late(struct model *model)
 {
-	/* What a coordinator leaves behind in turn comes to the end of the list. */
+	/* A resumed coordinator may append more delayed messages to the list. */
 	for (size_t index = 0; index < model->late_count;)
 		if (!deliver_late(model, index))
 			index++;
@@ -300,7 +302,7 @@ void model_end_paused(struct model *model)
 		mutex_unlock(&model->lock);
 		if (!late.cas)
 			continue;
-		/* What it leaves behind comes to the end of the list. */
+		/* A resumed coordinator may append more delayed messages to the list. */
 		if (goes_on)
 			resume_cas(model, late.cas);
 		end_late(&late);
@@ -354,7 +356,7 @@ static bool has_coordinator(const struct model *model, unsigned centre)
 	return false;
 }
 
-/* False: nobody takes the call on. */
+/* Returns false if no coordinator accepts the call. */
 static bool begin_call(struct model_call *call, struct model_store *store, struct op *op,
 	struct failure *ret_failure)
 {
@@ -377,7 +379,7 @@ static bool begin_call(struct model_call *call, struct model_store *store, struc
 	return ret_failure->code == FAILURE_NONE;
 }
 
-/* What is told of a call that has not worked takes its time. */
+/* In a simulation, a failure takes 1 to 20 ms to be reported. */
 static void wait_for_nothing(struct model_call *call)
 {
 	uint64_t wait_ns = (1 + model_below(call->model, 20)) * NS_PER_MS;
@@ -385,7 +387,7 @@ static void wait_for_nothing(struct model_call *call)
 		clock_sleep_ns(MIN_OF(wait_ns, op_time_left_ns(call->op)));
 }
 
-/* Whatever a stopped coordinator had to say was not heard. */
+/* If the coordinator has stopped, the client never gets its result. */
 static void end_call(struct model_call *call, struct failure *failure)
 {
 	static const enum failure_code silences[] = {
@@ -409,7 +411,7 @@ static struct error *report(
 
 /* ---- Reads ---- */
 
-/* Random ones of those that are reachable, the wanted number first. */
+/* Returns the reachable replicas that the level may use, in random order. */
 static size_t shuffle_reachable(
 	struct model_call *call, enum level level, struct model_replica **ret_targets)
 {
@@ -431,7 +433,8 @@ static size_t shuffle_reachable(
 	return count;
 }
 
-/* Copies of the read rows go to those that lack them. False: one of them was not heard. */
+/* Read repair: sends the merged rows to the replicas that lack them. Returns false if one did not
+ * reply. */
 static bool repair(struct model_call *call, struct slice partition, const struct model_rows *merged,
 	struct model_replica *const *heard, const struct model_rows *copies, size_t count)
 {
@@ -494,7 +497,7 @@ static void read_range(struct model_call *call, enum level level, const struct r
 		ret_failure->code = FAILURE_READ_TIMEOUT;
 }
 
-/* One range at whatever level; live rows only. */
+/* Reads one range at any consistency level, and returns only live rows. */
 static struct error *read_live(struct replicated *store, struct op *op, const struct range *range,
 	enum level level, struct failure *ret_failure, struct model_rows *ret_rows)
 {
@@ -617,7 +620,7 @@ static size_t same_partition(const struct mutation *mutations, size_t count)
 	return same;
 }
 
-/* False: too few have been heard. */
+/* Returns false if too few replicas replied. */
 static bool write_batch(struct model_call *call, struct model_batch *batch, enum level level)
 {
 	struct model *model = call->model;
@@ -651,7 +654,7 @@ static void write_all(struct model_call *call, const struct mutation *mutations,
 								: FAILURE_WRITE_FAILURE,
 			.write = same < count ? FAILURE_WRITE_UNLOGGED_BATCH : FAILURE_WRITE_SIMPLE,
 			.level = level};
-		/* The other partitions are written or not. */
+		/* The remaining partitions may or may not be written. */
 		if (model_below(call->model, 2))
 			return;
 	}
@@ -686,7 +689,7 @@ static struct error *model_cas(struct replicated *store, struct op *op, const st
 		.centre = call.centre};
 	model_paxos_cas(&call, &request, ret_failure, &conflict, ret_current);
 	end_call(&call, ret_failure);
-	/* Its coordinator has not given up for ever. */
+	/* The coordinator may only have paused, and may resume the CAS later. */
 	if (ret_failure->code != FAILURE_NONE &&
 		failure_outcome(FAILURE_OF_CAS, ret_failure) == ERR_UNCERTAIN &&
 		model_below(call.model, 2))

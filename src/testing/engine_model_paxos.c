@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 
-/* Paxos for one partition, as Cassandra runs it: prepare at a quorum, finish what is found in
- * progress, bring those who promised up to the latest commit, read, propose, commit. The version of
- * every row of a commit is its ballot. */
+/* Paxos for one partition, as Cassandra runs it: prepare at a quorum, finish any proposal in
+ * progress, send the latest commit to the replicas that promised, read, propose and commit. Every
+ * row of a commit gets the ballot as its version. */
 
 #define CONTENTION_MAX_NS (1 * NS_PER_S)
 #define ATTEMPTS_UNHEARD 6
@@ -16,7 +16,7 @@ struct round {
 	size_t scope_count;
 	size_t quorum;
 	uint64_t ballot;
-	/* Of the last prepare, by place in scope. */
+	/* The results of the last prepare, indexed like `scope`. */
 	bool has_promised[MODEL_MAX];
 	struct paxos_state states[MODEL_MAX];
 };
@@ -85,7 +85,7 @@ static struct votes propose(struct round *round, struct model_batch *batch)
 	return votes;
 }
 
-/* To every replica there is, in all data centres. */
+/* Sends the commit to every replica in all data centres. */
 static struct model_tally commit(struct round *round, struct model_batch *batch)
 {
 	struct model_tally tally = {0};
@@ -101,7 +101,8 @@ static struct model_tally commit(struct round *round, struct model_batch *batch)
 	return tally;
 }
 
-/* Those who promised without knowing of the latest commit are told. False: not all heard. */
+/* Sends the latest commit to the replicas that promised without having it. Returns false if one did
+ * not reply. */
 static bool bring_up_to(struct round *round, const struct paxos_state *latest)
 {
 	bool all = true;
@@ -146,7 +147,8 @@ static void back_off(struct model_call *call)
 		clock_sleep_ns((1 + model_below(call->model, 20)) * NS_PER_MS / 10);
 }
 
-/* True: a quorum has promised, knows the latest commit, and nothing older is in progress. */
+/* Returns true once a quorum has promised and has the latest commit, and no older proposal is in
+ * progress. */
 static bool prepare(struct round *round)
 {
 	uint64_t until_ns = clock_monotonic_ns() + CONTENTION_MAX_NS;
@@ -168,7 +170,7 @@ static bool prepare(struct round *round)
 	return false;
 }
 
-/* From a quorum of those who promised. */
+/* Reads from a quorum of the replicas that promised. */
 static bool read_promised(
 	struct round *round, struct slice low, struct slice high, struct model_rows *ret_rows)
 {
@@ -228,8 +230,8 @@ static bool holds(const struct model_cas *cas, const struct model_rows *rows)
 			      row->value, cas->expected);
 }
 
-/* Paxos v2 counts answers to a commit without regard to data centres: three here and one there will
- * do for two and two. */
+/* Paxos v2 counts commit replies without regard to data centres, so three and one satisfy an
+ * EACH_QUORUM of two and two. */
 static bool commit_suffices(
 	const struct model_call *call, enum level level, const struct model_tally *tally)
 {
@@ -242,7 +244,7 @@ static bool commit_suffices(
 	return needed == 0;
 }
 
-/* Decided: whatever is said now, it is true. */
+/* The proposal is decided, so it takes effect even if this step reports a failure. */
 static void commit_decided(
 	struct round *round, const struct model_cas *cas, struct failure *ret_failure)
 {

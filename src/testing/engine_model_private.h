@@ -1,6 +1,6 @@
 #pragma once
 
-/* Inside the model only: replicas, messages to them, and the coordinator that sends these. */
+/* The model's internals: replicas, messages to them, and the coordinator that sends those. */
 
 #include "base/hash_map.h"
 #include "base/sync.h"
@@ -12,7 +12,7 @@
 struct model_row {
 	struct slice key; /* stored_key() */
 	struct slice value;
-	uint64_t version; /* of a CAS: its ballot */
+	uint64_t version; /* for a CAS, its ballot */
 	uint64_t expires_us;
 	bool is_deleted;
 };
@@ -23,7 +23,8 @@ struct model_rows {
 	size_t capacity;
 };
 
-/* Rows of one partition that reach a replica together. Holds copies; shared by messages. */
+/* Rows of one partition that reach a replica together. A batch owns its rows, and is
+ * reference-counted. */
 struct model_batch {
 	size_t references;
 	struct slice partition; /* the stored key of its static row */
@@ -57,10 +58,11 @@ enum message_kind {
 struct model_message {
 	enum message_kind kind;
 	struct model_replica *target;
-	struct model_batch *batch; /* borrowed; a message that is kept takes a reference */
+	struct model_batch *batch; /* borrowed; a delayed message takes a reference */
 	uint64_t ballot;
 	struct slice partition; /* PREPARE */
-	/* Answers: a copy of the state, with references to its batches; rows in the arena. */
+	/* The reply: a copy of the Paxos state with references to its batches, or rows in
+	 * `arena`. */
 	struct paxos_state *ret_state;
 	struct arena *arena;
 	struct slice low, high;
@@ -69,7 +71,7 @@ struct model_message {
 
 enum reply { REPLY_NONE, REPLY_YES, REPLY_NO };
 
-/* What a paused coordinator of a CAS goes on with. */
+/* The CAS that a paused coordinator will resume. */
 struct model_cas {
 	const struct table *table;
 	bool must_exist;
@@ -83,11 +85,11 @@ struct model_cas {
 struct model_late {
 	struct model_message message;
 	unsigned from_centre;
-	struct model_cas *cas; /* not NULL: a coordinator, not a message */
+	struct model_cas *cas; /* if not NULL, this is a paused coordinator instead of a message */
 };
 
 struct model {
-	struct mutex lock; /* of everything below */
+	struct mutex lock; /* guards the members below */
 	size_t references;
 	unsigned centres;
 	unsigned replica_count;
@@ -111,13 +113,13 @@ struct model_store {
 	void *step_context;
 };
 
-/* A coordinator at work. */
+/* One request that a coordinator is processing. */
 struct model_call {
 	struct model *model;
-	struct model_store *store; /* NULL: it had paused, nobody hears it */
+	struct model_store *store; /* NULL: resumed after a pause, with no client waiting */
 	struct op *op;
 	unsigned centre;
-	unsigned messages_left; /* then it stops; 0: it does not */
+	unsigned messages_left; /* until the coordinator stops; 0: it never does */
 	bool is_stopped;
 };
 
@@ -126,7 +128,7 @@ struct model_tally {
 	unsigned by_centre[MODEL_CENTRES_MAX];
 };
 
-/* ---- model_replica.c ---- */
+/* ---- engine_model_replica.c ---- */
 
 struct model_batch *model_batch_new(struct slice partition, size_t count);
 void model_batch_set(struct model_batch *batch, size_t index, const struct mutation *mutation,
@@ -134,29 +136,29 @@ void model_batch_set(struct model_batch *batch, size_t index, const struct mutat
 struct model_batch *model_batch_ref(struct model_batch *batch);
 void model_batch_unref(struct model_batch *batch);
 
-/* Higher version; at equal ones a delete, then the larger value. */
+/* The higher version wins. At equal versions a delete wins, and then the larger value. */
 bool model_row_wins(const struct model_row *a, const struct model_row *b);
 bool model_row_is_live(const struct model_row *row);
 
 void model_copy_rows(const struct model_replica *from, struct model_replica *to);
 void model_replica_done(struct model_replica *replica);
 
-/* The target does what the message says. */
+/* Makes the target replica process the message. */
 enum reply model_deliver(const struct model_message *message);
 
-/* Of each key the row that wins. */
+/* Merges the replicas' copies, keeping the winning row for each key. */
 struct model_rows model_merge(
 	struct arena *arena, const struct model_rows *copies, size_t copy_count);
 
-/* The rows that win over what the copy holds. */
+/* Returns the rows of `merged` that `copy` lacks or has in an older version. */
 struct model_rows model_missing(
 	struct arena *arena, const struct model_rows *merged, const struct model_rows *copy);
 
-/* ---- model.c ---- */
+/* ---- engine_model.c ---- */
 
-uint64_t model_random(struct model *model); /* under the lock */
+uint64_t model_random(struct model *model); /* the caller holds model->lock */
 bool model_happens(struct model *model, unsigned per_thousand);
-unsigned model_below(struct model *model, unsigned bound); /* takes the lock */
+unsigned model_below(struct model *model, unsigned bound); /* takes model->lock */
 
 bool model_suffices(const struct model *model, unsigned centre, enum level level,
 	const struct model_tally *tally);
@@ -166,9 +168,9 @@ void model_keep_cas(struct model *model, const struct model_cas *cas);
 struct model_cas *model_cas_copy(const struct model_cas *cas);
 void model_cas_free(struct model_cas *cas);
 
-/* ---- model_paxos.c ---- */
+/* ---- engine_model_paxos.c ---- */
 
-/* With code NONE: applied, or *ret_conflict. */
+/* If the failure code is FAILURE_NONE, the CAS was applied unless *ret_conflict is set. */
 void model_paxos_cas(struct model_call *call, const struct model_cas *cas,
 	struct failure *ret_failure, bool *ret_conflict, struct slice *ret_current);
 

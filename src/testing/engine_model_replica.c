@@ -226,13 +226,14 @@ void model_replica_done(struct model_replica *replica)
 	hash_map_done(&replica->paxos);
 }
 
-/* The row at a position, NULL behind the last. */
+/* Returns the row at a position, or NULL past the end. */
 static const struct model_row *row_at(const struct model_rows *rows, size_t position)
 {
 	return position < rows->count ? &rows->items[position] : NULL;
 }
 
-/* The copies that stand at the lowest key move on; the row that wins there, NULL at the end. */
+/* Returns the winning row for the lowest remaining key, or NULL at the end, and advances every copy
+ * past that key. */
 static const struct model_row *next_merged(
 	const struct model_rows *copies, size_t copy_count, size_t *positions)
 {

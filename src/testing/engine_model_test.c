@@ -26,7 +26,7 @@ static const struct levels_config two_centres = {
 	.serial = LEVEL_LOCAL_SERIAL,
 	.attempt_timeout_ms = 1000};
 
-/* Closing the engine ends the cluster with it. */
+/* Closing the engine also frees the model. */
 static struct engine *open_cluster(
 	unsigned centres, unsigned replicas, const struct levels_config *config)
 {
@@ -51,7 +51,7 @@ static struct engine *open_one_replica(void)
 	return open_cluster(1, 1, &one_centre);
 }
 
-/* ---- The model's own ways ---- */
+/* ---- Behaviour specific to the model ---- */
 
 struct world {
 	struct op op;
@@ -210,14 +210,14 @@ static void a_commit_level_can_fail_after_the_decision(void **state)
 		unavailable |= w->failure.code == FAILURE_UNAVAILABLE;
 		timed_out |= w->failure.code == FAILURE_WRITE_TIMEOUT;
 		model_drop_late(w->model);
-		/* A serial read finishes what it finds. */
+		/* A serial read completes a decided CAS. */
 		assert_int_equal(modseq_at(w, LEVEL_LOCAL_SERIAL), modseq);
 		assert_int_equal(modseq_at(w, LEVEL_LOCAL_QUORUM), modseq);
 	}
 	assert_true(unavailable && timed_out);
 }
 
-/* Whatever stops, at any message: what was acknowledged is there, what was refused is not. */
+/* Wherever a coordinator stops, an acknowledged CAS is applied and a refused one is not. */
 static void outcomes_are_true_whatever_fails(void **state)
 {
 	struct world *w = *state;
@@ -243,7 +243,8 @@ static void outcomes_are_true_whatever_fails(void **state)
 		if (err) {
 			outcomes[kind]++;
 			applied += now == modseq;
-			/* It may still come, and then no commit after it may have been lost. */
+			/* The uncertain CAS may still be applied, but must not undo a later
+			 * commit. */
 			model_deliver_late(w->model);
 			now = modseq_at(w, LEVEL_LOCAL_SERIAL);
 			assert_true(now == stands_at || now == modseq);

@@ -136,7 +136,7 @@ static void then_held(
 	assert_false(is_altered);
 }
 
-/* Of a message that another writer has put there and not covered nothing is counted. */
+/* A message that another writer added beyond the coverage is not counted. */
 static void what_it_holds_of_what_it_covers_is_counted(void **state)
 {
 	struct world *w = *state;
@@ -315,7 +315,7 @@ static void a_batch_that_fails_changes_nothing(void **state)
 	struct index_coverage covered = coverage(w->inbox, 9);
 	struct index_add adds[] = {
 		{.place = {w->inbox, 7}, .message = {uuid_v7()}, .texts = &texts},
-		/* Said to be there, and is not. */
+		/* This message has no texts, although the index does not know it. */
 		{.place = {w->inbox, 8}, .message = {uuid_v7()}}};
 	struct index_batch batch = {.added = adds,
 		.added_count = 2,
@@ -330,8 +330,8 @@ static void a_batch_that_fails_changes_nothing(void **state)
 	assert_true(find(w, w->inbox, INDEX_ALL_FIELDS, "text").coverage.uidnext < 9);
 }
 
-/* The index was thrown away between two batches: the second must not cover what was in the first.
- */
+/* The index is dropped between two batches. The second must not claim to cover the first's
+ * messages. */
 static void a_writer_that_has_seen_another_index_is_refused(void **state)
 {
 	struct world *w = *state;
@@ -400,7 +400,7 @@ static void what_is_wrong_is_replaced(void **state)
 	apply(w, (struct index_batch){.added = &right, .added_count = 1});
 	THEN_FOUND(w, w->inbox, INDEX_ALL_FIELDS, "right", 1, 2, 0);
 	THEN_FOUND(w, w->inbox, INDEX_ALL_FIELDS, "wrong", 2, 0);
-	/* It is known now. */
+	/* The text of the unknown message is now supplied. */
 	right.place.uid = 2;
 	right.message.uuid = uuid_v7();
 	apply(w, (struct index_batch){.added = &right, .added_count = 1});
@@ -408,7 +408,7 @@ static void what_is_wrong_is_replaced(void **state)
 	THEN_FOUND(w, w->inbox, INDEX_ALL_FIELDS, "wrong", 0);
 }
 
-/* Until it is whole, what was there is asked. */
+/* Searches use the old index until the new one is swapped in. */
 static void one_that_is_made_beside_takes_the_place_at_once(void **state)
 {
 	struct world *w = *state;
@@ -436,7 +436,7 @@ static void one_that_is_made_beside_takes_the_place_at_once(void **state)
 	THEN_FOUND(w, w->inbox, INDEX_ALL_FIELDS, "new text", 1, 0);
 	assert_null(index_get_state(index_beside(live), &w->op, w->account, &after));
 	assert_int_equal(after.cursor, 0);
-	/* Who has seen the old one has seen another, though it stood at the same cursor. */
+	/* A writer that saw the old index is refused, although the cursor is the same. */
 	struct index_batch batch = {.covered = &covered,
 		.covered_count = 1,
 		.expected_cursor = before.cursor,
@@ -477,7 +477,7 @@ static struct index_ranking rank(
 	return ranking;
 }
 
-/* The UIDs end with 0, and the last of them is the least. */
+/* `uids` is in descending order of score, and ends with 0. */
 static void then_ranked(struct world *w, const char *text, const uint32_t *uids)
 {
 	struct index_ranking ranking = rank(w, w->inbox, INDEX_ALL_FIELDS, text);
@@ -544,7 +544,7 @@ static void a_word_in_the_subject_and_a_seldom_one_weigh_more(void **state)
 	struct index_ranking seldom = rank(w, w->inbox, INDEX_ALL_FIELDS, "seldom");
 	assert_int_equal(common.count, 21);
 	assert_true(common.hits[0].score < seldom.hits[0].score);
-	/* The name of the field is no word, and only fields that are asked for are looked at. */
+	/* Field names are not indexed, and only the requested fields are searched. */
 	assert_int_equal(rank(w, w->inbox, INDEX_ALL_FIELDS, "subject").count, 0);
 	assert_int_equal(rank(w, w->inbox, 1U << TEXT_SUBJECT, "seldom").count, 1);
 	assert_int_equal(rank(w, w->inbox, 1U << TEXT_BODY, "seldom").count, 2);
@@ -572,7 +572,7 @@ static void what_is_not_known_has_no_score(void **state)
 	assert_int_equal(rank(w, w->inbox, INDEX_ALL_FIELDS, "whole").count, 0);
 }
 
-/* What the index finds is what would be found in the texts. */
+/* The index must agree with a direct search of the texts. */
 static void words_are_found_where_they_are_in_the_texts(void **state)
 {
 	static const char *const pieces[] = {"invoice", "invoices", "invocie", "invo", "voice",
@@ -620,7 +620,7 @@ static void words_are_found_where_they_are_in_the_texts(void **state)
 	}
 }
 
-/* ---- What is attached ---- */
+/* ---- Attachments ---- */
 
 static struct index_entry *owed(struct world *w, size_t count)
 {
@@ -739,7 +739,7 @@ static void what_has_gone_meanwhile_does_not_come_back_by_its_attachments(void *
 	assert_int_equal(only_ranked(w, INDEX_ATTACHED_FIELD, "pelican", false), 0);
 }
 
-/* Random texts of few characters; what has the needle must be among what is proposed. */
+/* With random texts over a small alphabet, every text that contains the needle must be proposed. */
 static void nothing_that_has_the_needle_is_left_out(void **state)
 {
 	static const char *const pieces[] = {"a", "b", "ab", " ", "\n", "\"", "\xc3\xa9",
@@ -792,7 +792,7 @@ static void nothing_that_has_the_needle_is_left_out(void **state)
 		proposed += found.count;
 	}
 	assert_true(right > 0);
-	/* Random texts: an index that proposes everything is none. */
+	/* An index that proposed everything would be useless. */
 	assert_true(proposed < (size_t)TEXTS * NEEDLES / 2);
 }
 

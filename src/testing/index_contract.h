@@ -4,6 +4,6 @@
 
 #include "search/index/index.h"
 
-/* `open` gives a new, empty index each time, which is closed by its own operation. Returns the
- * number of failed tests. */
+/* `open` returns a new, empty index for each test, which the suite closes. Returns the number of
+ * failed tests. */
 int index_contract_run(const char *name, struct index *(*open)(struct op *op));

@@ -1,7 +1,7 @@
 #pragma once
 
-/* What tests of mailboxes stand on: a store of mail over an engine of theirs, and an account in it.
- * Test code only. */
+/* The fixture for mailbox tests: a mail store on the test's engine, with one account. Test code
+ * only. */
 
 #include "testing/test.h"
 #include "mail/store/internal.h"
@@ -12,25 +12,26 @@ struct mail_world {
 	struct ledger *ledger;
 	struct blob_store *blobs;
 	struct mail_store *store;
-	struct account_id account; /* with the usual folders */
+	struct account_id account; /* has the default folders */
 };
 
-/* Takes both. `content` NULL: it is in the engine. Content up to `inline_max` is among the rows. */
+/* Takes ownership of `engine` and `content`. If `content` is NULL, content is stored in the engine.
+ * Content up to `inline_max` bytes is stored inline. */
 void mail_world_open(struct mail_world *w, struct engine *engine, struct blob_store *content,
 	uint64_t inline_max);
 void mail_world_close(struct mail_world *w);
 
 void mail_world_make_account(struct mail_world *w, struct slice address);
 
-/* A restarted process knows what is stored, and nothing else. */
+/* Simulates a restart, which loses everything that is only in memory. */
 void mail_world_restart(struct mail_world *w);
 
-/* What was applied before is said to be by such a commit. */
+/* Commits an empty change, which records in the head what has been applied so far. */
 void mail_world_commit_nothing(struct mail_world *w);
 
-/* It must be there. */
+/* Fails the test if the mailbox does not exist. */
 struct mailbox_status mail_world_status(struct mail_world *w, const char *path);
 
-/* So many places are stored for the message; the one that it has is lost. */
+/* Count a message's location rows, and delete its only one. */
 size_t mail_world_locations(struct mail_world *w, struct message_id message);
 void mail_world_lose_location(struct mail_world *w, struct message_id message);

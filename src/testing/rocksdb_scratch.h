@@ -1,8 +1,8 @@
 #pragma once
 
-/* The embedded engine as tests of other folders want it: new, empty and small. Test code only. */
+/* Creates a new, empty and small RocksDB engine for the tests of other folders. Test code only. */
 
 #include "storage/engine/engine.h"
 
-/* In a folder of its own of testing/scratch.h, which goes with that. */
+/* Its files are under the folder of testing/scratch.h, and are removed with it. */
 struct engine *rocksdb_scratch_new(void);

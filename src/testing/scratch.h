@@ -4,11 +4,11 @@
 
 #include "base/arena.h"
 
-/* Made by the first call. */
+/* The first call creates the folder. */
 const char *scratch_folder(void);
 
-/* A path in it that was not given out before; nothing is there. */
+/* Returns a new path in the folder, at which nothing exists yet. */
 const char *scratch_path(struct arena *arena);
 
-/* Removes all of it: 0, or 1 when something is left. At the end of main. */
+/* Removes the folder; call it at the end of main(). Returns 0, or 1 if anything is left. */
 int scratch_remove(void);

@@ -1,6 +1,6 @@
 #pragma once
 
-/* What every unit test includes: cmocka with the headers it forgets. */
+/* Every unit test includes this: cmocka, and the headers that cmocka needs but does not include. */
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -26,17 +26,18 @@ enum right {
 };
 #define RIGHTS_ALL 0x7ffU
 #define RIGHTS_OF_FLAGS (RIGHT_SEEN | RIGHT_WRITE | RIGHT_DELETE_MAIL)
-/* RFC 5464 3.3: who has one of them, and may look the mailbox up, may read its entries. */
+/* Any of these rights, together with RIGHT_LOOKUP, allows reading the mailbox's metadata (RFC 5464
+ * 3.3). */
 #define RIGHTS_OF_METADATA (RIGHT_READ | RIGHT_SEEN | RIGHT_WRITE | RIGHT_INSERT | RIGHT_POST)
 
-/* Names of one list, and its bytes: it is written with each change of its mailbox. */
+/* Limits on one ACL, which is rewritten with every change of its mailbox's row. */
 #define ACL_ENTRIES_MAX 100
 #define ACL_BYTES_MAX KIB(8)
 
 struct acl_entry {
 	struct account_id account; /* nil: anyone. It may be a group's id */
-	struct slice name;         /* as it was called then */
-	bool is_negative;          /* these rights are taken away */
+	struct slice name;         /* the name when the entry was written */
+	bool is_negative;          /* these rights are denied */
 	unsigned rights;
 };
 
@@ -67,7 +68,7 @@ bool acl_decode(struct arena *arena, struct slice bytes, struct acl *ret_acl);
 /* The rights of the user, the user's groups and anyone, minus the negative rights of all these. */
 unsigned acl_rights_of(const struct acl *acl, struct acl_user who);
 
-/* The same of a list as it is stored. */
+/* As acl_rights_of(), for an encoded ACL. */
 MUST_CHECK struct error *acl_rights(
 	struct op *op, struct slice acl, struct acl_user who, unsigned *ret_rights);
 

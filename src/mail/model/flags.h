@@ -1,6 +1,6 @@
 #pragma once
 
-/* System flags and keywords of a message. Pure. */
+/* System flags and keywords of a message. These functions do no I/O. */
 
 #include "base/buf.h"
 
@@ -21,10 +21,11 @@ struct message_flag_name {
 #define MESSAGE_FLAG_COUNT 5
 extern const struct message_flag_name message_flag_names[MESSAGE_FLAG_COUNT];
 
-/* The system flag of this name, in any case; 0: it is none of ours. */
+/* Returns the system flag with this name, ignoring case, or 0 if there is none. */
 uint16_t message_flag_named(struct slice name);
 
-/* An atom (RFC 9051 9) that no server gives a meaning to by itself, and that is not too long. */
+/* Is the name an IMAP atom (RFC 9051 9), and so not a system flag, of at most KEYWORD_LENGTH_MAX
+ * bytes? */
 bool keyword_is_valid(struct slice name);
 #define KEYWORDS_MAX 256
 #define KEYWORD_LENGTH_MAX 128
@@ -58,7 +59,7 @@ static inline bool keyword_set_equal(const struct keyword_set *a, const struct k
 struct slice keyword_set_encode(struct arena *arena, const struct keyword_set *set);
 bool keyword_set_decode(struct slice bytes, struct keyword_set *ret_set);
 
-/* The names behind the bits, as the mailbox row holds them. */
+/* The keyword name for each bit, as stored in the mailbox row. */
 struct keyword_names {
 	struct slice *names;
 	size_t count;
@@ -69,7 +70,7 @@ bool keyword_names_decode(struct arena *arena, struct slice bytes, struct keywor
 /* Compared without regard to ASCII case (RFC 9051 2.3.2); -1 when absent. */
 int keyword_names_find(const struct keyword_names *names, struct slice name);
 
-/* What a client asks for. */
+/* A flag change that a client requests. */
 enum flag_mode { FLAGS_REPLACE, FLAGS_ADD, FLAGS_REMOVE };
 
 struct flag_change {
@@ -77,8 +78,8 @@ struct flag_change {
 	uint16_t flags;
 	const struct slice *keywords; /* names */
 	size_t keyword_count;
-	uint16_t kept_flags; /* these stay as each message has them */
+	uint16_t kept_flags; /* the change does not affect these flags */
 	bool keeps_keywords;
-	bool has_unchanged_since; /* RFC 7162 3.1.3: leave alone what has a higher mod-sequence */
+	bool has_unchanged_since; /* skip messages with a higher MODSEQ (RFC 7162 3.1.3) */
 	uint64_t unchanged_since;
 };

@@ -13,14 +13,15 @@
 #define LOG_ENTRY_FORMAT 2
 
 enum log_item_kind {
-	LOG_APPEND = 1,  /* a message has come to a mailbox: appended, copied or moved in */
+	LOG_APPEND = 1,  /* a message was appended, copied or moved into a mailbox */
 	LOG_FLAGS = 2,   /* flags of some messages have changed */
-	LOG_EXPUNGE = 3, /* messages have gone: expunged or moved away */
-	LOG_MAILBOX = 4, /* the mailbox itself: made, renamed, removed, subscribed to */
-	/* Stored only: it is read as LOG_EXPUNGE with is_deletion. */
+	LOG_EXPUNGE = 3, /* messages were expunged or moved out */
+	LOG_MAILBOX = 4, /* a mailbox was created, renamed, deleted or subscribed to */
+	/* Appears only in stored entries. Readers return it as LOG_EXPUNGE with `is_deletion`
+	 * set. */
 	LOG_DELETION = 5,
 	LOG_METADATA = 6, /* annotations of a mailbox, or (nil id) of the account, have changed */
-	LOG_GRANTS = 7,   /* who may do something with a mailbox, or may no more */
+	LOG_GRANTS = 7,   /* users have gained or lost access to a mailbox */
 	LOG_THREAD = 8,   /* a message from before thread ids has been given one */
 	/* A row of the account's partition has changed. Returned only to readers that ask for it.
 	 */
@@ -72,7 +73,7 @@ struct expunged_message {
 	struct blob_id blob;
 	struct uuid thread_id;     /* nil in format 1 */
 	uint64_t internal_date_us; /* 0 for a move in format 1 */
-	/* Of a deletion only. */
+	/* Set only for a deletion. */
 	uint16_t flags;
 	struct keyword_set keywords; /* bits of the item's slots */
 };
@@ -98,7 +99,7 @@ struct log_item {
 	/* LOG_EXPUNGE */
 	struct expunged_message *expunged; /* ascending by UID */
 	size_t expunged_count;
-	bool is_deletion; /* they were expunged, not moved away; what follows is of it */
+	bool is_deletion; /* expunged, not moved; the next three members apply only then */
 	bool in_vault;
 	struct slice path;          /* of the mailbox */
 	struct keyword_names slots; /* the names of the keyword slots that the messages use */
@@ -135,7 +136,7 @@ void log_entry_deletion(struct buf *entry, struct mailbox_id mailbox, struct sli
 	const struct keyword_names *slots, bool in_vault, const struct expunged_message *expunged,
 	size_t count);
 void log_entry_mailbox(struct buf *entry, struct mailbox_id mailbox);
-/* `names`: each behind its length as a varint. */
+/* In `names`, each name is preceded by its length as a varint. */
 void log_entry_metadata(struct buf *entry, struct mailbox_id mailbox, struct slice names);
 
 void log_entry_grants(
@@ -164,9 +165,10 @@ struct log_reader {
 struct log_reader log_entry_read(struct op *op, struct slice entry);
 bool log_reader_next(struct log_reader *log, struct log_item *ret_item);
 
-/* The new flags of a message after a change. */
+/* Applies a flag change to one message's flags and keywords. */
 void flags_apply(enum flag_mode mode, uint16_t flags, const struct keyword_set *keywords,
 	uint16_t *inout_flags, struct keyword_set *inout_keywords);
-/* `keywords`: the bits of those that the change names. */
+/* As flags_apply(), but honours `kept_flags` and `keeps_keywords`. `keywords` holds the bits of the
+ * keywords that the change names. */
 void flag_change_apply(const struct flag_change *change, const struct keyword_set *keywords,
 	uint16_t *inout_flags, struct keyword_set *inout_keywords);

@@ -4,8 +4,8 @@
 #include "storage/schema/homes.h"
 #include "storage/schema/listing.h"
 
-/* What a log entry means in the tables that copy it. The only place that knows; the commit point,
- * the overlay and every healing task use it. */
+/* Derives the changes to the projections from a log entry. No other file knows this mapping: the
+ * commit path, the overlay and repair all call this one. */
 
 struct flag_edit {
 	enum flag_mode mode;
@@ -164,8 +164,8 @@ static void derive_once(struct op *op, struct account_id account, const struct l
 			     .value = row_encode_in(arena, &idempotency_row, &once)});
 }
 
-/* What the vault shows. Reclaim, a restore and a purge change and remove these rows later, so they
- * are held against the log by solve_vault.c. */
+/* Derives the deletion record and the vault row. Garbage collection, restores and purges change
+ * these rows later, so mail/repair/repair_vault.c verifies them separately. */
 static void derive_gone(struct op *op, struct account_id account, const struct log_item *item,
 	const struct expunged_message *message, uint64_t modseq, struct row_changes *out)
 {
@@ -212,7 +212,7 @@ static void derive_expunge(struct op *op, struct account_id account, const struc
 				.key = key_u32_row(arena, gone->uid),
 				.modseq = modseq,
 				.kind = ROW_DELETE});
-		/* Its row was lost. */
+		/* The message's row was lost, so the log has only its UID. */
 		if (uuid_is_nil(gone->message.uuid))
 			continue;
 		row_changes_add(out, &(struct row_change){.table = &message_table,

@@ -66,7 +66,7 @@ void uid_set_add_range(struct uid_set *set, uint32_t first, uint32_t last)
 	set->ranges[from] = (struct uid_range){first, last};
 }
 
-/* Both in one pass: ranges that go into the middle one by one move the rest each time. */
+/* Merges both sets in one pass. Inserting the ranges one by one would move the tail each time. */
 static void merge(struct uid_set *set, const struct uid_set *more)
 {
 	struct uid_set merged = {.arena = set->arena};

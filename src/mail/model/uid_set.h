@@ -1,6 +1,6 @@
 #pragma once
 
-/* A set of UIDs as ascending, disjoint ranges, in an arena. Pure. */
+/* A set of UIDs, held as ascending, disjoint ranges in an arena. */
 
 #include "base/buf.h"
 
@@ -18,12 +18,13 @@ struct uid_set {
 
 void uid_set_init(struct uid_set *set, struct arena *arena);
 
-/* In any order; cheap when ascending. Adjacent and overlapping ranges are joined. */
+/* UIDs may be added in any order, but ascending is fastest. Adjacent and overlapping ranges are
+ * merged. */
 void uid_set_add(struct uid_set *set, uint32_t uid);
 void uid_set_add_range(struct uid_set *set, uint32_t first, uint32_t last);
 void uid_set_add_all(struct uid_set *set, const struct uid_set *more);
 bool uid_set_contains(const struct uid_set *set, uint32_t uid);
-/* The lowest one from `uid` on; 0: there is none. */
+/* Returns the lowest member that is at least `uid`, or 0 if there is none. */
 uint32_t uid_set_from(const struct uid_set *set, uint32_t uid);
 uint64_t uid_set_size(const struct uid_set *set);
 
@@ -35,7 +36,7 @@ static inline bool uid_set_is_empty(const struct uid_set *set)
 /* The IMAP form: "1:3,5,7:9" (RFC 9051 sequence-set without '*'). */
 void uid_set_print(const struct uid_set *set, struct buf *out);
 
-/* How stored rows hold it. */
+/* Writes the encoding that stored rows use. */
 void uid_set_encode(const struct uid_set *set, struct buf *out);
 
 /* False when the bytes are not ascending ranges. */

@@ -1,13 +1,15 @@
+/* Validates a stored chunk of mailbox_map, and unpacks it one block at a time. */
+
 #include "mail/snapshot/chunk.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* Offsets in the chunk. A mailbox of short runs has very many. */
+/* A range of offsets in the chunk. It is kept small because a fragmented mailbox has very many. */
 struct run {
 	uint16_t first;
 	uint16_t last;
-	uint16_t keyword_set; /* of runs of keywords */
+	uint16_t keyword_set; /* only in chunk.keywords */
 };
 
 struct run_list {
@@ -24,7 +26,7 @@ struct chunk {
 	struct run_list keywords;
 	struct chunk_part *parts;
 	size_t part_count;
-	struct arena arena; /* has the lists and the parts */
+	struct arena arena; /* holds the lists and the parts */
 };
 
 struct chunk *chunk_ref(struct chunk *chunk)
@@ -49,7 +51,7 @@ size_t chunk_parts(const struct chunk *chunk, const struct chunk_part **ret_part
 
 /* ---- Runs ---- */
 
-/* Stored as the gap before each and its length. */
+/* Each run is stored as the gap before it and its length. */
 static struct run_list read_runs(struct arena *arena, struct reader *reader)
 {
 	struct run_list list = {0};
@@ -107,7 +109,8 @@ struct keyword_runs {
 	size_t at; /* the first run that has not ended yet */
 };
 
-/* The set that the message at this offset has, and the last one that has the same. */
+/* Returns the keyword set at `offset`, and in *ret_last the offset up to which it stays the
+ * same. */
 static struct keyword_set set_at(
 	struct keyword_runs *keywords, size_t count, uint32_t offset, uint32_t *ret_last)
 {
@@ -140,7 +143,7 @@ static void add_run(struct arena *arena, struct run_list *list, struct run run)
 	list->runs[list->count++] = run;
 }
 
-/* Stored for each keyword, kept for each set of them. */
+/* Converts the stored runs of each keyword into runs of keyword sets. */
 static void read_keywords(
 	struct op *op, struct reader *reader, struct chunk *chunk, struct snapshot_builder *builder)
 {
@@ -171,7 +174,8 @@ static uint64_t step_from(uint64_t modseq, uint64_t zigzag)
 	return modseq + (zigzag >> 1 ^ -(zigzag & 1));
 }
 
-/* Most steps are of one byte: eight are passed at a time. */
+/* Skips `count` MODSEQ deltas and returns the resulting MODSEQ. Most deltas are one byte long, so
+ * it tries eight at a time. */
 static uint64_t pass_modseqs(struct reader *reader, uint64_t modseq, uint32_t count)
 {
 	const uint64_t more = UINT64_C(0x8080808080808080);
@@ -280,7 +284,7 @@ static void unpack_uids(
 	}
 }
 
-/* Positions in a block, from `first` to before `end`. */
+/* Positions in a block, from `first` up to but not including `end`. */
 struct stretch {
 	uint32_t first;
 	uint32_t end;

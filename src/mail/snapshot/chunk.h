@@ -1,8 +1,8 @@
 #pragma once
 
-/* Inside mailbox/ only: one chunk of mailbox_map as it is stored. It is checked as a whole when it
- * is read; its messages are unpacked a block at a time when somebody first needs them, since who
- * opens a large mailbox needs few. Immutable and counted. */
+/* One chunk of mailbox_map, for the files of this folder. The whole chunk is validated when it is
+ * read. Its messages are unpacked a block at a time, on first use, because opening a large mailbox
+ * needs few of them. A chunk is immutable and reference-counted. */
 
 #include "mail/snapshot/internal.h"
 
@@ -15,12 +15,12 @@ struct chunk_part {
 	uint32_t first; /* UIDs */
 	uint32_t last;
 	uint32_t count;
-	bool is_seen; /* all of them are */
+	bool is_seen; /* every message has \Seen */
 	uint64_t modseq_before;
-	struct slice modseqs; /* and those of later parts */
+	struct slice modseqs; /* encoded, from this part to the end of the chunk */
 };
 
-/* NULL when the bytes are damaged. Adds the sets of keywords that are in use to the builder. */
+/* Returns NULL if the bytes are damaged. Adds the keyword sets in use to the builder. */
 struct chunk *chunk_read(
 	struct op *op, struct slice bytes, uint32_t number, struct snapshot_builder *builder);
 struct chunk *chunk_ref(struct chunk *chunk);

@@ -6,7 +6,7 @@
 
 #include "mail/snapshot/chunk.h"
 
-/* A place in a snapshot's blocks. */
+/* A cursor over a snapshot's blocks. */
 struct place {
 	const struct snapshot *snapshot;
 	size_t block;

@@ -1,7 +1,8 @@
 #pragma once
 
-/* Inside mailbox/ only: how snapshots are made. Messages stand in blocks of up to 1,024, ascending
- * by UID; a new snapshot shares the blocks that did not change. */
+/* The layout of snapshots, and their builder. Only folders under mail/ include this. Messages are
+ * held in blocks of up to 1,024, in UID order. A new snapshot shares the unchanged blocks of its
+ * base. */
 
 #include "base/sync.h"
 #include "storage/commit/commit.h"
@@ -13,20 +14,19 @@
 
 struct chunk;
 
-/* The columns of a block that comes from a map are unpacked when they are first needed: block_open
- * stands before each use of them. */
+/* A block that was loaded from a map is unpacked on first use, so call block_open() before
+ * accessing its columns. */
 struct block {
 	uint32_t references;
 	uint32_t count;
-	uint32_t
-		capacity; /* only while a builder fills it: a finished block has next to no slack */
+	uint32_t capacity; /* a finished block has almost no spare capacity */
 	uint64_t *modseqs;
 	uint32_t *uids;
 	uint16_t *keyword_sets;
 	uint8_t *flags;
-	/* Of a packed block: */
+	/* For blocks that were loaded from a map. */
 	bool is_packed;
-	bool is_seen; /* all messages are */
+	bool is_seen; /* every message has \Seen */
 	uint32_t last_uid;
 	struct mutex opening;
 	struct chunk *chunk; /* NULL once it is open */
@@ -45,9 +45,8 @@ static inline struct block *block_open(struct block *block)
 /* The first position in an open block whose UID is not below `uid`. */
 uint32_t block_find(const struct block *block, uint32_t uid);
 
-/* The distinct sets of keywords in use; 0 is the empty one. A mailbox with more than
- * KEYWORD_SETS_MAX of them (no client makes so many) shows the messages beyond without keywords;
- * the rows keep them. */
+/* The distinct keyword sets in use; index 0 is the empty set. If a mailbox has more than
+ * KEYWORD_SETS_MAX, messages with further sets appear without keywords. Their rows keep them. */
 #define KEYWORD_SETS_MAX UINT16_MAX
 struct keyword_table {
 	uint32_t references;
@@ -63,10 +62,10 @@ struct snapshot {
 	uint32_t uidnext;
 	uint64_t highest_modseq;
 	uint64_t foreign_modseq;
-	uint64_t as_of; /* MODSEQ of the account up to which it is complete */
+	uint64_t as_of; /* the account's MODSEQ up to which it is complete */
 	bool is_deleted;
 	struct keyword_names keyword_names;
-	char *keyword_bytes; /* what the names point into */
+	char *keyword_bytes; /* the storage for `keyword_names` */
 	struct keyword_table *keywords;
 	uint32_t count;
 	size_t block_count;
@@ -74,37 +73,38 @@ struct snapshot {
 	uint32_t *starts; /* position of each block's first message */
 };
 
-/* A snapshot in the making. Owns references to its blocks; finish or drop it. */
+/* A snapshot under construction. It holds references to its blocks, so the caller must finish or
+ * drop it. */
 struct snapshot_builder {
 	struct block **blocks;
-	bool *is_own; /* made here, so it may be changed in place */
+	bool *is_own; /* per block: created by this builder, so it may be changed in place */
 	size_t block_count;
 	size_t capacity;
 	struct keyword_table *keywords;
-	struct hash_map keyword_index; /* set -> its number + 1; filled at the first keyword */
+	struct hash_map keyword_index; /* set -> 1 + its index; built on first use */
 };
 
-/* From nothing (NULL) or from a snapshot. */
+/* Starts from `base`, or empty if that is NULL. */
 void builder_begin(struct snapshot_builder *builder, const struct snapshot *base);
 void builder_drop(struct snapshot_builder *builder);
 
-/* A UID that is there already is replaced. */
+/* Adds a message, or replaces the one with this UID. */
 void builder_put(struct snapshot_builder *builder, uint32_t uid, uint16_t flags,
 	const struct keyword_set *keywords, uint64_t modseq);
 void builder_remove(struct snapshot_builder *builder, uint32_t uid);
 
-/* All messages of a chunk, which come behind all others. */
+/* Appends a chunk's messages, whose UIDs must be above all existing ones. */
 void builder_add_chunk(struct snapshot_builder *builder, struct chunk *chunk);
 
-/* The number of a set of keywords in the snapshot that is made. */
+/* Returns the index of a keyword set in the new snapshot, and adds the set if necessary. */
 uint16_t builder_keyword_set(struct snapshot_builder *builder, const struct keyword_set *keywords);
 
 /* False when absent. */
 bool builder_get(const struct snapshot_builder *builder, uint32_t uid, uint16_t *ret_flags,
 	struct keyword_set *ret_keywords);
 
-/* Applies what a log row says about one mailbox. Rows at or below as_of[chunk of the UID] are
- * passed over (as_of NULL: none are). */
+/* Selects what builder_apply() takes from a log row: one mailbox and a range of UIDs. A change is
+ * skipped if its MODSEQ is at or below as_of[] for the UID's chunk. If `as_of` is NULL, none is. */
 struct builder_scope {
 	struct mailbox_id mailbox;
 	const uint64_t *as_of;
@@ -115,8 +115,8 @@ struct builder_scope {
 MUST_CHECK struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 	const struct builder_scope *scope, const struct log_row *row);
 
-/* Takes the builder's blocks; *row are the mailbox's own numbers. ERR_CORRUPT when its keyword
- * names cannot be read. */
+/* Turns the builder into a snapshot, with UIDNEXT, the keyword names and so on from `row`.
+ * ERR_CORRUPT if the keyword names cannot be decoded. */
 MUST_CHECK struct error *builder_finish(struct op *op, struct snapshot_builder *builder,
 	struct mailbox_id mailbox, const struct account_mailbox *row, uint64_t as_of,
 	struct snapshot **ret_snapshot);

@@ -1,3 +1,5 @@
+/* Encodes, loads and refreshes the chunks of mailbox_map. */
+
 #include "mail/snapshot/map.h"
 
 #include "base/log.h"
@@ -9,9 +11,9 @@
 struct run_writer {
 	struct buf runs;
 	uint64_t count;
-	uint32_t written; /* behind the last run in `runs` */
-	uint32_t first;   /* of the run that may still grow */
-	uint32_t end;     /* behind it */
+	uint32_t written; /* the end of the last run in `runs`, exclusive */
+	uint32_t first;   /* the start of the open run */
+	uint32_t end;     /* its end, exclusive */
 };
 
 static void end_run(struct run_writer *writer)
@@ -73,7 +75,7 @@ static void add_message(struct chunk_writer *writer, uint32_t offset, uint16_t f
 			add_offset(&writer->flags[i], offset);
 	if (!keyword_set_is_empty(keywords))
 		add_keywords(writer, offset, keywords);
-	/* Zigzag: mostly a small step up, sometimes back. */
+	/* Zigzag-encode the delta, which is usually small and positive but may be negative. */
 	int64_t step = (int64_t)(modseq - writer->last_modseq);
 	buf_varint(&writer->modseqs, (uint64_t)step << 1 ^ (step < 0 ? UINT64_MAX : 0));
 	writer->last_modseq = modseq;
@@ -247,8 +249,8 @@ static struct error *refresh_chunk(struct op *op, const struct touched *at,
 	return NULL;
 }
 
-/* A chunk that cannot be read must not hold up the others: whoever opens that mailbox has it made
- * anew. */
+/* Skips a damaged chunk, so that it does not block the others. Read repair rebuilds it when the
+ * mailbox is opened. */
 static struct error *refresh_or_pass(struct op *op, const struct touched *at,
 	const struct engine_read *stored, uint64_t as_of, struct mutations *out)
 {
@@ -263,7 +265,8 @@ static struct error *refresh_or_pass(struct op *op, const struct touched *at,
 	return NULL;
 }
 
-/* The chunks of mailboxes that are still there: a mailbox that was removed has no map any more. */
+/* Selects the chunks of mailboxes that still exist, because a removed mailbox must not get a map
+ * again. */
 static struct error *keep_live(struct touching *t, const struct mailbox_finder *finder,
 	const struct touched ***ret_live, size_t *ret_count)
 {

@@ -45,7 +45,7 @@ static void a_uid_set_is_what_was_added(void **state)
 	}
 }
 
-/* Few and many ranges are joined in different ways. */
+/* Small and large sets are merged by different code. */
 static void two_uid_sets_become_one(void **state)
 {
 	(void)state;
@@ -138,7 +138,7 @@ static struct snapshot *finish(struct op *op, struct snapshot_builder *builder)
 	return snapshot;
 }
 
-/* Of what has gone, as it was. */
+/* The expunged messages must appear as they were before. */
 static void compare_with_expunged(const struct snapshot *last, const struct snapshot *next,
 	const struct model *before, const struct uid_set *expunged)
 {
@@ -245,7 +245,7 @@ static void set_flags(struct snapshot_builder *builder, uint32_t uid, uint16_t f
 	builder_put(builder, uid, flags, &none, uid);
 }
 
-/* Blocks that are all seen are passed over as long as they are. */
+/* A block whose messages are all seen is skipped, but only until one of them changes. */
 static void the_first_unseen_message_of_a_map_is_found(void **state)
 {
 	(void)state;
@@ -303,7 +303,7 @@ static void sessions_unpack_the_same_snapshot_at_once(void **state)
 	builder_drop(&builder);
 }
 
-/* What is unpacked later can be unpacked. */
+/* A chunk is validated when it is read, so that unpacking it later cannot fail. */
 static void a_map_chunk_without_all_mod_sequences_is_refused(void **state)
 {
 	(void)state;
@@ -323,7 +323,7 @@ static void a_map_chunk_without_all_mod_sequences_is_refused(void **state)
 	builder_drop(&builder);
 }
 
-/* What is stored outlives the code that wrote it. */
+/* The stored format must not change. */
 static void a_map_chunk_keeps_its_form(void **state)
 {
 	(void)state;

@@ -1,3 +1,5 @@
+/* Builds and reads mailbox snapshots: see snapshot.h and internal.h. */
+
 #include "mail/snapshot/internal.h"
 
 #include <stdlib.h>
@@ -8,7 +10,7 @@
 
 METRIC_GAUGE(snapshots_alive, "snapshots", "Mailbox snapshots in memory");
 
-/* One allocation, widest first. */
+/* All columns share one allocation, widest first for alignment. */
 static void add_columns(struct block *block)
 {
 	uint32_t capacity = block->capacity;
@@ -48,7 +50,7 @@ void block_unpack(struct block *block)
 {
 	AUTO_LOCK(&block->opening);
 	if (!block->chunk)
-		return; /* somebody was faster */
+		return; /* another thread has unpacked it */
 	add_columns(block);
 	chunk_unpack(block->chunk, block->part, block);
 	chunk_unref(block->chunk);
@@ -205,7 +207,7 @@ static struct block *own_block(struct snapshot_builder *builder, size_t at)
 {
 	struct block *block = block_open(builder->blocks[at]);
 	if (builder->is_own[at]) {
-		block->is_seen = false; /* not for long, perhaps */
+		block->is_seen = false; /* the caller may clear \Seen */
 		return block;
 	}
 	struct block *copy = block_new(block->count, block->count);
@@ -231,7 +233,7 @@ static uint16_t add_keywords(struct snapshot_builder *builder, const struct keyw
 	struct keyword_table *table = builder->keywords;
 	if (table->count == KEYWORD_SETS_MAX)
 		return 0;
-	/* A table that a snapshot shows is shared with it, and not changed. */
+	/* A table that a snapshot also uses is immutable, so it is copied first. */
 	bool is_shared = __atomic_load_n(&table->references, __ATOMIC_ACQUIRE) > 1;
 	if (is_shared || table->count == table->capacity) {
 		struct keyword_table *larger = keywords_copy(table, MAX_OF(4, table->count));
@@ -262,7 +264,7 @@ static void set_message(struct block *block, uint32_t at, uint32_t uid, uint16_t
 	block->modseqs[at] = modseq;
 }
 
-/* Splits a full block in two halves; where `position` of it is now. */
+/* Splits a full block into halves, and updates the block index and the position to match. */
 static void split_block(
 	struct snapshot_builder *builder, size_t *inout_at, uint32_t *inout_position)
 {
@@ -292,14 +294,14 @@ static void shift_up(struct block *block, uint32_t position)
 	block->count++;
 }
 
-/* Makes room for one message at `position` of block `at`; a full block is split, or if the message
- * comes last, a new one is begun. */
+/* Makes room for one message at `position` of block `at`. A full block is split, unless the message
+ * goes at its end, in which case a new block is started. */
 static struct block *make_room(
 	struct snapshot_builder *builder, size_t at, uint32_t *inout_position)
 {
 	struct block *block = builder->blocks[at];
 	if (block->count == BLOCK_MESSAGES && *inout_position == block->count) {
-		/* Others will follow, where a mailbox is read from its map. */
+		/* Allocate a whole block, because more appends are likely to follow. */
 		struct block *next = block_new(1, BLOCK_MESSAGES);
 		insert_block(builder, at + 1, next);
 		*inout_position = 0;
@@ -320,7 +322,7 @@ static struct block *make_room(
 	return block;
 }
 
-/* Memory that was taken ahead is given back. */
+/* Releases spare capacity. */
 static void shrink_blocks(struct snapshot_builder *builder)
 {
 	for (size_t i = 0; i < builder->block_count; i++) {
@@ -333,7 +335,7 @@ static void shrink_blocks(struct snapshot_builder *builder)
 	}
 }
 
-/* The last block, where `uid` comes behind all others and has room. */
+/* Returns the last block if `uid` can be appended to it in place, and otherwise NULL. */
 static struct block *room_at_end(const struct snapshot_builder *builder, uint32_t uid)
 {
 	if (!builder->block_count || !builder->is_own[builder->block_count - 1])
@@ -353,7 +355,7 @@ void builder_put(struct snapshot_builder *builder, uint32_t uid, uint16_t flags,
 	}
 	size_t at = find_block(builder, uid);
 	if (at == builder->block_count && at)
-		at--; /* behind everything: the last block takes it */
+		at--; /* above all UIDs, so it goes into the last block */
 	if (!builder->block_count) {
 		insert_block(builder, 0, block_new(1, 64));
 		set_message(builder->blocks[0], 0, uid, flags, keyword_set, modseq);
@@ -480,7 +482,7 @@ struct error *builder_apply(struct op *op, struct snapshot_builder *builder,
 	return log.err;
 }
 
-/* The array and the names in one piece of memory that lives as long as the snapshot. */
+/* Copies the array and the names into one allocation that the snapshot owns. */
 static void keep_keyword_names(struct snapshot *snapshot, const struct keyword_names *names)
 {
 	size_t size = names->count * sizeof(struct slice);
@@ -497,7 +499,8 @@ static void keep_keyword_names(struct snapshot *snapshot, const struct keyword_n
 	}
 }
 
-/* With the builder's blocks and keywords, and no numbers yet. */
+/* Moves the builder's blocks and keywords into a new snapshot. The caller sets the other
+ * members. */
 static struct snapshot *take_blocks(struct snapshot_builder *builder)
 {
 	shrink_blocks(builder);

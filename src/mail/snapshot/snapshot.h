@@ -1,9 +1,8 @@
 #pragma once
 
-/* What a mailbox holds at one MODSEQ: UIDs, flags, mod-sequences. Immutable and counted: a session
- * reads its own without locks, for as long as it likes, and sessions of one mailbox share it. At
- * most 16 bytes of memory a message, and a few as long as nobody has read one near it. Sequence
- * numbers here are positions, from 0. */
+/* A mailbox's UIDs, flags and MODSEQs at one moment. A snapshot is immutable and reference-counted,
+ * so sessions share it, and read it without locks for as long as they like. It takes at most 16
+ * bytes per message, and less for blocks that have not been read. Positions count from 0. */
 
 #include "mail/model/flags.h"
 #include "mail/model/uid_set.h"
@@ -26,13 +25,13 @@ uint32_t snapshot_count(const struct snapshot *snapshot);
 uint32_t snapshot_uidvalidity(const struct snapshot *snapshot);
 uint32_t snapshot_uidnext(const struct snapshot *snapshot);
 
-/* The highest mod-sequence of the mailbox: what HIGHESTMODSEQ tells. */
+/* The mailbox's HIGHESTMODSEQ. */
 uint64_t snapshot_highest_modseq(const struct snapshot *snapshot);
 
 /* What a client's MODSEQ is compared as: 0 if it may be from the server that the mailbox came from,
  * because such a value says nothing about the order of changes here. */
 uint64_t snapshot_own_modseq(const struct snapshot *snapshot, uint64_t modseq);
-/* The mailbox was deleted by somebody. */
+/* Had the mailbox been deleted when the snapshot was made? */
 bool snapshot_is_deleted(const struct snapshot *snapshot);
 
 /* The message at `position` < count. */
@@ -41,7 +40,7 @@ struct snapshot_message snapshot_at(const struct snapshot *snapshot, uint32_t po
 /* The first position whose UID is not below `uid`; count if there is none. */
 uint32_t snapshot_lower_bound(const struct snapshot *snapshot, uint32_t uid);
 
-/* Of the UIDs of the first so many messages. */
+/* The sum of the UIDs of the first `count` messages. */
 uint64_t snapshot_uid_sum(const struct snapshot *snapshot, uint32_t count);
 
 /* False when there is no such message. */
@@ -60,18 +59,18 @@ uint32_t snapshot_count_flags(const struct snapshot *snapshot, uint16_t with, ui
 /* Position of the first message without \Seen; count if there is none. */
 uint32_t snapshot_first_unseen(const struct snapshot *snapshot);
 
-/* What happened between two snapshots of one mailbox, by UID, each set in the arena. Unchanged
- * parts are shared and skipped. */
+/* The differences between two snapshots of one mailbox, as UID sets in the arena. Blocks that both
+ * share are skipped. */
 struct snapshot_difference {
 	struct uid_set expunged; /* in `before` only */
 	struct uid_set added;    /* in `after` only */
-	struct uid_set changed;  /* in both, with another mod-sequence */
+	struct uid_set changed;  /* in both, with different MODSEQs */
 };
 void snapshot_diff(struct arena *arena, const struct snapshot *before, const struct snapshot *after,
 	struct snapshot_difference *ret_difference);
 
-/* `after`, and still in it the messages that have gone since `before`: for a client that may hear
- * of all but that. It is complete up to the mod-sequence of `before` only. */
+/* Returns `after` with the `expunged` messages of `before` put back, for a client that may not be
+ * sent EXPUNGE now. The result counts as complete only up to the MODSEQ of `before`. */
 struct snapshot *snapshot_with_expunged(const struct snapshot *after, const struct snapshot *before,
 	const struct uid_set *expunged);
 

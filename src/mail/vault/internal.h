@@ -5,19 +5,21 @@
 
 #include "mail/store/internal.h"
 
-/* Deleted messages whose grace period has ended on no node, restored and purged ones too. */
+/* Lists deleted messages that no node can have collected yet, including restored and purged
+ * ones. */
 MUST_CHECK struct error *vault_young(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id **ret_ids, size_t *ret_count);
 
-/* Of the append that restores: one deletion is restored once, whatever is repeated. */
+/* The idempotency key of the append that restores a deletion, so that retries restore it only
+ * once. */
 struct slice vault_idempotency_key(struct op *op, struct message_id id, uint64_t modseq);
 
-/* Of the empty commit that tells that a deletion was restored or purged: the same key, with the
+/* The key of the empty commit that logs a restore or a purge: vault_idempotency_key() with the
  * state XORed into its first byte. */
 struct slice vault_mark_key(
 	struct op *op, struct message_id id, uint64_t modseq, enum gone_state state);
 
-/* The candidate that does not wait for the grace period. */
+/* Adds a collection candidate that does not wait for the grace period. */
 void put_purged(struct mutations *out, struct message_id id, const struct message_deletion *gone);
 
 /* Is a message with this deletion in the vault, unless it is in a mailbox? */

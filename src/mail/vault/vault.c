@@ -1,3 +1,5 @@
+/* Lists, searches, restores and purges deleted mail: see vault.h. */
+
 #include "mail/vault/vault.h"
 
 #include <stdlib.h>
@@ -27,7 +29,7 @@ METRIC_COUNTER(restored, "vault_restored_total", "Deleted messages that were res
 METRIC_COUNTER(
 	purged, "vault_purged_total", "Deleted messages purged before the grace period ended");
 
-/* Before the end of a grace period, by a clock that is ahead. */
+/* A node whose clock is ahead may collect a message this much too early. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)
 
 #define LOG_PAGE_MAX 256
@@ -47,8 +49,8 @@ static bool is_in_vault(const struct message_rows *rows, struct account_id accou
 	       uuid_equal(rows->gone.account_id, account.uuid);
 }
 
-/* A summary that is missing or damaged hides nothing: the content tells. ERR_NOT_FOUND: that has
- * gone too, since reclaim is at it. */
+/* If the summary is missing or damaged, the content is parsed instead. ERR_NOT_FOUND: garbage
+ * collection has removed the content too. */
 static struct error *describe(struct op *op, struct mail_store *store, struct message_id id,
 	const struct message_rows *rows, struct vault_message *message)
 {
@@ -98,7 +100,8 @@ struct error *vault_get(struct op *op, struct mail_store *store, struct account_
 	return describe(op, store, id, &rows, ret_message);
 }
 
-/* Rows that neither show the message nor say what became of it are held against the log. */
+/* Reads the message's rows. If they have no deletion record, or still have a location, repairs the
+ * vault from the log and reads them again. */
 static struct error *rows_healed(struct op *op, struct mail_store *store, struct account_id account,
 	struct message_id id, struct message_rows *ret_rows)
 {
@@ -240,7 +243,7 @@ static struct error *add_entry(struct op *op, struct listing *l, struct slice ke
 	return NULL;
 }
 
-/* Reclaim may be late, and a clock ahead: one period more than the grace period on both sides. */
+/* Reaches one period further back than the retention, because garbage collection may be late. */
 uint64_t vault_reach_us(struct account_id account, bool is_on_hold)
 {
 	uint64_t now_us = clock_realtime_us();
@@ -255,7 +258,7 @@ static struct error *add_stored_entries(struct op *op, void *listing, struct eng
 	for (size_t i = 0; i < page.count; i++) {
 		struct vault row;
 		struct error *err = row_decode(op, &vault_row, page.rows[i].value, &row);
-		/* A damaged one does not hide the others. */
+		/* A damaged row must not hide the others. */
 		if (err && err->kind == ERR_CORRUPT)
 			continue;
 		TRY(err);
@@ -311,7 +314,8 @@ static bool is_expired(const struct entry *entry)
 	return entry->modseq + deleted_mail_kept_ms() * 1000 <= clock_realtime_us();
 }
 
-/* An entry that is not its message's latest is passed over: that comes, or came, by another. */
+/* Adds the entry's message to the page if it matches. An entry for an earlier deletion is skipped,
+ * because the latest deletion has an entry of its own. */
 static struct error *look_at(struct op *op, struct listing *l, const struct entry *entry)
 {
 	struct message_rows rows;
@@ -322,7 +326,8 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 	if (is_in_vault(&rows, l->account, l->is_on_hold) && rows.gone.modseq == entry->modseq &&
 		(!l->filter->path.len || slice_equal(l->filter->path, rows.gone.path))) {
 		struct error *err = describe(op, l->store, entry->id, &rows, &message);
-		/* What was read to find that out is not kept: it may be all that was deleted. */
+		/* Release the content after matching, because a search may read every deleted
+		 * message. */
 		struct arena_mark mark = arena_mark(&op->arena);
 		if (!err)
 			err = op_release(op, mark,
@@ -421,7 +426,8 @@ static struct error *list_from_log(struct op *op, struct listing *l)
 static struct error *fill_page(struct op *op, struct listing *l)
 {
 	struct account_static state;
-	/* What is applied is read before the rows are, so that nothing falls between. */
+	/* Read `applied` before the rows, so that every change is either in the rows or in the
+	 * overlay. */
 	TRY(commit_read_state(op, l->store->commit, l->account, &state));
 	TRY(pending_changes_find(op, l->store, l->account, &state, &l->owed));
 	TRY(account_is_on_hold(op, l->store, l->account, &l->is_on_hold));
@@ -490,8 +496,8 @@ struct error *vault_young(struct op *op, struct mail_store *store, struct accoun
 
 /* ---- Restoring and purging ---- */
 
-/* The mark is newer than the row that the expunge makes, so that it stays although the row is
- * written again; what the rows say goes along. */
+/* Rewrites the deletion record with a new state. Its version is above that of the expunge, so the
+ * mark survives if the expunge is applied again. */
 static void mark(struct op *op, struct message_id id, const struct message_rows *rows,
 	enum gone_state state, struct mutations *out)
 {
@@ -525,7 +531,8 @@ struct slice vault_mark_key(
 	return buf_as_slice(&key);
 }
 
-/* Behind the mark, which counts without it: this is what a damaged mark is made anew of. */
+/* Logs the mark after it has been written. The mark is valid without this, but repair needs the log
+ * row to rebuild it. */
 static void log_mark(struct op *op, struct mail_store *store, struct message_id id,
 	const struct message_deletion *gone, enum gone_state state)
 {
@@ -557,7 +564,7 @@ void vault_mark_restored(struct op *op, struct mail_store *store, struct message
 	metric_add(&restored, 1);
 	mutations_init(&marked, &op->arena);
 	mark(op, id, rows, GONE_RESTORED, &marked);
-	/* The mail is back; a mark that cannot be set leaves it listed, and does no harm. */
+	/* The mail is restored. If the mark cannot be written, the message merely stays listed. */
 	struct error *err = engine_write(store->engine, op, marked.items, marked.count, DURABLE);
 	if (err)
 		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, id.uuid),
@@ -673,7 +680,7 @@ struct error *vault_purge(
 	if (is_on_hold)
 		return op_fail(
 			op, ERR_DENIED, "the account is on legal hold, so nothing can be purged");
-	/* Repeated, in case the first try did only a part. */
+	/* Purging again is allowed, in case the first attempt wrote only some of its rows. */
 	bool was_purged = rows.gone.state == GONE_PURGED;
 	if (was_purged)
 		rows.gone.state = GONE_KEPT;

@@ -1,8 +1,8 @@
 #pragma once
 
-/* Deleted mail, as long as its content is kept: the grace period made visible. A message is in the
- * vault when it was expunged while the vault was on, is in no mailbox any more, and has not been
- * restored, purged or reclaimed. Any thread; results live in the operation's arena. */
+/* The vault lists and restores deleted mail while its content is still kept. A message is in the
+ * vault if it was expunged while the vault was on, is in no mailbox, and has not been restored,
+ * purged or collected. Any thread may call; results are allocated in the operation's arena. */
 
 #include "mail/store/mailbox.h"
 
@@ -10,7 +10,7 @@ struct vault_message {
 	struct message_id id;
 	struct blob_id blob;
 	uint64_t deleted_us; /* microseconds since 1970 */
-	struct slice path;   /* of the mailbox it was in, as it was called then */
+	struct slice path;   /* its mailbox's name at the time of deletion */
 	uint64_t internal_date_us;
 	uint16_t flags;
 	uint64_t size; /* octets */
@@ -24,8 +24,8 @@ enum vault_field {
 	VAULT_SUBJECT,
 	VAULT_FROM,
 	VAULT_TO,   /* and Cc */
-	VAULT_DATE, /* of the Date field, as it was written, and as 2026-01-31 */
-	VAULT_TEXT, /* all header fields and texts of the message: its content is read */
+	VAULT_DATE, /* the Date field, both as written and in the form 2026-01-31 */
+	VAULT_TEXT, /* all header fields and text parts; this reads the content */
 };
 
 struct vault_term {
@@ -37,11 +37,10 @@ struct vault_term {
 struct vault_term vault_term_parse(struct arena *arena, struct slice text);
 
 struct vault_filter {
-	uint64_t since_us; /* deleted then or later */
-	uint64_t until_us; /* deleted before; 0: no such limit */
-	struct slice path; /* of the mailbox it was in; empty: any */
-	const struct vault_term
-		*terms; /* all of them are found; upper and lower case are the same */
+	uint64_t since_us;              /* deleted at or after this time */
+	uint64_t until_us;              /* deleted before this time; 0: no limit */
+	struct slice path;              /* the mailbox it was deleted from; empty: any */
+	const struct vault_term *terms; /* all must match, ignoring case */
 	size_t term_count;
 	size_t limit;
 	/* For going through all of them. Then the next page has those after this deletion; 0: the
@@ -63,12 +62,12 @@ MUST_CHECK struct error *vault_list(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_get(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct vault_message *ret_message);
 
-/* The same for a message that is expected there: before it says no it reads the log of the grace
- * period, and puts damaged rows right. Restore and purge do so too. */
+/* As vault_get(), for a message that the caller expects to find. If its rows show no deletion, this
+ * first repairs them from the log. Restore and purge do the same. */
 MUST_CHECK struct error *vault_find(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct vault_message *ret_message);
 
-/* The whole message. ERR_NOT_FOUND: reclaim was faster. */
+/* Reads the whole message. ERR_NOT_FOUND: garbage collection has removed it. */
 MUST_CHECK struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes);
 
@@ -77,15 +76,16 @@ MUST_CHECK struct error *vault_content(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *vault_mark_replaced(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id);
 
-/* Appends the message to a mailbox of `target`, made if it is not there, with its date and system
- * flags but \Deleted; the keywords are gone. Its bytes are stored anew, so that nothing depends on
- * content that may be removed any moment. Repeating it after ERR_UNCERTAIN gives no second one.
- * ERR_NOT_FOUND, ERR_LIMIT: as vault_get, mailbox_append. */
+/* Appends the message to a mailbox of `target`, which is created if necessary. The message keeps
+ * its date, its keywords and all flags but \Deleted. The content is stored again, because the
+ * original may be collected at any moment. A retry after ERR_UNCERTAIN creates no duplicate.
+ * ERR_NOT_FOUND and ERR_LIMIT are as for vault_get() and mailbox_append(). */
 MUST_CHECK struct error *vault_restore(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct account_id target,
 	struct slice path, struct append_result *ret_result);
 
-/* The next round of reclaim removes the content, if it is nobody's then. ERR_NOT_FOUND: as
- * vault_get. */
+/* Lets garbage collection remove the message without waiting for the grace period;
+ * content.purge_after still applies. ERR_NOT_FOUND: as for vault_get(). ERR_DENIED: the account is
+ * on legal hold. */
 MUST_CHECK struct error *vault_purge(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id);

@@ -78,7 +78,7 @@ static void when_moved(struct mail_world *w, const char *from, const char *to, b
 	assert_true(result.count > 0);
 }
 
-/* Rows that commits owe are written, where the engine does not do it with them. */
+/* Writes the pending projections, on an engine that does not write them with the commit. */
 static void when_applied(struct mail_world *w)
 {
 	for (int i = 0; i < 3; i++) {
@@ -87,7 +87,7 @@ static void when_applied(struct mail_world *w)
 	}
 }
 
-/* The account's next commit says that they are written. */
+/* The account's next commit records that the projections are written. */
 static void when_something_else_happens(struct mail_world *w)
 {
 	when_applied(w);
@@ -119,7 +119,7 @@ static void then_vault_holds(struct mail_world *w, size_t count)
 	assert_int_equal(listed(w, NULL, &messages), count);
 }
 
-/* By its rows as they are, which a list would put right. */
+/* Checks the rows as they are. Listing the vault would repair them. */
 static bool is_kept(struct mail_world *w, struct message_id id)
 {
 	struct vault_message message;
@@ -262,7 +262,7 @@ static void a_restored_message_is_what_it_was(void **state)
 	when_expunged(w, "INBOX");
 	assert_null(restore(w, was.message, &is));
 	then_vault_holds(w, 0);
-	/* What was deleted is reclaimed; what was restored stays. */
+	/* The deleted original is collected, and the restored copy stays. */
 	when_something_else_happens(w);
 	then_vault_holds(w, 0);
 	assert_int_equal(when_reclaimed(w, 0), 1);
@@ -286,7 +286,7 @@ static void a_message_is_restored_once(void **state)
 	struct error *err = restore(w, was.message, &is);
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
-	/* The mark was lost: the once-key still knows. */
+	/* The mark is lost, but the idempotency key still prevents a second restore. */
 	when_applied(w);
 	struct mutations lost;
 	struct message_deletion gone = {.modseq = 1};
@@ -339,7 +339,7 @@ static void what_is_purged_goes_at_the_next_round(void **state)
 	struct error *err = vault_purge(&w->op, w->store, w->account, purged.message);
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
-	/* Nothing of it is left for the end of the grace period. */
+	/* Nothing of the purged message remains to be collected after the grace period. */
 	assert_int_equal(when_reclaimed(w, 0), 1);
 	assert_int_equal(when_reclaimed(w, 0), 0);
 }
@@ -350,7 +350,7 @@ static void what_is_purged_waits_for_rows_that_are_owed(void **state)
 	struct append_result purged = given(w, "INBOX", mail);
 	when_expunged(w, "INBOX");
 	assert_null(vault_purge(&w->op, w->store, w->account, purged.message));
-	/* Where a commit writes all rows none are owed. */
+	/* An atomic engine has no pending projections. */
 	assert_int_equal(when_reclaimed(w, 86400 * US_PER_S), engine_is_weak ? 0 : 1);
 	when_something_else_happens(w);
 	assert_int_equal(when_reclaimed(w, 86400 * US_PER_S), engine_is_weak ? 1 : 0);
@@ -371,7 +371,7 @@ static void only_its_own_account_sees_a_message(void **state)
 	err = vault_restore(&w->op, w->store, other, was.message, other, SLICE("Back"), &is);
 	assert_non_null(err);
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
-	/* Into another's mailboxes it may go, if the administrator says so. */
+	/* An administrator may restore it into another account. */
 	assert_null(vault_restore(
 		&w->op, w->store, w->account, was.message, other, SLICE("Back"), &is));
 }
@@ -388,7 +388,7 @@ static void without_a_vault_nothing_is_listed(void **state)
 	assert_int_equal(when_reclaimed(w, 0), 1);
 }
 
-/* The grace period begins when the last place has gone, not the first. */
+/* The grace period starts when the last location is removed, not the first. */
 static void the_last_place_counts(void **state)
 {
 	struct mail_world *w = *state;
@@ -428,8 +428,8 @@ static void nothing_is_damaged_by_what_the_vault_does(void **state)
 
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
-/* Past engine.c, as damage does. */
-/* All rows of the vault, and what messages know of their deletion, are deleted or cut. */
+/* Deletes or truncates the message's vault row and deletion record, bypassing engine.c as real
+ * damage would. */
 static void when_the_vault_is_damaged(struct mail_world *w, struct message_id message, bool is_cut)
 {
 	struct arena *arena = &w->op.arena;
@@ -556,7 +556,7 @@ static void a_message_that_was_moved_keeps_its_content_though_its_place_is_lost(
 	assert_int_equal(when_reclaimed(w, 0), 1);
 }
 
-/* The log has gone that could tell where the message was moved. */
+/* The log that recorded the move has expired. */
 static void an_old_candidate_without_a_place_is_looked_for_in_its_mailboxes(void **state)
 {
 	struct mail_world *w = *state;
@@ -585,7 +585,7 @@ static void tidying_gives_mail_its_lost_place_back(void **state)
 	given(w, "INBOX", "y\r\n");
 	when_something_else_happens(w);
 	mail_world_lose_location(w, result.message);
-	clock_sleep_ns(1200 * NS_PER_MS); /* until the account owes nothing */
+	clock_sleep_ns(1200 * NS_PER_MS); /* until all changes are applied */
 	when_applied(w);
 	assert_null(mail_store_collect_orphans(&w->op, w->store, 1, &report));
 	assert_int_equal(report.left + report.orphaned, 0);
@@ -639,7 +639,7 @@ static void a_message_is_found_by_its_message_id_as_long_as_it_is_kept(void **st
 	assert_int_equal(named(w, "<one@example.net>", &w->account, &found), 1);
 	assert_int_equal(named(w, "<one@example.net>", &other, &found), 0);
 	assert_int_equal(named(w, "<two@example.net>", NULL, &found), 0);
-	/* At once, and wherever it goes. */
+	/* The message is found immediately, and after every move. */
 	assert_int_equal(live_places(w, it.message, &where), 1);
 	assert_true(where[0].message.uid == it.uid && ID_EQUAL(where[0].mailbox, it.mailbox));
 	when_moved(w, "INBOX", "Archive", false);
@@ -656,7 +656,7 @@ static void a_message_is_found_by_its_message_id_as_long_as_it_is_kept(void **st
 	assert_int_equal(named(w, "<one@example.net>", NULL, &found), 0);
 }
 
-/* As a program wrote it that did not note Message-IDs. */
+/* Stores a message as a version without the Message-ID index did. */
 static struct message_id given_unnoted(struct mail_world *w, const char *content)
 {
 	struct mutations old;
@@ -696,7 +696,7 @@ static void what_came_before_is_found_once_its_summary_is_made_anew(void **state
 	struct message_id id = given_unnoted(w, "Message-ID: <old@example.net>\r\n\r\n");
 	assert_int_equal(named(w, "<old@example.net>", NULL, &found), 0);
 	assert_int_equal(live_places(w, id, &where), 1);
-	/* Clients are shown the same as before. */
+	/* Clients see the same summary as before. */
 	assert_null(message_summary_get(&w->op, w->store, w->account, &where[0].message, &summary));
 	assert_true(summary.is_current);
 	clock_sleep_ns(NS_PER_MS);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* What a mail's envelope said (RFC 5321 2.3.1) with its DSN parameters (RFC 3461), as it is kept
- * beside the message for whoever is to report on it later. Pure. */
+/* A message's SMTP envelope (RFC 5321 2.3.1) with its DSN parameters (RFC 3461). It is stored with
+ * the message, for later reports. These functions do no I/O. */
 
 #include "base/op.h"
 #include "base/slice.h"
@@ -13,10 +13,10 @@ struct smtp_envelope {
 	struct slice recipient_parameters; /* "NOTIFY=SUCCESS ORCPT=rfc822;a@example.net" */
 };
 
-/* In the arena. */
+/* The result is allocated in the arena. */
 struct slice smtp_envelope_encode(struct arena *arena, const struct smtp_envelope *envelope);
 
-/* The slices borrow from `bytes`; no bytes are an empty envelope (mail that came by APPEND).
- * ERR_CORRUPT. */
+/* The slices borrow from `bytes`. Empty input gives an empty envelope, as for mail stored by
+ * APPEND. Returns ERR_CORRUPT for damaged input. */
 MUST_CHECK struct error *smtp_envelope_decode(
 	struct op *op, struct slice bytes, struct smtp_envelope *ret_envelope);

@@ -129,7 +129,8 @@ static const struct parameter_row *row_find(
 	return NULL;
 }
 
-/* NULL, or the reply that says what is wrong. Each parameter may come once. */
+/* Returns NULL, or the SMTP reply that refuses the parameters. Each parameter may appear only
+ * once. */
 static const char *take_parameters(struct mail_parameters *given, unsigned offers,
 	struct slice rest, const struct parameter_row *rows, size_t count)
 {

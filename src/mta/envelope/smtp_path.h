@@ -1,7 +1,7 @@
 #pragma once
 
-/* Arguments of MAIL and RCPT (RFC 5321 4.1.2) with their parameters (RFC 1870, 6152, 6531, 3030,
- * 3461, 4954). Pure; slices borrow from the line. */
+/* Parses the arguments of MAIL and RCPT (RFC 5321 4.1.2) and their parameters (RFC 1870, 6152,
+ * 6531, 3030, 3461, 4954). The slices borrow from the command line. */
 
 #include "base/op.h"
 
@@ -11,7 +11,7 @@ struct smtp_path {
 	bool is_ascii;
 };
 
-/* `keyword` is "FROM" or "TO". ERR_INVALID says what is wrong with it. */
+/* `keyword` is "FROM" or "TO". The text of an ERR_INVALID describes the syntax error. */
 MUST_CHECK struct error *smtp_parse_path(
 	struct op *op, struct slice arguments, struct slice keyword, struct smtp_path *ret_path);
 
@@ -23,7 +23,7 @@ struct smtp_parameter {
 /* Takes the next parameter off *rest; false at the end. */
 bool smtp_next_parameter(struct slice *rest, struct smtp_parameter *ret_parameter);
 
-/* Text with +XX for what is not printable (RFC 3461 4). */
+/* Is this non-empty xtext, which escapes special characters as +XX (RFC 3461 4)? */
 bool smtp_is_xtext(struct slice text);
 
 /* "NEVER", or a list of SUCCESS, FAILURE and DELAY. */

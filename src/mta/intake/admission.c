@@ -65,10 +65,10 @@ const char *admission_content_refusal(struct slice content)
 	return NULL;
 }
 
-/* Better told now, for each recipient, than after the whole mail. What is decided is decided when
- * the mail is appended; so is whether it fits, since it may be there already from an earlier try.
- * As long as one behind an alias has room the mail is taken: those who have none are told of then,
- * by the answer that they would have had here. */
+/* Refuses a recipient whose mailbox is already full at RCPT, which is cheaper than after DATA. The
+ * append makes the binding check. It alone considers the message's size, because an earlier attempt
+ * may have stored the message already. An alias is accepted if any of its targets has room; the
+ * full ones then fail at delivery. */
 static struct error *check_quota(struct op *op, const struct delivery_service *service,
 	const struct delivery_target *targets, size_t count)
 {

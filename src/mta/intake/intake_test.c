@@ -106,7 +106,7 @@ static void equal_mail_without_an_id_is_stored_each_time(void **state)
 	then_inbox_holds(w, "alice@example.org", 2);
 }
 
-/* The newest mail of the INBOX. */
+/* Reads the envelope of the newest message in INBOX. */
 static void read_envelope(struct world *w, const char *address, struct smtp_envelope *ret_envelope)
 {
 	struct user_info user;
@@ -183,8 +183,8 @@ static void what_failed_for_one_is_tried_again_for_that_one_only(void **state)
 	then_inbox_holds(w, "bob@example.org", 1);
 }
 
-/* Removed on another node, of which this one learns moments later. Whose the address is by then
- * the sender finds out by trying again. */
+/* Another node has removed the user, and this one does not know yet. The sender must retry, because
+ * the address may have a new owner. */
 static void who_was_just_removed_is_no_reason_to_give_up(void **state)
 {
 	struct world *w = *state;
@@ -197,7 +197,7 @@ static void who_was_just_removed_is_no_reason_to_give_up(void **state)
 	assert_int_equal(err->kind, ERR_UNAVAILABLE);
 }
 
-/* Whichever call fails, and however: once the sender is told OK there is one copy. */
+/* Whichever call fails, and in whatever way, there is exactly one copy once the sender gets OK. */
 static void any_fault_and_a_retry_give_one_copy(void **state)
 {
 	struct world *w = *state;

@@ -137,7 +137,7 @@ struct error *delivery_has_room(struct op *op, const struct delivery_service *se
 	return NULL;
 }
 
-/* The bytes below our trace fields are the bytes received, to the last bit. */
+/* Prepends our trace fields. The received bytes follow unchanged. */
 static struct slice with_trace(
 	struct op *op, const struct delivery_mail *mail, const struct delivery_target *target)
 {
@@ -151,7 +151,7 @@ static struct slice with_trace(
 	return buf_as_slice(&content);
 }
 
-/* The op's id, which the answer gives, is in every line of the log. */
+/* Every log line carries the operation's id, which the client also gets in the reply. */
 static void log_delivered(struct op *op, const struct delivery_mail *mail,
 	const struct delivery_recipient *recipient, struct account_id account,
 	const struct append_result *result)
@@ -196,8 +196,8 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		return err;
 	if (err) {
 		metric_add(&failed, err->kind != ERR_LIMIT);
-		/* The user has been removed since it was looked up whose the address is. Whose it
-		 * is by now the next try is told. */
+		/* The user was removed after the address was resolved. A temporary error makes the
+		 * sender retry, and the address is then resolved again. */
 		if (err->kind == ERR_NOT_FOUND)
 			error_reclassify(err, ERR_UNAVAILABLE);
 		return op_wrap(op, err, "deliver to " SLICE_FMT, SLICE_ARG(target->address));
@@ -209,7 +209,8 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 	return NULL;
 }
 
-/* However many there are, and whatever becomes of them: the content is copied for one at a time. */
+/* Releases the copy of the content after each recipient, even on failure, so that memory does not
+ * grow with their number. */
 struct error *deliver_to_account(struct op *op, const struct delivery_service *service,
 	struct delivery_mail *mail, const struct delivery_recipient *recipient,
 	struct slice once_key, struct delivery_result *ret_result)
@@ -218,8 +219,9 @@ struct error *deliver_to_account(struct op *op, const struct delivery_service *s
 	uint64_t began_ns = clock_monotonic_ns();
 	struct error *err = op_release(
 		op, mark, put_into_mailbox(op, service, mail, recipient, once_key, ret_result));
-	/* The deadline is for who does not answer. Many who do may take longer: tried again
-	 * from the first on, the mail would never come to the last. */
+	/* The deadline is meant to catch a store that hangs, so successful deliveries do not count
+	 * against it. Otherwise every retry of a mail with many recipients would time out before
+	 * the last one. */
 	if (!err && op->deadline_ns)
 		op->deadline_ns += clock_monotonic_ns() - began_ns;
 	return err;

@@ -18,7 +18,7 @@ struct delivery_service {
 	/* With several data centres, where mail waits that a mailbox cannot take now, whether or
 	 * not sending is on. NULL: the client has to retry. */
 	struct queue *local_queue;
-	struct filters *filters; /* sieve/scripts/filters.h; NULL: no scripts run */
+	struct filters *filters; /* users/scripts/filters.h; NULL: no scripts run */
 	const char *server_name;
 	struct sent_counter *sent; /* mta/limits/counter.h; NULL: users have no limit */
 	bool records_sent;         /* a webhook wants the event `sent` */
@@ -44,7 +44,7 @@ struct delivery_tracker {
 
 struct delivery_mail {
 	struct slice sender;            /* reverse path as given; empty for <> */
-	struct slice sender_parameters; /* as given: part of what makes two deliveries the same */
+	struct slice sender_parameters; /* as given; part of the idempotency key */
 	struct slice received_by_us;    /* the fields that we add, with their line breaks */
 	struct slice content;           /* every byte as received */
 	const char *protocol, *peer;    /* for the log */
@@ -89,7 +89,7 @@ struct delivery_recipient {
 	struct writer writer; /* for delivery_resolve */
 };
 
-/* `copies`: how many mailboxes the mail goes to. */
+/* `copies` is the number of mailboxes that the mail goes to. */
 void delivery_prepare(struct delivery_mail *mail, size_t copies);
 
 /* Sets the targets of recipient->address. ERR_NOT_FOUND: there are none. An address in another

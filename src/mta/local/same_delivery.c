@@ -10,7 +10,7 @@ static bool is_space(char c)
 	return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }
 
-/* Past a comment that begins at `at`; comments nest (RFC 5322 3.2.2). */
+/* Returns the index after the comment that begins at `at`. Comments nest (RFC 5322 3.2.2). */
 static size_t skip_comment(struct slice text, size_t at)
 {
 	size_t depth = 0;

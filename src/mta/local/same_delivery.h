@@ -1,11 +1,11 @@
 #pragma once
 
-/* Is this the delivery that we had before? Pure. */
+/* Recognises a repeated delivery. These functions do no I/O. */
 
 #include "mta/local/deliver.h"
 
-/* The topmost Received field names an id: whoever passed this mail on tells one delivery from
- * another, so equal bytes are the same delivery for as long as senders retry. */
+/* Does the topmost Received field have an id? If so, the previous hop has made each delivery
+ * unique, and identical bytes can only be a retry. */
 bool content_has_received_id(struct slice content);
 
 /* SHA-256 over sender, recipient, their parameters as given, and every byte as received. */

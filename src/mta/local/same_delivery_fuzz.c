@@ -8,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	struct slice content = slice_of(bytes, size);
 	bool has_id = content_has_received_id(content);
-	/* Without the words there is no id. */
+	/* Input without the letters "id" cannot have an id. */
 	bool has_words = false;
 	for (size_t i = 0; i + 1 < size; i++)
 		has_words |= ascii_lower(content.ptr[i]) == 'i' &&

@@ -42,7 +42,7 @@ static void a_key_differs_when_anything_does(void **state)
 	delivery_idempotency_key(&mail, &recipient, again);
 	assert_memory_equal(first, again, IDEMPOTENCY_KEY_SIZE);
 
-	/* The parts do not run into each other. */
+	/* Moving bytes from one field to the next changes the key. */
 	mail.sender = SLICE("a");
 	mail.sender_parameters = SLICE("b");
 	delivery_idempotency_key(&mail, &recipient, other);

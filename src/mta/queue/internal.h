@@ -17,7 +17,7 @@
 /* Ends the owner's name in the shards of a node with a local-only carrier. */
 #define LOCAL_ONLY_SUFFIX " (local mail only)"
 
-/* A place in one shard's index. */
+/* A position in one shard's index. */
 struct position {
 	uint64_t due_us;
 	struct uuid mail;
@@ -155,7 +155,7 @@ static inline struct slice group_key(struct group_key *key, struct uuid mail, ui
 
 /* Shard time runs with the owner's elapsed time, so a step of the wall clock cannot strand mail. */
 uint64_t lease_now_us(const struct lease *lease);
-/* With the lock. */
+/* The caller holds queue->lock. */
 bool lease_holds(const struct queue *queue, const struct lease *lease);
 void lease_free(struct lease *lease);
 
@@ -179,7 +179,7 @@ MUST_CHECK struct error *shard_send_command(
 /* Is the shard from a node with a local-only carrier? Then it has no mail for other servers. */
 bool shard_is_local_only(const struct queue_shard *state);
 
-/* With the lock. Queues a command for the scanner. */
+/* Queues a command for the scanner. The caller holds queue->lock. */
 struct wake *lease_add_wake(struct lease *lease, struct slice command);
 
 /* ---- cut.c ---- */
@@ -187,8 +187,8 @@ struct wake *lease_add_wake(struct lease *lease, struct slice command);
 bool recipient_waits_for_home(const struct queue_recipient *recipient);
 bool item_waits_for_home(const struct queue_item *item);
 
-/* With the lock. Counts the group's pending recipients for queue_count_unreplicated.
- * `is_unreplicated`: it has just been written to this data centre only. */
+/* Counts the group's pending recipients for queue_count_unreplicated(). `is_unreplicated` means
+ * that the group has just been written to this data centre only. The caller holds queue->lock. */
 void cut_track(struct lease *lease, const struct queue_item *item, bool is_unreplicated);
 
 /* For the scanner. Flushes local groups when a data centre comes or goes, and sets the metrics. */
@@ -280,7 +280,7 @@ struct slice command_encode(struct arena *arena, const struct command_request *c
 MUST_CHECK struct error *command_decode(
 	struct op *op, struct slice encoded, struct command_request *ret_command);
 
-/* ---- schedule.c; every function but the first requires the lock ---- */
+/* ---- schedule.c; the caller holds queue->lock, except for route, init and done ---- */
 
 struct queue_route schedule_route(struct op *op, struct queue *queue, struct slice sender,
 	struct slice recipient, struct slice name);
@@ -318,10 +318,10 @@ void schedule_forget_failures(struct queue *queue);
 
 /* ---- outcome.c ---- */
 
-/* Counts and logs what an attempt has recorded. */
 /* Adds the results to the mail log. `content` is empty if it was not read. */
 void outcome_log(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice content);
+/* Counts and logs what an attempt has recorded. */
 void outcome_announce(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, struct slice tls);
 void outcome_count_stall(struct op *op, const struct queue_item *item);
@@ -330,7 +330,8 @@ void outcome_count_stall(struct op *op, const struct queue_item *item);
 void outcome_track_age(
 	struct queue *queue, uint32_t shard, const struct queue_item *item, bool is_deferred);
 
-/* With the lock, when this node has given up the shard. Its next owner lists the groups again. */
+/* Forgets the overdue groups of a shard that this node has given up; its next owner lists them
+ * again. The caller holds queue->lock. */
 void outcome_forget_ages(struct queue *queue, uint32_t shard);
 
 /* The time since the mail could first be sent. */

@@ -257,7 +257,7 @@ struct wake *lease_add_wake(struct lease *lease, struct slice command)
 	return *end;
 }
 
-/* With the lock. A command that is taken twice does no harm. */
+/* Receiving a command twice does no harm. The caller holds queue->lock. */
 static void take_commands(struct lease *lease, struct slice commands)
 {
 	for (struct reader reader = reader_of(commands); reader.rest.len && !reader.failed;)

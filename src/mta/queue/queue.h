@@ -1,8 +1,8 @@
 #pragma once
 
 /* The mail queue: it keeps accepted mail until each recipient is delivered, bounced or deleted. It
- * decides what is due and how much runs at once; a carrier makes the attempts. Any thread.
- * docs/design/queue.md explains why nothing is lost. */
+ * decides what is due and how much runs at once; a carrier makes the attempts. Any thread may call.
+ * README.md in this folder lists the invariants, the states and the races. */
 
 #include "base/setting.h"
 #include "mail/store/store.h"
