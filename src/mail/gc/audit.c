@@ -39,7 +39,7 @@ struct audit {
 	struct mail_store *store;
 	struct hash_map candidates; /* message_id or blob_id -> non-NULL */
 	bool knows_candidates;      /* `candidates` was reloaded during this page */
-	uint64_t leave_before_us;   /* collect orphans stored before this time; 0: only report */
+	uint64_t collect_before_us; /* collect orphans stored before this time; 0: only report */
 	bool is_forced;
 	bool is_collecting; /* in the second pass of tidy */
 	struct unreadable_accounts unread;
@@ -51,7 +51,7 @@ struct audit {
 	size_t orphan_count, orphan_capacity;
 };
 
-static struct error *note_candidates(struct op *op, struct audit *a, struct bucket_id id)
+static struct error *load_candidates(struct op *op, struct audit *a, struct bucket_id id)
 {
 	struct bucket bucket;
 	TRY(bucket_read(op, a->store->engine, &blob_candidate_table, id, &bucket));
@@ -77,10 +77,10 @@ static struct error *find_candidates(struct op *op, struct audit *a)
 	const uint64_t until_us = clock_realtime_us() + 86400 * US_PER_S;
 	TRY(candidates_list(op, a->store, until_us, &ids, &count));
 	for (size_t i = 0; i < count; i++)
-		TRY(note_candidates(op, a, ids[i]));
+		TRY(load_candidates(op, a, ids[i]));
 	TRY(candidates_list_later(op, a->store, until_us, &ids, &count));
 	for (size_t i = 0; i < count; i++)
-		TRY(note_candidates(op, a, ids[i]));
+		TRY(load_candidates(op, a, ids[i]));
 	return NULL;
 }
 
@@ -93,7 +93,7 @@ struct search_for_mailbox {
 
 /* A mailbox counts as gone only if the remaining ones add up to the account's message count.
  * Otherwise its row may just be lost. */
-static struct error *look_for_mailbox(struct op *op, const struct head *head, void *context)
+static struct error *check_mailbox_gone(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
 	struct search_for_mailbox *search = context;
@@ -125,7 +125,7 @@ static struct error *mailbox_has_gone(struct op *op, struct audit *a, struct acc
 		hash_map_put(&a->mailboxes, ID_SLICE(mailbox), a);
 		return NULL;
 	}
-	struct error *err = commit_read(op, a->store->commit, account, look_for_mailbox, &search);
+	struct error *err = commit_read(op, a->store->commit, account, check_mailbox_gone, &search);
 	/* If the account is missing or damaged, the mailbox is not known to be gone. */
 	if (err && err->kind != ERR_NOT_FOUND && err->kind != ERR_CORRUPT)
 		return err;
@@ -153,7 +153,7 @@ static struct error *find_summary(struct op *op, struct audit *a, struct slice m
  * leaves its location row behind. The location is stale only if that mailbox is known to be gone.
  * Without a readable summary we do not know the account, so the location counts as live and the
  * content stays. */
-static struct error *place_has_gone(struct op *op, struct audit *a, struct slice message,
+static struct error *location_is_stale(struct op *op, struct audit *a, struct slice message,
 	const struct engine_row *place, bool *ret_gone)
 {
 	struct message_summary_columns summary;
@@ -173,7 +173,7 @@ static struct error *place_has_gone(struct op *op, struct audit *a, struct slice
 
 /* Sets *ret_has if the message has a location that is not stale. If `out` is not NULL, adds
  * deletions of the stale ones to it. */
-static struct error *look_at_places(
+static struct error *check_locations(
 	struct op *op, struct audit *a, struct slice message, bool *ret_has, struct mutations *out)
 {
 	struct engine_rows rows;
@@ -184,7 +184,7 @@ static struct error *look_at_places(
 		&rows));
 	for (size_t i = 0; i < rows.count && (out || !*ret_has); i++) {
 		bool has_gone;
-		TRY(place_has_gone(op, a, message, &rows.rows[i], &has_gone));
+		TRY(location_is_stale(op, a, message, &rows.rows[i], &has_gone));
 		*ret_has |= !has_gone;
 		if (out && has_gone)
 			mutations_delete(out, &message_table, arena_dup(&op->arena, message),
@@ -193,16 +193,17 @@ static struct error *look_at_places(
 	return NULL;
 }
 
-static struct error *has_place(struct op *op, struct audit *a, struct slice message, bool *ret_has)
+static struct error *has_location(
+	struct op *op, struct audit *a, struct slice message, bool *ret_has)
 {
-	return look_at_places(op, a, message, ret_has, NULL);
+	return check_locations(op, a, message, ret_has, NULL);
 }
 
 /* ---- Owners ---- */
 
 /* Handles ERR_CORRUPT from an account: the account counts as the owner, and the walk continues with
  * the others. */
-static struct error *pass_over(struct op *op, struct audit *a, struct account_id account,
+static struct error *skip_damaged_account(struct op *op, struct audit *a, struct account_id account,
 	struct error *err, bool *inout_has_owner)
 {
 	if (!err || err->kind != ERR_CORRUPT)
@@ -229,7 +230,7 @@ static struct error *may_have_owner(struct op *op, struct audit *a, struct messa
 		return NULL;
 	*ret_account = summary.account_id;
 	struct account_id account = {summary.account_id};
-	return pass_over(
+	return skip_damaged_account(
 		op, a, account, account_has_unapplied(op, a->store, account, ret_may), ret_may);
 }
 
@@ -246,7 +247,9 @@ static struct error *end_earlier_commits(
 	*ret_may = !facts.is_here;
 	if (!err && facts.is_here)
 		err = step_modseq(op, a->store, account, &modseq);
-	return err && err->kind == ERR_NOT_FOUND ? NULL : pass_over(op, a, account, err, ret_may);
+	return err && err->kind == ERR_NOT_FOUND
+		       ? NULL
+		       : skip_damaged_account(op, a, account, err, ret_may);
 }
 
 static void add_orphan(struct op *op, struct audit *a, const struct orphan *orphan)
@@ -261,7 +264,7 @@ static void add_orphan(struct op *op, struct audit *a, const struct orphan *orph
 	a->orphans[a->orphan_count++] = *orphan;
 }
 
-static struct error *note_message(struct op *op, struct audit *a, struct blob_id blob,
+static struct error *check_orphan(struct op *op, struct audit *a, struct blob_id blob,
 	struct message_id message, bool *ret_has_owner)
 {
 	struct orphan orphan = {.blob = blob, .message = message};
@@ -274,23 +277,23 @@ static struct error *note_message(struct op *op, struct audit *a, struct blob_id
 	/* A change that was applied since the caller read the locations has written its location by
 	 * now. */
 	if (!*ret_has_owner)
-		TRY(has_place(op, a, ID_SLICE(message), ret_has_owner));
+		TRY(has_location(op, a, ID_SLICE(message), ret_has_owner));
 	if (!*ret_has_owner)
 		add_orphan(op, a, &orphan);
 	return NULL;
 }
 
 /* A blob is an orphan only if neither the message with its id nor any sharer may have an owner. */
-static struct error *note_orphans(
+static struct error *find_orphans(
 	struct op *op, struct audit *a, struct blob_id blob, const struct sharers *refs)
 {
 	bool has_owner;
 	size_t before = a->orphan_count;
-	if (blob_put_us(blob) >= a->leave_before_us)
+	if (blob_put_us(blob) >= a->collect_before_us)
 		return NULL;
-	TRY(note_message(op, a, blob, (struct message_id){blob.uuid}, &has_owner));
+	TRY(check_orphan(op, a, blob, (struct message_id){blob.uuid}, &has_owner));
 	for (size_t i = 0; i < refs->count && !has_owner; i++)
-		TRY(note_message(op, a, blob, refs->messages[i], &has_owner));
+		TRY(check_orphan(op, a, blob, refs->messages[i], &has_owner));
 	if (has_owner)
 		a->orphan_count = before;
 	return NULL;
@@ -306,7 +309,7 @@ static struct error *find_owned(
 	for (size_t i = 0; i < a->orphan_count; i++)
 		if (uuid_equal(a->orphans[i].account, account.uuid))
 			hash_map_put(&wanted, ID_SLICE(a->orphans[i].message), a);
-	struct error *err = pass_over(op, a, account,
+	struct error *err = skip_damaged_account(op, a, account,
 		restore_locations(op, a->store, account, &wanted, inout_owned), &owns_all);
 	struct hash_cursor cursor = {0};
 	struct slice message;
@@ -338,16 +341,16 @@ static struct error *find_all_owned(struct op *op, struct audit *a, struct hash_
 /* ---- Filing orphans as candidates ---- */
 
 /* Files the orphaned messages of one blob as candidates, unless one has gained a location. */
-static struct error *leave_content(
+static struct error *file_content(
 	struct op *op, struct audit *a, const struct orphan *orphans, size_t count)
 {
 	struct buf detail = buf_in(&op->arena);
 	struct mutations places;
-	bool has_place;
+	bool has_location;
 	mutations_init(&places, &op->arena);
 	for (size_t i = 0; i < count; i++) {
-		TRY(look_at_places(op, a, ID_SLICE(orphans[i].message), &has_place, &places));
-		if (has_place)
+		TRY(check_locations(op, a, ID_SLICE(orphans[i].message), &has_location, &places));
+		if (has_location)
 			return NULL;
 		buf_append(&detail, ID_SLICE(orphans[i].message));
 		buf_append(&detail, ID_SLICE(orphans[i].blob));
@@ -359,7 +362,7 @@ static struct error *leave_content(
 	return gc_add_candidates(op, a->store->engine, buf_as_slice(&detail));
 }
 
-static struct error *leave_orphans(struct op *op, struct audit *a)
+static struct error *file_orphans(struct op *op, struct audit *a)
 {
 	struct hash_map owned;
 	hash_map_init(&owned);
@@ -374,7 +377,7 @@ static struct error *leave_orphans(struct op *op, struct audit *a)
 		a->report.orphaned -= is_owned;
 		a->report.live += is_owned;
 		if (!is_owned)
-			err = leave_content(op, a, &a->orphans[i], next - i);
+			err = file_content(op, a, &a->orphans[i], next - i);
 	}
 	hash_map_done(&owned);
 	return err;
@@ -403,7 +406,7 @@ static struct error *is_candidate(struct op *op, struct audit *a, struct blob_id
 /* Restores a message's lost reference to a shared blob, which would otherwise look orphaned. The
  * message's own part is inline content, which is listed first, so this happens before the walk
  * reaches the shared blob. */
-static struct error *restore_note(
+static struct error *restore_reference(
 	struct op *op, struct audit *a, struct message_id message, bool is_live, bool is_waiting)
 {
 	struct message_summary_columns summary;
@@ -420,7 +423,7 @@ static struct error *restore_note(
 		TRY(engine_get(a->store->engine, op, &message_table, ID_SLICE(message),
 			key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &is_committed,
 			&gone));
-	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->leave_before_us))
+	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->collect_before_us))
 		return NULL; /* the delivery was abandoned, or may still be running */
 	TRY(sharer_is_recorded(op, a->store->engine, shared, message, &found));
 	if (found)
@@ -436,28 +439,28 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 	struct sharers refs = {0};
 	bool is_live;
 	bool is_waiting = false;
-	TRY(has_place(op, a, ID_SLICE(blob), &is_live));
+	TRY(has_location(op, a, ID_SLICE(blob), &is_live));
 	if (!is_live)
 		TRY(content_is_held(op, a->store->engine, blob, &is_live));
 	if (!is_live)
 		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
 	for (size_t i = 0; i < refs.count && !is_live; i++)
-		TRY(has_place(op, a, ID_SLICE(refs.messages[i]), &is_live));
+		TRY(has_location(op, a, ID_SLICE(refs.messages[i]), &is_live));
 	if (!is_live)
 		TRY(is_candidate(op, a, blob, &refs, &is_waiting));
 	/* Nothing resends the hold of a maildrop's message that was delivered during a cut. */
 	if (!is_live && !is_waiting && a->store->maildrops)
 		TRY(content_is_held_anywhere(op, a->store->engine, blob, &is_live));
-	if (a->leave_before_us && blob_is_inline(blob))
-		TRY(restore_note(op, a, (struct message_id){blob.uuid}, is_live, is_waiting));
+	if (a->collect_before_us && blob_is_inline(blob))
+		TRY(restore_reference(op, a, (struct message_id){blob.uuid}, is_live, is_waiting));
 	a->report.blobs++;
 	a->report.live += is_live;
 	a->report.waiting += !is_live && is_waiting;
 	if (is_live || is_waiting)
 		return NULL;
 	a->report.orphaned++;
-	if (a->leave_before_us)
-		return a->is_collecting ? note_orphans(op, a, blob, &refs) : NULL;
+	if (a->collect_before_us)
+		return a->is_collecting ? find_orphans(op, a, blob, &refs) : NULL;
 	log_warn(op, "content-orphaned", FIELD_ID("blob", op, blob.uuid));
 	return NULL;
 }
@@ -476,7 +479,7 @@ static struct error *content_page(
 	if (a->orphan_count)
 		TRY(blob_is_exclusive(a->store->blobs, op, &is_exclusive));
 	if (is_exclusive)
-		return leave_orphans(op, a);
+		return file_orphans(op, a);
 	a->report.refused = NOT_EXCLUSIVE;
 	*ret_count = 0;
 	return NULL;
@@ -525,7 +528,7 @@ static struct error *tidy_page(struct op *op, struct audit *a, const struct audi
 
 /* ---- All messages ---- */
 
-static void ask_store(struct op *op, struct audit *a, struct blob_part *parts, size_t count)
+static void read_uncached(struct op *op, struct audit *a, struct blob_part *parts, size_t count)
 {
 	OP_MODE(op, bypasses_cache, true);
 	blob_read_many(a->store->blobs, op, parts, count);
@@ -554,20 +557,20 @@ static struct error *is_held_and_lost(
 
 /* A message's summary may be written before its content, but a location never is. So the content is
  * read again after a location or a hold has been found, and only a second miss counts. */
-static struct error *note_suspect(struct op *op, struct audit *a, struct message_id message,
+static struct error *check_suspect(struct op *op, struct audit *a, struct message_id message,
 	struct blob_id blob, bool *ret_is)
 {
 	struct blob_part part = {.id = blob, .length = 1};
 	struct message_summary_columns summary;
 	bool found;
 	bool is_damaged;
-	TRY(has_place(op, a, ID_SLICE(message), ret_is));
+	TRY(has_location(op, a, ID_SLICE(message), ret_is));
 	bool is_placed = *ret_is;
 	if (!is_placed)
 		TRY(is_held_and_lost(op, a, blob, ret_is));
 	if (!*ret_is)
 		return NULL;
-	ask_store(op, a, &part, 1);
+	read_uncached(op, a, &part, 1);
 	*ret_is = is_missed(&part);
 	if (!*ret_is)
 		return part.err;
@@ -627,7 +630,7 @@ static struct error *messages_page(
 				messages[i].len);
 		TRY(add_probes(op, a, (struct message_id){*inout_last}, probes));
 	}
-	ask_store(op, a, probes->parts, probes->count);
+	read_uncached(op, a, probes->parts, probes->count);
 	bool is_suspect = false;
 	for (size_t i = 0; i < probes->count; i++) {
 		const struct blob_part *part = &probes->parts[i];
@@ -635,7 +638,7 @@ static struct error *messages_page(
 		if (!is_missed(part))
 			TRY(part->err);
 		else if (!is_suspect)
-			TRY(note_suspect(op, a, probes->owners[i], part->id, &is_suspect));
+			TRY(check_suspect(op, a, probes->owners[i], part->id, &is_suspect));
 	}
 	return NULL;
 }
@@ -647,7 +650,7 @@ struct audit *audit_begin(struct mail_store *store, uint64_t grace_us)
 	struct audit *audit = HEAP_NEW(struct audit);
 	uint64_t now_us = clock_realtime_us();
 	audit->store = store;
-	audit->leave_before_us = grace_us && now_us > grace_us ? now_us - grace_us : 0;
+	audit->collect_before_us = grace_us && now_us > grace_us ? now_us - grace_us : 0;
 	hash_map_init(&audit->candidates);
 	hash_map_init(&audit->mailboxes);
 	return audit;
@@ -690,7 +693,7 @@ struct error *audit_page(struct op *op, struct audit *audit, struct audit_positi
 	audit->orphan_count = audit->orphan_capacity = 0;
 	hash_map_done(&audit->mailboxes);
 	hash_map_init(&audit->mailboxes);
-	if (audit->leave_before_us)
+	if (audit->collect_before_us)
 		TRY(tidy_page(op, audit, inout_report, &at, ret_count));
 	else
 		TRY(check_page(op, audit, &at, ret_count));

@@ -35,7 +35,7 @@ METRIC_COUNTER(candidates_kept, "blob_candidates_kept_total",
 #define LOG_KEPT_US (account_log_table.ttl_s * US_PER_S - DAY_US)
 #define REMOVE_NS (10 * NS_PER_S)
 /* After this many consecutive candidates have failed with an outage, the round ends. */
-#define UNANSWERED_MAX 16
+#define OUTAGES_MAX 16
 /* The maximum number of blobs that one request removes. */
 #define REMOVED_AT_ONCE 100
 
@@ -92,8 +92,8 @@ struct candidate {
 	struct account_id account;
 	uint64_t version; /* the MODSEQ or time at which it became a candidate */
 	bool is_purged;   /* a purge does not wait for the grace period */
-	bool has_place;
-	bool has_gone;
+	bool has_location;
+	bool has_deletion;
 	bool account_is_unreadable; /* the reason why this candidate failed */
 	uint64_t gone_version;
 	struct message_deletion gone;
@@ -103,7 +103,7 @@ struct candidate {
 /* Takes the blob id from the summary, because a candidate that tidy filed for a message's own part
  * does not name the shared blob. If the summary is damaged, the name hash is unknown, and the
  * message's Message-ID index row stays behind. */
-static struct error *take_summary(struct op *op, const struct engine_row *row, struct candidate *c)
+static struct error *read_summary(struct op *op, const struct engine_row *row, struct candidate *c)
 {
 	struct message_summary_columns summary;
 	struct error *err = row_decode(op, &message_summary_row, row->value, &summary);
@@ -113,22 +113,22 @@ static struct error *take_summary(struct op *op, const struct engine_row *row, s
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
 
-static struct error *look_at_places(struct op *op, struct mail_store *store, struct candidate *c)
+static struct error *read_message_rows(struct op *op, struct mail_store *store, struct candidate *c)
 {
 	struct arena *arena = &op->arena;
 	struct engine_rows rows;
-	c->has_place = c->has_gone = false;
+	c->has_location = c->has_deletion = false;
 	TRY(engine_scan(store->engine, op, &message_table, key_id(arena, c->message.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
 		const struct engine_row *row = &rows.rows[i];
 		if (row->key.ptr[0] == MESSAGE_SUMMARY) {
-			TRY(take_summary(op, row, c));
+			TRY(read_summary(op, row, c));
 			continue;
 		}
 		if (row->key.ptr[0] == MESSAGE_LOCATION) {
-			c->has_place = true;
+			c->has_location = true;
 			continue;
 		}
 		/* A damaged deletion record still gives the time of the deletion, through its
@@ -138,7 +138,7 @@ static struct error *look_at_places(struct op *op, struct mail_store *store, str
 			return err;
 		if (err)
 			c->gone = (struct message_deletion){.modseq = row->version};
-		c->has_gone = true;
+		c->has_deletion = true;
 		c->gone_version = row->version;
 	}
 	return NULL;
@@ -173,12 +173,12 @@ static struct error *forget_in_vault(struct op *op, struct mail_store *store,
 
 /* Removes the deletion record and the vault entries, up to `version`. Those of a later deletion
  * have a higher version and stay. */
-static struct error *forget_gone(
+static struct error *forget_deletion(
 	struct op *op, struct mail_store *store, const struct candidate *c, uint64_t version)
 {
 	struct arena *arena = &op->arena;
 	struct mutations rows;
-	if (!c->has_gone)
+	if (!c->has_deletion)
 		return NULL;
 	mutations_init(&rows, arena);
 	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
@@ -198,13 +198,13 @@ static struct error *forget_gone(
 
 /* A committed message keeps its blob reference for as long as it has a summary. If the reference is
  * missing, other sharers may have lost theirs too, so sharers_doubt() protects the blob. */
-static struct error *keep_if_note_is_lost(
+static struct error *keep_if_reference_is_lost(
 	struct op *op, struct engine *engine, const struct candidate *c)
 {
-	bool is_noted;
+	bool is_recorded;
 	bool is_lost = false;
-	TRY(sharer_is_recorded(op, engine, c->blob, c->message, &is_noted));
-	if (!is_noted && c->has_gone)
+	TRY(sharer_is_recorded(op, engine, c->blob, c->message, &is_recorded));
+	if (!is_recorded && c->has_deletion)
 		TRY(has_summary(op, engine, c->message.uuid, &is_lost));
 	return is_lost ? sharers_doubt(op, engine, c->blob, c->account) : NULL;
 }
@@ -222,7 +222,7 @@ static struct error *remove_message(
 	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY), now_us);
 	if (!ID_EQUAL(c->message, c->blob)) {
-		TRY(keep_if_note_is_lost(op, store->engine, c));
+		TRY(keep_if_reference_is_lost(op, store->engine, c));
 		/* Delete the summary before the reference. In the other order, a retry after a
 		 * crash would conclude that the reference was lost. */
 		TRY(engine_write(store->engine, op, rows.items, rows.count, DURABLE));
@@ -230,7 +230,7 @@ static struct error *remove_message(
 	}
 	delete_sharer(&rows, c->message, c->blob, now_us);
 	/* A release that was made in a cut has not reached every data centre. */
-	if (!c->has_gone && store->engine->has_remote_datacenters)
+	if (!c->has_deletion && store->engine->has_remote_datacenters)
 		mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
 			key_kind_row(arena, MESSAGE_HOLD), now_us);
 	if (c->name_hash)
@@ -252,7 +252,7 @@ static struct error *remove_message(
 static struct error *forget_removed(
 	struct op *op, struct mail_store *store, const struct candidate *c)
 {
-	return forget_gone(op, store, c, rows_version_above(c->gone_version));
+	return forget_deletion(op, store, c, rows_version_above(c->gone_version));
 }
 
 /* A message that was moved or copied, and expunged later, has several candidates, and the grace
@@ -261,8 +261,8 @@ static struct error *forget_removed(
 static bool is_due(const struct candidate *c, uint64_t before_us)
 {
 	if (c->is_purged)
-		return c->has_gone && c->gone.state == GONE_PURGED;
-	return !c->has_gone || c->gone.modseq <= before_us;
+		return c->has_deletion && c->gone.state == GONE_PURGED;
+	return !c->has_deletion || c->gone.modseq <= before_us;
 }
 
 /* Do the projections include the commit that made this candidate? A node can stall between two rows
@@ -273,10 +273,10 @@ static struct error *is_applied(
 	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
 {
 	struct account_static state;
-	bool owes;
+	bool has_unapplied;
 	*ret_is = true;
 	if (c->is_purged)
-		TRY(look_at_places(op, store, c));
+		TRY(read_message_rows(op, store, c));
 	else if (engine_is_atomic(store->engine))
 		return NULL;
 	struct error *err = commit_read_state(op, store->commit, c->account, &state);
@@ -286,13 +286,13 @@ static struct error *is_applied(
 		return c->account_is_unreadable ? err : NULL;
 	if (*ret_is)
 		return NULL;
-	TRY(account_has_unapplied(op, store, c->account, &owes));
-	*ret_is = !owes;
+	TRY(account_has_unapplied(op, store, c->account, &has_unapplied));
+	*ret_is = !has_unapplied;
 	return NULL;
 }
 
 /* Counts the locations that one log row gave to the message, and those that it removed. */
-static struct error *count_places(struct op *op, const struct candidate *c,
+static struct error *count_locations(struct op *op, const struct candidate *c,
 	const struct log_row *row, size_t *inout_given, size_t *inout_taken)
 {
 	if (!row->row.entry.len)
@@ -324,16 +324,16 @@ static struct error *lives_by_rows(
 	return err;
 }
 
-struct place_count {
+struct location_count {
 	const struct candidate *candidate;
 	size_t given, taken;
 };
 
 static struct error *count_in_row(struct op *op, struct log_visit *visit, const struct log_row *row)
 {
-	struct place_count *count = visit->context;
+	struct location_count *count = visit->context;
 	if (visit->count > 1 || row->modseq == count->candidate->version)
-		TRY(count_places(op, count->candidate, row, &count->given, &count->taken));
+		TRY(count_locations(op, count->candidate, row, &count->given, &count->taken));
 	visit->is_done = !count->taken;
 	return NULL;
 }
@@ -346,7 +346,7 @@ static struct error *lives_by_log(
 	struct op *op, struct mail_store *store, const struct candidate *c, bool *ret_lives)
 {
 	/* The location that the candidate's commit removed. */
-	struct place_count count = {c, .given = 1};
+	struct location_count count = {c, .given = 1};
 	struct log_visit log = {count_in_row, &count};
 	*ret_lives = false;
 	if (clock_realtime_us() > c->version + LOG_KEPT_US)
@@ -420,7 +420,7 @@ static struct error *postpone_if_held(
 {
 	struct buf detail = buf_in(&op->arena);
 	*ret_is_held = false;
-	if (!c->has_gone || c->gone.state == GONE_PURGED)
+	if (!c->has_deletion || c->gone.state == GONE_PURGED)
 		return NULL;
 	TRY(account_is_on_hold(op, store, c->account, ret_is_held));
 	if (!*ret_is_held)
@@ -460,12 +460,12 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 		TRY(is_applied(op, store, c, ret_settled));
 	if (!*ret_settled)
 		return NULL;
-	TRY(look_at_places(op, store, c));
-	if (c->has_place && !is_planted(BUG_FORGOTTEN_LOCATION)) {
+	TRY(read_message_rows(op, store, c));
+	if (c->has_location && !is_planted(BUG_FORGOTTEN_LOCATION)) {
 		metric_add(&candidates_kept, 1);
-		return forget_gone(op, store, c, c->version);
+		return forget_deletion(op, store, c, c->version);
 	}
-	if (!c->has_gone && !c->has_place) {
+	if (!c->has_deletion && !c->has_location) {
 		struct account_repair_report report = {0};
 		bool lives = false;
 		/* The release of a document may come from a generation whose change was dropped. */
@@ -484,7 +484,7 @@ static struct error *reclaim_one(struct op *op, struct mail_store *store, struct
 		}
 	}
 	if (!is_due(c, before_us))
-		return c->is_purged ? NULL : forget_gone(op, store, c, c->version);
+		return c->is_purged ? NULL : forget_deletion(op, store, c, c->version);
 	bool is_held;
 	TRY(postpone_if_held(op, store, c, &is_held));
 	if (is_held)
@@ -506,7 +506,7 @@ struct round {
 	void *context;
 	size_t removed;
 	size_t left;
-	size_t unanswered;                 /* consecutive outages */
+	size_t outages;                    /* consecutive outages */
 	struct unreadable_accounts unread; /* their other candidates are deferred without a read */
 	struct error *first;               /* the error of the first deferred candidate */
 	struct candidate *last; /* candidates of this bucket whose blobs are to be removed */
@@ -580,18 +580,18 @@ static struct error *reclaim_row(struct op *op, struct round *round, struct slic
 		round->last[round->last_count++] = candidate;
 		return NULL;
 	}
-	round->unanswered = 0;
+	round->outages = 0;
 	return settled ? forget_candidate(op, round->store, partition, &candidate) : NULL;
 }
 
 /* Defers a failed candidate to the next round, so that an outage, an unreadable account or a
  * damaged row does not block the others. */
-static void leave(struct round *round, struct error *err)
+static void defer_candidate(struct round *round, struct error *err)
 {
 	metric_add(&candidates_left, 1);
 	round->left++;
 	if (err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT || err->kind == ERR_UNCERTAIN)
-		round->unanswered++;
+		round->outages++;
 	if (!round->first)
 		round->first = err;
 }
@@ -611,9 +611,9 @@ static struct error *end_step(
 	if (err && err->kind == ERR_CANCELLED)
 		return err;
 	if (err)
-		leave(round, err);
-	if (round->unanswered == UNANSWERED_MAX)
-		return op_wrap(op, err, "%d consecutive content objects", UNANSWERED_MAX);
+		defer_candidate(round, err);
+	if (round->outages == OUTAGES_MAX)
+		return op_wrap(op, err, "%d consecutive content objects", OUTAGES_MAX);
 	/* The first error is returned at the end of the round, so its memory must stay. */
 	if (!err || round->first != err)
 		arena_release(&op->arena, mark);
@@ -626,7 +626,7 @@ static struct error *finish_last(struct op *op, struct round *round, struct slic
 	if (!is_removed)
 		TRY(remove_in_time(op, round->store, &c->blob, 1));
 	TRY(forget_removed(op, round->store, c));
-	round->unanswered = 0;
+	round->outages = 0;
 	round->removed++;
 	metric_add(&blobs_removed, 1);
 	return forget_candidate(op, round->store, partition, c);

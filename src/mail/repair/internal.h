@@ -29,15 +29,15 @@ MUST_CHECK struct error *repair_mailbox(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct repair_scope *scope,
 	struct account_repair_report *inout_report);
 /* Deletions before this MODSEQ are not verified against the log. */
-uint64_t vault_solved_from(void);
+uint64_t vault_verified_from(void);
 /* As repair_by_log, of the vault's rows alone and from this MODSEQ on. */
 MUST_CHECK struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t from, struct account_repair_report *inout_report);
 /* Used while the log is read. vault_expect_marks() adds an entry to `marks` for the deletion that
- * wrote this vault row. vault_note_mark() records there a later restore or purge. */
+ * wrote this vault row. vault_record_mark() records there a later restore or purge. */
 void vault_expect_marks(
 	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault);
-void vault_note_mark(const struct hash_map *marks, const struct log_row *row);
+void vault_record_mark(const struct hash_map *marks, const struct log_row *row);
 /* Verifies deletion records and vault rows against the changes derived from the log, which must
  * reach up to the present. */
 struct vault_bounds {

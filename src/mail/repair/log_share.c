@@ -107,7 +107,7 @@ static struct error *take_row(struct op *op, struct reading *r, const struct log
 	struct row_changes all;
 	row_changes_init(&all, &op->arena);
 	follow_chain(op, r, row);
-	vault_note_mark(&r->share->marks, row);
+	vault_record_mark(&r->share->marks, row);
 	if (row->modseq <= r->newest)
 		TRY(derive_projections(op, r->account, row, &all));
 	keep_changes(op, r, &all);

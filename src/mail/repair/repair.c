@@ -124,10 +124,10 @@ struct repairing {
 	struct account_id account;
 	struct log_selection only;
 	struct account_repair_report *report;
-	uint64_t told_from; /* result: the log is complete from here on; 0: from the start */
+	uint64_t complete_from; /* result: the log is complete from here on; 0: from the start */
 };
 
-static struct error *hold_share(struct op *op, const struct repairing *r,
+static struct error *verify_share(struct op *op, const struct repairing *r,
 	const struct log_share *share, const struct repair_bounds *reach,
 	struct repair_report *report)
 {
@@ -166,7 +166,7 @@ static struct error *read_share(
 	return log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report);
 }
 
-static struct error *hold_against_log(
+static struct error *verify_against_log(
 	struct op *op, struct repairing *r, uint64_t version, struct repair_report *report)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
@@ -178,9 +178,10 @@ static struct error *hold_against_log(
 		.version = version};
 	struct error *err = read_share(op, r, reach.newest, &share);
 	if (!err)
-		err = hold_share(op, r, &share, &reach, report);
+		err = verify_share(op, r, &share, &reach, report);
 	if (share.whole_from || !share.has_beginning)
-		r->told_from = MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
+		r->complete_from =
+			MAX_OF(share.whole_from, share.first ? share.first : state.modseq);
 	log_share_done(&share);
 	return op_release(op, mark, err);
 }
@@ -189,13 +190,13 @@ static struct error *repair_share(struct op *op, struct repairing *r)
 {
 	struct repair_report found = {0};
 	uint64_t version;
-	TRY(hold_against_log(op, r, 0, &found));
+	TRY(verify_against_log(op, r, 0, &found));
 	if (!(found.missing + found.stale + found.orphaned)) {
 		r->report->rows.checked += found.checked;
 		return NULL;
 	}
 	TRY(step_modseq(op, r->store, r->account, &version));
-	return hold_against_log(op, r, version, &r->report->rows);
+	return verify_against_log(op, r, version, &r->report->rows);
 }
 
 static struct error *repair(struct op *op, struct repairing *r)
@@ -225,7 +226,7 @@ struct error *repair_messages_by_log(struct op *op, struct mail_store *store,
 struct error *repair_vault_by_log(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t from, struct account_repair_report *inout_report)
 {
-	uint64_t oldest = vault_solved_from();
+	uint64_t oldest = vault_verified_from();
 	struct repairing vault = {store, account,
 		{.is_vault = true, .after = from > oldest ? from - 1 : oldest}, inout_report, 0};
 	return repair(op, &vault);
@@ -276,9 +277,9 @@ struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 	for (size_t i = 0; i < list.count; i++) {
 		struct error *err =
 			repair_mailbox(op, store, account, list.items[i].path, scope, inout_report);
-		if (!err && all.told_from && scope->parts & REPAIR_LOCATIONS)
+		if (!err && all.complete_from && scope->parts & REPAIR_LOCATIONS)
 			err = repair_locations(op, store, account, &list.items[i],
-				all.told_from + CLOCKS_APART_US, scope, &inout_report->rows);
+				all.complete_from + CLOCKS_APART_US, scope, &inout_report->rows);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}

@@ -24,7 +24,7 @@ static bool is_wrong(struct op *op, const struct engine_row *row, uint64_t modse
 	       (!once.released && once.modseq < modseq);
 }
 
-static struct error *solve_page(
+static struct error *repair_page(
 	struct op *op, struct engine *engine, struct page *page, struct repair_report *report)
 {
 	struct mutations out;
@@ -43,7 +43,7 @@ static struct error *solve_page(
 	return page->writes ? projection_write_repairs(op, engine, &out, report) : NULL;
 }
 
-static struct error *solve_keys(struct op *op, struct engine *engine, const struct hash_map *last,
+static struct error *repair_keys(struct op *op, struct engine *engine, const struct hash_map *last,
 	const struct repair_bounds *bounds, struct repair_report *report)
 {
 	struct page *page = ARENA_NEW(&op->arena, struct page);
@@ -60,10 +60,10 @@ static struct error *solve_keys(struct op *op, struct engine *engine, const stru
 		if (page->count < PAGE)
 			continue;
 		TRY(bounds->go_on(op, bounds->context, page->count));
-		TRY(solve_page(op, engine, page, report));
+		TRY(repair_page(op, engine, page, report));
 	}
 	TRY(bounds->go_on(op, bounds->context, page->count));
-	return solve_page(op, engine, page, report);
+	return repair_page(op, engine, page, report);
 }
 
 struct error *repair_idempotency_keys(struct op *op, struct engine *engine,
@@ -79,7 +79,7 @@ struct error *repair_idempotency_keys(struct op *op, struct engine *engine,
 			change->modseq + idempotency_table.ttl_s * US_PER_S > now_us)
 			hash_map_put(&last, change->partition, change);
 	}
-	struct error *err = solve_keys(op, engine, &last, bounds, inout_report);
+	struct error *err = repair_keys(op, engine, &last, bounds, inout_report);
 	hash_map_done(&last);
 	return err;
 }

@@ -7,7 +7,7 @@
 
 #define PAGE 500
 
-struct placing {
+struct location_repair {
 	struct mail_store *store;
 	struct account_id account;
 	struct mailbox_id mailbox;
@@ -34,8 +34,8 @@ static struct error *find_unplaced(struct op *op, struct engine *engine, struct 
 
 /* The snapshot is taken after the commit that supplies the version. So an expunge is either in the
  * snapshot, or has a higher version than the rows that we write. */
-static struct error *put_missing(
-	struct op *op, const struct placing *p, const struct message *messages, size_t count)
+static struct error *put_missing(struct op *op, const struct location_repair *p,
+	const struct message *messages, size_t count)
 {
 	struct arena *arena = &op->arena;
 	struct uid_set unplaced = {.arena = arena};
@@ -65,8 +65,8 @@ static struct error *put_missing(
 }
 
 /* Has this UID been assigned and expunged? UIDs are never reused, so a yes is final. */
-static struct error *is_vacated(struct op *op, const struct placing *p, struct mailbox_id mailbox,
-	uint32_t uid, bool *ret_is)
+static struct error *is_vacated(struct op *op, const struct location_repair *p,
+	struct mailbox_id mailbox, uint32_t uid, bool *ret_is)
 {
 	struct uid_set one = {.arena = &op->arena};
 	struct snapshot *snapshot;
@@ -87,8 +87,8 @@ static struct error *is_vacated(struct op *op, const struct placing *p, struct m
 	return NULL;
 }
 
-static struct error *is_stray(struct op *op, const struct placing *p, const struct message *message,
-	struct slice place, bool *ret_is)
+static struct error *is_stray(struct op *op, const struct location_repair *p,
+	const struct message *message, struct slice place, bool *ret_is)
 {
 	struct reader key = reader_of(place);
 	struct mailbox_id mailbox;
@@ -111,7 +111,7 @@ static struct error *is_stray(struct op *op, const struct placing *p, const stru
 }
 
 static struct error *remove_strays(
-	struct op *op, const struct placing *p, const struct message *message)
+	struct op *op, const struct location_repair *p, const struct message *message)
 {
 	struct arena *arena = &op->arena;
 	struct slice partition = key_id(arena, message->id.uuid);
@@ -132,8 +132,8 @@ static struct error *remove_strays(
 	return projection_write_repairs(op, p->store->engine, &out, p->report);
 }
 
-static struct error *solve_page(
-	struct op *op, const struct placing *p, const struct message *messages, size_t count)
+static struct error *repair_page(struct op *op, const struct location_repair *p,
+	const struct message *messages, size_t count)
 {
 	TRY(put_missing(op, p, messages, count));
 	for (size_t i = 0; i < count && p->scope->parts & REPAIR_STRAYS; i++)
@@ -145,14 +145,14 @@ static struct error *solve_page(
 static struct error *take_rows(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
-	const struct placing *p = context;
+	const struct location_repair *p = context;
 	struct message *old = ARENA_ARRAY(&op->arena, struct message, count + 1);
 	size_t old_count = 0;
 	for (size_t i = 0; i < count; i++)
 		if (uuid_made_at_us(messages[i].id.uuid) < p->before_us)
 			old[old_count++] = messages[i];
 	for (size_t at = 0; at < old_count; at += PAGE)
-		TRY(solve_page(op, p, old + at, MIN_OF(old_count - at, (size_t)PAGE)));
+		TRY(repair_page(op, p, old + at, MIN_OF(old_count - at, (size_t)PAGE)));
 	return repair_keep_pace(op, p->scope, count);
 }
 
@@ -160,7 +160,7 @@ struct error *repair_locations(struct op *op, struct mail_store *store, struct a
 	const struct mailbox_status *mailbox, uint64_t before_us, const struct repair_scope *scope,
 	struct repair_report *inout_report)
 {
-	struct placing p = {.store = store,
+	struct location_repair p = {.store = store,
 		.account = account,
 		.mailbox = mailbox->id,
 		.before_us = before_us,

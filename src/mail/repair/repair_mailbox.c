@@ -17,7 +17,7 @@ METRIC_COUNTER(lost, "rows_lost_total", "Messages whose row could not be recover
  * repaired. */
 #define ATTEMPTS 5
 
-struct solving {
+struct mailbox_repair {
 	struct mail_store *store;
 	struct account_id account;
 	struct mailbox_status mailbox;
@@ -33,7 +33,7 @@ struct solving {
 
 /* Intact content may still be the wrong content, so this compares it with the summary's digest. */
 static struct error *read_and_compare(
-	struct op *op, struct solving *s, const struct message *message)
+	struct op *op, struct mailbox_repair *s, const struct message *message)
 {
 	struct slice bytes;
 	bool found;
@@ -47,7 +47,8 @@ static struct error *read_and_compare(
 	return op_fail(op, ERR_CORRUPT, "the content differs from what was received");
 }
 
-static struct error *check_content(struct op *op, struct solving *s, const struct message *message)
+static struct error *check_content(
+	struct op *op, struct mailbox_repair *s, const struct message *message)
 {
 	OP_MODE(op, bypasses_cache, true);
 	struct error *err = read_and_compare(op, s, message);
@@ -64,7 +65,7 @@ static struct error *check_content(struct op *op, struct solving *s, const struc
 static struct error *take_rows(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
-	struct solving *s = context;
+	struct mailbox_repair *s = context;
 	TRY(repair_keep_pace(op, s->scope, count));
 	for (size_t i = 0; i < count; i++) {
 		builder_put(&s->rows, messages[i].uid, messages[i].flags, &messages[i].keywords,
@@ -98,7 +99,7 @@ static bool same_messages(const struct snapshot *a, const struct snapshot *b)
 	return true;
 }
 
-static bool fits_counts(const struct solving *s, const struct snapshot *messages)
+static bool fits_counts(const struct mailbox_repair *s, const struct snapshot *messages)
 {
 	return snapshot_count(messages) == s->mailbox.messages &&
 	       snapshot_count_flags(messages, 0, FLAG_SEEN) == s->mailbox.unseen &&
@@ -108,8 +109,8 @@ static bool fits_counts(const struct solving *s, const struct snapshot *messages
 /* ---- Repairing the map from the rows ---- */
 
 /* Deletes chunks with an invalid key, or for UIDs that the mailbox has never assigned. */
-static struct error *drop_strange_chunks(
-	struct op *op, struct solving *s, uint32_t last, uint64_t as_of, struct mutations *out)
+static struct error *drop_stray_chunks(struct op *op, struct mailbox_repair *s, uint32_t last,
+	uint64_t as_of, struct mutations *out)
 {
 	struct engine_rows rows;
 	struct slice partition = key_id(&op->arena, s->mailbox.id.uuid);
@@ -126,13 +127,14 @@ static struct error *drop_strange_chunks(
 }
 
 /* Rewrites every chunk, at the version `rows->as_of`. */
-static struct error *rewrite_map(struct op *op, struct solving *s, const struct snapshot *rows)
+static struct error *rewrite_map(
+	struct op *op, struct mailbox_repair *s, const struct snapshot *rows)
 {
 	struct snapshot_builder builder;
 	struct mutations out;
 	mutations_init(&out, &op->arena);
 	uint32_t last = (s->mailbox.uidnext - 1) >> MAILBOX_MAP_CHUNK_BITS;
-	TRY(drop_strange_chunks(op, s, last, rows->as_of, &out));
+	TRY(drop_stray_chunks(op, s, last, rows->as_of, &out));
 	builder_begin(&builder, rows);
 	for (uint32_t chunk = 0; chunk <= last; chunk++) {
 		struct mailbox_map row = {
@@ -148,8 +150,8 @@ static struct error *rewrite_map(struct op *op, struct solving *s, const struct 
 
 /* ---- Repairing the rows from the map ---- */
 
-struct mending {
-	struct solving *solving;
+struct row_repair {
+	struct mailbox_repair *mailbox_repair;
 	const struct snapshot *map;
 	struct mutations out; /* the writes for the current page */
 	struct uid_set strange;
@@ -159,10 +161,10 @@ struct mending {
 };
 
 /* Updates a row from the map, which has a later change of the message. */
-static void mend_row(struct op *op, struct mending *m, const struct message *message,
+static void repair_row(struct op *op, struct row_repair *m, const struct message *message,
 	const struct snapshot_message *right)
 {
-	const struct solving *s = m->solving;
+	const struct mailbox_repair *s = m->mailbox_repair;
 	struct message mended = *message;
 	struct mailbox_message row;
 	mended.flags = right->flags;
@@ -176,11 +178,11 @@ static void mend_row(struct op *op, struct mending *m, const struct message *mes
 	m->stale++;
 }
 
-static struct error *mend_page(
+static struct error *repair_page(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
-	struct mending *m = context;
-	TRY(repair_keep_pace(op, m->solving->scope, count));
+	struct row_repair *m = context;
+	TRY(repair_keep_pace(op, m->mailbox_repair->scope, count));
 	mutations_init(&m->out, &op->arena);
 	for (size_t i = 0; i < count; i++) {
 		uint32_t position;
@@ -192,14 +194,16 @@ static struct error *mend_page(
 		m->known++;
 		m->known_bytes += messages[i].size;
 		if (right.modseq > messages[i].modseq)
-			mend_row(op, m, &messages[i], &right);
+			repair_row(op, m, &messages[i], &right);
 	}
-	return engine_write(m->solving->store->engine, op, m->out.items, m->out.count, DURABLE);
+	return engine_write(
+		m->mailbox_repair->store->engine, op, m->out.items, m->out.count, DURABLE);
 }
 
 /* Deletes rows that the map lacks. The caller has checked that the other rows match the mailbox's
  * message and byte counts exactly. */
-static struct error *remove_strange(struct op *op, struct solving *s, const struct mending *m)
+static struct error *remove_strays(
+	struct op *op, struct mailbox_repair *s, const struct row_repair *m)
 {
 	struct mutations out;
 	mutations_init(&out, &op->arena);
@@ -215,18 +219,18 @@ static struct error *remove_strange(struct op *op, struct solving *s, const stru
 	return NULL;
 }
 
-static struct error *mend_rows(
-	struct op *op, struct solving *s, const struct snapshot *map, bool *ret_mended)
+static struct error *repair_rows(
+	struct op *op, struct mailbox_repair *s, const struct snapshot *map, bool *ret_mended)
 {
-	struct mending m = {.solving = s, .map = map};
+	struct row_repair m = {.mailbox_repair = s, .map = map};
 	struct arena strange; /* separate, because each page releases the operation's arena */
 	arena_init(&strange);
 	uid_set_init(&m.strange, &strange);
-	struct error *err = walk_messages(op, s->store, s->account, &s->mailbox, mend_page, &m);
+	struct error *err = walk_messages(op, s->store, s->account, &s->mailbox, repair_page, &m);
 	bool removes = !uid_set_is_empty(&m.strange) && m.known == s->mailbox.messages &&
 		       m.known_bytes == s->mailbox.bytes;
 	if (!err && removes)
-		err = remove_strange(op, s, &m);
+		err = remove_strays(op, s, &m);
 	arena_done(&strange);
 	s->report->rows.stale += m.stale;
 	s->report->rows.fixed += m.stale;
@@ -236,8 +240,8 @@ static struct error *mend_rows(
 
 /* ---- Comparing ---- */
 
-static void count_lost(
-	struct op *op, struct solving *s, const struct snapshot *map, const struct snapshot *rows)
+static void count_lost(struct op *op, struct mailbox_repair *s, const struct snapshot *map,
+	const struct snapshot *rows)
 {
 	struct snapshot_difference difference;
 	snapshot_diff(&op->arena, map, rows, &difference);
@@ -266,8 +270,8 @@ static bool rows_are_older(const struct snapshot *map, const struct snapshot *ro
 
 /* Sets *ret_again if another pass is needed: the mailbox has changed, a repair must first get a
  * version, or rows were repaired. */
-static struct error *compare_map(
-	struct op *op, struct solving *s, struct snapshot *rows, bool rows_fit, bool *ret_again)
+static struct error *compare_map(struct op *op, struct mailbox_repair *s, struct snapshot *rows,
+	bool rows_fit, bool *ret_again)
 {
 	struct snapshot *map = NULL;
 	struct error *err = snapshot_of_map(op, s->store, s->account, s->mailbox.id, &map);
@@ -285,7 +289,7 @@ static struct error *compare_map(
 		s->writes = *ret_again = true;
 	else if (map_fits && (s->scope->parts & REPAIR_ROWS) &&
 		 (!rows_fit || rows_are_older(map, rows)))
-		err = mend_rows(op, s, map, ret_again);
+		err = repair_rows(op, s, map, ret_again);
 	if (!err && !*ret_again && rows_fit)
 		err = rewrite_map(op, s, rows);
 	else if (!err && !*ret_again && is_readable)
@@ -294,7 +298,7 @@ static struct error *compare_map(
 	return err;
 }
 
-static void compare_counts(struct op *op, struct solving *s, bool rows_fit)
+static void compare_counts(struct op *op, struct mailbox_repair *s, bool rows_fit)
 {
 	if (rows_fit)
 		return;
@@ -304,7 +308,7 @@ static void compare_counts(struct op *op, struct solving *s, bool rows_fit)
 		FIELD_U64("counted", s->mailbox.messages), FIELD_U64("rows", s->count));
 }
 
-static struct error *judge(struct op *op, struct solving *s, bool *ret_again)
+static struct error *judge(struct op *op, struct mailbox_repair *s, bool *ret_again)
 {
 	struct snapshot *rows;
 	struct error *err = NULL;
@@ -322,7 +326,8 @@ static struct error *judge(struct op *op, struct solving *s, bool *ret_again)
 
 /* Makes one pass. Sets *ret_again if the mailbox changed meanwhile, or the repair is not
  * finished. */
-static struct error *look(struct op *op, struct solving *s, struct slice path, bool *ret_again)
+static struct error *run_pass(
+	struct op *op, struct mailbox_repair *s, struct slice path, bool *ret_again)
 {
 	struct mailbox_status after;
 	s->count = 0;
@@ -352,11 +357,11 @@ struct error *repair_mailbox(struct op *op, struct mail_store *store, struct acc
 	struct account_repair_report *inout_report)
 {
 	bool again = true;
-	struct solving s = {
+	struct mailbox_repair s = {
 		.store = store, .account = account, .scope = scope, .report = inout_report};
 	for (int attempt = 0; again && attempt < ATTEMPTS; attempt++) {
 		builder_begin(&s.rows, NULL);
-		struct error *err = look(op, &s, path, &again);
+		struct error *err = run_pass(op, &s, path, &again);
 		builder_drop(&s.rows);
 		if (err)
 			return err;

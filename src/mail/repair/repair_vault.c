@@ -38,7 +38,7 @@ struct vault_repair {
 	size_t count;
 };
 
-uint64_t vault_solved_from(void)
+uint64_t vault_verified_from(void)
 {
 	uint64_t now_us = clock_realtime_us();
 	uint64_t kept_us = deleted_mail_kept_ms() * 1000 + RECLAIM_LATE_US;
@@ -47,7 +47,7 @@ uint64_t vault_solved_from(void)
 
 static void find_deletions(struct vault_repair *r, const struct row_changes *changes)
 {
-	uint64_t from = MAX_OF(r->bounds->whole_from, vault_solved_from());
+	uint64_t from = MAX_OF(r->bounds->whole_from, vault_verified_from());
 	for (size_t i = 0; i < changes->count; i++) {
 		const struct row_change *change = &changes->items[i];
 		bool is_gone =
@@ -80,40 +80,40 @@ void vault_expect_marks(
 	struct op *op, struct hash_map *marks, struct arena *arena, const struct row_change *vault)
 {
 	struct message_id id;
-	if (vault->modseq < vault_solved_from() ||
+	if (vault->modseq < vault_verified_from() ||
 		!uuid_from_slice(slice_from(vault->key, 1), &id.uuid))
 		return;
 	struct slice key = vault_idempotency_key(op, id, vault->modseq);
-	struct marks *told = ARENA_NEW(arena, struct marks);
-	told->first_byte = (uint8_t)key.ptr[0];
-	hash_map_put(marks, slice_from(key, 1), told);
+	struct marks *logged = ARENA_NEW(arena, struct marks);
+	logged->first_byte = (uint8_t)key.ptr[0];
+	hash_map_put(marks, slice_from(key, 1), logged);
 }
 
-void vault_note_mark(const struct hash_map *marks, const struct log_row *row)
+void vault_record_mark(const struct hash_map *marks, const struct log_row *row)
 {
 	struct slice key = row->row.once_key;
-	struct marks *told = key.len ? hash_map_find(marks, slice_from(key, 1)) : NULL;
-	if (!told)
+	struct marks *logged = key.len ? hash_map_find(marks, slice_from(key, 1)) : NULL;
+	if (!logged)
 		return;
-	int state = (uint8_t)key.ptr[0] ^ told->first_byte;
+	int state = (uint8_t)key.ptr[0] ^ logged->first_byte;
 	if (state == GONE_PURGED)
-		told->purged = row->modseq;
+		logged->purged = row->modseq;
 	else if (state == GONE_RESTORED)
-		told->away = row->modseq;
+		logged->away = row->modseq;
 	else if (!state)
-		told->back = row->modseq;
+		logged->back = row->modseq;
 }
 
 static void find_mark(struct vault_repair *r, struct deletion *deletion)
 {
 	struct slice key = vault_idempotency_key(r->op, deletion->id, deletion->gone->modseq);
-	const struct marks *told = hash_map_find(r->bounds->marks, slice_from(key, 1));
-	if (!told)
+	const struct marks *logged = hash_map_find(r->bounds->marks, slice_from(key, 1));
+	if (!logged)
 		return;
-	if (told->purged) {
+	if (logged->purged) {
 		deletion->state = GONE_PURGED;
-		deletion->marked = told->purged;
-	} else if (told->away || (told->back && told->back <= r->bounds->applied)) {
+		deletion->marked = logged->purged;
+	} else if (logged->away || (logged->back && logged->back <= r->bounds->applied)) {
 		deletion->state = GONE_RESTORED;
 	}
 }
@@ -138,7 +138,7 @@ static bool is_lacking(
 }
 
 /* Checks which of the page's deletions lack a row. Most lack none. */
-static struct error *look_at_page(struct vault_repair *r, struct repair_report *report)
+static struct error *check_page(struct vault_repair *r, struct repair_report *report)
 {
 	struct engine_read reads[2 * PAGE];
 	size_t count = 0;
@@ -252,7 +252,7 @@ static struct error *put_gone(
 	return NULL;
 }
 
-static struct error *mend(struct vault_repair *r, struct repair_report *report)
+static struct error *repair_deletions(struct vault_repair *r, struct repair_report *report)
 {
 	struct mutations out;
 	mutations_init(&out, &r->op->arena);
@@ -283,10 +283,10 @@ static struct error *repair(struct vault_repair *r, struct repair_report *report
 		find_mark(r, deletion);
 		r->page[r->count++] = deletion;
 		if (r->count == PAGE)
-			TRY(look_at_page(r, report));
+			TRY(check_page(r, report));
 	}
-	TRY(look_at_page(r, report));
-	return mend(r, report);
+	TRY(check_page(r, report));
+	return repair_deletions(r, report);
 }
 
 struct error *repair_vault(struct op *op, struct mail_store *store, struct account_id account,

@@ -7,7 +7,7 @@
  * message is gone. The mailboxes' message rows are searched instead, after they have been repaired
  * from the log. */
 
-struct search_for_places {
+struct location_search {
 	struct mail_store *store;
 	struct account_id account;
 	const struct hash_map *wanted;
@@ -17,8 +17,8 @@ struct search_for_places {
 	struct uid_set read; /* the UIDs in this mailbox that have a row */
 };
 
-static void write_place(
-	const struct search_for_places *s, const struct message *message, struct mutations *out)
+static void put_location(
+	const struct location_search *s, const struct message *message, struct mutations *out)
 {
 	struct arena *arena = out->arena;
 	struct message_location place = {.modseq = message->modseq};
@@ -30,14 +30,14 @@ static void write_place(
 static struct error *search_page(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
-	struct search_for_places *s = context;
+	struct location_search *s = context;
 	struct mutations out;
 	mutations_init(&out, &op->arena);
 	for (size_t i = 0; i < count; i++) {
 		uid_set_add(&s->read, messages[i].uid);
 		if (hash_map_find(s->wanted, ID_SLICE(messages[i].id))) {
 			hash_map_put(s->found, ID_SLICE(messages[i].id), s->store);
-			write_place(s, &messages[i], &out);
+			put_location(s, &messages[i], &out);
 			log_warn(op, "place-restored", FIELD_ID("message", op, messages[i].id.uuid),
 				FIELD_U64("uid", messages[i].uid));
 		}
@@ -47,7 +47,7 @@ static struct error *search_page(
 
 /* Does a message lack its row? The snapshot is taken after the rows were read. A message that is in
  * it, and whose UID was assigned before that read, must have been among the rows. */
-static struct error *lacks_rows(struct op *op, const struct search_for_places *s, bool *ret_lacks)
+static struct error *lacks_rows(struct op *op, const struct location_search *s, bool *ret_lacks)
 {
 	struct snapshot *snapshot;
 	*ret_lacks = false;
@@ -62,7 +62,7 @@ static struct error *lacks_rows(struct op *op, const struct search_for_places *s
 }
 
 /* A message without a row could be any of the wanted ones, so all of them count as found. */
-static void find_all(struct op *op, const struct search_for_places *s)
+static void find_all(struct op *op, const struct location_search *s)
 {
 	struct hash_cursor cursor = {0};
 	struct slice message;
@@ -71,7 +71,7 @@ static void find_all(struct op *op, const struct search_for_places *s)
 	log_error(op, "message-rows-damaged", FIELD_ID("mailbox", op, s->mailbox->id.uuid));
 }
 
-static struct error *search_mailbox(struct op *op, struct search_for_places *s)
+static struct error *search_mailbox(struct op *op, struct location_search *s)
 {
 	struct arena read; /* separate, because each page releases the operation's arena */
 	bool lacks = false;
@@ -97,7 +97,7 @@ static struct error *search_mailbox(struct op *op, struct search_for_places *s)
 struct error *restore_locations(struct op *op, struct mail_store *store, struct account_id account,
 	const struct hash_map *wanted, struct hash_map *inout_found)
 {
-	struct search_for_places s = {
+	struct location_search s = {
 		.store = store, .account = account, .wanted = wanted, .found = inout_found};
 	struct account_repair_report report = {0};
 	struct mailbox_list list;

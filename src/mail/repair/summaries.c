@@ -52,7 +52,7 @@ static struct error *fill(struct op *op, const struct filling *f, const struct m
 	return NULL;
 }
 
-static struct error *fill_notes(
+static struct error *restore_index_rows(
 	struct op *op, const struct filling *f, const struct mutations *notes)
 {
 	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, notes->count + 1);
@@ -94,7 +94,7 @@ static struct error *fill_messages(struct op *op, const struct filling *f,
 			put_blob_ref(&notes, f->account, message->id, message->blob_id, version);
 	}
 	*ret_rows = count + notes.count;
-	return fill_notes(op, f, &notes);
+	return restore_index_rows(op, f, &notes);
 }
 
 static struct error *fill_page(

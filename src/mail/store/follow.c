@@ -41,23 +41,23 @@ static struct error *log_from(struct op *op, struct mail_store *store, struct ac
 	return op_fail(op, ERR_UNAVAILABLE, "the account changes too quickly to read its log");
 }
 
-struct places {
+struct locations {
 	struct op *op;
 	struct account_location *items;
 	size_t count, capacity;
 };
 
-static void add_places(struct places *places, const struct log_item *item)
+static void add_locations(struct locations *locations, const struct log_item *item)
 {
 	for (size_t i = 0; i < item->expunged_count; i++) {
-		if (places->count == places->capacity) {
-			size_t capacity = places->capacity * 2 + 16;
-			places->items = arena_grow(&places->op->arena, places->items,
-				places->capacity * sizeof(*places->items),
-				capacity * sizeof(*places->items));
-			places->capacity = capacity;
+		if (locations->count == locations->capacity) {
+			size_t capacity = locations->capacity * 2 + 16;
+			locations->items = arena_grow(&locations->op->arena, locations->items,
+				locations->capacity * sizeof(*locations->items),
+				capacity * sizeof(*locations->items));
+			locations->capacity = capacity;
 		}
-		places->items[places->count++] =
+		locations->items[locations->count++] =
 			(struct account_location){item->mailbox, item->expunged[i].uid};
 	}
 }
@@ -71,15 +71,15 @@ static struct error *collect_gone(struct op *op, struct log_visit *visit, const 
 	struct log_reader log = log_entry_read(op, row->row.entry);
 	while (log_reader_next(&log, &item))
 		if (item.kind == LOG_EXPUNGE)
-			add_places(visit->context, &item);
+			add_locations(visit->context, &item);
 	return log.err;
 }
 
 struct error *account_changes_since(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t since, struct account_changes *ret_news)
 {
-	struct places places = {.op = op};
-	struct log_visit visit = {collect_gone, &places};
+	struct locations locations = {.op = op};
+	struct log_visit visit = {collect_gone, &locations};
 	*ret_news = (struct account_changes){.modseq = since, .is_complete = true};
 	if (!since) {
 		TRY(commit_read(op, store->commit, account, read_modseq, &ret_news->modseq));
@@ -91,8 +91,8 @@ struct error *account_changes_since(struct op *op, struct mail_store *store,
 		return NULL;
 	ret_news->modseq = visit.last;
 	ret_news->log_rows = visit.count;
-	ret_news->gone = places.items;
-	ret_news->gone_count = places.count;
+	ret_news->gone = locations.items;
+	ret_news->gone_count = locations.count;
 	return mailbox_list(op, store, account, &ret_news->mailboxes);
 }
 
@@ -102,7 +102,7 @@ struct point {
 	bool has_stood;
 };
 
-static struct error *look_in_head(struct op *op, const struct head *head, void *context)
+static struct error *find_in_head(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
 	struct point *point = context;
@@ -125,7 +125,7 @@ struct error *account_has_stood_at(struct op *op, struct mail_store *store,
 {
 	struct log_visit visit = {take_first};
 	struct point point = {.modseq = modseq};
-	TRY(commit_read(op, store->commit, account, look_in_head, &point));
+	TRY(commit_read(op, store->commit, account, find_in_head, &point));
 	if (!point.is_known)
 		TRY(log_from(op, store, account, modseq, &visit));
 	*ret_has = point.is_known ? point.has_stood : visit.is_complete;

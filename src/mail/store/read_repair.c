@@ -12,8 +12,8 @@ struct error *read_repair_messages(struct op *op, struct mail_store *store,
 		       : NULL;
 }
 
-static struct error *heal(struct op *op, struct mail_store *store, struct account_id account,
-	bool with_maps, bool *ret_repaired)
+static struct error *repair_account(struct op *op, struct mail_store *store,
+	struct account_id account, bool with_maps, bool *ret_repaired)
 {
 	*ret_repaired = false;
 	return store->repair ? store->repair->account(op, store, account, with_maps, ret_repaired)
@@ -23,7 +23,7 @@ static struct error *heal(struct op *op, struct mail_store *store, struct accoun
 struct error *read_repair_account(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_repaired)
 {
-	return heal(op, store, account, true, ret_repaired);
+	return repair_account(op, store, account, true, ret_repaired);
 }
 
 bool read_repair_vault(
@@ -34,7 +34,7 @@ bool read_repair_vault(
 
 /* The repair's own writes may be uncertain, but the caller's change was certainly not written, so
  * the error must not say otherwise. */
-static struct error *not_healed_yet(struct op *op, struct error *failure)
+static struct error *repair_failed(struct op *op, struct error *failure)
 {
 	bool is_certain = error_nothing_written(failure);
 	struct error *err = op_wrap(op, failure, "repair the rows that the change reads");
@@ -46,15 +46,15 @@ static struct error *not_healed_yet(struct op *op, struct error *failure)
 struct error *commit_with_repair(struct op *op, struct mail_store *store, struct account_id account,
 	struct commit_change *change, const bool *rows_are_behind)
 {
-	bool is_healed;
+	bool is_repaired;
 	struct error *err = commit_run(op, store->commit, account, change);
 	/* On a shared engine, a plan blames rows that disagree with the head on another node's
 	 * commit. Damaged rows therefore end in ERR_CONFLICT when the retries run out. */
 	bool may_be_rows = err && err->kind == ERR_CONFLICT && *rows_are_behind;
 	if (!err || (err->kind != ERR_CORRUPT && !may_be_rows))
 		return err;
-	struct error *failure = heal(op, store, account, !*rows_are_behind, &is_healed);
+	struct error *failure = repair_account(op, store, account, !*rows_are_behind, &is_repaired);
 	if (failure && failure->kind != ERR_CORRUPT)
-		return not_healed_yet(op, failure);
-	return failure || !is_healed ? err : commit_run(op, store->commit, account, change);
+		return repair_failed(op, failure);
+	return failure || !is_repaired ? err : commit_run(op, store->commit, account, change);
 }

@@ -110,11 +110,11 @@ struct blob_store *mail_store_blobs(struct mail_store *store)
 	return store->blobs;
 }
 
-static struct error *read_owed(struct op *op, const struct head *head, void *context)
+static struct error *read_has_unapplied(struct op *op, const struct head *head, void *context)
 {
 	(void)op;
-	bool *owes = context;
-	*owes = head_has_changes_after(head, head->state.applied);
+	bool *has_unapplied = context;
+	*has_unapplied = head_has_changes_after(head, head->state.applied);
 	return NULL;
 }
 
@@ -122,7 +122,8 @@ struct error *account_has_unapplied(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending)
 {
 	*ret_has_pending = false;
-	struct error *err = commit_read(op, store->commit, account, read_owed, ret_has_pending);
+	struct error *err =
+		commit_read(op, store->commit, account, read_has_unapplied, ret_has_pending);
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 

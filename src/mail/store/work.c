@@ -28,7 +28,7 @@ HEALTH_SIGNAL(undo_health, HEALTH_STORAGE, FAILURES_REPORTED,
 	"the content of failed deliveries keeps failing to be marked for removal; check the row "
 	"store");
 
-#define OWED_UNDOS_MAX 100000
+#define PENDING_CANDIDATES_MAX 100000
 #define SWEEP_EVERY_NS (30 * NS_PER_S)
 #define SWEEP_AGAIN_NS (2 * NS_PER_S) /* after a failed sweep */
 #define RECENT_EVERY_NS NS_PER_S
@@ -70,7 +70,7 @@ static uint64_t retry_at_ns(unsigned failures)
 void schedule_gc_candidates(struct mail_store *store, struct slice detail)
 {
 	AUTO_LOCK(&store->lock);
-	if (store->pending_candidate_count >= OWED_UNDOS_MAX)
+	if (store->pending_candidate_count >= PENDING_CANDIDATES_MAX)
 		return; /* orphan collection will find the content */
 	if (store->pending_candidate_count == store->pending_candidate_capacity) {
 		store->pending_candidate_capacity = store->pending_candidate_capacity * 2 + 16;
@@ -81,7 +81,7 @@ void schedule_gc_candidates(struct mail_store *store, struct slice detail)
 		slice_of(heap_cstr(detail), detail.len);
 }
 
-static bool take_owed_undo(struct mail_store *store, struct slice *ret_detail)
+static bool pop_pending_candidates(struct mail_store *store, struct slice *ret_detail)
 {
 	AUTO_LOCK(&store->lock);
 	if (!store->pending_candidate_count)
@@ -91,7 +91,7 @@ static bool take_owed_undo(struct mail_store *store, struct slice *ret_detail)
 }
 
 /* Requeues a failed item at the far end of the stack, so that it cannot block the others. */
-static void owe_undo_again(struct mail_store *store, struct slice detail)
+static void requeue_candidates(struct mail_store *store, struct slice detail)
 {
 	schedule_gc_candidates(store, detail);
 	AUTO_LOCK(&store->lock);
@@ -103,15 +103,15 @@ static void owe_undo_again(struct mail_store *store, struct slice detail)
 	store->pending_candidates[0] = last;
 }
 
-static void work_on_undos(struct op *op, struct mail_store *store)
+static void work_on_candidates(struct op *op, struct mail_store *store)
 {
 	struct slice detail;
 	struct error *err = NULL;
-	while (!err && !store->is_stopping && take_owed_undo(store, &detail)) {
+	while (!err && !store->is_stopping && pop_pending_candidates(store, &detail)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		err = gc_add_candidates(op, store->engine, detail);
 		if (err)
-			owe_undo_again(store, detail);
+			requeue_candidates(store, detail);
 		report_step(op, "undo", err);
 		err = op_release(op, mark, err);
 		free((void *)(uintptr_t)detail.ptr);
@@ -120,7 +120,7 @@ static void work_on_undos(struct op *op, struct mail_store *store)
 }
 
 /* Picks a random account, so that one that keeps failing cannot block the others. */
-static bool take_owed_intents(struct mail_store *store, struct account_id *ret_account)
+static bool pop_pending_intents(struct mail_store *store, struct account_id *ret_account)
 {
 	AUTO_LOCK(&store->lock);
 	const struct hash_map *owed = &store->pending_intents;
@@ -147,7 +147,7 @@ static void work_on_intents(struct op *op, struct mail_store *store)
 	if (clock_monotonic_ns() < store->next_intents_ns)
 		return;
 	while (!store->is_stopping && failures < ARRAY_SIZE(failed) &&
-		take_owed_intents(store, &account)) {
+		pop_pending_intents(store, &account)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err = drive_intents(op, store, account);
 		report_step(op, "intents", err);
@@ -188,7 +188,7 @@ void mail_store_stop_work(struct mail_store *store)
 }
 
 /* Helpers share the signal, so only one that has raised it clears it. */
-static void note_resolved(struct op *op, struct mail_helper *helper, struct error *err)
+static void record_resolve_result(struct op *op, struct mail_helper *helper, struct error *err)
 {
 	report_step(op, "resolve", err);
 	if (helper->resolve_failures + (err != NULL) >= FAILURES_REPORTED)
@@ -203,12 +203,13 @@ bool mail_helper_work(struct op *op, struct mail_helper *helper)
 	bool is_any;
 	commit_apply_pending(op, commit, &is_any);
 	if (!ledger_length(commit_ledger(commit))) {
-		note_resolved(op, helper, NULL);
+		record_resolve_result(op, helper, NULL);
 		return is_any;
 	}
 	if (clock_monotonic_ns() < helper->next_resolve_ns)
 		return true;
-	note_resolved(op, helper, commit_resolve_pending(op, commit, helper->part, helper->parts));
+	record_resolve_result(
+		op, helper, commit_resolve_pending(op, commit, helper->part, helper->parts));
 	return true;
 }
 
@@ -234,7 +235,7 @@ void mail_store_work(struct op *op, struct mail_store *store)
 		store->next_sweep_ns = now + (sweep(op, store) ? SWEEP_EVERY_NS : SWEEP_AGAIN_NS);
 	}
 	work_on_intents(op, store);
-	work_on_undos(op, store);
+	work_on_candidates(op, store);
 	if (now >= store->next_recent_ns) {
 		struct error *err = recent_markers_flush(op, store);
 		report_step(op, "recent", err);

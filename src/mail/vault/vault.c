@@ -102,8 +102,8 @@ struct error *vault_get(struct op *op, struct mail_store *store, struct account_
 
 /* Reads the message's rows. If they have no deletion record, or still have a location, repairs the
  * vault from the log and reads them again. */
-static struct error *rows_healed(struct op *op, struct mail_store *store, struct account_id account,
-	struct message_id id, struct message_rows *ret_rows)
+static struct error *read_repaired_rows(struct op *op, struct mail_store *store,
+	struct account_id account, struct message_id id, struct message_rows *ret_rows)
 {
 	TRY(message_rows_now(op, store, account, id, ret_rows));
 	if (ret_rows->has_gone && !ret_rows->places.len)
@@ -116,7 +116,7 @@ struct error *vault_find(struct op *op, struct mail_store *store, struct account
 	struct message_id id, struct vault_message *ret_message)
 {
 	struct message_rows rows;
-	TRY(rows_healed(op, store, account, id, &rows));
+	TRY(read_repaired_rows(op, store, account, id, &rows));
 	TRY(require_in_vault(op, store, account, id, &rows));
 	return describe(op, store, id, &rows, ret_message);
 }
@@ -316,7 +316,7 @@ static bool is_expired(const struct entry *entry)
 
 /* Adds the entry's message to the page if it matches. An entry for an earlier deletion is skipped,
  * because the latest deletion has an entry of its own. */
-static struct error *look_at(struct op *op, struct listing *l, const struct entry *entry)
+static struct error *examine_entry(struct op *op, struct listing *l, const struct entry *entry)
 {
 	struct message_rows rows;
 	struct vault_message message;
@@ -357,7 +357,7 @@ static struct error *look_at(struct op *op, struct listing *l, const struct entr
 }
 
 /* Examines the entries, the newest first, until the page is full. Empties the list of them. */
-static struct error *look_at_entries(struct op *op, struct listing *l)
+static struct error *examine_entries(struct op *op, struct listing *l)
 {
 	struct entry *entries = (void *)l->entries.ptr;
 	size_t count = l->entries.len / sizeof(*entries);
@@ -366,7 +366,7 @@ static struct error *look_at_entries(struct op *op, struct listing *l)
 	for (size_t i = 0; i < count && !l->has_more; i++) {
 		if (i && !newest_first(&entries[i], &entries[i - 1]))
 			continue;
-		TRY(look_at(op, l, &entries[i]));
+		TRY(examine_entry(op, l, &entries[i]));
 		l->examined_from = entries[i].modseq;
 	}
 	l->entries.len = 0;
@@ -416,7 +416,7 @@ static struct error *list_from_log(struct op *op, struct listing *l)
 		/* The vault's rows supply what a damaged or expired log cannot. */
 		if (!oldest)
 			return err && err->kind != ERR_CORRUPT ? err : NULL;
-		TRY(look_at_entries(op, l));
+		TRY(examine_entries(op, l));
 		if (!l->has_more)
 			l->examined_from = oldest;
 	}
@@ -439,7 +439,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 		return NULL;
 	TRY(find_entries(op, l));
 	TRY(add_changed_entries(op, l, &l->owed.changes));
-	return look_at_entries(op, l);
+	return examine_entries(op, l);
 }
 
 static struct error *list(struct op *op, struct listing *l)
@@ -622,7 +622,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 {
 	struct message_rows rows;
 	struct append_request request;
-	TRY(rows_healed(op, store, account, id, &rows));
+	TRY(read_repaired_rows(op, store, account, id, &rows));
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
 	request.path = path_unreserved(&op->arena, path);
@@ -648,7 +648,7 @@ struct error *vault_mark_replaced(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
 {
 	struct message_rows rows;
-	struct error *err = rows_healed(op, store, account, id, &rows);
+	struct error *err = read_repaired_rows(op, store, account, id, &rows);
 	if (!err)
 		err = require_in_vault(op, store, account, id, &rows);
 	if (err)
@@ -674,7 +674,7 @@ struct error *vault_purge(
 	USE_DISK_RESERVE(op);
 	struct message_rows rows;
 	struct mutations marked;
-	TRY(rows_healed(op, store, account, id, &rows));
+	TRY(read_repaired_rows(op, store, account, id, &rows));
 	bool is_on_hold;
 	TRY(account_is_on_hold(op, store, account, &is_on_hold));
 	if (is_on_hold)

@@ -51,7 +51,7 @@ static bool pause_for(struct queue_workers *workers, uint64_t duration_ns)
 	return !workers->is_stopping;
 }
 
-static void note(struct queue_workers *workers, struct health_signal *signal, struct op *op,
+static void report_step(struct queue_workers *workers, struct health_signal *signal, struct op *op,
 	const struct error *err)
 {
 	health_record(signal, op, err);
@@ -70,7 +70,7 @@ static void *keep_leases(void *argument)
 	do {
 		AUTO_OP(op, "queue lease");
 		op.deadline_ns = clock_monotonic_ns() + queue_config.lease_ms * NS_PER_MS / 2;
-		note(workers, &lease_health, &op, queue_keep_leases(&op, workers->queue));
+		report_step(workers, &lease_health, &op, queue_keep_leases(&op, workers->queue));
 	} while (pause_for(workers, STEP_INTERVAL_NS));
 	return NULL;
 }
@@ -82,7 +82,7 @@ static void *scan(void *argument)
 	for (bool has_more = false; pause_for(workers, has_more ? 0 : STEP_INTERVAL_NS);) {
 		AUTO_OP(op, "queue scan");
 		op.deadline_ns = clock_monotonic_ns() + STEP_DEADLINE_NS;
-		note(workers, &scan_health, &op, queue_scan(&op, workers->queue, &has_more));
+		report_step(workers, &scan_health, &op, queue_scan(&op, workers->queue, &has_more));
 		if (clock_monotonic_ns() - ticked_ns >= NS_PER_S) {
 			ticked_ns = clock_monotonic_ns();
 			workers->tick(workers->context);
@@ -97,7 +97,8 @@ static void *inherit(void *argument)
 	for (bool has_more = false; pause_for(workers, has_more ? 0 : NS_PER_S);) {
 		AUTO_OP(op, "queue takeover");
 		op.deadline_ns = clock_monotonic_ns() + STEP_DEADLINE_NS;
-		note(workers, &inherit_health, &op, queue_inherit(&op, workers->queue, &has_more));
+		report_step(workers, &inherit_health, &op,
+			queue_inherit(&op, workers->queue, &has_more));
 	}
 	return NULL;
 }
@@ -127,7 +128,7 @@ static void *work(void *argument)
 			continue;
 		AUTO_OP(op, "queue attempt");
 		change_idle(workers, -1);
-		note(workers, &work_health, &op, queue_work(&op, workers->queue, job));
+		report_step(workers, &work_health, &op, queue_work(&op, workers->queue, job));
 		change_idle(workers, 1);
 	}
 }
@@ -167,7 +168,7 @@ void queue_workers_stop(struct queue_workers *workers)
 	thread_join(workers->keeper);
 	AUTO_OP(op, "queue release");
 	op.deadline_ns = clock_monotonic_ns() + RELEASE_DEADLINE_NS;
-	note(workers, &lease_health, &op, queue_release(&op, workers->queue));
+	report_step(workers, &lease_health, &op, queue_release(&op, workers->queue));
 	condition_done(&workers->stopping);
 	mutex_done(&workers->lock);
 	free(workers->threads);

@@ -130,7 +130,7 @@ static struct error *plan_given(struct op *op, struct commit_plan *plan, void *c
 
 /* Can `is_given_nothing` in an account's head be trusted? Not with several data centres, where the
  * granting node may be unable to reach the grantee's home to clear it. */
-static bool accounts_tell_what_they_are_given(const struct mail_store *store)
+static bool heads_record_grants(const struct mail_store *store)
 {
 	return !store->engine->has_remote_datacenters;
 }
@@ -145,8 +145,7 @@ struct error *expect_gift(struct op *op, struct mail_store *store, struct accoun
 {
 	struct commit_change commit = {.plan = plan_given};
 	bool is_given_nothing;
-	if (ID_IS_NIL(grantee) || acl_is_group(grantee) ||
-		!accounts_tell_what_they_are_given(store))
+	if (ID_IS_NIL(grantee) || acl_is_group(grantee) || !heads_record_grants(store))
 		return NULL;
 	TRY(commit_read(op, store->commit, grantee, read_is_given_nothing, &is_given_nothing));
 	return is_given_nothing ? commit_run(op, store->commit, grantee, &commit) : NULL;
@@ -240,7 +239,7 @@ struct error *mailbox_sharers(struct op *op, struct mail_store *store, struct ac
 {
 	struct buf bytes = buf_in(&op->arena);
 	bool is_given_nothing = false;
-	if (accounts_tell_what_they_are_given(store))
+	if (heads_record_grants(store))
 		TRY(commit_read(
 			op, store->commit, who.account, read_is_given_nothing, &is_given_nothing));
 	if (!is_given_nothing)

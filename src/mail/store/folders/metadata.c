@@ -208,14 +208,14 @@ static struct error *read_modseq(struct op *op, const struct head *head, void *c
 	return NULL;
 }
 
-struct news_reading {
+struct changes_reading {
 	struct arena *arena;
 	struct metadata_changes *news;
 };
 
-static struct error *add_news(struct op *op, struct log_visit *visit, const struct log_row *row)
+static struct error *add_changes(struct op *op, struct log_visit *visit, const struct log_row *row)
 {
-	const struct news_reading *r = visit->context;
+	const struct changes_reading *r = visit->context;
 	struct log_item item;
 	r->news->modseq = row->modseq;
 	if (!row->row.entry.len)
@@ -232,12 +232,12 @@ static struct error *add_news(struct op *op, struct log_visit *visit, const stru
 struct error *mailbox_metadata_since(struct op *op, struct mail_store *store,
 	struct account_id account, uint64_t modseq, struct metadata_changes *ret_news)
 {
-	struct news_reading reading = {&op->arena, ret_news};
+	struct changes_reading reading = {&op->arena, ret_news};
 	*ret_news = (struct metadata_changes){0};
 	TRY(commit_read(op, store->commit, account, read_modseq, &ret_news->modseq));
 	if (ret_news->modseq <= modseq)
 		return NULL;
 	/* Where the log does not reach back, the client is told less. */
 	return commit_log_visit(
-		op, store->commit, account, modseq, &(struct log_visit){add_news, &reading});
+		op, store->commit, account, modseq, &(struct log_visit){add_changes, &reading});
 }

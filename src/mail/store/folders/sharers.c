@@ -10,37 +10,37 @@
 static const struct {
 	const struct table *table;
 	uint8_t kind;
-} notes[] = {{&blob_ref_table, 0}, {&message_table, MESSAGE_SHARER}};
+} reference_tables[] = {{&blob_ref_table, 0}, {&message_table, MESSAGE_SHARER}};
 
-static void put_notes(struct mutations *out, size_t count, struct account_id account,
+static void put_references(struct mutations *out, size_t count, struct account_id account,
 	struct message_id message, struct blob_id blob, uint64_t version)
 {
 	struct arena *arena = out->arena;
 	struct blob_ref ref = {.account_id = account.uuid};
 	for (size_t i = 0; i < count; i++)
-		mutations_put(out, notes[i].table, key_id(arena, blob.uuid),
-			key_id_row(arena, notes[i].kind, message.uuid),
+		mutations_put(out, reference_tables[i].table, key_id(arena, blob.uuid),
+			key_id_row(arena, reference_tables[i].kind, message.uuid),
 			row_encode_in(arena, &blob_ref_row, &ref), version);
 }
 
 void put_sharer(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version)
 {
-	put_notes(out, ARRAY_SIZE(notes), account, message, blob, version);
+	put_references(out, ARRAY_SIZE(reference_tables), account, message, blob, version);
 }
 
 void put_blob_ref(struct mutations *out, struct account_id account, struct message_id message,
 	struct blob_id blob, uint64_t version)
 {
-	put_notes(out, 1, account, message, blob, version);
+	put_references(out, 1, account, message, blob, version);
 }
 
 void delete_sharer(
 	struct mutations *out, struct message_id message, struct blob_id blob, uint64_t version)
 {
-	for (size_t i = 0; i < ARRAY_SIZE(notes); i++)
-		mutations_delete(out, notes[i].table, key_id(out->arena, blob.uuid),
-			key_id_row(out->arena, notes[i].kind, message.uuid), version);
+	for (size_t i = 0; i < ARRAY_SIZE(reference_tables); i++)
+		mutations_delete(out, reference_tables[i].table, key_id(out->arena, blob.uuid),
+			key_id_row(out->arena, reference_tables[i].kind, message.uuid), version);
 }
 
 struct error *sharer_is_recorded(struct op *op, struct engine *engine, struct blob_id blob,
@@ -48,10 +48,10 @@ struct error *sharer_is_recorded(struct op *op, struct engine *engine, struct bl
 {
 	struct engine_row row;
 	*ret_is = true;
-	for (size_t i = 0; i < ARRAY_SIZE(notes) && *ret_is; i++)
-		TRY(engine_get(engine, op, notes[i].table, key_id(&op->arena, blob.uuid),
-			key_id_row(&op->arena, notes[i].kind, message.uuid), READ_NORMAL, ret_is,
-			&row));
+	for (size_t i = 0; i < ARRAY_SIZE(reference_tables) && *ret_is; i++)
+		TRY(engine_get(engine, op, reference_tables[i].table, key_id(&op->arena, blob.uuid),
+			key_id_row(&op->arena, reference_tables[i].kind, message.uuid), READ_NORMAL,
+			ret_is, &row));
 	return NULL;
 }
 
@@ -87,11 +87,12 @@ struct error *sharers_list(struct op *op, struct engine *engine, struct blob_id 
 {
 	struct arena *arena = &op->arena;
 	struct sharers sharers = {0};
-	for (size_t i = 0; i < ARRAY_SIZE(notes) && sharers.count < most; i++) {
+	for (size_t i = 0; i < ARRAY_SIZE(reference_tables) && sharers.count < most; i++) {
 		struct engine_rows rows;
-		TRY(engine_scan(engine, op, notes[i].table, key_id(arena, blob.uuid),
-			key_kind_row(arena, notes[i].kind), key_kind_row(arena, notes[i].kind + 1),
-			most, false, READ_NORMAL, &rows));
+		TRY(engine_scan(engine, op, reference_tables[i].table, key_id(arena, blob.uuid),
+			key_kind_row(arena, reference_tables[i].kind),
+			key_kind_row(arena, reference_tables[i].kind + 1), most, false, READ_NORMAL,
+			&rows));
 		sharers.messages = arena_grow(arena, sharers.messages,
 			sharers.count * sizeof(struct message_id),
 			(sharers.count + rows.count + 1) * sizeof(struct message_id));

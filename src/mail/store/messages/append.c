@@ -50,11 +50,11 @@ struct append {
 	uint64_t once_applied;
 };
 
-static struct error *read_once(struct op *op, struct append *append);
+static struct error *read_idempotency_row(struct op *op, struct append *append);
 
 /* Has an append with this idempotency key been committed? *ret_row is the log row that proves it,
  * or NULL if the proof is the idempotency row. */
-static struct error *look_for_earlier(struct op *op, struct append *append,
+static struct error *find_earlier_append(struct op *op, struct append *append,
 	struct commit_plan *plan, bool *ret_is_done, const struct log_row **ret_row)
 {
 	const struct slice key = append->request->once_key;
@@ -66,7 +66,7 @@ static struct error *look_for_earlier(struct op *op, struct append *append,
 	 * between would be missed. Read the row again. */
 	const struct head *head = plan_head(plan);
 	if (head_log_floor(head) > append->once_applied) {
-		TRY(read_once(op, append));
+		TRY(read_idempotency_row(op, append));
 		append->once_applied = head->state.applied;
 	}
 	/* Search only the later log. For applied changes the idempotency row decides, because it
@@ -261,7 +261,7 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 	struct append *append = context;
 	const struct log_row *done;
 	bool is_done;
-	TRY(look_for_earlier(op, append, plan, &is_done, &done));
+	TRY(find_earlier_append(op, append, plan, &is_done, &done));
 	if (is_done)
 		return done_before(op, append, plan, done);
 	append->result->was_done_before = false;
@@ -273,7 +273,7 @@ static struct error *plan_append(struct op *op, struct commit_plan *plan, void *
 }
 
 /* Reads the once row together with the `count` rows of `reads`, which has room for one more. */
-static struct error *read_once_with(
+static struct error *read_idempotency_row_with(
 	struct op *op, struct append *append, struct engine_read *reads, size_t count)
 {
 	const struct append_request *request = append->request;
@@ -293,10 +293,10 @@ static struct error *read_once_with(
 	return err && err->kind == ERR_CORRUPT ? NULL : err;
 }
 
-static struct error *read_once(struct op *op, struct append *append)
+static struct error *read_idempotency_row(struct op *op, struct append *append)
 {
 	struct engine_read read;
-	return read_once_with(op, append, &read, 0);
+	return read_idempotency_row_with(op, append, &read, 0);
 }
 
 static struct error *copy_applied(struct op *op, const struct head *head, void *context)
@@ -308,7 +308,7 @@ static struct error *copy_applied(struct op *op, const struct head *head, void *
 
 /* Resolves every uncertain commit with this idempotency key first, so that a retry does not deliver
  * twice. */
-static struct error *settle_earlier(struct op *op, struct append *append)
+static struct error *resolve_earlier(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
 	struct ledger_entry entry;
@@ -543,7 +543,7 @@ static void store_meanwhile(struct op *op, void *context)
 
 /* Stores the content while the idempotency row is being read. Duplicates are rare, so the work is
  * rarely wasted. */
-static struct error *read_once_and_store(
+static struct error *read_key_and_store(
 	struct op *op, struct append *append, struct mutations *staged)
 {
 	struct storing storing = {.append = append, .staged = staged};
@@ -551,8 +551,8 @@ static struct error *read_once_and_store(
 		.context = &storing,
 		.asks_soon = !engine_is_atomic(append->store->engine)};
 	op_set_overlapped(op, &overlapped);
-	struct error *err =
-		read_once_with(op, append, append->threads.reads, append->threads.read_count);
+	struct error *err = read_idempotency_row_with(
+		op, append, append->threads.reads, append->threads.read_count);
 	if (!err)
 		op_run_overlapped(op);
 	op->overlapped = NULL;
@@ -560,12 +560,12 @@ static struct error *read_once_and_store(
 }
 
 /* A short timeout, because the client is waiting, usually after another request has timed out. */
-#define LEAVE_NS (500 * NS_PER_MS)
+#define ABANDON_NS (500 * NS_PER_MS)
 
-static void leave_to_reclaim(struct op *op, struct mail_store *store, struct slice detail)
+static void abandon_content(struct op *op, struct mail_store *store, struct slice detail)
 {
 	uint64_t deadline_ns = op->deadline_ns;
-	op->deadline_ns = clock_monotonic_ns() + LEAVE_NS;
+	op->deadline_ns = clock_monotonic_ns() + ABANDON_NS;
 	struct error *err = gc_add_candidates(op, store->engine, detail);
 	op->deadline_ns = deadline_ns;
 	if (!err)
@@ -595,7 +595,7 @@ static struct error *find_latest(struct op *op, struct append *append)
 	TRY(commit_find_idempotency_key(
 		op, commit, account, append->request->once_key, applied, &row));
 	if (!row)
-		return read_once(op, append);
+		return read_idempotency_row(op, append);
 	append->has_once = true;
 	append->once = (struct once){.operation_id = row->row.operation_id, .modseq = row->modseq};
 	return NULL;
@@ -636,7 +636,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 	if (engine_is_atomic(append->store->engine))
 		change.content = &staged;
 	bool is_unused = true;
-	struct error *err = read_once_and_store(op, append, &staged);
+	struct error *err = read_key_and_store(op, append, &staged);
 	if (!err) {
 		err = append->own
 			      ? commit_with_repair(op, append->store, request->account, &change,
@@ -646,7 +646,7 @@ static struct error *commit_append(struct op *op, struct append *append)
 	}
 	struct slice put = undo_detail(op, append, true);
 	if (is_unused && put.len)
-		leave_to_reclaim(op, append->store, put);
+		abandon_content(op, append->store, put);
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (!err && pieces && uuid_is_nil(pieces->intent))
 		pieces->intent = change.operation.uuid;
@@ -709,7 +709,7 @@ static struct error *append_messages(struct op *op, struct append *append)
 	if (append->store->engine->has_remote_datacenters)
 		TRY(commit_read_cached(
 			op, append->store->commit, request->account, refuse_copy, NULL));
-	TRY(settle_earlier(op, append));
+	TRY(resolve_earlier(op, append));
 	if (request->once_key.len)
 		TRY(commit_read_cached(op, append->store->commit, request->account, copy_applied,
 			&append->once_applied));
@@ -721,12 +721,12 @@ static struct error *append_messages(struct op *op, struct append *append)
 	return NULL;
 }
 
-static void note(struct op *op, const struct append *append, const struct error *err)
+static void trace_append(struct op *op, const struct append *append, const struct error *err)
 {
 	for (size_t i = 0; i < append->part_count; i++) {
 		const struct part *part = &append->parts[i];
 		const struct append_result *result = &append->result[i];
-		struct step_event note = {.op = op->id,
+		struct step_event trace_append = {.op = op->id,
 			.account = append->request->account.uuid,
 			.step = "append",
 			.outcome = err                       ? error_kind_name(err->kind)
@@ -735,10 +735,10 @@ static void note(struct op *op, const struct append *append, const struct error 
 			.name_hash = part->summary ? part->summary->message_id_hash : 0,
 			.sent = append->sent};
 		if (!err) {
-			note.uid = result->uid;
-			note.modseq = result->modseq;
+			trace_append.uid = result->uid;
+			trace_append.modseq = result->modseq;
 		}
-		steps_record(&note);
+		steps_record(&trace_append);
 	}
 }
 
@@ -752,7 +752,7 @@ struct error *mailbox_append(struct op *op, struct mail_store *store,
 		.parts = &part,
 		.part_count = 1};
 	struct error *err = append_messages(op, &append);
-	note(op, &append, err);
+	trace_append(op, &append, err);
 	return err;
 }
 
@@ -770,7 +770,7 @@ struct error *mailbox_append_batch(struct op *op, struct mail_store *store,
 			APPEND_BATCH_MAX);
 	batch->replaced_is_gone = false;
 	struct error *err = append_messages(op, &append);
-	note(op, &append, err);
+	trace_append(op, &append, err);
 	return err;
 }
 
@@ -784,7 +784,7 @@ struct error *append_with_plan(struct op *op, struct mail_store *store,
 		.part_count = own->count,
 		.own = own};
 	struct error *err = append_messages(op, &append);
-	note(op, &append, err);
+	trace_append(op, &append, err);
 	*ret_was_done_before = !err && append.result->was_done_before;
 	return err;
 }

@@ -30,7 +30,8 @@ struct error *pending_changes_find(struct op *op, struct mail_store *store,
 }
 
 /* Returns the pending changes to one message's rows, oldest first. */
-static struct row_changes owed_by(struct op *op, const struct owed *owed, struct message_id id)
+static struct row_changes pending_changes_of(
+	struct op *op, const struct owed *owed, struct message_id id)
 {
 	struct row_changes changes;
 	size_t count = 0;
@@ -87,7 +88,7 @@ static bool is_stored(const struct engine_rows *rows, struct slice key)
 }
 
 /* A message keeps its places in an older generation until that is merged and deleted. */
-static struct error *drop_old_places(struct op *op, const struct head *head, void *context)
+static struct error *drop_old_locations(struct op *op, const struct head *head, void *context)
 {
 	struct buf *places = context, kept = buf_in(&op->arena);
 	if (!head->epoch.generation)
@@ -111,7 +112,7 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	TRY(engine_scan(store->engine, op, &message_table, partition,
 		key_kind_row(arena, MESSAGE_SUMMARY), key_kind_row(arena, MESSAGE_DELETION + 1),
 		SIZE_MAX, false, READ_NORMAL, &rows));
-	struct row_changes changes = owed_by(op, owed, id);
+	struct row_changes changes = pending_changes_of(op, owed, id);
 	for (size_t i = 0; i < rows.count; i++) {
 		bool found = true;
 		TRY(projection_overlay(op, &changes, &message_table, partition, rows.rows[i].key,
@@ -132,7 +133,7 @@ struct error *message_rows_read(struct op *op, struct mail_store *store, const s
 	if (!ret_rows->places.len || !sites_digest(store->engine->sites))
 		return NULL;
 	return commit_read_cached(
-		op, store->commit, owed->account, drop_old_places, &ret_rows->places);
+		op, store->commit, owed->account, drop_old_locations, &ret_rows->places);
 }
 
 struct error *message_rows_now(struct op *op, struct mail_store *store, struct account_id account,

@@ -339,7 +339,7 @@ struct error *read_known(struct op *op, struct mail_store *store, struct commit_
 
 /* Drops from `behind` the messages that were expunged after the snapshot. Their rows are rightly
  * gone. */
-static struct error *pass_over_expunged(struct op *op, struct mail_store *store,
+static struct error *skip_expunged(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox, struct behind *behind)
 {
 	struct snapshot *now;
@@ -378,7 +378,7 @@ static struct error *read_and_compare(struct op *op, struct mail_store *store,
 		*ret_behind = find_behind(op, snapshot, uids, *ret_messages, *ret_count);
 	snapshot_unref(snapshot);
 	TRY(err);
-	return pass_over_expunged(op, store, account, mailbox, ret_behind);
+	return skip_expunged(op, store, account, mailbox, ret_behind);
 }
 
 struct error *messages_have_rows(struct op *op, struct mail_store *store, struct account_id account,
@@ -397,7 +397,7 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 	size_t *ret_count)
 {
 	struct behind behind;
-	bool is_healed;
+	bool is_repaired;
 	TRY(read_and_compare(op, store, account, mailbox, uids, ret_messages, ret_count, &behind));
 	for (int attempt = 0; !uid_set_is_empty(&behind.uids) && attempt < 2; attempt++)
 		TRY(read_and_compare(
@@ -406,21 +406,21 @@ struct error *mailbox_messages(struct op *op, struct mail_store *store, struct a
 		return NULL;
 	/* Read repair: the log may still hold what the rows should say. */
 	struct error *err =
-		read_repair_messages(op, store, account, mailbox, &behind.uids, &is_healed);
+		read_repair_messages(op, store, account, mailbox, &behind.uids, &is_repaired);
 	/* Too few replicas respond for a repair, which also explains a stale row. Only its flags
 	 * can be out of date, and the snapshot has those. */
 	if (err && op->allows_stale_read && !behind.missing &&
 		(err->kind == ERR_UNAVAILABLE || err->kind == ERR_TIMEOUT))
 		return NULL;
 	TRY(err);
-	return is_healed ? read_messages(
-				   op, store, account, NULL, mailbox, uids, ret_messages, ret_count)
-			 : NULL;
+	return is_repaired ? read_messages(op, store, account, NULL, mailbox, uids, ret_messages,
+				     ret_count)
+			   : NULL;
 }
 
 /* The cache key of a location. The second half of a mailbox id is random, so collisions are rare;
  * recall() checks for them. */
-static struct uuid id_of_place(struct mailbox_id mailbox, uint32_t uid)
+static struct uuid location_cache_key(struct mailbox_id mailbox, uint32_t uid)
 {
 	struct uuid id = mailbox.uuid;
 	for (size_t i = 0; i < sizeof(uid); i++)
@@ -441,7 +441,8 @@ static void remember(struct op *op, struct mail_store *store, struct mailbox_id 
 	buf_append(&bytes, ID_SLICE(mailbox));
 	buf_u32(&bytes, message->uid);
 	buf_append(&bytes, row_encode_in(&op->arena, &mailbox_message_row, &row));
-	byte_cache_put(store->places, id_of_place(mailbox, message->uid), buf_as_slice(&bytes));
+	byte_cache_put(
+		store->places, location_cache_key(mailbox, message->uid), buf_as_slice(&bytes));
 	arena_release(&op->arena, mark);
 }
 
@@ -450,8 +451,8 @@ static bool recall(struct op *op, struct mail_store *store, struct mailbox_id ma
 {
 	struct slice bytes;
 	struct mailbox_id of = {0};
-	if (!byte_cache_find(
-		    store->places, &op->arena, id_of_place(mailbox, uid), 0, UINT64_MAX, &bytes))
+	if (!byte_cache_find(store->places, &op->arena, location_cache_key(mailbox, uid), 0,
+		    UINT64_MAX, &bytes))
 		return false;
 	struct reader reader = reader_of(slice_from(bytes, sizeof(of)));
 	return uuid_from_slice(slice_range(bytes, 0, sizeof(of)), &of.uuid) &&
