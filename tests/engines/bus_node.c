@@ -1,6 +1,6 @@
-/* One node of an event bus over RabbitMQ, told what to do line by line:
+/* One node of an event bus over RabbitMQ, controlled by one command per line:
  *   watch UUID | unwatch UUID | publish UUID MODSEQ | done | status | quit
- * and telling what it hears, a line each:
+ * It prints one line for each event:
  *   changed UUID MODSEQ | missed | take UUID MODSEQ | work-missed | status ... */
 
 #include <stdio.h>
@@ -15,10 +15,10 @@
 
 struct program {
 	struct bus *bus;
-	struct mutex lock; /* of what follows, and of what is said */
+	struct mutex lock; /* guards the members below, and standard output */
 	struct bus_work taken[TAKEN_MAX];
 	size_t taken_count;
-	bool keeps_work; /* it is not done before it is told so */
+	bool keeps_work; /* acknowledge work only on the command `done` */
 };
 
 static void say_hint(struct program *program, const char *what, const struct bus_notification *hint)

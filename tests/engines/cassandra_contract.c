@@ -70,7 +70,7 @@ static struct engine *reopen(struct engine *engine)
 	return engine_over(connect_cluster(&op));
 }
 
-/* Twice: the second time there is nothing to do. */
+/* Creates the schema twice, to check that the second run is harmless. */
 static bool make_schema(void)
 {
 	AUTO_OP(op, "schema");

@@ -1,5 +1,5 @@
-/* The CQL client against a real Cassandra: `cql_client [OPTION]... SCENARIO...`. Each scenario says
- * what it saw on a line of its own; the first that is not as it must be ends the program with 1. */
+/* Tests the CQL client against a real Cassandra: `cql_client [OPTION]... SCENARIO...`. Each
+ * scenario prints its result. The first failure ends the program with status 1. */
 
 #include <getopt.h>
 #include <inttypes.h>
@@ -21,7 +21,7 @@ static struct cql_options options;
 static uint64_t deadline_ms = 10000;
 static unsigned load_threads = 16, load_seconds = 5;
 static bool load_writes;
-static const char *keyspace; /* NULL: one of our own is made */
+static const char *keyspace; /* NULL: create OWN_KEYSPACE */
 
 static void fail(const char *format, ...) PRINTF_LIKE(1, 2) NORETURN;
 
@@ -81,7 +81,7 @@ static struct cql_result run_text(struct op *op, struct cql_cluster *cluster, co
 	return run(op, cluster, (struct cql_request){.statements = &bound, .count = 1});
 }
 
-/* The other hosts learn of a change later. */
+/* Runs a schema change, and waits until all hosts agree on it. */
 static void change_schema(struct op *op, struct cql_cluster *cluster, const char *text)
 {
 	run_text(op, cluster, text);
@@ -317,7 +317,7 @@ static void batches(struct cql_cluster *cluster)
 				.batch = (enum cql_batch)kind,
 				.has_timestamp = true,
 				.timestamp_us = 1000});
-		/* Older: must lose. */
+		/* A write with an older timestamp must lose. */
 		const struct cql_bound old = {.statement = insert, .values = one, .value_count = 2};
 		run(&op, cluster,
 			(struct cql_request){.statements = &old,
@@ -333,7 +333,7 @@ static void batches(struct cql_cluster *cluster)
 	op_done(&op);
 }
 
-/* A statement prepared before its table changes, and after it was dropped and made again. */
+/* A prepared statement must keep working after its table is altered, or dropped and recreated. */
 static void schema_change(struct cql_cluster *cluster)
 {
 	struct op op;
@@ -410,7 +410,7 @@ static void tracing(struct cql_cluster *cluster)
 	struct cql_result result = run(&op, cluster,
 		(struct cql_request){.statements = &bound, .count = 1, .trace = true});
 	EXPECT(result.has_tracing_id && !uuid_is_nil(result.tracing_id) && result.row_count == 1);
-	/* A batch over its size warns. */
+	/* An oversized batch produces a warning. */
 	enum { COUNT = 60 };
 	struct cql_bound many[COUNT];
 	char *text = arena_alloc_raw(&op.arena, 400);
@@ -427,7 +427,7 @@ static void tracing(struct cql_cluster *cluster)
 	op_done(&op);
 }
 
-/* Our tokens are the server's, for keys of every length and any bytes. */
+/* Our tokens must equal the server's, for random keys of 1 to 70 bytes. */
 static void tokens(struct cql_cluster *cluster)
 {
 	struct op op;
@@ -521,7 +521,7 @@ static uint64_t cpu_us(void)
 	       (uint64_t)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec);
 }
 
-/* Reads (or writes) from many threads, whatever happens to the hosts meanwhile. */
+/* Reads or writes from many threads, and counts failures instead of stopping at them. */
 static void load(struct cql_cluster *cluster)
 {
 	struct op op;

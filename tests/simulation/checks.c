@@ -1,3 +1,5 @@
+/* Checks the final state of a scenario against the model in clients.h. */
+
 #include "simulation/clients.h"
 
 #include <stdio.h>
@@ -24,7 +26,7 @@ static bool works(struct sim_world *w, const char *when, const struct error *err
 struct tally {
 	uint64_t bytes;
 	uint64_t count;
-	unsigned places[MESSAGES_MAX]; /* boxes it was found in */
+	unsigned places[MESSAGES_MAX]; /* a bit for each box it was found in */
 	int times[MESSAGES_MAX];
 };
 
@@ -101,7 +103,7 @@ static void check_box(struct sim_world *w, struct op *op, struct mail_store *sto
 static void check_projections(
 	struct sim_world *w, struct op *op, struct mail_store *store, const char *when)
 {
-	/* The stored rows themselves, without the overlay: what is applied must be there. */
+	/* Read the stored rows without the overlay, because every change must be applied by now. */
 	for (int box = 0; box < BOXES; box++) {
 		struct mailbox_status status;
 		struct engine_rows rows;
@@ -117,8 +119,8 @@ static void check_projections(
 	}
 }
 
-/* What was deleted is listed with its bytes, and is in no mailbox; every second one is purged, so
- * that what reclaim then does without the grace period is seen too. */
+/* Checks that every vault entry has the right content, and may have been expunged. Then purges
+ * every second one, to test collection without the grace period too. */
 void check_vault(struct sim_world *w, struct mail_store *store)
 {
 	AUTO_OP(op, "vault");
@@ -148,8 +150,8 @@ void check_vault(struct sim_world *w, struct mail_store *store)
 	check_world(w, store, "after a purge");
 }
 
-/* A note for reclaim that was written at the fallback level may be in the second data centre alone.
- * The home then sees an orphan until Cassandra is repaired or tidy collects it. */
+/* A collection candidate that was written at the fallback level may exist only in the second data
+ * centre. The home then sees an orphan until Cassandra is repaired or tidy collects it. */
 static void count_notes_elsewhere(struct sim_world *w, struct op *op)
 {
 	const struct sim_node *node = &w->nodes[w->node_count - 1];
@@ -168,7 +170,7 @@ static void count_notes_elsewhere(struct sim_world *w, struct op *op)
 	}
 }
 
-/* Two days later, what nothing refers to is removed. */
+/* Runs garbage collection two days later. */
 void check_reclaim(struct sim_world *w, struct mail_store *store)
 {
 	AUTO_OP(op, "reclaim");
@@ -205,18 +207,17 @@ static void check_tidy(struct sim_world *w, struct op *op, struct mail_store *st
 		(unsigned long long)report.orphaned, (unsigned long long)report.waiting);
 }
 
-/* What is left is somebody's, but for what nobody could leave a note of (I8). That it is there and
- * whole is seen by reading it. */
+/* Checks that all remaining content is live, except where no candidate could be filed (I8).
+ * check_world() verifies the live content by reading it. */
 void check_content(struct sim_world *w, struct mail_store *store)
 {
 	AUTO_OP(op, "audit");
 	struct audit_report report;
 	if (!works(w, "audit", mail_store_audit(&op, store, &report)))
 		return;
-	/* A note that could not be written for certain may be seen by one read and not by another.
-	 */
+	/* A candidate whose write was uncertain may be visible to one read and not to another. */
 	uint64_t explained = w->cut_off + w->notes_elsewhere + content_left_behind_count();
-	if (w->has_shared) /* a message's own part, and what it shares */
+	if (w->has_shared) /* a message's own part, and the shared blob */
 		explained *= 2;
 	if (report.orphaned + report.waiting > explained)
 		sim_fail(w, "%llu contents are nobody's, %llu wait for reclaim, %llu are explained",
@@ -228,7 +229,7 @@ void check_content(struct sim_world *w, struct mail_store *store)
 		check_tidy(w, &op, store);
 }
 
-/* The node that made the commits shows what another reads. */
+/* Subscriptions must be the same at every check, including the one after a restart. */
 static void check_subscriptions(
 	struct sim_world *w, struct op *op, struct mail_store *store, const char *when)
 {
@@ -246,7 +247,7 @@ static void check_subscriptions(
 	w->subscriptions = now;
 }
 
-/* Rights are what was acknowledged, and who has some finds the mailbox listed. */
+/* The rights must match what was acknowledged, and the index must list exactly the grantees. */
 static void check_rights(
 	struct sim_world *w, struct op *op, struct mail_store *store, const char *when)
 {
@@ -275,7 +276,7 @@ static void check_rights(
 	}
 }
 
-/* Of an operation whose outcome nobody was told: all of it, or nothing. */
+/* An operation whose outcome the client never learnt must have been atomic. */
 static void check_fate(struct sim_world *w, const struct tally *tally, int number, const char *when)
 {
 	const struct sim_message *m = &w->messages[number];
@@ -293,7 +294,7 @@ void check_world(struct sim_world *w, struct mail_store *store, const char *when
 	AUTO_OP(op, "check");
 	struct tally tally = {0};
 	struct quota quota;
-	/* First, since reading repairs. */
+	/* This comes first, because reading messages would repair their rows. */
 	check_projections(w, &op, store, when);
 	if (projection_repair_count())
 		sim_fail(w, "%s: %llu rows were repaired that nobody had damaged", when,

@@ -1,3 +1,5 @@
+/* The simulated clients' operations, each of which also updates the model. */
+
 #include "simulation/clients.h"
 
 #include <stdarg.h>
@@ -23,7 +25,7 @@ int64_t sim_copy_reads(void)
 	return metric_value(metric_find("holdfast_account_copy_reads_total"));
 }
 
-/* What the client learns: nothing from a node that has crashed meanwhile. */
+/* The outcome as the client sees it. It is unknown if the node has crashed meanwhile. */
 enum answer { ANSWER_YES, ANSWER_NO, ANSWER_UNKNOWN };
 
 static enum answer heard(struct client *c, int crashes_before, const struct error *err)
@@ -48,7 +50,7 @@ static void wait_for_node(struct client *c)
 	node->busy++;
 }
 
-/* The next command may reach another node: what one has acknowledged every other must know. */
+/* The next command may go to another node, which must see everything that was acknowledged. */
 static void maybe_change_node(struct client *c)
 {
 	struct sim_world *w = c->world;
@@ -81,14 +83,15 @@ static void make_once_key(const struct sim_message *m, char key[IDEMPOTENCY_KEY_
 	memcpy(key, m->content + len - MIN_OF(len, (size_t)24), MIN_OF(len, (size_t)24));
 }
 
-/* As the rest of a mail to many. Faults that are planted are looked for with seeds of their own. */
+/* Appends a shared part, as for a mail to many recipients. Scenarios with planted bugs do not use
+ * this, so that their seeds stay valid. */
 static void share_end(struct sim_message *m)
 {
 	m->own_length = strlen(m->content);
 	snprintf(m->content + m->own_length, sizeof(m->content) - m->own_length, "to all\r\n");
 }
 
-/* On its way to a box. NULL: there are enough. */
+/* Adds a message to the model, as being appended to `box`. Returns NULL if the model is full. */
 static struct sim_message *new_message(struct client *c, int box)
 {
 	struct sim_world *w = c->world;
@@ -102,11 +105,11 @@ static struct sim_message *new_message(struct client *c, int box)
 		share_end(m);
 	m->owner = c->number;
 	m->kw_maybe = 1;
-	m->places = PLACE_NONE | 1u << box; /* while it is under way */
+	m->places = PLACE_NONE | 1u << box; /* until the outcome is known */
 	return m;
 }
 
-/* NULL: there are enough. */
+/* Returns NULL if the model is full. */
 static struct sim_message *append_message(struct client *c, bool with_once_key)
 {
 	struct sim_world *w = c->world;
@@ -147,7 +150,7 @@ static struct sim_message *append_message(struct client *c, bool with_once_key)
 				return m;
 			break;
 		}
-		/* A sender with an id in its mail tries again until it knows. */
+		/* A sender with an idempotency key retries until it knows the outcome. */
 		clock_sleep_ns(20 * NS_PER_MS);
 	}
 	return m;
@@ -158,10 +161,10 @@ static void settle(struct sim_message *m, unsigned places, uint32_t uid)
 	m->places = places;
 	m->uid = uid;
 	m->is_settled = true;
-	m->together = m->instead = 0; /* what becomes of it now is its own */
+	m->together = m->instead = 0; /* from now on it changes independently */
 }
 
-/* All or none of several (RFC 3502). */
+/* Appends several messages atomically (RFC 3502). */
 static void append_several(struct client *c)
 {
 	enum { SEVERAL = 3 };
@@ -274,7 +277,7 @@ static void expunge_message(struct client *c)
 	}
 }
 
-/* One message in place of another (RFC 8508). */
+/* Replaces a message (RFC 8508). */
 static void replace_message(struct client *c)
 {
 	struct sim_world *w = c->world;
@@ -352,8 +355,8 @@ static void move_message(struct client *c)
 	}
 }
 
-/* A reader who applies deltas only must know what a fresh one sees (I4), and HIGHESTMODSEQ and
- * UIDNEXT never go back (I3, I4). */
+/* A reader that applies only deltas must see what a fresh one sees (I4), and HIGHESTMODSEQ and
+ * UIDNEXT must never decrease (I3, I4). */
 static void follow_deltas(struct client *c, struct op *kept)
 {
 	struct sim_world *w = c->world;
@@ -404,7 +407,8 @@ static void follow_deltas(struct client *c, struct op *kept)
 	snapshot_unref(snapshot);
 }
 
-/* Settled messages must be where they are, as they are, at any moment (I1, I5, I6, I9). */
+/* A settled message must have its acknowledged location, keyword and content at all times (I1, I5,
+ * I6, I9). */
 static void look_at(struct client *c, struct sim_message *m)
 {
 	struct sim_world *w = c->world;
@@ -436,7 +440,8 @@ static void look_at(struct client *c, struct sim_message *m)
 		sim_fail(w, "UID %u has other bytes than were delivered", m->uid);
 }
 
-/* Everybody subscribes to everything: what becomes of it in one group is the last that was said. */
+/* All clients change the same subscriptions, so that one commit group can change a name twice. The
+ * last change must win. */
 static void subscribe(struct client *c)
 {
 	struct sim_world *w = c->world;
@@ -455,7 +460,7 @@ struct account_id sim_grantee(int client)
 	return grantee;
 }
 
-/* Each has a name of its own in a list that all share: nobody's change undoes another's. */
+/* Each client changes its own entry of one shared ACL. No change may undo another's. */
 static void change_rights(struct client *c)
 {
 	struct sim_world *w = c->world;
@@ -465,7 +470,7 @@ static void change_rights(struct client *c)
 		return;
 	unsigned rights = (unsigned)sim_below(RIGHTS_MAX);
 	unsigned *may = &w->rights_may[c->number];
-	unsigned before = *may ? *may : 1; /* none at first */
+	unsigned before = *may ? *may : 1; /* initially no rights */
 	int crashes = w->nodes[c->node].crashes;
 	struct acl_change change = {.by = w->account,
 		.mailbox = box,

@@ -1,4 +1,4 @@
-/* longjmp() to another stack is what is done here, and fortified code takes it for an error. */
+/* This file uses longjmp() to switch stacks, which fortified code would report as an error. */
 #undef _FORTIFY_SOURCE
 
 #include "simulation/fibers.h"
@@ -31,8 +31,9 @@
 #define FIBERS_MAX 32
 #define NODES_MAX 4
 
-/* swapcontext() asks the kernel for the signal mask each time, which took more than half of a run;
- * so it only begins a fiber. The address sanitizer does not know stacks that longjmp() changes. */
+/* swapcontext() makes a system call for the signal mask, which would take over half of a run's
+ * time. So contexts only start a fiber, and longjmp() does the switching, except under
+ * AddressSanitizer, which cannot follow it. */
 struct context {
 	ucontext_t first;
 	jmp_buf left_at;
@@ -204,7 +205,8 @@ static void resume(int index)
 	current = -1;
 }
 
-/* The fibers that can run now; if all sleep, the clock goes on to the first that wakes. */
+/* Lists the runnable fibers. If all are asleep, first advances the clock to the earliest
+ * wake-up. */
 static int runnable(int *ret_indices)
 {
 	uint64_t first_wake = UINT64_MAX;

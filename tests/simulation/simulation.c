@@ -1,5 +1,5 @@
 /* Runs the real mailbox code over a failing engine, many clients on one thread, repeatable by seed,
- * and holds what it shows against a simple model.
+ * and verifies the results against a simple model.
  *
  *   simulation --seed 7 --scenarios 300      300 scenarios from seed 7 on
  *   simulation --queue --scenarios 50        scenarios for the mail queue
@@ -59,7 +59,8 @@ static void set_up(struct sim_world *w)
 	commit_settings.group_changes = 1 + sim_below(6);
 	commit_settings.resolve_budget_ms = 20 + sim_below(200);
 	for (int i = 0; i < w->node_count; i++) {
-		/* The nodes may be told differently: each reads what the other has stored. */
+		/* Nodes may have different inline limits, and must still read each other's
+		 * content. */
 		w->blobs[i] = blob_inline_new(blob_engine_new(w->nodes[i].engine),
 			w->nodes[i].engine, sim_below(2) ? BLOB_INLINE_MAX : 0);
 		must(ledger_open(&op, NULL, &w->nodes[i].ledger));
@@ -92,8 +93,8 @@ static void work_run(void *argument)
 	}
 }
 
-/* kill -9: from one step to the next nothing of the node has any effect, and nobody hears from it.
- * Its memory goes; its ledger stays. */
+/* Simulates kill -9: the node's further requests have no effect, and clients get no results from
+ * it. Its memory is lost, and its ledger survives. */
 static void crash_node(struct sim_world *w, int number)
 {
 	struct sim_node *node = &w->nodes[number];
@@ -105,7 +106,7 @@ static void crash_node(struct sim_world *w, int number)
 	w->cut_off += (unsigned)(node->busy + node->contents_besides);
 	world_set_node_down(w, number, true);
 	ledger_list(&op, node->ledger, &entries, &count);
-	/* What was still running finds the engine gone and ends. */
+	/* Operations in progress fail, because the engine is down. */
 	while (node->busy)
 		clock_sleep_ns(5 * NS_PER_MS);
 	mail_store_free(node->store);
@@ -128,9 +129,8 @@ static void crash_run(void *argument)
 	}
 }
 
-/* Stops the first node for long now and then, and lets the other tidy content away meanwhile. The
- * times are those of a server made short; a grace period is still longer than the age at which a
- * commit takes content, with clocks as far apart as they are here. */
+/* Repeatedly stalls the first node while the second collects garbage. The times are scaled down.
+ * The grace period still exceeds the maximum content age of a commit plus the clock skew. */
 #define CONTENT_AGE_MS 1500
 #define GRACE_US (6 * US_PER_S)
 
@@ -156,7 +156,7 @@ static void janitor_run(void *argument)
 		struct audit_report report;
 		size_t removed;
 		node->busy++;
-		/* What fails is done the next time. */
+		/* The next round retries after a failure. */
 		struct error *err = mail_store_collect_orphans(&op, node->store, GRACE_US, &report);
 		if (!err)
 			err = mail_store_collect_garbage(
@@ -166,8 +166,7 @@ static void janitor_run(void *argument)
 	}
 }
 
-/* Looks after the account while it changes: nothing of it is damaged, so nothing may be put right.
- */
+/* Scrubs the account while it changes. Nothing is damaged, so the scrub must repair nothing. */
 static void tend_run(void *argument)
 {
 	struct worker *worker = argument;
@@ -182,7 +181,7 @@ static void tend_run(void *argument)
 		struct account_repair_report solved = {0};
 		struct fill_report filled = {0};
 		node->busy++;
-		/* What fails is done the next time. */
+		/* The next round retries after a failure. */
 		struct error *err =
 			mail_store_scrub(&op, node->store, w->account, &scope, &solved, &filled);
 		node->busy--;
@@ -227,14 +226,15 @@ static void work_until_quiet(struct sim_world *w)
 	sim_fail(w, "the ledger is not empty after healing");
 }
 
-/* So old are the sweeper's notes when it clears them, not before it has looked for good. */
+/* The age at which the sweep makes its final check of dirty markers and clears them. */
 #define NOTES_LAST_NS (3 * 3600 * NS_PER_S)
 
 static void heal(struct sim_world *w)
 {
 	world_set_faults(w, false);
-	/* Some hints arrive only days later. A coordinator gives up sooner than notes go: Cassandra
-	 * drops what is older than its time-outs. */
+	/* Some hints arrive only days later. But a paused coordinator gives up before the dirty
+	 * markers are cleared, because Cassandra drops requests that are older than its
+	 * timeouts. */
 	if (sim_below(2))
 		world_settle(w);
 	work_until_quiet(w);
@@ -285,7 +285,7 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 		fiber_start(i, work_run, &workers[i]);
 		if (with_crashes)
 			fiber_start(i, crash_run, &workers[i]);
-		/* The seeds of planted bugs stay what they are. */
+		/* Not with planted bugs, whose known seeds must stay valid. */
 		if (bug == BUG_NONE && seed % 3 == 0)
 			fiber_start(i, tend_run, &workers[i]);
 	}
@@ -325,7 +325,8 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	fibers_done();
 }
 
-/* In a process of its own: then nothing but the seed decides. True when all was right. */
+/* Runs a scenario in a child process, so that only the seed determines it. Returns true if it
+ * passed. */
 static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 {
 	fflush(stdout);
@@ -379,7 +380,7 @@ static int show_planted(uint64_t seed, unsigned scenarios)
 #endif
 	static const struct {
 		const char *name;
-		unsigned before; /* so many scenarios were tried in vain once: they are left out */
+		unsigned before; /* the scenarios to skip, which are known not to find it */
 	} bugs[BUG_COUNT] = {
 		[BUG_LOST_PROJECTION] = {"lost projection"},
 		[BUG_DOUBLED_UID] = {"doubled UID"},

@@ -127,8 +127,8 @@ static void calm(struct sim_world *w)
 
 static void set_cluster_faults(struct sim_world *w, bool on)
 {
-	/* From a bad day to the worst; the last two lose only what nobody complains of, so that
-	 * much is acknowledged that many replicas do not have. */
+	/* In order of severity. The last two only delay or lose messages, so that many acknowledged
+	 * writes are missing from some replicas. */
 	static const struct model_rates profiles[] = {
 		{.lost = 5, .late = 5, .unheard = 5, .refused = 5, .stopped = 10},
 		{.lost = 15, .late = 15, .unheard = 7, .refused = 7, .stopped = 45},
@@ -187,8 +187,8 @@ void world_set_node_down(struct sim_world *w, int number, bool is_down)
 		fault_set_down(w->nodes[number].engine, is_down);
 	if (is_down && w->kind == SIM_ATOMIC)
 		memory_engine_crash(w->rows);
-	/* An engine within the process that has ended does nothing more: what it had not answered
-	 * is done when the next one opens it, or never. */
+	/* An embedded engine ends with its process. Its unanswered writes are either applied by the
+	 * time it is reopened, or never. */
 	if (is_down || w->rows->is_shared || w->kind == SIM_CLUSTER)
 		return;
 	if (sim_below(2))
@@ -207,7 +207,7 @@ void world_work(struct sim_world *w, int number)
 	if (w->centres == 1 || clock_monotonic_ns() < node->next_refresh_ns)
 		return;
 	node->next_refresh_ns = clock_monotonic_ns() + REFRESH_NS;
-	/* What fails is done the next time. */
+	/* The next round retries after a failure. */
 	struct error *err = sites_refresh(&op, node->engine);
 	(void)err;
 }

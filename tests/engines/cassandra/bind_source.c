@@ -29,7 +29,7 @@ int connect(int fd, const struct sockaddr *to, socklen_t len)
 			int on = 1;
 			setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
 			bind(fd, (struct sockaddr *)&own,
-				sizeof own); /* on failure: as without us */
+				sizeof own); /* on failure, the kernel chooses */
 		}
 	}
 	return real(fd, to, len);

@@ -1,6 +1,6 @@
-/* Changes an account's index past everything that tells of it:
- *   index_rows FILE SQL     as if the server itself had a fault: the pages have their seals
- * Nobody has the file open. */
+/* Damages an account's index in a way that checksums cannot detect:
+ *   index_rows FILE SQL     runs SQL, and keeps the page checksums valid
+ * No server may have the file open. */
 
 #include <stdio.h>
 

@@ -1,9 +1,9 @@
-/* Rows of one table as they are stored, of a data directory that no server has open:
+/* Dumps or writes the raw rows of one table, in a data directory that no server has open:
  *   rocksdb_rows ROWS-DIRECTORY TABLE dump     one line a row: PARTITION KEY VERSION VALUE
  *   rocksdb_rows ROWS-DIRECTORY TABLE write    from lines: put PARTITION KEY VERSION VALUE
  *                                                      or: delete PARTITION KEY VERSION
- * in hexadecimal but for the version, which is 0 in CAS tables. Writes go past engine.c: what it
- * puts around a row is not there, or wrong, if the test wants it so. */
+ * Fields are hexadecimal, except the version, which is 0 in CAS tables. Writes bypass engine.c, so
+ * a test can omit or corrupt a row's checksum. */
 
 #include <stdio.h>
 #include <stdlib.h>
