@@ -172,7 +172,7 @@ static size_t total_taken(struct world *w, size_t i)
 
 /* ---- Watching ---- */
 
-static void every_node_that_watches_is_told(void **state)
+static void every_subscribed_node_is_notified(void **state)
 {
 	struct world *w = *state;
 	for (size_t i = 0; i < 3; i++) {
@@ -188,7 +188,7 @@ static void every_node_that_watches_is_told(void **state)
 	assert_int_equal(count_changed(w, 2, 1), 0);
 }
 
-static void what_is_not_watched_is_not_told(void **state)
+static void only_subscribed_accounts_are_notified(void **state)
 {
 	struct world *w = *state;
 	open_node(w, 0), open_node(w, 1);
@@ -200,7 +200,7 @@ static void what_is_not_watched_is_not_told(void **state)
 	assert_int_equal(count_changed(w, 0, 2), 0);
 }
 
-static void a_node_is_not_told_of_its_own_changes(void **state)
+static void a_node_is_not_notified_of_its_own_changes(void **state)
 {
 	struct world *w = *state;
 	open_node(w, 0), open_node(w, 1);
@@ -213,7 +213,7 @@ static void a_node_is_not_told_of_its_own_changes(void **state)
 	assert_int_equal(count_changed(w, 0, 1), 0);
 }
 
-static void what_comes_behind_a_watch_is_told(void **state)
+static void a_change_right_after_subscribing_is_notified(void **state)
 {
 	struct world *w = *state;
 	open_node(w, 0), open_node(w, 1);
@@ -240,7 +240,7 @@ static void many_accounts_are_watched_at_once(void **state)
 
 /* ---- Work groups ---- */
 
-static void one_node_of_a_group_is_given_each_hint(void **state)
+static void one_node_of_a_group_gets_each_notification(void **state)
 {
 	struct world *w = *state;
 	for (size_t i = 0; i < 3; i++) {
@@ -259,7 +259,7 @@ static void one_node_of_a_group_is_given_each_hint(void **state)
 	assert_int_equal(total_taken(w, 2), 0);
 }
 
-static void each_group_is_given_each_hint_its_own_node_s_too(void **state)
+static void every_group_gets_each_notification_even_from_its_own_node(void **state)
 {
 	struct world *w = *state;
 	open_node(w, 0), open_node(w, 1);
@@ -299,7 +299,7 @@ static void work_that_was_done_is_not_given_again(void **state)
 	assert_int_equal(total_taken(w, 2), 1);
 }
 
-static void hints_wait_for_a_group_that_is_away(void **state)
+static void notifications_wait_for_a_disconnected_group(void **state)
 {
 	struct world *w = *state;
 	open_node(w, 0), join(w, 0, "index", true), start(w, 0);
@@ -380,16 +380,16 @@ int bus_contract_run(
 	open_bus = open;
 	prefetch_most = prefetch;
 	const struct CMUnitTest tests[] = {
-		TEST(every_node_that_watches_is_told),
-		TEST(what_is_not_watched_is_not_told),
-		TEST(a_node_is_not_told_of_its_own_changes),
-		TEST(what_comes_behind_a_watch_is_told),
+		TEST(every_subscribed_node_is_notified),
+		TEST(only_subscribed_accounts_are_notified),
+		TEST(a_node_is_not_notified_of_its_own_changes),
+		TEST(a_change_right_after_subscribing_is_notified),
 		TEST(many_accounts_are_watched_at_once),
-		TEST(one_node_of_a_group_is_given_each_hint),
-		TEST(each_group_is_given_each_hint_its_own_node_s_too),
+		TEST(one_node_of_a_group_gets_each_notification),
+		TEST(every_group_gets_each_notification_even_from_its_own_node),
 		TEST(work_that_was_not_done_is_given_to_another),
 		TEST(work_that_was_done_is_not_given_again),
-		TEST(hints_wait_for_a_group_that_is_away),
+		TEST(notifications_wait_for_a_disconnected_group),
 		TEST(work_under_way_is_bounded),
 		TEST(many_threads_publish),
 		TEST(what_was_published_last_is_sent_before_the_end),

@@ -409,7 +409,7 @@ static void what_is_wrong_is_replaced(void **state)
 }
 
 /* Searches use the old index until the new one is swapped in. */
-static void one_that_is_made_beside_takes_the_place_at_once(void **state)
+static void a_rebuilt_index_is_swapped_in_atomically(void **state)
 {
 	struct world *w = *state;
 	struct index_state before, after;
@@ -526,7 +526,7 @@ static void words_are_found_by_how_near_they_come(void **state)
 	assert_int_equal(rank(w, w->inbox, INDEX_ALL_FIELDS, "rooms nowhere").count, 0);
 }
 
-static void a_word_in_the_subject_and_a_seldom_one_weigh_more(void **state)
+static void subject_words_and_rare_words_rank_higher(void **state)
 {
 	struct world *w = *state;
 	struct search_texts common_texts =
@@ -822,7 +822,7 @@ int index_contract_run(const char *name, struct index *(*open)(struct op *op))
 		cmocka_unit_test_setup_teardown(what_it_has_is_listed, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(what_is_wrong_is_replaced, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
-			one_that_is_made_beside_takes_the_place_at_once, set_up, tear_down),
+			a_rebuilt_index_is_swapped_in_atomically, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			accounts_know_nothing_of_each_other, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
@@ -830,7 +830,7 @@ int index_contract_run(const char *name, struct index *(*open)(struct op *op))
 		cmocka_unit_test_setup_teardown(
 			words_are_found_by_how_near_they_come, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
-			a_word_in_the_subject_and_a_seldom_one_weigh_more, set_up, tear_down),
+			subject_words_and_rare_words_rank_higher, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(what_is_not_known_has_no_score, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			words_are_found_where_they_are_in_the_texts, set_up, tear_down),

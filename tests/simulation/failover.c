@@ -448,9 +448,8 @@ static void check_mail(struct mail_store *store)
 	}
 	for (int i = 0; i < sim.mail_count; i++) {
 		const struct mail *mail = &sim.mails[i];
-		bool commits_if_noop =
-			sim.is_one_lost ? mail->is_everywhere : mail->is_acknowledged;
-		if (!mail->found && commits_if_noop && !mail->was_expunged)
+		bool must_survive = sim.is_one_lost ? mail->is_everywhere : mail->is_acknowledged;
+		if (!mail->found && must_survive && !mail->was_expunged)
 			sim_fail(sim.world, "acknowledged mail %d is lost", i);
 		if (mail->found > 1 &&
 			!(sim.has_failed_over && (mail->was_retried || mail->was_moved)))

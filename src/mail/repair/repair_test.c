@@ -85,7 +85,7 @@ static struct account_repair_report solve(struct world *w)
 	return report;
 }
 
-static void a_sound_account_has_nothing_to_solve(void **state)
+static void a_sound_account_needs_no_repair(void **state)
 {
 	struct world *w = *state;
 	struct account_repair_report report = solve(w);
@@ -98,7 +98,7 @@ static void a_sound_account_has_nothing_to_solve(void **state)
 }
 
 /* The other node has written the rows, and has not yet recorded that in a commit. */
-static void the_first_solve_repairs_rows_of_another_nodes_latest_commit(void **state)
+static void the_first_repair_covers_another_nodes_latest_commit(void **state)
 {
 	struct world w = {0};
 	mail_world_open(&w.mail, memory_engine_new(false), NULL, 0);
@@ -163,7 +163,7 @@ static void comparing_rows_with_the_log_can_be_stopped(void **state)
 	assert_int_equal(report.rows.checked, 0);
 }
 
-static void lost_and_damaged_rows_are_put_right(void **state)
+static void lost_and_damaged_rows_are_repaired(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -188,7 +188,7 @@ static void lost_and_damaged_rows_are_put_right(void **state)
 
 /* On a non-atomic engine, rows are written after the commit, and only the next commit records
  * that. */
-static void what_was_written_and_lost_since_the_last_commit_is_put_right(void **state)
+static void rows_lost_since_the_last_commit_are_repaired(void **state)
 {
 	struct world *w = HEAP_NEW(struct world);
 	(void)state;
@@ -241,7 +241,7 @@ static void a_read_repairs_what_it_finds_missing(void **state)
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
-static void a_damaged_map_is_written_anew(void **state)
+static void a_damaged_map_is_rebuilt(void **state)
 {
 	struct world *w = *state;
 	struct mutations rows;
@@ -264,7 +264,7 @@ static void a_damaged_map_is_written_anew(void **state)
 	assert_int_equal(solve(w).maps_fixed, 0);
 }
 
-static void lost_content_is_told(void **state)
+static void lost_content_is_reported(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -301,7 +301,7 @@ static void damage_message(struct world *w, uint32_t uid)
 }
 
 /* The account's last change wrote this row. */
-static void damage_that_is_newer_than_the_account_is_put_right(void **state)
+static void damage_to_the_newest_row_is_repaired(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -360,7 +360,7 @@ static void a_damaged_row_is_read_right_at_once(void **state)
 	assert_int_equal(solve(w).rows.fixed, 0);
 }
 
-static void a_change_heals_the_rows_that_it_counts_by(void **state)
+static void a_change_repairs_the_rows_that_it_reads(void **state)
 {
 	struct world *w = *state;
 	struct expunge_result result;
@@ -383,7 +383,7 @@ static void a_change_heals_the_rows_that_it_counts_by(void **state)
 	assert_int_equal(report.counts_wrong, 0);
 }
 
-static void a_hole_in_the_log_is_told_and_nothing_is_made_up_across_it(void **state)
+static void a_log_gap_is_reported_and_nothing_is_guessed_across_it(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -405,7 +405,7 @@ static void damage_log_row(struct world *w, uint64_t modseq)
 		key_u64_row(&w->mail.op.arena, modseq));
 }
 
-static void a_damaged_row_of_the_log_is_told_and_stops_nothing(void **state)
+static void a_damaged_log_row_is_reported_and_skipped(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -442,7 +442,7 @@ static void a_damaged_row_of_the_log_is_told_and_stops_nothing(void **state)
 
 /* If both the row and its last change in the log are damaged, the row is not rebuilt from older
  * changes. */
-static void what_only_a_damaged_row_of_the_log_told_is_told_as_lost(void **state)
+static void a_row_whose_log_row_is_damaged_too_is_reported_lost(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -498,7 +498,7 @@ static void a_row_that_came_back_without_its_log_is_removed(void **state)
 	assert_int_equal(read_all(w, &messages), mail_world_status(&w->mail, "INBOX").messages);
 }
 
-static void an_old_row_without_its_log_is_put_right_by_the_map(void **state)
+static void a_stale_row_without_its_log_is_repaired_from_the_map(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -517,7 +517,7 @@ static void an_old_row_without_its_log_is_put_right_by_the_map(void **state)
 	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
 }
 
-static void a_lost_row_without_its_log_is_told_and_the_map_keeps_it(void **state)
+static void a_lost_row_without_its_log_is_reported_and_stays_in_the_map(void **state)
 {
 	struct world *w = *state;
 	forget_the_log(w);
@@ -725,7 +725,7 @@ static void an_intent_that_failed_is_not_hidden_by_one_before_it(void **state)
 
 /* ---- Content whose location rows are lost ---- */
 
-static void what_the_log_still_tells_is_not_tidied_away(void **state)
+static void tidy_keeps_a_message_that_the_log_still_has(void **state)
 {
 	struct world *w = *state;
 	struct message *messages;
@@ -753,7 +753,7 @@ static void an_account_that_lacks_a_row_owns_what_is_in_question(void **state)
 	assert_int_equal(report.live, mail_world_status(&w->mail, "INBOX").messages);
 }
 
-static void a_place_counts_though_the_row_of_its_mailbox_is_lost(void **state)
+static void a_location_counts_though_its_mailbox_row_is_lost(void **state)
 {
 	struct world *w = *state;
 	struct arena *arena = &w->mail.op.arena;
@@ -851,7 +851,7 @@ static void what_another_node_deletes_meanwhile_is_no_damage(void **state)
 	assert_true(step > 10);
 }
 
-static void places_older_than_the_log_are_put_right_by_the_mailboxes(void **state)
+static void locations_older_than_the_log_are_repaired_from_mailboxes(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *m = &w->mail;
@@ -929,7 +929,7 @@ static bool note_most(void *context, size_t rows)
 	return true;
 }
 
-static void a_long_log_is_held_against_its_rows_share_by_share(void **state)
+static void a_long_log_is_verified_share_by_share(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *m = &w->mail;
@@ -988,40 +988,40 @@ int main(void)
 #define SCENARIO(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
-			a_damaged_row_of_the_log_is_told_and_stops_nothing, set_up, tear_down),
+			a_damaged_log_row_is_reported_and_skipped, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
-			what_only_a_damaged_row_of_the_log_told_is_told_as_lost, set_up, tear_down),
-		SCENARIO(a_sound_account_has_nothing_to_solve),
+			a_row_whose_log_row_is_damaged_too_is_reported_lost, set_up, tear_down),
+		SCENARIO(a_sound_account_needs_no_repair),
 		SCENARIO(what_has_come_right_meanwhile_is_not_taken_for_lost),
 		SCENARIO(comparing_rows_with_the_log_can_be_stopped),
-		SCENARIO(lost_and_damaged_rows_are_put_right),
-		cmocka_unit_test(what_was_written_and_lost_since_the_last_commit_is_put_right),
-		SCENARIO(damage_that_is_newer_than_the_account_is_put_right),
+		SCENARIO(lost_and_damaged_rows_are_repaired),
+		cmocka_unit_test(rows_lost_since_the_last_commit_are_repaired),
+		SCENARIO(damage_to_the_newest_row_is_repaired),
 		SCENARIO(an_expunged_message_that_came_back_goes_again),
 		SCENARIO(a_read_repairs_what_it_finds_missing),
-		SCENARIO(a_damaged_map_is_written_anew),
-		SCENARIO(lost_content_is_told),
+		SCENARIO(a_damaged_map_is_rebuilt),
+		SCENARIO(lost_content_is_reported),
 		SCENARIO(a_damaged_row_is_read_right_at_once),
-		SCENARIO(a_change_heals_the_rows_that_it_counts_by),
-		SCENARIO(a_hole_in_the_log_is_told_and_nothing_is_made_up_across_it),
+		SCENARIO(a_change_repairs_the_rows_that_it_reads),
+		SCENARIO(a_log_gap_is_reported_and_nothing_is_guessed_across_it),
 		SCENARIO(a_row_that_came_back_without_its_log_is_removed),
-		SCENARIO(an_old_row_without_its_log_is_put_right_by_the_map),
-		SCENARIO(a_lost_row_without_its_log_is_told_and_the_map_keeps_it),
+		SCENARIO(a_stale_row_without_its_log_is_repaired_from_the_map),
+		SCENARIO(a_lost_row_without_its_log_is_reported_and_stays_in_the_map),
 		SCENARIO(a_removed_mailbox_goes_though_a_row_of_it_is_lost),
 		SCENARIO(a_removed_mailbox_waits_for_rows_that_may_come_back),
 		SCENARIO(an_intent_that_failed_is_not_hidden_by_one_before_it),
-		SCENARIO(what_the_log_still_tells_is_not_tidied_away),
+		SCENARIO(tidy_keeps_a_message_that_the_log_still_has),
 		SCENARIO(an_account_that_lacks_a_row_owns_what_is_in_question),
-		SCENARIO(a_place_counts_though_the_row_of_its_mailbox_is_lost),
+		SCENARIO(a_location_counts_though_its_mailbox_row_is_lost),
 		SCENARIO(an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other),
 		SCENARIO(a_read_that_finds_damage_asks_for_a_repair),
 		SCENARIO(the_scrub_repairs_rows_locations_and_summaries),
-		cmocka_unit_test(the_first_solve_repairs_rows_of_another_nodes_latest_commit),
+		cmocka_unit_test(the_first_repair_covers_another_nodes_latest_commit),
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
-		SCENARIO(places_older_than_the_log_are_put_right_by_the_mailboxes),
+		SCENARIO(locations_older_than_the_log_are_repaired_from_mailboxes),
 		SCENARIO(keys_of_deliveries_that_are_certainly_wrong_are_removed),
-		SCENARIO(a_long_log_is_held_against_its_rows_share_by_share),
+		SCENARIO(a_long_log_is_verified_share_by_share),
 		SCENARIO(a_row_of_the_log_may_stand_in_the_next_segment),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -455,7 +455,7 @@ static void a_large_mail_that_is_there_is_answered_as_such_when_the_mailbox_is_f
 	mail_store_set_quota(w->store, NULL, NULL);
 }
 
-static void a_once_key_makes_one_of_two(void **state)
+static void an_idempotency_key_suppresses_a_duplicate(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result first;
@@ -713,7 +713,7 @@ static int run(const char *name)
 		SCENARIO(a_tree_is_renamed_whole),
 		SCENARIO(another_mailbox_that_has_the_path_by_now_is_left_alone),
 		SCENARIO(a_deleted_mailbox_is_cleaned_up),
-		SCENARIO(a_once_key_makes_one_of_two),
+		SCENARIO(an_idempotency_key_suppresses_a_duplicate),
 		SCENARIO(a_large_mail_that_is_there_is_answered_as_such_when_the_mailbox_is_full),
 		SCENARIO(the_same_mail_a_week_later_is_another_one),
 		SCENARIO(a_copy_that_another_node_undoes_is_not_said_to_be_done),

@@ -229,7 +229,7 @@ static void a_refused_append_is_certain(void **state)
 }
 
 /* No commit was sent, so the mail is certainly not delivered, even if the content was stored. */
-static void content_whose_put_is_uncertain_is_left_to_reclaim(void **state)
+static void content_whose_put_is_uncertain_becomes_a_candidate(void **state)
 {
 	struct world *w = *state;
 	static const enum fault faults[] = {
@@ -252,7 +252,7 @@ static void content_whose_put_is_uncertain_is_left_to_reclaim(void **state)
 	assert_int_equal(content_left_behind_count(), left_behind);
 }
 
-static void content_that_cannot_be_left_to_reclaim_is_counted_and_tried_again(void **state)
+static void a_failed_candidate_write_is_counted_and_retried(void **state)
 {
 	struct world *w = *state;
 	struct audit_report report;
@@ -273,7 +273,7 @@ static void content_that_cannot_be_left_to_reclaim_is_counted_and_tried_again(vo
 
 /* Content that a crash left on no list is collected once it is old enough and no commit can own
  * it. */
-static void content_that_is_nobodys_is_tidied_away(void **state)
+static void orphaned_content_is_collected(void **state)
 {
 	struct world *w = *state;
 	struct audit_report report;
@@ -319,7 +319,7 @@ static void given_an_account_at_rest(struct world *w)
 }
 
 /* The remains of a delivery to two recipients that crashed. */
-static void content_that_two_shared_and_nobody_has_is_tidied_away(void **state)
+static void orphaned_shared_content_is_collected(void **state)
 {
 	struct world *w = *state;
 	struct audit_report report;
@@ -674,7 +674,7 @@ static void given_few_replicas(struct world *w)
 	w->mail.engine->ops = &few;
 }
 
-static void content_that_such_a_commit_took_is_not_tidied_away(void **state)
+static void tidy_keeps_the_content_of_a_minority_commit(void **state)
 {
 	struct world *w = *state;
 	struct audit_report report;
@@ -819,7 +819,7 @@ static void a_mail_is_not_there_because_another_try_is_about_to_put_it(void **st
 
 /* A no-op needs a commit, because an earlier change on a minority of replicas could contradict
  * it. */
-static void what_is_so_already_is_said_behind_a_commit(void **state)
+static void a_noop_is_acknowledged_only_after_a_commit(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *mail = &w->mail;
@@ -835,7 +835,7 @@ static void what_is_so_already_is_said_behind_a_commit(void **state)
 	assert_int_equal(account_commits, 1);
 }
 
-static void a_commit_that_few_replicas_have_is_found_before_the_last_note_of_it_goes(void **state)
+static void a_minority_commit_is_found_before_its_dirty_marker_is_cleared(void **state)
 {
 	struct world *w = *state;
 	uint64_t saved_delay_ms = commit_settings.projection_delay_ms;
@@ -917,7 +917,7 @@ static size_t rows_of_inbox(struct world *w)
 	return rows.count;
 }
 
-static void accounts_that_owe_rows_at_the_same_time_are_written_together(void **state)
+static void projections_of_several_accounts_are_written_together(void **state)
 {
 	struct world *w = *state;
 	struct account_id first = w->mail.account;
@@ -1223,10 +1223,10 @@ int main(void)
 		SCENARIO(the_retry_of_an_uncertain_delivery_is_no_duplicate),
 		SCENARIO(the_retry_of_a_lost_delivery_delivers),
 		SCENARIO(a_refused_append_is_certain),
-		SCENARIO(content_whose_put_is_uncertain_is_left_to_reclaim),
-		SCENARIO(content_that_cannot_be_left_to_reclaim_is_counted_and_tried_again),
-		SCENARIO(content_that_is_nobodys_is_tidied_away),
-		SCENARIO(content_that_two_shared_and_nobody_has_is_tidied_away),
+		SCENARIO(content_whose_put_is_uncertain_becomes_a_candidate),
+		SCENARIO(a_failed_candidate_write_is_counted_and_retried),
+		SCENARIO(orphaned_content_is_collected),
+		SCENARIO(orphaned_shared_content_is_collected),
 		SCENARIO(content_given_up_in_the_microsecond_of_a_commit_is_reclaimed),
 		SCENARIO(a_commit_is_not_sent_long_after_its_content_was_put),
 		SCENARIO(reads_are_right_while_no_projection_can_be_written),
@@ -1243,13 +1243,13 @@ int main(void)
 		SCENARIO(a_log_with_a_hole_is_no_verdict),
 		SCENARIO(a_half_applied_move_is_not_reclaimed),
 		SCENARIO(a_half_applied_expunge_leaves_nothing),
-		SCENARIO(content_that_such_a_commit_took_is_not_tidied_away),
+		SCENARIO(tidy_keeps_the_content_of_a_minority_commit),
 		SCENARIO(accounts_that_cannot_be_read_do_not_end_a_round),
 		SCENARIO(a_mail_is_not_there_because_another_try_is_about_to_put_it),
-		SCENARIO(what_is_so_already_is_said_behind_a_commit),
-		SCENARIO(a_commit_that_few_replicas_have_is_found_before_the_last_note_of_it_goes),
+		SCENARIO(a_noop_is_acknowledged_only_after_a_commit),
+		SCENARIO(a_minority_commit_is_found_before_its_dirty_marker_is_cleared),
 		SCENARIO(a_sweep_ends_when_the_server_stops),
-		SCENARIO(accounts_that_owe_rows_at_the_same_time_are_written_together),
+		SCENARIO(projections_of_several_accounts_are_written_together),
 		SCENARIO(accounts_that_cannot_be_written_together_are_written_apart),
 		SCENARIO(many_edits_make_the_next_ones_wait_a_second_at_the_most),
 	};
@@ -1257,8 +1257,8 @@ int main(void)
 		SCENARIO(an_uncertain_append_keeps_its_blob_until_the_truth_is_known),
 		SCENARIO(an_uncertain_append_that_was_not_applied_leaks_nothing),
 		SCENARIO(a_refused_append_is_certain),
-		SCENARIO(content_whose_put_is_uncertain_is_left_to_reclaim),
-		SCENARIO(content_that_is_nobodys_is_tidied_away),
+		SCENARIO(content_whose_put_is_uncertain_becomes_a_candidate),
+		SCENARIO(orphaned_content_is_collected),
 	};
 	int failed = cmocka_run_group_tests_name("uncertain", tests, NULL, NULL);
 	content_is_inline = true;

@@ -309,7 +309,7 @@ static void a_message_is_restored_once(void **state)
 	then_vault_holds(w, 0);
 }
 
-static void what_reclaim_has_taken_is_not_restored(void **state)
+static void a_collected_message_cannot_be_restored(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result was = given(w, "INBOX", mail);
@@ -344,7 +344,7 @@ static void what_is_purged_goes_at_the_next_round(void **state)
 	assert_int_equal(when_reclaimed(w, 0), 0);
 }
 
-static void what_is_purged_waits_for_rows_that_are_owed(void **state)
+static void a_purge_waits_for_pending_projections(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result purged = given(w, "INBOX", mail);
@@ -389,7 +389,7 @@ static void without_a_vault_nothing_is_listed(void **state)
 }
 
 /* The grace period starts when the last location is removed, not the first. */
-static void the_last_place_counts(void **state)
+static void the_grace_period_starts_with_the_last_deletion(void **state)
 {
 	struct mail_world *w = *state;
 	given(w, "INBOX", mail);
@@ -457,7 +457,7 @@ static uint64_t rows_that_solve_puts_right(struct mail_world *w)
 	return report.rows.fixed;
 }
 
-static void damaged_rows_of_the_vault_are_put_right(void **state)
+static void damaged_vault_rows_are_repaired(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result mail_put = given(w, "INBOX", mail);
@@ -472,7 +472,7 @@ static void damaged_rows_of_the_vault_are_put_right(void **state)
 	}
 }
 
-static void what_was_restored_is_not_listed_after_solving(void **state)
+static void a_restored_message_is_not_listed_after_repair(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result back;
@@ -505,7 +505,7 @@ static void what_was_restored_is_not_listed_after_solving(void **state)
 	assert_int_equal(rows_that_solve_puts_right(w), 0);
 }
 
-static void what_was_purged_or_reclaimed_does_not_come_back_by_solving(void **state)
+static void repair_does_not_revive_purged_or_collected_messages(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result purged = given(w, "INBOX", mail);
@@ -542,7 +542,7 @@ static void when_a_candidate_is_damaged(struct mail_world *w)
 	assert_null(w->engine->ops->write(w->engine, &w->op, &change, 1, DURABLE));
 }
 
-static void a_message_that_was_moved_keeps_its_content_though_its_place_is_lost(void **state)
+static void a_moved_message_keeps_its_content_if_its_location_is_lost(void **state)
 {
 	struct mail_world *w = *state;
 	struct append_result result = given(w, "INBOX", "x\r\n");
@@ -557,7 +557,7 @@ static void a_message_that_was_moved_keeps_its_content_though_its_place_is_lost(
 }
 
 /* The log that recorded the move has expired. */
-static void an_old_candidate_without_a_place_is_looked_for_in_its_mailboxes(void **state)
+static void an_old_candidate_without_a_location_is_sought_in_mailboxes(void **state)
 {
 	struct mail_world *w = *state;
 	struct arena *arena = &w->op.arena;
@@ -577,7 +577,7 @@ static void an_old_candidate_without_a_place_is_looked_for_in_its_mailboxes(void
 	assert_int_equal(mail_world_locations(w, result.message), 1);
 }
 
-static void tidying_gives_mail_its_lost_place_back(void **state)
+static void tidy_restores_a_lost_location(void **state)
 {
 	struct mail_world *w = *state;
 	struct audit_report report;
@@ -685,7 +685,7 @@ static struct message_id given_unnoted(struct mail_world *w, const char *content
 	return result.message;
 }
 
-static void what_came_before_is_found_once_its_summary_is_made_anew(void **state)
+static void an_old_message_is_found_once_its_summary_is_rebuilt(void **state)
 {
 	struct mail_world *w = *state;
 	struct named_message *found;
@@ -770,7 +770,7 @@ static uint64_t summaries_filled(struct mail_world *w)
 	return report.fixed;
 }
 
-static void a_damaged_summary_hides_nothing_and_is_made_anew(void **state)
+static void a_damaged_summary_hides_nothing_and_is_rebuilt(void **state)
 {
 	struct mail_world *w = *state;
 	struct vault_message *found;
@@ -829,7 +829,7 @@ static void a_message_is_restored_though_all_its_rows_are_lost(void **state)
 		vault_restore(&w->op, w->store, w->account, id, w->account, SLICE("Back"), &back));
 }
 
-static void a_place_that_comes_back_hides_nothing(void **state)
+static void a_resurrected_location_hides_nothing(void **state)
 {
 	struct mail_world *w = *state;
 	struct message_id id = given_deleted(w);
@@ -956,9 +956,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SCENARIO(what_cannot_be_reclaimed_holds_up_no_other),
-		SCENARIO(a_message_that_was_moved_keeps_its_content_though_its_place_is_lost),
-		SCENARIO(an_old_candidate_without_a_place_is_looked_for_in_its_mailboxes),
-		SCENARIO(tidying_gives_mail_its_lost_place_back),
+		SCENARIO(a_moved_message_keeps_its_content_if_its_location_is_lost),
+		SCENARIO(an_old_candidate_without_a_location_is_sought_in_mailboxes),
+		SCENARIO(tidy_restores_a_lost_location),
 		SCENARIO(what_is_expunged_is_listed),
 		SCENARIO(what_is_in_a_mailbox_still_is_not_listed),
 		SCENARIO(a_deleted_mailbox_leaves_its_mail_in_the_vault),
@@ -968,24 +968,24 @@ int main(void)
 		SCENARIO(a_page_reads_only_the_deletions_that_it_covers),
 		SCENARIO(a_restored_message_is_what_it_was),
 		SCENARIO(a_message_is_restored_once),
-		SCENARIO(what_reclaim_has_taken_is_not_restored),
+		SCENARIO(a_collected_message_cannot_be_restored),
 		SCENARIO(what_is_purged_goes_at_the_next_round),
-		SCENARIO(what_is_purged_waits_for_rows_that_are_owed),
+		SCENARIO(a_purge_waits_for_pending_projections),
 		SCENARIO(only_its_own_account_sees_a_message),
 		SCENARIO(without_a_vault_nothing_is_listed),
-		SCENARIO(the_last_place_counts),
-		SCENARIO(damaged_rows_of_the_vault_are_put_right),
-		SCENARIO(what_was_restored_is_not_listed_after_solving),
-		SCENARIO(what_was_purged_or_reclaimed_does_not_come_back_by_solving),
+		SCENARIO(the_grace_period_starts_with_the_last_deletion),
+		SCENARIO(damaged_vault_rows_are_repaired),
+		SCENARIO(a_restored_message_is_not_listed_after_repair),
+		SCENARIO(repair_does_not_revive_purged_or_collected_messages),
 		SCENARIO(nothing_is_damaged_by_what_the_vault_does),
 		SCENARIO(a_message_is_found_by_its_message_id_as_long_as_it_is_kept),
-		SCENARIO(what_came_before_is_found_once_its_summary_is_made_anew),
+		SCENARIO(an_old_message_is_found_once_its_summary_is_rebuilt),
 		SCENARIO(a_list_is_right_though_its_rows_are_damaged),
-		SCENARIO(a_damaged_summary_hides_nothing_and_is_made_anew),
+		SCENARIO(a_damaged_summary_hides_nothing_and_is_rebuilt),
 		SCENARIO(a_message_that_cannot_be_read_is_listed_as_unreadable),
 		SCENARIO(an_expired_message_that_is_half_removed_is_not_listed),
 		SCENARIO(a_message_is_restored_though_all_its_rows_are_lost),
-		SCENARIO(a_place_that_comes_back_hides_nothing),
+		SCENARIO(a_resurrected_location_hides_nothing),
 		SCENARIO(what_was_restored_to_another_account_is_not_listed_again),
 		SCENARIO(a_purge_holds_though_the_row_from_before_comes_back),
 	};
@@ -995,9 +995,9 @@ int main(void)
 	const struct CMUnitTest about_content[] = {
 		SCENARIO(an_emptied_account_keeps_its_vault),
 		SCENARIO(a_restored_message_is_what_it_was),
-		SCENARIO(what_reclaim_has_taken_is_not_restored),
+		SCENARIO(a_collected_message_cannot_be_restored),
 		SCENARIO(what_is_purged_goes_at_the_next_round),
-		SCENARIO(the_last_place_counts),
+		SCENARIO(the_grace_period_starts_with_the_last_deletion),
 		SCENARIO(nothing_is_damaged_by_what_the_vault_does),
 	};
 	content_is_inline = true;

@@ -184,7 +184,7 @@ static void holds_release_times_and_ages_are_kept(void **state)
 	assert_non_null(queue_show(w->heir.op, w->heir.queue, held.id, &items, &count));
 }
 
-static void owed_reports_and_once_keys_are_kept(void **state)
+static void pending_reports_and_idempotency_keys_are_kept(void **state)
 {
 	struct world *w = *state;
 	struct queue_item *items;
@@ -297,7 +297,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(mail_is_sent_once_and_only_after_the_failover),
 		TEST(holds_release_times_and_ages_are_kept),
-		TEST(owed_reports_and_once_keys_are_kept),
+		TEST(pending_reports_and_idempotency_keys_are_kept),
 		TEST(mail_whose_content_has_not_arrived_is_left),
 		TEST(a_group_that_has_not_arrived_is_not_deleted_with_the_others),
 		TEST(a_node_that_cannot_send_leaves_the_mail_to_one_that_can),

@@ -186,7 +186,7 @@ static void a_copy_and_what_is_restored_have_all_of_it(void **state)
 }
 
 /* The shared part alone must not be served as the message. */
-static void a_lost_first_part_is_told(void **state)
+static void a_lost_own_part_is_an_error(void **state)
 {
 	struct world *w = *state;
 	struct slice bytes;
@@ -253,7 +253,7 @@ static uint64_t when_tidied(struct world *w)
 	return report.left;
 }
 
-static void tidying_notes_again_who_shares(void **state)
+static void tidy_restores_lost_references(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -276,7 +276,7 @@ static void then_it_outlasts_alice_and_goes_by_tidy(struct world *w)
 	assert_int_equal(audit(w).blobs, 0);
 }
 
-static void who_was_not_noted_is_not_taken_for_the_last(void **state)
+static void a_sharer_without_a_reference_does_not_count_as_the_last(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -284,7 +284,7 @@ static void who_was_not_noted_is_not_taken_for_the_last(void **state)
 	then_it_outlasts_alice_and_goes_by_tidy(w);
 }
 
-static void a_lost_first_note_removes_nothing(void **state)
+static void a_lost_first_reference_row_removes_nothing(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -292,7 +292,7 @@ static void a_lost_first_note_removes_nothing(void **state)
 	then_it_outlasts_alice_and_goes_by_tidy(w);
 }
 
-static void a_lost_second_note_removes_nothing(void **state)
+static void a_lost_second_reference_row_removes_nothing(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -301,7 +301,7 @@ static void a_lost_second_note_removes_nothing(void **state)
 }
 
 /* Older versions stored only the blob_ref row. */
-static void a_lost_only_note_removes_nothing(void **state)
+static void a_lost_only_reference_row_removes_nothing(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -322,7 +322,7 @@ static void what_only_some_have_taken_is_theirs(void **state)
 	assert_int_equal(audit(w).live, 2);
 }
 
-static void what_nobody_has_taken_is_reclaimed(void **state)
+static void uncommitted_shared_content_is_collected(void **state)
 {
 	struct world *w = *state;
 	struct account_id nobody = {uuid_v7()};
@@ -371,7 +371,7 @@ static void a_purge_takes_nothing_from_a_later_recipient(void **state)
 	assert_int_equal(audit(w).blobs, 0);
 }
 
-static void tidying_notes_again_what_is_in_the_vault(void **state)
+static void tidy_restores_references_of_vault_messages(void **state)
 {
 	struct world *w = *state;
 	given_mail_to_both(w);
@@ -394,16 +394,16 @@ static int run(const char *name)
 	const struct CMUnitTest tests[] = {
 		SCENARIO(it_is_kept_for_whoever_is_left),
 		SCENARIO(a_copy_and_what_is_restored_have_all_of_it),
-		SCENARIO(a_lost_first_part_is_told),
+		SCENARIO(a_lost_own_part_is_an_error),
 		SCENARIO(each_message_without_its_content_is_suspect_once),
-		SCENARIO(tidying_notes_again_who_shares),
-		SCENARIO(who_was_not_noted_is_not_taken_for_the_last),
-		SCENARIO(a_lost_first_note_removes_nothing),
-		SCENARIO(a_lost_second_note_removes_nothing),
-		SCENARIO(a_lost_only_note_removes_nothing),
-		SCENARIO(tidying_notes_again_what_is_in_the_vault),
+		SCENARIO(tidy_restores_lost_references),
+		SCENARIO(a_sharer_without_a_reference_does_not_count_as_the_last),
+		SCENARIO(a_lost_first_reference_row_removes_nothing),
+		SCENARIO(a_lost_second_reference_row_removes_nothing),
+		SCENARIO(a_lost_only_reference_row_removes_nothing),
+		SCENARIO(tidy_restores_references_of_vault_messages),
 		SCENARIO(what_only_some_have_taken_is_theirs),
-		SCENARIO(what_nobody_has_taken_is_reclaimed),
+		SCENARIO(uncommitted_shared_content_is_collected),
 		SCENARIO(a_purge_takes_nothing_from_a_later_recipient),
 	};
 	return cmocka_run_group_tests_name(name, tests, NULL, NULL);

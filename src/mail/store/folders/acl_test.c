@@ -130,7 +130,7 @@ static void what_is_shared_is_listed_while_it_is(void **state)
 }
 
 /* With two data centres, an account's head does not record whether it has received a grant. */
-static void what_was_shared_while_there_were_two_data_centres_is_listed_once_solved(void **state)
+static void a_grant_made_with_two_data_centres_is_listed_after_repair(void **state)
 {
 	struct people *p = *state;
 	struct account_repair_report report = {0};
@@ -178,7 +178,7 @@ static void a_lost_row_of_the_listing_is_put_back(void **state)
 	assert_int_equal(sharers_with(p, p->bob), 1);
 }
 
-static void damaged_lists_are_told_of(void **state)
+static void a_damaged_acl_is_detected(void **state)
 {
 	(void)state;
 	AUTO_OP(op, "test");
@@ -332,10 +332,10 @@ int main(void)
 		SCENARIO(only_who_may_changes_them),
 		SCENARIO(anyone_is_everybody),
 		SCENARIO(what_is_shared_is_listed_while_it_is),
-		SCENARIO(what_was_shared_while_there_were_two_data_centres_is_listed_once_solved),
+		SCENARIO(a_grant_made_with_two_data_centres_is_listed_after_repair),
 		SCENARIO(a_new_mailbox_has_the_list_of_the_one_above),
 		SCENARIO(a_lost_row_of_the_listing_is_put_back),
-		SCENARIO(damaged_lists_are_told_of),
+		SCENARIO(a_damaged_acl_is_detected),
 		SCENARIO(a_copy_is_the_receiving_accounts),
 		SCENARIO(a_move_leaves_nothing_behind),
 		SCENARIO(a_copy_in_pieces_is_all_or_nothing),

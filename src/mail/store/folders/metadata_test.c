@@ -150,7 +150,7 @@ static void a_mailbox_that_is_not_there_has_no_metadata(void **state)
 	then_value_is(w, other, "1");
 }
 
-static void news_are_told_by_name_and_once(void **state)
+static void changes_are_reported_by_name_and_once(void **state)
 {
 	struct mail_world *w = *state;
 	struct metadata_changes news;
@@ -195,7 +195,7 @@ int main(void)
 		SCENARIO(an_emptied_account_keeps_none),
 		SCENARIO(a_change_beyond_the_limits_changes_nothing),
 		SCENARIO(a_mailbox_that_is_not_there_has_no_metadata),
-		SCENARIO(news_are_told_by_name_and_once),
+		SCENARIO(changes_are_reported_by_name_and_once),
 		SCENARIO(a_change_moves_the_mailbox_s_modseq_alone),
 	};
 	return cmocka_run_group_tests_name("mailbox/metadata", tests, NULL, NULL);
