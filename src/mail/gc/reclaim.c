@@ -218,6 +218,9 @@ static struct error *remove_message(
 	uint64_t now_us = clock_realtime_us();
 	bool is_shared;
 	struct mutations rows;
+	/* Invariants 5 and 2 of README.md. */
+	INVARIANT(!c->has_location || is_planted(BUG_FORGOTTEN_LOCATION));
+	INVARIANT(!c->is_purged || (c->has_deletion && c->gone.state == GONE_PURGED));
 	mutations_init(&rows, arena);
 	mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
 		key_kind_row(arena, MESSAGE_SUMMARY), now_us);

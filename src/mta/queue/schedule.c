@@ -158,6 +158,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 void job_free(struct queue *queue, struct queue_job *job)
 {
 	struct group_key key;
+	INVARIANT(job->place == JOB_ACTIVE); /* invariant 8 of README.md */
 	hash_map_remove(&job->lease->jobs, group_key(&key, job->mail, job->group));
 	job->destination->users--;
 	job->destination->used_ns = clock_monotonic_ns();
@@ -179,6 +180,7 @@ static void wait_in(struct queue *queue, struct queue_job *job, struct destinati
 void schedule_admit(struct queue *queue, struct queue_job *job)
 {
 	const struct destination *destination = job->destination;
+	INVARIANT(job->place != JOB_WAITING); /* invariant 8 of README.md */
 	size_t room = queue->job_count > JOBS_MAX ? destination->limit : DESTINATION_JOBS_MAX;
 	if (job->is_fresh)
 		room *= 4;
@@ -218,6 +220,7 @@ static struct queue_job *take_ready(struct queue *queue)
 	if (!line)
 		return NULL;
 	struct queue_job *job = (struct queue_job *)first_of(&line->waiting);
+	INVARIANT(job->place == JOB_WAITING); /* invariant 8 of README.md */
 	due_queue_remove(&line->waiting, &job->rank);
 	due_queue_remove(&queue->ready, &line->turn);
 	line->among = NULL;
@@ -383,9 +386,13 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 	struct hash_cursor cursor = {0};
 	struct slice key;
 	void *value;
+	/* Invariant 2 of README.md: `low` has passed neither the cursor nor any job. */
+	const uint32_t old_low = lease->low;
+	INVARIANT(old_low <= slot_of(lease->cursor.due_us));
 	lease->low = slot_of(lease->cursor.due_us);
 	while (hash_map_next(&lease->jobs, &cursor, &key, &value)) {
 		struct queue_job *job = value;
+		INVARIANT(old_low <= job->slot);
 		lease->low = MIN_OF(lease->low, job->slot);
 		if (job->place == JOB_PAUSED) {
 			schedule_admit(queue, job);
