@@ -81,7 +81,8 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 	const struct entry entry = {.at = {UINT64_MAX, at.mail, at.group},
 		.row = {.sender = item.group.sender,
 			.recipient = is_remote ? item.recipients[0].address : SLICE_NONE,
-			.priority = item.envelope.priority}};
+			.priority = item.envelope.priority,
+			.route = item.group.route}};
 	offer(op, queue, lease, &entry, command->is_flush ? OFFER_FLUSHED : OFFER_CHANGED);
 	return NULL;
 }
