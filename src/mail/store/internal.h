@@ -281,11 +281,6 @@ void plan_copied_metadata(struct op *op, struct commit_plan *plan, struct buf *e
 void plan_forget_metadata(
 	struct op *op, struct commit_plan *plan, const struct mailbox_id *mailbox);
 
-/* Converts keyword names to bits, and adds new names to the mailbox row. If the row's keyword list
- * is full, returns ERR_LIMIT, or drops keywords if `may_drop` is set. */
-MUST_CHECK struct error *plan_keywords(struct op *op, struct account_mailbox *row,
-	const struct slice *names, size_t count, bool may_drop, struct keyword_set *ret_keywords);
-
 /* Plans the deletion of these messages of the snapshot: updates the counters and the quota usage,
  * and adds the log item to `entry`. */
 MUST_CHECK struct error *plan_deletion(struct op *op, struct mail_store *store,
