@@ -51,6 +51,7 @@ struct op {
 	bool may_use_reserve; /* it may write to a nearly full disk: engine/reserve.h */
 	bool defers_takeover; /* it does not wait while an account is taken over by another home */
 	bool refuses_copies;  /* it fails rather than read an account whose home is unreachable */
+	bool is_mover;        /* it may change an account that its id has locked for a move */
 	bool reads_all_replicas; /* a read fails unless every replica answers */
 	bool has_unsent_change;  /* result: a change has not reached every data centre */
 	/* The data centre whose coordinators must take its requests; NULL: the engine chooses. */

@@ -184,7 +184,6 @@ static struct error *mark(struct op *op, struct mover *mover, struct slice addre
 static struct error *take_over(struct op *op, struct mover *mover)
 {
 	TRY(account_claim(op, mover->config.store, mover->user.account));
-	op_become_mover(op);
 	return residence_change(op, mover->config.accounts, &mover->user, LIVES_AWAY, LIVES_AWAY);
 }
 
@@ -317,6 +316,7 @@ static struct error *move(struct op *op, struct mover *mover, const struct move_
 	struct slice accepted = accepted_by(request, record);
 	bool switches = request->order.action != MOVE_COPY;
 	struct residence now;
+	OP_MODE(op, is_mover, true);
 	TRY(take_over(op, mover));
 	if (mover->user.state == LIVES_HELD)
 		TRY(residence_release_mail(op, accounts, mover->user.address));
@@ -348,10 +348,9 @@ static struct error *store_dry_run(struct op *op, struct mover *mover)
 	TRY(residence_get(op, mover->config.accounts, mover->user.address, &now));
 	if (before.is_running || before.switched_us)
 		return NULL;
-	if (lives_on_old_server(now.state)) {
+	OP_MODE(op, is_mover, lives_on_old_server(now.state));
+	if (op->is_mover)
 		TRY(account_claim(op, mover->config.store, mover->config.account));
-		op_become_mover(op);
-	}
 	return record_store(op, mover);
 }
 
@@ -442,14 +441,12 @@ static bool applies(const struct mover *mover, const struct move_request *reques
 static struct error *run_move(struct op *op, struct mover *mover,
 	const struct move_request *request, struct import_report *report)
 {
-	const char *name = op->name;
 	if (mover->user.state != LIVES_FOLLOWED) {
 		/* A mistyped address must leave no user behind. */
 		if (mover->user.state == LIVES_HERE || !mover->user.has_user)
 			TRY(move_open_source(op, mover));
 		TRY(mark(op, mover, request->address));
 		TRY(move(op, mover, request, report));
-		op->name = name;
 	}
 	return request->order.action == MOVE_COPY ? NULL : follow(op, mover, true, report);
 }
@@ -514,7 +511,6 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 		.positions = buf_heap()};
 	struct hash_cursor cursor = {0};
 	void *settled;
-	const char *name = op->name;
 	const enum actor_kind kind = op->actor.kind;
 	/* Undo leaves the server's changes alone, and so does not take the copy apart. */
 	op->actor.kind = ACTOR_SERVER;
@@ -523,7 +519,6 @@ struct error *move_user(struct op *op, struct move_request *request, struct impo
 	hash_map_init(&mover.settled);
 	hash_map_init(&mover.listed);
 	struct error *err = act(op, &mover, request, report);
-	op->name = name;
 	op->actor.kind = kind;
 	request->has_stopped_at_differences = mover.has_stopped_at_differences;
 	report->counts[IMPORT_ADDED] += mover.report.counts[IMPORT_ADDED];

@@ -3,8 +3,6 @@
 #include "mail/store/internal.h"
 #include "storage/schema/feature_level.h"
 
-static const char mover_name[] = "move";
-
 enum lock_change { LOCK, CLAIM, UNLOCK };
 
 static struct error *plan_lock(struct op *op, struct commit_plan *plan, void *context)
@@ -69,15 +67,10 @@ struct error *account_require_unlocked(
 			 : NULL;
 }
 
-void op_become_mover(struct op *op)
-{
-	op->name = mover_name;
-}
-
 struct error *plan_check_writable(struct op *op, struct commit_plan *plan)
 {
 	struct uuid mover = plan_state(plan)->mover;
-	if (op->name == mover_name)
+	if (op->is_mover)
 		return uuid_equal(mover, op->id)
 			       ? NULL
 			       : op_fail(op, ERR_CANCELLED,

@@ -24,9 +24,6 @@ MUST_CHECK struct error *account_is_locked(
 MUST_CHECK struct error *account_require_unlocked(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* Makes `op` a mover, whose changes fail unless it holds the account's lock. */
-void op_become_mover(struct op *op);
-
 /* For plan functions. ERR_UNAVAILABLE, or ERR_DENIED for a task: the account is locked.
- * ERR_CANCELLED: `op` is a mover that has lost the lock. */
+ * ERR_CANCELLED: op->is_mover is set, but `op` has lost the lock. */
 MUST_CHECK struct error *plan_check_writable(struct op *op, struct commit_plan *plan);

@@ -142,6 +142,7 @@ static struct error *run_pieces(struct op *op, struct across *a)
 		op_init(&piece.op, op->name);
 		piece.op.id = op->id;
 		piece.op.actor = op->actor;
+		piece.op.is_mover = op->is_mover;
 		piece.op.deadline_ns = op->deadline_ns;
 		err = run_piece(&piece, a);
 		if (err)
