@@ -34,6 +34,7 @@ struct setting {
 	/* Replaces the default from compatibility level 2 on. NULL: the default is the same. */
 	const char *level_2_default;
 	const char *level_3_default; /* likewise, from level 3 on */
+	const char *level_4_default; /* likewise, from level 4 on */
 };
 
 struct setting_text {

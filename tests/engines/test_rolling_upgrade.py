@@ -78,7 +78,7 @@ def test_a_data_directory_gets_the_latest_level_at_the_start(released, tmp_path)
             state = fill(server.start())
             sent = [use(server, "old")]
         server.restart()
-        assert server.metric("feature_level_enabled") == 3
+        assert server.metric("feature_level_enabled") == 4
         sent.append(use(server, "new"))
         assert_has(server, ["old", "new"], state, sent)
         server.ctl("check")
@@ -120,7 +120,7 @@ def upgrade_in_turn(nodes, released, release, settings):
         assert second.metric("rows_damaged_total") == 0
 
         second.restart()
-        until(lambda: all(server.metric("feature_level_enabled") == 3 for server in nodes.servers))
+        until(lambda: all(server.metric("feature_level_enabled") == 4 for server in nodes.servers))
         sent.append(use(first, "latest level"))
         assert_has(second, [*texts, "latest level"], state, sent)
         second.ctl("check")

@@ -8,7 +8,7 @@
 
 #include "base/setting.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 3
+#define COMPATIBILITY_LEVEL_LATEST 4
 
 struct setting_group {
 	const struct setting *rows;

@@ -9,7 +9,8 @@ enum feature_level {
 	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
 	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
 	FEATURE_LEVEL_3 = 3,
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_3,
+	FEATURE_LEVEL_4 = 4,
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_4,
 };
 
 void features_use(uint32_t level);

@@ -1,4 +1,4 @@
-"""One office at compatibility level 3, whose relay never answers, so that outgoing mail stays queued."""
+"""One office at the latest compatibility level, whose relay never answers, so that outgoing mail stays queued."""
 
 import itertools
 
@@ -13,7 +13,7 @@ numbers = itertools.count()
 @pytest.fixture(scope="package")
 def office(tmp_path_factory):
     settings = {
-        "compatibility_level": 3,
+        "compatibility_level": 4,
         "admin.users": "boss@example.org",
         "auth.administrators": "master@example.org",
         "auth.failure_delay": "0",

@@ -1,4 +1,4 @@
-"""One server at compatibility level 3 with small limits. Its relay never answers, so outgoing mail stays queued."""
+"""One server at the latest compatibility level with small limits. Its relay never answers, so outgoing mail stays queued."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from support.ruled import Ruled
 @pytest.fixture(scope="package")
 def office(tmp_path_factory):
     settings = {
-        "compatibility_level": 3,
+        "compatibility_level": 4,
         "auth.failure_delay": "0",
         "auth.failure_window": "1 d",
         "auth.failures_per_name": 3,
