@@ -43,16 +43,16 @@ enum cql_error_code {
 	CQL_CONFIG_ERROR = 0x2300,
 	CQL_ALREADY_EXISTS = 0x2400,
 	CQL_UNPREPARED = 0x2500,
-	/* Found by the client, not by a server. */
-	CQL_CLIENT_TIMEOUT = 0x10000, /* no answer before the deadline */
-	CQL_CONNECTION_LOST,          /* broke with the request on it */
-	CQL_NO_HOST,                  /* no host could be asked */
-	CQL_CLIENT_BUSY,              /* the bound on requests in flight was reached */
+	/* These errors are detected by the client. */
+	CQL_CLIENT_TIMEOUT = 0x10000, /* no response before the deadline */
+	CQL_CONNECTION_LOST,          /* the connection broke during the request */
+	CQL_NO_HOST,                  /* no host was available */
+	CQL_CLIENT_BUSY,              /* max_requests_per_host was reached */
 	CQL_AUTH_UNAVAILABLE, /* the host could not read system_auth, so nothing was executed */
 };
 
 enum cql_write_type {
-	CQL_WRITE_NONE, /* the error has none */
+	CQL_WRITE_NONE, /* the error has no write type */
 	CQL_WRITE_SIMPLE,
 	CQL_WRITE_BATCH,
 	CQL_WRITE_UNLOGGED_BATCH,
@@ -61,24 +61,24 @@ enum cql_write_type {
 	CQL_WRITE_CAS,
 	CQL_WRITE_VIEW,
 	CQL_WRITE_CDC,
-	CQL_WRITE_UNKNOWN, /* a word this client does not know */
+	CQL_WRITE_UNKNOWN, /* a write type that this client does not know */
 };
 
-/* Why a request failed: everything that is known. With several attempts it describes the last
- * one, but `may_have_been_sent` and `is_uncertain` cover all of them. */
+/* The details of a failed request. After several attempts it describes the last one, but
+ * `may_have_been_sent` and `is_uncertain` cover all of them. */
 struct cql_failure {
 	enum cql_error_code code;
 	bool may_have_been_sent;      /* a byte of it may have reached a server */
 	bool is_uncertain;            /* an attempt was sent and was not refused */
-	enum cql_level level;         /* that the server names, where it names one */
-	int32_t received, required;   /* unavailable: alive, required; timeouts and failures */
-	int32_t failures;             /* read and write failures: replicas that said no */
+	enum cql_level level;         /* as reported by the server, if at all */
+	int32_t received, required;   /* replicas; `received` counts live ones in CQL_UNAVAILABLE */
+	int32_t failures;             /* read and write failures: replicas that failed */
 	bool has_too_many_tombstones; /* v5, read failures: a replica gave this reason */
 	bool data_present;            /* read timeouts and failures */
 	enum cql_write_type write_type;
 	int32_t contentions; /* v5, write timeouts of a CAS; else 0 */
 	uint32_t attempts;
-	char host[64]; /* "127.0.0.1:9042": whom it was sent to last; empty: nobody */
+	char host[64]; /* the last host tried, "127.0.0.1:9042"; empty: none */
 };
 
 enum cql_type {
@@ -110,7 +110,7 @@ enum cql_type {
 	CQL_TYPE_TUPLE = 0x31,
 };
 
-/* One value as it travels: bytes in the column's encoding, big-endian. */
+/* A value in wire format: the column's encoding, big-endian. */
 struct cql_value {
 	const uint8_t *ptr;
 	int32_t length; /* CQL_NULL: null; CQL_UNSET: not bound */
@@ -119,7 +119,7 @@ struct cql_value {
 #define CQL_NULL (-1)
 #define CQL_UNSET (-2)
 
-/* Values, allocated in the arena where they need bytes of their own. */
+/* These build values. Those that take an arena allocate the encoded bytes in it. */
 struct cql_value cql_from_bytes(struct slice bytes); /* borrows; text too */
 struct cql_value cql_from_bigint(struct arena *arena, int64_t number);
 struct cql_value cql_from_int(struct arena *arena, int32_t number);
@@ -128,7 +128,8 @@ struct cql_value cql_from_tinyint(struct arena *arena, int8_t number);
 struct cql_value cql_from_boolean(bool flag);
 struct cql_value cql_from_uuid(const struct uuid *uuid); /* borrows */
 
-/* What a value holds; false when it is null or its length is not that of the type. */
+/* These decode values. They return false if the value is null or has the wrong length for its
+ * type. */
 bool cql_to_bigint(struct cql_value value, int64_t *ret_number);
 bool cql_to_int(struct cql_value value, int32_t *ret_number);
 bool cql_to_smallint(struct cql_value value, int16_t *ret_number);
@@ -140,52 +141,52 @@ struct slice cql_to_bytes(struct cql_value value); /* null: the empty slice with
 /* ---- the cluster ---- */
 
 struct cql_address {
-	char host[64]; /* as the servers name themselves */
+	char host[64]; /* the address that the server advertises */
 	char via[64];  /* where to connect instead: "address:port" */
 };
 
 struct cql_options {
 	const char *const *contact_points; /* "host" or "host:port" */
 	size_t contact_point_count;
-	uint16_t port; /* where a contact point names none, and of every peer */
-	const char
-		*datacenter;  /* the local one; contact points that contradict it stop the start */
-	const char *keyspace; /* NULL: none; statements name theirs or use this one */
+	uint16_t port;          /* for peers and contact points without a port */
+	const char *datacenter; /* the local one; opening fails if a contact point is elsewhere */
+	const char *keyspace;   /* for statements that name no keyspace; may be NULL */
 	const char *user, *password; /* NULL: no authentication */
 	bool tls;
-	const char *tls_ca_file;                         /* NULL: the system's */
+	const char *tls_ca_file;                         /* NULL: the system's CAs */
 	const char *tls_certificate_file, *tls_key_file; /* NULL: none */
 	bool tls_verify_host;
 	uint8_t protocol_version; /* highest to offer: 5 or 4 */
 	bool compression;         /* LZ4 */
-	bool remote_datacenters;  /* may hosts elsewhere be asked when no local one can? */
-	bool connects_everywhere; /* to hosts elsewhere too, for requests that name their data
-				     centre */
+	bool remote_datacenters;  /* allow failover to other data centres */
+	/* Also connect to remote hosts, for requests that name a data centre. */
+	bool connects_everywhere;
 	uint32_t connections_per_host;
-	uint32_t max_requests_per_host; /* in flight; past it CQL_CLIENT_BUSY */
+	uint32_t max_requests_per_host; /* in flight; further requests get CQL_CLIENT_BUSY */
 	uint32_t connect_timeout_ms;
 	uint32_t request_timeout_ms; /* of one attempt, within the operation's deadline */
 	uint32_t heartbeat_ms;
 	uint32_t suspect_ms; /* to answer the heartbeat that follows a request's timeout */
 	uint32_t reconnect_min_ms, reconnect_max_ms;
 	uint32_t speculative_delay_ms;         /* 0: never; only statements marked idempotent */
-	const struct cql_address *address_map; /* for clusters behind translated addresses */
+	const struct cql_address *address_map; /* for clusters behind NAT */
 	size_t address_map_count;
 	/* Lists the host IDs of the expected cluster. NULL, or no such file: the cluster that
 	 * answers first is the expected one. */
 	const char *identity_file;
 };
 
-/* Every member as Holdfast wants it by default, for a cluster on 127.0.0.1. */
+/* Returns the default options, for a cluster on 127.0.0.1. */
 struct cql_options cql_default_options(void);
 
 struct cql_cluster;
 
-/* Connects to a contact point, learns the ring, checks the data centre. Options are copied.
- * ERR_UNAVAILABLE when no contact point answers, ERR_INVALID when they contradict the options. */
+/* Connects to a contact point, reads the ring and checks the data centre. Copies the options.
+ * Returns ERR_UNAVAILABLE if no contact point responds, and ERR_INVALID if the options are invalid
+ * or do not match the cluster. */
 MUST_CHECK struct error *cql_cluster_open(
 	struct op *op, const struct cql_options *options, struct cql_cluster **ret_cluster);
-/* Waits for no answer: requests under way end as CQL_CONNECTION_LOST. */
+/* Does not wait for responses: requests in flight fail with CQL_CONNECTION_LOST. */
 void cql_cluster_close(struct cql_cluster *cluster);
 
 /* Writes the cluster's host IDs to `identity_file`, now and whenever a host joins. */
@@ -201,11 +202,12 @@ struct cql_host {
 	bool is_foreign; /* a host of another cluster answers at this address */
 };
 
-/* The hosts known now, in the arena. */
+/* Returns the current members of the cluster, allocated in the arena. */
 void cql_cluster_hosts(struct cql_cluster *cluster, struct arena *arena,
 	struct cql_host **ret_hosts, size_t *ret_count);
 
-/* True when all hosts that are up name one schema version; waits for it until the deadline. */
+/* Waits until all hosts that are up report the same schema version. Sets *ret_agreed to false if
+ * the deadline (10 s if the operation has none) passes first. */
 MUST_CHECK struct error *cql_await_schema_agreement(
 	struct op *op, struct cql_cluster *cluster, bool *ret_agreed);
 
@@ -213,14 +215,14 @@ MUST_CHECK struct error *cql_await_schema_agreement(
 
 struct cql_statement;
 
-/* A text with `?` marks, prepared on each host when it is first sent there and again whenever the
- * host has forgotten it. Owned by the cluster and freed with it. The same text gives the same
- * statement. */
+/* Returns the statement for a CQL text with `?` markers. It is prepared on each host at first use,
+ * and again if the host evicts it. The cluster owns the statement. The same text and flag always
+ * give the same statement. */
 struct cql_statement *cql_statement(struct cql_cluster *cluster, const char *text, bool idempotent);
 
-/* Does every host of the local data centre hold every partition of the statement's keyspace? Then
- * no host is better for one of them than another, and writes to several may go as one batch. False
- * as long as it is not known. */
+/* Returns true if every host of the local data centre is a replica of every partition in the
+ * statement's keyspace. Routing then makes no difference, so writes to several partitions may share
+ * a batch. Returns false until the statement has been prepared and its keyspace is known. */
 bool cql_is_everywhere(struct cql_cluster *cluster, const struct cql_statement *statement);
 
 /* A statement with its values. */
@@ -242,21 +244,21 @@ struct cql_request {
 	size_t count;
 	enum cql_batch batch;
 	enum cql_level level;
-	enum cql_level serial_level; /* SERIAL or LOCAL_SERIAL: of a conditional statement */
-	bool has_timestamp;          /* else the server gives one */
+	enum cql_level serial_level; /* SERIAL or LOCAL_SERIAL, for a conditional statement */
+	bool has_timestamp;          /* false: the server assigns the timestamp */
 	int64_t timestamp_us;        /* default timestamp of the request's writes */
 	uint32_t page_rows;          /* 0: all rows at once */
-	struct slice paging_state;   /* of the page before; empty: the first */
-	/* The partition key as it travels in a token: one key column's bytes, or the composite
-	 * form (cql_routing_key). Empty: any host of the local data centre. */
+	struct slice paging_state;   /* from the previous page; empty: the first page */
+	/* The serialized partition key, from which the token is computed: see cql_routing_key(). If
+	 * it is empty, any host of the local data centre may coordinate. */
 	struct slice routing_key;
-	bool idempotent;  /* may be sent again elsewhere after a failure, and speculatively */
-	bool trace;       /* asks for a tracing id */
-	const char *host; /* as cql_cluster_hosts names it: nobody else is asked; NULL: anybody */
+	bool idempotent;        /* may be retried on another host, and sent speculatively */
+	bool trace;             /* asks for a tracing id */
+	const char *host;       /* use only this host (see cql_cluster_hosts); NULL: any */
 	const char *datacenter; /* only its hosts are asked; NULL: as the options say */
 };
 
-/* The composite form of a partition key of several columns; of one column: its bytes. */
+/* Serializes a partition key: the bytes of a single column, or the composite form of several. */
 struct slice cql_routing_key(struct arena *arena, const struct cql_value *columns, size_t count);
 
 struct cql_column {
@@ -264,7 +266,7 @@ struct cql_column {
 	enum cql_type type;
 };
 
-/* An answer, in the operation's arena. */
+/* A query result, allocated in the operation's arena. */
 struct cql_result {
 	size_t column_count;
 	const struct cql_column *columns;
@@ -275,29 +277,30 @@ struct cql_result {
 	size_t warning_count;
 	bool has_tracing_id;
 	struct uuid tracing_id;
-	char host[64]; /* who answered */
+	char host[64]; /* the coordinator */
 };
 
-/* The value at a row and a column. */
 static inline struct cql_value cql_at(const struct cql_result *result, size_t row, size_t column)
 {
 	return result->values[row * result->column_count + column];
 }
 
-/* Index of a column by its name; SIZE_MAX: there is none. */
+/* Returns the index of the named column, or SIZE_MAX if there is none. */
 size_t cql_find_column(const struct cql_result *result, const char *name);
 
-/* Sends and waits. A conditional statement that was not applied is a success whose first column,
- * "[applied]", is false. On an error *ret_failure says everything; the error's kind is only
- * ERR_UNAVAILABLE (certainly not executed: unavailable, overloaded, bootstrapping, no host, busy,
- * not sent), ERR_TIMEOUT (no answer, or a timeout of the server's), ERR_INVALID (the statement is
- * wrong) or ERR_INTERNAL; whoever writes looks at *ret_failure. */
+/* Sends a request and waits for the result. A conditional statement that was not applied is a
+ * success whose first column, "[applied]", is false.
+ *
+ * Errors are ERR_UNAVAILABLE (not sent, or refused as unavailable, overloaded or bootstrapping),
+ * ERR_TIMEOUT (no response, or a timeout or failure in the server), ERR_INVALID (the statement is
+ * wrong) or ERR_INTERNAL. A caller that writes must not rely on the kind, and must examine
+ * *ret_failure: for example, a conditional write can be refused after Paxos has accepted it. */
 MUST_CHECK struct error *cql_execute(struct op *op, struct cql_cluster *cluster,
 	const struct cql_request *request, struct cql_result *ret_result,
 	struct cql_failure *ret_failure);
 
-/* The same for several independent requests at once. One entry per request in each array;
- * ret_errors[n] is NULL where the n-th succeeded. */
+/* Executes independent requests concurrently, like cql_execute(). Each array has one entry per
+ * request. ret_errors[n] is NULL if request n succeeded. */
 void cql_execute_many(struct op *op, struct cql_cluster *cluster,
 	const struct cql_request *requests, size_t count, struct cql_result *ret_results,
 	struct cql_failure *ret_failures, struct error **ret_errors);

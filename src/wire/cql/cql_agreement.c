@@ -1,6 +1,5 @@
-/* Do all hosts have the same schema? What one of them knows of the others is old by a gossip's
- * round, and may be the same old thing of all: so each that can be asked is asked for its own
- * version. */
+/* Waits for schema agreement. A host learns its peers' versions by gossip, so its view may be stale
+ * and show a false agreement. We therefore ask each connected host for its own version. */
 
 #include "base/clock.h"
 #include "wire/cql/cql_learn.h"
@@ -36,8 +35,8 @@ static struct error *ask_own(struct op *op, struct cql_connection *connection, u
 	return NULL;
 }
 
-/* The nodes that have a pool, in the arena. Those that are down are left out: they keep an old
- * version as long as they are. */
+/* Returns the nodes that are up, in the arena. Nodes that are down are ignored, because they keep
+ * their old version until they return. */
 static struct cql_node **nodes_up(struct op *op, struct cql_cluster *cluster, size_t *ret_count)
 {
 	AUTO_LOCK(&cluster->lock);
@@ -67,7 +66,8 @@ static struct error *ask_pools(
 	return NULL;
 }
 
-/* Nodes elsewhere, which have no pool, are known by hearsay only. */
+/* Adds the versions of remote nodes as the control host reports them, if remote_datacenters is
+ * off. */
 static void add_hearsay(struct cql_cluster *cluster, const struct cql_member *members, size_t count,
 	struct versions *versions)
 {

@@ -1,3 +1,6 @@
+/* Runs the attempts of one request, and decides whether to retry and whether the outcome is
+ * uncertain. A request that is not idempotent is sent again only if it certainly did not run. */
+
 #include "wire/cql/cql_attempt.h"
 
 #include <stdio.h>
@@ -6,7 +9,7 @@
 #include "wire/cql/cql_error.h"
 #include "wire/cql/cql_message.h"
 
-/* A host that answers UNPREPARED to what it has just prepared is not asked for ever. */
+/* Limits the retries if hosts keep responding UNPREPARED to a freshly prepared statement. */
 #define UNPREPARED_MAX 8
 
 /* Enough coordinators to get past a cut-off minority of five replicas. */
@@ -14,9 +17,9 @@
 
 /* What to do after an attempt. */
 enum next_step {
-	NEXT_NONE,       /* this was the answer */
-	NEXT_SAME_HOST,  /* it had forgotten a statement */
-	NEXT_OTHER_HOST, /* if there is one */
+	NEXT_NONE,       /* do not retry */
+	NEXT_SAME_HOST,  /* prepare the statement again, and retry */
+	NEXT_OTHER_HOST, /* retry on the plan's next host, if any */
 };
 
 static void release(struct cql_execution *execution, struct cql_attempt *attempt)
@@ -42,7 +45,8 @@ static void finish(struct cql_execution *execution)
 	}
 	execution->is_over = true;
 	execution->failure.is_uncertain = execution->is_uncertain;
-	/* What the last host refused, an earlier one may have carried out. */
+	/* The last host refused the request, but an earlier attempt may have been executed, so
+	 * ERR_UNAVAILABLE would be a false promise. */
 	if (execution->err && execution->err->kind == ERR_UNAVAILABLE && execution->is_uncertain)
 		execution->err = op_fail(execution->op, ERR_TIMEOUT,
 			"%s, after an attempt whose outcome is not known", execution->err->message);
@@ -50,8 +54,8 @@ static void finish(struct cql_execution *execution)
 
 /* ---- sending ---- */
 
-/* Gives the attempt every statement as the node knows it. *ret_next: whether another host may do
- * better; an error without one is final. */
+/* Prepares each of the request's statements on the attempt's node, where necessary. On an error,
+ * *ret_next says whether to try another host. */
 static struct error *prepare_all(struct cql_execution *execution, struct cql_attempt *attempt,
 	struct cql_connection *connection, enum next_step *ret_next)
 {
@@ -88,7 +92,8 @@ static void send_attempt(struct cql_execution *execution, struct cql_attempt *at
 			};
 	struct buf frame = buf_heap();
 	cql_frame_begin(&frame);
-	/* Only v5 tells when the columns have changed since they were learned. */
+	/* Only v5 reports that cached result metadata is stale, so v4 must send it with every
+	 * result. */
 	enum cql_opcode opcode = cql_put_request(&frame, version, request, ids, version >= 5);
 	uint8_t flags = request->trace ? CQL_FRAME_TRACING : 0;
 	cql_call_send(&attempt->call, &frame, flags, opcode, hold);
@@ -109,7 +114,8 @@ static struct error *open_attempt(struct cql_execution *execution, struct cql_at
 	return NULL;
 }
 
-/* Sends to one node. On an error nothing is active and nothing was sent. */
+/* Sends the request to one node. On an error, the attempt is inactive and the request was not
+ * sent. */
 static struct error *begin_attempt(struct cql_execution *execution, struct cql_attempt *attempt,
 	struct cql_node *node, bool hold, enum next_step *ret_next)
 {
@@ -165,8 +171,9 @@ static bool try_nodes(struct cql_execution *execution, struct cql_attempt *attem
 	return false;
 }
 
-/* Sends to the next node of the plan that can be sent to. False: there is none, or what was met on
- * the way is final. How an earlier attempt failed says more than that no other could be made. */
+/* Starts an attempt on the next usable node of the plan. Returns false if none is left or an error
+ * is final. If an earlier attempt was made, its failure is kept, because it describes the
+ * outcome. */
 static bool begin_next(struct cql_execution *execution, struct cql_attempt *attempt, bool hold)
 {
 	struct cql_failure failure = execution->failure;
@@ -180,7 +187,7 @@ static bool begin_next(struct cql_execution *execution, struct cql_attempt *atte
 	return false;
 }
 
-/* Why nothing at all could be sent. */
+/* Sets the error for a request that could not be sent to any node. */
 static void fail_unsent(struct cql_execution *execution)
 {
 	struct cql_failure *failure = &execution->failure;
@@ -205,7 +212,7 @@ static bool any_active(const struct cql_execution *execution)
 	return false;
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void take_columns(
 	struct arena *arena, const struct cql_metadata *metadata, struct cql_result *result)
@@ -260,7 +267,8 @@ static void forget_statements(
 				attempt->prepared[i]);
 }
 
-/* The server's refusal: certainly nothing was done. */
+/* Returns true for errors with which a server rejects a request before executing it. Conditional
+ * writes are an exception: see has_not_run(). */
 static bool is_refusal(enum cql_error_code code)
 {
 	return code == CQL_UNAVAILABLE || code == CQL_OVERLOADED || code == CQL_BOOTSTRAPPING ||
@@ -338,7 +346,8 @@ static struct error *take_answer(
 	return take_server_error(execution, attempt, &body, ret_next);
 }
 
-/* No answer: the connection is lost, or the attempt's time is over. */
+/* Handles an attempt that got no response, because the connection was lost or the attempt timed
+ * out. */
 static struct error *take_silence(struct cql_execution *execution, struct cql_attempt *attempt,
 	enum cql_error_code code, enum next_step *ret_next)
 {
@@ -375,7 +384,8 @@ static struct error *take_outcome(
 	return err;
 }
 
-/* An attempt has ended, or its time has. */
+/* Handles an attempt that has ended or timed out: finishes the execution, retries, or leaves the
+ * outcome to the other active attempt. */
 static void settle(struct cql_execution *execution, struct cql_attempt *attempt)
 {
 	enum next_step next;
@@ -412,7 +422,7 @@ static void speculate(struct cql_execution *execution)
 		}
 }
 
-/* ---- the whole ---- */
+/* ---- execution ---- */
 
 static bool is_idempotent(const struct cql_request *request)
 {
@@ -425,7 +435,8 @@ static bool is_idempotent(const struct cql_request *request)
 	return true;
 }
 
-/* Two proposals for one partition hinder each other less from one place. */
+/* Paxos requests try the replicas in ring order, because proposals for one partition contend less
+ * if they share a coordinator. */
 static bool is_conditional(const struct cql_request *request)
 {
 	return is_serial(request->serial_level) || is_serial(request->level);
@@ -440,8 +451,8 @@ static void keep_only(struct cql_execution *execution, const char *host)
 	execution->planned = kept;
 }
 
-/* Such a level means the coordinator's own data centre: another one would decide, or promise, for
- * itself. */
+/* These levels refer to the coordinator's data centre. A remote coordinator would form the quorum
+ * among its own replicas, so such requests never fail over. */
 static bool is_for_this_datacenter(enum cql_level level)
 {
 	return level == CQL_LOCAL_QUORUM || level == CQL_LOCAL_ONE || level == CQL_LOCAL_SERIAL;

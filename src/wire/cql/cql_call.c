@@ -1,4 +1,4 @@
-/* Streams and who waits on them. */
+/* Calls: allocates streams, matches responses to requests, and wakes the waiting threads. */
 
 #include <errno.h>
 #include <sched.h>
@@ -11,7 +11,8 @@
 
 #define STREAMS_MAX 32767
 
-/* Streams whose answer nobody waits for any more, before the connection is given up. */
+/* An orphan is a stream whose call was abandoned and whose response has not come. A connection is
+ * closed when it has more orphans than this, and than a quarter of max_requests. */
 #define ORPHANS_MIN 64
 
 static size_t orphans_max(const struct cql_connection *connection)
@@ -60,8 +61,8 @@ void cql_waiter_wake(struct cql_waiter *waiter)
 	sem_post(&waiter->ended);
 }
 
-/* The caller may leave, and the call with him, as soon as it has ended; the waiter, who is to be
- * woken, stays until he is. */
+/* Marks the call as ended, and returns the waiter to wake. The owner may free the call as soon as
+ * `ended` is set, so the waiter is read first. The waiter stays valid until it has been posted. */
 static struct cql_waiter *end_call(struct cql_call *call)
 {
 	struct cql_waiter *waiter = call->waiter;
@@ -97,7 +98,7 @@ bool cql_call_begin(
 	return true;
 }
 
-/* As it goes out: compressed or in segments, as was agreed. Takes the frame. */
+/* Consumes a frame, and returns it compressed or wrapped in segments, as negotiated. */
 static struct buf pack(const struct cql_connection *connection, struct buf *frame)
 {
 	if (!connection->segmented) {
@@ -134,7 +135,8 @@ void cql_connection_send_own(
 	struct cql_connection *connection, struct buf *frame, enum cql_opcode opcode)
 {
 	cql_frame_end(frame, connection->config.version, 0, 0, opcode);
-	/* All are short: v4 need not compress them, and must not before STARTUP is answered. */
+	/* Internal frames are short, so v4 does not compress them. Compression is also forbidden
+	 * until STARTUP has been answered. */
 	struct buf packed = connection->segmented ? pack(connection, frame) : *frame;
 	cql_output_add(connection, NULL, &packed);
 	cql_output_flush(connection);
@@ -162,8 +164,9 @@ bool cql_call_answer(struct cql_connection *connection, const struct cql_frame *
 	}
 	struct cql_call *call = stream.call;
 	if (!call->sent)
-		return false; /* an answer to what has not been asked yet */
-	/* A request too large is refused before it is whole; what is begun must go out. */
+		return false; /* a response to a request that was not sent */
+	/* A server may reject an oversized request before it has all of it. The rest must still be
+	 * sent, to keep the framing intact. */
 	if (call->output)
 		call->output->call = NULL;
 	call->output = NULL;
@@ -201,8 +204,9 @@ bool cql_call_has_ended(const struct cql_call *call)
 	return __atomic_load_n(&call->ended, __ATOMIC_ACQUIRE);
 }
 
-/* Somebody shows it to the kernel just now, which does not wait: then it is known whether any of it
- * was taken. Under lock. */
+/* Waits while another thread has this request in a non-blocking sendmsg(). Only afterwards do we
+ * know whether the kernel accepted any of it, and so whether `sent` is true. The caller holds
+ * connection->lock, which is released while waiting. */
 static void await_kernel(const struct cql_call *call)
 {
 	struct cql_connection *connection = call->connection;
@@ -226,7 +230,7 @@ bool cql_call_abandon(struct cql_call *call)
 	count_in_flight(connection, -1);
 	call->waiter->due--;
 	call->ended = true;
-	/* Not begun, or not even queued: the stream is free as before. */
+	/* If no byte was sent, no response will come, and the stream can be reused at once. */
 	if (call->output ? cql_output_take_back(connection, call->output) : !call->sent) {
 		free_stream(connection, call->stream);
 		return true;

@@ -13,7 +13,7 @@
 /* For what must end without waiting for such a timeout, or for the refresh of each minute. */
 #define SOON_MS 40000
 
-/* A server, a client of it, and what came of the last request. */
+/* A fake server, its client, and the outcome of the last request. */
 struct scene {
 	struct op op;
 	struct fake_server *server;
@@ -276,7 +276,7 @@ static void a_host_that_never_answers_stops_the_start_in_time(void **state)
 	assert_true(clock_monotonic_ns() - start < SOON_MS * NS_PER_MS);
 }
 
-/* ---- what becomes of a request ---- */
+/* ---- request outcomes ---- */
 
 static const enum fake_action breaking[] = {
 	FAKE_CLOSE, FAKE_HALF_FRAME, FAKE_WRONG_STREAM, FAKE_GARBAGE};
@@ -312,7 +312,7 @@ static void what_is_idempotent_goes_to_another_host(void **state)
 	size_t connections = fake_server_counts(s->server).connections;
 	for (size_t i = 0; i < ARRAY_SIZE(breaking); i++) {
 		if (breaking[i] == FAKE_GARBAGE)
-			continue; /* within a connection of v5 that is a damaged segment */
+			continue; /* in v5, garbage is a damaged segment */
 		given_both_hosts_are_back(s, connections + i);
 		given_script(s, breaking[i]);
 		when_executed(s, "x", true, PATIENCE_MS);
@@ -330,7 +330,7 @@ static void an_answer_that_breaks_the_protocol_is_uncertain(void **state)
 	then_failed(s, ERR_INTERNAL, CQL_PROTOCOL_ERROR, true);
 }
 
-/* The server has the request, and its answer is late. */
+/* Overlapped work that checks that the server has received the request. */
 static void look_at_the_server(struct op *op, void *context)
 {
 	(void)op;
@@ -589,8 +589,8 @@ static void unanswered_requests_give_a_connection_up(void **state)
 	at_some_scale(*state, leave_many_unanswered);
 }
 
-/* The server stops reading and the kernel's buffers fill up: of one request a part has left, of
- * those behind it nothing, and nothing ever will. */
+/* The server stops reading, so the socket buffers fill up. One request is partly sent, and those
+ * queued after it must never be sent. */
 static bool fill_the_buffers(struct scene *s, uint32_t scale)
 {
 	given_client(s, (struct fake_options){.version = 4});
@@ -688,7 +688,7 @@ static bool let_a_request_wait(struct scene *s, uint32_t scale)
 	fake_server_always(s->server, FAKE_SILENCE);
 	when_executed(s, "x", false, UINT64_C(100) * scale);
 	clock_sleep_ns(1500 * NS_PER_MS);
-	if (!was_sent_and_timed_out(s) || hosts_up(s) != 1) /* slow, but there */
+	if (!was_sent_and_timed_out(s) || hosts_up(s) != 1) /* slow, but still up */
 		return false;
 	fake_server_set_deaf(s->server, true);
 	when_executed(s, "x", false, UINT64_C(100) * scale);

@@ -1,4 +1,4 @@
-/* A cluster's opening, its end, and what is known of it. */
+/* Opens and closes a cluster, and reports its hosts. */
 
 #include <assert.h>
 #include <event2/event.h>
@@ -10,7 +10,7 @@
 #include "wire/cql/cql_identity.h"
 #include "wire/cql/cql_tls.h"
 
-/* How often the pools are looked after. */
+/* The interval of connection pool maintenance. */
 #define TICK_MS 100
 
 struct cql_options cql_default_options(void)
@@ -64,7 +64,7 @@ static void copy_options(struct cql_cluster *cluster, const struct cql_options *
 		socklen_t size;
 		char name[64];
 		map[i] = options->address_map[i];
-		/* Names are looked up now: later it would be done under the cluster's lock. */
+		/* Resolve names now. Later, the lookup would block while cluster->lock is held. */
 		if (cql_resolve(map[i].via, options->port, &address, &size, name))
 			cql_address_format(&address, map[i].via);
 	}
@@ -91,7 +91,7 @@ static struct error *check_options(struct op *op, const struct cql_options *opti
 	return NULL;
 }
 
-/* The reactor's thread. */
+/* Runs on the reactor thread. */
 static void tick(evutil_socket_t fd, short what, void *argument)
 {
 	(void)fd;
@@ -133,7 +133,8 @@ static struct cql_cluster *cluster_new(const struct cql_options *options)
 	return cluster;
 }
 
-/* Have all pools that are wanted become ready, or failed once? Under lock. */
+/* Returns true if every wanted node's first connection has become ready or failed. The caller holds
+ * cluster->lock. */
 static bool all_tried(const struct cql_cluster *cluster, bool *ret_any_up)
 {
 	bool tried = true;
@@ -160,8 +161,9 @@ static struct error *say_trouble(struct op *op, const struct cql_cluster *cluste
 		cluster->options.datacenter);
 }
 
-/* So that the first request finds the hosts that are there. While there is none, those that are
- * left log in: that takes its time, and ends by itself. */
+/* Waits for the first connections, so that the first request finds the hosts that are up. While no
+ * host is up, the wait extends past the connect timeout: the remaining connections are logging in,
+ * which is slow and has its own timeout. */
 static struct error *await_pools(struct op *op, struct cql_cluster *cluster)
 {
 	uint64_t until = clock_monotonic_ns() + cluster->options.connect_timeout_ms * NS_PER_MS;

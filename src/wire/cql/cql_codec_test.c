@@ -285,7 +285,8 @@ static void counts_that_lie_are_refused(void **state)
 {
 	struct op *op = *state;
 	static const struct slice bodies[] = {
-		/* columns, rows, rows without columns, key columns, kinds, depth of types */
+		/* These have a bad column count, row count, rows without columns, key column count,
+		 * result kind and type depth. */
 		SLICE_INIT("\0\0\0\2\0\0\0\1\x7f\xff\xff\xff\0\1k\0\1t"),
 		SLICE_INIT("\0\0\0\2\0\0\0\1\0\0\0\1\0\1k\0\1t\0\1a\0\x09\x7f\xff\xff\xff"),
 		SLICE_INIT("\0\0\0\2\0\0\0\1\0\0\0\0\0\1k\0\1t\x7f\xff\xff\xff"),
@@ -468,7 +469,7 @@ static void then_request_is(struct op *op, const struct cql_request *request, ui
 static void requests_are_laid_out_as_the_protocol_says(void **state)
 {
 	struct op *op = *state;
-	struct cql_statement *prepared = (struct cql_statement *)op; /* never looked into */
+	struct cql_statement *prepared = (struct cql_statement *)op; /* never dereferenced */
 	const struct cql_value values[] = {
 		cql_from_bytes(SLICE("v")), {.length = CQL_NULL}, {.length = CQL_UNSET}};
 	const struct cql_bound text = {.text = "SELECT"};

@@ -1,4 +1,4 @@
-/* A connection from its opening to its end. */
+/* A connection's life cycle: connecting, the TLS handshake, heartbeats and closing. */
 
 #include "wire/cql/cql_connection.h"
 
@@ -62,8 +62,9 @@ static void remove_events(struct cql_connection *connection)
 	connection->readable = connection->writable = connection->timer = NULL;
 }
 
-/* The end. Reactor thread, no lock held. False: it had ended before, or whoever sends just now has
- * it attended to afterwards; else the reactor's reference is to be dropped. */
+/* Closes the connection, on the reactor thread with no lock held. Returns true if the caller must
+ * drop the reactor's reference. Returns false if it was already closed, or if a thread is in
+ * sendmsg(); that thread schedules the close again afterwards. */
 static bool close_now(struct cql_connection *connection)
 {
 	mutex_lock(&connection->lock);
@@ -98,7 +99,7 @@ static void tell_ready(struct cql_connection *connection)
 	connection->config.events->ready(connection, connection->config.owner);
 }
 
-/* Under lock. */
+/* The caller holds connection->lock. */
 static void continue_handshake(struct cql_connection *connection)
 {
 	ERR_clear_error();
@@ -120,7 +121,7 @@ static void continue_handshake(struct cql_connection *connection)
 		cql_tls_reason(connection->ssl, text, sizeof(text)));
 }
 
-/* Under lock: the socket has connected, or has failed to. */
+/* Continues after connect() has succeeded or failed. The caller holds connection->lock. */
 static void finish_connecting(struct cql_connection *connection)
 {
 	int problem = 0;
@@ -148,7 +149,7 @@ static void finish_connecting(struct cql_connection *connection)
 	continue_handshake(connection);
 }
 
-/* Ends the callback of an event: the last that may touch the connection. */
+/* Finishes an event callback and drops its reference. The connection may be freed on return. */
 static void end_round(struct cql_connection *connection)
 {
 	mutex_lock(&connection->lock);
@@ -197,7 +198,7 @@ void cql_connection_set_timer(struct cql_connection *connection, uint32_t delay_
 	event_add(connection->timer, &delay);
 }
 
-/* Under lock. */
+/* The caller holds connection->lock. */
 static void send_heartbeat(struct cql_connection *connection)
 {
 	struct buf frame = buf_heap();
@@ -206,8 +207,8 @@ static void send_heartbeat(struct cql_connection *connection)
 	connection->heartbeat_waits = true;
 }
 
-/* Under lock: does not wait for the next heart-beat, since a dead host would cost every request
- * that goes to it until then. */
+/* Sends a heartbeat at once after an unanswered request. Otherwise a dead host would stall every
+ * request sent to it until the next regular heartbeat. The caller holds connection->lock. */
 static void suspect(struct cql_connection *connection)
 {
 	connection->is_suspect = false;
@@ -219,7 +220,8 @@ static void suspect(struct cql_connection *connection)
 		MIN_OF(connection->config.link->suspect_ms, connection->config.link->heartbeat_ms));
 }
 
-/* First the limit on connecting and starting, then the rhythm of the heart-beats. */
+/* The timer limits connecting and start-up. Once the connection is ready, it drives the
+ * heartbeats. */
 static void on_timer(evutil_socket_t fd, short what, void *argument)
 {
 	(void)fd;
@@ -238,7 +240,7 @@ static void on_timer(evutil_socket_t fd, short what, void *argument)
 	end_round(connection);
 }
 
-/* Under lock. */
+/* The caller holds connection->lock. */
 static bool make_socket(struct cql_connection *connection)
 {
 	const struct sockaddr *address = (const struct sockaddr *)&connection->socket_address;

@@ -1,5 +1,5 @@
-/* The control connection: over it the cluster is learned, and told when it changes. A thread of its
- * own asks, so that nobody else waits for these answers. */
+/* The control connection, which reads the cluster's topology and receives change events. A
+ * dedicated thread runs the refreshes, so that requests do not wait for them. */
 
 #include <netdb.h>
 #include <stdio.h>
@@ -11,10 +11,10 @@
 #include "wire/cql/cql_identity.h"
 #include "wire/cql/cql_learn.h"
 
-/* Events come in swarms: what they tell is looked up once, this long after the first. */
+/* Events come in bursts, so one refresh runs this long after the first event. */
 #define DEBOUNCE_NS (1000 * NS_PER_MS)
 
-/* Even without an event. */
+/* The refresh interval when no event arrives. */
 #define REFRESH_NS (60 * NS_PER_S)
 
 enum control_state { CONTROL_CONNECTING, CONTROL_READY, CONTROL_CLOSED };
@@ -23,9 +23,9 @@ struct cql_control {
 	struct cql_cluster *cluster;
 	pthread_t thread;
 	bool has_thread;
-	/* Under the cluster's lock. */
-	struct cql_connection *connection; /* counted; NULL: none */
-	enum control_state state;          /* of it */
+	/* Guarded by cluster->lock. */
+	struct cql_connection *connection; /* holds a reference; may be NULL */
+	enum control_state state;          /* of `connection` */
 	uint64_t refresh_at_ns;
 };
 
@@ -48,7 +48,7 @@ static void control_closed(struct cql_connection *connection, void *owner)
 	set_state(connection, owner, CONTROL_CLOSED);
 }
 
-/* STATUS_CHANGE names a host: one that is up again need not wait for its back-off. */
+/* Handles a STATUS_CHANGE event: cancels the reconnect backoff of a host that is up again. */
 static void hurry_host(struct cql_cluster *cluster, struct reader *in)
 {
 	bool up = slice_equal(cql_get_string(in), SLICE("UP"));
@@ -112,7 +112,7 @@ static struct cql_connection *open_control(
 	});
 }
 
-/* Under the cluster's lock. */
+/* The caller holds cluster->lock. */
 static void drop_connection(struct cql_control *control)
 {
 	if (!control->connection)
@@ -123,8 +123,8 @@ static void drop_connection(struct cql_control *control)
 	control->state = CONTROL_CLOSED;
 }
 
-/* Under the cluster's lock: until it is ready, closed, or the time is over. A log-in has the time
- * that its connection gives it. */
+/* Waits until the control connection is ready or closed, or the deadline passes. A login in
+ * progress extends the deadline, up to the operation's own. The caller holds cluster->lock. */
 static enum control_state await_state(
 	const struct op *op, struct cql_control *control, uint64_t deadline_ns)
 {
@@ -149,7 +149,7 @@ static struct error *closing_error(struct op *op, const struct cql_connection *c
 		cql_connection_address(connection), cql_connection_why(connection));
 }
 
-/* One host in one version. *ret_again: it may speak a lower one. */
+/* Connects to one host with one protocol version. Sets *ret_again if a lower version may work. */
 static struct error *connect_as(struct op *op, struct cql_control *control,
 	const struct target *target, uint8_t version, uint64_t deadline_ns, bool *ret_again)
 {
@@ -212,7 +212,7 @@ static void set_wanted(struct cql_cluster *cluster)
 	}
 }
 
-/* Makes the members the cluster's nodes and the ring. */
+/* Updates the cluster's nodes from the members, and replaces the ring. */
 static void take_members(struct op *op, struct cql_cluster *cluster,
 	const struct cql_member *members, size_t count, const struct cql_ring_keyspace *keyspaces,
 	size_t keyspace_count)
@@ -335,7 +335,7 @@ static struct target *point_targets(
 	return (struct target *)(void *)all.ptr;
 }
 
-/* The first contact point that answers is asked who is there. */
+/* Reads the topology from the first contact point that works. */
 static struct error *connect_first(
 	struct op *op, struct cql_control *control, const struct target *targets, size_t count)
 {
@@ -364,7 +364,8 @@ static struct error *connect_first(
 	return worst;
 }
 
-/* A contact point in another data centre would have us work from afar without anybody's knowing. */
+/* Rejects a contact point in another data centre. Such a mistake could otherwise send all requests
+ * to a remote site unnoticed. */
 static struct error *check_datacenters(
 	struct op *op, struct cql_cluster *cluster, const struct target *targets, size_t count)
 {
@@ -399,7 +400,8 @@ static struct error *check_local_hosts(struct op *op, struct cql_cluster *cluste
 
 /* ---- the thread ---- */
 
-/* The n-th host to try: those that are up first, then all others; false: no more. */
+/* Selects the n-th host to try, counting those that are up first. Returns false past the last
+ * one. */
 static bool node_target(struct cql_cluster *cluster, size_t n, struct target *target)
 {
 	AUTO_LOCK(&cluster->lock);
@@ -425,7 +427,8 @@ static bool try_target(struct op *op, struct cql_control *control, const struct 
 	return !err && !learn(op, control);
 }
 
-/* All hosts, then the contact points: a cluster whose addresses have all changed. */
+/* Tries the known hosts, then the contact points, in case all of the cluster's addresses have
+ * changed. */
 static bool try_all(struct op *op, struct cql_control *control)
 {
 	struct cql_cluster *cluster = control->cluster;

@@ -1,6 +1,6 @@
 #include "wire/cql/cql_error.h"
 
-/* What follows code and message, as a program of one letter for each field. */
+/* Describes one error code. `fields` has one letter for each field that follows the message. */
 struct error_row {
 	enum cql_error_code code;
 	const char *name;
@@ -8,7 +8,7 @@ struct error_row {
 	/* l: level, r: received, q: required, d: data present, f: failures (v4) or the map of
 	 * reasons (v5), w: write type, c: contentions (v5, write type CAS), i: statement id */
 	const char *fields;
-	bool of_host; /* another host may well say something else */
+	bool of_host; /* another host may succeed */
 };
 
 static const struct error_row error_rows[] = {
@@ -39,7 +39,7 @@ static const struct error_row error_rows[] = {
 	{CQL_AUTH_UNAVAILABLE, "system_auth is unavailable", ERR_UNAVAILABLE, "", true},
 };
 
-/* A code we do not know is of a server newer than this client: nothing is certain. */
+/* An unknown code may come from a newer server, so we treat the outcome as uncertain. */
 static const struct error_row unknown_row = {0, "unknown error", ERR_TIMEOUT, "", false};
 
 static const struct error_row *row_of(enum cql_error_code code)
@@ -74,7 +74,7 @@ static enum cql_write_type parse_write_type(struct slice word)
 
 #define REASON_TOO_MANY_TOMBSTONES 0x0001
 
-/* v5: <n> times an address and a reason. */
+/* Reads v5's reason map: a count, then an address and a reason code per failed replica. */
 static int32_t read_reasons(struct reader *body, struct cql_failure *failure)
 {
 	int32_t count = (int32_t)reader_u32(body);

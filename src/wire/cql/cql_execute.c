@@ -1,7 +1,9 @@
+/* Executes one caller's requests concurrently, and waits for their results. */
+
 #include "base/clock.h"
 #include "wire/cql/cql_attempt.h"
 
-/* What the notation of a request can hold. */
+/* Returns why the request cannot be encoded, or NULL if it can. */
 static const char *find_fault(const struct cql_request *request)
 {
 	if (!request->count || request->count > UINT16_MAX)
@@ -35,15 +37,15 @@ static void begin(struct cql_execution *execution, bool hold)
 		cql_execution_begin(execution, hold);
 }
 
-/* Requests of one caller, of which not all need be under way at once. */
+/* One caller's requests. At most `limit` are in flight at a time. */
 struct crowd {
 	struct cql_execution *executions;
-	size_t count, begun, first; /* all before the first are over */
+	size_t count, begun, first; /* all executions before `first` have finished */
 	size_t active, limit;
 };
 
-/* As many as may be under way together, sent in as few pieces as the kernel takes, and with what an
- * errand is about to send. */
+/* Starts requests up to the limit. They are queued and then flushed together, to save system calls.
+ * If the operation's overlapped work is about to send requests too, it runs before the flush. */
 static void begin_more(struct crowd *crowd, struct op *op)
 {
 	size_t first = crowd->begun;
@@ -60,7 +62,7 @@ static void begin_more(struct crowd *crowd, struct op *op)
 		cql_execution_flush(&crowd->executions[i]);
 }
 
-/* Returns when it wants to be called again at the latest. */
+/* Advances all started executions. Returns the time by which it must be called again. */
 static uint64_t advance(struct crowd *crowd)
 {
 	uint64_t now = clock_monotonic_ns(), wake = UINT64_MAX;
@@ -84,7 +86,7 @@ static void execute(struct cql_cluster *cluster, struct cql_execution *execution
 	cql_waiter_init(&waiter);
 	for (size_t i = 0; i < count; i++)
 		executions[i].waiter = &waiter;
-	/* One caller alone does not meet the bound of requests in flight. */
+	/* Use half of the per-host limit, so that one caller cannot reach it alone. */
 	struct crowd crowd = {.executions = executions,
 		.count = count,
 		.limit = MAX_OF(cluster->options.max_requests_per_host / 2, 1u)};

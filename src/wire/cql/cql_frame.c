@@ -4,7 +4,7 @@
 
 #define RESPONSE_BIT 0x80
 
-/* Below this, a block saves less than it costs. */
+/* Smaller bodies are not worth compressing. */
 #define COMPRESS_FROM 512
 
 enum cql_scan cql_frame_scan(struct slice input, struct cql_frame *ret_frame, size_t *ret_length)
@@ -79,7 +79,8 @@ struct error *cql_frame_decompress(struct op *op, struct slice body, struct slic
 {
 	struct reader in = reader_of(body);
 	uint32_t length = reader_u32(&in);
-	/* A block cannot grow by more than 255 for 1: who claims more wants our memory. */
+	/* LZ4 expands by at most 255 to 1. Reject a larger claim before allocating memory for
+	 * it. */
 	if (in.failed || length > CQL_FRAME_BODY_MAX || length / 255 > in.rest.len)
 		return op_fail(op, ERR_INTERNAL, "a compressed frame claims %u bytes", length);
 	char *plain = arena_alloc_raw(&op->arena, length);

@@ -1,12 +1,12 @@
 #pragma once
 
-/* Frames (section 2): the header, and the body of a response up to where its own message begins.
- * Pure, any thread. */
+/* Frames (section 2 of the protocol specification): the header, compression, and the prelude of a
+ * response body. These functions do no I/O and are thread-safe. */
 
 #include "wire/cql/cql_wire.h"
 
 struct cql_frame {
-	uint8_t version; /* without the bit of direction */
+	uint8_t version; /* without the direction bit */
 	uint8_t flags;
 	int16_t stream;
 	uint8_t opcode;
@@ -14,30 +14,30 @@ struct cql_frame {
 };
 
 enum cql_scan {
-	CQL_SCAN_WHOLE,   /* a frame stands at the front */
+	CQL_SCAN_WHOLE,   /* the input starts with a complete frame */
 	CQL_SCAN_PARTIAL, /* more bytes are needed */
-	CQL_SCAN_BROKEN,  /* these bytes are no frame of a server */
+	CQL_SCAN_BROKEN,  /* the input is not a valid response */
 };
 
-/* Looks for a response at the front of `input`. The body borrows; *ret_length is that of the whole
- * frame. With CQL_SCAN_PARTIAL only *ret_length is written: what the whole will take at least. */
+/* Parses the response frame at the start of `input`. The body points into `input`, and *ret_length
+ * is the frame's length. With CQL_SCAN_PARTIAL, only *ret_length is set, to a lower bound. */
 enum cql_scan cql_frame_scan(struct slice input, struct cql_frame *ret_frame, size_t *ret_length);
 
 /* Leaves room for the header of a request. */
 void cql_frame_begin(struct buf *out);
 
-/* Fills the header in, once the body stands in `out` behind it. */
+/* Fills in the header, after the body has been appended to `out`. */
 void cql_frame_end(
 	struct buf *out, uint8_t version, uint8_t flags, uint16_t stream, enum cql_opcode opcode);
 
 /* Compresses the body of a finished v4 frame in place, when that makes it shorter. */
 void cql_frame_compress(struct buf *out);
 
-/* A v4 body as it was before compression, in the arena. ERR_INTERNAL when it is none. */
+/* Decompresses a v4 body into the arena. Returns ERR_INTERNAL if it is malformed. */
 MUST_CHECK struct error *cql_frame_decompress(
 	struct op *op, struct slice body, struct slice *ret_plain);
 
-/* What a response's flags put before its message. */
+/* The optional fields that precede a response's message, as announced by its flags. */
 struct cql_prelude {
 	bool has_tracing_id;
 	struct uuid tracing_id;
@@ -45,6 +45,6 @@ struct cql_prelude {
 	size_t warning_count;
 };
 
-/* Reads it off the front of a body that is not compressed any more. */
+/* Consumes the prelude from the start of a decompressed body. */
 MUST_CHECK struct error *cql_frame_prelude(
 	struct op *op, uint8_t flags, struct reader *body, struct cql_prelude *ret_prelude);

@@ -4,7 +4,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
 
-/* Whatever a server sends is cut into frames, and each body is unpacked as its flags say. */
+/* Splits the input into frames, and unpacks each body according to its flags. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	struct slice rest = slice_of(bytes, size);

@@ -1,4 +1,5 @@
-/* The way in: bytes to segments to frames to whoever waits for them. The reactor's thread. */
+/* The receive path, on the reactor thread: unpacks segments and frames, and dispatches
+ * responses. */
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -8,7 +9,7 @@
 
 #define READ_SIZE KIB(64)
 
-/* A round ends after so many reads, so that one busy host does not starve the others. */
+/* Limits the reads per event, so that one busy host does not starve the others. */
 #define READS_IN_A_ROUND 16
 
 static void break_input(struct cql_connection *connection, const char *why)
@@ -63,7 +64,8 @@ static struct slice untaken(const struct buf *bytes, size_t taken)
 	return slice_from(buf_as_slice(bytes), taken);
 }
 
-/* Moves what is not taken to the front; a buffer that a large answer has blown up is given back. */
+/* Moves the unconsumed bytes to the front. Frees an empty buffer that a large response has
+ * grown. */
 static void compact(struct buf *bytes, size_t *taken)
 {
 	size_t left = bytes->len - *taken;
@@ -76,7 +78,7 @@ static void compact(struct buf *bytes, size_t *taken)
 	*taken = 0;
 }
 
-/* False: the connection is at its end. */
+/* Returns false if the connection is broken. */
 static bool take_answer(struct cql_connection *connection, const struct cql_frame *frame,
 	struct cql_waiter **ret_waiter)
 {
@@ -96,8 +98,8 @@ static bool take_answer(struct cql_connection *connection, const struct cql_fram
 	return !connection->is_broken;
 }
 
-/* False: the connection is at its end. Whoever is woken sends the next request at once, and meets
- * everybody else who does at the connection's lock: it is not held meanwhile. */
+/* Dispatches a frame, and returns false if the connection is broken. The waiter is woken after
+ * connection->lock is released, because it often needs that lock at once for its next request. */
 static bool deliver(struct cql_connection *connection, const struct cql_frame *frame)
 {
 	if (frame->stream < 0) {
@@ -114,7 +116,7 @@ static bool deliver(struct cql_connection *connection, const struct cql_frame *f
 	return is_good;
 }
 
-/* Hands out one frame from the bytes. CQL_SCAN_BROKEN when the connection is at its end. */
+/* Parses and dispatches one frame. Returns CQL_SCAN_BROKEN if the connection is broken. */
 static enum cql_scan take_frame(
 	struct cql_connection *connection, const struct buf *bytes, size_t *taken)
 {
@@ -138,7 +140,7 @@ static enum cql_scan take_frames_of_segments(struct cql_connection *connection)
 	return scan;
 }
 
-/* Unpacks one segment and hands out the frames that it completes. */
+/* Unpacks one segment, and dispatches the frames that it completes. */
 static enum cql_scan take_segment(struct cql_connection *connection)
 {
 	bool self_contained;
@@ -163,7 +165,7 @@ static enum cql_scan take_segment(struct cql_connection *connection)
 	return scan == CQL_SCAN_BROKEN ? scan : CQL_SCAN_WHOLE;
 }
 
-/* False: the connection is at its end. */
+/* Returns false if the connection is broken. */
 static bool take_input(struct cql_connection *connection)
 {
 	enum cql_scan scan = CQL_SCAN_WHOLE;
@@ -193,7 +195,8 @@ void cql_input_read(struct cql_connection *connection)
 	}
 	if (!connection->ssl)
 		return;
-	/* What OpenSSL has already taken from the socket wakes nobody. */
+	/* Data that OpenSSL has buffered does not make the socket readable, so trigger the event
+	 * ourselves. */
 	AUTO_LOCK(&connection->lock);
 	if (SSL_pending(connection->ssl) > 0)
 		event_active(connection->readable, EV_READ, 0);

@@ -6,7 +6,7 @@
 #include "wire/cql/cql_error.h"
 #include "wire/cql/cql_message.h"
 
-/* No real node has more. */
+/* A sanity limit on the tokens of one node. */
 #define TOKENS_MAX 65536
 
 struct error *cql_learn_rows(struct op *op, struct cql_connection *connection, const char *text,
@@ -66,7 +66,8 @@ static bool parse_token(struct slice text, int64_t *ret_token)
 	return true;
 }
 
-/* A set<text>. Tokens that are no numbers of Murmur3 are of another partitioner: none then. */
+/* Parses a set<text> of tokens. If one is not a 64-bit integer, the cluster uses a partitioner
+ * other than Murmur3, and the member gets no tokens. */
 static void read_tokens(struct op *op, struct cql_value set, struct cql_member *member)
 {
 	struct reader in = reader_of(cql_to_bytes(set));
@@ -81,7 +82,7 @@ static void read_tokens(struct op *op, struct cql_value set, struct cql_member *
 	member->token_count = count;
 }
 
-/* A row still being written, while a node joins, has no address or no data centre yet: false. */
+/* Returns false if the row has no address or data centre yet, as happens while a node joins. */
 static bool read_member(struct op *op, const struct cql_result *rows, size_t row,
 	const char *address_name, const char *port_name, int32_t default_port,
 	struct cql_member *member)

@@ -77,7 +77,7 @@ static bool has_serial_level(const struct cql_request *request)
 	return request->serial_level == CQL_SERIAL || request->serial_level == CQL_LOCAL_SERIAL;
 }
 
-/* What a batch and a single statement both may have, in this order. */
+/* The serial level and the timestamp, which both batches and single statements may have. */
 static uint32_t common_flags(const struct cql_request *request)
 {
 	return (has_serial_level(request) ? PARAMETER_SERIAL_LEVEL : 0) |

@@ -4,10 +4,10 @@
 
 #include "wire/cql/cql_wire.h"
 
-/* What a host knows a statement by. */
+/* The IDs under which a host has prepared a statement. */
 struct cql_statement_id {
 	struct slice id;
-	struct slice result_id; /* v5: of the result's shape as we know it */
+	struct slice result_id; /* v5: ID of the cached result metadata */
 };
 
 void cql_put_startup(struct buf *out, bool compression);
@@ -15,15 +15,15 @@ void cql_put_startup(struct buf *out, bool compression);
 /* SASL PLAIN (RFC 4616) as the token of an AUTH_RESPONSE. */
 void cql_put_plain_token(struct buf *out, const char *user, const char *password);
 
-/* Asks for the events of topology, status and schema. */
+/* Subscribes to topology, status and schema events. */
 void cql_put_register(struct buf *out);
 
 void cql_put_prepare(struct buf *out, uint8_t version, const char *text);
 
-/* A text without values and without paging, at level ONE: the client's own questions. */
+/* Encodes an internal query: no values, no paging, consistency level ONE. */
 void cql_put_plain_query(struct buf *out, uint8_t version, const char *text);
 
-/* QUERY, EXECUTE or BATCH, as the request needs; returns which. `ids`: one for each statement;
- * not looked at where it is only a text. `skip_columns`: the result need not repeat them. */
+/* Encodes a QUERY, EXECUTE or BATCH, and returns its opcode. `ids` has one entry per statement,
+ * which is ignored for plain text. `skip_columns` asks the server to omit the result metadata. */
 enum cql_opcode cql_put_request(struct buf *out, uint8_t version, const struct cql_request *request,
 	const struct cql_statement_id *ids, bool skip_columns);

@@ -1,5 +1,5 @@
-/* MurmurHash3 x64 128, its first half. Cassandra differs from the original in one thing: the bytes
- * of the tail are signed, so one of 0x80 and up sets all bits above it. */
+/* The first 64 bits of MurmurHash3 x64 128. Unlike the original, Cassandra sign-extends the bytes
+ * of the tail. */
 
 #include "wire/cql/cql_murmur3.h"
 
@@ -57,6 +57,6 @@ int64_t cql_murmur3_token(struct slice key)
 	h1 += h2;
 	h2 += h1;
 	int64_t token = (int64_t)(finish(h1) + finish(h2));
-	/* The lowest number stands for the ring's beginning: no key has it. */
+	/* Cassandra reserves INT64_MIN for the start of the ring. */
 	return token == INT64_MIN ? INT64_MAX : token;
 }

@@ -99,7 +99,7 @@ bool cql_address_of_inet(struct cql_value inet, int32_t port, char ret_text[stat
 	return true;
 }
 
-/* Where to connect to, for who stands behind translated addresses. */
+/* Returns the address to connect to, after applying `address_map`. */
 static const char *translate(
 	const struct cql_options *options, const char *address, const char *host)
 {

@@ -1,6 +1,7 @@
-/* The way out: a queue of requests, handed to the kernel by whoever adds one, and by the reactor's
- * thread when the kernel had no room. While one hands over, others only add: he goes on with
- * theirs, and nobody waits for a lock that is held through a system call. */
+/* The send path: a queue of requests. The thread that adds a request writes the queue to the
+ * socket, and the reactor thread continues if the socket was full. While one thread writes, others
+ * only append, and the writer sends their requests too. Without TLS, connection->lock is not held
+ * during the system call. */
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -11,8 +12,8 @@
 
 #define PIECES_AT_ONCE 64
 
-/* After so many calls of the kernel the reactor's thread goes on: who sends has an answer to wait
- * for himself. */
+/* After this many writes the reactor thread takes over, because the writing thread has its own
+ * response to wait for. */
 #define ROUNDS_MAX 8
 
 void cql_output_add(struct cql_connection *connection, struct cql_call *call, struct buf *bytes)
@@ -42,7 +43,7 @@ static void mark_begun(struct cql_output *output, bool begun)
 		output->call->sent = begun;
 }
 
-/* So many bytes of the queue's front are gone. */
+/* Removes `count` written bytes from the front of the queue. */
 static void advance(struct cql_connection *connection, size_t count)
 {
 	while (count && connection->first_output) {
@@ -61,8 +62,8 @@ static void advance(struct cql_connection *connection, size_t count)
 
 enum handed { HANDED_SOME, HANDED_NO_ROOM, HANDED_BROKEN };
 
-/* Lets go of the lock meanwhile: what is handed over counts as begun, and an answer may be there
- * before this returns. */
+/* Calls sendmsg() with connection->lock released. The requests must already be marked as begun,
+ * because their responses may arrive before this returns. */
 static ssize_t send_unlocked(struct cql_connection *connection, const struct msghdr *message)
 {
 	int fd = connection->fd;
@@ -91,7 +92,7 @@ static enum handed hand_plain(struct cql_connection *connection)
 	int failure = errno;
 	if (taken > 0)
 		advance(connection, (size_t)taken);
-	/* Of the rest the kernel has seen nothing. */
+	/* Requests of which the kernel accepted nothing count as unsent again. */
 	for (struct cql_output *output = connection->first_output; output && output->begun;
 		output = output->next)
 		if (!output->taken)
@@ -104,7 +105,8 @@ static enum handed hand_plain(struct cql_connection *connection)
 	return HANDED_BROKEN;
 }
 
-/* OpenSSL may keep and send what it was shown, whatever it says: it counts as begun. */
+/* OpenSSL may buffer the data and send it later even if the call fails, so the request always
+ * counts as begun. */
 static enum handed hand_secured(struct cql_connection *connection)
 {
 	struct cql_output *output = connection->first_output;
@@ -135,7 +137,7 @@ void cql_output_flush(struct cql_connection *connection)
 			    !connection->is_broken && round < ROUNDS_MAX;
 		round++)
 		handed = connection->ssl ? hand_secured(connection) : hand_plain(connection);
-	/* Waits for room, goes on, or closes what was not closed under a system call. */
+	/* The reactor thread writes the rest, or does a close that was put off during sendmsg(). */
 	if (connection->first_output || connection->is_broken)
 		cql_connection_attend(connection);
 }

@@ -1,4 +1,4 @@
-/* The connections to one node: opened, lost, opened again with growing pauses. */
+/* The connection pool of one node, which reconnects with exponential backoff. */
 
 #include <stdio.h>
 
@@ -7,8 +7,8 @@
 #include "base/random.h"
 #include "wire/cql/cql_cluster.h"
 
-/* So many requests share one connection before the next is used as well: those that are on their
- * way at the same time go out, and are answered, in fewer calls of the kernel. */
+/* The next connection is used only once this many requests are in flight on the previous one.
+ * Requests that share a connection need fewer system calls. */
 #define SHARING_MAX 128
 
 static struct cql_slot *slot_of(struct cql_node *node, const struct cql_connection *connection)
@@ -19,7 +19,7 @@ static struct cql_slot *slot_of(struct cql_node *node, const struct cql_connecti
 	return NULL;
 }
 
-/* Under the node's lock: how many are ready, before and now. */
+/* Updates ready_count, and returns its old and new values. The caller holds node->lock. */
 static void count_ready(struct cql_node *node, uint32_t *ret_before, uint32_t *ret_now)
 {
 	uint32_t now = 0;
@@ -54,8 +54,8 @@ static void pool_ready(struct cql_connection *connection, void *owner)
 	tell_waiting(node->cluster);
 }
 
-/* Doubled each time up to the limit, and up to a quarter less, so that clients do not come back all
- * at once. */
+/* Doubles the backoff up to its limit. Jitter shortens it by up to a quarter, so that clients do
+ * not all reconnect at once. */
 static void set_retry(struct cql_slot *slot, const struct cql_options *options)
 {
 	uint64_t pause =
@@ -125,7 +125,7 @@ void cql_pool_tick(struct cql_node *node, uint64_t now_ns)
 	AUTO_LOCK(&node->lock);
 	for (uint32_t i = 0; i < node->cluster->options.connections_per_host; i++) {
 		struct cql_slot *slot = &node->slots[i];
-		/* What is under way may end: a host is often unwanted for a moment only. */
+		/* Let requests in flight finish: a host is often unwanted only briefly. */
 		if (slot->connection && !node->is_wanted &&
 			!cql_connection_in_flight(slot->connection))
 			cql_connection_close(slot->connection);

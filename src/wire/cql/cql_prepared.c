@@ -1,4 +1,4 @@
-/* Statements and what each node has prepared of them. */
+/* The statement cache, and each statement's prepared form on each node. */
 
 #include <stdlib.h>
 
@@ -9,8 +9,8 @@
 struct cql_statement *cql_statement(struct cql_cluster *cluster, const char *text, bool idempotent)
 {
 	AUTO_LOCK(&cluster->lock);
-	/* The flag is part of the key: the same words may be said with and without a time of their
-	 * own. */
+	/* The flag is part of the key, because the same text may be used with and without a client
+	 * timestamp, and so be idempotent or not. */
 	char mark[2] = {idempotent ? '1' : '0', '\0'};
 	AUTO_OP(op, "cql statement");
 	struct slice key = slice_from_cstr(arena_printf(&op.arena, "%s%s", mark, text));
@@ -84,7 +84,7 @@ struct cql_prepared *cql_prepared_find(struct cql_statement *statement, const st
 	return prepared;
 }
 
-/* Under the statement's lock: takes the reference. */
+/* Takes over the reference to `prepared`. The caller holds statement->lock. */
 static void set_prepared(
 	struct cql_statement *statement, const struct cql_node *node, struct cql_prepared *prepared)
 {

@@ -1,6 +1,6 @@
 #include "wire/cql/cql_result.h"
 
-/* Types within types, deeper than any schema of ours by far. */
+/* Limits the nesting of types. Our schema needs far less. */
 #define TYPE_DEPTH_MAX 32
 
 enum metadata_flag {
@@ -32,7 +32,7 @@ static void skip_fields(struct reader *in, bool named, unsigned depth)
 	}
 }
 
-/* Moves past what an [option] of a type carries behind its number. */
+/* Skips the value that follows the ID in a type's [option]. */
 static void skip_type(struct reader *in, enum cql_type type, unsigned depth)
 {
 	if (depth > TYPE_DEPTH_MAX)
@@ -62,7 +62,8 @@ static struct error *read_columns(
 		metadata->keyspace = cql_get_string(in);
 		metadata->table = cql_get_string(in);
 	}
-	/* A column takes four bytes at least: a count beyond that wants our memory. */
+	/* A column takes at least four bytes. Reject a larger count before allocating memory for
+	 * it. */
 	if (metadata->column_count > in->rest.len / 4)
 		return broken(op, "more columns than bytes");
 	struct cql_column *columns =
@@ -81,7 +82,8 @@ static struct error *read_columns(
 	return NULL;
 }
 
-/* `marks`: the metadata of a statement's marks, which name the partition key's columns too. */
+/* With `marks`, reads the metadata of bind markers, which also lists the partition key's
+ * columns. */
 static struct error *read_metadata(
 	struct op *op, struct reader *in, bool marks, struct cql_metadata *ret_metadata)
 {

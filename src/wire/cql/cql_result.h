@@ -12,14 +12,14 @@ enum cql_result_kind {
 	CQL_RESULT_SCHEMA_CHANGE = 5,
 };
 
-/* What is known of the columns of a result, or of the marks of a statement. */
+/* Describes the columns of a result, or the bind markers of a statement. */
 struct cql_metadata {
 	size_t column_count;
-	const struct cql_column *columns; /* NULL: not told */
-	struct slice keyspace;            /* of the first column; empty: not told */
+	const struct cql_column *columns; /* NULL: omitted by the server */
+	struct slice keyspace;            /* of the first column; empty: omitted */
 	struct slice table;
 	struct slice paging_state;
-	struct slice new_id; /* v5: the result's shape has changed and has this id now */
+	struct slice new_id; /* v5: the new ID, if the result metadata has changed */
 };
 
 struct cql_prepared_result {
@@ -37,7 +37,7 @@ struct cql_decoded {
 	struct cql_prepared_result *prepared; /* of a prepared statement */
 };
 
-/* `known`: the columns learned when the statement was prepared, for a result that does not repeat
- * them; may be NULL. ERR_INTERNAL when the body breaks the protocol. */
+/* Decodes a result. `known`, which may be NULL, is the metadata from PREPARE, and is used if the
+ * result omits its own. Returns ERR_INTERNAL if the body is malformed. */
 MUST_CHECK struct error *cql_result_decode(struct op *op, struct reader *body, uint8_t version,
 	const struct cql_metadata *known, struct cql_decoded *ret_decoded);

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "wire/cql/cql_murmur3.h"
 
-/* A keyspace that names more data centres than this is routed by the first ones. */
+/* Nodes in further data centres are ignored when replicas are computed. */
 #define DATACENTERS_MAX 32
 
 struct ring_token {
@@ -16,7 +16,7 @@ struct ring_token {
 struct ring_node {
 	struct cql_node *node;
 	bool is_local;
-	size_t datacenter, rack; /* numbers; a rack's is its own within all data centres */
+	size_t datacenter, rack; /* indexes; rack numbers are unique across data centres */
 };
 
 struct ring_datacenter {
@@ -46,9 +46,9 @@ struct cql_ring {
 	size_t keyspace_count;
 };
 
-/* ---- making ---- */
+/* ---- construction ---- */
 
-/* Its number; DATACENTERS_MAX when there are too many. */
+/* Finds or adds a data centre, and returns its index, or DATACENTERS_MAX if the table is full. */
 static size_t number_datacenter(struct cql_ring *ring, struct slice name)
 {
 	size_t i = 0;
@@ -185,7 +185,7 @@ static bool holds(const struct replicas *replicas, size_t node)
 	return false;
 }
 
-/* The first token not below; past the last the ring begins again. */
+/* Returns the index of the first token that is not below `token`, wrapping around to 0. */
 static size_t find_token(const struct cql_ring *ring, int64_t token)
 {
 	size_t low = 0, high = ring->token_count;
@@ -210,10 +210,10 @@ static void find_simple(
 	}
 }
 
-/* What a data centre still wants, on the way along the ring. */
+/* The replicas that one data centre still needs during the walk along the ring. */
 struct wanted {
 	size_t replicas;
-	size_t repeats; /* nodes that may share a rack with one that was taken */
+	size_t repeats; /* how many may share a rack with a chosen replica */
 };
 
 static size_t set_wanted(const struct cql_ring *ring, const struct ring_keyspace *keyspace,
@@ -237,7 +237,7 @@ static bool has_rack(const struct cql_ring *ring, const struct replicas *replica
 	return false;
 }
 
-/* In each data centre its own number of nodes, in as many racks as can be. */
+/* NetworkTopologyStrategy: picks each data centre's replicas from as many racks as possible. */
 static void find_topology(const struct cql_ring *ring, size_t start,
 	const struct ring_keyspace *keyspace, struct replicas *replicas)
 {
@@ -259,7 +259,7 @@ static void find_topology(const struct cql_ring *ring, size_t start,
 	}
 }
 
-/* NULL: not known. */
+/* Returns NULL for an unknown keyspace. */
 static const struct ring_keyspace *find_keyspace(const struct cql_ring *ring, struct slice name)
 {
 	for (size_t i = 0; i < ring->keyspace_count; i++)

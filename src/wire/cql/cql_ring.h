@@ -1,13 +1,13 @@
 #pragma once
 
-/* Who holds what: the nodes with their tokens, and the replication of the keyspaces. Immutable and
- * counted, so that a request plans without a lock. */
+/* The token ring: the nodes with their tokens, and each keyspace's replication. A ring is immutable
+ * and reference-counted, so requests can be planned without a lock. */
 
 #include "base/slice.h"
 
 struct cql_node;
 
-/* The most nodes that a request tries. */
+/* The maximum number of nodes in a query plan. */
 #define CQL_PLAN_MAX 32
 
 struct cql_ring_node {
@@ -18,7 +18,7 @@ struct cql_ring_node {
 	size_t token_count;
 };
 
-/* As system_schema.keyspaces writes it: the strategy's class, and the other options. */
+/* A row of system_schema.keyspaces: the replication strategy's class and its options. */
 struct cql_ring_keyspace {
 	struct slice name;
 	struct slice strategy; /* with or without its package */
@@ -38,10 +38,10 @@ void cql_ring_unref(struct cql_ring *ring);
 
 struct cql_ring_query {
 	struct slice keyspace;
-	struct slice routing_key; /* empty: any node is as good */
+	struct slice routing_key; /* empty: no routing by token */
 	bool remote;              /* nodes of other data centres too, after the local ones */
 	const char *datacenter;   /* not NULL: only its nodes */
-	bool in_ring_order;       /* replicas as the ring has them; else in turn */
+	bool in_ring_order;       /* false: rotate the replicas by `turn` */
 	uint64_t turn;
 };
 
@@ -50,5 +50,5 @@ struct cql_ring_query {
 size_t cql_ring_plan(const struct cql_ring *ring, const struct cql_ring_query *query,
 	struct cql_node *ret_nodes[static CQL_PLAN_MAX]);
 
-/* Does each local node hold every partition of the keyspace? */
+/* Returns true if every local node is a replica of every partition of the keyspace. */
 bool cql_ring_is_everywhere(const struct cql_ring *ring, struct slice keyspace);

@@ -3,7 +3,7 @@
 #include "wire/cql/cql_murmur3.h"
 #include "wire/cql/cql_ring.h"
 
-/* What `SELECT token(k)` of Cassandra 5.0.5 answered. */
+/* The expected values come from `SELECT token(k)` on Cassandra 5.0.5. */
 static void tokens_are_those_of_the_server(void **state)
 {
 	(void)state;
@@ -27,7 +27,7 @@ static void tokens_are_those_of_the_server(void **state)
 		assert_int_equal(cql_murmur3_token(cases[i].key), cases[i].token);
 }
 
-/* Nodes are told apart by their addresses only; the ring never looks into them. */
+/* The ring only compares node pointers, and never dereferences them. */
 static struct cql_node *node_of(size_t number)
 {
 	static char places[16];
@@ -92,7 +92,7 @@ static struct cql_ring *given_ring(void)
 	return cql_ring_new(nodes, 6, keyspaces, ARRAY_SIZE(keyspaces));
 }
 
-/* "0 1 3 |..." */
+/* `wanted` lists the expected node numbers in order, such as "0153". */
 static void then_plan_is(struct cql_ring *ring, struct cql_ring_query query, const char *wanted)
 {
 	struct cql_node *plan[CQL_PLAN_MAX];
@@ -140,7 +140,7 @@ static void remote_replicas_come_before_other_remote_nodes(void **state)
 	struct cql_ring *ring = given_ring();
 	struct cql_ring_query query = {
 		.routing_key = KEY, .keyspace = SLICE("two"), .remote = true, .turn = 1};
-	/* In turn: 3 before 0. */
+	/* The replicas are rotated, so 3 comes before 0. */
 	then_plan_is(ring, query, "301524");
 	cql_ring_unref(ring);
 }
@@ -150,7 +150,7 @@ static void a_keyspace_with_enough_copies_is_everywhere(void **state)
 	(void)state;
 	struct cql_ring *ring = given_ring();
 	assert_true(cql_ring_is_everywhere(ring, SLICE("many")));
-	assert_false(cql_ring_is_everywhere(ring, SLICE("three"))); /* of four here */
+	assert_false(cql_ring_is_everywhere(ring, SLICE("three"))); /* there are four local nodes */
 	assert_false(cql_ring_is_everywhere(ring, SLICE("simple")));
 	assert_false(cql_ring_is_everywhere(ring, SLICE("odd")));
 	assert_false(cql_ring_is_everywhere(ring, SLICE("unknown")));

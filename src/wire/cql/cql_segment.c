@@ -8,7 +8,7 @@
 #define CRC24_SIZE 3
 #define CRC32_SIZE 4
 
-/* The header's number: lengths of 17 bits each, the flag of self-containment after them. */
+/* A segment header packs one or two 17-bit lengths, followed by the self-contained flag. */
 #define LENGTH_BITS 17
 #define LENGTH_MASK ((UINT64_C(1) << LENGTH_BITS) - 1)
 
@@ -36,7 +36,7 @@ static uint32_t crc24(uint64_t number, size_t size)
 	return crc & 0xffffff;
 }
 
-/* The payload's checksum begins with four bytes of its own, so that zeros do not sum to zero. */
+/* The protocol seeds the CRC with four fixed bytes, so that a run of zeros does not give zero. */
 static uint32_t payload_crc32(struct slice payload)
 {
 	static const Bytef prime[] = {0xFA, 0x2D, 0x55, 0xCA};
@@ -67,7 +67,7 @@ static void put_segment(struct buf *out, uint64_t number, bool compression, stru
 	put_little_endian(out, payload_crc32(payload), CRC32_SIZE);
 }
 
-/* An original length of zero says that the payload is stored as it is. */
+/* An uncompressed length of zero means that the payload is not compressed. */
 static void wrap_compressed(struct buf *out, struct slice part, uint64_t flag)
 {
 	char packed[LZ4_COMPRESSBOUND(CQL_SEGMENT_PAYLOAD_MAX)];

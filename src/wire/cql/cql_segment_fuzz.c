@@ -17,8 +17,8 @@ static void scan_all(struct slice rest, bool compression)
 	buf_done(&frames);
 }
 
-/* What is wrapped comes back, and neither that with a byte changed nor anything else does harm. The
- * first bytes say whether it is compressed, how often it is repeated and what is changed. */
+/* Checks that wrapped frames round-trip, and that damaged or arbitrary input is handled safely. The
+ * first bytes choose the compression, the number of repeats and the damage. */
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	if (size < 4)

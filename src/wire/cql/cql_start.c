@@ -1,5 +1,6 @@
-/* How a connection starts (section 4.1.1): OPTIONS, STARTUP, authentication, then what its role
- * needs. One question at a time, all on stream 0. The reactor's thread, under the lock. */
+/* The start-up handshake (section 4.1.1): OPTIONS, STARTUP, authentication, then the steps for the
+ * connection's role. Requests go one at a time on stream 0. This code runs on the reactor thread,
+ * which holds connection->lock. */
 
 #include "wire/cql/cql_connection_private.h"
 #include "wire/cql/cql_error.h"
@@ -8,11 +9,12 @@
 #include "wire/cql/cql_result.h"
 #include "wire/cql/cql_segment.h"
 
-/* A server that challenges on and on is none of ours. */
+/* Limits a server that keeps sending challenges. */
 #define AUTH_ROUNDS_MAX 4
 
-/* A host hashes each password, which takes long when all its clients come back at once. Who gave up
- * and came again would have it hash one more, for nobody, and so without end. */
+/* The login timeout is long because a host hashes every password, which is slow when all its
+ * clients reconnect at once. A client that timed out and retried would only add another hash, and
+ * the host might never catch up. */
 #define LOGIN_MS 30000
 
 enum start_step {
@@ -67,7 +69,7 @@ static bool offers_lz4(struct slice body)
 
 static void send_startup(struct cql_connection *connection, struct slice options)
 {
-	/* The events of a v4 connection would be compressed too, for nothing. */
+	/* Do not compress a v4 control connection: deliver() ignores compressed events. */
 	bool wanted =
 		connection->config.version >= 5 || connection->config.role != CQL_ROLE_CONTROL;
 	connection->compression =
@@ -98,7 +100,7 @@ static void send_token(struct cql_connection *connection)
 	cql_connection_set_timer(connection, LOGIN_MS);
 }
 
-/* A keyspace's name within double quotes, its own doubled. */
+/* Appends a name as a quoted CQL identifier, followed by a NUL. */
 static void put_quoted(struct buf *out, const char *name)
 {
 	buf_append_char(out, '"');
@@ -202,7 +204,7 @@ static void fail_with_error(struct cql_connection *connection, const struct cql_
 		"%s: " SLICE_FMT, cql_error_name(failure.code), SLICE_ARG(error.message));
 }
 
-/* Which answers a step may get; AUTHENTICATE and AUTH_CHALLENGE lead to one more token. */
+/* Returns true if the opcode is a valid response in this step. */
 static bool is_expected(enum start_step step, uint8_t opcode)
 {
 	switch (step) {
@@ -228,7 +230,7 @@ static void take_step(struct cql_connection *connection, const struct cql_frame 
 		send_startup(connection, frame->body);
 		break;
 	case START_STARTUP:
-		/* From here on v5 travels in segments, both ways. */
+		/* From here on, v5 uses segments in both directions. */
 		connection->segmented = connection->config.version >= 5;
 		if (frame->opcode == CQL_OP_AUTHENTICATE)
 			send_token(connection);

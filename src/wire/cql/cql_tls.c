@@ -74,7 +74,7 @@ struct error *cql_tls_open(
 	return NULL;
 }
 
-/* What was read before holds as long as there is nothing better. */
+/* Reloads the TLS files. If that fails, the previous context stays in use. */
 static void read_again(struct cql_tls *tls)
 {
 	AUTO_OP(op, "cql tls");

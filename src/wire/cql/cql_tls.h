@@ -1,7 +1,7 @@
 #pragma once
 
-/* TLS towards servers. The files are read for each connection: certificates are renewed while a
- * cluster is open. One thread at a time, the cluster's reactor. */
+/* Client-side TLS. The files are read again for each connection, so that renewed certificates take
+ * effect. Once it is open, only the cluster's reactor thread uses it. */
 
 #include <openssl/ssl.h>
 
@@ -10,14 +10,15 @@
 
 struct cql_tls;
 
-/* Reads the files that the options name, which outlive it. ERR_INVALID when they cannot be used. */
+/* Loads the TLS files. `options` must outlive the result. Returns ERR_INVALID if a file is
+ * unusable. */
 MUST_CHECK struct error *cql_tls_open(
 	struct op *op, const struct cql_options *options, struct cql_tls **ret_tls);
 void cql_tls_free(struct cql_tls *tls);
 
-/* A client's side on a connected socket. `server_name`: a name or an address that the certificate
- * must have; NULL: only its chain is checked. NULL when that cannot be set up. */
+/* Creates the TLS client state for a connected socket, or returns NULL. The certificate must match
+ * `server_name`, a host name or address. If that is NULL, only the chain is verified. */
 SSL *cql_tls_connect(struct cql_tls *tls, int fd, const char *server_name);
 
-/* Why the last call on this thread failed, in the buffer. */
+/* Writes the reason for this thread's last TLS failure to `ret_text`, and returns it. */
 const char *cql_tls_reason(SSL *ssl, char *ret_text, size_t size);

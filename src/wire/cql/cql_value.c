@@ -117,7 +117,8 @@ struct slice cql_to_bytes(struct cql_value value)
 	return slice_of(value.length ? (const void *)value.ptr : "", (size_t)value.length);
 }
 
-/* As Cassandra's CompositeType: each part with its 16-bit length before and a zero after. */
+/* Uses Cassandra's CompositeType format: each part has a 16-bit length before it and a zero byte
+ * after. */
 struct slice cql_routing_key(struct arena *arena, const struct cql_value *columns, size_t count)
 {
 	if (count == 1)

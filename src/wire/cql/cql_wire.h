@@ -35,14 +35,14 @@ enum cql_frame_flag {
 	CQL_FRAME_WARNING = 0x08,
 };
 
-/* The lengths are cut to what the notation can hold; callers keep within it. */
+/* Callers must keep each length within the range of its length prefix. */
 void cql_put_string(struct buf *out, struct slice text);
 void cql_put_long_string(struct buf *out, struct slice text);
 void cql_put_bytes(struct buf *out, struct slice bytes);
 void cql_put_short_bytes(struct buf *out, struct slice bytes);
 void cql_put_value(struct buf *out, struct cql_value value);
 
-/* Borrow from the bytes read; past the end they set `failed`, as the readers of base do. */
+/* The results point into the input. Reading past the end sets `in->failed`. */
 struct slice cql_get_string(struct reader *in);
 struct slice cql_get_short_bytes(struct reader *in);
 /* A negative length is null: ptr NULL. */

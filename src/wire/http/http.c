@@ -8,7 +8,7 @@
 
 #define IDLE_HANDLES_MAX 64
 #define EXPECT_WAIT_MS 300L
-/* Of an answer that is no good one: it is only told of. */
+/* The limit for an error response's body, which is only used in messages. */
 #define ERROR_BODY_MAX KIB(64)
 
 /* A handle keeps its connections open. */
@@ -20,7 +20,7 @@ struct handle {
 struct http_client {
 	char *ca_file, *user, *password;
 	uint64_t connect_ms, timeout_ms;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the idle list */
 	struct handle *idle;
 	size_t idle_count;
 };
@@ -100,12 +100,13 @@ struct transfer {
 	CURL *easy;
 	struct http_request *request;
 	struct buf answer;
-	bool is_cut;                  /* more came than is taken */
-	bool has_allowed, has_barred; /* an address */
-	char detail[CURL_ERROR_SIZE]; /* of a failure */
+	bool is_cut;                  /* the response was truncated */
+	bool has_allowed, has_barred; /* may_connect accepted, or refused, an address */
+	char detail[CURL_ERROR_SIZE]; /* libcurl's error message */
 };
 
-/* More than is taken. Without a taker the transfer ends. */
+/* Handles a response above answer_max: keeps its beginning if the caller asked for that, and aborts
+ * the transfer either way. */
 static size_t take_beginning(struct transfer *transfer, struct slice bytes, uint64_t room)
 {
 	transfer->is_cut = transfer->request->takes_beginning;
@@ -125,7 +126,7 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 	uint64_t max = status < 300 ? request->answer_max : ERROR_BODY_MAX;
 	uint64_t room = max - MIN_OF(transfer->answer.len, max);
 	if (length > room) {
-		/* The beginning of an error says enough. */
+		/* The excess of an error body is discarded. */
 		return status < 300 ? take_beginning(transfer, slice_of(bytes, length), room)
 				    : length;
 	}
@@ -133,7 +134,7 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 	return length;
 }
 
-/* libcurl asks often while something happens, and each second while nothing does. */
+/* libcurl's progress callback. It runs often during a transfer, and once a second when idle. */
 static int is_to_stop(
 	void *context, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
 {
@@ -216,7 +217,7 @@ static struct curl_slist *make_headers(const struct http_request *request)
 
 static bool is_unreached(CURL *easy, CURLcode result)
 {
-	long sent = 0; /* of the request's head */
+	long sent = 0; /* bytes of the request that were sent */
 	curl_easy_getinfo(easy, CURLINFO_REQUEST_SIZE, &sent);
 	return result == CURLE_COULDNT_RESOLVE_HOST || result == CURLE_COULDNT_CONNECT ||
 	       (result == CURLE_OPERATION_TIMEDOUT && !sent);
@@ -280,7 +281,7 @@ bool http_is_origin(struct slice url)
 	return begin && host.len;
 }
 
-/* A key in the URL would be in every log between here and there: there is no place for one. */
+/* Credentials in a URL are rejected, because they would end up in logs. */
 bool http_is_url(struct slice url)
 {
 	size_t begin = slice_starts_with(url, SLICE("http://"))    ? 7

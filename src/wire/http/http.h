@@ -1,9 +1,8 @@
 #pragma once
 
-/* A client of services that speak HTTP and answer in one piece, on libcurl: one try of one request
- * at a time, over connections that are kept open. Any thread; as many requests are under way as
- * threads ask. Redirects are not followed, and what the environment says of proxies is not heard.
- */
+/* A blocking HTTP client on libcurl, with persistent connections. Each call makes one attempt and
+ * buffers the whole response. Any number of threads may call at once. Redirects are not followed,
+ * and proxy environment variables are ignored. */
 
 #include <stdatomic.h>
 
@@ -17,7 +16,7 @@ struct http_config {
 	const char *ca_file; /* NULL: the system's certificates */
 	const char *user;    /* NULL: no authentication; else Basic */
 	const char *password;
-	uint64_t connect_ms; /* for a connection to be made */
+	uint64_t connect_ms; /* connect timeout */
 	uint64_t timeout_ms; /* for the whole request, less if the operation has less time left */
 };
 
@@ -30,32 +29,31 @@ struct http_request {
 	const char *url;
 	const char *const *headers; /* "name: value" */
 	size_t header_count;
-	struct slice body; /* no pointer: none */
+	struct slice body; /* ptr NULL: no body */
 	uint64_t answer_max;
-	bool takes_beginning; /* of a larger answer: no failure then */
-	uint64_t timeout_ms;  /* 0: the client's */
-	bool is_once; /* over a connection of its own: else libcurl sends again what one that was
-		       * kept open has swallowed */
-	const atomic_bool *is_cancelled; /* looked at each second or so; NULL: never is */
-	/* Is asked for each resolved address before a connection to it is made. NULL: all may. */
+	bool takes_beginning; /* truncate a response above answer_max instead of failing */
+	uint64_t timeout_ms;  /* 0: the client's timeout */
+	/* Use a new connection, because libcurl resends a request if a reused connection fails. */
+	bool is_once;
+	const atomic_bool *is_cancelled; /* polled about once a second; may be NULL */
+	/* Called for each resolved address before connecting to it. NULL allows all addresses. */
 	bool (*may_connect)(const struct sockaddr *address, size_t len);
 
-	/* Answer */
-	int status; /* 0: none came whole */
+	/* The response. */
+	int status; /* 0: no complete response */
 	struct slice answer;
-	uint64_t retry_after_s; /* as the answer asks for (RFC 9110 10.2.3); 0: it does not */
+	uint64_t retry_after_s; /* Retry-After (RFC 9110 10.2.3); 0: absent */
 	bool is_too_large;
-	bool is_unreached;   /* nobody has heard of it */
+	bool is_unreached;   /* the request never reached a server */
 	bool is_barred;      /* may_connect refused every address */
-	bool is_late;        /* given up because of the time */
-	const char *problem; /* why no answer came */
+	bool is_late;        /* timed out */
+	const char *problem; /* why there was no response */
 };
 
-/* Fills in the answer, in the operation's arena. */
+/* Sends the request, and fills in its response fields from the operation's arena. */
 void http_send(struct op *op, struct http_client *client, struct http_request *request);
 
-/* "http://host:port" or "https://host", with or without one slash behind it, without a user, a path
- * or anything else. */
+/* Returns true for "http[s]://host[:port]" with an optional trailing slash, and nothing else. */
 bool http_is_origin(struct slice url);
 
 /* An http or https URL in printable ASCII, without a user. */

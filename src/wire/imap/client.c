@@ -10,16 +10,16 @@
 #include "wire/http/curl_setup.h"
 #include "wire/imap/reason.h"
 
-/* Of one command, however slowly it comes. */
+/* The total time limit for one command, even if data keeps arriving. */
 #define COMMAND_MAX_NS (30 * 60 * NS_PER_S)
 #define LOOK_EVERY_MS 200
 #define READ_BYTES KIB(64)
-/* A SEARCH of more than a million messages. */
+/* Large enough for a SEARCH result of over a million messages. */
 #define TEXT_BYTES_MAX MIB(16)
 #define LITERALS_MAX 64
-/* Data before a command's end: each message gives one. */
+/* The limit on untagged responses to one command. A FETCH gives one per message. */
 #define RESPONSES_MAX 1000000
-/* How long the end of a session is waited for. */
+/* The timeout for LOGOUT. */
 #define GOODBYE_MS 2000L
 
 struct imap_client {
@@ -29,17 +29,17 @@ struct imap_client {
 	unsigned tag;
 	bool is_broken;
 	bool was_ended;   /* by the server */
-	bool was_refused; /* the last command: by NO or BAD */
-	bool was_put_off; /* the last command: by NO, for now */
-	bool is_writing;  /* the last command: what it sends is to stay there */
-	bool says_later;  /* the server, to who wants to sign in */
-	struct buf input; /* heap; from `used` on it is not read yet */
+	bool was_refused; /* the last command got NO or BAD */
+	bool was_put_off; /* the last command got a temporary NO */
+	bool is_writing;  /* the last command was an APPEND */
+	bool says_later;  /* the server refused the login temporarily */
+	struct buf input; /* heap; the bytes from `used` on are unparsed */
 	size_t used;
 	char detail[CURL_ERROR_SIZE];
 	struct buf refusal; /* heap; what the server has said against the login */
 };
 
-/* ---- Signing in ---- */
+/* ---- Login ---- */
 
 static int is_to_stop(
 	void *context, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
@@ -48,8 +48,8 @@ static int is_to_stop(
 	return !config->goes_on(config->context);
 }
 
-/* What a server says before anybody is signed in. To libcurl one that is just going down, and says
- * so (RFC 9051 7.1.5; RFC 5530), is as good as one that speaks no IMAP or knows no such user. */
+/* Inspects the server's lines during login. libcurl does not distinguish a temporary refusal (BYE,
+ * RFC 9051 7.1.5; UNAVAILABLE, RFC 5530) from a protocol error or a wrong password. */
 static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 {
 	struct imap_client *client = context;
@@ -91,7 +91,7 @@ static void set_options(struct op *op, struct imap_client *client)
 		arena_printf(&op->arena, "%s://%s%s%s:%u",
 			config->security == IMAP_TLS ? "imaps" : "imap", is_v6 ? "[" : "",
 			config->host, is_v6 ? "]" : "", config->port));
-	/* It makes the connection, TLS and who we are; the rest is said here. */
+	/* libcurl connects, negotiates TLS and logs in. We send all further commands ourselves. */
 	curl_easy_setopt(easy, CURLOPT_CONNECT_ONLY, 1L);
 	curl_easy_setopt(easy, CURLOPT_USERNAME, config->user);
 	curl_easy_setopt(easy, config->is_oauth ? CURLOPT_XOAUTH2_BEARER : CURLOPT_PASSWORD,
@@ -182,7 +182,8 @@ void imap_client_close(struct imap_client *client)
 {
 	if (!client)
 		return;
-	/* libcurl says LOGOUT and waits for its answer. */
+	/* libcurl's cleanup sends LOGOUT and waits for the response. Avoid that wait on a broken
+	 * connection. */
 	if (client->is_broken && client->socket != CURL_SOCKET_BAD)
 		shutdown(client->socket, SHUT_RDWR);
 	curl_easy_setopt(client->easy, CURLOPT_SERVER_RESPONSE_TIMEOUT, GOODBYE_MS / 1000);
@@ -194,11 +195,11 @@ void imap_client_close(struct imap_client *client)
 
 /* ---- Bytes ---- */
 
-/* How long a command may take, in all and without a byte. */
+/* A command's total and idle deadlines. */
 struct patience {
 	uint64_t end_ns;
 	uint64_t idle_end_ns;
-	uint64_t asked_ns; /* whether it is to go on */
+	uint64_t asked_ns; /* when goes_on was last called */
 };
 
 static void note_byte(const struct imap_client *client, struct patience *patience)
@@ -206,7 +207,8 @@ static void note_byte(const struct imap_client *client, struct patience *patienc
 	patience->idle_end_ns = clock_monotonic_ns() + client->config->idle_ms * NS_PER_MS;
 }
 
-/* Whoever sends without a pause is not waited for, and is to be left all the same. */
+/* Checks for cancellation, at most every 200 ms. It is also called after successful reads, because
+ * we never wait for a server that sends without a pause. */
 static struct error *must_go_on(
 	struct op *op, struct imap_client *client, struct patience *patience)
 {
@@ -267,7 +269,7 @@ static struct error *read_more(struct op *op, struct imap_client *client, struct
 			client->input.len += got;
 			note_byte(client, patience);
 			TRY(must_go_on(op, client, patience));
-			/* What always comes in time may never end. */
+			/* A server that never idles must still meet the total deadline. */
 			if (clock_monotonic_ns() < patience->end_ns)
 				return NULL;
 		}
@@ -279,7 +281,7 @@ static struct error *read_more(struct op *op, struct imap_client *client, struct
 	}
 }
 
-/* Keeps what is not read yet, and no more memory than that needs for long. */
+/* Discards the parsed input, and frees the buffer if it is large and empty. */
 static void drop_used(struct imap_client *client)
 {
 	size_t left = client->input.len - client->used;
@@ -300,7 +302,7 @@ static struct error *cut_failed(struct op *op, const struct imap_client *client,
 	return op_fail(op, ERR_INVALID, "%s sent a line that is too long", client->config->host);
 }
 
-/* The bytes of the next response, good until the next call. */
+/* Reads the next response, which is valid until the next call. */
 static struct error *next_response(struct op *op, struct imap_client *client,
 	struct patience *patience, struct imap_response *ret_response)
 {
@@ -328,7 +330,7 @@ static struct error *next_response(struct op *op, struct imap_client *client,
 
 /* ---- Commands ---- */
 
-/* What a server says goes to logs and terminals. */
+/* Truncates and sanitizes a server's text for logs and terminals. */
 static const char *shown(struct op *op, struct slice text)
 {
 	char *line = arena_cstr(&op->arena, slice_range(text, 0, 120));
@@ -338,8 +340,9 @@ static const char *shown(struct op *op, struct slice text)
 	return line;
 }
 
-/* Servers that have had enough of a client say so by NO and one of these (RFC 5530): Gmail
- * OVERQUOTA and THROTTLED, Yahoo LIMIT. To who writes, LIMIT may be said of one message. */
+/* Returns true for a NO with a temporary response code (RFC 5530). Gmail throttles with OVERQUOTA
+ * and THROTTLED, and Yahoo with LIMIT. For APPEND, LIMIT may concern the one message, so it does
+ * not count. */
 static bool is_for_now(const struct imap_client *client, const struct imap_response *response)
 {
 	static const struct slice codes[] = {SLICE_INIT("UNAVAILABLE"), SLICE_INIT("INUSE"),
@@ -369,7 +372,7 @@ static struct error *not_asked(struct op *op, const struct imap_client *client)
 	return op_fail(op, ERR_INVALID, "%s sent an unexpected response", client->config->host);
 }
 
-/* One command, from its first byte to the answer. */
+/* The state of one command. */
 struct exchange {
 	struct imap_client *client;
 	struct slice tag;
@@ -378,7 +381,7 @@ struct exchange {
 	void *context;
 };
 
-/* `for_leave`: up to the "+" that lets the rest of the command be sent. */
+/* Reads until the tagged response or, with `for_leave`, until the continuation request ("+"). */
 static struct error *read_to_end(struct op *op, struct exchange *exchange, bool for_leave)
 {
 	struct imap_client *client = exchange->client;
@@ -447,7 +450,7 @@ static void begin(
 	client->is_writing = is_writing;
 }
 
-/* `err`: of sending. */
+/* `err` is the result of sending the command. */
 static struct error *finish(struct op *op, struct exchange *exchange, struct error *err)
 {
 	struct imap_client *client = exchange->client;

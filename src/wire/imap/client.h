@@ -1,14 +1,14 @@
 #pragma once
 
-/* A connection to another IMAP server, signed in. One thread at a time. */
+/* An authenticated connection to another IMAP server. One thread may use it at a time. */
 
 #include "base/op.h"
 #include "wire/imap/response.h"
 
 enum imap_security {
-	IMAP_TLS,      /* from the first byte */
-	IMAP_STARTTLS, /* nothing is said before it */
-	IMAP_CLEAR,    /* the password goes over the network as it is */
+	IMAP_TLS,      /* implicit TLS */
+	IMAP_STARTTLS, /* TLS is required before the login */
+	IMAP_CLEAR,    /* the password is sent unencrypted */
 };
 
 struct imap_client_config {
@@ -17,48 +17,52 @@ struct imap_client_config {
 	enum imap_security security;
 	const char *ca_pem; /* certificates to trust; NULL: the system's */
 	const char *user;
-	const char *act_as; /* whose mail, if not the user's own (RFC 4616); NULL: the user's */
+	const char *act_as; /* authorization identity (RFC 4616); NULL: the user */
 	const char *password;
 	bool is_oauth;        /* the password is an access token for XOAUTH2 */
-	uint64_t connect_ms;  /* until it is signed in */
-	uint64_t idle_ms;     /* without a byte coming */
-	size_t literal_bytes; /* the largest that is taken */
-	/* Asked several times a second while it waits; false: give up, with ERR_CANCELLED. */
+	uint64_t connect_ms;  /* timeout for connecting and logging in */
+	uint64_t idle_ms;     /* maximum time without any traffic */
+	size_t literal_bytes; /* limit on the literals of one response */
+	/* Polled during transfers and waits. If it returns false, the call fails with
+	 * ERR_CANCELLED. */
 	bool (*goes_on)(void *context);
 	void *context;
 };
 
 struct imap_client;
 
-/* Borrows the configuration for as long as it lives. ERR_UNAVAILABLE: it cannot be reached now.
- * ERR_DENIED: not this password, not this certificate, no TLS. ERR_INVALID: it is no IMAP server.
- */
+/* Connects and logs in. `config` must outlive the client. Returns ERR_UNAVAILABLE if the server
+ * cannot be reached now; ERR_DENIED for a rejected login, an untrusted certificate or missing
+ * STARTTLS; and ERR_INVALID if it is not an IMAP server. */
 MUST_CHECK struct error *imap_client_open(
 	struct op *op, const struct imap_client_config *config, struct imap_client **ret_client);
 
-/* NULL is fine. */
+/* Accepts NULL. */
 void imap_client_close(struct imap_client *client);
 
-/* Is given each piece of data that comes before a command's end; what it borrows lives as long as
- * the call. An error ends the connection. */
+/* Called for each untagged response to a command, and for its tagged OK (except in a pipeline). The
+ * response is valid only during the call. Returning an error makes the connection unusable. */
 typedef struct error *(*imap_visitor)(
 	struct op *op, void *context, const struct imap_response *response);
 
-/* Sends one command, without tag and line end, and reads to its end. ERR_NOT_FOUND: the server said
- * NO or BAD, and the connection goes on; so it does after ERR_UNAVAILABLE when that was "not now".
- * After any other error it is of no use: ERR_UNAVAILABLE: it was cut or silent; ERR_INVALID: what
- * came is no IMAP; ERR_LIMIT: a message is larger than what is taken. */
+/* Sends one command, given without tag and line end, and reads until its tagged response.
+ *
+ * The connection stays usable after ERR_NOT_FOUND (NO or BAD), and after ERR_UNAVAILABLE if
+ * imap_client_was_put_off() is true. It is unusable after any other error: ERR_UNAVAILABLE for a
+ * disconnect or timeout, ERR_INVALID for a malformed response, ERR_LIMIT for an oversized
+ * message. */
 MUST_CHECK struct error *imap_client_command(struct op *op, struct imap_client *client,
 	struct slice command, imap_visitor visit, void *context);
 
-/* The same of a command that ends with a message: APPEND. A message of at most `at_once` bytes is
- * sent without asking for leave (LITERAL+, RFC 7888). After ERR_UNAVAILABLE nobody knows whether it
- * was taken, unless imap_client_was_put_off. */
+/* Like imap_client_command(), for an APPEND. A message of at most `at_once` bytes is sent as a
+ * non-synchronizing literal (RFC 7888). After ERR_UNAVAILABLE the message may have been stored,
+ * unless imap_client_was_put_off() is true. */
 MUST_CHECK struct error *imap_client_append(struct op *op, struct imap_client *client,
 	struct slice command, struct slice message, size_t at_once, imap_visitor visit,
 	void *context);
 
-/* Has the server answered the last command by "not now"? It may say so to this one for ever. */
+/* Returns true if the server refused the last command with a temporary failure. A server may repeat
+ * that failure indefinitely. */
 bool imap_client_was_put_off(const struct imap_client *client);
 
 /* Has the server closed the connection, with or without BYE? */

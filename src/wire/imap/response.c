@@ -2,10 +2,10 @@
 
 #include "base/buf.h"
 
-/* Lists within lists, in what is passed over. */
+/* Limits the nesting of lists in skipped values. */
 #define DEPTH_MAX 64
 
-/* ---- Cutting ---- */
+/* ---- Finding the end of a response ---- */
 
 static struct slice without_crlf(struct slice line)
 {
@@ -16,7 +16,7 @@ static struct slice without_crlf(struct slice line)
 	return line;
 }
 
-/* A line that ends with "{N}" goes on with so many bytes and another line. */
+/* Returns true if the line ends with a literal's "{N}". N bytes and another line then follow. */
 static bool ends_with_literal(struct slice line, uint64_t *ret_size)
 {
 	line = without_crlf(line);
@@ -55,7 +55,7 @@ static struct slice take_word(struct slice *rest)
 	return word;
 }
 
-/* Text for people may end with "{5}" and mean nothing by it. */
+/* Only untagged data has literals. A status's free text may end with "{5}" by chance. */
 static bool may_have_literals(struct slice line)
 {
 	line = without_crlf(line);
@@ -70,7 +70,7 @@ enum imap_cut imap_cut(struct imap_cutter *cutter, const struct imap_limits_of_s
 {
 	for (;;) {
 		uint64_t size;
-		/* Within a literal: its end is not there yet. */
+		/* The current literal is incomplete. */
 		if (cutter->at > bytes.len)
 			return IMAP_CUT_MORE;
 		size_t end = cutter->at + slice_find_char(slice_from(bytes, cutter->at), '\n');
@@ -193,7 +193,7 @@ static bool take_literal(struct slice *rest, struct slice *ret_bytes)
 	return true;
 }
 
-/* `arena` NULL: what it says is not wanted. */
+/* With a NULL arena, the string is only skipped. */
 static bool take_quoted(struct arena *arena, struct slice *rest, struct slice *ret_text)
 {
 	struct buf text = arena ? buf_in(arena) : buf_heap();
@@ -221,7 +221,7 @@ static bool is_atom_char(char c)
 	return (uint8_t)c > ' ' && c != 0x7f && !strchr("()\"", c);
 }
 
-/* More than the RFC calls an atom: what servers write where one stands. */
+/* Accepts more characters than the RFC's atom, because real servers send them. */
 static bool take_atom(struct slice *rest, struct slice *ret_atom)
 {
 	size_t end = 0;
@@ -246,7 +246,7 @@ static bool take_string(struct arena *arena, struct slice *rest, struct slice *r
 	return true;
 }
 
-/* One value of any kind. */
+/* Skips one value of any kind. */
 static bool skip_value(struct slice *rest)
 {
 	unsigned depth = 0;
@@ -265,7 +265,7 @@ static bool skip_value(struct slice *rest)
 	return true;
 }
 
-/* "(\Seen $Junk)". Beyond the most they are passed over. */
+/* Parses a list such as "(\Seen $Junk)". Words beyond IMAP_FLAGS_MAX are skipped. */
 static bool take_words(
 	struct arena *arena, struct slice *rest, struct slice **ret_words, size_t *ret_count)
 {

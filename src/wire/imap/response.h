@@ -1,7 +1,8 @@
 #pragma once
 
-/* What an IMAP server answers, from bytes (RFC 9051 2.2.2, 7, 9). Whoever wrote them is not
- * believed. Pure, any thread; results borrow from the response unless they say otherwise. */
+/* Parses an IMAP server's responses (RFC 9051 2.2.2, 7, 9), which are untrusted input. These
+ * functions do no I/O and are thread-safe. Results point into the response unless stated
+ * otherwise. */
 
 #include "base/arena.h"
 
@@ -11,23 +12,23 @@ struct imap_limits_of_source {
 	unsigned literals;    /* in one response */
 };
 
-/* Cuts one response off a growing run of bytes. Zeroed to begin with, and after each response. */
+/* The state for finding the end of a response in a growing buffer. Zero it before each response. */
 struct imap_cutter {
-	size_t at;    /* seen up to here */
-	size_t begin; /* of the line that is being read */
+	size_t at;    /* bytes scanned so far */
+	size_t begin; /* start of the current line */
 	size_t text_bytes;
 	uint64_t literal_bytes;
 	unsigned literals;
 };
 
 enum imap_cut {
-	IMAP_CUT_MORE,        /* it goes on */
+	IMAP_CUT_MORE,        /* more input is needed */
 	IMAP_CUT_WHOLE,       /* *ret_len bytes are a response */
 	IMAP_CUT_TOO_LONG,    /* its text */
 	IMAP_CUT_BIG_LITERAL, /* its literals are too large, or too many */
 };
 
-/* `bytes`: all that came of the response so far, and maybe more behind it. */
+/* `bytes` starts at the response's first byte, and may extend past its end. */
 enum imap_cut imap_cut(struct imap_cutter *cutter, const struct imap_limits_of_source *limits,
 	struct slice bytes, size_t *ret_len);
 
@@ -41,19 +42,19 @@ enum imap_status {
 };
 
 struct imap_response {
-	struct slice tag; /* "*", "+", or a command's */
+	struct slice tag; /* "*", "+", or a command's tag */
 	enum imap_status status;
 	struct slice code; /* of a status, without brackets; empty: none */
 	bool has_number;
 	uint32_t number;   /* "* 7 FETCH" */
 	struct slice name; /* of data: "FETCH" */
-	struct slice rest; /* behind the name; of a status, the text for people */
+	struct slice rest; /* the text after the name, or a status's human-readable text */
 };
 
-/* False: it has not the form of a response. */
+/* Returns false if the response is malformed. */
 bool imap_response_parse(struct slice bytes, struct imap_response *ret_response);
 
-/* The number behind a name in a response code: "UIDVALIDITY 7". */
+/* Parses the number in a response code such as "UIDVALIDITY 7". */
 bool imap_code_number(struct slice code, struct slice name, uint32_t *ret_number);
 
 bool imap_code_u64(struct slice code, struct slice name, uint64_t *ret_number);
@@ -68,11 +69,11 @@ bool imap_code_words(struct arena *arena, struct slice code, struct slice name,
 #define IMAP_FLAGS_MAX 128
 
 struct imap_fetched {
-	uint32_t uid; /* 0: not told */
+	uint32_t uid; /* 0: absent */
 	bool has_flags;
 	struct slice *flags; /* in the arena */
 	size_t flag_count;
-	struct slice internal_date; /* empty: not told */
+	struct slice internal_date; /* empty: absent */
 	bool has_size;
 	uint64_t size;
 	bool has_body;
@@ -80,21 +81,21 @@ struct imap_fetched {
 	struct slice binary; /* of BINARY[]; ptr NULL: NIL or absent */
 };
 
-/* What stands behind FETCH. What was not asked for is passed over. */
+/* Parses the data of a FETCH response, and skips unknown items. */
 bool imap_fetched_parse(struct arena *arena, struct slice rest, struct imap_fetched *ret_fetched);
 
 struct imap_listed {
 	struct slice *attributes; /* in the arena */
 	size_t attribute_count;
-	char delimiter;    /* 0: there are no levels */
+	char delimiter;    /* 0: no hierarchy */
 	struct slice name; /* as it was written, without quotes */
 };
 
-/* What stands behind LIST or LSUB. */
+/* Parses the data of a LIST or LSUB response. */
 bool imap_listed_parse(struct arena *arena, struct slice rest, struct imap_listed *ret_listed);
 
-/* One of the numbers behind SEARCH; *inout_rest keeps the others. False: it is no number, or, with
- * an empty rest, the end. */
+/* Consumes the next number of a SEARCH response. Returns false at the end, or if the next word is
+ * not a positive number. */
 bool imap_search_next(struct slice *inout_rest, uint32_t *ret_number);
 
 struct imap_namespace {
@@ -110,7 +111,7 @@ struct imap_namespaces {
 	size_t counts[3];
 };
 
-/* What stands behind NAMESPACE; in the arena what cannot be borrowed. */
+/* Parses the data of a NAMESPACE response. Unquoted copies are allocated in the arena. */
 bool imap_namespaces_parse(
 	struct arena *arena, struct slice rest, struct imap_namespaces *ret_namespaces);
 

@@ -41,7 +41,7 @@ static void read_code(struct op *op, struct slice code)
 	(void)imap_code_number(code, SLICE("UIDVALIDITY"), &uid);
 }
 
-/* All at once and byte by byte the same is cut off. */
+/* Checks that responses are split the same way whether they arrive at once or byte by byte. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	AUTO_OP(op, "fuzz");

@@ -2,13 +2,13 @@
 
 #include <time.h>
 
-/* Each answer is walked once, and an element counts only where it belongs: one of the same name
- * elsewhere is not taken for it. A leaf's text may come in pieces. */
+/* Parses S3's XML responses in one pass. Elements are matched by their position as well as their
+ * name, so one with the same name elsewhere is ignored. An element's text may arrive in pieces. */
 
 struct walk {
 	struct xml xml;
 	struct buf text;   /* of the element that is open */
-	struct slice leaf; /* closed just now, with its text */
+	struct slice leaf; /* the element that was just closed; `value` is its text */
 	struct slice value;
 	enum xml_event event;
 };
@@ -19,7 +19,7 @@ static void walk_begin(struct walk *walk, struct arena *arena, struct slice body
 	xml_init(&walk->xml, arena, body);
 }
 
-/* To the next element that opens or closes; false at the end. */
+/* Advances to the next opening or closing tag. Returns false at the end or on an error. */
 static bool walk_next(struct walk *walk)
 {
 	for (;;) {
@@ -315,7 +315,7 @@ bool s3_parse_time(struct slice text, uint64_t *ret_us)
 	const char *rest = strptime(copy, "%Y-%m-%dT%H:%M:%S", &time);
 	if (!rest)
 		return false;
-	/* Fractions of a second are of no matter here. */
+	/* Fractions of a second are ignored. */
 	if (*rest == '.')
 		rest += 1 + strspn(rest + 1, "0123456789");
 	time_t seconds = timegm(&time);

@@ -1,7 +1,8 @@
 #include "wire/s3/s3_private.h"
 
-/* Large content goes in parts, some at a time, and becomes an object when all are there. Whatever
- * fails on the way, the upload is given up: if even that fails, s3_abort_uploads finds it later. */
+/* Multipart uploads. The parts are sent concurrently, and the object appears when the upload is
+ * completed. After a definite failure the upload is aborted. If the abort fails or the outcome is
+ * uncertain, s3_abort_uploads() cleans up later. */
 
 struct parts {
 	struct slice key;
@@ -23,7 +24,8 @@ struct error *s3_begin_upload(struct op *op, struct s3 *s3, struct slice key, st
 		.header_count = 1,
 		.answer_max = S3_LIST_BODY_MAX};
 	s3_perform(op, s3, &request, 1);
-	/* An upload that was begun and not heard of is no object. */
+	/* Starting an upload creates no object, so a lost response does not make the put
+	 * uncertain. */
 	if (!s3_is_good(&request))
 		return s3_fail(op, &request, false);
 	if (!s3_parse_upload_id(&op->arena, request.answer, ret_upload_id))
@@ -91,7 +93,8 @@ static struct error *complete(struct op *op, struct s3 *s3, const struct parts *
 	s3_perform(op, s3, &request, 1);
 	if (s3_is_good(&request))
 		return NULL;
-	/* Taken, or completed by a try whose answer was lost: the upload is gone then. */
+	/* 412 means that the key exists. 404 may mean that an earlier attempt, whose response was
+	 * lost, completed the upload. In both cases the stored checksum decides. */
 	bool is_unheard = request.status == 404 && request.may_be_done;
 	if (request.status == 412 || is_unheard)
 		return s3_check_taken(op, s3, parts->key, parts->sha256);
@@ -118,14 +121,14 @@ struct error *s3_put_parts(
 	if (!err)
 		err = complete(op, s3, &parts);
 	if (err && error_nothing_written(err)) {
-		/* The first error is the one to tell. */
+		/* Report the original error, even if the abort fails. */
 		struct error *ignored = abort_upload(op, s3, key, parts.upload_id);
 		(void)ignored;
 	}
 	return err;
 }
 
-/* ---- What was never finished ---- */
+/* ---- Unfinished uploads ---- */
 
 static struct error *abort_page(struct op *op, struct s3 *s3, const struct s3_uploads *page,
 	struct slice prefix, bool (*is_ours)(struct slice name), uint64_t before_us,

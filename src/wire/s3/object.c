@@ -1,3 +1,5 @@
+/* The S3 client's operations on objects, and the mapping of responses to errors. */
+
 #include "wire/s3/s3_private.h"
 
 #include <openssl/evp.h>
@@ -66,7 +68,7 @@ void s3_free(struct s3 *s3)
 	free(s3);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
 bool s3_is_good(const struct s3_request *request)
 {
@@ -109,7 +111,7 @@ struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_w
 const char *s3_hex(struct arena *arena, struct slice bytes)
 {
 	static const char digits[] = "0123456789abcdef";
-	char *hex = arena_alloc(arena, 2 * bytes.len + 1); /* ends with a zero */
+	char *hex = arena_alloc(arena, 2 * bytes.len + 1); /* NUL-terminated */
 	for (size_t i = 0; i < bytes.len; i++) {
 		uint8_t byte = (uint8_t)bytes.ptr[i];
 		hex[2 * i] = digits[byte >> 4];
@@ -186,7 +188,7 @@ struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, str
 		.method = S3_HEAD, .url = s3_url(&op->arena, s3->base_url, key, NULL, 0)};
 	s3_perform(op, s3, &request, 1);
 	if (!s3_is_good(&request)) {
-		/* It was there a moment ago. */
+		/* The object may exist and be ours, so we cannot claim that nothing was written. */
 		struct error *err = s3_fail(op, &request, false);
 		return error_reclassify(err, ERR_UNCERTAIN);
 	}
@@ -205,7 +207,7 @@ const char *s3_md5_header(struct op *op, struct slice body)
 	unsigned int length = 0;
 	char text[2 * EVP_MAX_MD_SIZE];
 	if (EVP_Digest(body.ptr, body.len, digest, &length, EVP_md5(), NULL) != 1)
-		return NULL; /* forbidden on this machine; newer stores do without */
+		return NULL; /* MD5 is disabled here; newer stores do not need it */
 	EVP_EncodeBlock((unsigned char *)text, digest, (int)length);
 	return arena_printf(&op->arena, "content-md5: %s", text);
 }
@@ -245,14 +247,14 @@ struct error *s3_put(
 
 /* ---- Getting ---- */
 
-/* Far above any mail. */
+/* A sanity limit, far above the size of any message. */
 #define OBJECT_MAX (4 * (uint64_t)MIB(1024))
 
 static void prepare_get(
 	struct op *op, struct s3 *s3, const struct s3_get *get, struct s3_request *request)
 {
 	bool is_whole = get->offset == 0 && get->length == UINT64_MAX;
-	/* There is no range of nothing: one byte is asked for and dropped. */
+	/* HTTP cannot express an empty range, so request one byte and discard it. */
 	uint64_t length = MAX_OF(get->length, 1);
 	uint64_t last = length > UINT64_MAX - get->offset ? UINT64_MAX : get->offset + length - 1;
 	*request = (struct s3_request){.method = S3_GET,
@@ -273,7 +275,7 @@ static void finish_get(struct op *op, struct s3_request *request, struct s3_get 
 	get->bytes = get->sha256 = SLICE("");
 	get->size = 0;
 	if (request->status == 416) {
-		/* Nothing is there from this offset on. */
+		/* The offset is at or past the end of the object. */
 		get->size = UINT64_MAX;
 		return;
 	}

@@ -11,19 +11,19 @@ struct lane;
 
 struct s3 {
 	struct s3_config config; /* strings are owned */
-	char *base_url; /* scheme, host and, in path style, bucket: what a key is added to */
+	char *base_url;          /* scheme, host and bucket; keys are appended to it */
 	struct lane_pool *lanes;
 
 	EVP_MAC_CTX
-	*hmac; /* HMAC-SHA256, without a key: copied for each use, which looks nothing up */
+	*hmac; /* unkeyed HMAC-SHA256, copied for each use to avoid a provider lookup */
 	struct s3_credential_source source;
 	struct mutex day_lock;
-	struct s3_credentials credentials; /* on the heap; under lock */
-	char day[8];                       /* "20130524"; under lock */
-	uint8_t day_key[SHA256_SIZE];      /* what its requests are signed with; under lock */
+	struct s3_credentials credentials; /* on the heap; guarded by day_lock */
+	char day[8];                       /* "20130524"; guarded by day_lock */
+	uint8_t day_key[SHA256_SIZE];      /* the signing key for `day`; guarded by day_lock */
 };
 
-/* ---- url.c: exactly as it is signed ---- */
+/* ---- url.c: URLs in canonical form ---- */
 
 struct s3_parameter {
 	const char *name;
@@ -33,11 +33,12 @@ struct s3_parameter {
 /* Everything but A-Za-z0-9-_.~ (and '/', if kept) becomes %XX. */
 void s3_url_encode(struct buf *out, struct slice text, bool keep_slashes);
 
-/* ERR_INVALID: the endpoint is not "http[s]://host[:port]". */
+/* Returns ERR_INVALID if the endpoint is not "http[s]://host[:port]" or the bucket name is
+ * invalid. */
 MUST_CHECK struct error *s3_base_url(
 	struct op *op, const struct s3_config *config, const char **ret_url);
 
-/* The parameters must stand in the order of their names: the signature is over them as written. */
+/* The parameters must be sorted by name, because the query is signed as written. */
 const char *s3_url(struct arena *arena, const char *base_url, struct slice key,
 	const struct s3_parameter *parameters, size_t parameter_count);
 
@@ -45,7 +46,7 @@ const char *s3_url(struct arena *arena, const char *base_url, struct slice key,
  * followed, because `location` is malformed or leads from https to http. */
 const char *s3_redirect_url(struct arena *arena, const char *url, struct slice location);
 
-/* ---- answer.c: what the store says in XML ---- */
+/* ---- answer.c: XML responses ---- */
 
 struct s3_listing {
 	struct slice *keys;
@@ -101,10 +102,11 @@ bool s3_parse_assumed_role(struct arena *arena, struct slice body,
 /* The first <Code> of an <Error>, at the top or inside a <DeleteResult>; false if there is none. */
 bool s3_parse_error(struct arena *arena, struct slice body, struct slice *ret_code);
 
-/* "2026-11-25T03:45:11.000Z" in microseconds since 1970. */
+/* Converts a time such as "2026-11-25T03:45:11.000Z" to microseconds since 1970, dropping the
+ * fraction. */
 bool s3_parse_time(struct slice text, uint64_t *ret_us);
 
-/* ---- transfer.c: requests, tried again where that helps ---- */
+/* ---- transfer.c: requests and retries ---- */
 
 #define S3_ERROR_BODY_MAX MIB(1)
 #define S3_LIST_BODY_MAX MIB(32)
@@ -129,25 +131,25 @@ struct s3_request {
 	const char *const *headers; /* "name: value" */
 	size_t header_count;
 	struct slice body;   /* PUT, POST */
-	struct slice sha256; /* of the body; empty: of nothing */
-	uint64_t answer_max; /* bytes of a good answer's body */
+	struct slice sha256; /* of the body; empty if there is no body */
+	uint64_t answer_max; /* size limit for a successful response's body */
 
-	/* Answer */
-	int status; /* 0: none came */
+	/* The response. */
+	int status; /* 0: no response */
 	struct slice answer;
-	struct slice code;        /* of an error in XML, or empty */
+	struct slice code;        /* the XML error code, or empty */
 	struct slice meta_sha256; /* hex */
 	struct slice etag;
 	struct slice location;
 	bool is_unproven;     /* 2xx without the proof */
 	uint64_t range_total; /* of Content-Range; UINT64_MAX: none */
-	bool may_be_done;     /* a try got no answer, or one that leaves it open */
-	bool is_late;         /* given up because of the deadline */
-	const char *problem;  /* why no answer came */
+	bool may_be_done;     /* some attempt may have been executed */
+	bool is_late;         /* abandoned because of the deadline */
+	const char *problem;  /* why there was no response */
 };
 
-/* Sends them all, at most `parallel` at a time, each until it has an answer that is worth no
- * further try, its tries are used up or the deadline has passed. */
+/* Sends the requests, at most `parallel` at a time. Each is retried until it gets a final response,
+ * runs out of attempts or reaches the deadline. */
 void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_t count);
 
 /* ---- sign.c ---- */
@@ -156,9 +158,8 @@ void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_
 
 EVP_MAC_CTX *s3_hmac_new(void);
 
-/* Adds to a request's headers ("name: value", the name in lower case) what proves that it is ours:
- * there is room for S3_SIGN_HEADERS more. Puts them into an order of its own; returns how many
- * there are now. */
+/* Appends the signature headers to `headers` ("name: value", with lower-case names), which must
+ * have room for S3_SIGN_HEADERS more. Reorders the array, and returns the new count. */
 size_t s3_sign(struct arena *arena, struct s3 *s3, const struct s3_request *request,
 	const char **headers, size_t count, uint64_t now_s);
 
@@ -167,7 +168,8 @@ void lane_pool_free(struct lane_pool *pool);
 
 /* ---- object.c ---- */
 
-/* What an answer that is not the wanted one means. `is_write`: something may have been changed. */
+/* Converts a failed request to an error. With `is_write`, a request that may have been executed
+ * gives ERR_UNCERTAIN. */
 MUST_CHECK struct error *s3_fail(struct op *op, const struct s3_request *request, bool is_write);
 
 /* 2xx, with the proof that the request asks for. */
@@ -180,7 +182,8 @@ const char *s3_hex(struct arena *arena, struct slice bytes);
 /* NULL: this machine forbids MD5. */
 const char *s3_md5_header(struct op *op, struct slice body);
 
-/* After a refusal because the key is taken: by the same content? */
+/* Checks an object that should already exist. Returns NULL if it has this SHA-256, ERR_EXISTS if it
+ * has another, and ERR_UNCERTAIN if its checksum cannot be read. */
 MUST_CHECK struct error *s3_check_taken(
 	struct op *op, struct s3 *s3, struct slice key, struct slice sha256);
 

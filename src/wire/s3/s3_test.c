@@ -53,7 +53,7 @@ static void an_endpoint_is_a_scheme_and_a_host(void **state)
 	assert_non_null(s3_base_url(*state, &config, &url));
 }
 
-/* The examples of Amazon's own description. */
+/* The examples come from Amazon's Signature V4 documentation. */
 static void a_signature_is_as_amazon_has_it(void **state)
 {
 	struct op *op = *state;
@@ -155,7 +155,7 @@ static void unfinished_uploads_are_read_with_their_age(void **state)
 	assert_true(slice_equal(uploads.items[0].key, SLICE("one")));
 	assert_true(slice_equal(uploads.items[0].upload_id, SLICE("1")));
 	assert_true(uploads.items[0].begun_us == UINT64_C(1795578311000000));
-	/* Without an age it must not be given up. */
+	/* An upload without a start time must not be aborted, so the listing is rejected. */
 	assert_false(s3_parse_uploads(&op->arena,
 		SLICE("<ListMultipartUploadsResult><Upload><Key>one</Key><UploadId>1</UploadId>"
 		      "</Upload></ListMultipartUploadsResult>"),

@@ -1,5 +1,6 @@
-/* AWS Signature Version 4. libcurl can do it as well, for a fifth of what a put of a mail costs: it
- * derives the day's key each time, and feeds hashes and texts a byte at a time. */
+/* AWS Signature Version 4. libcurl can sign too, but that takes a fifth of the cost of storing a
+ * message: it derives the day's key for every request, and processes hashes and text byte by
+ * byte. */
 
 #include <stdlib.h>
 #include <time.h>
@@ -83,7 +84,8 @@ static struct slice host_of(struct slice url)
 	return slice_range(rest, 0, slice_find_char(rest, '/'));
 }
 
-/* What is signed is the hash of this; *ret_names: "content-type;host;...". */
+/* Builds the canonical request, whose hash is signed. Appends the signed headers' names to
+ * *ret_names, as in "content-type;host". */
 static struct slice canonical(struct arena *arena, const struct s3_request *request,
 	const char *const *headers, size_t count, const char *body_hash, struct buf *ret_names)
 {

@@ -1,3 +1,6 @@
+/* Sends S3 requests concurrently with libcurl, retries them, and records whether a failed request
+ * may have been executed. */
+
 #include "wire/s3/s3_private.h"
 
 #include <stdlib.h>
@@ -24,11 +27,11 @@ METRIC_HISTOGRAM(
 #define EXPECT_WAIT_MS 300L
 #define RESERVE_MAX (curl_off_t) MIB(64)
 
-/* ---- Lanes: what one thread needs at a time, its open connections among it ---- */
+/* ---- Handle sets: the libcurl handles and connections that one call uses ---- */
 
 struct lane {
 	CURLM *multi;
-	CURL **easies; /* made when first used */
+	CURL **easies; /* created on first use */
 	struct lane *next;
 };
 
@@ -36,7 +39,7 @@ struct lane_pool {
 	struct mutex lock;
 	struct lane *idle;
 	size_t idle_count;
-	size_t width; /* easies of a lane */
+	size_t width; /* easy handles per set */
 };
 
 struct lane_pool *lane_pool_new(const struct s3 *s3)
@@ -117,14 +120,14 @@ struct task {
 	struct op *op;
 	struct s3 *s3;
 	struct s3_request *request;
-	CURL *easy; /* while it runs */
+	CURL *easy; /* set while an attempt runs */
 	size_t slot;
 	struct curl_slist *headers;
 	struct buf answer;
-	uint64_t not_before_ns; /* of the next try */
+	uint64_t not_before_ns; /* earliest start of the next attempt */
 	uint64_t tries;
 	unsigned redirects;
-	unsigned sends; /* of this try: libcurl repeats what a kept connection did not answer */
+	unsigned sends; /* in this attempt; libcurl resends if a reused connection fails */
 	enum task_state state;
 	bool is_too_large;
 };
@@ -164,7 +167,7 @@ static size_t take_header(char *bytes, size_t size, size_t count, void *context)
 	struct slice line = slice_of(bytes, size * count);
 	struct slice value;
 	if (slice_starts_with(line, SLICE("HTTP/")))
-		forget_answer(task); /* after "100 Continue" there is another */
+		forget_answer(task); /* a new status line, as after "100 Continue" */
 	else if (has_name(line, SLICE("x-amz-meta-sha256:"), &value))
 		request->meta_sha256 = arena_dup(&task->op->arena, value);
 	else if (has_name(line, SLICE("etag:"), &value))
@@ -188,8 +191,8 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 		task->is_too_large = true;
 		return 0;
 	}
-	/* All at once: a buffer that grows would leave its smaller selves in the arena. But what an
-	 * answer says of itself may be wrong. */
+	/* Reserve the announced size at once, because a growing buffer leaves its old copies in the
+	 * arena. The reservation is capped, since Content-Length may be wrong. */
 	curl_easy_getinfo(task->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
 	if (!task->answer.len && announced > 0 && (uint64_t)announced <= max)
 		buf_reserve(&task->answer, (size_t)MIN_OF(announced, RESERVE_MAX));
@@ -247,7 +250,8 @@ static void set_method(struct task *task)
 		break;
 	case S3_PUT:
 	case S3_POST:
-		/* As an "upload" even small content would wait for "100 Continue". */
+		/* Use POST's options for PUT too: with CURLOPT_UPLOAD, even small bodies wait for
+		 * "100 Continue". */
 		curl_easy_setopt(easy, CURLOPT_POST, 1L);
 		curl_easy_setopt(
 			easy, CURLOPT_POSTFIELDS, request->body.len ? request->body.ptr : "");
@@ -295,7 +299,7 @@ static void set_options(struct task *task)
 	set_headers(task);
 }
 
-/* ---- What an answer means for another try ---- */
+/* ---- Retry decisions ---- */
 
 static bool is_passing(int status)
 {
@@ -303,7 +307,7 @@ static bool is_passing(int status)
 	       status == 503 || status == 504;
 }
 
-/* Said instead of doing anything. */
+/* Returns true if the status means that the store did not execute the request. */
 static bool is_refusal(int status)
 {
 	return status == 429 || status == 503 || (status >= 300 && status < 500 && status != 408);
@@ -317,7 +321,7 @@ static bool is_worth_another(const struct s3_request *request, CURLcode result)
 	case CURLE_PEER_FAILED_VERIFICATION:
 	case CURLE_SSL_CACERT_BADFILE:
 	case CURLE_UNSUPPORTED_PROTOCOL:
-	case CURLE_WRITE_ERROR: /* ours: the answer was too large */
+	case CURLE_WRITE_ERROR: /* take_body() rejected an oversized response */
 		return false;
 	default:
 		return true;
@@ -351,7 +355,8 @@ static void note_result(struct task *task, CURLcode result)
 	long sent_bytes = 0;
 	long status = 0;
 	curl_easy_getinfo(task->easy, CURLINFO_REQUEST_SIZE, &sent_bytes);
-	/* The first may have been carried out, whatever the last was told. */
+	/* If libcurl resent the request, the first copy may have been executed, whatever the last
+	 * response says. */
 	request->may_be_done |= task->sends > 1;
 	if (result != CURLE_OK) {
 		request->status = 0;
@@ -370,7 +375,8 @@ static void note_result(struct task *task, CURLcode result)
 		request->may_be_done = true;
 }
 
-/* Doubling, and spread: those who were refused together do not come back together. */
+/* Returns Retry-After plus an exponential backoff. Jitter keeps requests that were refused together
+ * from retrying together. */
 static uint64_t wait_before_next_ns(struct task *task)
 {
 	curl_off_t asked_s = 0;
@@ -430,7 +436,7 @@ struct batch {
 	size_t count;
 	size_t done;
 	size_t running;
-	struct task **slots; /* by easy of the lane: whose it is now */
+	struct task **slots; /* the task that uses each easy handle, or NULL */
 };
 
 static void start_try(struct batch *batch, struct task *task)
@@ -457,7 +463,8 @@ static void start_try(struct batch *batch, struct task *task)
 		abort();
 }
 
-/* Starts what may start. Returns how long to wait for the first that may not yet. */
+/* Starts the tasks that are due, while slots are free. Returns the time until the next one is due,
+ * at most 1 s. */
 static uint64_t start_due(struct batch *batch)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -480,7 +487,7 @@ static uint64_t start_due(struct batch *batch)
 	return wait_ns;
 }
 
-/* True when there were any. */
+/* Handles finished transfers, and returns true if there were any. */
 static bool take_results(struct batch *batch)
 {
 	CURLMsg *message;

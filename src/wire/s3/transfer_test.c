@@ -1,5 +1,5 @@
-/* What the client makes of a store's behaviour: each test is a script of answers, one a connection.
- */
+/* Tests how the client handles a store's responses. Each test scripts the responses of a fake
+ * store. */
 
 #include "testing/test.h"
 
@@ -30,7 +30,7 @@
 #define HUGE \
 	"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 9000000000000000000\r\n\r\nabc"
 #define NO_ANSWER "" /* the connection is closed */
-#define SILENCE NULL /* it is kept */
+#define SILENCE NULL /* the connection stays open */
 
 #define TRIES 3
 #define REQUESTS_MAX 8
@@ -41,9 +41,9 @@ struct world {
 	int listener;
 	pthread_t thread;
 	const char *answers[REQUESTS_MAX];
-	int held[REQUESTS_MAX]; /* connections kept in silence */
+	int held[REQUESTS_MAX]; /* connections left open without a response */
 	struct buf requests[REQUESTS_MAX];
-	int count; /* requests that came; read when the server has ended */
+	int count; /* requests received; read after the server has stopped */
 };
 
 static uint64_t body_length(struct slice request, size_t header_end)
@@ -142,7 +142,7 @@ static int tear_down(void **state)
 		thread_start(&(w)->thread, "store", serve, (w));                        \
 	} while (0)
 
-/* The store ends; how many requests it got. */
+/* Stops the fake store, and returns the number of requests that it received. */
 static int end_store(struct world *w)
 {
 	shutdown(w->listener, SHUT_RDWR);
@@ -238,7 +238,7 @@ static void a_later_refusal_does_not_make_it_certain(void **state)
 	then_requests_are(w, 2);
 }
 
-/* libcurl sends again by itself what a kept connection did not answer. */
+/* libcurl resends a request by itself if a reused connection closes without a response. */
 static void what_was_sent_twice_may_be_done(void **state)
 {
 	struct world *w = *state;

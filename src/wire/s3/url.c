@@ -1,7 +1,7 @@
 #include "wire/s3/s3_private.h"
 
-/* Path and query are signed as they are written: so they have the one form that a store has them in
- * when it looks at the signature. */
+/* Builds request URLs. The path and query are signed as written, so they must be in the canonical
+ * form that the store uses to verify the signature. */
 
 static bool is_unreserved(char c)
 {
@@ -39,7 +39,8 @@ struct error *s3_base_url(struct op *op, const struct s3_config *config, const c
 	struct slice host = slice_from(endpoint, scheme.len);
 	if (slice_ends_with(host, SLICE("/")))
 		host = slice_range(host, 0, host.len - 1);
-	/* A client leaves out the port that its scheme has anyway, and Amazon signs it so. */
+	/* HTTP clients omit the scheme's default port from Host, and Amazon verifies the signature
+	 * that way. */
 	struct slice usual = scheme.len == strlen("https://") ? SLICE(":443") : SLICE(":80");
 	if (slice_ends_with(host, usual))
 		host = slice_range(host, 0, host.len - usual.len);

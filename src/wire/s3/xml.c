@@ -9,7 +9,8 @@ void xml_init(struct xml *xml, struct arena *arena, struct slice document)
 		xml->rest = slice_from(document, 3);
 }
 
-/* Takes everything up to and including `end`; false when it is not there. */
+/* Consumes the input through `end`, and returns the part before it. Returns false if `end` is
+ * missing. */
 static bool take_until(struct slice *rest, struct slice end, struct slice *ret_part)
 {
 	size_t at = slice_find(*rest, end);
@@ -46,7 +47,7 @@ static bool take_name(struct slice tag, struct slice *ret_name, struct slice *re
 	       slice_find_char(name, '<') == name.len;
 }
 
-/* A tag up to its '>', which may stand in a quoted attribute too. */
+/* Consumes a tag through its '>', ignoring any '>' in a quoted attribute. */
 static bool take_tag(struct slice *rest, struct slice *ret_tag)
 {
 	char quote = 0;
@@ -165,8 +166,8 @@ static bool decode(struct xml *xml, struct slice text)
 	return true;
 }
 
-/* Comments and the like. False: the document is broken. *ret_event: XML_TEXT for CDATA, else
- * XML_END for "nothing to tell". */
+/* Consumes a processing instruction, comment or CDATA section. Returns false if it is malformed.
+ * Sets *ret_event to XML_TEXT for CDATA, and otherwise to XML_END, which here means "no event". */
 static bool take_special(struct xml *xml, enum xml_event *ret_event)
 {
 	struct slice skipped;
@@ -197,7 +198,7 @@ static enum xml_event take_element(struct xml *xml)
 	return close_element(xml, name);
 }
 
-/* What stands before the next '<'. */
+/* Consumes the text before the next '<'. */
 static enum xml_event take_text(struct xml *xml)
 {
 	size_t end = slice_find_char(xml->rest, '<');

@@ -14,7 +14,7 @@ enum xml_event {
 	XML_OPEN,  /* name */
 	XML_TEXT,  /* text: a piece of an element's text, entities decoded */
 	XML_CLOSE, /* name */
-	XML_END,   /* of the document, whole and closed */
+	XML_END,   /* the document is complete */
 	XML_BROKEN,
 };
 
@@ -24,15 +24,15 @@ struct xml {
 	size_t depth;        /* elements open */
 	struct slice open[XML_DEPTH_MAX];
 	bool is_started;   /* the root has been opened */
-	bool is_closing;   /* a self-closing element is to be closed */
+	bool is_closing;   /* the next event closes a self-closing element */
 	struct slice name; /* without its prefix; borrows from the document */
 	struct slice text;
 };
 
 void xml_init(struct xml *xml, struct arena *arena, struct slice document);
 
-/* After XML_END or XML_BROKEN nothing follows. */
+/* Returns the next event. XML_END and XML_BROKEN are final. */
 enum xml_event xml_next(struct xml *xml);
 
-/* Text as it stands in a document. */
+/* Appends `text` with &, < and > escaped. */
 void xml_escape(struct buf *out, struct slice text);
