@@ -37,8 +37,8 @@ struct error *index_rank(struct index *index, struct op *op, struct account_id a
 	return index->ops->rank(index, op, account, query, ret_ranking);
 }
 
-/* Likeness sets the bounds: a word that is only near is never worth more than twice what the same
- * word is at the least. */
+/* The score lies between half of `likeness` and all of it, and the weight chooses the point. So a
+ * near match never scores more than twice the lowest score of an exact one. */
 uint8_t index_score(unsigned likeness, double weight)
 {
 	double share = weight > 0 ? weight / (weight + INDEX_WEIGHT_COMMON) : 0;

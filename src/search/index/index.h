@@ -1,12 +1,14 @@
 #pragma once
 
-/* Documents for searching, by account. What an index leaves out certainly has not
- * what was asked for, and what it gives may have it, unless it says that it is sure. It is a
- * projection of the account's log and may lag, lose its tail, or be lost altogether; it always says
- * how far it is complete, and that never runs ahead of what it holds. ERR_UNAVAILABLE: it cannot be
- * asked or written now. ERR_INVALID: it takes one of the documents neither now nor later; nothing
- * that depends on it was done. ERR_CORRUPT: what it held of this account was of no use and has been
- * thrown away. Any thread may call. */
+/* The interface of a search index, which holds documents per account. A covered message that the
+ * index omits from a result certainly does not match. One that it returns is only a candidate,
+ * unless it is listed as `sure`. The index is a projection of the account's log: it may lag, lose
+ * its latest changes, or be lost entirely. It always reports its coverage, which never runs ahead
+ * of its contents.
+ *
+ * ERR_UNAVAILABLE: the index cannot be read or written now. ERR_INVALID: it permanently rejects one
+ * of the documents, and its coverage has not advanced. ERR_CORRUPT: the account's index was
+ * unusable and has been discarded. Any thread may call. */
 
 #include "base/op.h"
 #include "format/search/search_words.h"
@@ -14,8 +16,8 @@
 
 struct index;
 
-/* Of one mailbox: each message below `uidnext` that has not been expunged up to the cursor is in
- * the index. */
+/* The coverage of one mailbox: the index holds every message below `uidnext` that had not been
+ * expunged as of the cursor. */
 struct index_coverage {
 	struct mailbox_id mailbox;
 	uint32_t uidvalidity;
@@ -27,33 +29,35 @@ struct index_location {
 	uint32_t uid;
 };
 
-/* What an index knows of the texts that are attached to a message (search_texts.h). */
-#define INDEX_ATTACHED_WHOLE 0 /* all that there is, or there are none */
+/* The state of a message's attachment text in the index (search_texts.h). */
+#define INDEX_ATTACHED_WHOLE 0 /* fully indexed, or no attachments */
 #define INDEX_ATTACHED_PENDING \
-	1 /* nobody has read them yet; more: as often as that less one it failed */
+	1 /* Not extracted yet. A value of 1 + n means that extraction has failed n times. */
 #define INDEX_ATTACHED_PENDING_MAX 254
-#define INDEX_ATTACHED_GIVEN_UP 255 /* something of them cannot be read */
+#define INDEX_ATTACHED_GIVEN_UP 255 /* extraction was abandoned */
 
-/* A message has come to a place. A nil `message`: it is not known what it holds, so every search
- * proposes it. `texts` NULL: the index has the message already, in another place. `replaces`: what
- * the index has of the message is wrong, in all its places. `is_attached`: it has all but what is
- * attached, and what is attached comes now; nothing happens if the message has gone from there, or
- * become another `version`. */
+/* Adds a message at a location.
+ *
+ * A nil `message` means that the content is unknown, so the location is a candidate in every
+ * search. NULL `texts` means that the index already has the message at another location. `replaces`
+ * overwrites the message's indexed text. `is_attached` adds the attachment text to an indexed
+ * message, and does nothing if the message has left the location or its `version` has changed. */
 struct index_add {
 	struct index_location place;
 	struct message_id message;
 	const struct search_texts *texts;
 	bool replaces;
 	bool is_attached;
-	uint64_t version; /* as index_pending_attachments() told it */
+	uint64_t version; /* from index_pending_attachments() */
 };
 
-/* Applied at once or not at all, in this order; what is there already stays as it is. A mailbox
- * that is forgotten loses its places and its coverage.
+/* A set of changes, applied in the order of the members. The coverage and cursor advance only if
+ * all of them succeed. Adding an existing entry is harmless. A forgotten mailbox loses its
+ * locations and its coverage.
  *
- * `expected_cursor` is the cursor that whoever made the batch has seen, `expected_id` the id (0: of
- * any). Others: ERR_CONFLICT, since the index may have been thrown away or replaced meanwhile, and
- * what it covered with it. */
+ * `expected_cursor` and `expected_id` (0: any) are the state that the caller read. If either
+ * differs, the result is ERR_CONFLICT, because the index may have been discarded or replaced
+ * since. */
 struct index_batch {
 	uint64_t expected_cursor;
 	uint64_t expected_id;
@@ -65,91 +69,90 @@ struct index_batch {
 	size_t added_count;
 	const struct index_coverage *covered;
 	size_t covered_count;
-	uint64_t cursor; /* 0: as it is */
+	uint64_t cursor; /* 0: unchanged */
 };
 
 struct index_state {
-	uint64_t cursor; /* MODSEQ of the account; 0: there is no index of it */
-	uint64_t id;     /* random, another one whenever it is begun anew or replaced; 0: none */
+	uint64_t cursor; /* the account's MODSEQ; 0: it has no index */
+	uint64_t id;     /* random, and new for each rebuilt index; 0: none */
 	struct index_coverage *covered;
 	size_t covered_count;
 };
 
-/* What an index has at a place. */
+/* The index's entry for one message location. */
 struct index_entry {
 	uint32_t uid;
-	struct message_id message; /* nil: it is not known what it holds */
+	struct message_id message; /* nil: the content is unknown */
 	uint64_t fingerprint;      /* search_texts_fingerprint() of its texts */
 	unsigned attached;         /* INDEX_ATTACHED_… */
-	uint64_t version;          /* changes with what is there */
-	bool is_altered; /* by others, as far as the index can tell: nothing it says of it counts */
+	uint64_t version;          /* changes when the entry is rewritten */
+	bool is_altered;           /* apparently written by another program, so not trusted */
 };
 
-/* How much of an account's index is of use. */
+/* Statistics of an account's index. */
 struct index_size {
 	uint64_t documents;
-	uint64_t dead; /* of messages that have no place any more */
+	uint64_t dead; /* documents with no location left */
 	uint64_t places;
 	uint64_t bytes;
-	uint64_t owed;     /* places or documents whose attachments nobody has read yet */
-	uint64_t given_up; /* … nobody can read */
+	uint64_t owed;     /* locations or documents with attachments pending */
+	uint64_t given_up; /* those whose attachments were abandoned */
 };
 
-/* What an index really has of what it covers, counted when it is asked: documents may be lost or
- * altered behind its back. */
+/* What the index actually holds of a covered range, at the time of the query. The caller compares
+ * it with the mailbox, to detect documents that were lost or altered externally. */
 struct index_held {
-	uint64_t count;   /* places */
+	uint64_t count;   /* locations */
 	uint64_t uid_sum; /* of their UIDs */
-	uint64_t altered; /* of them, as far as the index can tell */
+	uint64_t altered; /* locations that appear altered */
 };
 
 struct index_query {
 	struct mailbox_id mailbox;
-	uint32_t below;  /* what is held is counted below this UID, of what is covered; 0: not */
-	unsigned fields; /* bits 1 << enum text_field: in one of these */
+	uint32_t below;      /* count `held` for covered UIDs below this; 0: do not count */
+	unsigned fields;     /* the fields to search, as bits 1 << enum text_field */
 	struct slice needle; /* folded; INDEX_NEEDLE_MIN characters or more, no NUL */
-	uint32_t only;       /* no other UID is asked for; 0: all are */
-	bool is_word; /* with `only`: the needle is one of the message's words (search_words.h) */
+	uint32_t only;       /* restrict the query to this UID; 0: no restriction */
+	bool is_word;        /* with `only`: look up the needle as a word (search_words.h) */
 };
 
 #define INDEX_NEEDLE_MIN 3
 #define INDEX_ALL_FIELDS ((1U << TEXT_FIELD_COUNT) - 1)
 
-/* Of one moment of the index. */
+/* The result of index_find(). */
 struct index_found {
 	uint64_t cursor;                /* 0: there is no index, and nothing else is set */
 	struct index_coverage coverage; /* uidnext 0: of this mailbox nothing is known */
 	struct index_held held;
-	uint32_t *uids; /* that may have it, ascending */
+	uint32_t *uids; /* candidates, ascending */
 	size_t count;
-	uint32_t *sure; /* some of those that certainly have it, ascending */
+	uint32_t *sure; /* candidates known to match, ascending */
 	size_t sure_count;
 	bool wants_words; /* index_want_words() would make such searches cheaper */
-	bool is_old; /* what answers may be of an older making: the account is to be caught up with
-		      */
+	bool is_old;      /* the result may come from an outdated index: catch the account up */
 };
 
-/* Of what is attached there are words only. */
+/* Attachments are indexed as words only. */
 #define INDEX_ATTACHED_FIELD (1U << TEXT_FIELD_COUNT)
 #define INDEX_WORDS_FIELDS (SEARCH_WORDS_FIELDS | INDEX_ATTACHED_FIELD)
 
-/* Words, as search_words.h has them: in one of these fields is each of them, or one that is like
- * it.
- */
+/* A word query (search_words.h). A message matches if each word, or a similar one, occurs in one of
+ * the fields. */
 struct index_word_query {
 	struct mailbox_id mailbox;
 	uint32_t below;  /* as in struct index_query */
 	unsigned fields; /* some of INDEX_WORDS_FIELDS */
 	const struct search_words *words;
-	bool is_exact; /* that word, or one that begins so */
+	bool is_exact; /* match only the word itself or words that start with it */
 };
 
 struct index_hit {
 	uint32_t uid;
-	uint8_t score; /* index_score(); 0: it is not known what this message holds */
+	uint8_t score; /* index_score(); 0: the content is unknown */
 };
 
-/* Of one moment of the index. Here it does not propose: its answer stands. */
+/* The result of index_rank(). Unlike the candidates of index_find(), hits with a score are
+ * final. */
 struct index_ranking {
 	uint64_t cursor; /* as in struct index_found */
 	struct index_coverage coverage;
@@ -160,7 +163,7 @@ struct index_ranking {
 
 struct index_ops {
 	const char *name;
-	bool is_shared; /* every node has the same one: it is enough if one of them adds to it */
+	bool is_shared; /* all nodes use the same index, so one node's update suffices */
 	struct error *(*prepare)(struct index *index, struct op *op); /* NULL: nothing to do */
 	struct error *(*apply)(struct index *index, struct op *op, struct account_id account,
 		const struct index_batch *batch);
@@ -181,7 +184,7 @@ struct index_ops {
 		struct mailbox_id mailbox, uint32_t from, size_t most,
 		struct index_entry **ret_entries, size_t *ret_count);
 	struct error *(*is_altered)(struct index *index, struct op *op, struct account_id account,
-		bool *ret_altered); /* NULL: it never is without being thrown away */
+		bool *ret_altered); /* NULL: an altered index is always discarded */
 	struct error *(*size)(struct index *index, struct op *op, struct account_id account,
 		struct index_size *ret_size);
 	struct error *(*drop)(struct index *index, struct op *op, struct account_id account);
@@ -195,12 +198,12 @@ struct index_ops {
 
 struct index {
 	const struct index_ops *ops;
-	bool has_words;    /* it keeps words, and can be asked for them */
-	bool has_attached; /* those of attachments too */
+	bool has_words;    /* supports index_rank() */
+	bool has_attached; /* also indexes the words of attachments */
 };
 
-/* Before it is asked what it has so as to add to it: what is written now may be another index than
- * the one that was asked so far. Cheap once it was done. */
+/* Call this before reading the state on which an update is based, because it may switch writes to
+ * another physical index. Repeated calls are cheap. */
 MUST_CHECK struct error *index_prepare(struct index *index, struct op *op);
 
 MUST_CHECK struct error *index_apply(struct index *index, struct op *op, struct account_id account,
@@ -216,46 +219,46 @@ MUST_CHECK struct error *index_rank(struct index *index, struct op *op, struct a
 MUST_CHECK struct error *index_want_words(
 	struct index *index, struct op *op, struct account_id account, bool *ret_lacks);
 
-/* 1 to 100: how much a message has to do with what was asked. `likeness` in percent, of all words
- * on the average; `weight` is what BM25 makes of how often they come here and how seldom elsewhere,
- * of one word on the average. */
+/* Returns a relevance score from 1 to 100. `likeness` (in percent) and `weight` (the BM25 score)
+ * are both averages over the query's words. */
 uint8_t index_score(unsigned likeness, double weight);
-/* Where nothing else is known. */
+/* The weight to use when no BM25 score is available. */
 #define INDEX_WEIGHT_COMMON 2.0
 
 MUST_CHECK struct error *index_get_state(struct index *index, struct op *op,
 	struct account_id account, struct index_state *ret_state);
 
-/* Which of the messages it has, in any place or none. An index that cannot copy has none. */
+/* Reports which messages the index has documents for, with or without a location. An index that
+ * cannot share a document between locations reports none. */
 MUST_CHECK struct error *index_has(struct index *index, struct op *op, struct account_id account,
 	const struct message_id *messages, size_t count, bool *ret_has);
 MUST_CHECK struct error *index_measure(
 	struct index *index, struct op *op, struct account_id account, struct index_size *ret_size);
 
-/* At most so many of a mailbox's places, ascending from this UID. */
+/* Lists at most `most` entries of a mailbox, in ascending order from UID `from`. */
 MUST_CHECK struct error *index_list(struct index *index, struct op *op, struct account_id account,
 	struct mailbox_id mailbox, uint32_t from, size_t most, struct index_entry **ret_entries,
 	size_t *ret_count);
 
-/* The same of places whose attachments are owed. */
+/* Like index_list(), for entries whose attachments are pending. */
 MUST_CHECK struct error *index_pending_attachments(struct index *index, struct op *op,
 	struct account_id account, struct mailbox_id mailbox, uint32_t from, size_t most,
 	struct index_entry **ret_entries, size_t *ret_count);
 
-/* May others have altered documents of the account? To be asked before anything is applied: that
- * may hide it. */
+/* Checks whether another program may have altered the account's documents. Call it before
+ * index_apply(), which can hide the evidence. */
 MUST_CHECK struct error *index_is_altered(
 	struct index *index, struct op *op, struct account_id account, bool *ret_altered);
 
-/* Where an account's index is made anew while searches ask the one there is: an index of its own,
- * which lives as long as this one and has no other beside it. */
+/* Returns the staging index, in which accounts are rebuilt while searches use this one. It lives as
+ * long as this index, and has no staging index of its own. */
 struct index *index_beside(struct index *index);
 
-/* What was made beside takes the place of what is asked. ERR_NOT_FOUND: there is nothing beside. A
- * crash leaves the one or the other, or none. */
+/* Replaces the account's live index with its staging index. Returns ERR_NOT_FOUND if there is none.
+ * A crash leaves the old index, the new one, or none. */
 MUST_CHECK struct error *index_swap(struct index *index, struct op *op, struct account_id account);
 
-/* All accounts have been made anew: what was kept for those that had not been is let go. */
+/* Removes outdated physical indexes. Call it after all accounts have been rebuilt. */
 MUST_CHECK struct error *index_settle(struct index *index, struct op *op);
 
 /* Checks the service that keeps the index and updates its health findings. False: it failed. */
@@ -265,8 +268,8 @@ bool index_probe(struct index *index, struct op *op, const _Atomic bool *is_stop
  * covers nothing and has a cursor that no log knows, so that it is dropped again. */
 MUST_CHECK struct error *index_drop(struct index *index, struct op *op, struct account_id account);
 
-/* NULL is nothing. */
+/* Accepts NULL. */
 void index_close(struct index *index);
 
-/* Can an index be asked for this needle at all? */
+/* Returns true if the needle has at least INDEX_NEEDLE_MIN characters and no NUL. */
 bool index_takes_needle(struct slice needle);

@@ -1,3 +1,5 @@
+/* The attachment thread: sends pending attachments to Tika, and adds their text to the index. */
+
 #include "search/indexer/search_private.h"
 
 #include <stdio.h>
@@ -19,15 +21,15 @@ METRIC_GAUGE(
 	reader_away, "attachments_reader_away", "1 while attachment extraction is unavailable");
 HEALTH_SIGNAL(turns_fail, HEALTH_INDEX, 3, "indexing of attachments keeps failing");
 
-/* Of one mailbox, at a time. */
+/* The pending entries that are listed at a time. */
 #define PAGE_OWED 200
-/* So that messages that come together are read together. */
+/* Batches messages that arrive together. */
 #define DELAY_NS (100 * NS_PER_MS)
-/* Then others have their turn. */
+/* The time after which other accounts get a turn. */
 #define TURN_NS (2 * NS_PER_S)
 #define AWAY_FIRST_NS NS_PER_S
 #define AWAY_DOUBLINGS 6
-/* An index that changes meanwhile is written to again. */
+/* Attempts to write an entry while the index keeps changing. */
 #define ATTEMPTS 5
 
 const struct attachment_rules *attachment_rules(void)
@@ -41,10 +43,10 @@ struct reading {
 	struct op *op;
 	struct search *search;
 	struct buf text; /* folded; on the heap: the arena is released between attachments */
-	bool is_failed;  /* one of them */
+	bool is_failed;  /* extraction of an attachment failed */
 	bool is_set_aside;
-	bool is_away;        /* the reader */
-	const char *problem; /* of the last failure: what was said */
+	bool is_away;        /* Tika is unavailable */
+	const char *problem; /* the last failure's reason; points to `said` */
 	char said[200];
 };
 
@@ -64,7 +66,7 @@ static bool add_text(struct reading *reading, struct arena *arena, struct slice 
 	return folded.len < room;
 }
 
-/* Behind one that failed the others are tried, if the reader has outlived it. */
+/* After a failure, continues with the next attachment if Tika is still up. */
 static bool read_one(void *context, struct arena *arena, struct slice content)
 {
 	struct reading *reading = context;
@@ -80,8 +82,8 @@ static bool read_one(void *context, struct arena *arena, struct slice content)
 	return !reading->is_away;
 }
 
-/* What an entry becomes. A failure while the reader was up is counted, since it may fall by this
- * very message; that the reader was not there at all is not. */
+/* Returns the entry's new attachment state. A failure on a file counts against the message, which
+ * may have crashed Tika. Tika being unavailable does not count. */
 static unsigned state_behind(const struct reading *reading, unsigned before)
 {
 	if (reading->is_set_aside)
@@ -108,7 +110,7 @@ static struct error *put(struct op *op, struct search *search, struct account_id
 		struct index_state now;
 		TRY(index_get_state(search->index, op, account, &now));
 		if (now.id != index_id)
-			return NULL; /* The new one owes it too. */
+			return NULL; /* the new index has it pending too */
 		const struct index_batch batch = {.expected_cursor = now.cursor,
 			.expected_id = index_id,
 			.added = add,
@@ -135,8 +137,8 @@ struct owing {
 	struct account_id account;
 	uint64_t index_id;
 	uint64_t until_ns;
-	bool takes_failed; /* those that have been tried before */
-	bool is_failed;    /* some were */
+	bool takes_failed; /* this pass handles entries that failed before */
+	bool is_failed;    /* an extraction failed in this turn */
 	bool is_away;
 	size_t worked;
 };
@@ -175,7 +177,7 @@ static struct error *read_message(struct owing *o, struct mailbox_id mailbox,
 	struct search_texts texts;
 	struct error *err = message_content(op, o->search->store, row, 0, UINT64_MAX, &content);
 	if (err && err->kind == ERR_CORRUPT)
-		return NULL; /* An audit of the index tells of it. */
+		return NULL; /* index verification reports it */
 	TRY(err);
 	struct reading reading = {
 		.op = op, .search = o->search, .text = buf_heap(), .is_set_aside = is_set_aside};
@@ -196,7 +198,7 @@ static struct error *read_message(struct owing *o, struct mailbox_id mailbox,
 	return err;
 }
 
-/* A message that has gone is none of this thread's business: its place goes with the log. */
+/* Skips a message that was expunged: the indexer removes its entry when it follows the log. */
 static struct error *read_entry(
 	struct owing *o, struct mailbox_id mailbox, const struct index_entry *entry)
 {
@@ -220,14 +222,15 @@ static struct error *read_entry(
 
 /* ---- One account ---- */
 
-/* A turn that has found nothing yet goes on: the next one would begin where it did. */
+/* The time limit applies only after some progress, because the next turn would start from the same
+ * point. */
 static bool is_over(const struct owing *o)
 {
 	return o->is_away || atomic_load(&o->search->is_stopping) ||
 	       (o->worked && clock_monotonic_ns() >= o->until_ns);
 }
 
-/* Another node may have read it since the page was listed. */
+/* In a shared index, another node may have processed the entry since the page was listed. */
 static struct error *read_if_owed(
 	struct owing *o, struct mailbox_id mailbox, const struct index_entry *entry)
 {
@@ -241,7 +244,7 @@ static struct error *read_if_owed(
 	return count ? read_entry(o, mailbox, entry) : NULL;
 }
 
-/* Nodes that are at the same page begin at different messages, so that they share the work. */
+/* Nodes start at random positions in a page, so that they share the work. */
 static struct error *read_mailbox(struct owing *o, struct mailbox_id mailbox)
 {
 	struct index_entry *entries;
@@ -261,7 +264,7 @@ static struct error *read_mailbox(struct owing *o, struct mailbox_id mailbox)
 	return NULL;
 }
 
-/* Those that nobody has tried come first: one that fails holds up none of them. */
+/* Untried entries come first, so that failing ones do not delay them. */
 static struct error *read_account(struct owing *o)
 {
 	struct index_state state;
@@ -299,7 +302,7 @@ static enum turn_end take_turn(struct search *search, struct account_id account,
 
 /* ---- The thread ---- */
 
-/* Nobody is charged with it; it is asked who it is until it says so. */
+/* Polls Tika with backoff until it responds. The outage counts against no message. */
 static void wait_for_reader(struct search *search)
 {
 	AUTO_OP(op, "attachments");
@@ -329,7 +332,8 @@ static void *run(void *argument)
 			const struct turn turn = {take_turn(search, account, &is_away)};
 			backlog_give_back(&search->owed, account, &turn);
 		} else if (forgotten) {
-			/* The indexer reads the notes again, and says who they are. */
+			/* Accounts were dropped. The indexer reads the dirty markers again, and
+			 * queues them here. */
 			backlog_forget(&search->queue);
 			backlog_remember(&search->owed, forgotten);
 		}
@@ -346,7 +350,7 @@ void attachments_start(struct search *search)
 	thread_start(&search->owed_thread, "attachments", run, search);
 }
 
-/* One that waits because it has failed waits on: each search in it says so again. */
+/* An account in backoff keeps its delay, although every search in it calls this again. */
 void attachments_owed(struct search *search, struct account_id account)
 {
 	if (search->tika)

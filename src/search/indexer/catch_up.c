@@ -1,3 +1,6 @@
+/* Brings an account's index up to date: applies the log's removals, then indexes new messages page
+ * by page. Rebuilds use the same code on the staging index. */
+
 #include "search/indexer/search_private.h"
 
 #include "base/clock.h"
@@ -14,20 +17,20 @@ METRIC_COUNTER(removals, "index_removals_total", "Message locations removed from
 METRIC_COUNTER(rebuilds, "index_rebuilds_total",
 	"Indexes rebuilt because they were unusable or held too many deleted documents");
 
-/* Of one transaction. */
+/* The limits of one index transaction. */
 #define PAGE_MESSAGES 100
 #define PAGE_BYTES MIB(4)
 
-/* A cursor that lags behind what means nothing to the index is moved now and then, before the log
- * forgets where it stood. */
+/* Changes that do not affect the index still move the cursor this often, so that it does not fall
+ * out of the retained log. */
 #define CURSOR_LAG_US (3600 * US_PER_S)
 /* It is also moved after so many rows, because each turn and each search reads them again. */
 #define CURSOR_LAG_ROWS 32
 
-/* How often it is looked for what is dead, by the account's MODSEQ. */
+/* How often dead documents are counted, measured in the account's MODSEQ. */
 #define LOOK_EVERY_US CURSOR_LAG_US
 
-/* An index is made anew when a third of at least so many messages is dead. */
+/* An index is rebuilt when at least this many documents, and a third of all, are dead. */
 #define DEAD_MAX 1000
 
 const struct index_coverage *find_coverage(
@@ -59,8 +62,8 @@ static bool cursor_lags(const struct index_state *state, const struct account_ch
 	return news->modseq - state->cursor >= CURSOR_LAG_US || news->log_rows >= CURSOR_LAG_ROWS;
 }
 
-/* Takes out what has gone, and moves the cursor: the messages below it that have come are not there
- * yet, and not covered. */
+/* Removes deleted mailboxes and expunged messages, and advances the cursor. New messages are not
+ * added here, and remain uncovered. */
 static struct error *follow_log(struct op *op, const struct catch_up *work,
 	const struct account_changes *news, struct index_state *state)
 {
@@ -94,7 +97,7 @@ static struct error *follow_log(struct op *op, const struct catch_up *work,
 	return NULL;
 }
 
-/* ---- Messages that have come ---- */
+/* ---- New messages ---- */
 
 struct page {
 	struct mailbox_id mailbox;
@@ -148,8 +151,8 @@ struct error *read_texts(struct op *op, struct mail_store *store, const struct i
 	return err;
 }
 
-/* A message whose content cannot be read whatever is done is proposed by every search, which then
- * meets what there is to be met. */
+/* A message whose content is permanently unreadable is added as unknown. Every search then tries to
+ * read it, and encounters the damage itself. */
 static struct error *add_texts(struct op *op, const struct catch_up *work,
 	const struct message *message, struct page *page)
 {
@@ -171,7 +174,7 @@ static struct error *add_texts(struct op *op, const struct catch_up *work,
 	return NULL;
 }
 
-/* The messages from `uid` on, a page of them. */
+/* Lists one page of UIDs, from `uid` on. */
 static void list_uids(const struct snapshot *snapshot, uint32_t uid, struct page *page)
 {
 	uint32_t position = snapshot_lower_bound(snapshot, uid);
@@ -183,7 +186,7 @@ struct rows {
 	struct message *items;
 	size_t count;
 	size_t at;
-	bool *has; /* the index has the message in another place */
+	bool *has; /* per row: the index already has a document for it */
 };
 
 static struct error *read_rows(
@@ -202,8 +205,8 @@ static struct error *read_rows(
 	return index_has(work->index, op, work->account, ids, rows->count, rows->has);
 }
 
-/* A message that the snapshot has and the rows have not has gone meanwhile, or its row is lost and
- * may be found again: it is put there as one that is not known. */
+/* A message that is in the snapshot but has no row was just expunged, or its row is lost and may be
+ * repaired. It is added as unknown. */
 static struct error *add_message(struct op *op, const struct catch_up *work, struct rows *rows,
 	uint32_t uid, struct page *page)
 {
@@ -224,8 +227,7 @@ static struct error *add_message(struct op *op, const struct catch_up *work, str
 	return NULL;
 }
 
-/* Puts a page of the mailbox's messages from `*uidnext` on into the index, which then covers more
- * of it, or all. */
+/* Indexes one page of messages from *uidnext on, and advances the coverage and *uidnext. */
 static struct error *add_page(struct op *op, const struct catch_up *work,
 	const struct snapshot *snapshot, struct page *page, uint32_t *uidnext)
 {
@@ -258,7 +260,8 @@ static struct error *add_page(struct op *op, const struct catch_up *work,
 	return NULL;
 }
 
-/* A mailbox that gets mail faster than a rebuild reads it would keep the others from their turn. */
+/* Checks whether the remaining messages were saved after came_before_us. Without this limit, a
+ * mailbox that gets mail faster than a rebuild reads it would starve the others. */
 static struct error *is_rest_late(struct op *op, const struct catch_up *work,
 	const struct snapshot *snapshot, uint32_t uid, bool *ret_is)
 {
@@ -276,8 +279,8 @@ static struct error *is_rest_late(struct op *op, const struct catch_up *work,
 	return NULL;
 }
 
-/* A turn does one page at least. Its time counts only where a page is left: a turn that came to its
- * end is the last, or a slow rebuild would follow new mail for ever. */
+/* A turn indexes at least one page. The time limit sets *ret_more only if a page is left. Otherwise
+ * a slow rebuild could chase new mail forever. */
 static struct error *cover_snapshot(struct op *op, struct catch_up *work,
 	const struct snapshot *snapshot, uint32_t uidnext, bool *ret_more)
 {
@@ -302,8 +305,8 @@ static struct error *cover_snapshot(struct op *op, struct catch_up *work,
 	return NULL;
 }
 
-/* In a shared index the places are written before their coverage. The index must know the mailbox
- * before that, or places of a page that failed would outlive the mailbox. */
+/* In a shared index, locations are written before their coverage. The mailbox is registered first,
+ * or the locations of a failed page could outlive it. */
 static struct error *announce_mailbox(
 	struct op *op, const struct catch_up *work, const struct mailbox_status *mailbox)
 {
@@ -315,8 +318,8 @@ static struct error *announce_mailbox(
 	return index_apply(work->index, op, work->account, &batch);
 }
 
-/* The snapshot is newer than the cursor: what has gone before the cursor is not in it, and what
- * goes later the log will tell. */
+/* The snapshot is at least as new as the cursor. So it lacks everything expunged before the cursor,
+ * and the log will report later expunges. */
 static struct error *cover_mailbox(struct op *op, struct catch_up *work,
 	const struct mailbox_status *mailbox, const struct index_coverage *covered, bool *ret_more)
 {
@@ -354,7 +357,8 @@ static struct error *look_for_dead(struct op *op, struct catch_up *work)
 	return NULL;
 }
 
-/* Each index takes room, however little is in it, and of many accounts most may be empty. */
+/* Accounts that never had mail get no index. Even an empty index uses space, and most accounts may
+ * be empty. */
 static bool has_had_messages(const struct account_changes *news)
 {
 	for (size_t i = 0; i < news->mailboxes.count; i++)
@@ -427,7 +431,8 @@ struct error *catch_up_run(struct op *op, struct catch_up *work, bool *ret_more)
 {
 	*ret_more = work->is_worn = work->is_needless = work->is_time_up = false;
 	struct error *err = run_turn(op, work, ret_more);
-	/* Thrown away meanwhile, by a search that met damage or by the administrator. */
+	/* The index changed during the turn, for example because it was discarded. Run another
+	 * turn. */
 	bool is_behind = err && err->kind == ERR_CONFLICT;
 	*ret_more |= is_behind;
 	return is_behind ? NULL : err;
@@ -467,7 +472,7 @@ struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct in
 	return is_deleted ? NULL : err;
 }
 
-/* ---- Beside the one that is asked ---- */
+/* ---- Rebuilding in the staging index ---- */
 
 struct error *rebuild_begin(struct op *op, const struct catch_up *work)
 {
@@ -487,9 +492,9 @@ struct error *rebuild_run(struct op *op, const struct catch_up *work, bool *ret_
 	if (*ret_more || beside.is_needless)
 		return NULL;
 	struct error *err = index_swap(work->index, op, work->account);
-	/* What is asked has moved meanwhile: once more. */
+	/* The live index changed during the swap, so try again. */
 	*ret_more = err && err->kind == ERR_CONFLICT;
-	/* Somebody else has swapped it, or the account has gone. */
+	/* Another thread or node has done the swap, or the account was deleted. */
 	bool is_settled = err && err->kind == ERR_NOT_FOUND;
 	return *ret_more || is_settled ? NULL : err;
 }

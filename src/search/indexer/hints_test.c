@@ -1,5 +1,4 @@
-/* An index that is told of changes by a work group on the bus, which may lose, double and reorder
- * what it says. */
+/* Tests the indexer with a bus that loses, duplicates and reorders change notifications. */
 
 #include "testing/test.h"
 
@@ -131,7 +130,7 @@ static void hints_lost_doubled_and_reordered_leave_the_index_right(void **state)
 	search_start(w->search);
 	for (int i = 0; i < 100; i++)
 		append(w, i);
-	/* Whatever is lost: what is not indexed is known, and read by searches. */
+	/* Whatever was lost, the status must not overstate the coverage. */
 	struct search_status now = status(w);
 	assert_true(now.indexed <= now.messages && now.messages == 100);
 	const struct bus_notification last = {w->m.account, UINT64_MAX};
@@ -140,7 +139,7 @@ static void hints_lost_doubled_and_reordered_leave_the_index_right(void **state)
 	assert_int_equal(size(w).documents, 100);
 }
 
-/* Another node has the same one, so nobody need hear of what this one does. */
+/* Marks the index as shared between nodes. */
 static void given_a_common_index(struct world *w)
 {
 	static struct index_ops common;
@@ -164,8 +163,8 @@ static void hints_that_are_all_lost_are_made_up_for_by_a_look(void **state)
 	assert_true(is_indexed(w, 2));
 }
 
-/* A node with an empty index that the others share makes a page of it, and is killed. The account
- * stays as it is. */
+/* Another node indexes one page in the shared index and is killed. The account does not change
+ * afterwards. */
 static void an_index_that_was_left_half_made_is_finished(void **state)
 {
 	struct world *w = *state;
@@ -244,7 +243,7 @@ static int taken_by_another(struct world *w, int wanted)
 	return taken;
 }
 
-/* The index has it: another node is given nothing. */
+/* Once the index has the change, the notification is not redelivered to another node. */
 static void work_is_done_when_the_index_has_it(void **state)
 {
 	struct world *w = *state;
@@ -259,7 +258,7 @@ static void work_is_done_when_the_index_has_it(void **state)
 	assert_int_equal(taken_by_another(w, 0), 0);
 }
 
-/* Something stands where the account's folder would be made. */
+/* A file blocks the creation of the account's folder. */
 static void given_an_account_that_fails(struct world *w)
 {
 	const struct bus_faults none = {0};
@@ -278,7 +277,7 @@ static void given_an_account_that_fails(struct world *w)
 	assert_true(search_is_failing(w->search));
 }
 
-/* The work is another node's in the end. */
+/* The notification is eventually redelivered to another node. */
 static void work_that_fails_is_not_done(void **state)
 {
 	struct world *w = *state;
@@ -287,7 +286,7 @@ static void work_that_fails_is_not_done(void **state)
 	assert_int_equal(taken_by_another(w, 1), 1);
 }
 
-/* More hints than a node may hold, and it is still given those of others. */
+/* The failing account gets more notifications than a node may hold, and others still arrive. */
 static void an_account_that_fails_holds_up_no_other(void **state)
 {
 	struct world *w = *state;
@@ -296,10 +295,10 @@ static void an_account_that_fails_holds_up_no_other(void **state)
 	for (uint64_t i = 0; i < 150; i++) {
 		const struct bus_notification hint = {w->m.account, i + 1};
 		bus_publish(w->speaker, &hint);
-		clock_sleep_ns(NS_PER_MS); /* or they become one */
+		clock_sleep_ns(NS_PER_MS); /* or they are coalesced */
 	}
 	other.uuid = uuid_v7();
-	/* In the folder of another account. */
+	/* Give the account another subfolder. */
 	other.uuid.bytes[15] = (uint8_t)(w->m.account.uuid.bytes[15] + 1);
 	assert_null(mail_store_make_account(&w->m.op, w->m.store, other, SLICE("b@example.org")));
 	const struct append_request request = {
@@ -332,7 +331,7 @@ static void an_account_has_one_turn_at_a_time(void **state)
 	assert_true(backlog_take(queue, &taken, &forgotten));
 	assert_true(ID_EQUAL(taken, other));
 	backlog_give_back(queue, w->m.account, &(struct turn){TURN_DONE});
-	/* It lags since it changed, not since that turn ended. */
+	/* The lag counts from the change, not from the end of the turn. */
 	const struct waiting *waiting = hash_map_find(&queue->waiting, ID_SLICE(w->m.account));
 	assert_true(waiting->since_ns <= changed_ns);
 	assert_true(backlog_take(queue, &taken, &forgotten));

@@ -1,3 +1,5 @@
+/* Handles messages that cannot be indexed: reports them, and retries them on request. */
+
 #include "search/indexer/search_private.h"
 
 #include "base/log.h"
@@ -36,7 +38,8 @@ static struct error *leave_out(
 	return NULL;
 }
 
-/* Each is asked about alone, and nothing that is covered depends on the answer. */
+/* Adds each message alone, to find those that are rejected. These batches do not change the
+ * coverage. */
 static struct error *leave_out_refused(
 	struct op *op, const struct adding *adding, const struct index_batch *batch)
 {
@@ -67,7 +70,7 @@ struct error *apply_or_leave_out(
 	return index_apply(adding->index, op, adding->account, &all);
 }
 
-/* ---- Again ---- */
+/* ---- Retrying ---- */
 
 static struct error *is_gone(
 	struct op *op, struct search *search, const struct search_subject *subject, bool *ret_gone)
@@ -100,7 +103,8 @@ static struct error *look_up(struct op *op, struct index *index,
 	return NULL;
 }
 
-/* What is being made anew may have left it out, and takes the place of the one that knows it. */
+/* Checks the staging index too: a rebuild may have left the message out, and will replace the live
+ * index. */
 static struct error *is_known(
 	struct op *op, struct search *search, const struct search_subject *subject, bool *ret_known)
 {
@@ -125,7 +129,7 @@ struct error *search_is_settled(struct op *op, struct search *search,
 	const struct search_subject *subject, bool *ret_settled)
 {
 	bool is_message = !ID_IS_NIL(subject->mailbox);
-	/* The letter may be of another node's index, which this one says nothing of. */
+	/* The dead letter may concern another node's index, about which ours proves nothing. */
 	bool is_only_index =
 		search_is_shared(search) || !mail_store_engine(search->store)->is_shared;
 	*ret_settled = false;
@@ -136,7 +140,7 @@ struct error *search_is_settled(struct op *op, struct search *search,
 	return *ret_settled || !is_message ? NULL : is_gone(op, search, subject, ret_settled);
 }
 
-/* It outlives the arena of whoever tells it. */
+/* Copies the reason to the heap, because the caller's arena may be released. */
 static struct error *note_reason(struct op *op, void *context, const struct search_subject *subject,
 	unsigned attempts, const char *reason)
 {
@@ -165,7 +169,7 @@ static struct error *index_again(struct op *op, struct search *search,
 	const struct search_subject *subject, const char **ret_reason)
 {
 	bool is_settled;
-	/* What else is new in the account comes first. */
+	/* Index the account's other changes first. */
 	TRY(search_catch_up(op, search, subject->account));
 	if (ID_IS_NIL(subject->mailbox))
 		return NULL;

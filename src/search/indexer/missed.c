@@ -1,8 +1,8 @@
-/* Where an index is every node's, one of them is told of a change. That hint is lost with a node
- * that is killed before it has published it, or with the broker's queue; the sweeper's notes name
- * all accounts that have changed lately. Each node looks at these now and then, and at none twice
- * in the same state. A node with an index of its own looks at all accounts when it has been away,
- * because nobody keeps notes for it. */
+/* The sweep for lost change notifications. With a shared index, only one node is notified of each
+ * change. The notification is lost if a node dies before publishing it, or if the broker loses its
+ * queue. The dirty markers name all recently changed accounts, so each node checks those
+ * periodically, skipping any whose MODSEQ it has already examined. A node with its own index checks
+ * all accounts after a start or a long gap, because the markers are not kept for it. */
 
 #include "search/indexer/search_private.h"
 
@@ -20,28 +20,28 @@ METRIC_COUNTER(
 HEALTH_SIGNAL(sweep_fails, HEALTH_INDEX, 3,
 	"the sweep for missed index updates keeps failing (index-notes-unread in the log)");
 
-/* An index that moves within this time is another node's work. */
+/* If an index advances within this time, another node is working on it. */
 #define AT_WORK_NS (2 * NS_PER_S)
-/* After so many accounts in a row that cannot be read the store or the index is away. */
+/* This many consecutive read failures mean that the store or the index is unavailable. */
 #define UNREAD_MAX 20
 #define RETRY_NS (10 * NS_PER_S)
-/* A look tells nothing of what may have been lost so long after it. Notes are kept for longer. */
+/* A sweep's results count for this long. Dirty markers are kept for longer. */
 #define LOOK_LASTS_NS (90 * 60 * NS_PER_S)
 
 struct looked_at {
 	struct account_id account;
 	uint64_t modseq;
-	uint64_t progress; /* of the index, which was behind */
+	uint64_t progress; /* from catch_up_is_due() */
 	bool is_behind;
 };
 
-/* One look: `items` are those of the accounts that nothing is left to be done for here. */
+/* One sweep. At its end, `items` holds the accounts that need no further check. */
 struct look {
 	struct op *op;
 	struct search *search;
 	struct looked_at *items;
 	size_t count;
-	unsigned unread; /* in a row */
+	unsigned unread; /* consecutive read failures */
 	bool lacks_room; /* the queue has refused an account */
 };
 
@@ -60,10 +60,10 @@ void missed_done(struct missed *missed)
 
 static int compare(const void *a, const void *b)
 {
-	return memcmp(a, b, sizeof(struct account_id)); /* the account comes first */
+	return memcmp(a, b, sizeof(struct account_id)); /* the account ID is the first member */
 }
 
-/* NULL: not since it was noted. */
+/* Returns NULL if the last sweep did not record the account. The caller holds missed->lock. */
 static const struct looked_at *find(const struct missed *missed, const struct account_id *account)
 {
 	return missed->count ? bsearch(account, missed->looked_at, missed->count,
@@ -109,7 +109,7 @@ static void wait_until(struct missed *missed, uint64_t until_ns, bool ends_when_
 	missed->is_wanted &= !ends_when_wanted;
 }
 
-/* ---- A look ---- */
+/* ---- One sweep ---- */
 
 static struct error *read_account(struct look *look, struct looked_at *now)
 {
@@ -125,7 +125,7 @@ static struct error *read_account(struct look *look, struct looked_at *now)
 		&now->is_behind, &now->progress);
 }
 
-/* Whatever cannot be read of one holds up no other, and is looked at again. */
+/* Returns false if the account cannot be read. It is then skipped until the next sweep. */
 static bool is_read(struct look *look, struct looked_at *now)
 {
 	struct arena_mark mark = arena_mark(&look->op->arena);
@@ -139,7 +139,7 @@ static bool is_read(struct look *look, struct looked_at *now)
 	return !err;
 }
 
-/* Nodes that look at the same time begin at different accounts, so that they share the work. */
+/* Nodes start at random accounts, so that concurrent sweeps share the work. */
 static struct error *read_notes(struct look *look)
 {
 	struct account_id *accounts;
@@ -163,15 +163,15 @@ static struct error *read_notes(struct look *look)
 	return NULL;
 }
 
-/* Another node may be at work on it. */
+/* Returns true if the account should not be queued now: its index advanced, or cannot be read. */
 static bool has_moved(struct look *look, const struct looked_at *before)
 {
 	struct looked_at now = {.account = before->account};
 	return !is_read(look, &now) || !now.is_behind || now.progress != before->progress;
 }
 
-/* An account that there was no room for is looked at again, as is one that others work on: they may
- * not come to an end with it. */
+/* Queues the lagging accounts. Those that did not fit, or on which another node is working, are
+ * checked again in the next sweep, because that node may not finish. */
 static void put_behind(struct look *look)
 {
 	struct search *search = look->search;

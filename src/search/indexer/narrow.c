@@ -1,3 +1,6 @@
+/* Queries the index for a search, and checks the result against the mailbox's snapshot, so that
+ * messages which the index has lost are still examined. */
+
 #include "search/indexer/search_private.h"
 
 #include "base/log.h"
@@ -11,11 +14,11 @@ METRIC_COUNTER(doubted, "search_index_doubts_total",
 METRIC_COUNTER(failures, "search_index_failures_total",
 	"Index queries that failed, so that the search scanned the messages");
 
-/* More are not counted. */
+/* The limit on counting pending attachments. */
 #define OWED_MAX 10000
 
-/* An index whose cursor is no point of the account's log belongs to other mail: data that was
- * restored from an older copy, say. */
+/* Checks that the cursor is a point in the account's log. If not, the index belongs to another
+ * history, for example after a restore from an older backup. */
 static struct error *look_at_cursor(struct op *op, struct search *search, struct account_id account,
 	uint64_t cursor, bool *ret_is_of_use)
 {
@@ -43,7 +46,7 @@ static void tell_failure(struct op *op, const struct error *err)
 	log_info(op, "search-without-index", FIELD_ERROR(op, err));
 }
 
-/* Is what it said about the mailbox of use? `err` is what asking ended in. */
+/* Returns true if the index's result applies to this mailbox. `err` is the query's error. */
 static bool is_of_use(struct op *op, struct search *search, struct account_id account,
 	const struct snapshot *snapshot, struct error *err, uint64_t cursor,
 	const struct index_coverage *coverage)
@@ -54,18 +57,19 @@ static bool is_of_use(struct op *op, struct search *search, struct account_id ac
 	if (err)
 		tell_failure(op, err);
 	is_good &= !err && coverage->uidvalidity == snapshot_uidvalidity(snapshot);
-	/* Nobody else may have said so: an index that never was, another node's mail. */
+	/* Queue the account, because no notification may come: the index may never have existed, or
+	 * another node delivered the mail. */
 	if (!is_good || coverage->uidnext < snapshot_uidnext(snapshot))
 		search_account_changed(search, account);
 	return is_good;
 }
 
-/* ---- What an index has lost ---- */
+/* ---- Lost entries ---- */
 
 #define LISTED_AT_ONCE 5000
 
-/* UIDs come in ascending order, and the sum is of those: with as many places, and the same sum,
- * none of the snapshot's is missing that another does not stand for. */
+/* A cheap check that no entry is missing: the index has as many locations as the snapshot, with the
+ * same sum of UIDs, and none is altered. */
 static bool has_all(const struct snapshot *snapshot, uint32_t below, const struct index_held *held)
 {
 	uint32_t count = snapshot_lower_bound(snapshot, below);
@@ -73,8 +77,8 @@ static bool has_all(const struct snapshot *snapshot, uint32_t below, const struc
 	       held->uid_sum == snapshot_uid_sum(snapshot, count);
 }
 
-/* Takes a page of what the index has; the snapshot's messages up to its end that are not in it, or
- * altered in it, are in doubt. */
+/* Compares a page of entries with the snapshot's messages below `end`. Adds those that are missing
+ * or altered to `doubts`. */
 static void doubt_page(const struct snapshot *snapshot, uint32_t end,
 	const struct index_entry *entries, size_t count, uint32_t *inout_position,
 	struct uid_set *doubts)
@@ -101,8 +105,9 @@ static void count_held(
 	}
 }
 
-/* `held`: what the index had when it gave its answer. If it is mended by now, its list does not
- * tell what that answer lacks. */
+/* Lists the index to find the doubtful messages. `held` is the count at the time of the query. If
+ * the listing differs from it, as after a repair, it cannot show what the query missed, and the
+ * result is ERR_CONFLICT. */
 static struct error *find_doubts(struct op *op, struct search *search, struct account_id account,
 	const struct snapshot *snapshot, uint32_t below, const struct index_held *held,
 	struct uid_set *doubts)
@@ -141,9 +146,9 @@ static struct error *count_unexpunged(struct op *op, struct search *search,
 	return NULL;
 }
 
-/* What the index said of the mailbox counts below *inout_below but for the doubts. What it had was
- * counted when it answered; the snapshot is from before, and newer messages are looked at anyway.
- */
+/* Finds the UIDs below *inout_below for which the result cannot be trusted, and schedules a repair
+ * if entries were lost. The snapshot is older than the query, so the bound is lowered to its
+ * UIDNEXT; newer messages are scanned anyway. */
 static struct error *doubt(struct op *op, struct search *search, struct account_id account,
 	const struct snapshot *snapshot, const struct index_held *held, uint32_t *inout_below,
 	struct uid_set *doubts)
@@ -167,10 +172,11 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 	return NULL;
 }
 
-/* It may change while it is asked, which seldom happens twice. */
+/* The index may change during a query, but rarely twice in a row. */
 #define ASKED_MAX 2
 
-/* Did it say what is of use, and what of that is in doubt? *ret_again: it has changed meanwhile. */
+/* Returns true if the result is usable, and fills in `doubts`. Sets *ret_again if the index changed
+ * during the check. */
 static bool is_known(struct op *op, struct search *search, struct account_id account,
 	const struct snapshot *snapshot, struct error *err, uint64_t cursor,
 	const struct index_coverage *coverage, const struct index_held *held, uint32_t *ret_below,
@@ -240,8 +246,9 @@ struct asked {
 	uint32_t below;
 };
 
-/* Before words are asked for. A message that is covered by now is owed by now, or read: then it is
- * found. What is covered later may be either. */
+/* Call this before the word query. A message that is covered now is either counted as pending or
+ * already searchable. One that is covered later could be missed by both, so the coverage is
+ * recorded too. */
 static struct error *ask_what_is_owed(struct op *op, struct search *search,
 	struct account_id account, struct mailbox_id mailbox, struct asked *ret_asked)
 {
@@ -258,7 +265,7 @@ static struct error *ask_what_is_owed(struct op *op, struct search *search,
 	return NULL;
 }
 
-/* And if it is another index by now, nothing of that is true. */
+/* Returns ERR_CONFLICT if the index was replaced meanwhile, which invalidates the pending count. */
 static struct error *rank_with_attached(struct op *op, struct search *search,
 	struct account_id account, const struct index_word_query *query,
 	struct index_ranking *ret_found, struct asked *ret_asked)
@@ -274,7 +281,7 @@ static struct error *rank_with_attached(struct op *op, struct search *search,
 	return NULL;
 }
 
-/* The hits, and the doubts as ones of which nothing is known. */
+/* Merges the hits with the doubtful UIDs, which get score 0 (unknown). */
 static void take_hits(struct arena *arena, const struct index_ranking *found,
 	const struct uid_set *doubts, struct search_ranking *ranking)
 {

@@ -1,3 +1,5 @@
+/* The indexer: its settings, its queue of accounts, and the threads that work through it. */
+
 #include "search/indexer/search_private.h"
 
 #include <stdlib.h>
@@ -19,13 +21,13 @@ HEALTH_SIGNAL(notes_fail, HEALTH_INDEX, 3,
 HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 	"Tika is unavailable, so attachments are not indexed; check the server at search.tika");
 
-/* So that messages that come together are indexed together. */
+/* Batches messages that arrive together. */
 #define DELAY_NS (300 * NS_PER_MS)
-/* Then others have their turn. */
+/* The time after which other accounts get a turn. */
 #define TURN_NS (2 * NS_PER_S)
-/* Of an account whose own fault it is. */
+/* Attempts for an account that fails for reasons other than an outage. */
 #define TRIES 8
-/* One failure may be chance. */
+/* The consecutive failures after which the indexer is reported as failing. */
 #define FAILURES_TO_TELL 3
 #define TIKA_CONNECT_MS 2000
 /* About a second of work. */
@@ -192,7 +194,8 @@ static bool sweeps(const struct search *search)
 	return search_is_shared(search) || search->follows_others;
 }
 
-/* There may be more than the queue has room for: then the rest comes when it has. */
+/* Queues the accounts that have dirty markers. If the queue fills up, a later call continues from
+ * there. */
 static struct error *take_unsettled(struct op *op, struct search *search, uint64_t forgotten)
 {
 	struct account_id *accounts;
@@ -230,7 +233,8 @@ static void find_unsettled(struct search *search, uint64_t forgotten)
 	backlog_remember_later(&search->queue, clock_monotonic_ns() + NS_PER_S);
 }
 
-/* The rate is of all threads together. */
+/* Reserves time under the rate limit, which all threads share. Returns when the reservation
+ * ends. */
 static uint64_t book_time(struct search *search, uint64_t duration_ns)
 {
 	AUTO_LOCK(&search->pacing);
@@ -248,7 +252,7 @@ static bool pace(void *context, size_t messages)
 	return !backlog_is_stopping(&search->queue);
 }
 
-/* Tried again with the account's next turn, and by the next search that misses something. */
+/* Repairs an account marked with MARK_DOUBTED. After a failure the mark stays for the next turn. */
 static struct error *mend_doubted(struct op *op, struct search *search, const struct catch_up *work)
 {
 	if (!(backlog_mark(&search->queue, work->account, 0, MARK_DOUBTED) & MARK_DOUBTED))
@@ -264,7 +268,7 @@ static bool is_rebuilt(struct search *search, struct account_id account)
 	return backlog_mark(&search->queue, account, 0, 0) & MARK_REBUILT;
 }
 
-/* What is asked comes first; what is made anew beside it then. */
+/* Updates the live index first, and then continues any rebuild. */
 static struct error *run_turn(
 	struct op *op, struct search *search, struct catch_up *work, bool *ret_more)
 {
@@ -282,13 +286,13 @@ static struct error *run_turn(
 	if (*ret_more)
 		return NULL;
 	backlog_mark(&search->queue, work->account, 0, MARK_REBUILT);
-	/* What was in the old one is owed again. */
+	/* The rebuilt index has all attachments pending again. */
 	*work->owes = true;
 	return NULL;
 }
 
-/* What goes on failing for this account alone, while the index answers others, waits for the
- * account's next change. */
+/* After TRIES failures that were not outages, records the account with the keeper and returns true.
+ * Indexing then waits for the account's next change. */
 static bool gives_up(
 	struct op *op, struct search *search, struct account_id account, const struct error *err)
 {
@@ -338,7 +342,7 @@ static enum turn_end work_on(struct search *search, struct account_id account)
 	return TURN_DONE;
 }
 
-/* False when told to stop. */
+/* Returns false when the indexer is stopping. */
 static bool take_account(struct search *search, struct account_id *ret_account)
 {
 	AUTO_LOCK(&search->taking);
@@ -367,7 +371,7 @@ void search_start(struct search *search)
 	if (!search)
 		return;
 	search->is_started = true;
-	/* With an index elsewhere most of a turn is waiting. */
+	/* With a remote index, a turn mostly waits, so several threads help. */
 	search->thread_count = search_is_shared(search) ? search_config.threads : 1;
 	for (size_t i = 0; i < search->thread_count; i++)
 		thread_start(&search->threads[i], "index", run, search);
@@ -521,7 +525,7 @@ struct error *search_rebuild_step(struct op *op, struct search *search, struct a
 	TRY(rebuild_run(op, &work, ret_more));
 	if (*ret_more)
 		return NULL;
-	/* What was in the old one alone is owed again: the latest mail, and attachments. */
+	/* The new index still lacks the latest mail and the attachments. */
 	backlog_hurry(&search->queue, account, 0);
 	attachments_owed(search, account);
 	return NULL;

@@ -315,7 +315,7 @@ static void an_index_of_dead_mail_is_made_anew(void **state)
 	assert_int_equal(now.indexed, 2);
 }
 
-/* ---- Made anew, and held against the messages ---- */
+/* ---- Rebuilding and verification ---- */
 
 static void searches_are_narrowed_while_the_index_is_made_anew(void **state)
 {
@@ -355,7 +355,7 @@ static void then_verified(struct world *w, uint64_t checked)
 	assert_int_equal(report.missing + report.stale + report.orphaned + report.behind, 0);
 }
 
-/* Applied as if by an indexer that is wrong. */
+/* Applies a batch as a faulty indexer would. */
 static void damage_index(struct world *w, struct index_batch batch)
 {
 	struct index_state known;
@@ -364,7 +364,7 @@ static void damage_index(struct world *w, struct index_batch batch)
 	check(w, index_apply(w->search->index, &w->m.op, w->m.account, &batch));
 }
 
-/* Its place is gone, the index goes on saying that it covers it. */
+/* Removes a location, but leaves it covered. */
 static void lose(struct world *w, const char *path, uint32_t uid)
 {
 	struct index_location lost = {box(w, path), uid};
@@ -381,7 +381,8 @@ static void what_an_index_has_lost_is_proposed_at_once(void **state)
 	assert_true(is_proposed(w, "INBOX", 4, "apples"));
 	assert_true(is_proposed(w, "INBOX", 4, "nowhere"));
 	assert_false(is_proposed(w, "INBOX", 5, "apples"));
-	/* One has gone that the index has still: the count is right, and says nothing. */
+	/* An expunged message that is still indexed makes the count match, but the loss is still
+	 * detected. */
 	append(w, "INBOX", mail(w, "last", "plums"));
 	expunge(w, "INBOX", 2, 2);
 	assert_true(is_proposed(w, "INBOX", 4, "apples"));
@@ -402,7 +403,7 @@ static bool is_mended(struct world *w)
 static const struct index_ops *whole_ops;
 static struct world *mending;
 
-/* Another search has found it missing, and it is mended at this moment. */
+/* Repairs the index just before it is listed, as another search might. */
 static struct error *mend_and_list(struct index *index, struct op *op, struct account_id account,
 	struct mailbox_id mailbox, uint32_t from, size_t limit, struct index_entry **ret_entries,
 	size_t *ret_count)
@@ -542,7 +543,7 @@ static void one_message_is_indexed_again(void **state)
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
 }
 
-/* Turns that end after each page: what is covered then is there, and nothing falls between. */
+/* Each turn ends after one page. Everything covered must be indexed, with no gap between turns. */
 static void work_that_is_cut_short_goes_on_where_it_was(void **state)
 {
 	struct world *w = *state;
@@ -613,7 +614,7 @@ static void no_account_no_index(void **state)
 	catch_up(w);
 	const char *path = fts5_path(&w->m.op.arena, w->folder, w->m.account);
 	assert_int_equal(access(path, F_OK), 0);
-	/* Rows of another engine: the account is not in it. */
+	/* The account does not exist in this other engine. */
 	struct engine *empty = memory_engine_new(true);
 	struct mail_store *other = mail_store_new(empty, w->m.ledger, w->m.blobs);
 	mail_repair_attach(other);
@@ -626,8 +627,8 @@ static void no_account_no_index(void **state)
 	assert_int_not_equal(access(path, F_OK), 0);
 }
 
-/* Rows that were restored from a copy older than the index: a UID that the index knows is another
- * message's. */
+/* The rows were restored from a backup older than the index, so an indexed UID may name another
+ * message. */
 static void an_index_of_another_history_is_of_no_use(void **state)
 {
 	struct world *w = *state;
@@ -649,7 +650,7 @@ static void an_index_of_another_history_is_of_no_use(void **state)
 	batch.cursor = before.cursor + 1000;
 	check(w, index_apply(w->search->index, &w->m.op, w->m.account, &batch));
 	assert_true(is_proposed(w, "INBOX", 1, "nowhere"));
-	/* It is still told when the account has come further than that. */
+	/* The mismatch is still detected after the account's MODSEQ has passed the cursor. */
 	clock_set_skew_us((int64_t)US_PER_S);
 	append(w, "INBOX", mail(w, "third", "plums"));
 	clock_set_skew_us(0);
@@ -699,7 +700,7 @@ static void the_thread_follows_what_happens(void **state)
 	assert_true(index_id(w) != id);
 }
 
-/* Nobody told the thread: it finds the account by the notes of the sweeper. */
+/* The indexer got no notification, and finds the account by its dirty marker. */
 static void what_a_crash_left_behind_is_found(void **state)
 {
 	struct world *w = *state;
@@ -715,7 +716,7 @@ static bool is_failing(struct world *w)
 	return search_is_failing(w->search);
 }
 
-/* Something stands where the account's folder would be made. */
+/* A file blocks the creation of the account's folder. */
 static void an_index_that_cannot_be_written_is_told_of_and_waits(void **state)
 {
 	struct world *w = *state;
@@ -742,7 +743,7 @@ static bool says_behind(void *context, struct account_id account)
 	return *(bool *)context;
 }
 
-/* The notes are kept until the index has followed, however long that takes. */
+/* Dirty markers are kept until the index has caught up, however long that takes. */
 static void notes_outlive_a_long_delay(void **state)
 {
 	struct world *w = *state;
@@ -770,7 +771,7 @@ static void notes_outlive_a_long_delay(void **state)
 	assert_int_equal(count, 0);
 }
 
-/* ---- With the index a search finds what it finds without ---- */
+/* ---- A search finds the same with and without the index ---- */
 
 static const char *const words[] = {"apple", "Pear", "gro\xc3\x9f", "caf\xc3\xa9",
 	"re: ", "=?utf-8?q?K=C3=B6ln?=", "100%", "a\"b", "\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e",
@@ -957,18 +958,18 @@ static void what_is_attached_is_owed_and_a_search_says_so(void **state)
 		search_may_have_pending_attachments(&w->m.op, w->search, mail(w, "plain", "text")));
 	append(w, "INBOX", mail(w, "plain", "text"));
 	uint32_t uid = append(w, "INBOX", mail_with_file());
-	/* What is not covered is looked at by whoever searches. */
+	/* Nothing is covered yet, so the search must scan. */
 	assert_int_equal(rank_with_attached(w, "pelican").below, 0);
 	catch_up(w);
 	assert_true(backlog_has(&w->search->owed, w->m.account));
 	struct search_ranking ranking = rank_with_attached(w, "pelican");
 	assert_int_equal(ranking.below, uid + 1);
 	assert_int_equal(ranking.owed, 1);
-	/* By its own texts it is found meanwhile. */
+	/* Meanwhile the message is found by its own text. */
 	ranking = rank_with_attached(w, "see");
 	assert_int_equal(ranking.count, 1);
 	assert_int_equal(ranking.hits[0].uid, uid);
-	/* That nobody is there to read it is not its fault. */
+	/* Tika being unavailable does not count against the message. */
 	check(w, attachments_catch_up(&w->m.op, w->search, w->m.account));
 	assert_int_equal(size(w).owed, 1);
 	assert_int_equal(size(w).given_up, 0);

@@ -40,9 +40,9 @@ void tika_close(struct tika *tika)
 	free(tika);
 }
 
-/* 204: an empty text. 413, 415, 422: it is too large, of no kind that is known, broken or
- * encrypted, now and later. 429, 503: it has too much to do, or is about to begin anew. What else
- * is no success and no 5xx is said of the request, so of a server that is set up otherwise. */
+/* 204 is an empty text. 413, 415 and 422 are final too: the file is too large, of an unknown type,
+ * damaged or encrypted. 429 and 503 mean that Tika is busy or restarting. Any other status below
+ * 500 suggests a misconfigured server, so the file is not blamed. */
 enum tika_outcome tika_judge(
 	struct op *op, const struct http_request *request, const char **ret_problem)
 {
@@ -57,7 +57,7 @@ enum tika_outcome tika_judge(
 	return is_heard || is_failure ? TIKA_FAILED : TIKA_AWAY;
 }
 
-/* It is left to Tika to find out what kind of file it is: mail says anything. */
+/* Tika detects the file's type itself, because the type declared in mail is unreliable. */
 static enum tika_outcome send_file(struct op *op, struct tika *tika, struct slice content,
 	int *ret_status, struct slice *ret_text, const char **ret_problem)
 {

@@ -1,3 +1,5 @@
+/* Verifies an account's index against its messages, page by page, and repairs the differences. */
+
 #include "search/indexer/search_private.h"
 
 #include "base/log.h"
@@ -8,12 +10,12 @@
 METRIC_COUNTER(mended, "index_entries_mended_total",
 	"Index entries that differed from their messages and were repaired");
 
-/* Of one batch. */
+/* The limits of one batch. */
 #define PAGE_MESSAGES 100
 #define PAGE_BYTES MIB(4)
-/* How often a page is looked at again because the index has changed meanwhile. */
+/* Attempts for a page while the index keeps changing. */
 #define ATTEMPTS 5
-/* A message is to be found by so much of its own text. */
+/* The length of the sample by which a message must be found. */
 #define PROBE_BYTES 24
 
 struct verifying {
@@ -22,11 +24,12 @@ struct verifying {
 	struct account_id account;
 	const struct verify_scope *scope;
 	struct verify_report *report;
-	const struct search_keeper *keeper; /* of what cannot be indexed */
-	bool *owes;                         /* set when attachments are owed; NULL: nobody cares */
+	const struct search_keeper *keeper; /* records what cannot be indexed */
+	bool *owes;                         /* set if attachments are pending; may be NULL */
 };
 
-/* Some of a mailbox's UIDs, as the index, then the snapshot, then the rows have them. */
+/* A range of a mailbox's UIDs. Its index entries are read first, then the snapshot, then the
+ * rows. */
 struct page {
 	struct index_state state;
 	uint32_t from, end;
@@ -35,12 +38,12 @@ struct page {
 	size_t entry_count, entry_at;
 	struct message *rows;
 	size_t row_count, row_at;
-	struct account_changes news; /* since the index's cursor; when `has_news` */
+	struct account_changes news; /* changes since the index's cursor, if `has_news` */
 	bool has_news;
 	size_t bytes;
-	bool owes; /* attachments of what is added */
+	bool owes; /* an added message has pending attachments */
 	struct index_add adds[PAGE_MESSAGES];
-	bool is_old[PAGE_MESSAGES]; /* left out before, and told */
+	bool is_old[PAGE_MESSAGES]; /* already reported as left out */
 	size_t add_count;
 	struct index_location removed[PAGE_MESSAGES];
 	size_t removed_count;
@@ -49,17 +52,17 @@ struct page {
 
 /* ---- One message ---- */
 
-/* Of one message, and what of it has to be found. */
+/* The state of the test queries for one message. */
 struct probing {
 	struct op *op;
 	const struct verifying *v;
 	struct mailbox_id mailbox;
 	uint32_t uid;
 	const struct search_texts *texts;
-	bool is_found; /* until now */
+	bool is_found; /* every query so far has found it */
 };
 
-/* Does the index propose the message for a text that it has? */
+/* Checks that the index returns the message for a sample of its own text. */
 static struct error *probe(struct probing *p, unsigned fields, struct slice text, bool is_word)
 {
 	struct index_found found;
@@ -71,7 +74,7 @@ static struct error *probe(struct probing *p, unsigned fields, struct slice text
 	if (!p->is_found || !fields || !index_takes_needle(text))
 		return NULL;
 	TRY(index_find(p->v->index, p->op, p->v->account, &query, &found));
-	/* It may have been replaced meanwhile. */
+	/* The index may have been replaced by one that does not cover the message yet. */
 	p->is_found = found.coverage.uidnext <= p->uid || found.count > 0;
 	return NULL;
 }
@@ -105,8 +108,8 @@ static struct error *probe_word(struct probing *p)
 	return NULL;
 }
 
-/* What the index has by the text itself, not by what it says of it: a piece of the body, one of
- * another part, and a word. */
+/* Tests the indexed data itself, which the fingerprint does not prove, with a sample of the body, a
+ * sample of another field, and a word. */
 static struct error *is_found(struct op *op, const struct verifying *v, struct mailbox_id mailbox,
 	uint32_t uid, const struct search_texts *texts, bool *ret_found)
 {
@@ -155,14 +158,15 @@ static void add(struct page *page, uint32_t uid, const struct message *row,
 	page->bytes += row->size;
 }
 
-/* What was left out before is told of again to those who have asked that it be tried. */
+/* A message that was already left out is reported again only if the caller asked for a retry or a
+ * reindex. */
 static bool is_told_before(const struct verifying *v, const struct index_entry *entry)
 {
 	return entry && is_nil(entry->message) && v->scope->mode != VERIFY_RETRIES &&
 	       v->scope->mode != VERIFY_RENEWS;
 }
 
-/* What the index has stays there, though it could not be indexed now. */
+/* A valid entry is kept even if the message can no longer be read. */
 static bool is_in_the_index(const struct index_entry *entry)
 {
 	return entry && !is_nil(entry->message) && !entry->is_altered;
@@ -175,7 +179,8 @@ static struct error *tell_lost(struct op *op, const struct verifying *v, const s
 	return report_left_out(op, v->keeper, &subject, 1, reason);
 }
 
-/* `entry` NULL: the index has none. `row` NULL: its row is lost, or it is gone since. */
+/* Verifies one message. `entry` is NULL if the index lacks it. `row` is NULL if its row is lost or
+ * it was just expunged. */
 static struct error *look_at(struct op *op, const struct verifying *v, struct page *page,
 	uint32_t uid, const struct index_entry *entry, const struct message *row)
 {
@@ -213,7 +218,8 @@ static struct error *look_at(struct op *op, const struct verifying *v, struct pa
 	return NULL;
 }
 
-/* What the log says has gone since the index's cursor is not known to it yet. */
+/* An entry is not an orphan if the log shows an expunge after the index's cursor, or cannot rule
+ * one out. */
 static struct error *look_at_orphan(
 	struct op *op, const struct verifying *v, struct page *page, uint32_t uid)
 {
@@ -252,7 +258,7 @@ static const struct message *row_of(struct page *page, uint32_t uid)
 	return is_there ? &page->rows[page->row_at] : NULL;
 }
 
-/* The next UID that the index or the snapshot has; page->end behind the last. */
+/* Returns the next UID in the index or the snapshot, or page->end if there is none. */
 static uint32_t next_uid(const struct page *page, uint32_t from)
 {
 	uint32_t next = page->end;
@@ -281,7 +287,7 @@ static struct error *walk(struct op *op, const struct verifying *v, struct page 
 	return NULL;
 }
 
-/* Is there anything in it that VERIFY_DOUBTS looks at? */
+/* Returns true if the page has a missing, altered or orphaned entry. */
 static bool has_doubts(struct page *page)
 {
 	bool is_sound = true;
@@ -297,7 +303,8 @@ static bool has_doubts(struct page *page)
 	return !is_sound;
 }
 
-/* The index first, then the snapshot: what is covered and in the snapshot is in the index. */
+/* Reads the index before the snapshot, so that a covered message in the snapshot must be among the
+ * entries. */
 static struct error *read_entries(
 	struct op *op, const struct verifying *v, struct mailbox_id mailbox, struct page *page)
 {
@@ -328,7 +335,7 @@ static struct error *read_rows(struct op *op, const struct verifying *v, struct 
 		&page->rows, &page->row_count);
 }
 
-/* Without what is left out once more. */
+/* Counts the additions, except messages that were left out again. */
 static size_t count_mended(const struct page *page)
 {
 	size_t count = 0;
@@ -352,7 +359,7 @@ static struct error *mend(struct op *op, const struct verifying *v, struct page 
 	if (!(batch.removed_count + adding.count))
 		return NULL;
 	if (v->scope->mode == VERIFY_REPORTS) {
-		/* One that was made anew meanwhile lacks nothing that this one has. */
+		/* If the index was rebuilt meanwhile, the differences are out of date. */
 		struct index_state now;
 		TRY(index_get_state(v->index, op, v->account, &now));
 		return now.id == page->state.id
@@ -517,7 +524,7 @@ struct error *search_verify(struct op *op, struct search *search, struct account
 		.keeper = &search->keeper,
 		.owes = &owes};
 	bool found = !scope->path.len;
-	/* What the log tells is not drift. */
+	/* Catch up first, so that ordinary lag is not counted as damage. */
 	if (scope->mode != VERIFY_REPORTS && !scope->is_scrub)
 		TRY(search_catch_up(op, search, account));
 	TRY(mailbox_list(op, search->store, account, &list));

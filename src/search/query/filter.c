@@ -69,8 +69,8 @@ unsigned search_node_fields(const struct search_node *node)
 	return node->kind == SEARCH_BODY ? 1U << TEXT_BODY : INDEX_ALL_FIELDS;
 }
 
-/* RFC 6203 5: where nearness means nothing, a key is matched exactly; so are fields that are no
- * prose, and texts without words. */
+/* Sets the words of a FUZZY key. Fields without words, and texts that contain none, are matched
+ * exactly instead (RFC 6203 5). */
 static void take_words(struct arena *arena, struct search_node *node)
 {
 	struct search_words *words = ARENA_NEW(arena, struct search_words);

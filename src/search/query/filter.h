@@ -11,8 +11,8 @@ enum search_kind {
 	SEARCH_OR,
 	SEARCH_NOT,
 	SEARCH_UID,
-	SEARCH_FLAG,   /* has it */
-	SEARCH_NOFLAG, /* has it not */
+	SEARCH_FLAG,   /* the flag is set */
+	SEARCH_NOFLAG, /* the flag is not set */
 	SEARCH_KEYWORD,
 	SEARCH_NOKEYWORD,
 	SEARCH_RECENT,
@@ -39,7 +39,7 @@ enum search_kind {
 	SEARCH_TEXT,
 };
 
-/* What must be read to answer a key. */
+/* What must be read to evaluate a key. */
 enum search_cost {
 	SEARCH_COSTS_NOTHING, /* the snapshot */
 	SEARCH_COSTS_ROW,
@@ -53,15 +53,15 @@ struct search_node {
 	struct search_node *first, *next; /* children, cheap ones first */
 	uint16_t flag;
 	struct slice field; /* header field */
-	struct slice text;  /* keyword, id, or what is looked for: UTF-8, folded */
+	struct slice text;  /* keyword, ID or search text: UTF-8, folded */
 	uint64_t number;
 	int64_t day;
-	uint64_t instant_us;               /* OLDER, YOUNGER: so long before the search began */
-	struct uid_set uids;               /* SEARCH_UID */
-	struct search_narrowing narrowing; /* of a text */
-	const struct search_words *words;  /* of a text that is searched for by FUZZY; else NULL */
-	const struct search_words *attached; /* of a text that attachments are searched for too */
-	struct search_ranking ranking;       /* of either */
+	uint64_t instant_us; /* OLDER, YOUNGER: the search's start minus the interval */
+	struct uid_set uids; /* SEARCH_UID */
+	struct search_narrowing narrowing;   /* the index's result for a text key */
+	const struct search_words *words;    /* the words of a FUZZY key, or NULL */
+	const struct search_words *attached; /* the words to find in attachments, or NULL */
+	struct search_ranking ranking;       /* the index's result for `words` or `attached` */
 };
 
 void search_node_init(struct search_node *node, enum search_kind kind);

@@ -92,7 +92,7 @@ static struct error *match_text(
 	return *ret_matches ? NULL : match_in(matcher, TEXTS_OF_PART_HEADERS, node, ret_matches);
 }
 
-/* By the day the sender's calendar showed (RFC 9051 6.4.4). */
+/* Compares the date in the sender's time zone (RFC 9051 6.4.4). */
 static struct error *match_sent(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -210,8 +210,8 @@ static struct error *match_children(
 	return NULL;
 }
 
-/* The index says nothing of this message, so nothing of its attachments: whoever searches is told.
- */
+/* The index does not cover this message, so its attachments were not searched. Records that, so
+ * that the client can be warned. */
 static struct error *note_unread(struct matcher *matcher)
 {
 	struct search_message *message = matcher->message;
@@ -221,8 +221,8 @@ static struct error *note_unread(struct matcher *matcher)
 	return NULL;
 }
 
-/* What the index says of words stands; where it says nothing, the message is taken to pieces as it
- * would have been for the index (RFC 6203 3). */
+/* Uses the index's score if it has one. Otherwise scores the content with the same words as the
+ * index (RFC 6203 3). */
 static struct error *match_fuzzy(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -241,7 +241,7 @@ static struct error *match_fuzzy(
 	return NULL;
 }
 
-/* What is found within has nothing to do with what is asked for. */
+/* Matches inside a NOT do not contribute to the score. */
 static struct error *match_not(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -254,7 +254,7 @@ static struct error *match_not(
 	return NULL;
 }
 
-/* A text that the index says is certainly not there is not looked for. */
+/* Matches the message's own text, without reading it if the index has decided the result. */
 static struct error *match_own(
 	struct matcher *matcher, const struct search_node *node, bool *ret_matches)
 {
@@ -320,7 +320,7 @@ struct error *query_match(struct op *op, const struct query_scope *scope,
 	return matches(&matcher, root, ret_matches);
 }
 
-/* ---- What is certain with nothing read ---- */
+/* ---- Evaluation from the snapshot and the index alone ---- */
 
 static enum certainty certainty(const struct matcher *matcher, const struct search_node *node);
 

@@ -5,19 +5,19 @@
 #include "search/query/filter.h"
 #include "search/query/scope.h"
 
-/* One message, read as far as the keys asked. */
+/* One message, loaded only as far as the keys require. */
 struct search_message {
 	const struct snapshot *snapshot;
 	struct snapshot_message at;
-	const struct message *row; /* NULL: only keys that cost nothing are asked */
+	const struct message *row; /* NULL if only snapshot keys are evaluated */
 	bool has_summary, has_header, has_bytes;
-	bool has_unread; /* attachments that might have matched */
+	bool has_unread; /* it has unindexed attachments that might match */
 	struct message_summary summary;
 	struct slice header, bytes;
-	unsigned score_sum, score_count; /* of the words that it has */
+	unsigned score_sum, score_count; /* of the FUZZY keys that matched */
 };
 
-/* Does the message match? Its row is read; more is read as far as the keys ask. */
+/* Evaluates the filter. The caller supplies the row; the summary and content are read on demand. */
 MUST_CHECK struct error *query_match(struct op *op, const struct query_scope *scope,
 	const struct search_node *root, struct search_message *message, bool *ret_matches);
 

@@ -15,7 +15,8 @@
 #define NARROWED_TEXTS_ALWAYS 32
 #define NARROWING_NS (2 * NS_PER_S)
 
-/* An empty text asks for a field by name, which is a text of the header. */
+/* Returns the text to look up. An empty HEADER key tests for the field, so its name is the
+ * needle. */
 static struct slice needle_of(struct op *op, const struct search_node *node)
 {
 	if (node->kind != SEARCH_HEADER || node->text.len)
@@ -28,7 +29,8 @@ static struct slice needle_of(struct op *op, const struct search_node *node)
 	return utf8_fold(&op->arena, node->field);
 }
 
-/* RFC 9051 6.4.4: BODY and TEXT may match by more than the string. In attachments it is words. */
+/* BODY and TEXT may match more than the literal string (RFC 9051 6.4.4). In attachments, we match
+ * words. */
 static void ask_for_attached(
 	struct op *op, const struct query_scope *scope, struct search_node *node)
 {
@@ -60,7 +62,7 @@ static void narrow_one(struct op *op, const struct query_scope *scope, const str
 struct narrowing {
 	size_t asked;
 	uint64_t until_ns;
-	uint64_t owed; /* messages of the mailbox whose attachments are */
+	uint64_t owed; /* messages with pending attachments */
 	bool sees_attached;
 };
 
@@ -80,7 +82,7 @@ static void narrow(struct op *op, const struct query_scope *scope, const struct 
 		narrow(op, scope, now, child, narrowing);
 }
 
-/* Do the keys that name messages, and that all must match, name this one? */
+/* Returns true if every top-level UID key includes this UID. */
 static bool is_named(const struct search_node *root, uint32_t uid)
 {
 	for (const struct search_node *key = root->first; key; key = key->next)
@@ -89,8 +91,8 @@ static bool is_named(const struct search_node *root, uint32_t uid)
 	return true;
 }
 
-/* RFC 9738 3.1: so many messages are looked at, from the highest down, whether they match or not.
- * The position from which on. */
+/* Returns the first position to search. A message limit counts the messages examined, from the
+ * highest UID down, whether or not they match (RFC 9738 3.1). */
 static uint32_t first_searched(const struct snapshot *shown, struct query_run *run)
 {
 	const struct search_node *root = run->query.filter;
@@ -108,8 +110,8 @@ static uint32_t first_searched(const struct snapshot *shown, struct query_run *r
 	return 0;
 }
 
-/* The lowest UID from this one on that no key leaves out which all must match: by a set that it
- * names, or by what the index said of a text. 0: there is none. */
+/* Skips ahead from `uid` past the UIDs that a top-level key excludes, by its UID set or its index
+ * result. Returns 0 if none is left. */
 static uint32_t next_wanted(const struct search_node *root, uint32_t uid)
 {
 	for (const struct search_node *key = root->first; key && uid; key = key->next) {
@@ -125,8 +127,8 @@ static uint32_t next_wanted(const struct search_node *root, uint32_t uid)
 	return uid;
 }
 
-/* Messages of the view that may match, as far as can be said with nothing read. Of a large mailbox
- * only those are gone through that an index has proposed. */
+/* Finds the messages that may match, using only the snapshot and the index. It skips over the
+ * messages that the index has ruled out. */
 static void find_candidates(struct op *op, const struct snapshot *shown, const struct snapshot *now,
 	struct query_run *run)
 {
@@ -155,12 +157,12 @@ static void find_candidates(struct op *op, const struct snapshot *shown, const s
 	}
 }
 
-/* What came of a page of candidates. */
+/* The results for a page of candidates. */
 struct matched {
 	uint32_t uids[PAGE_SIZE];
 	unsigned scores[PAGE_SIZE]; /* 0: it does not match */
 	size_t count;
-	uint32_t last; /* those up to here have been looked at */
+	uint32_t last; /* the last UID examined */
 };
 
 static struct error *match_one(struct op *op, const struct query_pace *pace,
@@ -176,7 +178,8 @@ static struct error *match_one(struct op *op, const struct query_pace *pace,
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct error *err =
 		query_match(op, &run->query.scope, run->query.filter, &message, &is_found);
-	/* One that is lost does not take the others with it: who searches is told of it. */
+	/* A damaged message does not fail the search. It is counted, so that the client can be
+	 * warned. */
 	if (err && err->kind == ERR_CORRUPT) {
 		if (!run->lost++)
 			log_error(op, "search-message-damaged",
@@ -195,7 +198,7 @@ static struct error *match_one(struct op *op, const struct query_pace *pace,
 	return pace->check(op, pace);
 }
 
-/* Large messages take long: a step may end within the page. */
+/* A step may end within the page, because large messages take long. */
 static struct error *match_page(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *run, const struct uid_set *page,
 	struct matched *matched)
@@ -233,7 +236,7 @@ static void take_page(
 		uid_set_add(ret_page, *ret_last);
 }
 
-/* The next page of candidates; *ret_more is false behind the last. */
+/* Matches the next page of candidates. Sets *ret_more to false if none was left. */
 static struct error *match_next_page(struct op *op, const struct query_pace *pace,
 	const struct snapshot *now, struct query_run *run, bool *ret_more)
 {

@@ -135,7 +135,7 @@ static struct error *take_page(struct op *op, struct sorting *sorting, bool *ret
 
 /* ---- Ordering ---- */
 
-/* Whatever the keys leave open is in the order of sequence numbers (RFC 5256 3). */
+/* Ties are broken by sequence number (RFC 5256 3), which follows UID order. */
 static int compare_items(const void *a, const void *b)
 {
 	const struct sort_item *x = a;

@@ -13,7 +13,7 @@
 #include "format/header.h"
 #include "format/imap/thread.h"
 
-/* Of one message; the last ones are the nearest. */
+/* The references kept per message. The last ones name the nearest ancestors. */
 #define SORT_REFERENCES_MAX 100
 /* A larger block of keys is read each time. */
 #define KEPT_MAX MIB(1)
@@ -21,14 +21,14 @@
 METRIC_GAUGE(cached_bytes, "sort_cache_bytes", "Bytes of sort keys cached in memory");
 
 uint64_t sort_keys_cache_bytes;
-static struct byte_cache *cache; /* to the end of the process */
+static struct byte_cache *cache; /* never freed */
 static pthread_once_t cache_once = PTHREAD_ONCE_INIT;
 
 static const unsigned text_keys = SORT_KNOWS(SORT_SUBJECT) | SORT_KNOWS(SORT_FROM) |
 				  SORT_KNOWS(SORT_TO) | SORT_KNOWS(SORT_CC) |
 				  SORT_KNOWS(SORT_DISPLAYFROM) | SORT_KNOWS(SORT_DISPLAYTO);
 
-/* ---- In memory ---- */
+/* ---- The cache ---- */
 
 static void make_cache(void)
 {
@@ -41,7 +41,8 @@ struct byte_cache *sort_keys_cache(void)
 	return cache;
 }
 
-/* Near enough to one of its own; what stands there names the message. */
+/* Derives a cache key. Collisions are harmless, because each entry also stores its mailbox and
+ * UID. */
 static struct uuid id_of(struct mailbox_id mailbox, uint32_t uid)
 {
 	struct uuid id = mailbox.uuid;
@@ -173,7 +174,7 @@ static void take_texts(struct op *op, struct slice envelope, struct sort_keys *k
 			keys->texts[key] = casemap_key(arena, read[key]);
 }
 
-/* *ret_is_current: it has today's format, and is not about to be made anew. */
+/* Sets *ret_is_current to false if the summary has an old format and will be rebuilt. */
 static struct error *take_summary(struct op *op, const struct query_scope *scope,
 	const struct message *row, struct sort_keys *keys, bool *ret_is_current)
 {

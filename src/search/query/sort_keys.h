@@ -8,12 +8,12 @@
 #include "base/byte_cache.h"
 
 struct sort_keys {
-	unsigned known; /* bits of SORT_KNOWS: what of this has been looked up */
+	unsigned known; /* SORT_KNOWS bits of the members that are set */
 	uint64_t arrival_us, size;
 	int64_t sent_at;
 	struct slice texts[SORT_KEY_COUNT]; /* casemap_key(), for keys that are texts */
 	bool is_reply;                      /* with SORT_SUBJECT */
-	struct slice message_id;            /* with SORT_KNOWS_REFERENCES, as the rest */
+	struct slice message_id;            /* this and the rest need SORT_KNOWS_REFERENCES */
 	struct slice *references;
 	size_t reference_count;
 };
@@ -23,7 +23,7 @@ struct sort_keys {
 /* The subject and the ids are 8-byte hashes: threading only asks whether two are equal. */
 #define SORT_KNOWS_HASHES (SORT_KNOWS_REFERENCES << 1)
 
-/* All that the request asks of a message, but for its score. */
+/* Returns the SORT_KNOWS bits that the request needs. Relevancy is not stored here. */
 unsigned sort_keys_wanted(const struct sort_order *request);
 
 bool sort_keys_need_summary(unsigned wanted);
@@ -33,21 +33,22 @@ bool sort_keys_hold_text(unsigned wanted);
 MUST_CHECK struct error *sort_keys_make(struct op *op, const struct query_scope *scope,
 	const struct message *row, unsigned wanted, struct buf *out, bool *ret_is_current);
 
-/* In the arena. False: `wanted` is not in memory; *ret_keys says what is known all the same. */
+/* Copies a message's cached keys into the arena. Returns false if a wanted key is missing;
+ * *ret_keys then has the others. */
 bool sort_keys_find(struct arena *arena, struct mailbox_id mailbox, uint32_t uid, unsigned wanted,
 	struct sort_keys *ret_keys);
 
-/* Reads what is `wanted` of the message, and keeps it in memory. In the operation's arena the keys
- * alone stay. */
+/* Reads the wanted keys of a message, and caches them. Only the keys remain in the operation's
+ * arena. */
 MUST_CHECK struct error *sort_keys_read(struct op *op, const struct query_scope *scope,
 	const struct message *row, unsigned wanted, struct sort_keys *ret_keys);
 
-/* Bytes of memory that they may take; of the settings. */
+/* The cache's size limit, from the settings. */
 extern uint64_t sort_keys_cache_bytes;
 struct byte_cache *sort_keys_cache(void);
 
-/* One message's keys as they stand in memory. */
+/* Encodes one message's keys for the cache. */
 void sort_keys_encode(const struct sort_keys *keys, struct buf *out);
 
-/* Borrows from the bytes. False: they are no such encoding. */
+/* The keys point into `bytes`. Returns false if the encoding is invalid. */
 bool sort_keys_decode(struct arena *arena, struct slice bytes, struct sort_keys *ret_keys);

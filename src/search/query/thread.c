@@ -8,8 +8,8 @@
 #include "base/hash_map.h"
 #include "base/random.h"
 
-/* Nobody's answer is linked further below than this: chains of a hostile mailbox must not cost the
- * square of its size. */
+/* The maximum depth at which a reply is linked, so that hostile reference chains cannot cause
+ * quadratic work. */
 #define CHAIN_MAX 1000
 
 struct threading {
@@ -69,7 +69,7 @@ static struct thread_digest digest_of(const struct threading *t, struct slice te
 	return (struct thread_digest){hash.low64, hash.high64};
 }
 
-/* ---- Step 1: who answers whom ---- */
+/* ---- Step 1: linking replies ---- */
 
 static struct thread_node **find_slot(const struct threading *t, struct thread_digest id)
 {
@@ -110,7 +110,7 @@ static bool is_within(const struct thread_node *node, const struct thread_node *
 	for (int depth = 0; node->parent && depth < CHAIN_MAX; node = node->parent, depth++)
 		if (node == ancestor)
 			return true;
-	return node->parent != NULL; /* too deep to tell: it is not linked further */
+	return node->parent != NULL; /* too deep to tell, so do not link */
 }
 
 static void link_references(
@@ -123,9 +123,8 @@ static void link_references(
 			move_node(now, before);
 		before = now;
 	}
-	/* What it says itself counts more than what messages before it said, also that it answers
-	 * none.
-	 */
+	/* A message's own references override the parent that earlier messages implied, even if it
+	 * has none. */
 	move_node(node, before && !is_within(before, node) ? before : &t->root);
 }
 
@@ -218,7 +217,7 @@ static struct slice subject_of(const struct thread_node *top)
 	return subject->low || subject->high ? slice_of(subject, sizeof(*subject)) : SLICE("");
 }
 
-/* Shall this one stand for its subject rather than that? */
+/* Returns true if `node` should replace `known` in the subject table. */
 static bool is_better(const struct thread_node *node, const struct thread_node *known)
 {
 	return known->number && (!node->number || (known->is_reply && !node->is_reply));
@@ -236,7 +235,7 @@ static struct thread_node *join(
 		move_node(node, known);
 		return known;
 	}
-	/* Neither answers the other: a place for what both answer. */
+	/* Neither is a reply to the other, so both go under a new placeholder. */
 	struct thread_node *both = new_node(t);
 	move_node(known, both);
 	move_node(node, both);
@@ -276,7 +275,7 @@ static void join_subjects(struct threading *t)
 	hash_map_done(&by_subject);
 }
 
-/* ORDEREDSUBJECT: the first of a subject, and all others as its answers. */
+/* ORDEREDSUBJECT: the first message with a subject becomes the parent of all others with it. */
 static void group_subjects(struct threading *t)
 {
 	struct hash_map by_subject;
@@ -306,7 +305,7 @@ void threading_add(struct threading *t, const struct thread_message *message)
 	const bool has_links = t->algorithm == THREAD_REFERENCES;
 	struct thread_node *node =
 		has_links && message->message_id.len ? node_of_id(t, message->message_id) : NULL;
-	/* An id that a message before had already is as good as none. */
+	/* A duplicate Message-ID is treated as absent. */
 	if (!node || node->number)
 		node = new_node(t);
 	node->number = message->number;

@@ -9,7 +9,7 @@ struct thread_message {
 	uint32_t number; /* what the client is told; not 0. It also breaks ties */
 	int64_t sent_at;
 	struct slice subject;           /* the base subject, folded */
-	bool is_reply;                  /* so the subject said */
+	bool is_reply;                  /* according to the subject */
 	struct slice message_id;        /* without brackets, case kept; empty: none */
 	const struct slice *references; /* the oldest first */
 	size_t reference_count;

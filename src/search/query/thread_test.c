@@ -66,25 +66,26 @@ static void threads_follow_references(void **state)
 			"(1 2 3)"},
 		{{{"a", "x", 1, ""}, {"b", "re: x", 2, "<a>"}, {"c", "re: x", 3, "<a>"}},
 			"(1 (2)(3))"},
-		/* One that is not there joins those that answer it. */
+		/* A missing parent becomes a placeholder for its replies. */
 		{{{"b", "re: x", 2, "<a>"}, {"c", "re: x", 3, "<a>"}}, "((1)(2))"},
 		{{{"b", "y", 2, "<a>"}}, "(1)"},
-		/* In between, its children take its place. */
+		/* A missing message within a thread is replaced by its children. */
 		{{{"a", "x", 1, ""}, {"c", "re: x", 2, "<a><b>"}, {"d", "re: x", 3, "<a><b>"}},
 			"(1 (2)(3))"},
 		/* By subject alone. */
 		{{{"a", "x", 1, ""}, {"b", "re: x", 2, ""}}, "(1 2)"},
 		{{{"a", "x", 1, ""}, {"b", "x", 2, ""}}, "((1)(2))"},
 		{{{"a", "re: x", 1, ""}, {"b", "x", 2, ""}}, "(2 1)"},
-		/* A message without references answers none, whatever one before it says. */
+		/* A message without references has no parent, whatever an earlier message
+		 * implies. */
 		{{{"a", "x", 1, ""}, {"c", "re: y", 3, "<a><b>"}, {"b", "y", 2, ""}}, "(1)(3 2)"},
 		{{{"a", "x", 1, ""}, {"b", "y", 2, ""}, {"c", "re: y", 3, "<a><b>"}}, "(1 2 3)"},
-		/* Circles, and what refers to itself. */
+		/* Cycles and self-references. */
 		{{{"a", "x", 1, "<b>"}, {"b", "y", 2, "<a>"}}, "(2 1)"},
 		{{{"a", "x", 1, "<a>"}}, "(1)"},
 		/* The same id twice. */
 		{{{"a", "x", 1, ""}, {"a", "y", 2, ""}, {"b", "z", 3, "<a>"}}, "(1 3)(2)"},
-		/* Nobody has an id. */
+		/* No message has an ID. */
 		{{{"", "x", 2, ""}, {"", "y", 1, ""}}, "(2)(1)"},
 		{{{"a", "x", 1, ""}, {"b", "re: x", 2, "<a>"}, {"c", "re: x", 3, "<a><b>"},
 			 {"d", "re: x", 4, "<a><b>"}, {"e", "re: x", 5, "<a>"}},
@@ -107,7 +108,7 @@ static void threads_by_subject_have_one_level(void **state)
 		then_threaded(cases[i].rows, false, cases[i].threads);
 }
 
-/* Whatever refers to whatever, each message is told once, and parentheses are balanced. */
+/* With random references, each message appears once, and the parentheses are balanced. */
 static void every_message_is_in_one_thread(void **state)
 {
 	enum { ROUNDS = 300, COUNT = 30 };
@@ -155,7 +156,7 @@ static void every_message_is_in_one_thread(void **state)
 	}
 }
 
-/* In a chain, and all at one: neither costs the square. */
+/* Neither a long chain nor a wide thread may take quadratic time. */
 static void large_mailboxes_are_threaded(void **state)
 {
 	enum { COUNT = 50000 };

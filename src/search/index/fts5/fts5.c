@@ -1,3 +1,5 @@
+/* The SQLite implementation of struct index: updates, substring queries and listings. */
+
 #include "search/index/fts5/fts5_private.h"
 
 #include <assert.h>
@@ -7,9 +9,9 @@
 
 #include "base/buf.h"
 
-/* search_texts_rules() has so many. */
+/* The width of search_texts_rules(). */
 #define RULES_BITS 25
-/* And a format. What is left of 31 bits tells words apart. */
+/* The width of the file format number. The rest of the 31 bits identifies the word rules. */
 #define FORMAT_BITS 4
 
 /* Fewer candidates are read sooner than the words are asked. */
@@ -23,7 +25,7 @@ static struct fts5 *fts5_of(struct index *index)
 	return (struct fts5 *)index;
 }
 
-/* ---- Counting places ---- */
+/* ---- Counting locations ---- */
 
 static const char count_statement[] =
 	"SELECT count(*), coalesce(sum(uid), 0) FROM place WHERE mailbox = ? AND uid >= ? AND uid "
@@ -49,8 +51,8 @@ static void take_off(struct index_held *held, const struct index_held *less)
 	held->uid_sum -= less->uid_sum;
 }
 
-/* Only what lies between this UID and that of the last count is counted: all of a large mailbox
- * takes longer than a search. */
+/* Counts only the range between `below` and the cached count's bound, because counting a whole
+ * large mailbox takes longer than a search. */
 struct error *fts5_count_held(struct op *op, struct fts5_file *file, uint64_t mailbox,
 	uint32_t below, struct index_held *ret_held)
 {
@@ -75,9 +77,9 @@ struct error *fts5_count_held(struct op *op, struct fts5_file *file, uint64_t ma
 	return NULL;
 }
 
-/* ---- Changing ---- */
+/* ---- Updates ---- */
 
-/* The number of a mailbox; it is added when it is not there. */
+/* Returns a mailbox's row number, and inserts the row if necessary. */
 static struct error *mailbox_number(
 	struct op *op, sqlite3 *db, struct mailbox_id mailbox, uint64_t *ret_number)
 {
@@ -97,7 +99,7 @@ static struct error *mailbox_number(
 	return NULL;
 }
 
-/* Runs of places are mostly of one mailbox. */
+/* Caches the last mailbox's number, because consecutive locations usually share a mailbox. */
 struct mailbox_memory {
 	struct mailbox_id mailbox;
 	uint64_t number; /* 0: none yet */
@@ -157,7 +159,7 @@ struct adding {
 	struct op *op;
 	sqlite3 *db;
 	struct fts5_statement find, document, place, signatures[FTS5_SIGNATURES];
-	struct fts5_statement words; /* not prepared: it has none */
+	struct fts5_statement words; /* unprepared if the file has no word table */
 	bool has_attached;
 	struct mailbox_memory memory;
 	struct fts5_counted *counted;
@@ -189,7 +191,7 @@ static struct error *add_document(
 				    : NULL;
 }
 
-/* To a message that is still in its place. */
+/* Adds attachment text to a message, if it is still at its location. */
 static struct error *add_attached(struct adding *adding, const struct index_add *add)
 {
 	struct op *op = adding->op;
@@ -215,7 +217,8 @@ static struct error *add_attached(struct adding *adding, const struct index_add 
 	return fts5_add_attached(op, adding->db, document, add->texts->attached);
 }
 
-/* Nothing can be deleted: the document becomes one of no message, and dead. */
+/* Contentless FTS5 tables cannot delete rows. So the old document gets a random message ID and
+ * becomes dead, and its locations move to a new document. */
 static struct error *replace_document(
 	struct adding *adding, const struct index_add *add, uint64_t *inout_document)
 {
@@ -235,7 +238,8 @@ static struct error *replace_document(
 	return fts5_execute(&move);
 }
 
-/* A message that is said to be here already and is not: whoever said so is told to begin anew. */
+/* Adds one location. If the caller expects an existing document and there is none, returns
+ * ERR_CORRUPT, which causes a rebuild. */
 static struct error *add_place(struct adding *adding, const struct index_add *add)
 {
 	bool found;
@@ -250,7 +254,7 @@ static struct error *add_place(struct adding *adding, const struct index_add *ad
 	else if (add->replaces && add->texts)
 		TRY(replace_document(adding, add, &document));
 	TRY(remember(adding->op, adding->db, add->place.mailbox, &adding->memory));
-	/* Perhaps in place of another. */
+	/* This may replace a location in the counted range, so invalidate the cached count. */
 	if (adding->memory.number == adding->counted->mailbox &&
 		add->place.uid < adding->counted->below)
 		adding->counted->mailbox = 0;
@@ -356,7 +360,7 @@ static struct error *apply(struct index *index, struct op *op, struct account_id
 	return err;
 }
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
 struct error *fts5_read_coverage(struct op *op, struct fts5_file *file, struct mailbox_id mailbox,
 	uint64_t *ret_number, struct index_coverage *ret_coverage)
@@ -581,7 +585,8 @@ static struct error *read_entries(struct op *op, struct fts5_statement *statemen
 	return NULL;
 }
 
-/* Those that are owed are few, or none. */
+/* The SQL that selects which locations to list. Pending attachments are rare, so that listing
+ * starts from their partial index. */
 struct listing {
 	const char *from, *which;
 };
@@ -591,7 +596,7 @@ static const struct listing owed_places = {
 	"document INDEXED BY document_owed CROSS JOIN place ON place.document = document.id",
 	"AND attached > 0 AND attached < 255"};
 
-/* A place without a document is damage. */
+/* The join omits a location whose document is lost, so the caller sees it as missing. */
 static struct error *list_places(struct op *op, sqlite3 *db, const struct listing *listing,
 	struct mailbox_id mailbox, uint32_t from, size_t most, struct index_entry **ret_entries,
 	size_t *ret_count)
@@ -701,7 +706,7 @@ static struct error *drop(struct index *index, struct op *op, struct account_id 
 	return drop_file(op, fts5, account);
 }
 
-/* Only here are two files held at once: what is asked, then what is beside. */
+/* Only this function locks two files at once. The order is the live file, then the staging file. */
 static struct error *swap(struct index *index, struct op *op, struct account_id account)
 {
 	struct fts5 *fts5 = fts5_of(index);
@@ -750,7 +755,7 @@ static const struct index_ops fts5_ops = {.name = "fts5",
 	.beside = beside_of,
 	.close = close_index};
 
-/* Files that are made anew are few, and each of them is in use. */
+/* Few staging files exist at a time, and they are in active use. */
 #define OPEN_BESIDE 2
 
 static struct error *open_folder(struct op *op, const struct fts5_options *options,
@@ -766,7 +771,7 @@ static struct error *open_folder(struct op *op, const struct fts5_options *optio
 	fts5->folder = heap_cstr(slice_from_cstr(folder));
 	fts5->main_folder = fts5->folder;
 	fts5->open_files = open_files;
-	/* Two bits: no words, words, and words of attachments too. */
+	/* Two bits distinguish no words, words, and words with attachments. */
 	uint32_t words = options->has_words ? SEARCH_WORDS_VERSION + fts5->index.has_attached : 0;
 	static_assert(FTS5_FILE_FORMAT < 1 << FORMAT_BITS && SEARCH_WORDS_VERSION < 3, "room");
 	fts5->version =

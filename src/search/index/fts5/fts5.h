@@ -6,15 +6,15 @@
 #include "search/index/index.h"
 
 struct fts5_options {
-	const char *folder; /* made if it is not there; copied */
-	size_t open_files;  /* of accounts not in use just now */
+	const char *folder; /* created if missing; copied */
+	size_t open_files;  /* limit on open files; only idle ones are closed */
 	uint32_t rules;     /* search_texts_rules() */
 	bool has_words;     /* can be asked for words too, after index_want_words() */
-	bool has_attached;  /* those of attachments too; with words only */
+	bool has_attached;  /* index attachments too; requires has_words */
 };
 
 MUST_CHECK struct error *fts5_open(
 	struct op *op, const struct fts5_options *options, struct index **ret_index);
 
-/* The file of an account, in the arena: for tests and the administrator. */
+/* Returns the path of an account's file, in the arena. */
 const char *fts5_path(struct arena *arena, const char *folder, struct account_id account);

@@ -1,3 +1,5 @@
+/* Opens, creates and discards the accounts' index files, and keeps the recently used ones open. */
+
 #include "search/index/fts5/fts5_private.h"
 
 #include <assert.h>
@@ -14,12 +16,11 @@ METRIC_GAUGE(files_known, "index_files_open", "Open index files");
 METRIC_COUNTER(thrown_away, "index_files_thrown_away_total",
 	"Index files rebuilt because they were damaged or had another format");
 
-/* Bytes of pages that each open file may keep in memory. */
+/* The page cache of each open file, in KiB. */
 #define CACHE_KIB "1024"
 
-/* Another process has no business in the file: the exclusive lock saves the WAL's shared memory.
- * Transactions are not synced, only the WAL before it is copied into the file: a crash loses what
- * came last. */
+/* No other process uses the file, and the exclusive lock avoids the WAL's shared memory. The WAL is
+ * synced only before a checkpoint, so a crash can lose the latest transactions. */
 static_assert(FTS5_PAGE_BYTES == 4096, "as the settings below have it");
 static const char set_up[] = "PRAGMA page_size=4096;"
 			     "PRAGMA locking_mode=EXCLUSIVE;"
@@ -30,7 +31,7 @@ static const char set_up[] = "PRAGMA page_size=4096;"
 			     "PRAGMA trusted_schema=OFF;"
 			     "PRAGMA cache_size=-" CACHE_KIB ";";
 
-/* Document 0 is every message whose content is not known. */
+/* Document 0 stands for every message whose content is unknown. */
 static const char make_tables[] =
 	"CREATE TABLE progress(cursor INTEGER NOT NULL, id INTEGER NOT NULL);"
 	"INSERT INTO progress VALUES(0, abs(random() >> 1) + 1);"
@@ -46,7 +47,8 @@ static const char make_tables[] =
 
 const char *fts5_path(struct arena *arena, const char *folder, struct account_id account)
 {
-	/* Ids made one after another differ at their end. */
+	/* The last byte chooses the subfolder, because UUIDs created close in time share their
+	 * first bytes. */
 	return arena_printf(arena, "%s/%02x/%s.sqlite", folder,
 		account.uuid.bytes[sizeof(account.uuid.bytes) - 1], uuid_text(arena, account.uuid));
 }
@@ -83,7 +85,8 @@ struct error *fts5_replace(struct op *op, struct fts5 *fts5, struct fts5_file *f
 	const char *to = fts5_path(&op->arena, fts5->folder, file->account);
 	TRY(fts5_run(op, by->db, "PRAGMA wal_checkpoint(TRUNCATE)"));
 	close_file(by);
-	/* An old journal must not meet the new file. */
+	/* Remove the old file with its WAL first, so that SQLite cannot apply that WAL to the new
+	 * file. */
 	fts5_throw_away(fts5, file);
 	if (rename(from, to) < 0)
 		return op_fail(op, ERR_UNAVAILABLE, "%s: %s", to, strerror(errno));
@@ -105,7 +108,7 @@ static struct error *open_database(struct op *op, struct fts5_file *file, const 
 		    SQLITE_OPEN_NOFOLLOW;
 	if (fts5_open_pages(path, flags, &file->db) != SQLITE_OK)
 		return fts5_error(op, file->db, path);
-	/* Closing costs no sync then: the WAL is read again by the next open. */
+	/* This avoids a sync on close. The next open replays the WAL. */
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
 	sqlite3_db_config(file->db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
 	return fts5_run(op, file->db, set_up);
@@ -136,7 +139,8 @@ struct error *fts5_mark_words(
 	return op_fail(op, ERR_UNAVAILABLE, "%s: %s", path, strerror(errno));
 }
 
-/* *ret_is_ours false: it is another's, or of other rules. */
+/* Creates the tables if the file is empty. Sets *ret_is_ours to false if it has another format or
+ * other rules. */
 static struct error *prepare_database(
 	struct op *op, struct fts5 *fts5, struct fts5_file *file, bool *ret_is_ours)
 {
@@ -185,7 +189,7 @@ static struct error *open_file(
 	return err;
 }
 
-/* What is of no use is thrown away and made anew, once. */
+/* Opens or creates the file. A damaged or outdated file is deleted and created again, once. */
 static struct error *open_or_make(struct op *op, struct fts5 *fts5, struct fts5_file *file)
 {
 	TRY(make_parent(op, fts5_path(&op->arena, fts5->folder, file->account)));
@@ -204,7 +208,7 @@ static struct error *open_or_make(struct op *op, struct fts5 *fts5, struct fts5_
 	return open_file(op, fts5, file, &is_outdated);
 }
 
-/* ---- Which are open ---- */
+/* ---- The cache of open files ---- */
 
 static void unlink_from_list(struct fts5 *fts5, struct fts5_file *file)
 {
@@ -230,7 +234,7 @@ static void free_file(struct fts5 *fts5, struct fts5_file *file)
 	metric_add(&files_known, -1);
 }
 
-/* Closes the oldest that nobody uses, beyond the bound. */
+/* Closes the least recently used idle files above the limit. The caller holds fts5->lock. */
 static void close_some(struct fts5 *fts5)
 {
 	struct fts5_file *file = fts5->oldest;
@@ -261,7 +265,7 @@ static struct fts5_file *find_or_add(struct fts5 *fts5, struct account_id accoun
 	return file;
 }
 
-/* Somebody may have removed the file, or put another in its place. */
+/* Detects that the file was removed or replaced externally. */
 static bool is_still_there(struct op *op, struct fts5 *fts5, const struct fts5_file *file)
 {
 	struct stat status;
@@ -304,7 +308,7 @@ void fts5_give_back(struct fts5 *fts5, struct fts5_file *file, const struct erro
 		metric_add(&thrown_away, 1);
 		fts5_throw_away(fts5, file);
 	} else if (err) {
-		/* What was begun is rolled back. */
+		/* Closing rolls back any open transaction. */
 		close_file(file);
 	}
 	unlock(fts5, file);

@@ -4,18 +4,17 @@
 #include <pthread.h>
 #include <xxhash.h>
 
-/* A layer between SQLite and the disk: the last bytes of each page of a database, which SQLite
- * leaves alone if told to, hold a hash over the others and the page's number. So a page that
- * anybody else has written, or that a disk gives back otherwise than it was given, is
- * SQLITE_CORRUPT when it is read, and never an answer. The WAL has checksums of its own, which
- * SQLite looks at when it opens it. */
+/* A SQLite VFS that adds page checksums. The reserved bytes at the end of each database page hold a
+ * hash of the page's contents and number. A page that another program wrote, or that the disk
+ * damaged, gives SQLITE_CORRUPT instead of a wrong result. The WAL has its own checksums, which
+ * SQLite verifies on opening. */
 
 #define PAGES_VFS "holdfast-pages"
 #define SEALED_BYTES (FTS5_PAGE_BYTES - FTS5_SEAL_BYTES)
 
 struct pages_file {
 	sqlite3_file file;
-	sqlite3_file *below; /* behind this */
+	sqlite3_file *below; /* the system VFS's file, stored after this struct */
 };
 
 static sqlite3_file *below(sqlite3_file *file)
@@ -23,7 +22,7 @@ static sqlite3_file *below(sqlite3_file *file)
 	return ((struct pages_file *)file)->below;
 }
 
-/* The beginning of the first page, and some bytes of it, are read alone too. */
+/* SQLite also reads parts of the first page, which cannot be verified. */
 static bool is_page(int amount, sqlite3_int64 offset)
 {
 	return amount == FTS5_PAGE_BYTES && offset % FTS5_PAGE_BYTES == 0;
@@ -57,7 +56,7 @@ static int write_page(sqlite3_file *file, const void *page, int amount, sqlite3_
 	return below(file)->pMethods->xWrite(below(file), sealed, amount, offset);
 }
 
-/* ---- What is passed on ---- */
+/* ---- Methods forwarded to the system VFS ---- */
 
 static int close_pages(sqlite3_file *file)
 {
@@ -109,7 +108,7 @@ static int characteristics(sqlite3_file *file)
 	return below(file)->pMethods->xDeviceCharacteristics(below(file));
 }
 
-/* Without the methods of later versions, which share or map memory: a file has one user. */
+/* Version 1 omits shared memory and mmap, which a file with a single user does not need. */
 static const sqlite3_io_methods pages_methods = {.iVersion = 1,
 	.xClose = close_pages,
 	.xRead = read_page,
@@ -210,6 +209,6 @@ int fts5_open_pages(const char *path, int flags, sqlite3 **ret_db)
 	int result = sqlite3_open_v2(path, ret_db, flags, PAGES_VFS);
 	if (result != SQLITE_OK)
 		return result;
-	/* Of a file that is made; one that is there is as it is. */
+	/* This affects only a new file. */
 	return sqlite3_file_control(*ret_db, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
 }

@@ -9,17 +9,17 @@
 #include "base/sync.h"
 #include "search/index/fts5/fts5.h"
 
-/* Raised when the tables of a file become others. */
+/* Increment this when the tables change. */
 #define FTS5_FILE_FORMAT 8
 
-/* Of a database, and what its last bytes are. */
+/* The size of a database page, and of the checksum at its end. */
 #define FTS5_PAGE_BYTES 4096
 #define FTS5_SEAL_BYTES 8
-/* What FTS5 writes at a time: 4050 would fill a page without a seal, and overflow one with it. */
+/* FTS5's leaf size. Its default of 4050 would overflow a page that ends with a checksum. */
 #define FTS5_LEAF "4040"
 
-/* The places of one mailbox below a UID, as they were counted and as this program has changed them
- * since: the file has no other user. */
+/* A cached count of one mailbox's locations below a UID. We keep it current as we write, which is
+ * enough because no other process uses the file. */
 struct fts5_counted {
 	uint64_t mailbox; /* its number; 0: none */
 	uint32_t below;
@@ -29,7 +29,7 @@ struct fts5_counted {
 /* One account's file. */
 struct fts5_file {
 	struct account_id account;
-	struct mutex lock; /* of what follows */
+	struct mutex lock; /* guards the members down to `kept` */
 	sqlite3 *db;       /* NULL: not open */
 	ino_t inode;
 	bool has_words;
@@ -37,7 +37,7 @@ struct fts5_file {
 	struct fts5_counted counted;
 	sqlite3_stmt *kept[8]; /* see fts5_prepare_kept; the last used first */
 
-	/* Guarded by the index's lock: */
+	/* Guarded by fts5->lock. */
 	unsigned users;
 	struct fts5_file *newer, *older;
 };
@@ -47,17 +47,18 @@ struct fts5 {
 	char *folder;
 	const char *main_folder; /* has the marks of the accounts that want words */
 	size_t open_files;
-	uint32_t version;      /* of what is in a file: its rules and its tables */
-	struct mutex lock;     /* of what follows */
+	uint32_t version;      /* identifies the text rules and the file format */
+	struct mutex lock;     /* guards `files` and the LRU list */
 	struct hash_map files; /* account -> struct fts5_file */
 	struct fts5_file *newest, *oldest;
-	struct fts5 *beside; /* where files are made anew; NULL: this is it */
+	struct fts5 *beside; /* the staging index; NULL in the staging index itself */
 };
 
 /* ---- fts5_files.c ---- */
 
-/* The account's file, open and locked. *ret_file is NULL when there is none and none is to be made.
- * What is taken is given back, with the error that its use ended in: damage throws it away. */
+/* Opens and locks the account's file. Sets *ret_file to NULL if there is none and `makes` is false.
+ * The caller releases the file with fts5_give_back(), passing any error from its use: ERR_CORRUPT
+ * deletes the file. */
 MUST_CHECK struct error *fts5_take(struct op *op, struct fts5 *fts5, struct account_id account,
 	bool makes, struct fts5_file **ret_file);
 void fts5_give_back(struct fts5 *fts5, struct fts5_file *file, const struct error *err);
@@ -65,7 +66,7 @@ void fts5_give_back(struct fts5 *fts5, struct fts5_file *file, const struct erro
 /* Closes the file and removes it. */
 void fts5_throw_away(struct fts5 *fts5, struct fts5_file *file);
 
-/* Puts the file beside in its place, with all that its journal holds. */
+/* Checkpoints the staging file `by`, and renames it over `file`. */
 MUST_CHECK struct error *fts5_replace(struct op *op, struct fts5 *fts5, struct fts5_file *file,
 	struct fts5 *beside, struct fts5_file *by);
 
@@ -77,19 +78,19 @@ void fts5_close_all(struct fts5 *fts5);
 
 /* ---- fts5_pages.c ---- */
 
-/* As sqlite3_open_v2, for a file whose pages have seals. */
+/* Like sqlite3_open_v2(), with page checksums. */
 int fts5_open_pages(const char *path, int flags, sqlite3 **ret_db);
 
 /* ---- fts5_statement.c ---- */
 
-/* The error that a call of the library ended in. */
+/* Converts SQLite's last error to ERR_UNAVAILABLE or ERR_CORRUPT. */
 struct error *fts5_error(struct op *op, sqlite3 *db, const char *what);
 
-/* Runs statements that take nothing and give nothing. */
+/* Runs SQL that has no parameters or results. */
 MUST_CHECK struct error *fts5_run(struct op *op, sqlite3 *db, const char *sql);
 
-/* A statement under way. Parameters are bound in order; texts and blobs must live until the next
- * fts5_rewind. */
+/* A prepared statement. Parameters are bound in order. Bound texts and blobs must stay valid until
+ * the next fts5_rewind(). */
 struct fts5_statement {
 	bool is_kept;
 	struct op *op;
@@ -115,28 +116,28 @@ void fts5_bind_id(struct fts5_statement *statement, const struct uuid *id);
 void fts5_bind_text(struct fts5_statement *statement, struct slice text);
 void fts5_bind_blob(struct fts5_statement *statement, struct slice bytes);
 
-/* The next row; *ret_row false behind the last. */
+/* Fetches the next row. Sets *ret_row to false after the last one. */
 MUST_CHECK struct error *fts5_step(struct fts5_statement *statement, bool *ret_row);
 
-/* Makes it ready for the next parameters. */
+/* Resets the statement for new parameters. */
 void fts5_rewind(struct fts5_statement *statement);
 
 /* Runs it to its end and rewinds it. */
 MUST_CHECK struct error *fts5_execute(struct fts5_statement *statement);
 uint64_t fts5_number(struct fts5_statement *statement, int column);
 double fts5_real(struct fts5_statement *statement, int column);
-/* Lives until the next step. */
+/* The results are valid until the next step. */
 struct slice fts5_text(struct fts5_statement *statement, int column);
 struct slice fts5_blob(struct fts5_statement *statement, int column);
 MUST_CHECK struct error *fts5_id(struct fts5_statement *statement, int column, struct uuid *ret_id);
 
-/* One number of one row; 0 when there is none. */
+/* Runs a query for a single number, which is 0 if there is no row. */
 MUST_CHECK struct error *fts5_ask(
 	struct op *op, sqlite3 *db, const char *sql, uint64_t *ret_number);
 
 /* ---- fts5.c ---- */
 
-/* Places below a UID, and below what is covered, with the documents they lead to. */
+/* Counts a mailbox's locations below a UID that have a document. */
 MUST_CHECK struct error *fts5_count_held(struct op *op, struct fts5_file *file, uint64_t mailbox,
 	uint32_t below, struct index_held *ret_held);
 
@@ -173,7 +174,7 @@ MUST_CHECK struct error *fts5_add_attached(
 MUST_CHECK struct error *fts5_prepare_proof(struct op *op, struct fts5_file *file, uint64_t mailbox,
 	struct slice word, struct fts5_statement *ret_statement);
 
-/* Of documents that have one of the words. */
+/* Builds an FTS5 expression that matches any of the words in any of the fields. */
 struct slice fts5_words_expression(struct arena *arena, unsigned fields, const struct slice *words,
 	size_t count, bool is_beginning);
 

@@ -1,6 +1,8 @@
+/* Wrappers for SQLite statements, and the mapping of SQLite's errors. */
+
 #include "search/index/fts5/fts5_private.h"
 
-/* What passes without the file being at fault. Everything else is damage. */
+/* Returns true for errors caused by the environment. All others count as damage to the file. */
 static bool may_pass(int result)
 {
 	switch (result & 0xff) {

@@ -180,7 +180,7 @@ static void rubbish_is_thrown_away_and_never_an_answer(void **state)
 	w->index = open_folder(&w->op, w->folder, RULES);
 	then_holds(w, w->account, 0);
 
-	/* Everything but the first page: it opens, and is found out when it is used. */
+	/* Damage all but the first page: the file opens, and the damage is detected on use. */
 	for (uint32_t uid = 1; uid <= 2000; uid++)
 		assert_null(add(w, w->account, uid));
 	index_close(w->index);
@@ -216,7 +216,7 @@ static void copy_file(const char *from, const char *to, size_t most)
 	close(out);
 }
 
-/* A crash at any byte of the journal: what is then said to be covered is there. */
+/* After a crash at any byte of the WAL, the index holds everything that it claims to cover. */
 static void a_crash_loses_the_tail_and_nothing_before_it(void **state)
 {
 	struct world *w = *state;
@@ -252,7 +252,7 @@ static void a_crash_loses_the_tail_and_nothing_before_it(void **state)
 	assert_int_equal(last, MESSAGES);
 }
 
-/* What is in the file now, or nothing at all. */
+/* Asserts that a search finds every message, finds no index, or reports damage. */
 static void then_all_or_damaged(struct world *w, uint32_t uids)
 {
 	struct index_found found;
@@ -261,7 +261,7 @@ static void then_all_or_damaged(struct world *w, uint32_t uids)
 		assert_int_equal(err->kind, ERR_CORRUPT);
 	else if (found.cursor)
 		assert_int_equal(found.count, uids);
-	/* Once found damaged, it has gone. */
+	/* A file that was found damaged has been deleted. */
 	if (err)
 		then_holds(w, w->account, 0);
 }
@@ -269,7 +269,7 @@ static void then_all_or_damaged(struct world *w, uint32_t uids)
 static void no_altered_byte_is_an_answer(void **state)
 {
 	struct world *w = *state;
-	/* More than its journal is let grow to. */
+	/* Enough messages to force a checkpoint of the WAL. */
 	enum { MESSAGES = 1200, ALTERED = 24 };
 	for (uint32_t uid = 1; uid <= MESSAGES; uid++)
 		assert_null(add(w, w->account, uid));
@@ -305,7 +305,7 @@ static void no_altered_byte_is_an_answer(void **state)
 	w->index = open_folder(&w->op, w->folder, RULES);
 }
 
-/* A program that knows SQLite but not the seals. */
+/* Alters the file with plain SQLite, which does not update the page checksums. */
 static void alter(const char *path, const char *sql)
 {
 	sqlite3 *db;
@@ -374,7 +374,7 @@ static struct index_held held_below(struct world *w, uint32_t below)
 	return found.held;
 }
 
-/* One that has counted all along, and one that is opened for it. */
+/* Asserts that the cached count equals the count after reopening. */
 static void then_counts_anew_the_same(struct world *w)
 {
 	struct index_held all_along = held_below(w, UINT32_MAX);
@@ -395,8 +395,8 @@ static void what_was_counted_follows_each_change(void **state)
 	then_counts_anew_the_same(w);
 	assert_int_equal(held_below(w, 3).uid_sum, 1 + 2);
 	assert_int_equal(held_below(w, 5).uid_sum, 1 + 2 + 3 + 4);
-	/* One below what was counted, one that is not there, one above, and one of another mailbox.
-	 */
+	/* Remove a counted location, a missing one, one above the counted range, and one in another
+	 * mailbox. */
 	const struct mailbox_id other = {uuid_v7()};
 	const struct index_location gone[] = {
 		{w->mailbox, 2}, {w->mailbox, 2}, {w->mailbox, 6}, {other, 3}};
@@ -407,7 +407,7 @@ static void what_was_counted_follows_each_change(void **state)
 	assert_null(index_apply(w->index, &w->op, w->account, &batch));
 	assert_int_equal(held_below(w, 5).uid_sum, 1 + 3 + 4);
 	then_counts_anew_the_same(w);
-	/* What fails changes nothing. */
+	/* A failed batch changes nothing. */
 	assert_non_null(index_apply(w->index, &w->op, w->account, &batch));
 	then_counts_anew_the_same(w);
 	const struct index_batch forgets = {

@@ -4,14 +4,14 @@
 
 #include "base/buf.h"
 
-/* One table for all fields, with the places of words in it: BM25 counts them, and it would not
- * otherwise where the text is not kept (SQLite, "xInstCount"). Words are made by search_words.h;
- * all that the tokenizer has to do is to part them. */
+/* The word table, for FUZZY searches. One FTS5 table covers all fields. It stores word positions,
+ * because BM25 cannot count occurrences without them in a contentless table (see xInstCount in
+ * SQLite). search_words.h produces the words, so the tokenizer only has to split them. */
 
-/* Of what a word that is asked for is like: the nearest ones. */
+/* The maximum number of similar words per query word and degree of likeness. */
 #define LIKE_MAX 100
 
-/* The fields that have words, in the order of the columns, and what a word there weighs. */
+/* The fields that have words, in column order, with their BM25 weights. */
 static const struct {
 	enum text_field field;
 	const char *name, *weight;
@@ -24,7 +24,7 @@ static const struct {
 	{TEXT_BODY, "body", "1.0"},
 };
 
-/* What is attached has a table of its own, so that it can come later than all else of a message. */
+/* Attachment text has its own table, so that it can be added after the rest of the message. */
 static const char make_attached[] =
 	"CREATE VIRTUAL TABLE attached USING fts5(text, content='', tokenize='ascii');"
 	"INSERT INTO attached(attached, rank) VALUES('pgsz', " FTS5_LEAF ");"
@@ -85,15 +85,15 @@ struct error *fts5_add_words(struct op *op, struct fts5_statement *statement, ui
 	return NULL;
 }
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
-/* What a word that is asked for may stand as in the index, by how much it is like it. */
+/* The indexed words that resemble a query word, by degree of likeness. */
 struct likes {
 	struct slice near[LIKE_MAX], far[LIKE_MAX];
 	size_t near_count, far_count;
 };
 
-/* The first byte of what may be like it is known. */
+/* Scans the vocabulary for similar words, which must share the first byte. */
 static struct error *find_likes(struct op *op, sqlite3 *db, const char *vocabulary,
 	struct slice wanted, struct likes *likes)
 {
@@ -120,8 +120,8 @@ static struct error *find_likes(struct op *op, sqlite3 *db, const char *vocabula
 	}
 }
 
-/* `{subject body} : ("one" OR "two")`; words have no quotes. Of what is attached there is one
- * column. */
+/* The result looks like `{subject body} : ("one" OR "two")`. Words contain no quotes. The
+ * attachment table has the single column `text`. */
 struct slice fts5_words_expression(struct arena *arena, unsigned fields, const struct slice *words,
 	size_t count, bool is_beginning)
 {
@@ -166,7 +166,7 @@ struct asking {
 	size_t count;
 };
 
-/* BM25 of the words of one table, the columns weighed. */
+/* Appends the BM25 expression for one table, with its column weights. */
 static void add_weight(struct asking *asking)
 {
 	if (asking->fields & INDEX_ATTACHED_FIELD) {
@@ -180,7 +180,8 @@ static void add_weight(struct asking *asking)
 	buf_append(&asking->sql, SLICE(") AS weight FROM words WHERE words MATCH"));
 }
 
-/* One more SELECT: documents that have one of these words, as the word of that number. */
+/* Appends a SELECT of the documents that contain any of `words`, as matches for query word
+ * `number`. */
 static void add_select(struct asking *asking, size_t number, unsigned likeness,
 	const struct slice *words, size_t count)
 {
@@ -220,7 +221,7 @@ static struct error *add_word(
 	return add_word_of(op, db, asking, INDEX_ATTACHED_FIELD, number, word);
 }
 
-/* Document 0 is every message whose content is not known. */
+/* Prepares the ranking query. Locations of document 0, whose content is unknown, get score 0. */
 static struct error *ask(struct op *op, sqlite3 *db, const struct index_word_query *query,
 	uint64_t mailbox, struct fts5_statement *ret_statement)
 {

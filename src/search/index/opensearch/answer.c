@@ -1,7 +1,9 @@
+/* Parses OpenSearch's JSON responses. */
+
 #include "search/index/opensearch/opensearch_private.h"
 
-/* What cannot be understood is an answer from something else than OpenSearch, or one that was cut:
- * the search reads the messages. */
+/* A malformed response is truncated or not from OpenSearch. It gives ERR_UNAVAILABLE, so the search
+ * scans the messages instead. */
 
 static struct error *misunderstood(struct op *op, const char *what)
 {
@@ -19,7 +21,7 @@ static void put_back(json_t **json)
 }
 #define AUTO_JSON(name) __attribute__((cleanup(put_back))) json_t *name
 
-/* False unless it is a number that is not negative. */
+/* Returns false unless the value is a non-negative integer. */
 static bool take_number(const json_t *json, uint64_t *ret_number)
 {
 	if (!json_is_integer(json) || json_integer_value(json) < 0)
@@ -100,7 +102,7 @@ struct error *opensearch_parse_progress(
 
 /* ---- Hits ---- */
 
-/* What only some shards have told is not all of it. */
+/* Rejects partial results, from failed shards or a timeout. */
 static struct error *check_search(struct op *op, const json_t *root)
 {
 	uint64_t failed;
@@ -118,7 +120,7 @@ static const json_t *first_of(const json_t *fields, const char *name)
 	return json_array_get(json_object_get(fields, name), 0);
 }
 
-/* Without a message: it is not known what is there. */
+/* A hit without a message ID is a location whose content is unknown. */
 static bool take_entry(const json_t *hit, uint64_t last, struct index_entry *entry)
 {
 	uint64_t seq_no = 0;
@@ -163,8 +165,8 @@ struct error *opensearch_parse_hits(struct op *op, struct slice answer, uint64_t
 	return NULL;
 }
 
-/* Of how much the words are alike there are steps, and what is over is BM25's: of a word that came
- * in every field very often it is a few hundred. */
+/* Splits a score into its likeness steps and its BM25 remainder. BM25 stays well below one step: a
+ * few hundred for a word that is frequent in every field. */
 static bool take_score(const json_t *json, size_t words, uint8_t *ret_score)
 {
 	double score = json_number_value(json);
@@ -209,7 +211,7 @@ struct error *opensearch_parse_total(struct op *op, struct slice answer, uint64_
 	return NULL;
 }
 
-/* A sum of whole numbers, as a number with a point. */
+/* OpenSearch reports a sum of integers as a floating-point number. */
 static bool take_sum(const json_t *json, uint64_t *ret_sum)
 {
 	double sum = json_number_value(json);
@@ -237,7 +239,8 @@ struct error *opensearch_parse_held(struct op *op, struct slice answer, struct i
 
 /* ---- Bulk ---- */
 
-/* A conflict: a newer state of the place is there already. Not found: it has gone already. */
+/* 409 means that the location already has this version or a newer one. 404 means that it was
+ * already deleted. */
 static bool is_done(int64_t status)
 {
 	return (status >= 200 && status < 300) || status == 409 || status == 404;
@@ -257,7 +260,7 @@ static struct error *check_item(struct op *op, json_t *item)
 		bool is_missing = json_integer_value(status) == 404 && reason;
 		if (!json_is_integer(status))
 			return misunderstood(op, "the result of a write");
-		/* 400 is said of what is wrong with this document, whenever it comes. */
+		/* 400 means that the document itself is invalid, so a retry cannot help. */
 		enum error_kind kind =
 			json_integer_value(status) == 400 ? ERR_INVALID : ERR_UNAVAILABLE;
 		if (!is_done(json_integer_value(status)) || is_missing)

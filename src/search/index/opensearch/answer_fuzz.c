@@ -1,4 +1,4 @@
-/* What OpenSearch says, or whoever stands in its place. The first byte chooses what was asked. */
+/* Fuzzes the response parsers. The first byte chooses the parser. */
 
 #include "search/index/opensearch/opensearch_private.h"
 

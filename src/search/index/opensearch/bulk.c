@@ -1,22 +1,23 @@
 #include "search/index/opensearch/opensearch_private.h"
 
-/* A group commit. A refresh costs far more than the few places that an account has at a time, so
- * what comes while a bulk is under way goes into the next one together. */
+/* Group commit for bulk writes. A refresh costs far more than one account's few documents, so
+ * writes that arrive while a bulk is in flight share the next one. */
 
-/* What is larger is worth a request of its own, and would hold up the others. */
+/* A larger write gets its own request, so that it does not delay the others. */
 #define SHARED_BYTES_MAX KIB(256)
 
 enum share_state { SHARE_WAITS, SHARE_WRITTEN, SHARE_ALONE };
 
-/* On the stack of a thread that stays until the state is another. */
+/* One thread's part of a bulk. It is on that thread's stack, and the thread waits until the state
+ * changes. */
 struct opensearch_share {
 	struct slice lines;
 	enum share_state state;
 	struct opensearch_share *next;
 };
 
-/* Made visible at once: a thread that waited for the next refresh would do one page of one account
- * in each interval. */
+/* Refreshes at once. A thread that waited for the periodic refresh could index only one page per
+ * interval. */
 static struct error *send_lines(struct op *op, struct opensearch *shared, struct slice lines)
 {
 	struct opensearch_call call = {.method = "POST",
@@ -43,7 +44,8 @@ static struct error *send_group(
 	return err;
 }
 
-/* The group that the caller is to send, its own share among them. NULL: another has sent it. */
+/* Queues the share and waits. Returns the group, including this share, if the caller must send it,
+ * or NULL if another thread has sent it. */
 static struct opensearch_share *join_group(
 	struct opensearch_bulks *bulks, struct opensearch_share *share)
 {
@@ -72,8 +74,8 @@ static void end_group(
 	condition_broadcast(&bulks->ended);
 }
 
-/* After a group has failed each sends its own again, and so learns of its own fault only. Places
- * have versions: what comes twice does no harm. */
+/* If a group fails, each thread resends its own lines, and so sees only its own error. Documents
+ * are versioned, so a duplicate is harmless. */
 struct error *opensearch_bulk(struct op *op, struct opensearch *shared, struct slice lines)
 {
 	if (lines.len > SHARED_BYTES_MAX)

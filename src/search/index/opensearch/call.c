@@ -1,3 +1,5 @@
+/* Sends requests to OpenSearch with retries and failover, and manages the index and its aliases. */
+
 #include "search/index/opensearch/opensearch_private.h"
 
 #include "base/clock.h"
@@ -14,14 +16,15 @@ METRIC_COUNTER(failures, "opensearch_failures_total",
 METRIC_HISTOGRAM(
 	seconds, "opensearch_request_seconds", "Latency of one OpenSearch request attempt");
 
-/* Of a good answer. */
+/* The size limit of a successful response. */
 #define ANSWER_MAX MIB(32)
-/* A search does not wait: it reads the messages instead. */
+/* A search retries little, because it can scan the messages instead. */
 #define SEARCH_TRIES 2
 #define WRITE_TRIES 5
 #define BACKOFF_FIRST_NS (50 * NS_PER_MS)
 #define BACKOFF_DOUBLINGS 5
-/* After a request that failed in all its tries nobody waits for the next ones, so long. */
+/* A circuit breaker: after a request has failed all its attempts, others fail at once for this
+ * long. */
 #define SILENCE_FIRST_NS (250 * NS_PER_MS)
 #define SILENCE_DOUBLINGS 4
 
@@ -46,7 +49,7 @@ static bool is_passing(int status)
 	return status == 0 || status == 429 || status >= 500;
 }
 
-/* False: there is no time for it. */
+/* Sleeps for the backoff. Returns false if the deadline leaves no time for it. */
 static bool wait_before(struct op *op, unsigned tries)
 {
 	uint64_t pause_ns = BACKOFF_FIRST_NS << MIN_OF(tries, BACKOFF_DOUBLINGS);
@@ -97,7 +100,7 @@ struct error *opensearch_send(
 	size_t first = shared->host;
 	for (unsigned tries = 0; tries < most; tries++) {
 		size_t host = (first + tries) % shared->host_count;
-		/* Each host once without a pause. */
+		/* Try each host once before backing off. */
 		if (tries >= shared->host_count &&
 			!wait_before(op, tries - (unsigned)shared->host_count))
 			break;
@@ -215,7 +218,7 @@ struct error *opensearch_prepare(struct op *op, struct opensearch *shared)
 	TRY(choose_index(op, shared));
 	TRY(make_index(op, shared));
 	TRY(opensearch_send(op, shared, &call));
-	/* An index of another making is read until all accounts are in the new one. */
+	/* An existing read alias stays on the outdated index until opensearch_settle(). */
 	TRY(set_aliases(op, shared, call.status == 404));
 	struct slice name = slice_from_cstr(shared->index_name);
 	shared->may_have_old =
@@ -226,7 +229,7 @@ struct error *opensearch_prepare(struct op *op, struct opensearch *shared)
 	return NULL;
 }
 
-/* The index was removed, or never made: 404 with an exception, not for a document. */
+/* Distinguishes a 404 for a missing index or alias from one for a missing document. */
 static bool is_index_missing(const struct opensearch_call *call)
 {
 	struct slice said = SLICE("index_not_found_exception");
@@ -249,7 +252,7 @@ struct error *opensearch_write(
 	return opensearch_refused(op, call, "write");
 }
 
-/* Is it one of ours, of another making? */
+/* Returns true for one of our indexes other than the current one. */
 static bool is_old(const struct opensearch *shared, struct slice name)
 {
 	struct slice prefix = slice_from_cstr(shared->prefix);

@@ -1,3 +1,5 @@
+/* The OpenSearch implementation of struct index: queries, and opening and closing. */
+
 #include "search/index/opensearch/opensearch_private.h"
 
 #include <stdlib.h>
@@ -5,9 +7,10 @@
 
 #include "base/secret_file.h"
 
-/* Of one question; a larger answer is asked for in pieces. */
+/* The hits per request. Larger results are paged. */
 #define PAGE_MAX 10000
-/* Of one search. What is above the last of them is looked at in the messages. */
+/* The hits per search. UIDs above the last hit count as not covered, so the search scans those
+ * messages. */
 #define FOUND_MAX 200000
 #define HOSTS_MAX 16
 
@@ -16,7 +19,7 @@ static struct opensearch_view *view_of(struct index *index)
 	return (struct opensearch_view *)index;
 }
 
-/* ---- Asking ---- */
+/* ---- Queries ---- */
 
 struct error *opensearch_read_progress(struct op *op, const char *alias,
 	const struct opensearch_view *view, struct account_id account,
@@ -28,7 +31,7 @@ struct error *opensearch_read_progress(struct op *op, const char *alias,
 	*ret_progress = (struct opensearch_progress){0};
 	TRY(opensearch_send(op, view->shared, &call));
 	if (call.status == 404 && slice_find(call.answer, SLICE("\"found\"")) == call.answer.len) {
-		/* There is no index yet, or no more. */
+		/* The index does not exist. */
 		view->shared->is_prepared = false;
 		return NULL;
 	}
@@ -65,7 +68,8 @@ static struct error *search_places(struct op *op, const struct opensearch_view *
 	return opensearch_parse_hits(op, answer, progress->seq_no, ret_entries, ret_count);
 }
 
-/* Counted after the hits, so that what they lack this lacks too. */
+/* Call this after fetching the hits, so that a document lost before then is missing from the count
+ * too. */
 static struct error *count_held(struct op *op, const struct opensearch_view *view,
 	const char *alias, struct account_id account, const struct opensearch_progress *progress,
 	const struct index_coverage *coverage, uint32_t below, struct index_held *ret_held)
@@ -80,7 +84,7 @@ static struct error *count_held(struct op *op, const struct opensearch_view *vie
 	return opensearch_parse_held(op, answer, ret_held);
 }
 
-/* Everything from 1 on, page by page. */
+/* Fetches the candidates page by page, up to FOUND_MAX. */
 static struct error *find_all(struct op *op, const struct opensearch_view *view, const char *alias,
 	struct account_id account, const struct opensearch_progress *progress,
 	const struct index_query *query, struct index_found *found)
@@ -115,8 +119,8 @@ static void take_coverage(const struct index_state *state, struct mailbox_id mai
 			*ret_coverage = state->covered[i];
 }
 
-/* The newest index, or an older one while that one has more of the mailbox. Nothing is written to
- * an older one, but as far as it is complete it stays so: UIDs below that do not come any more. */
+/* Chooses the current index, or the outdated one if that covers more of the mailbox. The outdated
+ * index gets no writes, but its coverage stays valid, because no new UID can appear below it. */
 static struct error *locate(struct op *op, const struct opensearch_view *view,
 	struct account_id account, struct mailbox_id mailbox, const char **ret_alias,
 	struct opensearch_progress *ret_progress)
@@ -137,8 +141,8 @@ static struct error *locate(struct op *op, const struct opensearch_view *view,
 	return NULL;
 }
 
-/* What it says is complete was so before it was asked; that it was not taken away meanwhile is
- * looked up afterwards. */
+/* The coverage is read before the search, so the covered documents had been written. The account's
+ * document is read again afterwards, to detect a drop or swap in between. */
 static struct error *find(struct index *index, struct op *op, struct account_id account,
 	const struct index_query *query, struct index_found *ret_found)
 {
@@ -192,7 +196,7 @@ static struct error *rank_all(struct op *op, const struct opensearch_view *view,
 	return NULL;
 }
 
-/* As find; an index of an older mapping may have no words, so none of those is asked. */
+/* Like find(), but uses only the current index, because an outdated one may have no words. */
 static struct error *rank(struct index *index, struct op *op, struct account_id account,
 	const struct index_word_query *query, struct index_ranking *ret_ranking)
 {
@@ -226,7 +230,7 @@ static struct error *state(struct index *index, struct op *op, struct account_id
 	return NULL;
 }
 
-/* A copy is made from the message. */
+/* Locations do not share documents here, so a copied message is always indexed again. */
 static struct error *has(struct index *index, struct op *op, struct account_id account,
 	const struct message_id *messages, size_t count, bool *ret_has)
 {
@@ -280,8 +284,9 @@ static struct error *count_places(struct op *op, const struct opensearch_view *v
 	return opensearch_parse_total(op, answer, ret_count);
 }
 
-/* Each document has a number in the order of writes to its shard, which is that of its account:
- * what is newer than the account's own document was not covered by it, or not written by us. */
+/* An account's documents are on one shard, which numbers its writes in order. We write the
+ * account's document last, so a location with a higher sequence number is either not covered yet or
+ * was written by another program. */
 static struct error *is_altered(
 	struct index *index, struct op *op, struct account_id account, bool *ret_altered)
 {
@@ -344,7 +349,7 @@ static void close_index(struct index *index)
 	free(shared);
 }
 
-/* Until then the write alias may name an index of an older making. */
+/* Until this has run, the write alias may point to an outdated index. */
 static struct error *prepare(struct index *index, struct op *op)
 {
 	return opensearch_prepare(op, view_of(index)->shared);
@@ -402,7 +407,7 @@ static struct error *check_name(struct op *op, const char *name)
 				 "'-'");
 }
 
-/* @SHARDS@ and the like become what the settings say. */
+/* Replaces @SHARDS@ and the other placeholders in the mapping with the settings. */
 static struct slice make_definition(struct op *op, const struct opensearch_options *options)
 {
 	const struct {

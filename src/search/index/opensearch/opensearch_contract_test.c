@@ -1,5 +1,5 @@
-/* The contract of an index over a real OpenSearch, which tests/engines starts: its address is the
- * first argument. */
+/* Runs the index contract tests against a real OpenSearch, which tests/engines starts. Its address
+ * is the first argument. */
 
 #include "testing/test.h"
 

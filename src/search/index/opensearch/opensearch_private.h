@@ -9,17 +9,18 @@
 #include "search/index/opensearch/opensearch.h"
 #include "wire/http/http.h"
 
-/* Raised when documents become others without the mapping becoming another. */
+/* Increment this when the documents change but the mapping does not. */
 #define OPENSEARCH_FORMAT 1
 
 extern const char opensearch_mapping[];
-/* The last one is what is attached. */
+/* The last entry is the attachment text. */
 extern const char *const opensearch_fields[TEXT_FIELD_COUNT + 1];
 
-/* What the words of a field are called: "body_words". */
+/* The suffix of a field's word field, as in "body_words". */
 #define OPENSEARCH_WORDS "_words"
 
-/* What is asked and what is made beside it differ in the account's own document only. */
+/* The live and staging views share everything but the account's document, which names their
+ * generation. */
 struct opensearch;
 struct opensearch_view {
 	struct index index;
@@ -29,7 +30,7 @@ struct opensearch_view {
 
 struct opensearch_share;
 struct opensearch_bulks {
-	struct mutex lock; /* of what follows, and of the states of shares */
+	struct mutex lock; /* guards this struct and each share's state */
 	struct condition ended;
 	struct opensearch_share *waiting; /* for the next bulk */
 	bool is_under_way;
@@ -46,18 +47,18 @@ struct opensearch {
 	char *plain_name, *resharded_name;
 	const char *_Atomic index_name; /* one of the two */
 	uint64_t shards;
-	char *prefix;     /* of the names of all its indexes */
-	char *definition; /* what an index is made with */
+	char *prefix;     /* of all our index names */
+	char *definition; /* the settings and mapping for a new index */
 	uint64_t search_ms, write_ms;
 	uint32_t rules;
 	struct opensearch_bulks bulks;
-	struct mutex preparing; /* an index that is still being made does not answer */
-	_Atomic size_t host;    /* that answered last */
+	struct mutex preparing; /* serializes preparation; an index being created cannot respond */
+	_Atomic size_t host;    /* the host to try first */
 	_Atomic uint64_t
-		silent_until_ns;   /* it did not answer: nobody waits for it again until then */
+		silent_until_ns;   /* after a failure, requests fail at once until this time */
 	_Atomic unsigned failures; /* in a row */
-	_Atomic bool may_have_old; /* the read alias names an index of another making */
-	_Atomic bool is_prepared;  /* the index and its aliases are there, as far as is known */
+	_Atomic bool may_have_old; /* the read alias may point to an outdated index */
+	_Atomic bool is_prepared;  /* the index and aliases are believed to exist */
 };
 
 /* ---- call.c ---- */
@@ -73,19 +74,19 @@ struct opensearch_call {
 	struct slice answer;
 };
 
-/* Tries hosts and, where that is worth it, tries again. Any status below 500 but 429 is an answer,
- * not an error. ERR_UNAVAILABLE, ERR_TIMEOUT. */
+/* Sends a request, with retries and failover. Any status below 500 except 429 counts as success.
+ * Errors are ERR_UNAVAILABLE or ERR_TIMEOUT. */
 MUST_CHECK struct error *opensearch_send(
 	struct op *op, struct opensearch *shared, struct opensearch_call *call);
 
-/* What an answer is that nobody expected. */
+/* Returns ERR_UNAVAILABLE with the status and body of an unexpected response. */
 struct error *opensearch_refused(
 	struct op *op, const struct opensearch_call *call, const char *what);
 
-/* The index and its aliases, unless they are known to be there. */
+/* Creates the index and its aliases, unless they are known to exist. */
 MUST_CHECK struct error *opensearch_prepare(struct op *op, struct opensearch *shared);
 
-/* Sends a write into the index, which is made once more if it has gone. */
+/* Sends a write. If the index has disappeared, creates it again and retries once. */
 MUST_CHECK struct error *opensearch_write(
 	struct op *op, struct opensearch *shared, struct opensearch_call *call);
 
@@ -95,23 +96,23 @@ bool opensearch_probe(struct index *index, struct op *op, const _Atomic bool *is
 
 /* ---- bulk.c ---- */
 
-/* Lines of a bulk, each action with its routing. Searches see them when it returns. */
+/* Sends bulk lines, in which each action has its routing. The changes are searchable on return. */
 MUST_CHECK struct error *opensearch_bulk(
 	struct op *op, struct opensearch *shared, struct slice lines);
 
-/* ---- answer.c: what it says in JSON; anybody may have said it ---- */
+/* ---- answer.c: parses untrusted JSON responses ---- */
 
 /* The document of an account. */
 struct opensearch_progress {
 	bool found;
-	uint64_t seq_no, primary_term; /* for the next change of it */
+	uint64_t seq_no, primary_term; /* for the next compare-and-set */
 	struct index_state state;
 };
 MUST_CHECK struct error *opensearch_parse_progress(
 	struct op *op, struct slice answer, struct opensearch_progress *ret_progress);
 
-/* Ascending entries. Those that tell of being written after `last` are altered. ERR_UNAVAILABLE:
- * not all of it was searched. */
+/* Parses entries in ascending UID order. Those with a sequence number above `last` are marked as
+ * altered. Partial results give ERR_UNAVAILABLE. */
 MUST_CHECK struct error *opensearch_parse_hits(struct op *op, struct slice answer, uint64_t last,
 	struct index_entry **ret_entries, size_t *ret_count);
 
@@ -119,15 +120,16 @@ MUST_CHECK struct error *opensearch_parse_hits(struct op *op, struct slice answe
 MUST_CHECK struct error *opensearch_parse_held(
 	struct op *op, struct slice answer, struct index_held *ret_held);
 
-/* The same of opensearch_word_query for so many words. */
+/* Parses the response to opensearch_word_query() for `words` words. */
 MUST_CHECK struct error *opensearch_parse_ranking(struct op *op, struct slice answer, size_t words,
 	struct index_hit **ret_hits, size_t *ret_count);
 
-/* How many documents match, and how many there are at all, of a question for no hits. */
+/* Parses the total hit count of a search. */
 MUST_CHECK struct error *opensearch_parse_total(
 	struct op *op, struct slice answer, uint64_t *ret_total);
 
-/* ERR_UNAVAILABLE: a part of it was not done. */
+/* Returns ERR_INVALID if a document was rejected with 400, and ERR_UNAVAILABLE if an action failed
+ * otherwise. */
 MUST_CHECK struct error *opensearch_parse_bulk(struct op *op, struct slice answer);
 
 /* Of _delete_by_query. ERR_UNAVAILABLE: some matching documents may be left. */
@@ -139,40 +141,44 @@ MUST_CHECK struct error *opensearch_parse_shards(
 
 /* ---- query.c ---- */
 
-/* As a JSON string. Broken UTF-8 becomes U+FFFD. */
+/* Appends a JSON string. Invalid UTF-8 becomes U+FFFD. */
 void opensearch_put_text(struct buf *out, struct slice text);
 void opensearch_put_uuid(struct buf *out, struct uuid id);
 
-/* What all documents of a generation (0: of any) are found by; ends within an array of filters. */
+/* Appends the filters for an account's locations, optionally in one generation (0: any) and
+ * mailbox. The caller opens and closes the array. */
 void opensearch_put_filters(struct buf *out, struct account_id account, uint64_t generation,
 	const struct mailbox_id *mailbox);
 
-/* Which places: all, those that may have what was asked, those whose attachments are owed, or were
- * given up. */
+/* Selects locations: all, a query's candidates, or those with pending or abandoned attachments. */
 enum opensearch_places { PLACES_ALL, PLACES_FOUND, PLACES_OWED, PLACES_GIVEN_UP };
 
-/* Ends an array of filters. */
+/* Appends the filter on the attachment state, if `places` needs one. */
 void opensearch_put_attached(struct buf *out, enum opensearch_places places);
 
-/* Places from this UID on; with a query those that may have what was asked. */
+/* Builds a search for locations from UID `from` on, limited to the candidates of `query` if it is
+ * not NULL. */
 struct slice opensearch_query(struct arena *arena, struct account_id account, uint64_t generation,
 	struct mailbox_id mailbox, enum opensearch_places places, const struct index_query *query,
 	uint32_t from, size_t most);
 
-/* How many places below this UID there are, the sum of their UIDs, and how many of them were
- * written after the account's document. */
+/* Builds a search that counts the locations below a UID, sums their UIDs, and counts those written
+ * after the account's document. */
 struct slice opensearch_held_query(struct arena *arena, struct account_id account,
 	const struct opensearch_progress *progress, struct mailbox_id mailbox, uint32_t below);
 
-/* Places in any mailbox that were written after the account's document. */
+/* Builds a search that counts the locations, in any mailbox, written after the account's
+ * document. */
 struct slice opensearch_newer_query(
 	struct arena *arena, struct account_id account, const struct opensearch_progress *progress);
 
-/* Places from this UID on that have these words, or may, with their scores. */
+/* Builds a scored search for the locations from UID `from` on that match the words or have unknown
+ * content. */
 struct slice opensearch_word_query(struct arena *arena, struct account_id account,
 	uint64_t generation, const struct index_word_query *query, uint32_t from, size_t most);
 
-/* A score is so much for each percent that a word is alike, and less than what BM25 adds to it. */
+/* A score encodes two values: the likeness, as a multiple of OPENSEARCH_SCORE_STEP, and the BM25
+ * weight, as the remainder. */
 #define OPENSEARCH_SCORE_OF_PERCENT 1000
 #define OPENSEARCH_SCORE_STEP (10 * OPENSEARCH_SCORE_OF_PERCENT)
 

@@ -1,5 +1,5 @@
-/* What is sent and what is made of answers, without an OpenSearch; with one that misbehaves in
- * every way, too. The real one: opensearch_contract_test.c. */
+/* Tests request building and response parsing, and behaviour against a faulty mock server.
+ * opensearch_contract_test.c uses a real server. */
 
 #include "testing/test.h"
 
@@ -164,7 +164,7 @@ static void what_was_written_later_is_altered(void **state)
 
 #define RANKED(uid, score) HITS("0", "[{\"_score\":" score ",\"fields\":{\"uid\":[" uid "]}}]")
 
-/* Of two words. */
+/* The scores are for a query of two words. */
 static void scores_are_likeness_and_what_bm25_makes_of_it(void **state)
 {
 	static const struct {
@@ -212,7 +212,7 @@ static void a_bulk_of_which_a_part_was_not_done_is_none(void **state)
 	static const struct {
 		const char *text;
 		bool is_good;
-		bool is_refused; /* whenever it comes */
+		bool is_refused; /* the error is permanent */
 	} cases[] = {
 		{"{\"errors\":false}", true},
 		{"{\"errors\":true,\"items\":[{\"index\":{\"status\":201}},{\"index\":{\"status\":"
@@ -258,13 +258,13 @@ static void any_text_becomes_json(void **state)
 	}
 }
 
-/* ---- One that misbehaves ---- */
+/* ---- A faulty server ---- */
 
 /* Answers each connection's first request with the next of its texts. */
 struct mock {
 	int listener;
 	unsigned port;
-	const char *const *answers; /* NULL-ended; the last again and again; "" hangs up */
+	const char *const *answers; /* NULL-terminated; the last one repeats; "" hangs up */
 	_Atomic unsigned served;
 	_Atomic bool has_removed; /* it was asked to remove documents */
 	_Atomic bool has_kept;    /* all but those of one generation */
@@ -391,7 +391,7 @@ static void what_is_no_answer_is_unavailable(void **state)
 	assert_int_equal(ask(moved, &served), ERR_UNAVAILABLE);
 }
 
-/* A backlog is taken by the kernel, and nobody answers. */
+/* The kernel accepts the connection into the listen backlog, but no response comes. */
 static void who_is_silent_is_waited_for_once(void **state)
 {
 	AUTO_OP(op, "test");
@@ -484,8 +484,8 @@ static void a_removal_counts_only_when_it_is_complete(void **state)
 		assert_non_null(opensearch_parse_removal(&op, slice_from_cstr(incomplete[i])));
 }
 
-/* An answer to the first half of a swap was lost: both of the account's documents name what was
- * made. The second try must not remove it. */
+/* The response to the first half of a swap was lost, so both account documents name the rebuilt
+ * generation. The retry must not remove it. */
 static void a_swap_that_was_cut_off_keeps_what_was_made(void **state)
 {
 #define MADE FOUND("{\"cursor\":7,\"generation\":\"00000000000000ff\",\"covered\":{}}")
@@ -517,7 +517,7 @@ static void a_swap_that_was_cut_off_keeps_what_was_made(void **state)
 	}
 }
 
-/* Places were written, and before their index says so another has taken its place. */
+/* Locations were written, but the index was replaced before its coverage was updated. */
 static void what_came_too_late_is_removed(void **state)
 {
 #define GONE ANSWER("404 Not Found", "{\"found\":false}")
@@ -546,7 +546,7 @@ static void what_came_too_late_is_removed(void **state)
 	}
 }
 
-/* While an account comes over, the index that has more of the mailbox is asked. */
+/* While an account moves to a new index, searches use the one that covers more of the mailbox. */
 static void an_older_index_is_asked_while_it_has_more(void **state)
 {
 #define COVERED(generation, uidnext)                                        \

@@ -1,3 +1,5 @@
+/* Builds the JSON bodies of OpenSearch queries. */
+
 #include "search/index/opensearch/opensearch_private.h"
 
 #include "format/text/charset.h"
@@ -11,7 +13,7 @@ const char *const opensearch_fields[TEXT_FIELD_COUNT + 1] = {[TEXT_SUBJECT] = "s
 	[TEXT_BODY] = "body",
 	[TEXT_FIELD_COUNT] = "attached"};
 
-/* So many trigrams of a needle are asked for; the others would narrow no further. */
+/* Limits the trigrams per needle. More would hardly narrow the result. */
 #define TRIGRAMS_MAX 48
 
 static void put_byte(struct buf *out, unsigned char c)
@@ -28,7 +30,7 @@ void opensearch_put_text(struct buf *out, struct slice text)
 {
 	struct arena arena;
 	arena_init(&arena);
-	/* Folding makes it whole; needles and texts are folded the same way. */
+	/* Folding repairs invalid UTF-8, in the same way for needles and texts. */
 	if (!utf8_is_valid(text))
 		text = utf8_fold(&arena, text);
 	buf_append_char(out, '"');
@@ -70,7 +72,7 @@ static size_t character_length(struct slice text, size_t at)
 	return length;
 }
 
-/* Every trigram of the needle, in one field. */
+/* Requires the needle's trigrams in one field. */
 static void put_trigrams(struct buf *out, const char *field, struct slice needle)
 {
 	size_t at = 0;
@@ -180,8 +182,8 @@ struct slice opensearch_newer_query(
 
 /* ---- Words ---- */
 
-/* Terms that the weight of what is near is made of: BM25 counts each, and there is a bound for all.
- */
+/* Limits the terms that a fuzzy word expands to for scoring, because OpenSearch limits the clauses
+ * of a query. */
 #define WEIGHED_MAX "10"
 
 static unsigned weight_of(enum text_field field)
@@ -201,7 +203,7 @@ static void put_like(struct buf *out, const char *kind, const char *field, const
 	buf_printf(out, "%s}}}}}", more);
 }
 
-/* Like search_word_likeness(): the nearest in any field counts. */
+/* Mirrors search_word_likeness(): the closest match in any field counts. */
 static void put_likes(struct buf *out, const struct index_word_query *query, struct slice word)
 {
 	static const struct {
@@ -281,7 +283,7 @@ struct slice opensearch_word_query(struct arena *arena, struct account_id accoun
 	return buf_as_slice(&out);
 }
 
-/* Nodes with other rules keep to themselves. */
+/* The ID includes the text rules, so nodes with different rules use different documents. */
 const char *opensearch_progress_path(
 	struct arena *arena, const struct opensearch_view *view, struct account_id account)
 {

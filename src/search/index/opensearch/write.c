@@ -4,11 +4,10 @@
 #include "base/log.h"
 #include "base/random.h"
 
-/* Documents of places first, and when they can be found, the account's document, which says so: by
- * a compare-and-set on what it was. What was written and is not covered is written again.
- *
- * Documents are removed before the account's document stops naming them, so a removal that fails
- * stays pending there, for any node and over a restart. */
+/* Writes to the index. Location documents are written first. Once they are searchable, a
+ * compare-and-set on the account's document extends the coverage. Locations that were written but
+ * not covered are written again later. Documents are removed before the account's document stops
+ * naming them, so a failed removal stays pending there, for any node and across restarts. */
 
 /* The cursor of an index that is being dropped. No account's log has it. */
 #define CURSOR_DROPPING 1
@@ -18,21 +17,22 @@ static const struct opensearch_view *view_of(struct index *index)
 	return (const struct opensearch_view *)index;
 }
 
-/* ---- Places ---- */
+/* ---- Locations ---- */
 
 struct writing {
 	struct op *op;
 	const struct opensearch_view *view;
 	struct account_id account;
 	uint64_t generation;
-	uint64_t version; /* of what comes: the MODSEQ that the account has come to */
-	uint64_t last;    /* of what is final: newer than all that was written so far */
+	uint64_t version; /* for additions: the batch's MODSEQ */
+	uint64_t last;    /* for deletions and replacements: newer than all earlier writes */
 	struct buf body;
 };
 
-/* {"index":{"_id":…,"version":…}}: a place that comes late does not undo what is newer, and does
- * not write once more what another node has written at the same MODSEQ: that would look altered. A
- * MODSEQ is a time in microseconds; a UID that has gone never comes back. */
+/* Appends an action line with an external version. The version keeps a delayed write from undoing a
+ * newer one. It also keeps two nodes at the same MODSEQ from both writing a location, which would
+ * make it look altered. A MODSEQ is a time in microseconds, so the clock can version deletions; a
+ * deleted UID never returns. */
 static void put_action(struct writing *w, const char *action, const struct index_location *place,
 	uint64_t version, const char *version_type)
 {
@@ -50,7 +50,7 @@ static bool is_known(const struct index_add *add)
 	return add->texts && !ID_EQUAL(add->message, nil);
 }
 
-/* No needle has a NUL, so anything may stand there. */
+/* No needle contains a NUL, so it does not matter how one in a text is indexed. */
 static void put_fields(struct writing *w, const struct search_texts *texts)
 {
 	for (int i = 0; i < TEXT_FIELD_COUNT; i++) {
@@ -88,8 +88,8 @@ static void put_attached(struct writing *w, const struct search_texts *texts)
 	arena_release(arena, mark);
 }
 
-/* What is attached comes to the very document that was seen: one that has gone meanwhile has a
- * newer version, and stays away. */
+/* Attachment text is written with the version that was listed. If the location was deleted since,
+ * it has a newer version, and the write does not bring it back. */
 static uint64_t version_of(const struct writing *w, const struct index_add *add)
 {
 	return add->is_attached ? add->version : add->replaces ? w->last : w->version;
@@ -120,7 +120,7 @@ static void put_place(struct writing *w, const struct index_add *add)
 	buf_append(&w->body, SLICE("}\n"));
 }
 
-/* A message that is said to be here already: nothing is copied here, so that cannot be. */
+/* has() always reports false, so an addition of a known message must carry its texts. */
 static struct error *check_adds(struct op *op, const struct index_batch *batch)
 {
 	static const struct message_id nil;
@@ -154,7 +154,7 @@ static struct error *write_places(struct writing *w, const struct index_batch *b
 	return w->body.len ? opensearch_bulk(op, w->view->shared, buf_as_slice(&w->body)) : NULL;
 }
 
-/* Which of an account's places are removed. */
+/* Selects which of an account's locations to remove. */
 struct removal {
 	uint64_t generation;              /* 0: of any */
 	uint64_t kept_generation;         /* 0: none is kept */
@@ -237,7 +237,7 @@ static struct slice progress_body(
 	return buf_as_slice(&body);
 }
 
-/* On the condition that it is still what was read. */
+/* Writes or deletes the account's document, if it is unchanged since `was` was read. */
 static struct error *change_progress(struct op *op, const struct opensearch_view *view,
 	struct account_id account, const struct opensearch_progress *was, const char *method,
 	struct slice body)
@@ -264,10 +264,10 @@ static uint64_t new_generation(void)
 	return random_below(INT64_MAX) + 1;
 }
 
-/* The places of a batch were written, and another writer changed the account's document first. If
- * it removed their generation or mailbox, it may not have seen them. A swap that was cut off leaves
- * both documents with one generation: what either names stays. What is beside moves into use, so it
- * is looked for there first. */
+/* Cleans up after a batch's locations were written but another writer changed the account's
+ * document first. If that writer removed their generation or mailbox, it may have missed them. An
+ * interrupted swap leaves both account documents with one generation, so we keep whatever either
+ * names. A generation moves from staging to live, so staging is checked first. */
 static struct error *remove_late_places(struct op *op, struct opensearch *shared,
 	struct account_id account, uint64_t generation, const struct mailbox_id *mailbox)
 {
@@ -285,7 +285,7 @@ static struct error *remove_late_places(struct op *op, struct opensearch *shared
 	return remove_documents(op, shared, account, what);
 }
 
-/* A mailbox that is gone also leaves what an unfinished rebuild has made of it. */
+/* Removes deleted mailboxes. The live view also removes them from an unfinished rebuild. */
 static struct error *remove_forgotten(struct op *op, const struct opensearch_view *view,
 	struct account_id account, uint64_t generation, const struct index_batch *batch)
 {
@@ -376,7 +376,7 @@ struct error *opensearch_drop(struct index *index, struct op *op, struct account
 	return drop_view(op, view, account);
 }
 
-/* The account's document leads to what was made beside, from one moment to the next. */
+/* One write to the live account document switches it atomically to the rebuilt generation. */
 struct error *opensearch_swap(struct index *index, struct op *op, struct account_id account)
 {
 	const struct opensearch_view *view = view_of(index);
