@@ -1,10 +1,10 @@
 #pragma once
 
-/* Followers of accounts' logs that must miss nothing. A consumer is a name and a function; for each
- * account it has a durable cursor, the MODSEQ up to which everything has had its effect. It is
- * given the log above it in order, each event at least once; one that fails is tried again later
- * and holds up this account of this consumer alone; one that goes on failing becomes a dead letter.
- * Any thread may call. */
+/* Consumers of the accounts' logs that must not miss an event. A consumer has a name, a callback,
+ * and a stored cursor per account: the MODSEQ up to which all events have been processed. It gets
+ * the later events in order, at least once each. A failed event is retried, and blocks only that
+ * account for that consumer. An event that keeps failing becomes a dead letter. Any thread may
+ * call. */
 
 #include "base/setting.h"
 #include "storage/bus/bus.h"
@@ -18,10 +18,11 @@ struct consumers;
 extern const struct setting consumer_settings[];
 extern const size_t consumer_setting_count;
 
-/* What one commit did. Account, MODSEQ and operation name it: whoever gets it again can tell. */
+/* One commit. The account, MODSEQ and operation ID identify it, so a receiver can detect
+ * duplicates. */
 struct consumer_event {
 	struct account_id account;
-	struct slice address; /* of the account; a dead letter's is as it was called then */
+	struct slice address; /* the account's; in a dead letter, as of the failure */
 	uint64_t modseq;
 	struct uuid operation_id;
 	struct slice entry; /* mail/model/log_entry.h */
@@ -29,45 +30,47 @@ struct consumer_event {
 
 enum delivery {
 	DELIVERY_DONE,    /* its effect is durable */
-	DELIVERY_NOTHING, /* it means nothing to this consumer */
-	DELIVERY_FAILED,  /* to be tried again */
-	DELIVERY_REFUSED, /* not to be tried again */
+	DELIVERY_NOTHING, /* irrelevant to this consumer */
+	DELIVERY_FAILED,  /* retry later */
+	DELIVERY_REFUSED, /* becomes a dead letter at once */
 };
 
 struct consumer_outcome {
 	enum delivery delivery;
-	const char *reason;      /* why it failed or was refused; in the operation's arena */
-	uint64_t retry_after_ms; /* not earlier than that; 0: as the consumer's turn comes */
+	const char *reason; /* why it failed or was refused; in the operation's arena */
+	/* Minimum delay, capped by consumer.retry_most; 0: the usual backoff. */
+	uint64_t retry_after_ms;
 };
 
 #define CONSUMER_NAME_MAX 64
 
 struct consumer {
-	const char *name; /* "usage", "webhook-crm": small letters, digits and '-', for ever */
-	/* Only how things are in the end counts: of many events it is given the last. */
+	const char *name; /* "usage", "webhook-crm": [a-z0-9-]; stored, so it must not change */
+	/* The consumer needs only the final state, so it gets only the last of the pending
+	 * events. */
 	bool only_last;
 	uint64_t delay_ms; /* so that one turn serves several commits */
 	unsigned workers;  /* threads */
-	/* Returns an error when it could not be tried: the store does not answer, the server stops.
-	 * That is no failure of the event, and it is tried again however often it comes. Errors of
-	 * other kinds are the event's. */
+	/* Processes one event. An outage (error_is_outage()) does not count as an attempt, and is
+	 * retried without limit. Any other error counts as a failure of the event. */
 	struct error *(*take)(struct op *op, void *context, const struct consumer_event *event,
 		struct consumer_outcome *ret_outcome);
-	void (*stop)(void *context); /* a call under way is to end soon; NULL: it does */
-	void (*free)(void *context); /* NULL: nothing to free */
+	void (*stop)(void *context); /* interrupts calls in progress; may be NULL */
+	void (*free)(void *context); /* may be NULL */
 	void *context;
 };
 
 #define CONSUMERS_MAX 32
 
-/* Borrows the store. It holds the notes in `dirty` of accounts that a consumer is behind with. */
+/* Borrows the store, and makes it keep an account's dirty markers while any consumer lags
+ * behind. */
 struct consumers *consumers_new(struct mail_store *store);
 
-/* Copies what it is given, and takes the context. Before all that follows. */
+/* Copies the consumer, and takes ownership of its context. Call it before the functions below. */
 void consumers_add(struct consumers *consumers, const struct consumer *consumer);
 
-/* What the search index (NULL: none) cannot take becomes dead letters, of the consumer
- * SEARCH_CONSUMER. Before either starts. */
+/* Messages that the search index rejects become dead letters of this consumer name. Call
+ * consumers_keep_for_search() before starting either side. `search` may be NULL. */
 #define SEARCH_CONSUMER "search"
 void consumers_keep_for_search(struct consumers *consumers, struct search *search);
 
@@ -76,35 +79,37 @@ void consumers_join(struct consumers *consumers, struct bus *bus);
 
 void consumers_start(struct consumers *consumers);
 
-/* When the bus calls no more, and the sweeper and the search have stopped. NULL is fine. */
+/* Call this after the bus, the store's sweeper and the search have stopped. Accepts NULL. */
 void consumers_free(struct consumers *consumers);
 
-/* For mail_store_listen, while no bus carries hints. Quick. */
+/* Queues a changed account without blocking; a callback for mail_store_listen() when there is no
+ * bus. */
 void consumers_account_changed(struct consumers *consumers, struct account_id account);
 
-/* Looks for accounts that consumers are behind with, by the sweeper's notes. For tests; a thread
- * does it at the start, after hints were lost, and now and then. */
+/* Queues the accounts with dirty markers for which a consumer lags. A thread runs this at the
+ * start, after lost notifications, and periodically. Exported for tests. */
 MUST_CHECK struct error *consumers_sweep(struct op *op, struct consumers *consumers);
 
 /* ---- For the administrator ---- */
 
 struct consumer_status {
 	const char *name;
-	uint64_t waiting;   /* accounts that it is behind with, as far as this node knows */
-	uint64_t retrying;  /* of them: whose next event has failed */
-	uint64_t oldest_ms; /* since when the first of them waits */
-	uint64_t done;      /* events, by this node since it started; so are the following */
-	uint64_t failures;  /* tries that failed */
-	uint64_t dead;      /* events given up on */
-	uint64_t gaps;      /* accounts whose log did not reach back to the cursor */
-	uint64_t letters;   /* dead letters that there are, as last counted */
+	uint64_t waiting;   /* accounts queued on this node */
+	uint64_t retrying;  /* those whose next event has failed */
+	uint64_t oldest_ms; /* age of the oldest queued account */
+	uint64_t done; /* events processed; this and the next three count since the node started */
+	uint64_t failures; /* failed attempts */
+	uint64_t dead;     /* events that became dead letters */
+	uint64_t gaps;     /* accounts whose log did not reach back to the cursor */
+	uint64_t letters;  /* dead letters at the last count */
 };
 
-/* In the arena. */
+/* Returns the status of each consumer, in the arena. */
 void consumers_status(struct op *op, struct consumers *consumers,
 	struct consumer_status **ret_status, size_t *ret_count);
 
-/* Dead letters that there are, as last counted, of this or any other consumer. */
+/* Returns the number of dead letters at the last count, including those of consumers that are not
+ * configured here. */
 uint64_t consumers_letters(const struct consumers *consumers);
 
 /* ---- Dead letters ---- */
@@ -113,37 +118,37 @@ struct letter {
 	struct slice consumer;
 	struct account_id account;
 	enum dead_letter_kind kind;
-	uint64_t modseq;           /* of a message: when it came there, a time */
-	struct mailbox_id mailbox; /* of a message; nil: of all that is new in the account */
+	uint64_t modseq;           /* for a message: its save time */
+	struct mailbox_id mailbox; /* for a message; nil: all of the account's unindexed changes */
 	uint32_t uid;
 	uint64_t version; /* of the row */
 	struct dead_letter row;
 };
 
-/* Empty fields: whatever it is. */
+/* An empty member matches everything. */
 struct letter_filter {
 	struct slice consumer;
 	struct slice domain;
 	struct slice address;
 };
 
-/* "webhook-crm:01a2…:1764273600000000", behind which a message has its mailbox and UID: its name,
- * in the arena. */
+/* Returns a letter's name in the arena, such as "webhook-crm:01a2…:1764273600000000". A message's
+ * name also has its mailbox and UID. */
 struct slice letter_name(struct arena *arena, const struct letter *letter);
 
-/* Those behind the one of the name `after` (empty: from the first), the oldest day first; at most
- * `limit`. *ret_more: there are others behind them. ERR_INVALID: `after` is no name. */
+/* Lists at most `limit` letters after the one named `after` (empty: from the start), oldest day
+ * first. Sets *ret_more if others follow. Returns ERR_INVALID if `after` is malformed. */
 MUST_CHECK struct error *letters_list(struct op *op, struct consumers *consumers,
 	const struct letter_filter *filter, struct slice after, size_t limit,
 	struct letter **ret_letters, size_t *ret_count, bool *ret_more);
 
-/* ERR_NOT_FOUND. */
+/* Returns ERR_NOT_FOUND if the name is malformed or there is no such letter. */
 MUST_CHECK struct error *letter_get(
 	struct op *op, struct consumers *consumers, struct slice name, struct letter *ret_letter);
 
-/* Gives the event to its consumer, or the message to the index, once more. When its effect is
- * durable the letter goes; else it stays, and tells of one attempt more. ERR_NOT_FOUND: this node
- * has no such consumer. */
+/* Retries the event with its consumer, or the message with the index. On success the letter is
+ * deleted, and otherwise its attempt count grows. Returns ERR_NOT_FOUND if this node has no such
+ * consumer. */
 MUST_CHECK struct error *letter_redeliver(struct op *op, struct consumers *consumers,
 	const struct letter *letter, struct consumer_outcome *ret_outcome);
 

@@ -13,23 +13,24 @@
 #include "mail/store/follow.h"
 
 struct consumer_config {
-	uint64_t tries;          /* of one event, before it is given up on */
-	uint64_t retry_first_ms; /* after the first of them; twice as long after each further one */
+	uint64_t tries;          /* attempts per event */
+	uint64_t retry_first_ms; /* the first retry delay, which then doubles */
 	uint64_t retry_most_ms;
 	uint64_t sweep_interval_ms;
 };
 
 extern struct consumer_config consumer_config;
 
-#define REASON_MAX 500 /* bytes of why an event failed, as it is kept */
+#define REASON_MAX 500 /* bytes stored of a failure's reason */
 
-/* ---- One consumer at work ---- */
+/* ---- The state of one consumer ---- */
 
 struct lane {
 	struct consumers *consumers;
 	struct consumer consumer;
 	struct slice name;
-	/* Accounts without a cursor begin here: by the clock, when the consumer was first there. */
+	/* The cursor of accounts that have none stored: the time when the consumer was first
+	 * configured. */
 	uint64_t born;
 	struct backlog backlog;
 	pthread_t *threads;
@@ -42,51 +43,53 @@ struct consumers {
 	struct lane lanes[CONSUMERS_MAX];
 	size_t lane_count;
 	struct bus *bus;          /* NULL: none */
-	_Atomic bool is_prepared; /* each lane knows when it was born */
+	_Atomic bool is_prepared; /* every consumer's start MODSEQ is known */
 	struct periodic sweeper;
 	bool has_workers; /* this and the times are the sweeper's own */
 	uint64_t sweep_due_ns, count_due_ns, rests_until_ns;
-	uint64_t told_ns;       /* its own: when the log last had that something fails */
-	atomic_bool must_sweep; /* accounts may have been forgotten */
+	uint64_t told_ns;       /* sweeper only: when a failure was last logged */
+	atomic_bool must_sweep; /* notifications may have been lost */
 	_Atomic uint64_t letters;
 
-	struct search *search;    /* NULL: none whose letters are kept */
-	struct buf settled_up_to; /* the letter that was looked at last; empty: begin anew */
+	struct search *search;    /* NULL: no search index */
+	struct buf settled_up_to; /* where left_out_settle() resumes; empty: at the start */
 };
 
-/* NULL: there is no such consumer. */
+/* Returns NULL if there is no such consumer. */
 struct lane *find_lane(struct consumers *consumers, struct slice name);
 
-/* Finds out when each consumer was first there, and writes it for those that are new; once. */
+/* Loads each consumer's start MODSEQ, and stores the current time for new consumers. Does nothing
+ * after its first success. */
 MUST_CHECK struct error *consumers_prepare(struct op *op, struct consumers *consumers);
 
-/* The thread that sweeps looks for accounts that were forgotten. */
+/* Requests a sweep, because notifications may have been lost. */
 void consumers_forget(struct consumers *consumers);
 
 /* ---- cursor.c ---- */
 
 struct position {
 	uint64_t modseq;           /* the cursor */
-	bool is_stored;            /* else it is the consumer's birth */
+	bool is_stored;            /* false: `modseq` is the start MODSEQ */
 	uint64_t version;          /* of its row */
-	bool has_retry;            /* the event behind the cursor has failed */
+	bool has_retry;            /* the event after the cursor has failed */
 	struct cursor_retry retry; /* its texts are in the arena */
 	bool has_retry_row;
-	uint64_t retry_version; /* of the row that there is, or was */
+	uint64_t retry_version; /* of the current or deleted retry row */
 };
 
 MUST_CHECK struct error *position_read(struct op *op, const struct lane *lane,
 	struct account_id account, struct position *ret_position);
 
-/* The cursors of all consumers, by one read. */
+/* Reads the cursors of all consumers in one scan. */
 MUST_CHECK struct error *positions_read(struct op *op, struct consumers *consumers,
 	struct account_id account, uint64_t *ret_modseqs);
 
-/* Moves the cursor, never back unless `is_reset`, and lets go of what was kept of a failure. */
+/* Writes the cursor, and deletes the retry row. It does not overwrite a higher stored cursor,
+ * unless `is_reset`. */
 MUST_CHECK struct error *position_move(struct op *op, const struct lane *lane,
 	struct account_id account, uint64_t modseq, bool is_reset, struct position *inout_position);
 
-/* Durable when it returns. */
+/* Durably records that the event after the cursor has failed. */
 MUST_CHECK struct error *position_retry(struct op *op, const struct lane *lane,
 	struct account_id account, const struct cursor_retry *retry,
 	struct position *inout_position);
@@ -96,36 +99,38 @@ MUST_CHECK struct error *position_retry(struct op *op, const struct lane *lane,
 MUST_CHECK struct error *turn_run(
 	struct op *op, struct lane *lane, struct account_id account, struct turn *ret_turn);
 
-/* Runs the event; errors that are its own are its failure. */
+/* Passes an event to the consumer. Returns an error only for an outage; other errors become
+ * DELIVERY_FAILED. */
 MUST_CHECK struct error *event_take(struct op *op, struct lane *lane,
 	const struct consumer_event *event, struct consumer_outcome *ret_outcome);
 
-/* Before the n-th try (2: the second), in milliseconds: a random half of it is jitter. */
+/* Returns the exponential backoff after this many failed attempts, shortened by up to half at
+ * random. */
 uint64_t retry_pause_ms(uint32_t failed_attempts);
 
 /* ---- letters.c ---- */
 
-/* Durable when it returns. The same event again is the same letter. */
+/* Stores a letter durably. Storing the same event again overwrites its letter. */
 MUST_CHECK struct error *letter_put(
 	struct op *op, struct consumers *consumers, const struct letter *letter);
 
-/* The letter of this key if there is one; else ERR_NOT_FOUND. */
+/* Reads the letter with this key, or returns ERR_NOT_FOUND. */
 MUST_CHECK struct error *letter_read(struct op *op, struct consumers *consumers,
 	const struct letter *key, struct letter *ret_letter);
 
-/* It has failed so many times more. */
+/* Adds `attempts` to a letter's count, and records the latest reason. */
 MUST_CHECK struct error *letter_keep(struct op *op, struct consumers *consumers,
 	const struct letter *letter, unsigned attempts, const char *reason);
 
-/* Counts them all, by consumer. */
+/* Counts all letters, in total and per consumer. */
 MUST_CHECK struct error *letters_count(struct op *op, struct consumers *consumers);
 
-/* ---- left_out.c: letters of what the search index has not ---- */
+/* ---- left_out.c: dead letters of the search index ---- */
 
-/* Tries to index it. ERR_NOT_FOUND: there is no index here. */
+/* Retries indexing. Returns ERR_NOT_FOUND if this node has no index. */
 MUST_CHECK struct error *left_out_take(struct op *op, struct consumers *consumers,
 	const struct letter *letter, struct consumer_outcome *ret_outcome);
 
-/* Lets go of letters whose message is indexed meanwhile, or has gone: as many as can be looked at
- * in a moment, from where the last call left off. */
+/* Deletes letters whose message has since been indexed or expunged. Works for about a second, and
+ * resumes where the last call stopped. */
 MUST_CHECK struct error *left_out_settle(struct op *op, struct consumers *consumers);

@@ -1,5 +1,5 @@
-/* Consumers over an engine that fails as engines fail. The realtime clock, by which tries are put
- * off, is moved by hand. */
+/* Tests consumers over an engine with injected faults. The tests advance the realtime clock, which
+ * schedules retries, by hand. */
 
 #include "testing/test.h"
 
@@ -14,7 +14,7 @@
 #define PATIENCE_NS (120 * NS_PER_S)
 #define SEEN_MAX 500
 
-/* A receiver, as a consumer has one. */
+/* A fake receiver that records events. */
 struct receiver {
 	struct mutex lock;
 	struct seen {
@@ -23,13 +23,13 @@ struct receiver {
 		struct uuid operation;
 	} seen[SEEN_MAX];
 	size_t count; /* of tries */
-	/* Fails so many tries of this account (nil: of any). */
+	/* Fails this many attempts for the account `failing` (nil: any). */
 	unsigned failures;
 	struct account_id failing;
 	enum delivery failure;
 	uint64_t retry_after_ms;
 	enum error_kind trouble; /* ERR_INVALID: none */
-	size_t trouble_after;    /* from so many tries on; 0: never */
+	size_t trouble_after;    /* fail after this many attempts; 0: never */
 };
 
 struct world {
@@ -161,7 +161,7 @@ static void let_pass_ms(struct world *w, uint64_t ms)
 	clock_set_skew_us(w->skew_us);
 }
 
-/* A killed process knows nothing; what was stored is there. */
+/* Simulates a kill: only stored state survives. */
 static void restart(struct world *w)
 {
 	consumers_free(w->consumers);
@@ -181,7 +181,7 @@ static size_t letters(struct world *w, struct letter **ret_letters)
 	return count;
 }
 
-/* From the creation of the account, all that is behind `first` came in order and once. */
+/* Asserts that exactly `count` events followed the first `first`, in order. */
 static void then_seen_in_order(struct world *w, size_t first, size_t count)
 {
 	assert_int_equal(w->receiver.count, first + count);
@@ -209,7 +209,7 @@ static void events_come_in_order_and_the_cursor_follows(void **state)
 	then_seen_in_order(w, before, 10);
 }
 
-/* Nothing of an account that was made long ago tells of it but the event itself. */
+/* The account was created long ago, so only the new commit marks it as dirty. */
 static void what_was_not_told_is_found_after_a_kill(void **state)
 {
 	struct world *w = *state;
@@ -226,7 +226,7 @@ static void what_was_not_told_is_found_after_a_kill(void **state)
 	assert_int_equal(waiting, 1);
 }
 
-/* The sweeper reads each account that is noted as owing something, again and again. */
+/* The sweeper repeatedly reads every account that is marked as having pending work. */
 static void an_account_that_was_only_made_owes_nothing(void **state)
 {
 	struct world *w = *state;
@@ -279,7 +279,7 @@ static void a_failure_is_tried_again_later_and_later(void **state)
 		/* Between half of the pause and all of it (and the time that the turn took). */
 		assert_true(failed.until_us >= now_us + pause_ms * 500);
 		assert_true(failed.until_us <= clock_realtime_us() + pause_ms * 1000);
-		/* Not before its time, and a restart does not make it count anew. */
+		/* No retry happens early, and a restart does not reset the attempt count. */
 		let_pass_ms(w, pause_ms / 2 - pause_ms / 4);
 		if (i == 3)
 			restart(w);
@@ -296,7 +296,7 @@ static void a_failure_is_tried_again_later_and_later(void **state)
 	assert_int_equal(letters(w, &all), 0);
 }
 
-/* Tries the event as often as it is tried, over a restart each time. */
+/* Runs turns until the event becomes a dead letter, optionally with a restart after each. */
 static unsigned try_until_given_up(struct world *w, bool restarts)
 {
 	unsigned tries = 1;
@@ -362,7 +362,7 @@ static void a_receiver_may_ask_for_time_but_not_for_ever(void **state)
 		    clock_realtime_us() + consumer_config.retry_most_ms * 1000);
 }
 
-/* Without its letter nothing moves on, however often that fails. */
+/* The cursor stays until the letter is written, however often that write fails. */
 static void the_letter_is_durable_before_the_cursor_moves(void **state)
 {
 	struct world *w = *state;
@@ -385,7 +385,7 @@ static void the_letter_is_durable_before_the_cursor_moves(void **state)
 	assert_int_equal(letters(w, &all), 1);
 }
 
-/* The same letter, should it be written twice. */
+/* Writing the letter again overwrites it. */
 static void a_kill_between_letter_and_cursor_makes_no_second_letter(void **state)
 {
 	struct world *w = *state;
@@ -403,7 +403,7 @@ static void a_kill_between_letter_and_cursor_makes_no_second_letter(void **state
 	assert_int_equal(w->receiver.failures, 0);
 }
 
-/* However many are behind it in the same turn. */
+/* The cursor moves even if more events follow in the same turn. */
 static void the_cursor_moves_with_each_event(void **state)
 {
 	struct world *w = *state;
@@ -435,7 +435,7 @@ static void a_kill_between_effect_and_cursor_repeats_the_event(void **state)
 	assert_int_equal(cursor(w), last);
 }
 
-/* Whatever becomes of the write: nothing is passed that has not had its effect. */
+/* Whether or not the write was applied, no event is skipped. */
 static void an_uncertain_cursor_write_loses_nothing(void **state)
 {
 	struct world *w = *state;
@@ -450,7 +450,8 @@ static void an_uncertain_cursor_write_loses_nothing(void **state)
 		fault_on_call(w->engine, FAULT_WRITES, 1, faults[i]);
 		assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &turn_uncertain));
 		assert_int_equal(turn(w).end, TURN_DONE);
-		/* It surfaces when the cursor has gone on: the higher one stays. */
+		/* The write is applied after the cursor has advanced, and the higher cursor
+		 * wins. */
 		fault_apply_late(w->engine);
 		assert_int_equal(cursor(w), last);
 		assert_true(w->receiver.count >= before + 2);
@@ -458,7 +459,7 @@ static void an_uncertain_cursor_write_loses_nothing(void **state)
 	}
 }
 
-/* Another node was slower, and writes a cursor that is older: nothing goes back. */
+/* A slower node writes an older cursor, which must not move the cursor back. */
 static void a_slower_node_takes_nothing_back(void **state)
 {
 	struct world *w = *state;
@@ -548,7 +549,7 @@ static void a_cursor_that_the_log_does_not_know_begins_with_all_that_is_kept(voi
 	assert_int_equal(lane(w)->gaps, 1);
 	then_seen_in_order(w, before, 3);
 	assert_int_equal(cursor(w), last);
-	/* Told once, and it goes on from there. */
+	/* The gap is reported once, and delivery continues. */
 	uint64_t next = append(w);
 	turn(w);
 	assert_int_equal(lane(w)->gaps, 1);
@@ -566,7 +567,7 @@ static void a_log_that_is_not_kept_so_long_is_told(void **state)
 	for (int i = 0; i < 20; i++)
 		last = append(w);
 	commit_settings = settings;
-	/* Its rows are kept for sixty days. */
+	/* Simulate the expiry of log rows, which are kept for sixty days. */
 	struct mutations gone;
 	struct engine_rows rows;
 	mutations_init(&gone, &w->m.op.arena);
@@ -582,7 +583,7 @@ static void a_log_that_is_not_kept_so_long_is_told(void **state)
 	assert_int_equal(turn(w).end, TURN_DONE);
 	assert_int_equal(lane(w)->gaps, 1);
 	assert_int_equal(cursor(w), last);
-	/* The first of them, the account's creation, had been passed. */
+	/* The first row, the account's creation, had already been delivered. */
 	assert_int_equal(w->receiver.count, before + 20 - (rows.count - 1));
 }
 
@@ -625,7 +626,7 @@ static void a_letter_is_redelivered_and_gone_or_kept_and_grown(void **state)
 	assert_int_equal(err->kind, ERR_NOT_FOUND);
 }
 
-/* The receiver may get it twice, which it can tell; the letter is never lost. */
+/* The receiver may get a duplicate, which it can detect. The letter is never lost. */
 static void a_letter_that_cannot_be_removed_stays(void **state)
 {
 	struct world *w = *state;
@@ -676,7 +677,7 @@ static void letters_are_listed_by_pages_and_filters(void **state)
 	assert_int_equal(consumers_letters(w->consumers), 10);
 }
 
-/* ---- Notes ---- */
+/* ---- Dirty markers ---- */
 
 static bool is_noted(struct world *w)
 {
@@ -689,7 +690,7 @@ static bool is_noted(struct world *w)
 	return false;
 }
 
-/* However long that takes. */
+/* Dirty markers are kept until every consumer has caught up, however long that takes. */
 static void notes_are_kept_until_every_consumer_is_there(void **state)
 {
 	struct world *w = *state;
@@ -707,7 +708,8 @@ static void notes_are_kept_until_every_consumer_is_there(void **state)
 	assert_false(is_noted(w));
 }
 
-/* Killed between commit and publish: nobody was told, and after a restart it is found. */
+/* The node is killed between the commit and its notification. The sweep finds the account after the
+ * restart. */
 static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 {
 	struct world *w = *state;
@@ -730,7 +732,7 @@ static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 	assert_int_equal(waiting, 0);
 }
 
-/* What was done comes again: that is what every receiver is told to expect. */
+/* Events are delivered again, which receivers must expect. */
 static void a_damaged_cursor_stops_nobody(void **state)
 {
 	struct world *w = *state;
@@ -824,7 +826,7 @@ static void hints_that_are_all_lost_are_made_up_for_by_a_look(void **state)
 	assert_true(comes_to(w, last));
 }
 
-/* Many accounts that fail use up neither the workers nor what a node may hold of the bus. */
+/* A failing account must use up neither the workers nor the notifications that a node may hold. */
 static void accounts_that_fail_hold_up_no_other(void **state)
 {
 	struct world *w = *state;

@@ -1,11 +1,11 @@
 #include "events/consumer/consumer_private.h"
 #include "storage/engine/rows.h"
 
-/* The rows in which consumers say how far they are. A cursor's version is its own MODSEQ, so the
- * higher one wins whatever the order of arrival: of two nodes at work on one account the slower one
- * takes nothing back. */
+/* Stores the consumers' cursors. A cursor row's version is normally its MODSEQ, so the higher
+ * cursor wins in any order of writes. If two nodes work on one account, the slower one cannot move
+ * the cursor back. */
 
-/* The partition that tells when consumers were first there. */
+/* The nil account's partition holds each consumer's start MODSEQ. */
 static const struct account_id nobody;
 
 static struct error *scan(
@@ -26,7 +26,8 @@ static const struct engine_row *find_row(
 	return NULL;
 }
 
-/* A damaged one is as good as none: what was done comes again, and the next write mends it. */
+/* A damaged cursor counts as missing: events are delivered again, and the next write repairs the
+ * row. */
 static struct error *read_cursor(struct op *op, const struct engine_rows *rows,
 	const struct lane *lane, uint64_t *ret_modseq)
 {
@@ -88,7 +89,7 @@ static void put_cursor(struct op *op, struct mutations *list, const struct lane 
 		row_encode_in(&op->arena, &cursor_row, &cursor), version);
 }
 
-/* A cursor that a crash loses is one whose events come again. */
+/* The write need not be durable: if a crash loses it, the events are delivered again. */
 struct error *position_move(struct op *op, const struct lane *lane, struct account_id account,
 	uint64_t modseq, bool is_reset, struct position *inout_position)
 {
@@ -96,7 +97,8 @@ struct error *position_move(struct op *op, const struct lane *lane, struct accou
 	struct position *position = inout_position;
 	uint64_t version = is_reset ? MAX_OF(modseq, position->version + 1)
 				    : MAX_OF(modseq, position->version);
-	/* Behind a cursor that was set back the versions go on from there. */
+	/* After a reset the version is ahead of the MODSEQ, so it must keep increasing from
+	 * there. */
 	if (version == position->version && modseq != position->modseq)
 		version++;
 	mutations_init(&list, &op->arena);

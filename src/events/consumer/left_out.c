@@ -1,10 +1,13 @@
+/* Dead letters for messages that the search index could not index. */
+
 #include "events/consumer/consumer_private.h"
 
 #include "base/log.h"
 
-/* Of each minute. */
+/* The time budget of left_out_settle(), which runs once a minute. */
 #define SETTLE_NS NS_PER_S
-/* The letter comes before the index leaves its message out: until then that may still know it. */
+/* A letter is written before the index drops its message. Fresh letters are not settled, because
+ * the index may still show the old entry. */
 #define FRESH_US (60 * US_PER_S)
 #define PAGE 100
 
@@ -13,7 +16,7 @@ static struct search_subject subject_of(const struct letter *letter)
 	return (struct search_subject){letter->account, letter->mailbox, letter->uid};
 }
 
-/* ---- New ones ---- */
+/* ---- New letters ---- */
 
 static struct error *name_mailbox(struct op *op, struct consumers *consumers, struct letter *letter)
 {
@@ -25,7 +28,7 @@ static struct error *name_mailbox(struct op *op, struct consumers *consumers, st
 	return NULL;
 }
 
-/* ERR_NOT_FOUND: it has gone meanwhile. */
+/* Returns ERR_NOT_FOUND if the message was expunged meanwhile. */
 static struct error *name_message(struct op *op, struct consumers *consumers, struct letter *letter)
 {
 	struct uid_set uids;
@@ -42,7 +45,7 @@ static struct error *name_message(struct op *op, struct consumers *consumers, st
 	return name_mailbox(op, consumers, letter);
 }
 
-/* What cannot be read of the account may be why it is not indexed. */
+/* Tolerates a damaged account, because that damage may be why indexing failed. */
 static struct error *name_account(struct op *op, struct consumers *consumers, struct letter *letter)
 {
 	struct account_status facts = {0};
@@ -95,7 +98,7 @@ void consumers_keep_for_search(struct consumers *consumers, struct search *searc
 	search_keep(search, (struct search_keeper){keep, consumers});
 }
 
-/* ---- Those that there are ---- */
+/* ---- Existing letters ---- */
 
 struct error *left_out_take(struct op *op, struct consumers *consumers, const struct letter *letter,
 	struct consumer_outcome *ret_outcome)
@@ -134,7 +137,7 @@ static struct error *settle_page(struct op *op, struct consumers *consumers)
 	TRY(letters_list(op, consumers, &filter, buf_as_slice(at), PAGE, &letters, &count, &more));
 	for (size_t i = 0; i < count; i++) {
 		struct error *err = settle(op, consumers, &letters[i]);
-		/* One account's trouble is in no other's way. */
+		/* One account's error must not block the others. */
 		if (err && error_is_outage(err))
 			return err;
 	}

@@ -1,4 +1,4 @@
-/* Messages that the search index does not take, over an index that is picky. */
+/* Tests dead letters of the search index, with an index that rejects chosen messages. */
 
 #include "testing/test.h"
 
@@ -13,7 +13,7 @@
 
 static const struct index_ops *good_ops;
 
-/* What it does not take. */
+/* What the index rejects. */
 static enum { NOTHING, POISON, THIS_ACCOUNT } picky;
 static atomic_uint faults;
 
@@ -175,7 +175,7 @@ static void what_the_index_refuses_is_a_letter_and_holds_up_nothing(void **state
 	assert_int_equal(consumers_letters(w->consumers), 1);
 }
 
-/* Of the first message. */
+/* Removes the first message's content. */
 static struct message_id lose_content(struct world *w)
 {
 	struct uid_set uids;
@@ -201,7 +201,7 @@ static void content_that_cannot_be_read_is_a_letter(void **state)
 	assert_int_equal(only_letter(w).row.attempts, 2);
 }
 
-/* A letter would go and come again with each round. */
+/* Otherwise a letter would be settled and written again in every round. */
 static void what_the_index_has_is_no_letter_when_its_content_is_lost(void **state)
 {
 	struct world *w = *state;
@@ -227,7 +227,7 @@ static void a_letter_is_redelivered_when_the_index_takes_it(void **state)
 	assert_true(is_proposed(w, 2, SLICE("poison")));
 }
 
-/* Letters are not fresh any more. */
+/* Advances the clock, so that the letters are no longer fresh. */
 static void settle(struct world *w)
 {
 	clock_set_skew_us((int64_t)(61 * US_PER_S));
@@ -242,7 +242,7 @@ static bool stop_at_once(void *context, size_t messages)
 	return false;
 }
 
-/* The index that searches ask meanwhile knows the message. */
+/* The live index still has the message during the rebuild. */
 static void a_letter_of_an_index_that_is_made_anew_stays(void **state)
 {
 	struct world *w = *state;
@@ -300,7 +300,7 @@ static void a_damaged_letter_is_written_anew(void **state)
 	assert_int_equal(only_letter(w).uid, 2);
 }
 
-/* Those who come by on their rounds try it, and go on behind it. */
+/* A routine repair retries the message, and continues without a new letter. */
 static void a_letter_that_was_deleted_is_not_written_again(void **state)
 {
 	struct world *w = *state;
@@ -323,7 +323,7 @@ static void lose_places(struct world *w, const struct index_location *lost, size
 	check(w, index_apply(w->index, &w->m.op, w->m.account, &batch));
 }
 
-/* The index has lost it, and does not take it any more: others are not held up by that. */
+/* The index has lost the message and now rejects it, which must not block the others. */
 static void what_is_refused_while_it_is_mended_is_a_letter(void **state)
 {
 	struct world *w = *state;
@@ -357,7 +357,7 @@ static void the_letter_is_durable_before_the_index_goes_on(void **state)
 	assert_int_equal(letter_count(w), 1);
 }
 
-/* Who asks for the index to be made anew has its next try come at once. */
+/* Each rebuild request triggers the next attempt at once. */
 static void an_account_that_goes_on_failing_is_a_letter(void **state)
 {
 	struct world *w = *state;
@@ -380,8 +380,7 @@ static void an_account_that_goes_on_failing_is_a_letter(void **state)
 	assert_false(is_proposed(w, 1, SLICE("nowhere")));
 }
 
-/* What the index has lost cannot be put back: that is tried with the account's next change, and not
- * for ever. */
+/* The lost entry cannot be restored. The indexer stops retrying until the account's next change. */
 static void an_account_that_cannot_be_mended_is_left_alone(void **state)
 {
 	struct world *w = *state;

@@ -1,3 +1,5 @@
+/* Stores, lists, counts and redelivers dead letters. */
+
 #include "events/consumer/consumer_private.h"
 
 #include <stdlib.h>
@@ -103,7 +105,8 @@ static bool read_id(struct reader *key, struct uuid *ret_id)
 	return uuid_from_slice(reader_bytes(key, sizeof(struct uuid)), ret_id);
 }
 
-/* Of a message the partition tells only the day on which it came. */
+/* A message's key has no time, and its partition gives only the day, so `modseq` comes from the
+ * row. */
 static struct error *decode(struct op *op, const struct engine_row *row, struct letter *letter)
 {
 	struct reader key = reader_of(row->key);
@@ -148,14 +151,14 @@ struct error *letter_get(
 					 : op_fail(op, ERR_NOT_FOUND, "dead letter not found");
 }
 
-/* ---- Many ---- */
+/* ---- Listing ---- */
 
 static int compare_keys(const void *a, const void *b)
 {
 	return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-/* Days and consumers, the oldest day first. */
+/* Lists the partitions, one per day and consumer, oldest day first. */
 static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	struct slice **ret_partitions, size_t *ret_count)
 {
@@ -180,7 +183,7 @@ static struct error *list_partitions(struct op *op, struct consumers *consumers,
 static struct error *scan_behind(struct op *op, struct consumers *consumers, struct slice partition,
 	struct slice key, struct engine_rows *ret_rows)
 {
-	/* The next key there can be. */
+	/* Appending a zero byte gives the next possible key. */
 	struct buf from = buf_in(&op->arena);
 	buf_append(&from, key);
 	if (key.len)
@@ -202,7 +205,7 @@ struct listing {
 	size_t limit;
 	struct letter *letters;
 	size_t count;
-	bool is_full; /* and there is another */
+	bool is_full; /* a further letter matched beyond the limit */
 };
 
 static struct error *list_rows(struct op *op, const struct engine_rows *rows, struct slice consumer,
@@ -223,7 +226,7 @@ static struct error *list_rows(struct op *op, const struct engine_rows *rows, st
 	return NULL;
 }
 
-/* Of a page that is not needed any more only where it ended is kept. */
+/* Releases a page's memory, and returns a copy of its last key. */
 static struct slice release_all_but_key(struct op *op, struct arena_mark mark, struct slice key)
 {
 	char last[64];
@@ -324,7 +327,7 @@ struct error *letters_count(struct op *op, struct consumers *consumers)
 	return NULL;
 }
 
-/* ---- Again ---- */
+/* ---- Redelivery ---- */
 
 struct error *letter_keep(struct op *op, struct consumers *consumers, const struct letter *letter,
 	unsigned attempts, const char *reason)

@@ -1,3 +1,5 @@
+/* Runs the consumers: their queues and worker threads, and the sweep for lost notifications. */
+
 #include "events/consumer/consumer_private.h"
 
 #include <assert.h>
@@ -44,7 +46,7 @@ const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 #define COUNT_LETTERS_EVERY_NS (60 * NS_PER_S)
 #define AGAIN_NS NS_PER_S
 #define TELL_EVERY_NS (60 * NS_PER_S)
-/* Another node may be at work on it at this moment: afterwards there is nothing left to do. */
+/* Delays an account that the sweep found, because another node may be about to finish it. */
 #define FOUND_DELAY_NS (2 * NS_PER_S)
 /* Consumers yield to those that serve clients (nice(1)). */
 #define NICENESS 5
@@ -64,9 +66,9 @@ struct lane *find_lane(struct consumers *consumers, struct slice name)
 	return NULL;
 }
 
-/* ---- Who is behind ---- */
+/* ---- Finding lagging accounts ---- */
 
-/* By two small reads: of accounts that are another node's no head is loaded. */
+/* Uses two small reads, so that the heads of other nodes' accounts are not loaded. */
 static struct error *find_behind(struct op *op, struct consumers *consumers,
 	struct account_id account, bool ret_behind[static CONSUMERS_MAX])
 {
@@ -77,20 +79,22 @@ static struct error *find_behind(struct op *op, struct consumers *consumers,
 		return NULL;
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
 	TRY(positions_read(op, consumers, account, cursors));
-	/* A cursor ahead of the account is none of its log, unless it is the consumer's birth. */
+	/* A cursor ahead of the account is not in its log and needs a turn, unless it is just the
+	 * start MODSEQ. */
 	for (size_t i = 0; i < consumers->lane_count; i++)
 		ret_behind[i] = modseq && cursors[i] != modseq &&
 				(cursors[i] < modseq || cursors[i] != consumers->lanes[i].born);
 	return NULL;
 }
 
-/* The sweeper's question, of notes that are hours old. */
+/* The store's sweeper calls this before it deletes old dirty markers. An error counts as
+ * lagging. */
 static bool is_behind(void *context, struct account_id account)
 {
 	AUTO_OP(op, "consumers");
 	struct consumers *consumers = context;
 	bool behind[CONSUMERS_MAX];
-	/* Of a server that stops the sweeper is not to ask for long. */
+	/* Before preparation or during shutdown, keep the markers without reading the store. */
 	if (!consumers->is_prepared || consumers->sweeper.is_stopping)
 		return consumers->lane_count > 0;
 	struct error *err = find_behind(&op, consumers, account, behind);
@@ -124,7 +128,7 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 	return NULL;
 }
 
-/* ---- Hints ---- */
+/* ---- Change notifications ---- */
 
 void consumers_forget(struct consumers *consumers)
 {
@@ -206,8 +210,8 @@ static void start_lanes(struct consumers *consumers)
 	}
 }
 
-/* What fails each second while a store is away is told once a minute. The sweeper's thread alone.
- */
+/* Logs an error at most once a minute, and returns true if there was none. Only the sweeper thread
+ * calls it. */
 static bool report(struct op *op, struct consumers *consumers, const char *what, struct error *err)
 {
 	uint64_t now_ns = clock_monotonic_ns();
@@ -235,7 +239,7 @@ static struct error *prepare(struct op *op, struct consumers *consumers)
 static struct error *sweep(struct op *op, struct consumers *consumers)
 {
 	struct error *err = consumers_sweep(op, consumers);
-	/* Where there was no room another look is wanted already: not without a rest. */
+	/* After an error or a full queue, sweep again, but only after a pause. */
 	if (report(op, consumers, "sweep", err) && !consumers->must_sweep)
 		return NULL;
 	consumers_forget(consumers);
@@ -279,7 +283,7 @@ static struct error *look_after(struct op *op, void *argument, uint64_t *ret_pau
 	return err;
 }
 
-/* ---- Life ---- */
+/* ---- Life cycle ---- */
 
 struct consumers *consumers_new(struct mail_store *store)
 {

@@ -1,3 +1,6 @@
+/* One turn of a consumer on an account: delivers the events after its cursor, and handles
+ * failures. */
+
 #include "events/consumer/consumer_private.h"
 
 #include "base/log.h"
@@ -10,7 +13,7 @@ METRIC_COUNTER(events_dead, "consumer_dead_letters_total", "Events that became d
 METRIC_COUNTER(gaps, "consumer_gaps_total",
 	"Accounts where events were missed because the log no longer reached a consumer's cursor");
 
-/* Then other accounts have their turn. */
+/* The events per turn, after which other accounts get theirs. */
 #define TURN_EVENTS 100
 #define RETRY_AFTER_OTHERS_US US_PER_S
 
@@ -47,7 +50,7 @@ struct at_work {
 	struct lane *lane;
 	struct account_id account;
 	struct position position;
-	uint64_t passed; /* events up to here need no more */
+	uint64_t passed; /* events up to this MODSEQ are finished */
 };
 
 static struct error *move_cursor(struct op *op, struct at_work *work)
@@ -57,7 +60,7 @@ static struct error *move_cursor(struct op *op, struct at_work *work)
 	return position_move(op, work->lane, work->account, work->passed, false, &work->position);
 }
 
-/* The letter is durable before the cursor moves on. */
+/* Turns the event into a dead letter, which is durable before the cursor moves past it. */
 static struct error *give_up(struct op *op, struct at_work *work,
 	const struct consumer_event *event, const struct cursor_retry *failed)
 {
@@ -81,7 +84,8 @@ static struct error *give_up(struct op *op, struct at_work *work,
 	return move_cursor(op, work);
 }
 
-/* *ret_until_us 0: it was given up on, and what comes behind it has its turn. */
+/* Sets *ret_until_us to the time of the retry, or to 0 if the event became a dead letter and the
+ * next one may proceed. */
 static struct error *note_failure(struct op *op, struct at_work *work,
 	const struct consumer_event *event, const struct consumer_outcome *outcome,
 	uint64_t *ret_until_us)
@@ -123,7 +127,8 @@ static struct error *pass_event(struct op *op, struct at_work *work, const struc
 	if (outcome.delivery == DELIVERY_FAILED || outcome.delivery == DELIVERY_REFUSED)
 		return note_failure(op, work, &event, &outcome, ret_until_us);
 	work->passed = row->modseq;
-	/* What meant nothing may come again. */
+	/* An irrelevant event is harmless to repeat, so its cursor write waits for the end of the
+	 * turn. */
 	return outcome.delivery == DELIVERY_DONE ? move_cursor(op, work) : NULL;
 }
 
@@ -154,7 +159,8 @@ static struct error *pass_rows(
 	return NULL;
 }
 
-/* Nothing else would tell of what was missed. */
+/* Logs a gap, which nothing else would reveal, and resets the cursor to the start of the retained
+ * log. */
 static struct error *tell_gap(
 	struct op *op, struct at_work *work, const struct account_log_part *part)
 {
@@ -174,8 +180,9 @@ static struct error *tell_gap(
 	return position_move(op, lane, work->account, work->passed, true, &work->position);
 }
 
-/* The event behind the cursor waits for its next try, which is that node's first who wrote it. A
- * time that no setting could have made was written by a wrong clock. */
+/* Returns true if the event after the cursor is not yet due for its retry. The jitter lets the node
+ * that recorded the failure go first. A retry time beyond consumer.retry_most came from a wrong
+ * clock, and is ignored. */
 static bool is_to_wait(const struct position *position, struct turn *turn)
 {
 	uint64_t now_us = clock_realtime_us();

@@ -32,7 +32,8 @@ static struct slice partition_of(struct op *op, struct account_id account, struc
 		&op->arena, account, slice_from(address, slice_find_char(address, '@') + 1));
 }
 
-/* Written at the MODSEQ that it is as of, so that what comes late loses, or at `least`. */
+/* The row's version is the account's MODSEQ, or `least` if that is higher, so a delayed write
+ * loses. */
 static struct error *write_usage(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t least)
 {
@@ -47,7 +48,7 @@ static struct error *write_usage(
 	mutations_put(&list, &usage_table, partition_of(op, account, facts.address),
 		key_id_row(&op->arena, 0, account.uuid),
 		row_encode_in(&op->arena, &usage_row, &row), MAX_OF(facts.modseq, least));
-	/* As durable as the cursor that is written behind it. */
+	/* This is as durable as the cursor that is written after it. */
 	return engine_write(mail_store_engine(store), op, list.items, list.count, RELAXED);
 }
 
@@ -93,7 +94,7 @@ void usage_consumer(struct mail_store *store, struct consumer *ret_consumer)
 		.context = store};
 }
 
-/* For a row that is damaged the account itself is asked. */
+/* If the row is damaged, reads the use from the account itself. */
 static struct error *read_usage(struct op *op, struct mail_store *store,
 	const struct engine_row *row, struct usage *ret_usage)
 {
@@ -130,7 +131,7 @@ static struct error *visit_shard(struct op *op, struct mail_store *store, struct
 		from.len = 0;
 		if (count)
 			buf_append(&from, rows.rows[count - 1].key);
-		buf_u8(&from, 0); /* the next key there can be */
+		buf_u8(&from, 0); /* the next possible key */
 	}
 	return NULL;
 }

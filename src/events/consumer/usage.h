@@ -1,7 +1,7 @@
 #pragma once
 
-/* How much mail a domain's accounts hold, for reports. Limits never depend on it: they are decided
- * by the account's head, in its own commit. */
+/* Storage use per domain, for reports. Quotas never depend on it: they are enforced from the
+ * account's head, during the commit. */
 
 #include "base/setting.h"
 #include "events/consumer/consumer.h"
@@ -11,19 +11,19 @@
 extern const struct setting usage_settings[];
 extern const size_t usage_setting_count;
 
-/* Is there to be one? */
+/* Returns the setting usage.count. */
 bool usage_is_wanted(void);
 
 /* The consumer `usage`. Borrows the store. */
 void usage_consumer(struct mail_store *store, struct consumer *ret_consumer);
 
-/* Writes down what the account holds now. The row says as of which MODSEQ, and the latest stays: so
- * an event that comes twice counts once. No account: nothing is written. */
+/* Records the account's current use. The row is versioned by MODSEQ, so a duplicate or delayed
+ * event does no harm. Writes nothing if the account does not exist. */
 MUST_CHECK struct error *usage_note(
 	struct op *op, struct mail_store *store, struct account_id account);
 
-/* The same over a row that is damaged, which may be as new as the account's last change. Counts a
- * row that told something else. */
+/* Rewrites the row with a newer version, so that it also replaces a damaged row of the current
+ * MODSEQ. Increments *inout_fixed if the row was wrong. */
 MUST_CHECK struct error *usage_renew(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed);
 

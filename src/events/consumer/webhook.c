@@ -10,7 +10,7 @@
 #include "events/consumer/webhook_private.h"
 #include "wire/http/http.h"
 
-/* What a receiver says is of no interest beyond its status. */
+/* Only the response's status matters. */
 #define ANSWER_MAX KIB(16)
 #define KEY_NAME_BYTES 4
 
@@ -49,14 +49,13 @@ const char *webhook_signature(
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
-/* 2xx: taken. 410: the receiver never wants it. Whatever else it says may be otherwise next time.
- */
+/* 2xx is success, and 410 is a permanent refusal. Everything else is retried. */
 static void judge(
 	struct op *op, const struct http_request *request, struct consumer_outcome *ret_outcome)
 {
 	struct consumer_outcome *outcome = ret_outcome;
 	int status = request->status;
-	/* It was taken, and then more was said than is listened to. */
+	/* Only a successful response can be too large, so the event was accepted. */
 	bool is_taken = (status >= 200 && status < 300) || request->is_too_large;
 	*outcome = (struct consumer_outcome){.delivery = DELIVERY_FAILED};
 	if (is_taken)
@@ -120,7 +119,7 @@ static struct error *take(struct op *op, void *context, const struct consumer_ev
 	*ret_outcome = (struct consumer_outcome){.delivery = DELIVERY_NOTHING};
 	if (!body.len)
 		return NULL;
-	/* Each time, so that a new key holds at once. */
+	/* The secret is read for each event, so that a new key takes effect at once. */
 	struct error *err = secret_file_read(op, webhook->secret_file, &secret);
 	if (err) {
 		log_warn(op, "webhook-unsigned", FIELD_TEXT("hook", webhook->name),

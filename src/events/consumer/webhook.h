@@ -14,8 +14,8 @@ extern const size_t webhook_setting_count;
 #define WEBHOOKS_MAX 16
 
 enum webhook_event {
-	WEBHOOK_DELIVERED = 1, /* a message has come: delivered, appended or copied */
-	WEBHOOK_MOVED = 2,     /* one has come from another mailbox of the account */
+	WEBHOOK_DELIVERED = 1, /* a message was delivered, appended or copied */
+	WEBHOOK_MOVED = 2,     /* a message was moved within the account */
 	WEBHOOK_FLAGGED = 4,
 	WEBHOOK_EXPUNGED = 8,
 	WEBHOOK_MAILBOX = 16, /* created, renamed or deleted */
@@ -35,24 +35,25 @@ struct webhook_options {
 	unsigned events;          /* enum webhook_event */
 };
 
-/* Reads lines of "name url secret-file event,event…"; empty ones and those with '#' are passed
- * over. Borrows the text. ERR_INVALID names the line. */
+/* Parses lines of the form "name url secret-file event,event…", skipping empty lines and '#'
+ * comments. The options point into `text`. ERR_INVALID names the faulty line. */
 MUST_CHECK struct error *webhooks_parse(struct op *op, struct slice text,
 	struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count);
 
-/* The file that webhook.hooks names, and its secrets; none when it names none. ERR_INVALID. */
+/* Reads the file that webhook.hooks names, if any, and checks its secret files. Returns ERR_INVALID
+ * if they are unusable. */
 MUST_CHECK struct error *webhooks_read(
 	struct op *op, struct webhook_options ret_options[static WEBHOOKS_MAX], size_t *ret_count);
 
-/* Borrows the store. The consumer owns what it makes. */
+/* Creates the consumer for one webhook. It borrows the store and copies the options. */
 void webhook_consumer(struct mail_store *store, const struct webhook_options *options,
 	struct consumer *ret_consumer);
 
-/* What is sent; empty when nothing of the event is wanted. */
+/* Builds the JSON body, which is empty if the commit has none of the `wanted` events. */
 MUST_CHECK struct error *webhook_body(struct op *op, struct mail_store *store,
 	const struct consumer_event *event, unsigned wanted, struct slice *ret_body);
 
-/* "key=…, time=…, sha256=…": over the time in seconds, a dot, and the body. The key's name is the
- * beginning of its own SHA-256. */
+/* Returns "key=…, time=…, sha256=…". The HMAC covers the time in seconds, a dot, and the body.
+ * `key` is the first four bytes of the key's SHA-256. */
 const char *webhook_signature(
 	struct arena *arena, struct slice key, uint64_t time_s, struct slice body);

@@ -3,7 +3,7 @@
 
 #include "events/consumer/webhook_private.h"
 
-/* What a webhook is told of one commit. */
+/* Builds the JSON body that describes one commit to a webhook. */
 
 struct telling {
 	struct op *op;
@@ -21,7 +21,7 @@ json_t *webhook_text(struct slice text)
 	return json ? json : json_null();
 }
 
-/* As it is called now; null when it has gone. */
+/* Returns the mailbox's current path, or JSON null if it was deleted. */
 static json_t *path_of(const struct telling *telling, struct mailbox_id mailbox)
 {
 	for (size_t i = 0; i < telling->mailboxes->count; i++)
@@ -50,7 +50,7 @@ static void tell_append(struct telling *telling, const struct log_item *item)
 			(json_int_t)item->row.size));
 }
 
-/* As IMAP writes them: 1:3,7. */
+/* Formats an IMAP sequence set, such as 1:3,7. */
 static json_t *uids_text(const struct telling *telling, const struct uid_set *uids)
 {
 	struct buf out = buf_in(&telling->op->arena);

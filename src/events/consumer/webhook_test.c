@@ -1,5 +1,5 @@
-/* What webhooks are told to do, and what they say. The receiver is tests/events/test_webhooks.py's.
- */
+/* Tests webhook configuration and bodies. tests/events/test_webhooks.py tests delivery to a
+ * receiver. */
 
 #include "testing/test.h"
 
@@ -70,7 +70,7 @@ static void lines_are_read_and_wrong_ones_told(void **state)
 	assert_non_null(webhooks_parse(&w->m.op, buf_as_slice(&many), hooks, &count));
 }
 
-/* As any other implementation has it: printf '%s' 1700000000.'{"a":1}' | openssl dgst -sha256 -hmac
+/* The expected value comes from: printf '%s' 1700000000.'{"a":1}' | openssl dgst -sha256 -hmac
  * secret */
 static void a_signature_is_what_others_compute(void **state)
 {
@@ -88,7 +88,7 @@ static struct account_log_part log_of(struct world *w)
 	return part;
 }
 
-/* What is told of the latest commit; NULL: nothing. */
+/* The events that concern messages. */
 #define MESSAGE_EVENTS (WEBHOOK_DELIVERED | WEBHOOK_MOVED | WEBHOOK_FLAGGED | WEBHOOK_EXPUNGED)
 
 static json_t *told(struct world *w, unsigned wanted)
@@ -169,7 +169,7 @@ static void each_change_is_told_to_who_wants_it(void **state)
 	then_told(w, WEBHOOK_EXPUNGED, "expunged", "Archive", "uids", 1);
 }
 
-/* What was told of a mailbox that has gone since is told still. */
+/* An event is still sent if its mailbox has since been deleted. */
 static void a_mailbox_that_has_gone_has_no_path(void **state)
 {
 	struct world *w = *state;
@@ -207,7 +207,7 @@ static void usage_counts_each_account_once_however_often_it_is_told(void **state
 		check(w, usage_note(&w->m.op, w->m.store, w->m.account));
 	}
 	check(w, usage_note(&w->m.op, w->m.store, (struct account_id){uuid_v7()}));
-	/* What comes late is older, and loses. */
+	/* The version is the MODSEQ, so a delayed write loses. */
 	bool found;
 	struct engine_row row;
 	check(w, engine_get(w->m.engine, &w->m.op, &usage_table,
