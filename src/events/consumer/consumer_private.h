@@ -63,7 +63,7 @@ struct lane *find_lane(struct consumers *consumers, struct slice name);
 MUST_CHECK struct error *consumers_prepare(struct op *op, struct consumers *consumers);
 
 /* Requests a sweep, because notifications may have been lost. */
-void consumers_forget(struct consumers *consumers);
+void consumers_request_sweep(struct consumers *consumers);
 
 /* ---- cursor.c ---- */
 

@@ -460,7 +460,7 @@ static void an_uncertain_cursor_write_loses_nothing(void **state)
 }
 
 /* A slower node writes an older cursor, which must not move the cursor back. */
-static void a_slower_node_takes_nothing_back(void **state)
+static void a_slower_node_does_not_move_the_cursor_back(void **state)
 {
 	struct world *w = *state;
 	turn(w);
@@ -507,7 +507,7 @@ static void other_accounts_are_not_held_up(void **state)
 
 /* ---- The log ---- */
 
-static void only_the_last_of_many_for_who_wants_no_more(void **state)
+static void only_last_delivers_only_the_last_event(void **state)
 {
 	struct world *w = *state;
 	lane(w)->consumer.only_last = true;
@@ -557,7 +557,7 @@ static void a_cursor_that_the_log_does_not_know_begins_with_all_that_is_kept(voi
 	then_seen_in_order(w, before, 4);
 }
 
-static void a_log_that_is_not_kept_so_long_is_told(void **state)
+static void an_expired_log_is_reported_as_a_gap(void **state)
 {
 	struct world *w = *state;
 	turn(w);
@@ -691,7 +691,7 @@ static bool is_noted(struct world *w)
 }
 
 /* Dirty markers are kept until every consumer has caught up, however long that takes. */
-static void notes_are_kept_until_every_consumer_is_there(void **state)
+static void dirty_markers_stay_until_consumers_catch_up(void **state)
 {
 	struct world *w = *state;
 	turn(w);
@@ -710,7 +710,7 @@ static void notes_are_kept_until_every_consumer_is_there(void **state)
 
 /* The node is killed between the commit and its notification. The sweep finds the account after the
  * restart. */
-static void what_no_hint_told_of_is_found_by_the_notes(void **state)
+static void a_lost_notification_is_found_by_the_dirty_marker(void **state)
 {
 	struct world *w = *state;
 	size_t waiting, retrying;
@@ -733,7 +733,7 @@ static void what_no_hint_told_of_is_found_by_the_notes(void **state)
 }
 
 /* Events are delivered again, which receivers must expect. */
-static void a_damaged_cursor_stops_nobody(void **state)
+static void a_damaged_cursor_does_not_stop_delivery(void **state)
 {
 	struct world *w = *state;
 	struct op *op = &w->m.op;
@@ -822,7 +822,7 @@ static void hints_that_are_all_lost_are_made_up_for_by_a_look(void **state)
 	begin(w, &faults);
 	for (int i = 0; i < 5; i++)
 		last = append(w);
-	consumers_forget(w->consumers);
+	consumers_request_sweep(w->consumers);
 	assert_true(comes_to(w, last));
 }
 
@@ -868,19 +868,19 @@ int main(void)
 		TEST(the_cursor_moves_with_each_event),
 		TEST(a_kill_between_effect_and_cursor_repeats_the_event),
 		TEST(an_uncertain_cursor_write_loses_nothing),
-		TEST(a_slower_node_takes_nothing_back),
+		TEST(a_slower_node_does_not_move_the_cursor_back),
 		TEST(a_store_that_does_not_answer_is_no_failure_of_the_event),
 		TEST(other_accounts_are_not_held_up),
-		TEST(only_the_last_of_many_for_who_wants_no_more),
+		TEST(only_last_delivers_only_the_last_event),
 		TEST(a_long_log_is_followed_in_turns),
 		TEST(a_cursor_that_the_log_does_not_know_begins_with_all_that_is_kept),
-		TEST(a_log_that_is_not_kept_so_long_is_told),
+		TEST(an_expired_log_is_reported_as_a_gap),
 		TEST(a_letter_is_redelivered_and_gone_or_kept_and_grown),
 		TEST(a_letter_that_cannot_be_removed_stays),
 		TEST(letters_are_listed_by_pages_and_filters),
-		TEST(notes_are_kept_until_every_consumer_is_there),
-		TEST(what_no_hint_told_of_is_found_by_the_notes),
-		TEST(a_damaged_cursor_stops_nobody),
+		TEST(dirty_markers_stay_until_consumers_catch_up),
+		TEST(a_lost_notification_is_found_by_the_dirty_marker),
+		TEST(a_damaged_cursor_does_not_stop_delivery),
 		TEST(hints_doubled_and_reordered_make_each_event_come_once_and_in_order),
 		TEST(hints_that_are_all_lost_are_made_up_for_by_a_look),
 		TEST(accounts_that_fail_hold_up_no_other),

@@ -180,7 +180,7 @@ static struct error *list_partitions(struct op *op, struct consumers *consumers,
 	return NULL;
 }
 
-static struct error *scan_behind(struct op *op, struct consumers *consumers, struct slice partition,
+static struct error *scan_after(struct op *op, struct consumers *consumers, struct slice partition,
 	struct slice key, struct engine_rows *ret_rows)
 {
 	/* Appending a zero byte gives the next possible key. */
@@ -246,7 +246,7 @@ static struct error *list_partition(struct op *op, struct consumers *consumers,
 	while (rows.count == PAGE && !listing->is_full) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		size_t before = listing->count;
-		TRY(scan_behind(op, consumers, partition, key, &rows));
+		TRY(scan_after(op, consumers, partition, key, &rows));
 		TRY(list_rows(op, &rows, consumer, listing));
 		if (!rows.count)
 			return NULL;
@@ -295,7 +295,7 @@ static struct error *count_partition(
 	for (size_t count = PAGE; count == PAGE;) {
 		struct engine_rows rows;
 		struct arena_mark mark = arena_mark(&op->arena);
-		TRY(scan_behind(op, consumers, partition, key, &rows));
+		TRY(scan_after(op, consumers, partition, key, &rows));
 		count = rows.count;
 		*ret_count += count;
 		if (count)

@@ -45,7 +45,7 @@ const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 
 #define COUNT_LETTERS_EVERY_NS (60 * NS_PER_S)
 #define AGAIN_NS NS_PER_S
-#define TELL_EVERY_NS (60 * NS_PER_S)
+#define LOG_EVERY_NS (60 * NS_PER_S)
 /* Delays an account that the sweep found, because another node may be about to finish it. */
 #define FOUND_DELAY_NS (2 * NS_PER_S)
 /* Consumers yield to those that serve clients (nice(1)). */
@@ -121,7 +121,7 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 			metric_add(&found_behind, behind[n]);
 			if (behind[n] && !backlog_put(&consumers->lanes[n].backlog, accounts[i],
 						 delay_ns, NULL))
-				consumers_forget(consumers);
+				consumers_request_sweep(consumers);
 		}
 		arena_release(&op->arena, mark);
 	}
@@ -130,7 +130,7 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 
 /* ---- Change notifications ---- */
 
-void consumers_forget(struct consumers *consumers)
+void consumers_request_sweep(struct consumers *consumers)
 {
 	consumers->must_sweep = true;
 	periodic_wake(&consumers->sweeper);
@@ -146,7 +146,7 @@ static void put(
 			&lane->backlog, account, lane->consumer.delay_ms * NS_PER_MS, hint);
 	}
 	if (!has_room)
-		consumers_forget(consumers);
+		consumers_request_sweep(consumers);
 }
 
 void consumers_account_changed(struct consumers *consumers, struct account_id account)
@@ -164,7 +164,7 @@ static void take_work(void *context, const struct bus_notification *hint, struct
 
 static void look_for_missed(void *context)
 {
-	consumers_forget(context);
+	consumers_request_sweep(context);
 }
 
 void consumers_join(struct consumers *consumers, struct bus *bus)
@@ -217,7 +217,7 @@ static bool report(struct op *op, struct consumers *consumers, const char *what,
 	uint64_t now_ns = clock_monotonic_ns();
 	if (!err)
 		return true;
-	if (consumers->told_ns && now_ns - consumers->told_ns < TELL_EVERY_NS)
+	if (consumers->told_ns && now_ns - consumers->told_ns < LOG_EVERY_NS)
 		return false;
 	consumers->told_ns = now_ns;
 	log_warn(op, "consumers-failed", FIELD_TEXT("step", what), FIELD_ERROR(op, err));
@@ -242,7 +242,7 @@ static struct error *sweep(struct op *op, struct consumers *consumers)
 	/* After an error or a full queue, sweep again, but only after a pause. */
 	if (report(op, consumers, "sweep", err) && !consumers->must_sweep)
 		return NULL;
-	consumers_forget(consumers);
+	consumers_request_sweep(consumers);
 	consumers->rests_until_ns = clock_monotonic_ns() + AGAIN_NS;
 	return err;
 }
@@ -258,7 +258,7 @@ static void count_letters(struct consumers *consumers)
 	health_record(&letters_fail, &op, err);
 }
 
-static struct error *look_after(struct op *op, void *argument, uint64_t *ret_pause_ns)
+static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pause_ns)
 {
 	struct consumers *consumers = argument;
 	uint64_t now_ns = clock_monotonic_ns();
@@ -309,7 +309,7 @@ void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 void consumers_start(struct consumers *consumers)
 {
 	consumers->sweeper.failures.concern = HEALTH_EVENTS;
-	periodic_start(&consumers->sweeper, "consumers", 0, look_after, consumers);
+	periodic_start(&consumers->sweeper, "consumers", 0, run_sweeper, consumers);
 }
 
 static void stop(struct consumers *consumers)

@@ -86,7 +86,7 @@ static struct error *give_up(struct op *op, struct at_work *work,
 
 /* Sets *ret_until_us to the time of the retry, or to 0 if the event became a dead letter and the
  * next one may proceed. */
-static struct error *note_failure(struct op *op, struct at_work *work,
+static struct error *record_failure(struct op *op, struct at_work *work,
 	const struct consumer_event *event, const struct consumer_outcome *outcome,
 	uint64_t *ret_until_us)
 {
@@ -125,7 +125,7 @@ static struct error *pass_event(struct op *op, struct at_work *work, const struc
 	if (err)
 		return err;
 	if (outcome.delivery == DELIVERY_FAILED || outcome.delivery == DELIVERY_REFUSED)
-		return note_failure(op, work, &event, &outcome, ret_until_us);
+		return record_failure(op, work, &event, &outcome, ret_until_us);
 	work->passed = row->modseq;
 	/* An irrelevant event is harmless to repeat, so its cursor write waits for the end of the
 	 * turn. */
@@ -161,7 +161,7 @@ static struct error *pass_rows(
 
 /* Logs a gap, which nothing else would reveal, and resets the cursor to the start of the retained
  * log. */
-static struct error *tell_gap(
+static struct error *report_gap(
 	struct op *op, struct at_work *work, const struct account_log_part *part)
 {
 	struct lane *lane = work->lane;
@@ -194,7 +194,7 @@ static bool is_to_wait(const struct position *position, struct turn *turn)
 	return true;
 }
 
-static struct error *read_news(
+static struct error *read_pending_events(
 	struct op *op, const struct at_work *work, struct account_log_part *ret_part)
 {
 	struct mail_store *store = work->lane->consumers->store;
@@ -218,14 +218,14 @@ struct error *turn_run(
 	if (is_to_wait(&work.position, ret_turn))
 		return NULL;
 	work.passed = work.position.modseq;
-	struct error *err = read_news(op, &work, &part);
+	struct error *err = read_pending_events(op, &work, &part);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return NULL;
 	TRY(err);
 	if (!part.facts.is_here)
 		return NULL;
 	if (!part.is_complete && !lane->consumer.only_last)
-		TRY(tell_gap(op, &work, &part));
+		TRY(report_gap(op, &work, &part));
 	TRY(pass_rows(op, &work, &part, ret_turn));
 	if (part.has_more && ret_turn->end == TURN_DONE)
 		ret_turn->end = TURN_MORE;

@@ -38,7 +38,7 @@ static void tell(struct telling *telling, enum webhook_event event, json_t *chan
 		json_decref(change);
 }
 
-static void tell_append(struct telling *telling, const struct log_item *item)
+static void add_append(struct telling *telling, const struct log_item *item)
 {
 	bool is_moved = telling->has_moved;
 	tell(telling, is_moved ? WEBHOOK_MOVED : WEBHOOK_DELIVERED,
@@ -58,14 +58,14 @@ static json_t *uids_text(const struct telling *telling, const struct uid_set *ui
 	return webhook_text(buf_as_slice(&out));
 }
 
-static void tell_flags(struct telling *telling, const struct log_item *item)
+static void add_flags(struct telling *telling, const struct log_item *item)
 {
 	tell(telling, WEBHOOK_FLAGGED,
 		json_pack("{s:s, s:o, s:o}", "event", "flagged", "mailbox",
 			path_of(telling, item->mailbox), "uids", uids_text(telling, &item->uids)));
 }
 
-static void tell_expunge(struct telling *telling, const struct log_item *item)
+static void add_expunge(struct telling *telling, const struct log_item *item)
 {
 	struct uid_set uids;
 	if (!item->is_deletion)
@@ -78,7 +78,7 @@ static void tell_expunge(struct telling *telling, const struct log_item *item)
 			webhook_text(item->path), "uids", uids_text(telling, &uids)));
 }
 
-static struct error *tell_calendars(struct telling *telling, const struct log_item *item)
+static struct error *add_calendars(struct telling *telling, const struct log_item *item)
 {
 	json_t *mailbox = path_of(telling, item->mailbox);
 	struct error *err = webhook_add_calendars(
@@ -96,7 +96,7 @@ static struct error *look_for_moves(struct telling *telling, struct slice entry)
 	return log.err;
 }
 
-static struct error *tell_all(struct telling *telling, struct slice entry)
+static struct error *add_changes(struct telling *telling, struct slice entry)
 {
 	struct log_item item;
 	struct log_reader log = log_entry_read(telling->op, entry);
@@ -107,16 +107,16 @@ static struct error *tell_all(struct telling *telling, struct slice entry)
 		changes_usage |=
 			is_arrival || item.is_deletion || item.notice.kind == NOTICE_DELETED;
 		if (item.kind == LOG_APPEND)
-			tell_append(telling, &item);
+			add_append(telling, &item);
 		else if (item.kind == LOG_FLAGS)
-			tell_flags(telling, &item);
+			add_flags(telling, &item);
 		else if (item.kind == LOG_EXPUNGE)
-			tell_expunge(telling, &item);
+			add_expunge(telling, &item);
 		else if (item.kind == LOG_NOTICE)
 			TRY(webhook_add_notice(
 				telling->op, &item, telling->wanted, telling->changes));
 		if (is_arrival && telling->wanted & WEBHOOK_CALENDAR)
-			TRY(tell_calendars(telling, &item));
+			TRY(add_calendars(telling, &item));
 	}
 	TRY(log.err);
 	return changes_usage && telling->wanted & WEBHOOK_QUOTA
@@ -157,7 +157,7 @@ struct error *webhook_body(struct op *op, struct mail_store *store,
 		return err;
 	TRY(look_for_moves(&telling, event->entry));
 	telling.changes = json_array();
-	err = tell_all(&telling, event->entry);
+	err = add_changes(&telling, event->entry);
 	if (!err && json_array_size(telling.changes))
 		*ret_body = print(op, event, &telling);
 	json_decref(telling.changes);

@@ -84,7 +84,7 @@ static bool read_one(void *context, struct arena *arena, struct slice content)
 
 /* Returns the entry's new attachment state. A failure on a file counts against the message, which
  * may have crashed Tika. Tika being unavailable does not count. */
-static unsigned state_behind(const struct reading *reading, unsigned before)
+static unsigned next_state(const struct reading *reading, unsigned before)
 {
 	if (reading->is_set_aside)
 		return INDEX_ATTACHED_GIVEN_UP;
@@ -105,7 +105,7 @@ static struct error *put(struct op *op, struct search *search, struct account_id
 		.owes = &owes};
 	TRY(verify_altered(op, &work));
 	if (owes)
-		attachments_owed(search, account);
+		attachments_enqueue(search, account);
 	for (int i = 0; i < ATTEMPTS; i++) {
 		struct index_state now;
 		TRY(index_get_state(search->index, op, account, &now));
@@ -122,7 +122,7 @@ static struct error *put(struct op *op, struct search *search, struct account_id
 	return err;
 }
 
-static void tell_given_up(struct op *op, struct account_id account, const struct index_entry *entry,
+static void log_given_up(struct op *op, struct account_id account, const struct index_entry *entry,
 	const char *problem)
 {
 	log_warn(op, "attachments-given-up", FIELD_ID("account", op, account.uuid),
@@ -146,7 +146,7 @@ struct owing {
 static struct error *put_read(struct owing *o, struct mailbox_id mailbox,
 	const struct index_entry *entry, struct search_texts *texts, const struct reading *reading)
 {
-	texts->attached_state = state_behind(reading, entry->attached);
+	texts->attached_state = next_state(reading, entry->attached);
 	bool is_final = texts->attached_state == INDEX_ATTACHED_WHOLE ||
 			texts->attached_state == INDEX_ATTACHED_GIVEN_UP;
 	texts->attached = is_final ? buf_as_slice(&reading->text) : SLICE_NONE;
@@ -163,7 +163,7 @@ static struct error *put_read(struct owing *o, struct mailbox_id mailbox,
 	}
 	TRY(err);
 	if (texts->attached_state == INDEX_ATTACHED_GIVEN_UP)
-		tell_given_up(o->op, o->account, entry, reading->problem);
+		log_given_up(o->op, o->account, entry, reading->problem);
 	else
 		metric_add(is_final ? &messages_read : &messages_failed, 1);
 	return NULL;
@@ -231,7 +231,7 @@ static bool is_over(const struct owing *o)
 }
 
 /* In a shared index, another node may have processed the entry since the page was listed. */
-static struct error *read_if_owed(
+static struct error *read_if_pending(
 	struct owing *o, struct mailbox_id mailbox, const struct index_entry *entry)
 {
 	struct index_entry *now;
@@ -256,7 +256,7 @@ static struct error *read_mailbox(struct owing *o, struct mailbox_id mailbox)
 		for (size_t i = 0; i < count && !is_over(o); i++) {
 			const struct index_entry *entry = &entries[(first + i) % count];
 			if ((entry->attached > INDEX_ATTACHED_PENDING) == o->takes_failed)
-				TRY(read_if_owed(o, mailbox, entry));
+				TRY(read_if_pending(o, mailbox, entry));
 		}
 		if (count)
 			from = entries[count - 1].uid + 1;
@@ -351,7 +351,7 @@ void attachments_start(struct search *search)
 }
 
 /* An account in backoff keeps its delay, although every search in it calls this again. */
-void attachments_owed(struct search *search, struct account_id account)
+void attachments_enqueue(struct search *search, struct account_id account)
 {
 	if (search->tika)
 		backlog_put(&search->owed, account, DELAY_NS, NULL);

@@ -339,7 +339,7 @@ static struct error *cover_mailbox(struct op *op, struct catch_up *work,
 	return err;
 }
 
-static struct error *begin_anew(
+static struct error *discard_index(
 	struct op *op, const struct catch_up *work, const char *why, bool *ret_more)
 {
 	log_info(op, "index-rebuilt", FIELD_ID("account", op, work->account.uuid),
@@ -410,7 +410,7 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 		return index_drop(work->index, op, work->account);
 	TRY(err);
 	if (!news.is_complete)
-		return begin_anew(
+		return discard_index(
 			op, work, "the log does not continue from the index cursor", ret_more);
 	work->is_needless = !since && (!has_had_messages(&news) ||
 					      (work->spares_small && is_small(work->index, &news)));

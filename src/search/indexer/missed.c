@@ -23,7 +23,7 @@ HEALTH_SIGNAL(sweep_fails, HEALTH_INDEX, 3,
 /* If an index advances within this time, another node is working on it. */
 #define AT_WORK_NS (2 * NS_PER_S)
 /* This many consecutive read failures mean that the store or the index is unavailable. */
-#define UNREAD_MAX 20
+#define READ_FAILURES_MAX 20
 #define RETRY_NS (10 * NS_PER_S)
 /* A sweep's results count for this long. Dirty markers are kept for longer. */
 #define LOOK_LASTS_NS (90 * 60 * NS_PER_S)
@@ -120,7 +120,7 @@ static struct error *read_account(struct look *look, struct looked_at *now)
 		return err;
 	if (has_looked_at(&search->missed, now))
 		return NULL;
-	attachments_owed(search, now->account);
+	attachments_enqueue(search, now->account);
 	return catch_up_is_due(look->op, search->store, search->index, now->account,
 		&now->is_behind, &now->progress);
 }
@@ -154,7 +154,7 @@ static struct error *read_notes(struct look *look)
 	look->items = ARENA_ARRAY(&look->op->arena, struct looked_at, count + 1);
 	size_t first = count ? random_below(count) : 0;
 	for (size_t i = 0; i < count && !missed_is_stopping(&look->search->missed); i++) {
-		if (look->unread == UNREAD_MAX)
+		if (look->unread == READ_FAILURES_MAX)
 			return op_fail(look->op, ERR_UNAVAILABLE, "no account can be read");
 		struct looked_at now = {.account = accounts[(first + i) % count]};
 		if (is_read(look, &now))
@@ -198,7 +198,7 @@ static bool is_any_behind(const struct look *look)
 	return false;
 }
 
-static uint64_t look_once(struct search *search)
+static uint64_t sweep_once(struct search *search)
 {
 	AUTO_OP(op, "index");
 	struct look look = {.op = &op, .search = search};
@@ -228,7 +228,7 @@ static void *run(void *argument)
 	struct search *search = argument;
 	thread_be_nice(SEARCH_NICENESS);
 	while (!missed_is_stopping(&search->missed)) {
-		uint64_t pause_ns = look_once(search);
+		uint64_t pause_ns = sweep_once(search);
 		wait_until(&search->missed, clock_monotonic_ns() + pause_ns, true);
 	}
 	return NULL;
@@ -246,7 +246,7 @@ void missed_stop(struct missed *missed)
 	condition_signal(&missed->wake);
 }
 
-void missed_look(struct missed *missed)
+void missed_request_sweep(struct missed *missed)
 {
 	AUTO_LOCK(&missed->lock);
 	missed->is_wanted = true;

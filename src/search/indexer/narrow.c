@@ -19,7 +19,7 @@ METRIC_COUNTER(failures, "search_index_failures_total",
 
 /* Checks that the cursor is a point in the account's log. If not, the index belongs to another
  * history, for example after a restore from an older backup. */
-static struct error *look_at_cursor(struct op *op, struct search *search, struct account_id account,
+static struct error *check_cursor(struct op *op, struct search *search, struct account_id account,
 	uint64_t cursor, bool *ret_is_of_use)
 {
 	/* One request asks for each folder, word and field. */
@@ -40,7 +40,7 @@ static struct error *look_at_cursor(struct op *op, struct search *search, struct
 	return NULL;
 }
 
-static void tell_failure(struct op *op, const struct error *err)
+static void log_failure(struct op *op, const struct error *err)
 {
 	metric_add(&failures, 1);
 	log_info(op, "search-without-index", FIELD_ERROR(op, err));
@@ -53,9 +53,9 @@ static bool is_of_use(struct op *op, struct search *search, struct account_id ac
 {
 	bool is_good = false;
 	if (!err)
-		err = look_at_cursor(op, search, account, cursor, &is_good);
+		err = check_cursor(op, search, account, cursor, &is_good);
 	if (err)
-		tell_failure(op, err);
+		log_failure(op, err);
 	is_good &= !err && coverage->uidvalidity == snapshot_uidvalidity(snapshot);
 	/* Queue the account, because no notification may come: the index may never have existed, or
 	 * another node delivered the mail. */
@@ -188,7 +188,7 @@ static bool is_known(struct op *op, struct search *search, struct account_id acc
 		err = doubt(op, search, account, snapshot, held, ret_below, doubts);
 	*ret_again = is_good && err && err->kind == ERR_CONFLICT;
 	if (is_good && err)
-		tell_failure(op, err);
+		log_failure(op, err);
 	return is_good && !err;
 }
 
@@ -217,7 +217,7 @@ void search_narrow(struct op *op, struct search *search, struct account_id accou
 		struct error *err =
 			found.wants_words ? search_add_words(op, search, account) : NULL;
 		if (err)
-			tell_failure(op, err);
+			log_failure(op, err);
 	}
 	metric_add(has_answer ? &narrowed : &scanned, 1);
 	if (!has_answer) {
@@ -260,7 +260,7 @@ static struct error *ask_what_is_owed(struct op *op, struct search *search,
 	TRY(index_pending_attachments(
 		search->index, op, account, mailbox, 1, OWED_MAX, &entries, &count));
 	if (count)
-		attachments_owed(search, account);
+		attachments_enqueue(search, account);
 	*ret_asked = (struct asked){state.id, count, covered ? covered->uidnext : 0};
 	return NULL;
 }
@@ -327,7 +327,7 @@ void search_rank(struct op *op, struct search *search, struct account_id account
 			.is_exact = is_exact};
 		struct error *unprepared = prepare_words(op, search, account);
 		if (unprepared)
-			tell_failure(op, unprepared);
+			log_failure(op, unprepared);
 		bool asks_again = true;
 		for (int i = 0; i < ASKED_MAX && asks_again; i++) {
 			struct error *err =

@@ -28,7 +28,7 @@ HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
 /* Attempts for an account that fails for reasons other than an outage. */
 #define TRIES 8
 /* The consecutive failures after which the indexer is reported as failing. */
-#define FAILURES_TO_TELL 3
+#define FAILURES_TO_REPORT 3
 #define TIKA_CONNECT_MS 2000
 /* About a second of work. */
 #define WAIT_FOR_WORDS_BYTES MIB(16)
@@ -201,7 +201,7 @@ static struct error *take_unsettled(struct op *op, struct search *search, uint64
 	struct account_id *accounts;
 	size_t count;
 	if (sweeps(search)) {
-		missed_look(&search->missed);
+		missed_request_sweep(&search->missed);
 		return NULL;
 	}
 	TRY(mail_store_unsettled(op, search->store, &accounts, &count));
@@ -214,7 +214,7 @@ static struct error *take_unsettled(struct op *op, struct search *search, uint64
 			search->noted_forgotten = forgotten + 1;
 			return NULL;
 		}
-		attachments_owed(search, accounts[i]);
+		attachments_enqueue(search, accounts[i]);
 		search->noted = accounts[i];
 	}
 	return NULL;
@@ -253,7 +253,8 @@ static bool pace(void *context, size_t messages)
 }
 
 /* Repairs an account marked with MARK_DOUBTED. After a failure the mark stays for the next turn. */
-static struct error *mend_doubted(struct op *op, struct search *search, const struct catch_up *work)
+static struct error *repair_doubted(
+	struct op *op, struct search *search, const struct catch_up *work)
 {
 	if (!(backlog_mark(&search->queue, work->account, 0, MARK_DOUBTED) & MARK_DOUBTED))
 		return NULL;
@@ -272,7 +273,7 @@ static bool is_rebuilt(struct search *search, struct account_id account)
 static struct error *run_turn(
 	struct op *op, struct search *search, struct catch_up *work, bool *ret_more)
 {
-	TRY(mend_doubted(op, search, work));
+	TRY(repair_doubted(op, search, work));
 	TRY(catch_up_run(op, work, ret_more));
 	if (*ret_more)
 		return NULL;
@@ -323,7 +324,7 @@ static enum turn_end work_on(struct search *search, struct account_id account)
 		.owes = &owes};
 	struct error *err = run_turn(&op, search, &work, &more);
 	if (owes)
-		attachments_owed(search, account);
+		attachments_enqueue(search, account);
 	if (!err) {
 		search->failures = 0;
 		return more ? TURN_MORE : TURN_DONE;
@@ -424,7 +425,7 @@ uint64_t search_scrub_rate(void)
 
 bool search_is_failing(const struct search *search)
 {
-	return search && search->failures >= FAILURES_TO_TELL;
+	return search && search->failures >= FAILURES_TO_REPORT;
 }
 
 bool search_probe(struct search *search)
@@ -460,7 +461,7 @@ struct error *search_catch_up(struct op *op, struct search *search, struct accou
 	for (more = work.is_worn; more;)
 		TRY(rebuild_run(op, &work, &more));
 	if (owes)
-		attachments_owed(search, account);
+		attachments_enqueue(search, account);
 	return NULL;
 }
 
@@ -527,7 +528,7 @@ struct error *search_rebuild_step(struct op *op, struct search *search, struct a
 		return NULL;
 	/* The new index still lacks the latest mail and the attachments. */
 	backlog_hurry(&search->queue, account, 0);
-	attachments_owed(search, account);
+	attachments_enqueue(search, account);
 	return NULL;
 }
 

@@ -64,7 +64,7 @@ void missed_start(struct search *search);
 void missed_stop(struct missed *missed);
 
 /* Requests a sweep now, because notifications may have been lost. */
-void missed_look(struct missed *missed);
+void missed_request_sweep(struct missed *missed);
 
 /* Returns true if a recent sweep examined the account. Otherwise this node might not notice a lost
  * notification for it. */
@@ -195,7 +195,7 @@ const struct attachment_rules *attachment_rules(void);
 void attachments_start(struct search *search);
 
 /* Queues an account that may have pending attachments. */
-void attachments_owed(struct search *search, struct account_id account);
+void attachments_enqueue(struct search *search, struct account_id account);
 
 /* For tests: runs one turn without a time limit, in the caller's thread. */
 MUST_CHECK struct error *attachments_catch_up(

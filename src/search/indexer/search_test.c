@@ -481,7 +481,7 @@ static void what_a_search_finds_lost_is_mended_behind_it(void **state)
 	assert_true(is_proposed(w, "INBOX", 2, "apples"));
 }
 
-static void what_differs_from_the_messages_is_told_and_mended(void **state)
+static void differences_are_reported_and_repaired(void **state)
 {
 	struct world *w = *state;
 	enum { MESSAGES = 230 };
@@ -744,7 +744,7 @@ static bool says_behind(void *context, struct account_id account)
 }
 
 /* Dirty markers are kept until the index has caught up, however long that takes. */
-static void notes_outlive_a_long_delay(void **state)
+static void dirty_markers_outlive_a_long_delay(void **state)
 {
 	struct world *w = *state;
 	bool is_behind = true;
@@ -984,13 +984,13 @@ static void who_waits_because_it_failed_waits_on(void **state)
 	struct account_id account;
 	uint64_t forgotten;
 	open_search_with_attachments(w);
-	attachments_owed(w->search, w->m.account);
+	attachments_enqueue(w->search, w->m.account);
 	assert_true(backlog_take(&w->search->owed, &account, &forgotten));
 	backlog_give_back(&w->search->owed, account, &(struct turn){TURN_FAILED});
 	const struct waiting *waiting =
 		hash_map_find(&w->search->owed.waiting, ID_SLICE(w->m.account));
 	uint64_t due_ns = waiting->entry.at;
-	attachments_owed(w->search, w->m.account);
+	attachments_enqueue(w->search, w->m.account);
 	assert_int_equal(waiting->entry.at, due_ns);
 }
 
@@ -1040,7 +1040,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			searches_are_narrowed_while_the_index_is_made_anew, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
-			what_differs_from_the_messages_is_told_and_mended, set_up, tear_down),
+			differences_are_reported_and_repaired, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			what_an_index_has_lost_is_proposed_at_once, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
@@ -1063,7 +1063,8 @@ int main(void)
 			what_a_crash_left_behind_is_found, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			an_index_that_cannot_be_written_is_told_of_and_waits, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(notes_outlive_a_long_delay, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			dirty_markers_outlive_a_long_delay, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			a_search_with_the_index_finds_what_a_scan_finds, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

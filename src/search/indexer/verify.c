@@ -172,7 +172,7 @@ static bool is_in_the_index(const struct index_entry *entry)
 	return entry && !is_nil(entry->message) && !entry->is_altered;
 }
 
-static struct error *tell_lost(struct op *op, const struct verifying *v, const struct page *page,
+static struct error *report_lost(struct op *op, const struct verifying *v, const struct page *page,
 	uint32_t uid, const char *reason)
 {
 	const struct search_subject subject = {v->account, snapshot_mailbox(page->snapshot), uid};
@@ -181,7 +181,7 @@ static struct error *tell_lost(struct op *op, const struct verifying *v, const s
 
 /* Verifies one message. `entry` is NULL if the index lacks it. `row` is NULL if its row is lost or
  * it was just expunged. */
-static struct error *look_at(struct op *op, const struct verifying *v, struct page *page,
+static struct error *verify_message(struct op *op, const struct verifying *v, struct page *page,
 	uint32_t uid, const struct index_entry *entry, const struct message *row)
 {
 	const char *lost = NULL;
@@ -199,7 +199,7 @@ static struct error *look_at(struct op *op, const struct verifying *v, struct pa
 	if (row)
 		TRY(read_texts(op, v->store, v->index, row, texts, &lost));
 	if (lost && !is_old && !is_in_the_index(entry) && v->scope->mode != VERIFY_REPORTS)
-		TRY(tell_lost(op, v, page, uid, lost));
+		TRY(report_lost(op, v, page, uid, lost));
 	bool is_lost = !row || lost;
 	page->report.unreadable += is_lost || is_given_up;
 	page->report.missing += !entry;
@@ -220,7 +220,7 @@ static struct error *look_at(struct op *op, const struct verifying *v, struct pa
 
 /* An entry is not an orphan if the log shows an expunge after the index's cursor, or cannot rule
  * one out. */
-static struct error *look_at_orphan(
+static struct error *check_orphan(
 	struct op *op, const struct verifying *v, struct page *page, uint32_t uid)
 {
 	struct mailbox_id mailbox = snapshot_mailbox(page->snapshot);
@@ -279,9 +279,9 @@ static struct error *walk(struct op *op, const struct verifying *v, struct page 
 		struct snapshot_message at;
 		const struct index_entry *entry = entry_of(page, uid);
 		if (snapshot_find(page->snapshot, uid, &position, &at))
-			TRY(look_at(op, v, page, uid, entry, row_of(page, uid)));
+			TRY(verify_message(op, v, page, uid, entry, row_of(page, uid)));
 		else if (v->scope->mode != VERIFY_RETRIES)
-			TRY(look_at_orphan(op, v, page, uid));
+			TRY(check_orphan(op, v, page, uid));
 	}
 	page->end = uid;
 	return NULL;
@@ -336,7 +336,7 @@ static struct error *read_rows(struct op *op, const struct verifying *v, struct 
 }
 
 /* Counts the additions, except messages that were left out again. */
-static size_t count_mended(const struct page *page)
+static size_t count_repaired(const struct page *page)
 {
 	size_t count = 0;
 	for (size_t i = 0; i < page->add_count; i++)
@@ -367,7 +367,7 @@ static struct error *mend(struct op *op, const struct verifying *v, struct page 
 			       : op_fail(op, ERR_CONFLICT, "the index was rebuilt");
 	}
 	TRY(apply_or_leave_out(op, &adding, &batch));
-	page->report.fixed = batch.removed_count + count_mended(page);
+	page->report.fixed = batch.removed_count + count_repaired(page);
 	metric_add(&mended, (int64_t)page->report.fixed);
 	if (v->owes)
 		*v->owes |= page->owes;
@@ -455,7 +455,7 @@ static struct error *verify_account(
 	return NULL;
 }
 
-static void tell_mended(
+static void log_repairs(
 	struct op *op, struct account_id account, const struct verify_report *report)
 {
 	if (report->fixed)
@@ -480,7 +480,7 @@ struct error *verify_doubts(struct op *op, const struct catch_up *work)
 	bool found = false;
 	TRY(mailbox_list(op, work->store, work->account, &list));
 	TRY(verify_account(op, &v, &list, &found));
-	tell_mended(op, work->account, &report);
+	log_repairs(op, work->account, &report);
 	return NULL;
 }
 
@@ -507,7 +507,7 @@ struct error *verify_left_out(struct op *op, struct search *search,
 		.owes = &owes};
 	struct error *err = verify_mailbox(op, &v, subject->mailbox, &from);
 	if (owes)
-		attachments_owed(search, subject->account);
+		attachments_enqueue(search, subject->account);
 	return err;
 }
 
@@ -530,9 +530,9 @@ struct error *search_verify(struct op *op, struct search *search, struct account
 	TRY(mailbox_list(op, search->store, account, &list));
 	struct error *err = verify_account(op, &v, &list, &found);
 	if (scope->is_scrub)
-		tell_mended(op, account, inout_report);
+		log_repairs(op, account, inout_report);
 	if (owes)
-		attachments_owed(search, account);
+		attachments_enqueue(search, account);
 	TRY(err);
 	return found ? NULL : op_fail(op, ERR_NOT_FOUND, "no such mailbox");
 }

@@ -68,8 +68,8 @@ static struct error *ask_pools(
 
 /* Adds the versions of remote nodes as the control host reports them, if remote_datacenters is
  * off. */
-static void add_hearsay(struct cql_cluster *cluster, const struct cql_member *members, size_t count,
-	struct versions *versions)
+static void add_remote_versions(struct cql_cluster *cluster, const struct cql_member *members,
+	size_t count, struct versions *versions)
 {
 	AUTO_LOCK(&cluster->lock);
 	for (size_t i = 0; i < count; i++)
@@ -92,7 +92,7 @@ static struct error *ask_control(
 		cql_connection_address(connection), deadline_ns, &members, &count);
 	cql_connection_unref(connection);
 	if (!err)
-		add_hearsay(cluster, members, count, versions);
+		add_remote_versions(cluster, members, count, versions);
 	return err;
 }
 

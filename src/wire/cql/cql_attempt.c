@@ -348,8 +348,8 @@ static struct error *take_answer(
 
 /* Handles an attempt that got no response, because the connection was lost or the attempt timed
  * out. */
-static struct error *take_silence(struct cql_execution *execution, struct cql_attempt *attempt,
-	enum cql_error_code code, enum next_step *ret_next)
+static struct error *handle_no_response(struct cql_execution *execution,
+	struct cql_attempt *attempt, enum cql_error_code code, enum next_step *ret_next)
 {
 	struct cql_failure *failure = &execution->failure;
 	bool sent = attempt->call.sent;
@@ -373,7 +373,7 @@ static struct error *take_outcome(
 	*ret_next = NEXT_NONE;
 	bool late = cql_call_abandon(&attempt->call);
 	if (!attempt->call.answered)
-		return take_silence(execution, attempt,
+		return handle_no_response(execution, attempt,
 			late ? CQL_CLIENT_TIMEOUT : CQL_CONNECTION_LOST, ret_next);
 	struct error *err = take_answer(execution, attempt, ret_next);
 	if (err && err->kind == ERR_INTERNAL) {

@@ -201,7 +201,7 @@ static void every_way_of_framing_carries_requests(void **state)
 		}
 }
 
-static void user_and_password_are_shown(void **state)
+static void credentials_are_sent(void **state)
 {
 	struct scene *s = *state;
 	s->options.user = "mail";
@@ -698,7 +698,7 @@ static bool let_a_request_wait(struct scene *s, uint32_t scale)
 	return true;
 }
 
-static void a_host_that_lets_a_request_wait_is_looked_at(void **state)
+static void a_timeout_triggers_a_heartbeat(void **state)
 {
 	at_some_scale(*state, let_a_request_wait);
 }
@@ -714,7 +714,7 @@ static void a_silent_host_is_given_the_time_that_is_allowed(void **state)
 	assert_int_equal(hosts_up(s), 1);
 }
 
-static void events_make_the_client_look(void **state)
+static void events_trigger_a_refresh(void **state)
 {
 	struct scene *s = *state;
 	given_client(s, (struct fake_options){.hosts = 2});
@@ -1135,7 +1135,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_statement_is_prepared_once_on_each_host),
 		TEST(every_way_of_framing_carries_requests),
-		TEST(user_and_password_are_shown),
+		TEST(credentials_are_sent),
 		TEST(a_slow_login_is_waited_for),
 		TEST(a_wrong_password_stops_the_start),
 		TEST(another_data_centre_stops_the_start),
@@ -1160,9 +1160,9 @@ int main(void)
 		TEST(what_still_waits_in_the_queue_is_certainly_not_sent),
 		TEST(a_slow_host_does_not_hold_up_what_may_be_asked_twice),
 		TEST(a_host_that_misses_heartbeats_is_given_up),
-		TEST(a_host_that_lets_a_request_wait_is_looked_at),
+		TEST(a_timeout_triggers_a_heartbeat),
 		TEST(a_silent_host_is_given_the_time_that_is_allowed),
-		TEST(events_make_the_client_look),
+		TEST(events_trigger_a_refresh),
 		TEST(the_control_connection_comes_back),
 		TEST(hosts_may_die_under_load),
 		TEST(threads_prepare_a_statement_once),

@@ -148,7 +148,7 @@ static bool all_tried(const struct cql_cluster *cluster, bool *ret_any_up)
 	return tried;
 }
 
-static struct error *say_trouble(struct op *op, const struct cql_cluster *cluster)
+static struct error *connect_error(struct op *op, const struct cql_cluster *cluster)
 {
 	for (size_t i = 0; i < cluster->node_count; i++) {
 		struct cql_node *node = cluster->nodes[i];
@@ -176,11 +176,11 @@ static struct error *await_pools(struct op *op, struct cql_cluster *cluster)
 			continue;
 		if (any_up || (op->deadline_ns && until >= op->deadline_ns))
 			break;
-		until += CQL_LOGIN_LOOK_NS;
+		until += CQL_LOGIN_POLL_NS;
 		if (op->deadline_ns)
 			until = MIN_OF(until, op->deadline_ns);
 	}
-	return any_up ? NULL : say_trouble(op, cluster);
+	return any_up ? NULL : connect_error(op, cluster);
 }
 
 struct error *cql_cluster_open(

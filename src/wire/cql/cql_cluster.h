@@ -11,7 +11,7 @@
 #include "wire/cql/cql_ring.h"
 
 /* How often a thread that waits for a login checks whether it is still in progress. */
-#define CQL_LOGIN_LOOK_NS (100 * NS_PER_MS)
+#define CQL_LOGIN_POLL_NS (100 * NS_PER_MS)
 
 /* ---- nodes ---- */
 

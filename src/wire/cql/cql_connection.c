@@ -88,14 +88,14 @@ static bool close_now(struct cql_connection *connection)
 	return true;
 }
 
-static void tell_ready(struct cql_connection *connection)
+static void notify_ready(struct cql_connection *connection)
 {
 	mutex_lock(&connection->lock);
 	bool ready = connection->phase == CQL_PHASE_READY && !connection->is_broken;
 	mutex_unlock(&connection->lock);
-	if (!ready || connection->told_ready)
+	if (!ready || connection->notified_ready)
 		return;
-	connection->told_ready = true;
+	connection->notified_ready = true;
 	connection->config.events->ready(connection, connection->config.owner);
 }
 
@@ -156,7 +156,7 @@ static void end_round(struct cql_connection *connection)
 	bool broken = connection->is_broken;
 	mutex_unlock(&connection->lock);
 	if (!broken)
-		tell_ready(connection);
+		notify_ready(connection);
 	bool ended = broken && close_now(connection);
 	drop_references(connection, ended ? 2 : 1);
 }

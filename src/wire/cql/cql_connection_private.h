@@ -51,7 +51,7 @@ struct cql_connection {
 	unsigned start_step;  /* of cql_start.c */
 	unsigned auth_rounds;
 	bool compression; /* agreed */
-	bool told_ready;
+	bool notified_ready;
 	struct reactor_task attend;
 
 	struct mutex lock;

@@ -135,7 +135,7 @@ static enum control_state await_state(
 		if (!control->connection || !cql_connection_logs_in(control->connection) ||
 			(op->deadline_ns && deadline_ns >= op->deadline_ns))
 			break;
-		deadline_ns += CQL_LOGIN_LOOK_NS;
+		deadline_ns += CQL_LOGIN_POLL_NS;
 		if (op->deadline_ns)
 			deadline_ns = MIN_OF(deadline_ns, op->deadline_ns);
 	}

@@ -38,7 +38,7 @@ static void begin(struct cql_execution *execution, bool hold)
 }
 
 /* One caller's requests. At most `limit` are in flight at a time. */
-struct crowd {
+struct request_group {
 	struct cql_execution *executions;
 	size_t count, begun, first; /* all executions before `first` have finished */
 	size_t active, limit;
@@ -46,35 +46,37 @@ struct crowd {
 
 /* Starts requests up to the limit. They are queued and then flushed together, to save system calls.
  * If the operation's overlapped work is about to send requests too, it runs before the flush. */
-static void begin_more(struct crowd *crowd, struct op *op)
+static void begin_more(struct request_group *request_group, struct op *op)
 {
-	size_t first = crowd->begun;
+	size_t first = request_group->begun;
 	bool goes_along = op->overlapped && op->overlapped->asks_soon;
-	bool hold = goes_along || crowd->count - crowd->begun > 1;
-	for (; crowd->begun < crowd->count && crowd->active < crowd->limit; crowd->begun++) {
-		struct cql_execution *execution = &crowd->executions[crowd->begun];
+	bool hold = goes_along || request_group->count - request_group->begun > 1;
+	for (; request_group->begun < request_group->count &&
+		request_group->active < request_group->limit;
+		request_group->begun++) {
+		struct cql_execution *execution = &request_group->executions[request_group->begun];
 		begin(execution, hold);
-		crowd->active += !execution->is_over;
+		request_group->active += !execution->is_over;
 	}
-	if (goes_along && crowd->active)
+	if (goes_along && request_group->active)
 		op_run_overlapped(op);
-	for (size_t i = first; hold && i < crowd->begun; i++)
-		cql_execution_flush(&crowd->executions[i]);
+	for (size_t i = first; hold && i < request_group->begun; i++)
+		cql_execution_flush(&request_group->executions[i]);
 }
 
 /* Advances all started executions. Returns the time by which it must be called again. */
-static uint64_t advance(struct crowd *crowd)
+static uint64_t advance(struct request_group *request_group)
 {
 	uint64_t now = clock_monotonic_ns(), wake = UINT64_MAX;
-	for (size_t i = crowd->first; i < crowd->begun; i++) {
-		struct cql_execution *execution = &crowd->executions[i];
+	for (size_t i = request_group->first; i < request_group->begun; i++) {
+		struct cql_execution *execution = &request_group->executions[i];
 		if (!execution->is_over) {
 			uint64_t own = cql_execution_advance(execution, now);
 			wake = MIN_OF(wake, own);
-			crowd->active -= execution->is_over;
+			request_group->active -= execution->is_over;
 		}
-		if (execution->is_over && i == crowd->first)
-			crowd->first++;
+		if (execution->is_over && i == request_group->first)
+			request_group->first++;
 	}
 	return wake;
 }
@@ -87,17 +89,17 @@ static void execute(struct cql_cluster *cluster, struct cql_execution *execution
 	for (size_t i = 0; i < count; i++)
 		executions[i].waiter = &waiter;
 	/* Use half of the per-host limit, so that one caller cannot reach it alone. */
-	struct crowd crowd = {.executions = executions,
+	struct request_group request_group = {.executions = executions,
 		.count = count,
 		.limit = MAX_OF(cluster->options.max_requests_per_host / 2, 1u)};
 	for (;;) {
-		begin_more(&crowd, op);
-		if (crowd.active)
+		begin_more(&request_group, op);
+		if (request_group.active)
 			op_run_overlapped(op);
-		uint64_t wake = advance(&crowd);
-		if (crowd.first == count)
+		uint64_t wake = advance(&request_group);
+		if (request_group.first == count)
 			break;
-		if (crowd.begun == count || crowd.active == crowd.limit)
+		if (request_group.begun == count || request_group.active == request_group.limit)
 			cql_waiter_wait(&waiter, wake);
 	}
 	cql_waiter_done(&waiter);

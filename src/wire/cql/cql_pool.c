@@ -29,7 +29,7 @@ static void count_ready(struct cql_node *node, uint32_t *ret_before, uint32_t *r
 	*ret_now = now;
 }
 
-static void tell_waiting(struct cql_cluster *cluster)
+static void wake_waiters(struct cql_cluster *cluster)
 {
 	AUTO_LOCK(&cluster->lock);
 	condition_broadcast(&cluster->changed);
@@ -51,7 +51,7 @@ static void pool_ready(struct cql_connection *connection, void *owner)
 	mutex_unlock(&node->lock);
 	if (!before && now)
 		log_info(NULL, "cql-host-up", FIELD_TEXT("host", node->address));
-	tell_waiting(node->cluster);
+	wake_waiters(node->cluster);
 }
 
 /* Doubles the backoff up to its limit. Jitter shortens it by up to a quarter, so that clients do
@@ -95,7 +95,7 @@ static void pool_closed(struct cql_connection *connection, void *owner)
 	if (wanted && !now && (before || first || is_newly_foreign))
 		log_warn(NULL, "cql-host-down", FIELD_TEXT("host", node->address),
 			FIELD_TEXT("why", node->trouble));
-	tell_waiting(node->cluster);
+	wake_waiters(node->cluster);
 }
 
 const struct cql_connection_events cql_pool_events = {

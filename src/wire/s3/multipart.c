@@ -97,7 +97,7 @@ static struct error *complete(struct op *op, struct s3 *s3, const struct parts *
 	 * lost, completed the upload. In both cases the stored checksum decides. */
 	bool is_unheard = request.status == 404 && request.may_be_done;
 	if (request.status == 412 || is_unheard)
-		return s3_check_taken(op, s3, parts->key, parts->sha256);
+		return s3_check_existing(op, s3, parts->key, parts->sha256);
 	return s3_fail(op, &request, true);
 }
 

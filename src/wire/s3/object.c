@@ -181,7 +181,7 @@ struct error *s3_is_versioned(struct op *op, struct s3 *s3, bool *ret_is_version
 
 /* ---- Putting ---- */
 
-struct error *s3_check_taken(struct op *op, struct s3 *s3, struct slice key, struct slice sha256)
+struct error *s3_check_existing(struct op *op, struct s3 *s3, struct slice key, struct slice sha256)
 {
 	struct slice stored;
 	struct s3_request request = {
@@ -237,7 +237,7 @@ struct error *s3_put(
 	if (s3_is_good(&request))
 		return NULL;
 	if (request.status == 412)
-		return s3_check_taken(op, s3, key, sha256);
+		return s3_check_existing(op, s3, key, sha256);
 	if (request.status == 501 && s3->config.create_only)
 		return op_wrap(op, s3_fail(op, &request, true),
 			"if the store has no conditional PUT, turn off s3.create_only or, for the "

@@ -184,7 +184,7 @@ const char *s3_md5_header(struct op *op, struct slice body);
 
 /* Checks an object that should already exist. Returns NULL if it has this SHA-256, ERR_EXISTS if it
  * has another, and ERR_UNCERTAIN if its checksum cannot be read. */
-MUST_CHECK struct error *s3_check_taken(
+MUST_CHECK struct error *s3_check_existing(
 	struct op *op, struct s3 *s3, struct slice key, struct slice sha256);
 
 /* ---- multipart.c ---- */

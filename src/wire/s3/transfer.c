@@ -200,7 +200,7 @@ static size_t take_body(char *bytes, size_t size, size_t count, void *context)
 	return length;
 }
 
-static int note_send(void *context, char *peer, char *local, int peer_port, int local_port)
+static int count_send(void *context, char *peer, char *local, int peer_port, int local_port)
 {
 	(void)peer;
 	(void)local;
@@ -291,7 +291,7 @@ static void set_options(struct task *task)
 	curl_easy_setopt(easy, CURLOPT_HEADERDATA, task);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, take_body);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, task);
-	curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, note_send);
+	curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, count_send);
 	curl_easy_setopt(easy, CURLOPT_PREREQDATA, task);
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, task);
 	set_limits(task);
@@ -301,7 +301,7 @@ static void set_options(struct task *task)
 
 /* ---- Retry decisions ---- */
 
-static bool is_passing(int status)
+static bool is_retryable(int status)
 {
 	return status == 408 || status == 409 || status == 429 || status == 500 || status == 502 ||
 	       status == 503 || status == 504;
@@ -326,7 +326,7 @@ static bool is_worth_another(const struct s3_request *request, CURLcode result)
 	default:
 		return true;
 	}
-	return request->is_unproven || is_passing(request->status) ||
+	return request->is_unproven || is_retryable(request->status) ||
 	       slice_equal(request->code, SLICE("RequestTimeout"));
 }
 
@@ -349,7 +349,7 @@ static bool has_proof(struct arena *arena, const struct s3_request *request)
 	return false;
 }
 
-static void note_result(struct task *task, CURLcode result)
+static void record_result(struct task *task, CURLcode result)
 {
 	struct s3_request *request = task->request;
 	long sent_bytes = 0;
@@ -407,7 +407,7 @@ static void finish_try(struct task *task, CURLcode result)
 	curl_off_t took_us = 0;
 	curl_easy_getinfo(task->easy, CURLINFO_TOTAL_TIME_T, &took_us);
 	metric_observe_ns(&request_seconds, (uint64_t)took_us * 1000);
-	note_result(task, result);
+	record_result(task, result);
 	bool is_bad = task->request->status == 0 || task->request->status >= 500;
 	task->state = TASK_DONE;
 	if (follow_redirect(task)) {

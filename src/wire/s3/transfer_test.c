@@ -248,7 +248,7 @@ static void what_was_sent_twice_may_be_done(void **state)
 	then_requests_are(w, 3);
 }
 
-static void an_answer_is_not_believed_how_long_it_is(void **state)
+static void content_length_is_not_trusted(void **state)
 {
 	struct world *w = *state;
 	given_answers(w, HUGE, HUGE, HUGE);
@@ -265,7 +265,7 @@ static void a_put_whose_answer_was_lost_finds_itself_done(void **state)
 	assert_true(was_sent(w, 2, "HEAD /mail/key HTTP/1.1\r\n"));
 }
 
-static void other_content_under_the_key_is_told(void **state)
+static void other_content_under_the_key_is_an_error(void **state)
 {
 	struct world *w = *state;
 	given_answers(w, TAKEN, OTHER);
@@ -273,7 +273,7 @@ static void other_content_under_the_key_is_told(void **state)
 	then_requests_are(w, 2);
 }
 
-static void nobody_there_is_unavailable(void **state)
+static void an_unreachable_store_is_unavailable(void **state)
 {
 	struct world *w = *state;
 	given_answers(w, OK);
@@ -502,9 +502,9 @@ int main(void)
 		CASE(a_later_refusal_does_not_make_it_certain),
 		CASE(a_put_whose_answer_was_lost_finds_itself_done),
 		CASE(what_was_sent_twice_may_be_done),
-		CASE(an_answer_is_not_believed_how_long_it_is),
-		CASE(other_content_under_the_key_is_told),
-		CASE(nobody_there_is_unavailable),
+		CASE(content_length_is_not_trusted),
+		CASE(other_content_under_the_key_is_an_error),
+		CASE(an_unreachable_store_is_unavailable),
 		CASE(silence_ends_with_the_deadline),
 		CASE(after_the_deadline_nothing_is_sent),
 		CASE(only_the_store_can_say_that_a_key_is_not_there),

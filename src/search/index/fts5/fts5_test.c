@@ -266,7 +266,7 @@ static void then_all_or_damaged(struct world *w, uint32_t uids)
 		then_holds(w, w->account, 0);
 }
 
-static void no_altered_byte_is_an_answer(void **state)
+static void an_altered_byte_never_gives_a_wrong_result(void **state)
 {
 	struct world *w = *state;
 	/* Enough messages to force a checkpoint of the WAL. */
@@ -428,7 +428,8 @@ int main(void)
 			a_file_that_is_removed_is_missed_at_once, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			rubbish_is_thrown_away_and_never_an_answer, set_up, tear_down),
-		cmocka_unit_test_setup_teardown(no_altered_byte_is_an_answer, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			an_altered_byte_never_gives_a_wrong_result, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			what_others_have_written_is_no_answer, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(what_it_holds_is_counted, set_up, tear_down),

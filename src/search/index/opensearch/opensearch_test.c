@@ -359,7 +359,7 @@ static enum error_kind ask(const char *const *answers, unsigned *ret_served)
 	return kind;
 }
 
-static void who_is_too_busy_is_asked_again(void **state)
+static void a_busy_host_is_retried(void **state)
 {
 	static const char *const busy_once[] = {ANSWER("429 Too Many Requests", "{}"),
 		ANSWER("404 Not Found", "{\"found\":false}"), NULL};
@@ -392,7 +392,7 @@ static void what_is_no_answer_is_unavailable(void **state)
 }
 
 /* The kernel accepts the connection into the listen backlog, but no response comes. */
-static void who_is_silent_is_waited_for_once(void **state)
+static void a_silent_host_is_waited_for_once(void **state)
 {
 	AUTO_OP(op, "test");
 	struct sockaddr_in address = {
@@ -618,9 +618,9 @@ int main(void)
 		cmocka_unit_test(scores_are_likeness_and_what_bm25_makes_of_it),
 		cmocka_unit_test(a_bulk_of_which_a_part_was_not_done_is_none),
 		cmocka_unit_test(any_text_becomes_json),
-		cmocka_unit_test(who_is_too_busy_is_asked_again),
+		cmocka_unit_test(a_busy_host_is_retried),
 		cmocka_unit_test(what_is_no_answer_is_unavailable),
-		cmocka_unit_test(who_is_silent_is_waited_for_once),
+		cmocka_unit_test(a_silent_host_is_waited_for_once),
 		cmocka_unit_test(another_host_is_asked),
 		cmocka_unit_test(a_hung_host_is_left_for_the_next),
 		cmocka_unit_test(a_removal_counts_only_when_it_is_complete),
