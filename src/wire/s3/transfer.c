@@ -27,7 +27,7 @@ METRIC_HISTOGRAM(
 #define EXPECT_WAIT_MS 300L
 #define RESERVE_MAX (curl_off_t) MIB(64)
 
-/* ---- Handle sets: the libcurl handles and connections that one call uses ---- */
+/* ---- Lanes: the sets of libcurl handles and connections that one call uses ---- */
 
 struct lane {
 	CURLM *multi;
@@ -39,7 +39,7 @@ struct lane_pool {
 	struct mutex lock;
 	struct lane *idle;
 	size_t idle_count;
-	size_t width; /* easy handles per set */
+	size_t width; /* easy handles per lane */
 };
 
 struct lane_pool *lane_pool_new(const struct s3 *s3)
