@@ -25,13 +25,13 @@ extern struct consumer_config consumer_config;
 
 /* ---- The state of one consumer ---- */
 
-struct lane {
+struct follower {
 	struct consumers *consumers;
 	struct consumer consumer;
 	struct slice name;
 	/* The cursor of accounts that have none stored: the time when the consumer was first
 	 * configured. */
-	uint64_t born;
+	uint64_t start_modseq;
 	struct backlog backlog;
 	pthread_t *threads;
 	_Atomic uint64_t done, failures, dead, gaps, letters;
@@ -40,8 +40,8 @@ struct lane {
 struct consumers {
 	struct mail_store *store;
 	struct engine *engine;
-	struct lane lanes[CONSUMERS_MAX];
-	size_t lane_count;
+	struct follower followers[CONSUMERS_MAX];
+	size_t follower_count;
 	struct bus *bus;          /* NULL: none */
 	_Atomic bool is_prepared; /* every consumer's start MODSEQ is known */
 	struct periodic sweeper;
@@ -56,7 +56,7 @@ struct consumers {
 };
 
 /* Returns NULL if there is no such consumer. */
-struct lane *find_lane(struct consumers *consumers, struct slice name);
+struct follower *find_follower(struct consumers *consumers, struct slice name);
 
 /* Loads each consumer's start MODSEQ, and stores the current time for new consumers. Does nothing
  * after its first success. */
@@ -77,7 +77,7 @@ struct position {
 	uint64_t retry_version; /* of the current or deleted retry row */
 };
 
-MUST_CHECK struct error *position_read(struct op *op, const struct lane *lane,
+MUST_CHECK struct error *position_read(struct op *op, const struct follower *follower,
 	struct account_id account, struct position *ret_position);
 
 /* Reads the cursors of all consumers in one scan. */
@@ -86,22 +86,22 @@ MUST_CHECK struct error *positions_read(struct op *op, struct consumers *consume
 
 /* Writes the cursor, and deletes the retry row. It does not overwrite a higher stored cursor,
  * unless `is_reset`. */
-MUST_CHECK struct error *position_move(struct op *op, const struct lane *lane,
+MUST_CHECK struct error *position_move(struct op *op, const struct follower *follower,
 	struct account_id account, uint64_t modseq, bool is_reset, struct position *inout_position);
 
 /* Durably records that the event after the cursor has failed. */
-MUST_CHECK struct error *position_retry(struct op *op, const struct lane *lane,
+MUST_CHECK struct error *position_retry(struct op *op, const struct follower *follower,
 	struct account_id account, const struct cursor_retry *retry,
 	struct position *inout_position);
 
 /* ---- turn.c ---- */
 
 MUST_CHECK struct error *turn_run(
-	struct op *op, struct lane *lane, struct account_id account, struct turn *ret_turn);
+	struct op *op, struct follower *follower, struct account_id account, struct turn *ret_turn);
 
 /* Passes an event to the consumer. Returns an error only for an outage; other errors become
  * DELIVERY_FAILED. */
-MUST_CHECK struct error *event_take(struct op *op, struct lane *lane,
+MUST_CHECK struct error *event_take(struct op *op, struct follower *follower,
 	const struct consumer_event *event, struct consumer_outcome *ret_outcome);
 
 /* Returns the exponential backoff after this many failed attempts, shortened by up to half at

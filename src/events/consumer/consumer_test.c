@@ -126,15 +126,15 @@ static uint64_t append(struct world *w)
 	return append_to(w, w->m.account);
 }
 
-static struct lane *lane(struct world *w)
+static struct follower *follower(struct world *w)
 {
-	return &w->consumers->lanes[0];
+	return &w->consumers->followers[0];
 }
 
 static struct turn turn_of(struct world *w, struct account_id account)
 {
 	struct turn turn;
-	check(w, turn_run(&w->m.op, lane(w), account, &turn));
+	check(w, turn_run(&w->m.op, follower(w), account, &turn));
 	return turn;
 }
 
@@ -146,7 +146,7 @@ static struct turn turn(struct world *w)
 static struct position position(struct world *w)
 {
 	struct position position;
-	check(w, position_read(&w->m.op, lane(w), w->m.account, &position));
+	check(w, position_read(&w->m.op, follower(w), w->m.account, &position));
 	return position;
 }
 
@@ -222,7 +222,7 @@ static void what_was_not_told_is_found_after_a_kill(void **state)
 	append(w);
 	restart(w);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 1);
 }
 
@@ -246,18 +246,18 @@ static void a_consumer_begins_where_it_was_first_there(void **state)
 	let_pass_ms(w, 10);
 	w->consumers->is_prepared = false;
 	check(w, consumers_prepare(&w->m.op, w->consumers));
-	uint64_t born = w->consumers->lanes[1].born;
+	uint64_t start_modseq = w->consumers->followers[1].start_modseq;
 	let_pass_ms(w, 10);
 	struct turn turn;
-	check(w, turn_run(&w->m.op, &w->consumers->lanes[1], w->m.account, &turn));
+	check(w, turn_run(&w->m.op, &w->consumers->followers[1], w->m.account, &turn));
 	assert_int_equal(w->receiver.count, 0);
 	append(w);
-	check(w, turn_run(&w->m.op, &w->consumers->lanes[1], w->m.account, &turn));
+	check(w, turn_run(&w->m.op, &w->consumers->followers[1], w->m.account, &turn));
 	assert_int_equal(w->receiver.count, 1);
 	let_pass_ms(w, 1000);
 	w->consumers->is_prepared = false;
 	check(w, consumers_prepare(&w->m.op, w->consumers));
-	assert_int_equal(w->consumers->lanes[1].born, born);
+	assert_int_equal(w->consumers->followers[1].start_modseq, start_modseq);
 }
 
 static void a_failure_is_tried_again_later_and_later(void **state)
@@ -376,7 +376,7 @@ static void the_letter_is_durable_before_the_cursor_moves(void **state)
 		struct turn turn;
 		struct letter *all;
 		fault_on_call(w->engine, FAULT_WRITES, 1, faults[i]);
-		assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &turn));
+		assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &turn));
 		assert_int_equal(cursor(w), before);
 		assert_int_equal(letters(w, &all), 0);
 	}
@@ -395,7 +395,7 @@ static void a_kill_between_letter_and_cursor_makes_no_second_letter(void **state
 	w->receiver.failure = DELIVERY_REFUSED;
 	struct turn turn_cut_off;
 	fault_on_call(w->engine, FAULT_WRITES, 2, FAULT_REFUSED);
-	assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &turn_cut_off));
+	assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &turn_cut_off));
 	restart(w);
 	assert_int_equal(turn(w).end, TURN_DONE);
 	struct letter *all;
@@ -412,7 +412,7 @@ static void the_cursor_moves_with_each_event(void **state)
 	uint64_t first = append(w);
 	append(w);
 	w->receiver.trouble_after = w->receiver.count + 1;
-	assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &cut_off));
+	assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &cut_off));
 	assert_int_equal(cursor(w), first);
 }
 
@@ -424,7 +424,7 @@ static void a_kill_between_effect_and_cursor_repeats_the_event(void **state)
 	uint64_t last = append(w);
 	struct turn cut_off;
 	fault_on_call(w->engine, FAULT_WRITES, 1, FAULT_REFUSED);
-	assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &cut_off));
+	assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &cut_off));
 	restart(w);
 	turn(w);
 	assert_true(w->receiver.count >= before + 2);
@@ -448,7 +448,7 @@ static void an_uncertain_cursor_write_loses_nothing(void **state)
 		append(w);
 		uint64_t last = append(w);
 		fault_on_call(w->engine, FAULT_WRITES, 1, faults[i]);
-		assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &turn_uncertain));
+		assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &turn_uncertain));
 		assert_int_equal(turn(w).end, TURN_DONE);
 		/* The write is applied after the cursor has advanced, and the higher cursor
 		 * wins. */
@@ -468,7 +468,7 @@ static void a_slower_node_does_not_move_the_cursor_back(void **state)
 	uint64_t first = append(w);
 	uint64_t last = append(w);
 	turn(w);
-	check(w, position_move(&w->m.op, lane(w), w->m.account, first, false, &slow));
+	check(w, position_move(&w->m.op, follower(w), w->m.account, first, false, &slow));
 	assert_int_equal(cursor(w), last);
 }
 
@@ -482,7 +482,7 @@ static void a_store_that_does_not_answer_is_no_failure_of_the_event(void **state
 	for (size_t i = 0; i < 20; i++) {
 		struct turn turn;
 		w->receiver.trouble = kinds[i % ARRAY_SIZE(kinds)];
-		assert_non_null(turn_run(&w->m.op, lane(w), w->m.account, &turn));
+		assert_non_null(turn_run(&w->m.op, follower(w), w->m.account, &turn));
 	}
 	assert_false(position(w).has_retry);
 	w->receiver.trouble = ERR_INVALID;
@@ -510,7 +510,7 @@ static void other_accounts_are_not_held_up(void **state)
 static void only_last_delivers_only_the_last_event(void **state)
 {
 	struct world *w = *state;
-	lane(w)->consumer.only_last = true;
+	follower(w)->consumer.only_last = true;
 	uint64_t last = 0;
 	for (int i = 0; i < 5; i++)
 		last = append(w);
@@ -543,16 +543,17 @@ static void a_cursor_that_the_log_does_not_know_begins_with_all_that_is_kept(voi
 	append(w);
 	uint64_t last = append(w);
 	struct position strange = position(w);
-	check(w, position_move(&w->m.op, lane(w), w->m.account, last + 1000000, false, &strange));
+	check(w, position_move(
+			 &w->m.op, follower(w), w->m.account, last + 1000000, false, &strange));
 	size_t before = w->receiver.count;
 	assert_int_equal(turn(w).end, TURN_DONE);
-	assert_int_equal(lane(w)->gaps, 1);
+	assert_int_equal(follower(w)->gaps, 1);
 	then_seen_in_order(w, before, 3);
 	assert_int_equal(cursor(w), last);
 	/* The gap is reported once, and delivery continues. */
 	uint64_t next = append(w);
 	turn(w);
-	assert_int_equal(lane(w)->gaps, 1);
+	assert_int_equal(follower(w)->gaps, 1);
 	assert_int_equal(cursor(w), next);
 	then_seen_in_order(w, before, 4);
 }
@@ -581,7 +582,7 @@ static void an_expired_log_is_reported_as_a_gap(void **state)
 	check(w, engine_write(w->engine, &w->m.op, gone.items, gone.count, DURABLE));
 	size_t before = w->receiver.count;
 	assert_int_equal(turn(w).end, TURN_DONE);
-	assert_int_equal(lane(w)->gaps, 1);
+	assert_int_equal(follower(w)->gaps, 1);
 	assert_int_equal(cursor(w), last);
 	/* The first row, the account's creation, had already been delivered. */
 	assert_int_equal(w->receiver.count, before + 20 - (rows.count - 1));
@@ -720,15 +721,15 @@ static void a_lost_notification_is_found_by_the_dirty_marker(void **state)
 	append(w);
 	restart(w);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 1);
 	struct account_id found;
-	assert_true(backlog_take(&lane(w)->backlog, &found, NULL));
+	assert_true(backlog_take(&follower(w)->backlog, &found, NULL));
 	assert_true(ID_EQUAL(found, w->m.account));
 	struct turn turn = turn_of(w, found);
-	backlog_give_back(&lane(w)->backlog, found, &turn);
+	backlog_give_back(&follower(w)->backlog, found, &turn);
 	check(w, consumers_sweep(&w->m.op, w->consumers));
-	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 0);
 }
 
@@ -748,12 +749,12 @@ static void a_damaged_cursor_does_not_stop_delivery(void **state)
 	mutations_init(&rows, &op->arena);
 	for (size_t i = 0; i < ARRAY_SIZE(accounts); i++)
 		mutations_put(&rows, &cursor_table, key_id(&op->arena, accounts[i]->uuid),
-			key_cursor_row(&op->arena, CURSOR_AT, lane(w)->name), SLICE("\xff\xff"),
+			key_cursor_row(&op->arena, CURSOR_AT, follower(w)->name), SLICE("\xff\xff"),
 			clock_realtime_us());
 	check(w, engine_write(w->engine, op, rows.items, rows.count, DURABLE));
 	restart(w);
 	check(w, consumers_sweep(op, w->consumers));
-	backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+	backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	assert_int_equal(waiting, 2);
 	assert_int_equal(turn(w).end, TURN_DONE);
 	size_t count = w->receiver.count;
@@ -844,7 +845,7 @@ static void accounts_that_fail_hold_up_no_other(void **state)
 	uint64_t oldest_ns;
 	uint64_t until_ns = clock_monotonic_ns() + PATIENCE_NS;
 	do
-		backlog_status(&lane(w)->backlog, &waiting, &retrying, &oldest_ns);
+		backlog_status(&follower(w)->backlog, &waiting, &retrying, &oldest_ns);
 	while (!(waiting == 1 && retrying == 1) && clock_monotonic_ns() < until_ns);
 	assert_int_equal(retrying, 1);
 	assert_true(oldest_ns);

@@ -29,11 +29,11 @@ static const struct engine_row *find_row(
 /* A damaged cursor counts as missing: events are delivered again, and the next write repairs the
  * row. */
 static struct error *read_cursor(struct op *op, const struct engine_rows *rows,
-	const struct lane *lane, uint64_t *ret_modseq)
+	const struct follower *follower, uint64_t *ret_modseq)
 {
 	struct cursor cursor;
-	const struct engine_row *row = find_row(rows, CURSOR_AT, lane->name);
-	*ret_modseq = lane->born;
+	const struct engine_row *row = find_row(rows, CURSOR_AT, follower->name);
+	*ret_modseq = follower->start_modseq;
 	if (!row)
 		return NULL;
 	struct error *err = row_decode(op, &cursor_row, row->value, &cursor);
@@ -44,15 +44,15 @@ static struct error *read_cursor(struct op *op, const struct engine_rows *rows,
 	return NULL;
 }
 
-struct error *position_read(struct op *op, const struct lane *lane, struct account_id account,
-	struct position *ret_position)
+struct error *position_read(struct op *op, const struct follower *follower,
+	struct account_id account, struct position *ret_position)
 {
 	struct engine_rows rows;
 	struct position position = {0};
-	TRY(scan(op, lane->consumers->engine, account, &rows));
-	TRY(read_cursor(op, &rows, lane, &position.modseq));
-	const struct engine_row *at = find_row(&rows, CURSOR_AT, lane->name);
-	const struct engine_row *retry = find_row(&rows, CURSOR_RETRY, lane->name);
+	TRY(scan(op, follower->consumers->engine, account, &rows));
+	TRY(read_cursor(op, &rows, follower, &position.modseq));
+	const struct engine_row *at = find_row(&rows, CURSOR_AT, follower->name);
+	const struct engine_row *retry = find_row(&rows, CURSOR_RETRY, follower->name);
 	position.is_stored = at != NULL;
 	position.version = at ? at->version : 0;
 	if (retry) {
@@ -75,23 +75,23 @@ struct error *positions_read(struct op *op, struct consumers *consumers, struct 
 {
 	struct engine_rows rows;
 	TRY(scan(op, consumers->engine, account, &rows));
-	for (size_t i = 0; i < consumers->lane_count; i++)
-		TRY(read_cursor(op, &rows, &consumers->lanes[i], &ret_modseqs[i]));
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		TRY(read_cursor(op, &rows, &consumers->followers[i], &ret_modseqs[i]));
 	return NULL;
 }
 
-static void put_cursor(struct op *op, struct mutations *list, const struct lane *lane,
+static void put_cursor(struct op *op, struct mutations *list, const struct follower *follower,
 	struct account_id account, uint64_t modseq, uint64_t version)
 {
 	const struct cursor cursor = {.modseq = modseq};
 	mutations_put(list, &cursor_table, key_id(&op->arena, account.uuid),
-		key_cursor_row(&op->arena, CURSOR_AT, lane->name),
+		key_cursor_row(&op->arena, CURSOR_AT, follower->name),
 		row_encode_in(&op->arena, &cursor_row, &cursor), version);
 }
 
 /* The write need not be durable: if a crash loses it, the events are delivered again. */
-struct error *position_move(struct op *op, const struct lane *lane, struct account_id account,
-	uint64_t modseq, bool is_reset, struct position *inout_position)
+struct error *position_move(struct op *op, const struct follower *follower,
+	struct account_id account, uint64_t modseq, bool is_reset, struct position *inout_position)
 {
 	struct mutations list;
 	struct position *position = inout_position;
@@ -102,12 +102,12 @@ struct error *position_move(struct op *op, const struct lane *lane, struct accou
 	if (version == position->version && modseq != position->modseq)
 		version++;
 	mutations_init(&list, &op->arena);
-	put_cursor(op, &list, lane, account, modseq, version);
+	put_cursor(op, &list, follower, account, modseq, version);
 	if (position->has_retry_row)
 		mutations_delete(&list, &cursor_table, key_id(&op->arena, account.uuid),
-			key_cursor_row(&op->arena, CURSOR_RETRY, lane->name),
+			key_cursor_row(&op->arena, CURSOR_RETRY, follower->name),
 			position->retry_version);
-	TRY(engine_write(lane->consumers->engine, op, list.items, list.count, RELAXED));
+	TRY(engine_write(follower->consumers->engine, op, list.items, list.count, RELAXED));
 	*position = (struct position){.modseq = modseq,
 		.is_stored = true,
 		.version = version,
@@ -115,17 +115,18 @@ struct error *position_move(struct op *op, const struct lane *lane, struct accou
 	return NULL;
 }
 
-struct error *position_retry(struct op *op, const struct lane *lane, struct account_id account,
-	const struct cursor_retry *retry, struct position *inout_position)
+struct error *position_retry(struct op *op, const struct follower *follower,
+	struct account_id account, const struct cursor_retry *retry,
+	struct position *inout_position)
 {
 	struct mutations list;
 	struct position *position = inout_position;
 	uint64_t version = rows_version_above(position->retry_version);
 	mutations_init(&list, &op->arena);
 	mutations_put(&list, &cursor_table, key_id(&op->arena, account.uuid),
-		key_cursor_row(&op->arena, CURSOR_RETRY, lane->name),
+		key_cursor_row(&op->arena, CURSOR_RETRY, follower->name),
 		row_encode_in(&op->arena, &cursor_retry_row, retry), version);
-	TRY(engine_write(lane->consumers->engine, op, list.items, list.count, DURABLE));
+	TRY(engine_write(follower->consumers->engine, op, list.items, list.count, DURABLE));
 	position->has_retry = position->has_retry_row = true;
 	position->retry = *retry;
 	position->retry_version = version;
@@ -141,14 +142,14 @@ struct error *consumers_prepare(struct op *op, struct consumers *consumers)
 		return NULL;
 	TRY(scan(op, consumers->engine, nobody, &rows));
 	mutations_init(&list, &op->arena);
-	for (size_t i = 0; i < consumers->lane_count; i++) {
-		struct lane *lane = &consumers->lanes[i];
-		lane->born = 0;
-		TRY(read_cursor(op, &rows, lane, &lane->born));
-		if (lane->born)
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		struct follower *follower = &consumers->followers[i];
+		follower->start_modseq = 0;
+		TRY(read_cursor(op, &rows, follower, &follower->start_modseq));
+		if (follower->start_modseq)
 			continue;
-		lane->born = now_us;
-		put_cursor(op, &list, lane, nobody, now_us, now_us);
+		follower->start_modseq = now_us;
+		put_cursor(op, &list, follower, nobody, now_us, now_us);
 	}
 	if (list.count)
 		TRY(engine_write(consumers->engine, op, list.items, list.count, DURABLE));

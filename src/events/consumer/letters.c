@@ -76,13 +76,13 @@ static struct error *write_letter(
 
 static void count_one(struct consumers *consumers, const struct letter *letter, int change)
 {
-	struct lane *lane = find_lane(consumers, letter->consumer);
+	struct follower *follower = find_follower(consumers, letter->consumer);
 	bool is_counted = change > 0 || consumers->letters > 0;
 	if (!is_counted)
 		return;
 	consumers->letters += (uint64_t)(int64_t)change;
-	if (lane && (change > 0 || lane->letters > 0))
-		lane->letters += (uint64_t)(int64_t)change;
+	if (follower && (change > 0 || follower->letters > 0))
+		follower->letters += (uint64_t)(int64_t)change;
 	metric_set(&letters_there, (int64_t)consumers->letters);
 }
 
@@ -308,20 +308,20 @@ struct error *letters_count(struct op *op, struct consumers *consumers)
 {
 	struct slice *partitions;
 	size_t count;
-	uint64_t of_lane[CONSUMERS_MAX] = {0};
+	uint64_t of_follower[CONSUMERS_MAX] = {0};
 	uint64_t all = 0;
 	TRY(list_partitions(op, consumers, &partitions, &count));
 	for (size_t i = 0; i < count; i++) {
 		uint64_t found;
-		struct lane *lane =
-			find_lane(consumers, slice_from(partitions[i], sizeof(uint32_t)));
+		struct follower *follower =
+			find_follower(consumers, slice_from(partitions[i], sizeof(uint32_t)));
 		TRY(count_partition(op, consumers, partitions[i], &found));
 		all += found;
-		if (lane)
-			of_lane[lane - consumers->lanes] += found;
+		if (follower)
+			of_follower[follower - consumers->followers] += found;
 	}
-	for (size_t i = 0; i < consumers->lane_count; i++)
-		consumers->lanes[i].letters = of_lane[i];
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		consumers->followers[i].letters = of_follower[i];
 	consumers->letters = all;
 	metric_set(&letters_there, (int64_t)all);
 	return NULL;
@@ -342,15 +342,15 @@ struct error *letter_keep(struct op *op, struct consumers *consumers, const stru
 static struct error *take_event(struct op *op, struct consumers *consumers,
 	const struct letter *letter, struct consumer_outcome *ret_outcome)
 {
-	struct lane *lane = find_lane(consumers, letter->consumer);
+	struct follower *follower = find_follower(consumers, letter->consumer);
 	const struct consumer_event event = {.account = letter->account,
 		.address = letter->row.address,
 		.modseq = letter->modseq,
 		.operation_id = letter->row.operation_id,
 		.entry = letter->row.payload};
-	return lane ? event_take(op, lane, &event, ret_outcome)
-		    : op_fail(op, ERR_NOT_FOUND, "this node has no consumer " SLICE_FMT,
-			      SLICE_ARG(letter->consumer));
+	return follower ? event_take(op, follower, &event, ret_outcome)
+			: op_fail(op, ERR_NOT_FOUND, "this node has no consumer " SLICE_FMT,
+				  SLICE_ARG(letter->consumer));
 }
 
 struct error *letter_redeliver(struct op *op, struct consumers *consumers,

@@ -52,17 +52,17 @@ const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 #define NICENESS 5
 
 /* Few notifications are held, so that a consumer that hangs does not use up the node's share. */
-static const struct backlog_options lane_options = {.held_max = 32,
+static const struct backlog_options follower_options = {.held_max = 32,
 	.doublings = 7,
 	.waiting = &accounts_waiting,
 	.retrying = &accounts_retrying,
 	.lag = &lag};
 
-struct lane *find_lane(struct consumers *consumers, struct slice name)
+struct follower *find_follower(struct consumers *consumers, struct slice name)
 {
-	for (size_t i = 0; i < consumers->lane_count; i++)
-		if (slice_equal(consumers->lanes[i].name, name))
-			return &consumers->lanes[i];
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		if (slice_equal(consumers->followers[i].name, name))
+			return &consumers->followers[i];
 	return NULL;
 }
 
@@ -75,15 +75,16 @@ static struct error *find_behind(struct op *op, struct consumers *consumers,
 	uint64_t modseq;
 	uint64_t cursors[CONSUMERS_MAX];
 	memset(ret_behind, 0, CONSUMERS_MAX * sizeof(bool));
-	if (!consumers->lane_count)
+	if (!consumers->follower_count)
 		return NULL;
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
 	TRY(positions_read(op, consumers, account, cursors));
 	/* A cursor ahead of the account is not in its log and needs a turn, unless it is just the
 	 * start MODSEQ. */
-	for (size_t i = 0; i < consumers->lane_count; i++)
-		ret_behind[i] = modseq && cursors[i] != modseq &&
-				(cursors[i] < modseq || cursors[i] != consumers->lanes[i].born);
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		ret_behind[i] =
+			modseq && cursors[i] != modseq &&
+			(cursors[i] < modseq || cursors[i] != consumers->followers[i].start_modseq);
 	return NULL;
 }
 
@@ -96,10 +97,10 @@ static bool is_behind(void *context, struct account_id account)
 	bool behind[CONSUMERS_MAX];
 	/* Before preparation or during shutdown, keep the markers without reading the store. */
 	if (!consumers->is_prepared || consumers->sweeper.is_stopping)
-		return consumers->lane_count > 0;
+		return consumers->follower_count > 0;
 	struct error *err = find_behind(&op, consumers, account, behind);
 	bool is_any = err != NULL;
-	for (size_t i = 0; !err && i < consumers->lane_count; i++)
+	for (size_t i = 0; !err && i < consumers->follower_count; i++)
 		is_any |= behind[i];
 	return is_any;
 }
@@ -117,9 +118,9 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 		if (engine_skip_damaged(op, &account_table, err))
 			continue;
 		TRY(err);
-		for (size_t n = 0; n < consumers->lane_count; n++) {
+		for (size_t n = 0; n < consumers->follower_count; n++) {
 			metric_add(&found_behind, behind[n]);
-			if (behind[n] && !backlog_put(&consumers->lanes[n].backlog, accounts[i],
+			if (behind[n] && !backlog_put(&consumers->followers[n].backlog, accounts[i],
 						 delay_ns, NULL))
 				consumers_request_sweep(consumers);
 		}
@@ -140,10 +141,10 @@ static void put(
 	struct consumers *consumers, struct account_id account, struct held_notification *hint)
 {
 	bool has_room = true;
-	for (size_t i = 0; i < consumers->lane_count; i++) {
-		struct lane *lane = &consumers->lanes[i];
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		struct follower *follower = &consumers->followers[i];
 		has_room &= backlog_put(
-			&lane->backlog, account, lane->consumer.delay_ms * NS_PER_MS, hint);
+			&follower->backlog, account, follower->consumer.delay_ms * NS_PER_MS, hint);
 	}
 	if (!has_room)
 		consumers_request_sweep(consumers);
@@ -175,11 +176,11 @@ void consumers_join(struct consumers *consumers, struct bus *bus)
 
 /* ---- Threads ---- */
 
-static void work_on(struct lane *lane, struct account_id account)
+static void work_on(struct follower *follower, struct account_id account)
 {
-	AUTO_OP(op, lane->consumer.name);
+	AUTO_OP(op, follower->consumer.name);
 	struct turn turn;
-	struct error *err = turn_run(&op, lane, account, &turn);
+	struct error *err = turn_run(&op, follower, account, &turn);
 	health_record(&turns_fail, &op, err);
 	if (err) {
 		turn.end = TURN_FAILED;
@@ -187,26 +188,26 @@ static void work_on(struct lane *lane, struct account_id account)
 		log_debug(&op, "consumer-troubled", FIELD_ID("account", &op, account.uuid),
 			FIELD_ERROR(&op, err));
 	}
-	backlog_give_back(&lane->backlog, account, &turn);
+	backlog_give_back(&follower->backlog, account, &turn);
 }
 
 static void *work(void *argument)
 {
-	struct lane *lane = argument;
+	struct follower *follower = argument;
 	struct account_id account;
 	thread_be_nice(NICENESS);
-	while (backlog_take(&lane->backlog, &account, NULL))
-		work_on(lane, account);
+	while (backlog_take(&follower->backlog, &account, NULL))
+		work_on(follower, account);
 	return NULL;
 }
 
-static void start_lanes(struct consumers *consumers)
+static void start_followers(struct consumers *consumers)
 {
-	for (size_t i = 0; i < consumers->lane_count; i++) {
-		struct lane *lane = &consumers->lanes[i];
-		lane->threads = heap_alloc(lane->consumer.workers * sizeof(pthread_t));
-		for (unsigned n = 0; n < lane->consumer.workers; n++)
-			thread_start(&lane->threads[n], "consumer", work, lane);
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		struct follower *follower = &consumers->followers[i];
+		follower->threads = heap_alloc(follower->consumer.workers * sizeof(pthread_t));
+		for (unsigned n = 0; n < follower->consumer.workers; n++)
+			thread_start(&follower->threads[n], "consumer", work, follower);
 	}
 }
 
@@ -231,7 +232,7 @@ static struct error *prepare(struct op *op, struct consumers *consumers)
 	if (err)
 		consumers->rests_until_ns = clock_monotonic_ns() + AGAIN_NS;
 	else
-		start_lanes(consumers);
+		start_followers(consumers);
 	consumers->has_workers = report(op, consumers, "prepare", err);
 	return err;
 }
@@ -297,13 +298,13 @@ struct consumers *consumers_new(struct mail_store *store)
 
 void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 {
-	assert(consumers->lane_count < CONSUMERS_MAX);
-	struct lane *lane = &consumers->lanes[consumers->lane_count++];
-	lane->consumers = consumers;
-	lane->consumer = *consumer;
-	lane->consumer.name = heap_cstr(slice_from_cstr(consumer->name));
-	lane->name = slice_from_cstr(lane->consumer.name);
-	backlog_init(&lane->backlog, &lane_options);
+	assert(consumers->follower_count < CONSUMERS_MAX);
+	struct follower *follower = &consumers->followers[consumers->follower_count++];
+	follower->consumers = consumers;
+	follower->consumer = *consumer;
+	follower->consumer.name = heap_cstr(slice_from_cstr(consumer->name));
+	follower->name = slice_from_cstr(follower->consumer.name);
+	backlog_init(&follower->backlog, &follower_options);
 }
 
 void consumers_start(struct consumers *consumers)
@@ -315,24 +316,24 @@ void consumers_start(struct consumers *consumers)
 static void stop(struct consumers *consumers)
 {
 	periodic_cancel(&consumers->sweeper);
-	for (size_t i = 0; i < consumers->lane_count; i++) {
-		struct lane *lane = &consumers->lanes[i];
-		backlog_stop(&lane->backlog);
-		if (lane->consumer.stop)
-			lane->consumer.stop(lane->consumer.context);
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		struct follower *follower = &consumers->followers[i];
+		backlog_stop(&follower->backlog);
+		if (follower->consumer.stop)
+			follower->consumer.stop(follower->consumer.context);
 	}
 	periodic_stop(&consumers->sweeper);
 }
 
-static void free_lane(struct lane *lane)
+static void free_follower(struct follower *follower)
 {
-	for (unsigned n = 0; lane->threads && n < lane->consumer.workers; n++)
-		thread_join(lane->threads[n]);
-	free(lane->threads);
-	backlog_done(&lane->backlog);
-	if (lane->consumer.free)
-		lane->consumer.free(lane->consumer.context);
-	free((void *)(uintptr_t)lane->consumer.name);
+	for (unsigned n = 0; follower->threads && n < follower->consumer.workers; n++)
+		thread_join(follower->threads[n]);
+	free(follower->threads);
+	backlog_done(&follower->backlog);
+	if (follower->consumer.free)
+		follower->consumer.free(follower->consumer.context);
+	free((void *)(uintptr_t)follower->consumer.name);
 }
 
 void consumers_free(struct consumers *consumers)
@@ -340,8 +341,8 @@ void consumers_free(struct consumers *consumers)
 	if (!consumers)
 		return;
 	stop(consumers);
-	for (size_t i = 0; i < consumers->lane_count; i++)
-		free_lane(&consumers->lanes[i]);
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		free_follower(&consumers->followers[i]);
 	mail_store_follow(consumers->store, NULL, consumers);
 	buf_done(&consumers->settled_up_to);
 	free(consumers);
@@ -353,26 +354,26 @@ void consumers_status(struct op *op, struct consumers *consumers,
 	struct consumer_status **ret_status, size_t *ret_count)
 {
 	struct consumer_status *list =
-		ARENA_ARRAY(&op->arena, struct consumer_status, consumers->lane_count + 1);
+		ARENA_ARRAY(&op->arena, struct consumer_status, consumers->follower_count + 1);
 	uint64_t now_ns = clock_monotonic_ns();
-	for (size_t i = 0; i < consumers->lane_count; i++) {
-		struct lane *lane = &consumers->lanes[i];
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		struct follower *follower = &consumers->followers[i];
 		size_t waiting, retrying;
 		uint64_t oldest_ns;
-		backlog_status(&lane->backlog, &waiting, &retrying, &oldest_ns);
-		list[i] = (struct consumer_status){.name = lane->consumer.name,
+		backlog_status(&follower->backlog, &waiting, &retrying, &oldest_ns);
+		list[i] = (struct consumer_status){.name = follower->consumer.name,
 			.waiting = waiting,
 			.retrying = retrying,
 			.oldest_ms =
 				oldest_ns ? (now_ns - MIN_OF(now_ns, oldest_ns)) / NS_PER_MS : 0,
-			.done = lane->done,
-			.failures = lane->failures,
-			.dead = lane->dead,
-			.gaps = lane->gaps,
-			.letters = lane->letters};
+			.done = follower->done,
+			.failures = follower->failures,
+			.dead = follower->dead,
+			.gaps = follower->gaps,
+			.letters = follower->letters};
 	}
 	*ret_status = list;
-	*ret_count = consumers->lane_count;
+	*ret_count = consumers->follower_count;
 }
 
 uint64_t consumers_letters(const struct consumers *consumers)

@@ -26,11 +26,12 @@ uint64_t retry_pause_ms(uint32_t failed_attempts)
 	return pause_ms / 2 + random_below(pause_ms / 2 + 1);
 }
 
-struct error *event_take(struct op *op, struct lane *lane, const struct consumer_event *event,
-	struct consumer_outcome *ret_outcome)
+struct error *event_take(struct op *op, struct follower *follower,
+	const struct consumer_event *event, struct consumer_outcome *ret_outcome)
 {
 	*ret_outcome = (struct consumer_outcome){0};
-	struct error *err = lane->consumer.take(op, lane->consumer.context, event, ret_outcome);
+	struct error *err =
+		follower->consumer.take(op, follower->consumer.context, event, ret_outcome);
 	if (err && error_is_outage(err))
 		return err;
 	if (err)
@@ -38,16 +39,16 @@ struct error *event_take(struct op *op, struct lane *lane, const struct consumer
 			.delivery = DELIVERY_FAILED, .reason = error_chain(&op->arena, err)};
 	bool has_failed = ret_outcome->delivery == DELIVERY_FAILED ||
 			  ret_outcome->delivery == DELIVERY_REFUSED;
-	lane->failures += has_failed;
+	follower->failures += has_failed;
 	metric_add(&events_failed, has_failed);
 	bool is_done = ret_outcome->delivery == DELIVERY_DONE;
-	lane->done += is_done;
+	follower->done += is_done;
 	metric_add(&events_done, is_done);
 	return NULL;
 }
 
 struct at_work {
-	struct lane *lane;
+	struct follower *follower;
 	struct account_id account;
 	struct position position;
 	uint64_t passed; /* events up to this MODSEQ are finished */
@@ -57,14 +58,15 @@ static struct error *move_cursor(struct op *op, struct at_work *work)
 {
 	if (work->passed == work->position.modseq)
 		return NULL;
-	return position_move(op, work->lane, work->account, work->passed, false, &work->position);
+	return position_move(
+		op, work->follower, work->account, work->passed, false, &work->position);
 }
 
 /* Turns the event into a dead letter, which is durable before the cursor moves past it. */
 static struct error *give_up(struct op *op, struct at_work *work,
 	const struct consumer_event *event, const struct cursor_retry *failed)
 {
-	const struct letter letter = {.consumer = work->lane->name,
+	const struct letter letter = {.consumer = work->follower->name,
 		.account = event->account,
 		.modseq = event->modseq,
 		.row = {.attempts = failed->attempts,
@@ -74,10 +76,10 @@ static struct error *give_up(struct op *op, struct at_work *work,
 			.address = event->address,
 			.operation_id = event->operation_id,
 			.payload = event->entry}};
-	TRY(letter_put(op, work->lane->consumers, &letter));
+	TRY(letter_put(op, work->follower->consumers, &letter));
 	metric_add(&events_dead, 1);
-	work->lane->dead++;
-	log_warn(op, "dead-letter", FIELD_SLICE("consumer", work->lane->name),
+	work->follower->dead++;
+	log_warn(op, "dead-letter", FIELD_SLICE("consumer", work->follower->name),
 		FIELD_ID("account", op, event->account.uuid), FIELD_U64("modseq", event->modseq),
 		FIELD_U64("attempts", failed->attempts), FIELD_SLICE("error", failed->last_error));
 	work->passed = event->modseq;
@@ -100,7 +102,7 @@ static struct error *record_failure(struct op *op, struct at_work *work,
 	uint64_t pause_ms = MAX_OF(retry_pause_ms(failed.attempts),
 		MIN_OF(outcome->retry_after_ms, consumer_config.retry_most_ms));
 	failed.next_try_us = now_us + pause_ms * 1000;
-	log_debug(op, "event-failed", FIELD_SLICE("consumer", work->lane->name),
+	log_debug(op, "event-failed", FIELD_SLICE("consumer", work->follower->name),
 		FIELD_ID("account", op, event->account.uuid), FIELD_U64("modseq", event->modseq),
 		FIELD_U64("attempts", failed.attempts), FIELD_TEXT("error", outcome->reason));
 	*ret_until_us = 0;
@@ -108,7 +110,7 @@ static struct error *record_failure(struct op *op, struct at_work *work,
 		return give_up(op, work, event, &failed);
 	*ret_until_us = failed.next_try_us;
 	TRY(move_cursor(op, work));
-	return position_retry(op, work->lane, work->account, &failed, &work->position);
+	return position_retry(op, work->follower, work->account, &failed, &work->position);
 }
 
 static struct error *pass_event(struct op *op, struct at_work *work, const struct log_row *row,
@@ -121,7 +123,7 @@ static struct error *pass_event(struct op *op, struct at_work *work, const struc
 		.operation_id = row->row.operation_id,
 		.entry = row->row.entry};
 	*ret_until_us = 0;
-	struct error *err = event_take(op, work->lane, &event, &outcome);
+	struct error *err = event_take(op, work->follower, &event, &outcome);
 	if (err)
 		return err;
 	if (outcome.delivery == DELIVERY_FAILED || outcome.delivery == DELIVERY_REFUSED)
@@ -136,14 +138,14 @@ static struct error *pass_rows(
 	struct op *op, struct at_work *work, const struct account_log_part *part, struct turn *turn)
 {
 	size_t events = 0;
-	bool only_last = work->lane->consumer.only_last;
+	bool only_last = work->follower->consumer.only_last;
 	for (size_t i = only_last && part->count ? part->count - 1 : 0; i < part->count; i++) {
 		const struct log_row *row = &part->rows[i];
 		if (!row->row.entry.len && !only_last) {
 			work->passed = row->modseq;
 			continue;
 		}
-		if (events++ == TURN_EVENTS || backlog_is_stopping(&work->lane->backlog)) {
+		if (events++ == TURN_EVENTS || backlog_is_stopping(&work->follower->backlog)) {
 			turn->end = TURN_MORE;
 			return NULL;
 		}
@@ -164,20 +166,20 @@ static struct error *pass_rows(
 static struct error *report_gap(
 	struct op *op, struct at_work *work, const struct account_log_part *part)
 {
-	struct lane *lane = work->lane;
+	struct follower *follower = work->follower;
 	bool sets_back = part->count && part->rows[0].modseq <= work->position.modseq;
-	log_error(op, "consumer-gap", FIELD_SLICE("consumer", lane->name),
+	log_error(op, "consumer-gap", FIELD_SLICE("consumer", follower->name),
 		FIELD_ID("account", op, work->account.uuid),
 		FIELD_U64("cursor", work->position.modseq),
 		FIELD_U64("oldest", part->count ? part->rows[0].modseq : 0),
 		FIELD_TEXT("because", sets_back ? "the cursor is not in the account's log"
 						: "the log entries have expired"));
 	metric_add(&gaps, 1);
-	lane->gaps++;
+	follower->gaps++;
 	if (!part->count)
 		return op_fail(op, ERR_CORRUPT, "the account has no log");
 	work->passed = part->rows[0].row.previous;
-	return position_move(op, lane, work->account, work->passed, true, &work->position);
+	return position_move(op, follower, work->account, work->passed, true, &work->position);
 }
 
 /* Returns true if the event after the cursor is not yet due for its retry. The jitter lets the node
@@ -197,10 +199,10 @@ static bool is_to_wait(const struct position *position, struct turn *turn)
 static struct error *read_pending_events(
 	struct op *op, const struct at_work *work, struct account_log_part *ret_part)
 {
-	struct mail_store *store = work->lane->consumers->store;
+	struct mail_store *store = work->follower->consumers->store;
 	const struct position *position = &work->position;
 	struct account_status facts = {0};
-	if (!work->lane->consumer.only_last)
+	if (!work->follower->consumer.only_last)
 		return account_log_since(
 			op, store, work->account, position->modseq, position->is_stored, ret_part);
 	TRY(account_status_get(op, store, work->account, &facts));
@@ -209,12 +211,12 @@ static struct error *read_pending_events(
 }
 
 struct error *turn_run(
-	struct op *op, struct lane *lane, struct account_id account, struct turn *ret_turn)
+	struct op *op, struct follower *follower, struct account_id account, struct turn *ret_turn)
 {
-	struct at_work work = {.lane = lane, .account = account};
+	struct at_work work = {.follower = follower, .account = account};
 	struct account_log_part part;
 	*ret_turn = (struct turn){TURN_DONE, 0};
-	TRY(position_read(op, lane, account, &work.position));
+	TRY(position_read(op, follower, account, &work.position));
 	if (is_to_wait(&work.position, ret_turn))
 		return NULL;
 	work.passed = work.position.modseq;
@@ -224,7 +226,7 @@ struct error *turn_run(
 	TRY(err);
 	if (!part.facts.is_here)
 		return NULL;
-	if (!part.is_complete && !lane->consumer.only_last)
+	if (!part.is_complete && !follower->consumer.only_last)
 		TRY(report_gap(op, &work, &part));
 	TRY(pass_rows(op, &work, &part, ret_turn));
 	if (part.has_more && ret_turn->end == TURN_DONE)

@@ -44,7 +44,7 @@ struct error *s3_new(struct op *op, const struct s3_config *config, struct s3 **
 		*texts[i] = copy(*texts[i]);
 	mutex_init(&s3->day_lock);
 	s3->hmac = s3_hmac_new();
-	s3->lanes = lane_pool_new(s3);
+	s3->handle_sets = handle_set_pool_new(s3);
 	struct error *err = s3_credentials_init(op, s3);
 	if (err)
 		s3_free(s3);
@@ -57,7 +57,7 @@ void s3_free(struct s3 *s3)
 {
 	if (!s3)
 		return;
-	lane_pool_free(s3->lanes);
+	handle_set_pool_free(s3->handle_sets);
 	s3_credentials_done(s3);
 	const char **texts[] = CONFIG_TEXTS(s3->config);
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)

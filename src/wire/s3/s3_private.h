@@ -7,12 +7,12 @@
 #include "wire/s3/s3.h"
 #include "wire/s3/xml.h"
 
-struct lane;
+struct handle_set;
 
 struct s3 {
 	struct s3_config config; /* strings are owned */
 	char *base_url;          /* scheme, host and bucket; keys are appended to it */
-	struct lane_pool *lanes;
+	struct handle_set_pool *handle_sets;
 
 	EVP_MAC_CTX
 	*hmac; /* unkeyed HMAC-SHA256, copied for each use to avoid a provider lookup */
@@ -163,8 +163,8 @@ EVP_MAC_CTX *s3_hmac_new(void);
 size_t s3_sign(struct arena *arena, struct s3 *s3, const struct s3_request *request,
 	const char **headers, size_t count, uint64_t now_s);
 
-struct lane_pool *lane_pool_new(const struct s3 *s3);
-void lane_pool_free(struct lane_pool *pool);
+struct handle_set_pool *handle_set_pool_new(const struct s3 *s3);
+void handle_set_pool_free(struct handle_set_pool *pool);
 
 /* ---- object.c ---- */
 

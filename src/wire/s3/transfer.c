@@ -27,89 +27,89 @@ METRIC_HISTOGRAM(
 #define EXPECT_WAIT_MS 300L
 #define RESERVE_MAX (curl_off_t) MIB(64)
 
-/* ---- Lanes: the sets of libcurl handles and connections that one call uses ---- */
+/* ---- Handle sets: the sets of libcurl handles and connections that one call uses ---- */
 
-struct lane {
+struct handle_set {
 	CURLM *multi;
 	CURL **easies; /* created on first use */
-	struct lane *next;
+	struct handle_set *next;
 };
 
-struct lane_pool {
+struct handle_set_pool {
 	struct mutex lock;
-	struct lane *idle;
+	struct handle_set *idle;
 	size_t idle_count;
-	size_t width; /* easy handles per lane */
+	size_t width; /* easy handles per handle set */
 };
 
-struct lane_pool *lane_pool_new(const struct s3 *s3)
+struct handle_set_pool *handle_set_pool_new(const struct s3 *s3)
 {
 	curl_start();
-	struct lane_pool *pool = HEAP_NEW(struct lane_pool);
-	*pool = (struct lane_pool){.width = (size_t)s3->config.parallel};
+	struct handle_set_pool *pool = HEAP_NEW(struct handle_set_pool);
+	*pool = (struct handle_set_pool){.width = (size_t)s3->config.parallel};
 	mutex_init(&pool->lock);
 	return pool;
 }
 
-static struct lane *lane_new(const struct lane_pool *pool)
+static struct handle_set *handle_set_new(const struct handle_set_pool *pool)
 {
-	struct lane *lane = HEAP_NEW(struct lane);
-	*lane = (struct lane){
+	struct handle_set *handle_set = HEAP_NEW(struct handle_set);
+	*handle_set = (struct handle_set){
 		.multi = curl_multi_init(), .easies = heap_alloc(pool->width * sizeof(CURL *))};
-	if (!lane->multi)
+	if (!handle_set->multi)
 		abort();
-	memset(lane->easies, 0, pool->width * sizeof(CURL *));
-	curl_multi_setopt(lane->multi, CURLMOPT_MAXCONNECTS, (long)pool->width);
-	return lane;
+	memset(handle_set->easies, 0, pool->width * sizeof(CURL *));
+	curl_multi_setopt(handle_set->multi, CURLMOPT_MAXCONNECTS, (long)pool->width);
+	return handle_set;
 }
 
-static void lane_free(const struct lane_pool *pool, struct lane *lane)
+static void handle_set_free(const struct handle_set_pool *pool, struct handle_set *handle_set)
 {
 	for (size_t i = 0; i < pool->width; i++)
-		if (lane->easies[i])
-			curl_easy_cleanup(lane->easies[i]);
-	curl_multi_cleanup(lane->multi);
-	free((void *)lane->easies);
-	free(lane);
+		if (handle_set->easies[i])
+			curl_easy_cleanup(handle_set->easies[i]);
+	curl_multi_cleanup(handle_set->multi);
+	free((void *)handle_set->easies);
+	free(handle_set);
 }
 
-void lane_pool_free(struct lane_pool *pool)
+void handle_set_pool_free(struct handle_set_pool *pool)
 {
 	if (!pool)
 		return;
 	while (pool->idle) {
-		struct lane *lane = pool->idle;
-		pool->idle = lane->next;
-		lane_free(pool, lane);
+		struct handle_set *handle_set = pool->idle;
+		pool->idle = handle_set->next;
+		handle_set_free(pool, handle_set);
 	}
 	mutex_done(&pool->lock);
 	free(pool);
 }
 
-static struct lane *take_lane(struct lane_pool *pool)
+static struct handle_set *take_handle_set(struct handle_set_pool *pool)
 {
 	mutex_lock(&pool->lock);
-	struct lane *lane = pool->idle;
-	if (lane) {
-		pool->idle = lane->next;
+	struct handle_set *handle_set = pool->idle;
+	if (handle_set) {
+		pool->idle = handle_set->next;
 		pool->idle_count--;
 	}
 	mutex_unlock(&pool->lock);
-	return lane ? lane : lane_new(pool);
+	return handle_set ? handle_set : handle_set_new(pool);
 }
 
-static void give_lane_back(struct lane_pool *pool, struct lane *lane)
+static void give_handle_set_back(struct handle_set_pool *pool, struct handle_set *handle_set)
 {
 	mutex_lock(&pool->lock);
 	bool is_kept = pool->idle_count < IDLE_LANES_MAX;
 	if (is_kept) {
-		lane->next = pool->idle;
-		pool->idle = lane;
+		handle_set->next = pool->idle;
+		pool->idle = handle_set;
 		pool->idle_count++;
 	}
 	mutex_unlock(&pool->lock);
 	if (!is_kept)
-		lane_free(pool, lane);
+		handle_set_free(pool, handle_set);
 }
 
 /* ---- One request ---- */
@@ -430,7 +430,7 @@ static void finish_try(struct task *task, CURLcode result)
 /* ---- Many requests ---- */
 
 struct batch {
-	struct lane *lane;
+	struct handle_set *handle_set;
 	size_t width;
 	struct task *tasks;
 	size_t count;
@@ -444,7 +444,7 @@ static void start_try(struct batch *batch, struct task *task)
 	size_t slot = 0;
 	while (batch->slots[slot])
 		slot++;
-	CURL **easy = &batch->lane->easies[slot];
+	CURL **easy = &batch->handle_set->easies[slot];
 	if (!*easy)
 		*easy = curl_handle_new();
 	batch->slots[slot] = task;
@@ -459,7 +459,7 @@ static void start_try(struct batch *batch, struct task *task)
 	metric_add(&requests_repeated, task->tries != 0);
 	task->tries++;
 	set_options(task);
-	if (curl_multi_add_handle(batch->lane->multi, *easy) != CURLM_OK)
+	if (curl_multi_add_handle(batch->handle_set->multi, *easy) != CURLM_OK)
 		abort();
 }
 
@@ -493,14 +493,14 @@ static bool take_results(struct batch *batch)
 	CURLMsg *message;
 	int left;
 	bool has_any = false;
-	while ((message = curl_multi_info_read(batch->lane->multi, &left))) {
+	while ((message = curl_multi_info_read(batch->handle_set->multi, &left))) {
 		if (message->msg != CURLMSG_DONE)
 			continue;
 		struct task *task = NULL;
 		CURLcode result = message->data.result;
 		CURL *easy = message->easy_handle;
 		curl_easy_getinfo(easy, CURLINFO_PRIVATE, &task);
-		curl_multi_remove_handle(batch->lane->multi, easy);
+		curl_multi_remove_handle(batch->handle_set->multi, easy);
 		batch->slots[task->slot] = NULL;
 		batch->running--;
 		finish_try(task, result);
@@ -519,11 +519,11 @@ void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_
 	}
 	if (problem)
 		return;
-	struct batch batch = {.lane = take_lane(s3->lanes),
-		.width = s3->lanes->width,
+	struct batch batch = {.handle_set = take_handle_set(s3->handle_sets),
+		.width = s3->handle_sets->width,
 		.tasks = ARENA_ARRAY(&op->arena, struct task, count),
 		.count = count,
-		.slots = ARENA_ARRAY(&op->arena, struct task *, s3->lanes->width)};
+		.slots = ARENA_ARRAY(&op->arena, struct task *, s3->handle_sets->width)};
 	for (size_t i = 0; i < count; i++) {
 		batch.tasks[i] = (struct task){
 			.op = op, .s3 = s3, .request = &requests[i], .answer = buf_in(&op->arena)};
@@ -532,10 +532,10 @@ void s3_perform(struct op *op, struct s3 *s3, struct s3_request *requests, size_
 	while (batch.done < count) {
 		uint64_t wait_ns = start_due(&batch);
 		int running;
-		curl_multi_perform(batch.lane->multi, &running);
+		curl_multi_perform(batch.handle_set->multi, &running);
 		if (!take_results(&batch))
-			curl_multi_poll(
-				batch.lane->multi, NULL, 0, (int)(wait_ns / NS_PER_MS + 1), NULL);
+			curl_multi_poll(batch.handle_set->multi, NULL, 0,
+				(int)(wait_ns / NS_PER_MS + 1), NULL);
 	}
-	give_lane_back(s3->lanes, batch.lane);
+	give_handle_set_back(s3->handle_sets, batch.handle_set);
 }
