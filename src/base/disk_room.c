@@ -1,5 +1,6 @@
 #include "base/disk_room.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
@@ -7,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #define ZFS_MAGIC 0x2fc12fc1
 
@@ -30,9 +32,23 @@ const char *disk_data_directory(void)
 	return data;
 }
 
-int disk_open_scratch_file(void)
+int disk_open_scratch_file(const char *directory)
 {
-	return open(data, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	char path[PATH_MAX + sizeof("/scratch.XXXXXX")];
+	if (!directory)
+		directory = *data ? data : "/tmp";
+	int fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	/* NFS and older overlay file systems lack O_TMPFILE. */
+	if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR))
+		return fd;
+	(void)snprintf(path, sizeof(path), "%s/scratch.XXXXXX", directory);
+	fd = mkostemp(path, O_CLOEXEC);
+	if (fd < 0 || unlink(path) == 0)
+		return fd;
+	const int cause = errno;
+	close(fd);
+	errno = cause;
+	return -1;
 }
 
 bool disk_is_that_of_data(const char *path)

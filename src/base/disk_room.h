@@ -10,8 +10,9 @@ void disk_room_init(const char *data_directory, uint64_t kept_bytes);
 uint64_t disk_room_kept_bytes(void);
 const char *disk_data_directory(void);
 
-/* An unnamed file in the data directory; -1 if there can be none. */
-int disk_open_scratch_file(void);
+/* Opens an unnamed file in `directory`. NULL means the data directory, or /tmp in a program that
+ * has none. Returns -1 and sets errno on failure. */
+int disk_open_scratch_file(const char *directory);
 
 /* Is it on the data directory's file system? */
 bool disk_is_that_of_data(const char *path);

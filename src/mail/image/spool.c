@@ -20,7 +20,7 @@ static void move_to_file(struct op *op, struct row_spool *spool)
 	if (disk_require_room(op, NULL, length))
 		return;
 	if (spool->fd < 0)
-		spool->fd = disk_open_scratch_file();
+		spool->fd = disk_open_scratch_file(NULL);
 	if (spool->fd < 0 || pwrite(spool->fd, spool->memory.ptr, length,
 				     (off_t)spool->file_bytes) != (ssize_t)length)
 		return;

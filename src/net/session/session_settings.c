@@ -23,7 +23,7 @@ const struct setting session_settings[] = {
 	{"lanes.background", SETTING_NUMBER, &unused_threads, "4", 1, 256, NULL, false,
 		"Has no effect. It is accepted for older configuration files."},
 	{"session.spool_directory", SETTING_TEXT, &session_config.spool_directory, "", 0, 0, NULL, false,
-		"Directory for spooling message bodies larger than 64 KiB in unnamed files. Empty uses /tmp."},
+		"Directory for spooling message bodies larger than 64 KiB in unnamed files. Empty uses the data directory."},
 	{"session.pipeline_commands", SETTING_NUMBER, &session_config.pipeline_commands, "64", 1, 100000, NULL, true,
 		"Maximum queued commands per client. At the limit, the server stops reading from it."},
 	{"session.pipeline_bytes", SETTING_BYTES, &session_config.pipeline_bytes, "1 MiB", 1024, 1073741824, NULL, true,

@@ -1,11 +1,11 @@
 #include "net/session/spool.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/disk_room.h"
 #include "base/metric.h"
 #include "net/session/session_private.h"
 
@@ -48,18 +48,24 @@ void spool_free(struct spool *spool)
 	free(spool);
 }
 
-static int open_unnamed(void)
+const char *spool_find_fault(struct arena *arena)
 {
-	const char *directory =
-		session_config.spool_directory ? session_config.spool_directory : "/tmp";
-	return open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	const char *directory = session_config.spool_directory;
+	int fd = disk_open_scratch_file(directory);
+	if (fd < 0)
+		return arena_printf(arena,
+			"no file can be created in %s (%s), so mail above 64 KiB is deferred; "
+			"correct that, or set session.spool_directory",
+			directory ? directory : disk_data_directory(), strerror(errno));
+	close(fd);
+	return NULL;
 }
 
 /* Appends the buffered bytes to the file. */
 static void spill(struct spool *spool)
 {
 	if (spool->fd < 0) {
-		spool->fd = open_unnamed();
+		spool->fd = disk_open_scratch_file(session_config.spool_directory);
 		metric_add(&spool_files, 1);
 	}
 	struct slice rest = buf_as_slice(&spool->memory);

@@ -18,3 +18,7 @@ uint64_t spool_size(const struct spool *spool);
 /* Returns all bytes as one slice, valid until spool_free or the next spool_append. ERR_UNAVAILABLE:
  * writing the file failed. */
 MUST_CHECK struct error *spool_view(struct op *op, struct spool *spool, struct slice *ret_bytes);
+
+/* Tries to create a spool file, so that a fault shows before the first large mail. Returns a health
+ * finding, or NULL. */
+const char *spool_find_fault(struct arena *arena);

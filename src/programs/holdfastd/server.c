@@ -55,6 +55,7 @@
 #include "net/session/session.h"
 #include "jobs/migrate/import.h"
 #include "net/session/session_settings.h"
+#include "net/session/spool.h"
 #include "jobs/task/backup_watch.h"
 #include "jobs/task/runner.h"
 #include "programs/holdfastd/storage_work.h"
@@ -309,6 +310,7 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 			"the last reload failed (reload-failed in the log), so "
 			"the old settings and certificates are still in use");
 	health_report_add(report, HEALTH_SERVICE, sending_find_exposure(op));
+	health_report_add(report, HEALTH_SERVICE, spool_find_fault(&op->arena));
 	if (report->is_partial)
 		return;
 	periodic_find_stuck(report);
@@ -378,6 +380,9 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(answer_while_waiting(op, server));
 	clock_guard_init(server->data.path);
 	disk_room_init(server->data.path, 4 * rocksdb_limits.min_free_bytes);
+	const char *unusable = spool_find_fault(&op->arena);
+	if (unusable)
+		log_warn(op, "doubtful-setting", FIELD_TEXT("what", unusable));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
 	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
