@@ -36,14 +36,31 @@ static struct error *open_pem(
 	return NULL;
 }
 
+/* Without a callback, OpenSSL would prompt on the terminal, or wait on standard input. */
+static int refuse_passphrase(char *buffer, int size, int is_writing, void *was_asked)
+{
+	if (size > 0)
+		buffer[0] = 0;
+	*(bool *)was_asked = true;
+	return -1;
+}
+
 struct error *pem_read_key(struct op *op, const char *path, EVP_PKEY **ret_key)
 {
 	struct slice text;
 	BIO *input = NULL;
 	TRY(open_pem(op, path, &text, &input));
-	*ret_key = PEM_read_bio_PrivateKey(input, NULL, NULL, NULL);
+	bool is_encrypted = false;
+	*ret_key = PEM_read_bio_PrivateKey(input, NULL, refuse_passphrase, &is_encrypted);
 	BIO_free(input);
 	text_wipe(text);
+	if (is_encrypted) {
+		ERR_clear_error();
+		return op_fail(op, ERR_INVALID,
+			"the key in %s has a passphrase; remove it with: openssl pkey -in %s -out "
+			"NEW_FILE",
+			path, path);
+	}
 	return *ret_key ? NULL : fail(op, "the key in", path);
 }
 

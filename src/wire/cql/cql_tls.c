@@ -37,6 +37,9 @@ static struct error *load_files(struct op *op, SSL_CTX *context, const struct cq
 		options->tls_key_file ? options->tls_key_file : options->tls_certificate_file;
 	if (SSL_CTX_use_certificate_chain_file(context, options->tls_certificate_file) != 1)
 		return tls_fail(op, "the certificate in", options->tls_certificate_file);
+	/* With a passphrase given, an encrypted key fails instead of making OpenSSL prompt. */
+	static char no_passphrase[] = "";
+	SSL_CTX_set_default_passwd_cb_userdata(context, no_passphrase);
 	if (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||
 		SSL_CTX_check_private_key(context) != 1)
 		return tls_fail(op, "the key in", key);
