@@ -198,11 +198,32 @@ static bool forbid_core_dumps(void)
 	       setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}) == 0;
 }
 
+/* Shells and container runtimes start programs with a soft limit of 1,024 files, for the sake of
+ * select(2), which we do not use. */
+static void raise_file_limit(struct op *op, const struct config *config)
+{
+	struct rlimit limit = {0};
+	const uint64_t connections =
+		strtoull(config_value(config, "net.max_connections"), NULL, 10);
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
+		setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0)
+		limit.rlim_cur = limit.rlim_max;
+	if (limit.rlim_cur < connections)
+		log_warn(op, "doubtful-setting",
+			FIELD_TEXT("what", arena_printf(&op->arena,
+						   "net.max_connections is %llu, but the process "
+						   "may open only %llu files; raise the hard limit "
+						   "(ulimit -Hn, LimitNOFILE or --ulimit nofile)",
+						   (unsigned long long)connections,
+						   (unsigned long long)limit.rlim_cur)));
+}
+
 static int serve(struct op *op, struct config *config)
 {
 	sigset_t signals;
 	struct server *server;
 	block_signals(&signals);
+	raise_file_limit(op, config);
 	if (!app_config.dumps_core && !forbid_core_dumps())
 		return complain(
 			op, op_fail(op, ERR_INVALID, "core_dumps: cannot turn them off: %m"));
