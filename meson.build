@@ -57,7 +57,8 @@ if is_test_build
 endif
 if not is_test_build
   add_project_arguments(
-    '-D_FORTIFY_SOURCE=2',
+    # Ubuntu's compiler defines it as 3 by itself, and defining it again is an error.
+    cc.get_define('_FORTIFY_SOURCE', args: '-O2') == '' ? ['-D_FORTIFY_SOURCE=2'] : [],
     # Test builds go without zeroed locals, which would hide a missing initialisation.
     cc.get_supported_arguments(
       '-fstack-clash-protection',
