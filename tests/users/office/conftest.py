@@ -1,4 +1,4 @@
-"""One server at the latest compatibility level with small limits. Its relay never answers, so outgoing mail stays queued."""
+"""One server at the latest compatibility level with small limits. Its relay never answers, so mail stays queued."""
 
 import pytest
 
