@@ -20,6 +20,9 @@ config:
   postgresql:
     connection: postgresql://holdfast@postgresql-rw.stores.svc/holdfast?sslmode=require
     password_file: /etc/holdfast/postgresql.password
+    # Requires a synchronous standby: in CloudNativePG, postgresql.synchronous with three instances. Without this
+    # setting, every switchover, such as for a node drain, renews every UIDVALIDITY.
+    replication: synchronous
   content:
     store: postgresql
     inline_max: 0

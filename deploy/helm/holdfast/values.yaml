@@ -66,6 +66,10 @@ persistence:
 
 # A Job runs `holdfastctl schema create`, which adds the missing tables, whenever the image or the settings change.
 createSchema: true
+# A namespace with a ResourceQuota admits no pod that leaves out what the quota counts.
+schemaResources:
+  requests: {cpu: 100m, memory: 128Mi}
+  limits: {cpu: "1", memory: 256Mi}
 
 service:
   type: LoadBalancer
@@ -83,6 +87,21 @@ listeners:
   imaps: {section: imap, key: listen_tls, port: 993, container: 2993}
   managesieve: {section: managesieve, key: listen, port: 4190, container: 4190}
   jmap: {section: jmap, key: listen_tls, port: 443, container: 2443}
+
+# How long a stopping pod keeps serving, so that the load balancer can take it out first.
+drainSeconds: 15
+
+# An Ingress for JMAP and for the users' self-service page, each under a name of its own. Empty leaves it out.
+ingress:
+  jmapHost: ""
+  selfServiceHost: ""
+  className: ""
+  # A certificate for both names. Empty uses tlsSecret.
+  tlsSecret: ""
+  # The pods speak HTTPS, and JMAP uploads are large. Other controllers have other annotations for that.
+  annotations:
+    nginx.ingress.kubernetes.io/backend-protocol: HTTPS
+    nginx.ingress.kubernetes.io/proxy-body-size: "0"
 
 serviceMonitor:
   enabled: false

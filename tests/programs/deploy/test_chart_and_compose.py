@@ -29,6 +29,7 @@ EVERYTHING = {
     "service": {"type": "ClusterIP"},
     "extraVolumes": [{"name": "ca", "configMap": {"name": "company-ca"}}],
     "extraVolumeMounts": [{"name": "ca", "mountPath": "/ca"}],
+    "ingress": {"jmapHost": "jmap.example.org", "selfServiceHost": "me.example.org", "className": "nginx"},
     "serviceAccountName": "mail",
     "podAnnotations": {"a": "b"},
     "persistence": {"storageClass": "fast"},
@@ -140,10 +141,10 @@ def test_mail_goes_to_listening_front_nodes_and_every_ledger_is_persistent():
     front, worker = (nodes["spec"] for nodes in of_kind(objects, "StatefulSet"))
     assert selects(service["selector"], front["template"]) and not selects(service["selector"], worker["template"])
     ports = {port["name"]: port["containerPort"] for port in front["template"]["spec"]["containers"][0]["ports"]}
-    targets = {port["port"]: f"0.0.0.0:{ports[port['targetPort']]}" for port in service["ports"]}
+    targets = {port["port"]: f"*:{ports[port['targetPort']]}" for port in service["ports"]}
     assert (targets[25], targets[465]) == (config["smtp"]["listen"], config["submission"]["listen_tls"])
     assert (targets[143], targets[993]) == (config["imap"]["listen"], config["imap"]["listen_tls"])
-    assert config["admin"]["listen_tls"] == f"0.0.0.0:{ports['admin']}" not in targets.values()
+    assert config["admin"]["listen_tls"] == f"*:{ports['admin']}" not in targets.values()
     for nodes in (front, worker):
         mount = {"name": nodes["volumeClaimTemplates"][0]["metadata"]["name"], "mountPath": "/var/lib/holdfast"}
         assert mount in nodes["template"]["spec"]["containers"][0]["volumeMounts"]
@@ -174,6 +175,43 @@ def test_a_changed_schema_job_has_a_new_name_and_every_pod_has_the_extra_volumes
         pod = found["spec"]["template"]["spec"]
         assert EVERYTHING["extraVolumes"][0] in pod["volumes"]
         assert EVERYTHING["extraVolumeMounts"][0] in pod["containers"][0]["volumeMounts"]
+
+
+def test_a_listen_setting_in_the_values_wins():
+    values = {"config": {"imap": {"listen": "[::]:2143"}, "admin": {"listen_tls": "[::]:8443"}}}
+    config = yaml.safe_load(render(values)["ConfigMap", "mail-holdfast"]["data"]["holdfast.conf"])
+    assert config["imap"] == {"listen": "[::]:2143", "listen_tls": "*:2993"}
+    assert config["admin"] == {"listen_tls": "[::]:8443"}
+
+
+def test_a_pod_that_serves_mail_is_drained_before_it_stops():
+    sets = of_kind(render({"drainSeconds": 40}), "StatefulSet")
+    front, worker = (nodes["spec"]["template"]["spec"] for nodes in sets)
+    assert front["containers"][0]["lifecycle"] == {"preStop": {"exec": {"command": ["sleep", "40"]}}}
+    assert front["terminationGracePeriodSeconds"] == 100 and "lifecycle" not in worker["containers"][0]
+
+
+def test_the_ingress_reaches_jmap_and_self_service_and_never_the_admin_api():
+    assert not of_kind(render({}), "Ingress")
+    objects = render(EVERYTHING | {"listeners": {"jmap": None}})
+    config = yaml.safe_load(objects["ConfigMap", "mail-holdfast"]["data"]["holdfast.conf"])
+    [nodes] = of_kind(objects, "StatefulSet")
+    container = nodes["spec"]["template"]["spec"]["containers"][0]
+    ports = {port["name"]: port["containerPort"] for port in container["ports"]}
+    reached = {}
+    for rule in objects["Ingress", "mail-holdfast"]["spec"]["rules"]:
+        backend = rule["http"]["paths"][0]["backend"]["service"]
+        service = objects["Service", backend["name"]]["spec"]
+        assert selects(service["selector"], nodes["spec"]["template"])
+        [port] = [port for port in service["ports"] if port["name"] == backend["port"]["name"]]
+        reached[rule["host"]] = f"*:{ports[port['targetPort']]}"
+    assert reached == {
+        "jmap.example.org": config["jmap"]["listen_tls"],
+        "me.example.org": config["admin"]["self_service_listen_tls"],
+    }
+    assert config["admin"]["listen_tls"] not in reached.values() and config["jmap"]["url"] == "https://jmap.example.org"
+    balanced = objects["Service", "mail-holdfast"]["spec"]["ports"]
+    assert not {"jmap", "self-service"} & {port["name"] for port in balanced}
 
 
 def test_the_service_monitor_scrapes_the_admin_service():

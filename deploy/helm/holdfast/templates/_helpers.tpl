@@ -32,6 +32,18 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 {{- end }}
 
+{{/* The listeners of the load balancer, and those that only the Ingress needs. */}}
+{{- define "holdfast.listeners" -}}
+{{- $all := deepCopy .Values.listeners }}
+{{- if .Values.ingress.jmapHost }}
+{{- $_ := merge $all (dict "jmap" (dict "section" "jmap" "key" "listen_tls" "container" 2443)) }}
+{{- end }}
+{{- if .Values.ingress.selfServiceHost }}
+{{- $_ := merge $all (dict "self-service" (dict "section" "admin" "key" "self_service_listen_tls" "container" 8444)) }}
+{{- end }}
+{{- toYaml $all }}
+{{- end }}
+
 {{/* holdfast.conf: the values' settings, the Service's ports for clients, the certificate and the listeners. */}}
 {{- define "holdfast.config" -}}
 {{- include "holdfast.checkValues" . }}
@@ -47,14 +59,18 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- $_ := set $defaults "jmap" (dict "url" (printf "https://%s%s" $.Values.config.server.name $port)) }}
 {{- end }}
 {{- end }}
+{{- /* "*" binds both address families. A listen setting in the values wins. */}}
+{{- $_ := set $defaults "admin" (dict "listen_tls" "*:8443") }}
+{{- range include "holdfast.listeners" . | fromYaml }}
+{{- $_ := mergeOverwrite $defaults (dict .section (dict .key (printf "*:%d" (int .container)))) }}
+{{- end }}
+{{- with .Values.ingress.jmapHost }}
+{{- $_ := mergeOverwrite $defaults (dict "jmap" (dict "url" (printf "https://%s" .))) }}
+{{- end }}
 {{- $config := mergeOverwrite $defaults (deepCopy .Values.config) (dict
-      "tls" (dict "certificate" "/etc/holdfast/tls/fullchain.pem" "key" "/etc/holdfast/tls/privkey.pem")
-      "admin" (dict "listen_tls" "0.0.0.0:8443")) }}
+      "tls" (dict "certificate" "/etc/holdfast/tls/fullchain.pem" "key" "/etc/holdfast/tls/privkey.pem")) }}
 {{- if eq $config.engine.kind "postgresql" }}
 {{- $config = omit $config "cassandra" "consistency" }}
-{{- end }}
-{{- range .Values.listeners }}
-{{- $_ := mergeOverwrite $config (dict .section (dict .key (printf "0.0.0.0:%d" (int .container)))) }}
 {{- end }}
 {{- toYaml $config }}
 {{- end }}

@@ -26,7 +26,7 @@ spec:
         {{- end }}
     spec:
       {{- include "holdfast.pod" $ | nindent 6 }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add 60 $.Values.drainSeconds }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -45,10 +45,16 @@ spec:
           ports:
             - {name: admin, containerPort: 8443}
             {{- if ne $role "worker" }}
-            {{- range $listener, $_ := $.Values.listeners }}
+            {{- range $listener, $_ := include "holdfast.listeners" $ | fromYaml }}
             - {name: {{ $listener }}, containerPort: {{ .container }}}
             {{- end }}
             {{- end }}
+          {{- if and (ne $role "worker") $.Values.drainSeconds }}
+          # SIGTERM closes the ports at once, so it must wait until the balancers have stopped sending clients.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, {{ $.Values.drainSeconds | int | quote }}]}
+          {{- end }}
           # The ports do not respond while a starting node waits for Cassandra.
           startupProbe:
             httpGet: {path: /health, port: admin, scheme: HTTPS}

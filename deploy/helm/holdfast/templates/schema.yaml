@@ -6,6 +6,7 @@ containers:
     {{- include "holdfast.container" . | nindent 4 }}
     command: [holdfastctl, schema, create]
     env: {{ toJson .Values.env }}
+    resources: {{ toJson .Values.schemaResources }}
     volumeMounts: {{- include "holdfast.mounts" . | nindent 6 }}
 {{- end }}
 
