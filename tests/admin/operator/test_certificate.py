@@ -6,6 +6,7 @@ import pathlib
 import socket
 import ssl
 import subprocess
+import time
 
 import pytest
 
@@ -117,3 +118,38 @@ def test_a_second_certificate_leaves_the_main_one_alone(node, tmp_path, is_runni
     assert (node.folder / "tls/second/privkey.pem").exists()
     assert run(node, "certbot-hook", RENEWED_LINEAGE=self_signed(tmp_path / "own", HOST)).returncode == 0
     assert main.read_text() == (tmp_path / "own/fullchain.pem").read_text()
+
+
+def install_aged(node, covered, days_left):
+    """Serves a certificate that lasts 90 days from an authority of its own."""
+    dates = [time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + (days_left - n) * 86400)) for n in (90, 0)]
+    folder = self_signed(node.folder / f"authority{days_left}", "authority")
+    (folder / "index").touch()
+    (folder / "ca.cnf").write_text(
+        "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\n"
+        "copy_extensions=copy\npolicy=any\n[any]\ncommonName=supplied\n"
+    )
+    script = f"""openssl req -new -key ../tls/privkey.pem -subj /CN={HOST} -out request \
+            -addext subjectAltName={",".join(f"DNS:{name}" for name in covered)}
+        openssl ca -batch -notext -config ca.cnf -cert fullchain.pem -keyfile privkey.pem -in request \
+            -startdate {dates[0]} -enddate {dates[1]} -out new.pem
+        mv new.pem ../tls/fullchain.pem"""
+    before = served(node)
+    subprocess.run(["sh", "-ec", script], cwd=folder, check=True, capture_output=True)
+    until(lambda: served(node) != before)
+
+
+@pytest.mark.parametrize("shared_address", ["127.0.0.1", "127.0.0.9"])
+def test_a_failed_renewal_keeps_the_shared_name_until_the_certificate_expires(node, names, shared_address):
+    shared = "imap.example.org"
+    names.add(f"{HOST}. A 127.0.0.1", f"{shared}. A {shared_address}")
+    node.settings["autoconfig.host"] = shared
+    node.restart()
+    install_aged(node, [HOST, shared], 25)
+    old = (node.folder / "tls/fullchain.pem").read_text()
+    with NameServer([f"{HOST}. A 127.0.0.1"]) as public, authority(node, public) as (_, get):
+        assert get().returncode == 1 and (node.folder / "tls/fullchain.pem").read_text() == old
+        assert shared in node.ctl("health", check=False).stdout
+        install_aged(node, [HOST, shared], -1)
+        assert get().returncode == 1
+        until(lambda: trusted(node) == {HOST})
