@@ -42,7 +42,7 @@ def build_image(fresh, folder):
                 cwd=stages[0].root if other_stage else context,
             )
         else:
-            assert word in ("", "#", "ARG", "ENV", "USER", "VOLUME", "CMD")
+            assert word in ("", "#", "ARG", "ENV", "LABEL", "EXPOSE", "HEALTHCHECK", "USER", "VOLUME", "CMD")
             described[word] = rest
     shutil.rmtree(stages[0].root)
     return stages[-1], described

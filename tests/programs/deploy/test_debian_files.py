@@ -36,7 +36,9 @@ def test_the_package_the_chart_and_the_image_have_the_version_of_the_tree():
     assert text("debian/changelog").startswith(f"holdfast ({version}) ")
     assert yaml.safe_load(text("deploy/helm/holdfast/Chart.yaml"))["appVersion"] == version
     assert yaml.safe_load(text("deploy/compose.yaml"))["x-holdfast"]["image"] == f"holdfast:{version}"
-    pages = "".join(map(text, ["README.md", "deploy/Containerfile", *ROOT.glob("docs/*/*.md")]))
+    assert f'image.version="{version}"' in text("deploy/Containerfile")
+    files = ["README.md", "deploy/Containerfile", "deploy/single/compose.yaml", *ROOT.glob("docs/*/*.md")]
+    pages = "".join(map(text, files))
     assert set(re.findall(r"holdfast(?:-sendmail)?[_:](\d+\.\d+\.\d+)", pages)) == {version}
 
 

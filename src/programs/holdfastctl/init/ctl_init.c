@@ -97,8 +97,8 @@ static struct error *fill(struct op *op, struct offline *offline, const struct i
 	printf("Users manage their settings at https://" SLICE_FMT ":%u/.\n",
 		SLICE_ARG(clients.host.len ? clients.host : plan->host),
 		clients.ports[CLIENT_SELF_SERVICE_TLS]);
-	printf("The administrator's token for http://127.0.0.1:8080/ is in %s.\n",
-		plan->token_path);
+	printf("The administrator's token for http://127.0.0.1:8080/%s is in %s.\n",
+		plan->is_in_container ? " on the container's host" : "", plan->token_path);
 	struct dkim_signer *signer = dkim_signer_new(storage->engine);
 	struct error *err = plan_records(op, signer, &dns);
 	if (!err)
@@ -178,8 +178,13 @@ static struct error *make_absolute(struct op *op, const char **inout_path)
 static struct error *choose_user(struct op *op, struct init_plan *plan)
 {
 	const char *name = plan->user ? plan->user : "holdfast";
-	const struct passwd *user =
-		plan->user || geteuid() == 0 ? getpwnam(name) : getpwuid(geteuid());
+	const bool is_named = plan->user || geteuid() == 0;
+	const struct passwd *user = is_named ? getpwnam(name) : getpwuid(geteuid());
+	/* A container may run under an id without a name. Only root uses the setting. */
+	if (!user && !is_named) {
+		plan->user = name;
+		return NULL;
+	}
 	if (!user)
 		return op_fail(op, ERR_INVALID,
 			"the user %s does not exist; create it, or name another with --user", name);
@@ -228,6 +233,8 @@ static struct error *run(struct op *op, struct init_plan *plan, char *const name
 	TRY(check_cluster_options(op, plan));
 	TRY(make_absolute(op, &plan->config_path));
 	TRY(make_absolute(op, &plan->data));
+	if (plan->backup_path)
+		TRY(make_absolute(op, &plan->backup_path));
 	TRY(choose_user(op, plan));
 	if (plan->connection)
 		TRY(create_schema(op, plan->connection));
@@ -248,21 +255,23 @@ static int init(struct ctl *ctl)
 		.replication = ctl_option(ctl, "--replication"),
 		.shared_name = ctl_option(ctl, "--shared-name"),
 		.mx_hosts = ctl_option(ctl, "--mx"),
+		.backup_path = ctl_option(ctl, "--backup"),
+		.is_in_container = getenv("HOLDFAST_DEFAULT_CONFIG") != NULL,
 		.is_forced = ctl_has(ctl, "--force"),
 		.wants_acme = !ctl_has(ctl, "--no-acme")};
 	struct error *err = run(&ctl->op, &plan, ctl->arguments);
 	if (err)
 		return ctl_complain(&ctl->op, err);
 	/* The image starts it by itself. */
-	if (!getenv("HOLDFAST_DEFAULT_CONFIG"))
+	if (!plan.is_in_container)
 		puts("\nStart the server with: systemctl enable --now holdfast");
 	return EXIT_SUCCESS;
 }
 
 /* clang-format off */
 const struct ctl_command ctl_init_commands[] = {
-	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--no-acme] [--force]", {0},
-		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --force replaces an edited configuration.",
+	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]", {0},
+		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.",
 		"example.org mail.example.org --config /etc/holdfast/holdfast.conf",
 		.run = init, .ignores_settings = true, .needs_whole_options = true, .allows_empty = true},
 	{0},

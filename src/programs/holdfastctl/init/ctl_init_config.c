@@ -135,18 +135,26 @@ static struct error *prepare_database(
 }
 
 /* With PostgreSQL, all nodes must see the same destination, which only the operator can name. */
-static struct error *prepare_backup(struct op *op, struct init_plan *plan)
+static struct error *choose_backup(struct op *op, struct init_plan *plan)
 {
-	const struct passwd *user = getpwnam(plan->user);
-	if (plan->connection)
+	if (plan->backup_path || plan->connection)
 		return NULL;
 	char *data = realpath(plan->data, NULL);
 	if (!data)
 		return file_fail(op, "resolve", plan->data);
 	bool is_usual = strcmp(plan->data, USUAL_DATA) == 0 || strcmp(data, USUAL_DATA) == 0;
-	const char *path = is_usual ? USUAL_BACKUP : arena_printf(&op->arena, "%s-backup", data);
+	plan->backup_path = is_usual ? USUAL_BACKUP : arena_printf(&op->arena, "%s-backup", data);
 	free(data);
-	plan->backup_path = path;
+	return NULL;
+}
+
+static struct error *prepare_backup(struct op *op, struct init_plan *plan)
+{
+	TRY(choose_backup(op, plan));
+	const struct passwd *user = getpwnam(plan->user);
+	const char *path = plan->backup_path;
+	if (!path)
+		return NULL;
 	if (mkdir(path, 0700) != 0)
 		return errno == EEXIST ? NULL : file_fail(op, "create", path);
 	if (geteuid() == 0 && user && chown(path, user->pw_uid, user->pw_gid) != 0)
@@ -215,6 +223,9 @@ static const char *shared_settings(struct op *op, const struct init_plan *plan)
 	return arena_cstr(&op->arena, buf_as_slice(&text));
 }
 
+#define CONTAINER_CONSOLE \
+	"  # Publish this port on the host's loopback only.\n  listen: \"*:8080\"\n"
+
 static const char *config_text(struct op *op, const struct init_plan *plan, const char *certificate,
 	const char *key, const char *database)
 {
@@ -237,12 +248,14 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"policy.\n"
 		"jmap:\n  listen_tls: \"*:443\"\n"
 		"mta_sts:\n  mode: testing\n%s"
-		"admin:\n  listen: 127.0.0.1:8080\n  self_service_listen_tls: \"*:8443\"\n"
+		"admin:\n%s  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
 		quoted(op, plan->user), quoted(op, plan->data), database,
 		backup_settings_of(op, plan), SLICE_ARG(plan->host), SLICE_ARG(plan->domain),
 		quoted(op, certificate), quoted(op, key), plan->has_sendmail ? "" : "# ",
-		rspamd_settings(plan), shared_settings(op, plan), quoted(op, plan->token_path));
+		rspamd_settings(plan), shared_settings(op, plan),
+		plan->is_in_container ? CONTAINER_CONSOLE : "  listen: 127.0.0.1:8080\n",
+		quoted(op, plan->token_path));
 }
 
 struct error *init_write_config(struct op *op, struct init_plan *plan)

@@ -12,14 +12,16 @@ struct init_plan {
 	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
 	/* For a node of several; NULL: the setting's default. The names are normalised. */
 	const char *replication, *shared_name, *mx_hosts;
-	bool is_forced, wants_acme;
+	bool is_forced, wants_acme, is_in_container;
+	/* Unless it is given, init_write_config() chooses. NULL: the server makes no backups. */
+	const char *backup_path;
 	/* Set by init_look_around(). */
 	const char *folder; /* of the configuration */
 	bool has_rspamd, has_redis, has_sendmail;
 	/* Set by init_write_config(). */
 	const char *token_path;
-	const char *backup_path; /* NULL: the server makes no backups */
-	const char *acme_path;   /* NULL: the server gets no certificate by itself */
+
+	const char *acme_path; /* NULL: the server gets no certificate by itself */
 };
 
 /* ERR_EXISTS: the file has settings of its own, and the plan is not forced. Existing certificates

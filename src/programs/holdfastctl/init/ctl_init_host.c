@@ -75,7 +75,8 @@ static struct error *give_rspamd_redis(struct op *op, const struct init_plan *pl
 struct error *init_prepare_rspamd(struct op *op, const struct init_plan *plan)
 {
 	if (!plan->has_rspamd) {
-		puts("rspamd is not installed, so mail is not checked for spam.");
+		if (!getenv("HOLDFAST__RSPAMD__URL"))
+			puts("rspamd is not installed, so mail is not checked for spam.");
 		return NULL;
 	}
 	puts(plan->has_redis ? "rspamd checks the mail, and learns from what users move into and "

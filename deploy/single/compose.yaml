@@ -1,0 +1,60 @@
+# One Holdfast server for real use, with rspamd. See docs/guides/deployment.md.
+name: holdfast-single
+
+services:
+  holdfast:
+    image: holdfast:0.4.0
+    build:
+      context: ../..
+      dockerfile: deploy/Containerfile
+    restart: unless-stopped
+    stop_grace_period: 60s
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges:true]
+    sysctls:
+      net.ipv4.ip_unprivileged_port_start: 0
+    environment:
+      MAIL_DOMAIN: ${MAIL_DOMAIN:?set it in deploy/single/.env}
+      MAIL_HOST: ${MAIL_HOST:?set it in deploy/single/.env}
+      HOLDFAST__RSPAMD__URL: http://rspamd:11333
+      HOLDFAST__RSPAMD__LEARN_URL: http://rspamd:11334
+      HOLDFAST__RSPAMD__CLIENTS: untrusted
+    ports:
+      - "25:25"
+      - "80:80"
+      - "143:143"
+      - "443:443"
+      - "465:465"
+      - "587:587"
+      - "993:993"
+      - "4190:4190"
+      - "8443:8443"
+      # The console takes its token without TLS, so only this host may reach it.
+      - "127.0.0.1:8080:8080"
+    volumes:
+      - mail:/var/lib/holdfast
+      - backup:/var/backups/holdfast
+    depends_on: [rspamd]
+
+  rspamd:
+    image: docker.io/rspamd/rspamd:3.10
+    restart: unless-stopped
+    volumes:
+      - ./rspamd:/etc/rspamd/local.d:ro
+      - rspamd:/var/lib/rspamd
+    depends_on: [redis]
+
+  redis:
+    image: docker.io/library/redis:7.2
+    restart: unless-stopped
+    volumes: [redis:/data]
+
+volumes:
+  mail:
+  rspamd:
+  redis:
+  # `docker compose down --volumes` leaves an external volume alone.
+  backup:
+    external: true
+    name: holdfast-backup
