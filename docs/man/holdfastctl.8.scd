@@ -62,8 +62,8 @@ or with *--json*, it prints all fields of the task instead.
 ; tools/generate-reference writes the lines from here to the next comment.
 ## Users and mail
 
-*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--no-acme] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --force replaces an edited configuration.
+*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.

@@ -103,6 +103,7 @@ struct listener {
 	void *argument;
 	char *path; /* of a Unix socket; NULL for TCP */
 	bool implicit_tls;
+	bool is_for_logins, is_refusing;
 };
 
 /* A connection from a load balancer whose PROXY header has not arrived yet. Reactor 0's thread
@@ -126,6 +127,8 @@ struct net {
 	struct listener *listeners; /* reactor 0's thread, once started */
 	struct awaited *awaited;    /* the same */
 	struct unix_access unix_access;
+	bool binds_for_logins, refuses_logins;
+	int listen_errno; /* the result of apply_refusal */
 	int64_t open;
 	bool started;
 	struct buf taken; /* the addresses of HTTP listeners that others have */
@@ -373,7 +376,7 @@ static void accept_again(struct reactor_task *task)
 {
 	struct listener *listener =
 		(struct listener *)((char *)task - offsetof(struct listener, again));
-	if (listener->native)
+	if (listener->native && !listener->is_refusing)
 		evconnlistener_enable(listener->native);
 }
 
@@ -440,6 +443,11 @@ void net_set_unix_access(struct net *net, const struct unix_access *access)
 	net->unix_access = *access;
 }
 
+void net_set_for_logins(struct net *net, bool is_for_logins)
+{
+	net->binds_for_logins = is_for_logins;
+}
+
 struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us)
 {
 	struct tls *tls;
@@ -472,8 +480,11 @@ bool net_reaches_out(struct op *op, const char *addresses)
 struct error *net_listen(struct op *op, struct net *net, const char *addresses, bool implicit_tls,
 	const struct net_events *events, void *argument)
 {
-	struct listener listener = {
-		.net = net, .events = events, .argument = argument, .implicit_tls = implicit_tls};
+	struct listener listener = {.net = net,
+		.events = events,
+		.argument = argument,
+		.implicit_tls = implicit_tls,
+		.is_for_logins = net->binds_for_logins};
 	struct endpoint *endpoints;
 	size_t count;
 	TRY(endpoints_resolve(op, addresses, &endpoints, &count));
@@ -539,6 +550,37 @@ static void run_there(struct net *net, size_t reactor, void (*what)(struct net *
 	mutex_unlock(&reactor_call.lock);
 	condition_done(&reactor_call.done);
 	mutex_done(&reactor_call.lock);
+}
+
+/* On Linux, shutdown() makes a socket stop listening without giving up its address. */
+static void apply_refusal(struct net *net, size_t reactor)
+{
+	(void)reactor;
+	net->listen_errno = 0;
+	for (struct listener *listener = net->listeners; listener; listener = listener->next) {
+		if (!listener->is_for_logins || listener->is_refusing == net->refuses_logins)
+			continue;
+		const int fd = evconnlistener_get_fd(listener->native);
+		if ((net->refuses_logins ? shutdown(fd, SHUT_RD) : listen(fd, BACKLOG)) != 0) {
+			net->listen_errno = errno;
+			continue;
+		}
+		listener->is_refusing = net->refuses_logins;
+		if (listener->is_refusing)
+			evconnlistener_disable(listener->native);
+		else
+			evconnlistener_enable(listener->native);
+	}
+}
+
+struct error *net_refuse_logins(struct op *op, struct net *net, bool refuses)
+{
+	net->refuses_logins = refuses;
+	run_there(net, 0, apply_refusal);
+	if (!net->listen_errno)
+		return NULL;
+	return op_fail(op, ERR_UNAVAILABLE, "cannot %s listening for mail programs: %s",
+		refuses ? "stop" : "resume", strerror(net->listen_errno));
 }
 
 static void close_listeners(struct net *net, size_t reactor)

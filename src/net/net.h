@@ -53,6 +53,14 @@ MUST_CHECK struct error *net_listen(struct op *op, struct net *net, const char *
 struct unix_access;
 void net_set_unix_access(struct net *net, const struct unix_access *access);
 
+/* Whether the listeners that net_listen creates from now on obey net_refuse_logins. */
+void net_set_for_logins(struct net *net, bool is_for_logins);
+
+/* Makes those listeners refuse connections, or accept them again. They keep their ports, which
+ * could not be bound again without root. Between net_start and net_stop_accepting; after a failure,
+ * repeat the call. */
+MUST_CHECK struct error *net_refuse_logins(struct op *op, struct net *net, bool refuses);
+
 /* Validates a value of net.proxies; fails with ERR_INVALID. */
 MUST_CHECK struct error *net_check_proxies(struct op *op, const char *proxies);
 

@@ -11,6 +11,7 @@
 #include "jobs/backup/restore.h"
 #include "jobs/backup/settings.h"
 #include "programs/holdfastd/advice.h"
+#include "programs/holdfastd/cut_off.h"
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
@@ -82,6 +83,7 @@ struct server {
 	struct task_runner *tasks;
 	struct backup_watch *backup_watch;
 	struct mail_probe *mail_probe;
+	struct cut_off *cut_off;
 	struct health_notice *health_notice;
 	struct op lifetime; /* its arena holds the documents */
 	struct client_setup clients;
@@ -234,7 +236,9 @@ static struct error *bind_all(struct op *op, struct server *server)
 	TRY(net_new(op, &server->net));
 	TRY(listeners_bind(op, server->net, &server->fronts));
 	if (app_config.role != ROLE_WORKER) {
+		net_set_for_logins(server->net, true);
 		TRY(jmap_server_bind(op, server->net, server->documents, &server->jmap_server));
+		net_set_for_logins(server->net, false);
 		TRY(acme_server_bind(op, server->net, &server->acme));
 	}
 	return admin_bind(op, server->net,
@@ -482,6 +486,7 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	server->ldap_watch = ldap_watch_start(logins_backend(server->logins));
 	net_start(server->net);
 	server->is_serving = true;
+	server->cut_off = cut_off_start(&server->storage, server->net);
 	server->health_notice =
 		health_notice_start(&server->sending.delivery, &server->data, find_faults, server);
 	TRY(err);
@@ -548,6 +553,7 @@ void server_stop(struct server *server)
 	server->is_serving = false;
 	health_notice_stop(server->health_notice);
 	mail_probe_stop(server->mail_probe);
+	cut_off_stop(server->cut_off);
 	ldap_watch_stop(server->ldap_watch);
 	admin_stop(server->admin);
 	if (was_serving)

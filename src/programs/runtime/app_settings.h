@@ -14,6 +14,7 @@ struct app_config {
 	int log_level; /* enum log_level */
 	int log_format;
 	bool dumps_core;
+	bool refuses_when_cut_off;
 	uint64_t clock_ahead_ms, clock_behind_ms; /* for tests */
 	uint64_t feature_level;                   /* for tests; 0: this release's */
 };

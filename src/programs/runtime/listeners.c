@@ -178,8 +178,12 @@ struct error *listeners_bind(struct op *op, struct net *net, struct fronts *fron
 		return NULL;
 	TRY(read_unix_access(op, &access, &setting));
 	net_set_unix_access(net, &access);
-	for (size_t i = 0; i < ARRAY_SIZE(listeners); i++)
-		TRY(session_listen(op, net, listeners[i].protocol, listeners[i].addresses,
+	for (size_t i = 0; i < ARRAY_SIZE(listeners); i++) {
+		const struct protocol *protocol = listeners[i].protocol;
+		net_set_for_logins(net, protocol != &smtp_protocol && protocol != &lmtp_protocol);
+		TRY(session_listen(op, net, protocol, listeners[i].addresses,
 			listeners[i].implicit_tls, listeners[i].context));
+	}
+	net_set_for_logins(net, false);
 	return NULL;
 }

@@ -47,6 +47,8 @@ static struct {
 
 /* clang-format off */
 const struct setting neighbours_settings[] = {
+	{"node.refuse_when_cut_off", SETTING_BOOL, &app_config.refuses_when_cut_off, "no", 0, 0, NULL, false,
+		"In a cluster: refuse connections for IMAP, POP3, JMAP, ManageSieve and submission while the node cannot read its database, so that mail programs try another address.", .level_4_default = "yes"},
 	{"node.role", SETTING_CHOICE, &app_config.role, "both", 0, 0, node_roles, false,
 		"In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
 	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
