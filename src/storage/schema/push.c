@@ -38,6 +38,5 @@ const struct table push_key_table = {
 	.partition = {{"name", KEY_BYTES}},
 	.static_row = &push_key_row,
 	.condition_columns = 1,
-	.no_read_repair = true,
 	.is_global = true,
 };

@@ -125,7 +125,6 @@ const struct table queue_shard_table = {
 	.partition = {{"shard", KEY_U32}, {"data_center", KEY_BYTES}},
 	.static_row = &queue_shard_row,
 	.condition_columns = 1,
-	.no_read_repair = true,
 	.has_home = true,
 };
 
