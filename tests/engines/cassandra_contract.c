@@ -76,19 +76,18 @@ static bool make_schema(void)
 	AUTO_OP(op, "schema");
 	op.deadline_ns = clock_monotonic_ns() + 2 * PATIENCE_NS;
 	struct cql_cluster *cluster = connect_cluster(&op);
-	struct slice *differences = NULL;
-	size_t count = 0;
+	struct cassandra_differences found = {0};
 	struct error *err = cassandra_schema_create(&op, cluster, &options);
 	if (!err)
 		err = cassandra_schema_create(&op, cluster, &options);
 	if (!err)
-		err = cassandra_schema_check(&op, cluster, &options, &differences, &count);
+		err = cassandra_schema_check(&op, cluster, &options, &found);
 	cql_cluster_close(cluster);
 	if (err)
 		fprintf(stderr, "schema: %s\n", error_chain(&op.arena, err));
-	for (size_t i = 0; i < count; i++)
-		fprintf(stderr, "schema: " SLICE_FMT "\n", SLICE_ARG(differences[i]));
-	return !err && !count;
+	for (size_t i = 0; i < found.faults.count; i++)
+		fprintf(stderr, "schema: " SLICE_FMT "\n", SLICE_ARG(found.faults.items[i]));
+	return !err && !found.faults.count && !found.tuning.count;
 }
 
 int main(int argc, char **argv)

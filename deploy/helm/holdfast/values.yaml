@@ -65,6 +65,7 @@ persistence:
   storageClass: ""
 
 # A Job runs `holdfastctl schema create`, which adds the missing tables, whenever the image or the settings change.
+# It never alters the replication or a table option.
 createSchema: true
 # A namespace with a ResourceQuota admits no pod that leaves out what the quota counts.
 schemaResources:

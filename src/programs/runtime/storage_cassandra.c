@@ -12,19 +12,18 @@
 /* In the data directory: the host IDs of the cluster that this node has used. */
 #define IDENTITY_FILE "CASSANDRA_HOSTS"
 
-/* The server must not use tables that differ from this release's schema. */
+/* What the operator has merely tuned is left to cassandra_health. */
 static struct error *check_schema(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
-	struct slice *differences;
-	size_t count;
-	TRY(cassandra_schema_check(op, cluster, options, &differences, &count));
-	if (!count)
+	struct cassandra_differences found;
+	TRY(cassandra_schema_check(op, cluster, options, &found));
+	if (!found.faults.count)
 		return NULL;
 	return op_fail(op, ERR_INVALID,
 		"Cassandra: " SLICE_FMT "%s (`holdfastctl schema check` lists all differences; "
 		"`schema create` or `schema upgrade` corrects them)",
-		SLICE_ARG(differences[0]), count > 1 ? ", and more" : "");
+		SLICE_ARG(found.faults.items[0]), found.faults.count > 1 ? ", and more" : "");
 }
 
 /* `replication` is "dc1=3, dc2=3", and has been checked against the keyspace. */
@@ -65,8 +64,9 @@ struct error *storage_open_cassandra(
 		return err;
 	}
 	storage->cluster = cluster;
-	storage->cassandra = (struct cassandra_options){
-		.keyspace = options.keyspace, .replication = options.replication};
+	storage->cassandra = (struct cassandra_options){.keyspace = options.keyspace,
+		.replication = options.replication,
+		.is_pop3_only = options.is_pop3_only};
 	storage->engine = levels_engine_new(cassandra_store_new(cluster, &options), &levels);
 	err = open_sites(op, storage, options.replication);
 	if (!err)

@@ -19,14 +19,17 @@
 static struct error *check(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
-	struct slice *differences;
-	size_t count;
-	TRY(cassandra_schema_check(op, cluster, options, &differences, &count));
-	for (size_t i = 0; i < count; i++)
-		printf(SLICE_FMT "\n", SLICE_ARG(differences[i]));
-	if (count)
+	struct cassandra_differences found;
+	TRY(cassandra_schema_check(op, cluster, options, &found));
+	for (size_t i = 0; i < found.faults.count; i++)
+		printf(SLICE_FMT "\n", SLICE_ARG(found.faults.items[i]));
+	for (size_t i = 0; i < found.tuning.count; i++)
+		printf("note: " SLICE_FMT "\n", SLICE_ARG(found.tuning.items[i]));
+	if (found.faults.count)
 		return op_fail(op, ERR_NOT_FOUND,
-			"the keyspace %s differs from the required schema", options->keyspace);
+			"the keyspace %s differs from the required schema; `schema create` adds "
+			"what is missing, and `schema upgrade` alters the rest",
+			options->keyspace);
 	printf("the keyspace %s is up to date\n", options->keyspace);
 	return NULL;
 }
@@ -38,17 +41,17 @@ static struct error *create(
 	return check(op, cluster, options);
 }
 
-/* Only `create` makes a missing keyspace, because that step chooses the replication. */
 static struct error *upgrade(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
-	bool exists;
-	TRY(cassandra_keyspace_exists(op, cluster, options, &exists));
-	if (!exists)
-		return op_fail(op, ERR_NOT_FOUND,
-			"keyspace %s does not exist; run `holdfastctl schema create`",
+	bool needs_repair;
+	struct error *err = cassandra_schema_upgrade(op, cluster, options, &needs_repair);
+	if (needs_repair)
+		printf("After a change of the replication factor, run `nodetool repair --full %s` "
+		       "on "
+		       "every host, before any further change.\n",
 			options->keyspace);
-	return create(op, cluster, options);
+	return err ? err : check(op, cluster, options);
 }
 
 struct verb {
@@ -130,14 +133,14 @@ static int run_verb(struct ctl *ctl)
 /* clang-format off */
 const struct ctl_command ctl_schema_commands[] = {
 	{"schema", "create", "", {0},
-		"Creates the tables, and with Cassandra the keyspace. It is safe to repeat.",
+		"Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat.",
 		"--config /etc/holdfast/holdfast.conf",
 		.run = run_verb, .context = &(const struct verb){"create", create, POSTGRESQL_CREATE}},
 	{"schema", "check", "", {0},
 		"Compares the tables with what this release requires.",
 		"", .run = run_verb, .context = &(const struct verb){"check", check, POSTGRESQL_CHECK}},
 	{"schema", "upgrade", "", {0},
-		"Adds missing tables and updates table options and replication. With PostgreSQL, run it after pg_upgrade too.",
+		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one. With PostgreSQL, run it after pg_upgrade too.",
 		"", .run = run_verb, .context = &(const struct verb){"upgrade", upgrade, POSTGRESQL_UPGRADE}},
 	{"schema", "adopt", "[--keep-uidvalidity]", {0},
 		"Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped.",

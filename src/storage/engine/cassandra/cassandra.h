@@ -32,23 +32,41 @@ struct replicated *cassandra_store_new(
 
 /* ---- schema (also holdfastctl schema) ---- */
 
-/* Lists the differences between the declared and the stored tables, one sentence each, in the
- * arena. A missing keyspace counts as one difference. */
+/* Sentences in the arena. */
+struct cassandra_sentences {
+	struct slice *items;
+	size_t count;
+};
+
+/* How the stored keyspace differs from the declared one. */
+struct cassandra_differences {
+	struct cassandra_sentences faults; /* something is missing, or endangers data */
+	struct cassandra_sentences tuning; /* the operator's choices, with which a node can run */
+};
+
+/* ERR_INVALID: no command can correct the keyspace, because it has other data centres, or a table
+ * has other columns or a newer format. The functions below refuse it too. */
+MUST_CHECK struct error *cassandra_schema_compare(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, struct cassandra_differences *ret_differences);
+
+/* Also checks that the user may read and write. */
 MUST_CHECK struct error *cassandra_schema_check(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, struct slice **ret_differences, size_t *ret_count);
+	const struct cassandra_options *options, struct cassandra_differences *ret_differences);
 
-MUST_CHECK struct error *cassandra_keyspace_exists(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, bool *ret_exists);
-
-/* Creates what is missing and alters options that differ. It drops nothing, and is safe to repeat
- * or to run on two nodes at once. ERR_INVALID: a table cannot be corrected that way, because it has
- * other columns or a newer format. */
+/* Creates what is missing, and alters nothing. It is safe to repeat or to run on two nodes at once.
+ */
 MUST_CHECK struct error *cassandra_schema_create(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options);
+
+/* Also alters the replication and the table options, but never shortens gc_grace_seconds.
+ * ERR_INVALID: a replication factor would change by more than one. */
+MUST_CHECK struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, bool *ret_needs_repair);
 
 /* ---- the state of the cluster (holdfastctl health) ---- */
 
 /* Lists problems for the operator, one sentence each: unreachable hosts, a Paxos variant other than
- * v2, periodic commit log syncing, clock skew, and a last repair older than gc_grace_seconds. */
+ * v2, periodic commit log syncing, clock skew, a last repair older than gc_grace_seconds, and a
+ * schema that differs. */
 void cassandra_health(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_findings, size_t *ret_count);

@@ -251,12 +251,36 @@ static struct error *check_repair(struct health *health)
 	return NULL;
 }
 
+static void add_differences(
+	struct health *health, struct cassandra_sentences list, const char *consequence)
+{
+	if (list.count)
+		add(health, arena_printf(&health->op->arena,
+				    SLICE_FMT "%s; %s (see holdfastctl schema check)",
+				    SLICE_ARG(list.items[0]), list.count > 1 ? ", and more" : "",
+				    consequence));
+}
+
+/* The other checks report an outage. */
+static struct error *check_schema(struct health *health)
+{
+	struct cassandra_differences found;
+	struct error *err =
+		cassandra_schema_compare(health->op, health->cluster, health->options, &found);
+	if (err)
+		return error_is_outage(err) ? NULL : err;
+	add_differences(health, found.faults, "no node will start");
+	add_differences(health, found.tuning, "the node runs with that");
+	return NULL;
+}
+
 void cassandra_health(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, struct slice **ret_findings, size_t *ret_count)
 {
 	struct health health = {.op = op, .cluster = cluster, .options = options};
 	check_hosts(&health);
 	add_failure(&health, check_repair(&health));
+	add_failure(&health, check_schema(&health));
 	*ret_findings = health.items;
 	*ret_count = health.count;
 }

@@ -28,14 +28,6 @@ struct table_options {
 	const char *caching;
 };
 
-static bool has_rows(const struct table *table)
-{
-	for (size_t i = 0; i < TABLE_MAX_ROW_KINDS; i++)
-		if (table->rows[i])
-			return true;
-	return false;
-}
-
 uint32_t cassandra_gc_grace_s(const struct table *table)
 {
 	return table->short_lived ? 3600 : 864000;
@@ -52,9 +44,7 @@ static struct table_options options_of(const struct table *table)
 		options.compaction = "SizeTieredCompactionStrategy";
 	if (table->ttl_s)
 		options.compaction = "TimeWindowCompactionStrategy";
-	/* Read repair of the static row alone would copy it to a replica without the other rows of
-	 * its commit. */
-	if (table->kind == TABLE_CAS && has_rows(table))
+	if (table->no_read_repair)
 		options.read_repair = "NONE";
 	return options;
 }
@@ -81,10 +71,9 @@ static const char *comment_text(struct arena *arena, const struct cassandra_opti
 		arena, COMMENT "%d%s", SCHEMA_FORMAT, keyspace->is_pop3_only ? POP3_ONLY : "");
 }
 
-static const char *options_text(
-	struct arena *arena, const struct cassandra_options *keyspace, const struct table *table)
+static const char *options_text(struct arena *arena, const struct cassandra_options *keyspace,
+	const struct table *table, struct table_options options)
 {
-	struct table_options options = options_of(table);
 	const char *window =
 		table->ttl_s ? ", 'compaction_window_unit': 'DAYS', 'compaction_window_size': '1'"
 			     : "";
@@ -111,7 +100,7 @@ static const char *create_table_text(
 		buf_printf(&out, "state blob static, ");
 	}
 	buf_printf(&out, "value blob, PRIMARY KEY (partition, key)) WITH id = %s AND %s", id,
-		options_text(arena, options, table));
+		options_text(arena, options, table, options_of(table)));
 	return arena_cstr(arena, buf_as_slice(&out));
 }
 
@@ -137,37 +126,59 @@ static struct slice trimmed(struct slice text)
 	return text;
 }
 
-static struct error *append_factor(struct op *op, struct slice part, struct buf *out)
+struct centre {
+	struct slice name;
+	uint64_t factor;
+};
+
+struct replication {
+	struct centre *items;
+	size_t count;
+};
+
+static struct error *parse_centre(struct op *op, struct slice part, struct centre *ret_centre)
 {
-	const char *equals = memchr(part.ptr, '=', part.len);
-	size_t at = equals ? (size_t)(equals - part.ptr) : part.len;
-	struct slice name = trimmed(slice_of(part.ptr, at));
-	uint64_t factor = 0;
-	if (!equals || !is_name(name) ||
-		!slice_parse_u64(trimmed(slice_from(part, at + 1)), &factor) || factor < 1 ||
-		factor > 100)
+	const size_t at = slice_find_char(part, '=');
+	*ret_centre = (struct centre){.name = trimmed(slice_range(part, 0, at))};
+	if (at == part.len || !is_name(ret_centre->name) ||
+		!slice_parse_u64(trimmed(slice_from(part, at + 1)), &ret_centre->factor) ||
+		ret_centre->factor < 1 || ret_centre->factor > 100)
 		return op_fail(op, ERR_INVALID,
 			"\"" SLICE_FMT
 			"\" must be a data centre and a replication factor, such as dc1=3",
 			SLICE_ARG(part));
-	buf_printf(out, ", '" SLICE_FMT "': '%llu'", SLICE_ARG(name), (unsigned long long)factor);
 	return NULL;
 }
 
-static struct error *replication_text(struct op *op, const char *replication, const char **ret_text)
+static struct error *parse_replication(
+	struct op *op, const char *text, struct replication *ret_replication)
 {
-	struct buf out = buf_in(&op->arena);
-	struct slice rest = slice_from_cstr(replication);
-	buf_printf(&out, "{'class': 'NetworkTopologyStrategy'");
-	while (rest.len) {
-		const char *comma = memchr(rest.ptr, ',', rest.len);
-		size_t len = comma ? (size_t)(comma - rest.ptr) : rest.len;
-		TRY(append_factor(op, trimmed(slice_of(rest.ptr, len)), &out));
-		rest = comma ? slice_from(rest, len + 1) : SLICE_NONE;
-	}
-	buf_printf(&out, "}");
-	*ret_text = arena_cstr(&op->arena, buf_as_slice(&out));
+	struct slice rest = slice_from_cstr(text), part;
+	*ret_replication = (struct replication){0};
+	while (rest.len && slice_split(&rest, ',', &part))
+		TRY(parse_centre(op, trimmed(part),
+			ARENA_PUSH(&op->arena, ret_replication->items, ret_replication->count)));
 	return NULL;
+}
+
+static const char *replication_text(struct arena *arena, struct replication replication)
+{
+	struct buf out = buf_in(arena);
+	buf_printf(&out, "{'class': 'NetworkTopologyStrategy'");
+	for (size_t i = 0; i < replication.count; i++)
+		buf_printf(&out, ", '" SLICE_FMT "': '%llu'", SLICE_ARG(replication.items[i].name),
+			(unsigned long long)replication.items[i].factor);
+	buf_printf(&out, "}");
+	return arena_cstr(arena, buf_as_slice(&out));
+}
+
+/* 0: the data centre has no replicas. */
+static uint64_t factor_in(struct replication replication, struct slice name)
+{
+	for (size_t i = 0; i < replication.count; i++)
+		if (slice_equal(replication.items[i].name, name))
+			return replication.items[i].factor;
+	return 0;
 }
 
 /* ---- sending statements ---- */
@@ -192,15 +203,21 @@ static struct schema schema_begin(
 	return schema;
 }
 
-static struct error *query(
-	struct op *op, const struct schema *schema, const char *text, struct cql_result *ret_result)
+static struct error *query_at(struct op *op, const struct schema *schema, const char *text,
+	enum cql_level level, struct cql_result *ret_result)
 {
 	struct cql_bound bound = {.text = text};
 	struct cql_request request = {
-		.statements = &bound, .count = 1, .level = CQL_ONE, .host = schema->host};
+		.statements = &bound, .count = 1, .level = level, .host = schema->host};
 	struct cql_failure why;
 	struct error *err = cql_execute(op, schema->cluster, &request, ret_result, &why);
 	return err ? op_wrap(op, err, "%.60s", text) : NULL;
+}
+
+static struct error *query(
+	struct op *op, const struct schema *schema, const char *text, struct cql_result *ret_result)
+{
+	return query_at(op, schema, text, CQL_ONE, ret_result);
 }
 
 static struct error *execute(struct op *op, const struct schema *schema, const char *text)
@@ -218,24 +235,9 @@ static struct error *await_agreement(struct op *op, const struct schema *schema)
 		      : op_fail(op, ERR_UNAVAILABLE, "the hosts do not agree on the schema yet");
 }
 
-struct findings {
-	struct slice *items;
-	size_t count;
-	size_t capacity;
-};
-
-static void add_finding(struct findings *findings, struct op *op, const char *text)
-{
-	if (findings->count == findings->capacity) {
-		size_t capacity = findings->capacity ? findings->capacity * 2 : 16;
-		struct slice *items = ARENA_ARRAY(&op->arena, struct slice, capacity);
-		if (findings->count)
-			memcpy(items, findings->items, findings->count * sizeof(*items));
-		findings->items = items;
-		findings->capacity = capacity;
-	}
-	findings->items[findings->count++] = slice_from_cstr(text);
-}
+#define ADD(op, list, ...)                                       \
+	(*ARENA_PUSH(&(op)->arena, (list).items, (list).count) = \
+			slice_from_cstr(arena_printf(&(op)->arena, __VA_ARGS__)))
 
 /* ---- check ---- */
 
@@ -274,10 +276,10 @@ static bool text_is(struct cql_value value, const char *expected)
 	return slice_equal(cql_to_bytes(value), slice_from_cstr(expected));
 }
 
-static bool number_is(struct cql_value value, uint32_t expected)
+static uint32_t number_of(struct cql_value value)
 {
 	int32_t number;
-	return cql_to_int(value, &number) && (uint32_t)number == expected;
+	return cql_to_int(value, &number) ? (uint32_t)number : 0;
 }
 
 static struct error *check_format(struct op *op, const struct cassandra_options *options,
@@ -307,23 +309,36 @@ static struct error *check_format(struct op *op, const struct cassandra_options 
 	return NULL;
 }
 
-static void check_options(struct op *op, const struct cassandra_options *options,
-	struct findings *findings, const struct table *table, const struct cql_result *tables,
-	size_t row)
+/* A difference is a fault if it can expire rows early, revive deleted ones, or let a read see a
+ * state that no write produced or that a later read does not see. */
+static void check_options(struct op *op, struct cassandra_differences *found,
+	const struct table *table, const struct cql_result *tables, size_t row)
 {
-	struct table_options want = options_of(table);
-	const char *compaction =
-		arena_printf(&op->arena, "org.apache.cassandra.db.compaction.%s", want.compaction);
-	bool same = text_is(cql_at(tables, row, 2), want.read_repair) &&
-		    number_is(cql_at(tables, row, 3), want.gc_grace_s) &&
-		    number_is(cql_at(tables, row, 4), want.ttl_s) &&
-		    (text_is(cql_at(tables, row, 5), compaction) ||
-			    text_is(cql_at(tables, row, 5), want.compaction)) &&
-		    text_is(cql_at(tables, row, 6), SPECULATIVE_RETRY);
-	if (!same)
-		add_finding(findings, op,
-			arena_printf(&op->arena, "the options of table %s must be: %s", table->name,
-				options_text(&op->arena, options, table)));
+	const struct table_options want = options_of(table);
+	const uint32_t grace_s = number_of(cql_at(tables, row, 3));
+	const uint32_t ttl_s = number_of(cql_at(tables, row, 4));
+	struct slice compaction = cql_to_bytes(cql_at(tables, row, 5));
+	if (!text_is(cql_at(tables, row, 2), want.read_repair))
+		ADD(op, found->faults, "table %s must have read_repair = '%s'", table->name,
+			want.read_repair);
+	if (grace_s < want.gc_grace_s)
+		ADD(op, found->faults, "table %s must have gc_grace_seconds of at least %u, not %u",
+			table->name, want.gc_grace_s, grace_s);
+	else if (grace_s > want.gc_grace_s)
+		ADD(op, found->tuning, "table %s has gc_grace_seconds = %u instead of %u",
+			table->name, grace_s, want.gc_grace_s);
+	if (ttl_s && (!want.ttl_s || ttl_s < want.ttl_s))
+		ADD(op, found->faults, "table %s must have default_time_to_live = %u, not %u",
+			table->name, want.ttl_s, ttl_s);
+	else if (ttl_s != want.ttl_s)
+		ADD(op, found->tuning, "table %s has default_time_to_live = %u instead of %u",
+			table->name, ttl_s, want.ttl_s);
+	if (!slice_ends_with(compaction, slice_from_cstr(want.compaction)))
+		ADD(op, found->tuning, "table %s uses " SLICE_FMT " instead of %s", table->name,
+			SLICE_ARG(compaction), want.compaction);
+	if (!text_is(cql_at(tables, row, 6), SPECULATIVE_RETRY))
+		ADD(op, found->tuning, "table %s has another speculative_retry than %s",
+			table->name, SPECULATIVE_RETRY);
 }
 
 static bool has_column(const struct cql_result *columns, const struct table *table,
@@ -354,197 +369,254 @@ static struct error *check_columns(
 		     : op_fail(op, ERR_INVALID, "the table %s has unexpected columns", table->name);
 }
 
-/* Checks one table. A missing table sets *ret_exists to false and adds a finding. */
-static struct error *check_table(struct op *op, const struct stored_schema *stored,
-	const struct table *table, bool *ret_exists, struct findings *findings)
+/* The number of rows if the table does not exist. */
+static size_t find_table(const struct stored_schema *stored, const struct table *table)
 {
 	size_t row = 0;
 	while (row < stored->tables.row_count &&
 		!text_is(cql_at(&stored->tables, row, 0), table->name))
 		row++;
-	*ret_exists = row < stored->tables.row_count;
-	if (!*ret_exists) {
-		add_finding(findings, op,
-			arena_printf(&op->arena, "table %s does not exist", table->name));
+	return row;
+}
+
+static struct error *check_table(struct op *op, const struct stored_schema *stored,
+	const struct table *table, struct cassandra_differences *found)
+{
+	const size_t row = find_table(stored, table);
+	if (row == stored->tables.row_count) {
+		ADD(op, found->faults, "table %s does not exist", table->name);
 		return NULL;
 	}
 	TRY(check_format(op, stored->options, table, cql_at(&stored->tables, row, 1)));
 	TRY(check_columns(op, &stored->columns, table));
 	if (!text_is(cql_at(&stored->tables, row, 1), comment_text(&op->arena, stored->options)))
-		add_finding(findings, op,
-			arena_printf(&op->arena,
-				"the table %s has an older format than %d: stop every node before "
-				"`schema upgrade`",
-				table->name, SCHEMA_FORMAT));
-	check_options(op, stored->options, findings, table, &stored->tables, row);
+		ADD(op, found->faults,
+			"the table %s has an older format than %d: stop every node before "
+			"`schema upgrade`",
+			table->name, SCHEMA_FORMAT);
+	check_options(op, found, table, &stored->tables, row);
 	return NULL;
 }
 
-/* Is "dc1=3" in this serialized map of strings, each of which follows its length (protocol section
- * 6)? */
-static bool has_replicas(struct arena *arena, struct slice map, struct slice part)
+/* In a serialized map, each string follows its length (protocol section 6). */
+static struct replication decode_replication(struct arena *arena, struct slice map)
 {
-	const char *equals = memchr(part.ptr, '=', part.len);
-	size_t at = (size_t)(equals - part.ptr);
-	struct slice name = trimmed(slice_of(part.ptr, at));
-	struct slice factor = trimmed(slice_from(part, at + 1));
-	struct buf pair = buf_in(arena);
-	buf_u32(&pair, (uint32_t)name.len);
-	buf_append(&pair, name);
-	buf_u32(&pair, (uint32_t)factor.len);
-	buf_append(&pair, factor);
-	return memmem(map.ptr, map.len, pair.ptr, pair.len) != NULL;
-}
-
-/* Refuses a keyspace with more data centres than are configured. A node that knows of only one
- * would decide a CAS locally, while the other nodes require all of them. */
-static struct error *check_no_more_centres(
-	struct op *op, const char *keyspace, struct slice map, size_t wanted)
-{
+	struct replication stored = {0};
 	struct reader reader = reader_of(map);
-	if (reader_u32(&reader) <= wanted + 1) /* the class is one of the pairs */
-		return NULL;
-	return op_fail(op, ERR_INVALID,
-		"the keyspace %s has replicas in data centres missing from cassandra.replication; "
-		"add them there, or remove them with ALTER KEYSPACE",
-		keyspace);
+	for (uint32_t left = reader_u32(&reader); left && !reader.failed; left--) {
+		struct centre centre = {.name = reader_bytes(&reader, reader_u32(&reader))};
+		if (slice_parse_u64(reader_bytes(&reader, reader_u32(&reader)), &centre.factor) &&
+			centre.factor)
+			*ARENA_PUSH(arena, stored.items, stored.count) = centre;
+	}
+	return stored;
 }
 
-static struct error *check_keyspace(
-	struct op *op, const struct schema *schema, bool *ret_exists, struct findings *findings)
+struct keyspace {
+	bool exists;
+	struct replication wanted, stored;
+};
+
+/* Refuses a keyspace with other data centres than are configured. A node that knows of only one
+ * would decide a CAS locally, while the other nodes require all of them. */
+static struct error *read_keyspace(
+	struct op *op, const struct schema *schema, struct keyspace *ret_keyspace)
 {
 	const struct cassandra_options *options = schema->options;
 	struct cql_result result;
-	const char *wanted;
-	struct slice rest = slice_from_cstr(options->replication);
-	size_t centres = 0;
-	TRY(replication_text(op, options->replication, &wanted));
+	*ret_keyspace = (struct keyspace){0};
+	TRY(parse_replication(op, options->replication, &ret_keyspace->wanted));
 	TRY(query(op, schema,
 		arena_printf(&op->arena,
 			"SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = "
 			"'%s'",
 			options->keyspace),
 		&result));
-	*ret_exists = result.row_count > 0;
-	if (!*ret_exists) {
-		add_finding(findings, op,
-			arena_printf(&op->arena, "keyspace %s does not exist", options->keyspace));
+	ret_keyspace->exists = result.row_count > 0;
+	if (!ret_keyspace->exists)
 		return NULL;
+	ret_keyspace->stored = decode_replication(&op->arena, cql_to_bytes(cql_at(&result, 0, 0)));
+	for (size_t i = 0; i < ret_keyspace->stored.count; i++)
+		if (!factor_in(ret_keyspace->wanted, ret_keyspace->stored.items[i].name))
+			return op_fail(op, ERR_INVALID,
+				"the keyspace %s has replicas in data centres missing from "
+				"cassandra.replication; add them there, or remove them with ALTER "
+				"KEYSPACE",
+				options->keyspace);
+	return NULL;
+}
+
+static void check_replication(struct op *op, const char *name, const struct keyspace *keyspace,
+	struct cassandra_differences *found)
+{
+	for (size_t i = 0; i < keyspace->wanted.count; i++) {
+		const struct centre *want = &keyspace->wanted.items[i];
+		const uint64_t factor = factor_in(keyspace->stored, want->name);
+		if (!factor)
+			ADD(op, found->faults,
+				"the keyspace %s does not have replicas " SLICE_FMT "=%llu", name,
+				SLICE_ARG(want->name), (unsigned long long)want->factor);
+		else if (factor != want->factor)
+			ADD(op, found->tuning,
+				"the keyspace %s has the replication factor %llu in " SLICE_FMT
+				", but cassandra.replication says %llu",
+				name, (unsigned long long)factor, SLICE_ARG(want->name),
+				(unsigned long long)want->factor);
 	}
-	struct slice map = cql_to_bytes(cql_at(&result, 0, 0));
-	while (rest.len) {
-		const char *comma = memchr(rest.ptr, ',', rest.len);
-		size_t len = comma ? (size_t)(comma - rest.ptr) : rest.len;
-		struct slice part = trimmed(slice_of(rest.ptr, len));
-		if (!has_replicas(&op->arena, map, part))
-			add_finding(findings, op,
-				arena_printf(&op->arena,
-					"the keyspace %s does not have replicas " SLICE_FMT,
-					options->keyspace, SLICE_ARG(part)));
-		rest = comma ? slice_from(rest, len + 1) : SLICE_NONE;
-		centres++;
-	}
-	return check_no_more_centres(op, options->keyspace, map, centres);
 }
 
 /* Checks the user's permissions, which reading the schema does not prove. Cassandra checks
- * permissions first, so other failures are ignored here. */
+ * permissions first, so other failures are ignored here. Guardrails often forbid weaker levels. */
 static struct error *check_rights(struct op *op, const struct schema *schema)
 {
 	static const char *const verbs[] = {"SELECT key", "DELETE"};
 	for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-		struct error *err = execute(op, schema,
+		struct cql_result result;
+		struct error *err = query_at(op, schema,
 			arena_printf(&op->arena, "%s FROM %s.%s WHERE partition = 0x00", verbs[i],
-				schema->options->keyspace, probe_table.name));
+				schema->options->keyspace, probe_table.name),
+			CQL_LOCAL_QUORUM, &result);
 		if (err && err->kind == ERR_INVALID)
 			return err;
 	}
 	return NULL;
 }
 
-struct error *cassandra_schema_check(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, struct slice **ret_differences, size_t *ret_count)
+/* Tables of another profile or a newer format are an error, so nothing is changed after them. */
+static struct error *compare(struct op *op, const struct schema *schema,
+	struct keyspace *ret_keyspace, struct stored_schema *ret_stored,
+	struct cassandra_differences *ret_found)
 {
-	struct schema schema = schema_begin(op, cluster, options);
-	struct findings findings = {0};
-	struct stored_schema stored;
-	bool exists;
 	size_t count;
 	const struct table *const *tables = table_all(&count);
-	TRY(check_keyspace(op, &schema, &exists, &findings));
-	TRY(read_stored(op, &schema, &stored));
-	for (size_t i = 0; i < count && exists; i++) {
-		bool has_table;
-		TRY(check_table(op, &stored, tables[i], &has_table, &findings));
+	*ret_found = (struct cassandra_differences){0};
+	TRY(read_keyspace(op, schema, ret_keyspace));
+	TRY(read_stored(op, schema, ret_stored));
+	if (!ret_keyspace->exists) {
+		ADD(op, ret_found->faults, "keyspace %s does not exist", schema->options->keyspace);
+		return NULL;
 	}
-	if (!findings.count)
-		TRY(check_rights(op, &schema));
-	*ret_differences = findings.items;
-	*ret_count = findings.count;
+	check_replication(op, schema->options->keyspace, ret_keyspace, ret_found);
+	for (size_t i = 0; i < count; i++)
+		TRY(check_table(op, ret_stored, tables[i], ret_found));
 	return NULL;
 }
 
-struct error *cassandra_keyspace_exists(struct op *op, struct cql_cluster *cluster,
-	const struct cassandra_options *options, bool *ret_exists)
+struct error *cassandra_schema_compare(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, struct cassandra_differences *ret_differences)
 {
-	struct schema schema = schema_begin(op, cluster, options);
-	struct findings findings = {0};
-	return check_keyspace(op, &schema, ret_exists, &findings);
+	const struct schema schema = schema_begin(op, cluster, options);
+	struct keyspace keyspace;
+	struct stored_schema stored;
+	return compare(op, &schema, &keyspace, &stored, ret_differences);
 }
 
-/* ---- create ---- */
-
-static struct error *create_keyspace(struct op *op, const struct schema *schema)
+struct error *cassandra_schema_check(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, struct cassandra_differences *ret_differences)
 {
-	const struct cassandra_options *options = schema->options;
-	const char *replication;
-	struct findings findings = {0};
-	bool exists;
-	TRY(replication_text(op, options->replication, &replication));
-	TRY(execute(op, schema,
-		arena_printf(&op->arena,
-			"CREATE KEYSPACE IF NOT EXISTS %s WITH replication = %s AND durable_writes "
-			"= true",
-			options->keyspace, replication)));
-	TRY(check_keyspace(op, schema, &exists, &findings));
-	if (findings.count)
-		TRY(execute(op, schema,
-			arena_printf(&op->arena, "ALTER KEYSPACE %s WITH replication = %s",
-				options->keyspace, replication)));
+	const struct schema schema = schema_begin(op, cluster, options);
+	TRY(cassandra_schema_compare(op, cluster, options, ret_differences));
+	return ret_differences->faults.count ? NULL : check_rights(op, &schema);
+}
+
+/* ---- create and upgrade ---- */
+
+static struct error *create_tables(
+	struct op *op, const struct schema *schema, const struct stored_schema *stored)
+{
+	size_t count;
+	const struct table *const *tables = table_all(&count);
+	for (size_t i = 0; i < count; i++)
+		if (find_table(stored, tables[i]) == stored->tables.row_count)
+			TRY(execute(op, schema,
+				create_table_text(&op->arena, schema->options, tables[i])));
 	return await_agreement(op, schema);
-}
-
-static struct error *create_table(struct op *op, const struct schema *schema,
-	const struct stored_schema *stored, const struct table *table)
-{
-	struct findings findings = {0};
-	bool exists;
-	TRY(check_table(op, stored, table, &exists, &findings));
-	if (!exists)
-		return execute(op, schema, create_table_text(&op->arena, schema->options, table));
-	if (!findings.count)
-		return NULL;
-	return execute(op, schema,
-		arena_printf(&op->arena, "ALTER TABLE %s.%s WITH %s", schema->options->keyspace,
-			table->name, options_text(&op->arena, schema->options, table)));
 }
 
 struct error *cassandra_schema_create(
 	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
 {
-	struct schema schema = schema_begin(op, cluster, options);
+	const struct schema schema = schema_begin(op, cluster, options);
+	struct cassandra_differences found;
+	struct keyspace keyspace;
+	struct stored_schema stored;
+	TRY(compare(op, &schema, &keyspace, &stored, &found));
+	if (!keyspace.exists)
+		TRY(execute(op, &schema,
+			arena_printf(&op->arena,
+				"CREATE KEYSPACE IF NOT EXISTS %s WITH replication = %s AND "
+				"durable_writes = true",
+				options->keyspace, replication_text(&op->arena, keyspace.wanted))));
+	TRY(await_agreement(op, &schema));
+	return create_tables(op, &schema, &stored);
+}
+
+/* Cassandra moves no data when a factor changes. A quorum of n replicas and one of n + 1 always
+ * share a replica; after a larger step, a quorum can consist of replicas that lack a write. */
+static struct error *change_replication(struct op *op, const struct schema *schema,
+	const struct keyspace *keyspace, bool *ret_needs_repair)
+{
+	bool differs = false;
+	for (size_t i = 0; i < keyspace->wanted.count; i++) {
+		const struct centre *want = &keyspace->wanted.items[i];
+		const uint64_t now = factor_in(keyspace->stored, want->name);
+		if (now && (want->factor > now + 1 || want->factor + 1 < now))
+			return op_fail(op, ERR_INVALID,
+				"the replication factor of " SLICE_FMT
+				" is %llu, and a step to %llu would hide mail until a repair; "
+				"change cassandra.replication by one at a time, and run `nodetool "
+				"repair --full %s` on every host after each `schema upgrade`",
+				SLICE_ARG(want->name), (unsigned long long)now,
+				(unsigned long long)want->factor, schema->options->keyspace);
+		differs |= now != want->factor;
+		*ret_needs_repair |= now && now != want->factor;
+	}
+	if (!differs)
+		return NULL;
+	TRY(execute(op, schema,
+		arena_printf(&op->arena, "ALTER KEYSPACE %s WITH replication = %s",
+			schema->options->keyspace,
+			replication_text(&op->arena, keyspace->wanted))));
+	return await_agreement(op, schema);
+}
+
+/* An operator lengthens the grace while a repair is overdue, so that deleted rows stay deleted. */
+static struct error *alter_table(struct op *op, const struct schema *schema,
+	const struct stored_schema *stored, const struct table *table)
+{
+	const size_t row = find_table(stored, table);
+	struct table_options options = options_of(table);
+	struct cassandra_differences found = {0};
+	if (row == stored->tables.row_count)
+		return NULL;
+	TRY(check_table(op, stored, table, &found));
+	const uint32_t grace_s = number_of(cql_at(&stored->tables, row, 3));
+	const size_t kept = grace_s > options.gc_grace_s;
+	if (found.faults.count + found.tuning.count == kept)
+		return NULL;
+	options.gc_grace_s = MAX_OF(options.gc_grace_s, grace_s);
+	return execute(op, schema,
+		arena_printf(&op->arena, "ALTER TABLE %s.%s WITH %s", schema->options->keyspace,
+			table->name, options_text(&op->arena, schema->options, table, options)));
+}
+
+struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, bool *ret_needs_repair)
+{
+	const struct schema schema = schema_begin(op, cluster, options);
+	struct cassandra_differences found;
+	struct keyspace keyspace;
 	struct stored_schema stored;
 	size_t count;
 	const struct table *const *tables = table_all(&count);
-	TRY(read_stored(op, &schema, &stored));
-	/* Tables of another profile or a newer format are refused before anything is changed. */
-	for (size_t i = 0; i < count; i++) {
-		struct findings findings = {0};
-		bool exists;
-		TRY(check_table(op, &stored, tables[i], &exists, &findings));
-	}
-	TRY(create_keyspace(op, &schema));
+	*ret_needs_repair = false;
+	TRY(compare(op, &schema, &keyspace, &stored, &found));
+	if (!keyspace.exists)
+		return op_fail(op, ERR_NOT_FOUND,
+			"keyspace %s does not exist; run `holdfastctl schema create`",
+			options->keyspace);
+	TRY(change_replication(op, &schema, &keyspace, ret_needs_repair));
 	for (size_t i = 0; i < count; i++)
-		TRY(create_table(op, &schema, &stored, tables[i]));
-	return await_agreement(op, &schema);
+		TRY(alter_table(op, &schema, &stored, tables[i]));
+	return create_tables(op, &schema, &stored);
 }

@@ -38,7 +38,7 @@ const struct setting cassandra_settings[] = {
 	{"cassandra.keyspace", SETTING_TEXT, &config.keyspace, "holdfast", 0, 0, NULL, false,
 		"Keyspace that holds the tables."},
 	{"cassandra.replication", SETTING_LIST, &config.replication, "dc1=3", 0, 0, NULL, false,
-		"Replication factor per data centre, used by `holdfastctl schema create`."},
+		"Replication factor per data centre, for a new keyspace and for `holdfastctl schema upgrade`."},
 	{"cassandra.user", SETTING_TEXT, &config.user, "", 0, 0, NULL, false,
 		"Cassandra user name. Empty disables authentication."},
 	{"cassandra.password_file", SETTING_SECRET_FILE, &config.password_file, "", 0, 0, NULL, false,
