@@ -95,6 +95,9 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 {
 	*ret_refusal = SLICE_NONE;
 	struct error *err = delivery_resolve(op, service, may_relay, recipient);
+	if (err && (err->kind == ERR_DENIED || err->kind == ERR_NOT_FOUND) &&
+		service->confirm_refusal)
+		TRY(service->confirm_refusal(op, mail_store_engine(service->store)));
 	if (err && err->kind == ERR_DENIED) {
 		TRY(directory_confirm_foreign(op, service->accounts, recipient->address));
 		return op_fail(op, ERR_DENIED, "Relay access denied");

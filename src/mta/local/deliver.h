@@ -30,6 +30,8 @@ struct delivery_service {
 	struct error *(*ask_old_server)(
 		struct op *op, void *context, struct slice address, struct slice *ret_refusal);
 	void *old_server_context;
+	/* Asked before a recipient is refused as unknown. An error defers the mail. May be NULL. */
+	struct error *(*confirm_refusal)(struct op *op, struct engine *engine);
 };
 
 /* Names the recipient in mail that is relayed to the old server, which shows a loop. */
