@@ -240,6 +240,7 @@ class Proxy:
         self.lock = threading.Lock()
         self.left, self.pattern, self.gate = 0, b"", None
         self.broken = 0
+        self.hidden_source = b""  # notices from this function lose the field that names it
         threading.Thread(target=self.accept, daemon=True).start()
 
     def __enter__(self):
@@ -291,6 +292,7 @@ class Proxy:
     def pass_replies(self, server, client, is_cut):
         with contextlib.suppress(OSError):
             while (data := server.recv(1 << 20)) and not is_cut.is_set():
-                client.sendall(data)
+                source = self.hidden_source
+                client.sendall(data.replace(b"\0R" + source, b"\0z" + source) if source else data)
         with contextlib.suppress(OSError):
             client.shutdown(socket.SHUT_RDWR)

@@ -4,14 +4,24 @@
 #include <errno.h>
 #include <libpq-fe.h>
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/health.h"
+#include "base/log.h"
 #include "base/secret_file.h"
 #include "base/sync.h"
 
 #define PREPARED_MAX 8
+#define REPORT_EVERY_NS (60 * NS_PER_S)
+#define FINDING_LASTS_NS (600 * NS_PER_S)
+
+HEALTH_SIGNAL(warns, HEALTH_STORAGE, 1,
+	"PostgreSQL has sent a warning in the last ten minutes; see its log");
+
+static _Atomic uint64_t warned_ns; /* when one was last reported; 0: there is no finding */
 
 struct pg_link {
 	PGconn *native;
@@ -28,12 +38,41 @@ static const char *field_of(const PGresult *result, int code)
 	return value ? value : "";
 }
 
+static void report_warning(const struct pg_link *link, const char *message)
+{
+	const uint64_t now_ns = clock_monotonic_ns();
+	uint64_t last_ns = warned_ns;
+	if ((last_ns && now_ns < last_ns + REPORT_EVERY_NS) ||
+		!atomic_compare_exchange_strong(&warned_ns, &last_ns, now_ns))
+		return;
+	AUTO_OP(op, "database warning");
+	const char *text = arena_printf(&op.arena, "%s: %s", link->name, message);
+	log_warn(&op, "postgresql-warning", FIELD_TEXT("what", text));
+	health_raise(&warns, text);
+}
+
+static void forget_old_warning(void)
+{
+	uint64_t last_ns = warned_ns;
+	if (last_ns && clock_monotonic_ns() > last_ns + FINDING_LASTS_NS &&
+		atomic_compare_exchange_strong(&warned_ns, &last_ns, 0))
+		health_clear(&warns);
+}
+
+/* The server reports a cancelled wait for its standby as a warning from SyncRepWaitForLSN. The text
+ * depends on lc_messages, and the SQLSTATE is not specific. A proxy may drop the source, and then
+ * any warning may be that one. */
 static void take_notice(void *context, const PGresult *notice)
 {
 	struct pg_link *link = context;
-	if (strcmp(field_of(notice, PG_DIAG_SEVERITY_NONLOCALIZED), "WARNING") == 0)
-		snprintf(link->warning, sizeof(link->warning), "warning: %s",
-			field_of(notice, PG_DIAG_MESSAGE_PRIMARY));
+	const char *source = field_of(notice, PG_DIAG_SOURCE_FUNCTION);
+	const char *message = field_of(notice, PG_DIAG_MESSAGE_PRIMARY);
+	if (strcmp(field_of(notice, PG_DIAG_SEVERITY_NONLOCALIZED), "WARNING") != 0)
+		return;
+	if (!*source || slice_starts_with(slice_from_cstr(source), SLICE("SyncRep")))
+		snprintf(link->warning, sizeof(link->warning), "warning: %s", message);
+	else
+		report_warning(link, message);
 }
 
 /* libpq's messages have advice on further lines. */
@@ -196,6 +235,7 @@ static struct error *take_results(struct op *op, struct pg_link *link, struct pg
 	struct error *err = NULL;
 	request->row_count = 0;
 	request->sqlstate[0] = link->warning[0] = '\0';
+	forget_old_warning();
 	if (!is_sent)
 		return fail(op, link, ERR_UNCERTAIN, PQerrorMessage(link->native));
 	for (;;) {

@@ -37,8 +37,8 @@ MUST_CHECK struct error *pg_set_up_session(
 bool pg_is_direct(const struct pg_link *link);
 
 /* ERR_UNAVAILABLE: the server rolled the transaction back. ERR_UNCERTAIN: it may have committed,
- * or may still do so; close the link. A commit with a warning is uncertain too, because that is how
- * the server reports a wait for its standby that was cancelled. */
+ * or may still do so; close the link. A commit is uncertain too if a warning says, or may say, that
+ * its wait for the standby was cancelled. Other warnings become a health finding. */
 MUST_CHECK struct error *pg_run(
 	struct op *op, struct pg_link *link, struct pg_request *request, uint64_t until_ns);
 
