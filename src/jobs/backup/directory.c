@@ -9,17 +9,26 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/disk_room.h"
+#include "jobs/backup/mount_call.h"
 #include "storage/checkpoint/file.h"
 #include "base/random.h"
+
+/* A read or a listing has hung if one step of it takes so long. Writes wait for fsync. */
+#define READ_PATIENCE_NS (10 * NS_PER_S)
+#define WRITE_PATIENCE_NS (300 * NS_PER_S)
+#define READ_STEP_BYTES KIB(256)
 
 static const char *folder_of(struct op *op, const char *root, const char *name)
 {
 	return arena_printf(&op->arena, "%s/%.*s", root, (int)strcspn(name, "/"), name);
 }
 
-struct error *backup_directory_prepare(struct op *op, const char *root)
+static struct error *prepare_folders(struct mount_call *call)
 {
+	struct op *op = &call->op;
+	const char *root = call->root;
 	static const char *const folders[] = {"runs", "packs", "copies", "manifests"};
 	const bool is_new = access(root, F_OK) != 0;
 	TRY(file_make_folder(op, root));
@@ -78,9 +87,11 @@ static struct error *give_name(struct op *op, const char *from, const char *to)
 }
 
 /* A temporary file begins with the run's number, so pruning removes one that a crash has left. */
-struct error *backup_directory_put(
-	struct op *op, const char *root, const char *name, struct slice bytes)
+static struct error *put_file(struct mount_call *call)
 {
+	struct op *op = &call->op;
+	const char *root = call->root, *name = call->name;
+	const struct slice bytes = call->bytes;
 	const char *folder = folder_of(op, root, name), *scratch = folder_of(op, root, "runs");
 	const char *temporary = arena_printf(&op->arena, "%s/%.8s.%016llx.new", scratch,
 		name + strcspn(name, "0123456789"), (unsigned long long)random_u64());
@@ -94,43 +105,48 @@ struct error *backup_directory_put(
 	return err ? err : file_sync(op, folder);
 }
 
-static struct error *read_range(struct op *op, int fd, const char *path, uint64_t offset,
-	uint64_t length, struct slice *ret_bytes)
+static struct error *read_range(struct mount_call *call, int fd, const char *path)
 {
+	struct op *op = &call->op;
 	struct stat status;
 	if (fstat(fd, &status) != 0)
 		return fail_to_read(op, path);
-	offset = MIN_OF(offset, (uint64_t)status.st_size);
-	length = MIN_OF(length, (uint64_t)status.st_size - offset);
+	const uint64_t offset = MIN_OF(call->offset, (uint64_t)status.st_size);
+	const uint64_t length = MIN_OF(call->length, (uint64_t)status.st_size - offset);
 	char *bytes = arena_alloc_raw(&op->arena, length + 1);
 	size_t done = 0;
 	while (done < length) {
-		ssize_t count = pread(fd, bytes + done, length - done, (off_t)(offset + done));
+		ssize_t count = pread(fd, bytes + done,
+			MIN_OF(length - done, (uint64_t)READ_STEP_BYTES), (off_t)(offset + done));
+		call->progress_ns = clock_monotonic_ns();
 		if (!count)
 			break;
 		if (count < 0 && errno != EINTR)
 			return fail_to_read(op, path);
 		done += count < 0 ? 0 : (size_t)count;
 	}
-	*ret_bytes = slice_of(bytes, done);
+	call->bytes = slice_of(bytes, done);
 	return NULL;
 }
 
-struct error *backup_directory_get(struct op *op, const char *root, const char *name,
-	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+static struct error *get_file(struct mount_call *call)
 {
+	struct op *op = &call->op;
+	const char *root = call->root, *name = call->name;
 	const char *path = arena_printf(&op->arena, "%s/%s", root, name);
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return fail_to_read(op, path);
-	struct error *err = read_range(op, fd, path, offset, length, ret_bytes);
+	struct error *err = read_range(call, fd, path);
 	close(fd);
 	return err;
 }
 
-struct error *backup_directory_list(
-	struct op *op, const char *root, const char *prefix, struct backup_names *names)
+static struct error *list_folder(struct mount_call *call)
 {
+	struct op *op = &call->op;
+	const char *root = call->root, *prefix = call->name;
+	struct backup_names names = {0};
 	const char *path = folder_of(op, root, prefix);
 	const int folder_length = (int)strcspn(prefix, "/") + 1;
 	const struct slice start = slice_from_cstr(prefix + folder_length);
@@ -141,6 +157,7 @@ struct error *backup_directory_list(
 	/* NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this call's own. */
 	for (errno = 0; (file = readdir(folder)); errno = 0) {
 		struct stat status;
+		call->progress_ns = clock_monotonic_ns();
 		if (file->d_name[0] == '.' ||
 			!slice_starts_with(slice_from_cstr(file->d_name), start))
 			continue;
@@ -149,18 +166,92 @@ struct error *backup_directory_list(
 			fstatat(dirfd(folder), file->d_name, &status, 0) == 0
 				? (uint64_t)status.st_size
 				: 0};
-		*ARENA_PUSH(&op->arena, names->items, names->count) = object;
+		*ARENA_PUSH(&op->arena, names.items, names.count) = object;
 	}
 	struct error *err = errno ? file_fail(op, "list", path) : NULL;
 	closedir(folder);
+	call->items = names.items;
+	call->count = names.count;
 	return err;
 }
 
 /* A manifest must not come back after a crash, when its packs have gone. */
-struct error *backup_directory_remove(struct op *op, const char *root, const char *name)
+static struct error *remove_file(struct mount_call *call)
 {
+	struct op *op = &call->op;
+	const char *root = call->root, *name = call->name;
 	const char *path = arena_printf(&op->arena, "%s/%s", root, name);
 	if (unlink(path) != 0)
 		return errno == ENOENT ? NULL : file_fail(op, "remove", path);
 	return strstr(name, "manifests") ? file_sync(op, folder_of(op, root, name)) : NULL;
+}
+
+static struct error *compare_disks(struct mount_call *call)
+{
+	call->count = disk_is_that_of_data(call->root);
+	return NULL;
+}
+
+/* ---- The callers' side ---- */
+
+static struct error *change(struct op *op, struct error *(*run)(struct mount_call *call),
+	const char *root, const char *name, struct slice bytes)
+{
+	struct mount_call *call = mount_call_new(root, name);
+	call->bytes = arena_dup(&call->op.arena, bytes);
+	struct error *err = mount_call_run(op, call, run, WRITE_PATIENCE_NS);
+	mount_call_free(call);
+	return err;
+}
+
+struct error *backup_directory_prepare(struct op *op, const char *root)
+{
+	return change(op, prepare_folders, root, "", SLICE_NONE);
+}
+
+struct error *backup_directory_put(
+	struct op *op, const char *root, const char *name, struct slice bytes)
+{
+	return change(op, put_file, root, name, bytes);
+}
+
+struct error *backup_directory_remove(struct op *op, const char *root, const char *name)
+{
+	return change(op, remove_file, root, name, SLICE_NONE);
+}
+
+struct error *backup_directory_get(struct op *op, const char *root, const char *name,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct mount_call *call = mount_call_new(root, name);
+	call->offset = offset;
+	call->length = length;
+	struct error *err = mount_call_run(op, call, get_file, READ_PATIENCE_NS);
+	if (!err)
+		*ret_bytes = call->bytes.len ? arena_dup(&op->arena, call->bytes) : SLICE("");
+	mount_call_free(call);
+	return err;
+}
+
+struct error *backup_directory_list(
+	struct op *op, const char *root, const char *prefix, struct backup_names *names)
+{
+	struct mount_call *call = mount_call_new(root, prefix);
+	struct error *err = mount_call_run(op, call, list_folder, READ_PATIENCE_NS);
+	for (size_t i = 0; !err && i < call->count; i++) {
+		struct backup_object object = ((const struct backup_object *)call->items)[i];
+		object.name = arena_printf(&op->arena, "%s", object.name);
+		*ARENA_PUSH(&op->arena, names->items, names->count) = object;
+	}
+	mount_call_free(call);
+	return err;
+}
+
+bool backup_directory_is_on_data_disk(struct op *op, const char *root)
+{
+	struct mount_call *call = mount_call_new(root, "");
+	const bool is_on_it =
+		!mount_call_run(op, call, compare_disks, READ_PATIENCE_NS) && call->count;
+	mount_call_free(call);
+	return is_on_it;
 }

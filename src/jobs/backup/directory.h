@@ -1,6 +1,7 @@
 #pragma once
 
-/* The functions of store.h for a destination that is the directory `root`. */
+/* The functions of store.h for a destination that is the directory `root`. On a mount that
+ * hangs, they fail with ERR_UNAVAILABLE. */
 
 #include "jobs/backup/store.h"
 
@@ -13,3 +14,5 @@ MUST_CHECK struct error *backup_directory_get(struct op *op, const char *root, c
 MUST_CHECK struct error *backup_directory_list(
 	struct op *op, const char *root, const char *prefix, struct backup_names *names);
 MUST_CHECK struct error *backup_directory_remove(struct op *op, const char *root, const char *name);
+/* False if the directory does not respond. */
+bool backup_directory_is_on_data_disk(struct op *op, const char *root);

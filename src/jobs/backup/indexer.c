@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "storage/blob/blob.h"
 #include "storage/schema/keys.h"
 #include "storage/schema/message.h"
@@ -14,6 +15,10 @@
 #define PARTITIONS_PER_CHUNK 256
 #define CHUNK_BYTES_MAX MIB(4)
 #define READ_BATCH 8
+#define READ_TRIES 3
+/* So long does one segment wait, in all, for what is unavailable. */
+#define PATIENCE_NS (60 * NS_PER_S)
+#define PAUSE_NS (500 * NS_PER_MS)
 /* This bounds a part's memory. Further shared content is copied for each account that has it. */
 #define SHARED_MAX 1000000
 
@@ -29,6 +34,15 @@ struct error *backup_keep_pace(struct op *op, const struct backup_source *source
 	if (!source->pace || source->pace(source->pace_context, rows))
 		return NULL;
 	return op_fail(op, ERR_CANCELLED, "the task is stopping");
+}
+
+bool part_output_wait(struct part_output *output)
+{
+	if (output->waited_ns >= PATIENCE_NS)
+		return false;
+	clock_sleep_ns(PAUSE_NS);
+	output->waited_ns += PAUSE_NS;
+	return true;
 }
 
 void indexer_init(struct indexer *indexer, struct part_output *output)
@@ -91,6 +105,34 @@ static struct error *learn(
 		qsort(known->ptr, known->len / sizeof(struct known_chunk),
 			sizeof(struct known_chunk), compare_keys);
 	return NULL;
+}
+
+void indexer_restart(struct op *op, struct indexer *indexer)
+{
+	struct backup_records records = backup_records_of(op, buf_as_slice(&indexer->index));
+	struct buf known = indexer->known, fresh = buf_heap();
+	struct backup_record record;
+	while (backup_record_next(&records, &record)) {
+		const struct known_chunk written = {record.chunk, true, false};
+		struct known_chunk *old = find_known(&known, record.chunk.key);
+		if (!old)
+			buf_append(&fresh, slice_of(&written, sizeof(written)));
+		else if (old->chunk.pack != written.chunk.pack)
+			*old = written;
+	}
+	buf_append(&known, buf_as_slice(&fresh));
+	buf_done(&fresh);
+	struct known_chunk *all = (struct known_chunk *)(void *)known.ptr;
+	const size_t count = known.len / sizeof(*all);
+	for (size_t i = 0; i < count; i++)
+		all[i].is_added = false;
+	if (count)
+		qsort(all, count, sizeof(*all), compare_keys);
+	struct part_output *output = indexer->output;
+	indexer->known = buf_heap();
+	indexer_done(indexer);
+	indexer_init(indexer, output);
+	indexer->known = known;
 }
 
 struct error *indexer_reuse(
@@ -203,6 +245,35 @@ static void note_added(struct indexer *indexer, struct uuid id)
 		hash_map_put(&indexer->added, uuid_as_slice(&id), indexer);
 }
 
+/* A store that is up says that it does not have an id which was made just now. */
+static bool store_responds(struct op *op, struct blob_store *store)
+{
+	struct slice bytes;
+	return backup_error_is_damage(
+		blob_read(store, op, (struct blob_id){uuid_v7()}, 0, 1, &bytes));
+}
+
+/* An error that persists while the store responds, as from a bad sector or a wrong owner, is damage
+ * for this run. */
+static struct error *read_again(struct op *op, struct part_output *output, struct blob_part *part)
+{
+	struct blob_store *store = output->source.stored;
+	for (unsigned tries = 1; part->err && error_is_outage(part->err);) {
+		const bool responds = store_responds(op, store);
+		tries = responds ? tries + 1 : 1;
+		if (tries > READ_TRIES) {
+			part->err =
+				op_fail(op, ERR_CORRUPT, "%s", error_chain(&op->arena, part->err));
+			break;
+		}
+		if (!part_output_wait(output) && !responds)
+			break;
+		TRY(backup_keep_pace(op, &output->source, 0));
+		part->err = blob_read(store, op, part->id, 0, UINT64_MAX, &part->bytes);
+	}
+	return NULL;
+}
+
 /* A pack that is being replaced may have the only copy. */
 static struct error *rescue(struct op *op, struct indexer *indexer, const struct blob_part *part,
 	struct slice *ret_records)
@@ -246,12 +317,17 @@ static struct error *copy_batch(struct op *op, struct indexer *indexer,
 		summaries[i] = (struct engine_read){&message_table, ID_SLICE(batch[i]->id),
 			key_kind_row(&op->arena, MESSAGE_SUMMARY)};
 	}
-	TRY(engine_get_many(
-		mail_store_engine(output->source.mails), op, summaries, count, READ_NORMAL));
+	struct error *err = engine_get_many(
+		mail_store_engine(output->source.mails), op, summaries, count, READ_NORMAL);
+	if (err && err->kind != ERR_CORRUPT)
+		return err;
+	for (size_t i = 0; err && i < count; i++)
+		summaries[i].found = false;
 	blob_read_many(output->source.stored, op, parts, count);
 	for (size_t i = 0; i < count; i++) {
 		struct backup_chunk chunk = {.kind = CHUNK_CONTENT, .key = batch[i]->id.uuid};
 		struct slice records = SLICE_NONE;
+		TRY(read_again(op, output, &parts[i]));
 		if (parts[i].err)
 			TRY(rescue(op, indexer, &parts[i], &records));
 		else

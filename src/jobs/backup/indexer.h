@@ -27,7 +27,11 @@ struct part_output {
 	struct arena arena;
 	struct hash_map outdated; /* the ids of the packs that this run replaces */
 	struct hash_map shared;   /* shared content that this part has written -> its chunk */
+	uint64_t waited_ns;       /* for the server's stores, in the current segment */
 };
+
+/* Pauses before a read is repeated. False: the segment has waited for long enough. */
+bool part_output_wait(struct part_output *output);
 
 struct indexer {
 	struct part_output *output;
@@ -45,6 +49,9 @@ struct indexer {
 void indexer_init(struct indexer *indexer, struct part_output *output);
 void indexer_done(struct indexer *indexer);
 
+/* Begins the entry again. What has been written for it is reused, not copied a second time. */
+void indexer_restart(struct op *op, struct indexer *indexer);
+
 /* Makes the chunks of an earlier entry reusable. If its index is damaged, none is. */
 MUST_CHECK struct error *indexer_reuse(
 	struct op *op, struct indexer *indexer, const struct backup_entry *earlier);
@@ -60,7 +67,8 @@ MUST_CHECK struct error *indexer_add_row(
 /* Ends the current chunk of rows. */
 MUST_CHECK struct error *indexer_cut(struct op *op, struct indexer *indexer);
 
-/* Content that is missing or damaged adds a problem. Each is added only once. */
+/* Content that is missing, damaged or persistently unreadable adds a problem. Each is added only
+ * once. */
 MUST_CHECK struct error *indexer_add_contents(
 	struct op *op, struct indexer *indexer, const struct image_content *contents, size_t count);
 

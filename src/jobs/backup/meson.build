@@ -2,6 +2,7 @@ sources += files(
   'directory.c',
   'indexer.c',
   'losses.c',
+  'mount_call.c',
   'pack.c',
   'part.c',
   'prune.c',
@@ -18,6 +19,7 @@ sources += files(
   'survey.c',
   'tables.c',
   'take.c',
+  'unused_store.c',
 )
 
 fuzz_targets += {

@@ -19,9 +19,6 @@
 #define SEGMENT_ACCOUNTS 10000
 #define SEGMENT_PACKS 32
 #define SEGMENT_NS (300 * NS_PER_S)
-/* So long does one segment wait, in all, for accounts that are unavailable. */
-#define PATIENCE_NS (60 * NS_PER_S)
-#define PAUSE_NS (500 * NS_PER_MS)
 #define PROBLEMS_PER_ENTRY 10
 
 static const struct uuid tables_before = {{0}}, tables_after = {{[15] = 1}};
@@ -40,7 +37,7 @@ struct backup_part {
 	struct backup_totals totals; /* without what the writer has counted */
 	/* Of the segment being made. */
 	struct buf records;
-	uint64_t accounts_before, begun_ns, waited_ns;
+	uint64_t accounts_before, begun_ns;
 };
 
 struct backup_part *backup_part_new(const struct backup_source *source, struct backup_store *store,
@@ -263,6 +260,20 @@ static struct error *finish_entry(
 	return NULL;
 }
 
+static void keep_earlier(struct op *op, struct backup_part *part, struct uuid id, const char *what,
+	const struct error *err)
+{
+	const struct backup_entry *earlier = base_entry(part, id);
+	struct backup_entry entry = earlier ? *earlier : (struct backup_entry){.id = id};
+	add_problem(op, part, &entry,
+		arena_printf(&op->arena, "%s cannot be read, so this run has %s: %s", what,
+			earlier ? "its previous state" : "nothing of it",
+			error_chain(&op->arena, err)));
+	entry.refresh_us = ENTRY_HAS_PROBLEMS;
+	if (earlier)
+		add_entry(part, &entry);
+}
+
 static struct error *index_tables(struct op *op, struct backup_part *part, struct indexer *indexer)
 {
 	const struct backup_entry *earlier[] = {
@@ -293,7 +304,13 @@ static struct error *copy_tables(struct op *op, struct backup_part *part)
 	struct error *err = index_tables(op, part, &indexer);
 	indexer_done(&indexer);
 	part->is_done = true;
-	return err;
+	/* A damaged block among the tables must not cost every account its new mail. */
+	const struct uuid id = part->number ? tables_after : tables_before;
+	if (!err || err->kind != ERR_CORRUPT || part->output.writer.has_failed ||
+		!base_entry(part, id))
+		return err;
+	keep_earlier(op, part, id, "this part", err);
+	return NULL;
 }
 
 /* ---- Accounts ---- */
@@ -303,11 +320,8 @@ static struct error *index_account(struct op *op, struct backup_part *part, stru
 	struct account_id account, bool may_repeat)
 {
 	const struct backup_source *source = &part->output.source;
-	const struct backup_entry *earlier = base_entry(part, account.uuid);
 	const struct image_sink sink = indexer_sink(indexer);
 	struct account_image image;
-	if (earlier)
-		TRY(indexer_reuse(op, indexer, earlier));
 	TRY(account_image_read(op, source->mails, account, &sink, &image));
 	if (indexer->problem_count && may_repeat)
 		return op_fail(op, ERR_CONFLICT, "%s", indexer->problems[0]);
@@ -324,48 +338,37 @@ static struct error *index_account(struct op *op, struct backup_part *part, stru
 }
 
 static struct error *try_account(
-	struct op *op, struct backup_part *part, struct account_id account, bool may_repeat)
-{
-	struct arena_mark mark = arena_mark(&op->arena);
-	struct indexer indexer;
-	indexer_init(&indexer, &part->output);
-	struct error *err = index_account(op, part, &indexer, account, may_repeat);
-	indexer_done(&indexer);
-	return op_release(op, mark, err);
-}
-
-static void keep_earlier(
-	struct op *op, struct backup_part *part, struct account_id account, const struct error *err)
+	struct op *op, struct backup_part *part, struct indexer *indexer, struct account_id account)
 {
 	const struct backup_entry *earlier = base_entry(part, account.uuid);
-	struct backup_entry entry = earlier ? *earlier : (struct backup_entry){.id = account.uuid};
-	add_problem(op, part, &entry,
-		arena_printf(&op->arena, "the account cannot be read, so this run has %s: %s",
-			earlier ? "its previous state" : "nothing of it",
-			error_chain(&op->arena, err)));
-	entry.refresh_us = ENTRY_HAS_PROBLEMS;
-	if (earlier)
-		add_entry(part, &entry);
+	struct arena_mark mark = arena_mark(&op->arena);
+	bool has_learnt = !earlier;
+	for (bool may_repeat = true;; indexer_restart(op, indexer)) {
+		struct error *err = has_learnt ? NULL : indexer_reuse(op, indexer, earlier);
+		has_learnt = !err;
+		err = op_release(op, mark,
+			err ? err : index_account(op, part, indexer, account, may_repeat));
+		if (!err || err->kind == ERR_CANCELLED || part->output.writer.has_failed)
+			return err;
+		if (err->kind == ERR_CONFLICT && may_repeat) {
+			may_repeat = false;
+		} else if (error_is_outage(err) && part_output_wait(&part->output)) {
+			TRY(backup_keep_pace(op, &part->output.source, 0));
+		} else {
+			keep_earlier(op, part, account.uuid, "the account", err);
+			return NULL;
+		}
+	}
 }
 
 static struct error *copy_account(
 	struct op *op, struct backup_part *part, struct account_id account)
 {
-	for (bool may_repeat = true;;) {
-		struct error *err = try_account(op, part, account, may_repeat);
-		if (!err || err->kind == ERR_CANCELLED || part->output.writer.has_failed)
-			return err;
-		if (err->kind == ERR_CONFLICT && may_repeat) {
-			may_repeat = false;
-		} else if (error_is_outage(err) && part->waited_ns < PATIENCE_NS) {
-			clock_sleep_ns(PAUSE_NS);
-			part->waited_ns += PAUSE_NS;
-			TRY(backup_keep_pace(op, &part->output.source, 0));
-		} else {
-			keep_earlier(op, part, account, err);
-			return NULL;
-		}
-	}
+	struct indexer indexer;
+	indexer_init(&indexer, &part->output);
+	struct error *err = try_account(op, part, &indexer, account);
+	indexer_done(&indexer);
+	return err;
 }
 
 static bool is_unchanged(
@@ -394,6 +397,26 @@ static void set_cursor(struct backup_part *part, struct slice partition)
 	buf_append(&part->cursor, partition);
 }
 
+/* A damaged block hides the names of the remaining accounts, but the base run has most of them. */
+static struct error *copy_known_accounts(
+	struct op *op, struct backup_part *part, const struct error *damage)
+{
+	const struct slice cursor = buf_as_slice(&part->cursor);
+	struct hash_cursor at = {0};
+	struct account_id account;
+	add_problem(op, part, &(struct backup_entry){.id = tables_before},
+		arena_printf(&op->arena,
+			"the accounts cannot be listed, so this run may lack new ones: %s",
+			error_chain(&op->arena, damage)));
+	for (void *entry; hash_map_next(&part->base, &at, NULL, &entry);) {
+		account.uuid = ((const struct backup_entry *)entry)->id;
+		if (slice_compare(ID_SLICE(account), cursor) > 0)
+			TRY(copy_account(op, part, account));
+	}
+	part->is_done = true;
+	return NULL;
+}
+
 static struct error *copy_page(struct op *op, struct backup_part *part)
 {
 	struct mail_store *mails = part->output.source.mails;
@@ -401,8 +424,13 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 	uint64_t modseqs[PAGE];
 	struct slice *partitions, own[PAGE];
 	size_t listed, count = 0;
-	TRY(engine_partitions(mail_store_engine(mails), op, &account_table,
-		buf_as_slice(&part->cursor), PAGE, &partitions, &listed));
+	struct engine *engine = mail_store_engine(mails);
+	struct error *err = engine_partitions(engine, op, &account_table,
+		buf_as_slice(&part->cursor), PAGE, &partitions, &listed);
+	/* Only the embedded store lists in the order of the ids. */
+	if (err && err->kind == ERR_CORRUPT && part->base.count && !engine->is_shared)
+		return copy_known_accounts(op, part, err);
+	TRY(err);
 	part->is_done = !listed;
 	for (size_t i = 0; i < listed; i++)
 		if (account_of_partition(partitions[i], &accounts[count]) &&
@@ -433,7 +461,7 @@ static struct error *copy_accounts(struct op *op, struct backup_part *part)
 	struct arena_mark mark = arena_mark(&op->arena);
 	part->accounts_before = part->totals.accounts;
 	part->begun_ns = clock_monotonic_ns();
-	part->waited_ns = 0;
+	part->output.waited_ns = 0;
 	while (!part->is_done && !segment_is_full(part))
 		TRY(op_release(op, mark, copy_page(op, part)));
 	return NULL;

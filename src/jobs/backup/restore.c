@@ -9,13 +9,13 @@
 #include "base/sync.h"
 #include "jobs/backup/scrub.h"
 #include "jobs/backup/survey.h"
+#include "jobs/backup/unused_store.h"
 #include "storage/blob/blob.h"
 #include "storage/blob/blob_sealed.h"
 #include "mail/image/image.h"
 #include "mail/store/follow.h"
 #include "storage/blob/seal.h"
 #include "storage/schema/account.h"
-#include "storage/schema/directory.h"
 #include "storage/schema/message.h"
 #include "storage/schema/restore_mark.h"
 
@@ -65,24 +65,11 @@ struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *eng
 		     : NULL;
 }
 
-static struct error *require_empty(struct op *op, struct engine *engine)
-{
-	const struct table *const tables[] = {&account_table, &user_table, &domain_table};
-	for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
-		struct slice *partitions;
-		size_t count;
-		TRY(engine_partitions(engine, op, tables[i], SLICE_NONE, 1, &partitions, &count));
-		if (count)
-			return op_fail(op, ERR_EXISTS,
-				"the store that the settings name is not empty; to restore one "
-				"user into it, use holdfastctl restore-account");
-	}
-	return NULL;
-}
-
 static struct error *begin_restore(
-	struct op *op, struct engine *engine, const struct backup_run *run)
+	struct op *op, struct mail_store *mails, const struct run_reading *reading)
 {
+	const struct backup_run *run = &reading->manifest->run;
+	struct engine *engine = mail_store_engine(mails);
 	struct restore_mark mark = {run->id, run->number};
 	struct engine_row row;
 	bool found;
@@ -101,7 +88,7 @@ static struct error *begin_restore(
 					 "with --run %u, or empty the store",
 					 mark.run_number, mark.run_number);
 	}
-	TRY(require_empty(op, engine));
+	TRY(unused_store_clear(op, mails, reading));
 	const struct mutation put = {&restore_mark_table, MARK_KEY, MARK_KEY,
 		row_encode_in(&op->arena, &restore_mark_row, &mark), clock_realtime_us(), false};
 	return engine_write(engine, op, &put, 1, DURABLE_EVERYWHERE);
@@ -473,7 +460,7 @@ struct error *backup_restore_run(struct op *op, const struct run_reading *readin
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct engine *engine = mail_store_engine(target->mails);
-	RESTORE_PATIENTLY(reading, begin_restore(op, engine, &reading->manifest->run));
+	RESTORE_PATIENTLY(reading, begin_restore(op, target->mails, reading));
 	RESTORE_PATIENTLY(reading, backup_record_restored(op, engine, reading->manifest->run.id));
 	return read_run(op, reading, target, counts);
 }

@@ -53,7 +53,7 @@ bool restore_tries_again(
 MUST_CHECK struct error *backup_verify_run(
 	struct op *op, const struct run_reading *reading, struct restore_counts *counts);
 
-/* The store must be empty, or have an interrupted restore of the same run. It stays marked as
+/* The store must hold no mail, or have an interrupted restore of the same run. It stays marked as
  * incomplete until backup_restore_end. */
 MUST_CHECK struct error *backup_restore_run(struct op *op, const struct run_reading *reading,
 	const struct restore_target *target, struct restore_counts *counts);

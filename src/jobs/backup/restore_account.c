@@ -38,6 +38,7 @@ struct restoring {
 	struct saved_account saved;
 	struct hash_map selected; /* the ids of the saved messages in the selected folders */
 	struct hash_map live;     /* message id, and origin -> struct live_copy */
+	struct hash_map sound;    /* the ids and origins of the undamaged live messages */
 };
 
 /* ---- The live account ---- */
@@ -111,9 +112,11 @@ static struct error *find_damage(
 	return *ret_is_damaged ? NULL : op_error_copy(op, err);
 }
 
-/* A copy is known by its id if the backup has that, and else by its origin. */
-static struct error *note_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
-	const struct snapshot *snapshot, uint32_t from)
+typedef struct error *(*page_visitor)(struct op *op, struct restoring *r, struct mailbox_id mailbox,
+	const struct message *messages, size_t count);
+
+static struct error *visit_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
+	const struct snapshot *snapshot, uint32_t from, page_visitor visit)
 {
 	struct uid_set uids = {.arena = &op->arena};
 	struct message *messages;
@@ -121,6 +124,14 @@ static struct error *note_page(struct op *op, struct restoring *r, struct mailbo
 	for (uint32_t at = from; at < snapshot_count(snapshot) && at - from < PAGE; at++)
 		uid_set_add(&uids, snapshot_at(snapshot, at).uid);
 	TRY(mailbox_messages(op, r->server->mails, r->target, mailbox, &uids, &messages, &count));
+	TRY(visit(op, r, mailbox, messages, count));
+	return backup_keep_pace(op, r->server, count);
+}
+
+/* A copy is known by its id if the backup has that, and else by its origin. */
+static struct error *note_page(struct op *op, struct restoring *r, struct mailbox_id mailbox,
+	const struct message *messages, size_t count)
+{
 	for (size_t i = 0; i < count; i++) {
 		struct live_copy *copy = ARENA_NEW(&r->arena, struct live_copy);
 		struct message_id name = messages[i].id;
@@ -132,17 +143,18 @@ static struct error *note_page(struct op *op, struct restoring *r, struct mailbo
 		copy->uid = messages[i].uid;
 		copy->next = hash_map_put(&r->live, ID_SLICE(name), copy);
 	}
-	return backup_keep_pace(op, r->server, count);
+	return NULL;
 }
 
-static struct error *note_folder(struct op *op, struct restoring *r, struct mailbox_id mailbox)
+static struct error *visit_folder(
+	struct op *op, struct restoring *r, struct mailbox_id mailbox, page_visitor visit)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
 	struct snapshot *snapshot;
 	struct error *err = NULL;
 	TRY(mailbox_snapshot(op, r->server->mails, r->target, mailbox, &snapshot));
 	for (uint32_t from = 0; !err && from < snapshot_count(snapshot); from += PAGE)
-		err = op_release(op, mark, note_page(op, r, mailbox, snapshot, from));
+		err = op_release(op, mark, visit_page(op, r, mailbox, snapshot, from, visit));
 	snapshot_unref(snapshot);
 	return err;
 }
@@ -164,12 +176,13 @@ static bool take_copy(
 /* ---- Restoring ---- */
 
 /* `ret_summary` is left as it is if the chunk has none. */
-static struct error *read_content(struct op *op, struct restoring *r, struct uuid id,
-	struct buf *content, struct message_summary_columns *ret_summary)
+static struct error *read_content(struct op *op, struct restoring *r,
+	const struct saved_account *account, struct uuid id, struct buf *content,
+	struct message_summary_columns *ret_summary)
 {
 	struct backup_record record;
 	struct slice bytes, plain;
-	TRY(saved_content_read(op, r->store, &r->saved, id, &bytes));
+	TRY(saved_content_read(op, r->store, account, id, &bytes));
 	struct backup_records records = backup_records_of(op, bytes);
 	while (backup_record_next(&records, &record)) {
 		if (backup_record_is_row_of(&record, &message_table))
@@ -226,14 +239,15 @@ static struct live_copy *find_damaged(const struct restoring *r, struct message_
 }
 
 static struct error *read_message(struct op *op, struct restoring *r,
-	const struct saved_message *saved, struct append_request *ret_request)
+	const struct saved_account *account, const struct saved_message *saved,
+	struct append_request *ret_request)
 {
 	const struct message *message = &saved->message;
 	struct message_summary_columns summary = {0};
 	struct buf content = buf_in(&op->arena);
-	TRY(read_content(op, r, message->id.uuid, &content, &summary));
+	TRY(read_content(op, r, account, message->id.uuid, &content, &summary));
 	if (!ID_EQUAL(message->id, message->blob_id))
-		TRY(read_content(op, r, message->blob_id.uuid, &content,
+		TRY(read_content(op, r, account, message->blob_id.uuid, &content,
 			&(struct message_summary_columns){0}));
 	const struct keyword_names keywords =
 		keyword_names_in(&op->arena, &saved->folder->slots, &message->keywords);
@@ -255,7 +269,7 @@ static struct error *restore_message(
 	struct append_request request;
 	struct append_result result;
 	bool is_restored = false;
-	TRY(read_message(op, r, saved, &request));
+	TRY(read_message(op, r, &r->saved, saved, &request));
 	TRY(mail_store_require_room(op, r->server->mails, request.content.len));
 	for (struct live_copy *copy; (copy = find_damaged(r, saved->message.id)) ||
 				     (copy = find_damaged(r, request.origin));) {
@@ -340,8 +354,8 @@ static struct error *restore_scripts(struct op *op, struct restoring *r)
 {
 	struct buf document = buf_in(&op->arena);
 	struct script_set saved;
-	TRY(read_content(
-		op, r, r->saved.scripts.uuid, &document, &(struct message_summary_columns){0}));
+	TRY(read_content(op, r, &r->saved, r->saved.scripts.uuid, &document,
+		&(struct message_summary_columns){0}));
 	TRY(script_set_decode(op, buf_as_slice(&document), &saved));
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t i = 0; i < saved.count; i++) {
@@ -374,6 +388,99 @@ static void report_problems(struct op *op, struct restoring *r, const struct run
 		add_failure(op, r, "some of the account's rows", r->saved.damage);
 }
 
+/* ---- Older runs ---- */
+
+static struct error *note_sound(struct op *op, struct restoring *r, struct mailbox_id mailbox,
+	const struct message *messages, size_t count)
+{
+	for (size_t i = 0; i < count; i++) {
+		struct message_id origin;
+		TRY(message_origins(op, r->server->mails, &messages[i].id, 1, &origin));
+		if (find_damaged(r, messages[i].id) || find_damaged(r, origin))
+			continue;
+		hash_map_put(&r->sound, ID_SLICE(messages[i].id), r);
+		hash_map_put(&r->sound, ID_SLICE(origin), r);
+	}
+	return NULL;
+}
+
+/* Sets *ret_advice if the run can restore a selected message that the user lacks. */
+static struct error *search_run(struct op *op, struct restoring *r, const struct run_name *run,
+	struct uuid account, struct saved_account *older, const char **ret_advice)
+{
+	struct run_manifest manifest;
+	struct backup_entry entry;
+	TRY(run_manifest_read(op, r->store, run->object, &manifest));
+	TRY(run_find_account(op, r->store, &manifest, account, SLICE_NONE, &entry));
+	if (!entry.index_length || entry.is_removed)
+		return NULL;
+	TRY(saved_account_read(op, r->store, &entry, older));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < older->message_count && !*ret_advice; i++) {
+		const struct saved_message *saved = &older->messages[i];
+		const struct slice folder = r->request->folder;
+		struct append_request message;
+		if (!saved->folder || (folder.len && !is_within(saved->folder->path, folder)) ||
+			hash_map_find(&r->sound, ID_SLICE(saved->message.id)))
+			continue;
+		struct error *err = read_message(op, r, older, saved, &message);
+		if (!err && !hash_map_find(&r->sound, ID_SLICE(message.origin)))
+			*ret_advice = arena_printf(&r->arena,
+				"run %u has mail that the user still lacks, such as " SLICE_FMT
+				", UID %u; repeat the command with --run %u",
+				run->number, SLICE_ARG(saved->folder->path), saved->message.uid,
+				run->number);
+		TRY(op_release(op, mark, backup_error_is_damage(err) ? NULL : err));
+	}
+	return backup_keep_pace(op, r->server, older->message_count);
+}
+
+/* A run that was made after the loss has only recorded it. *ret_advice names the newest older run
+ * that has more, or is NULL. A run that cannot be read has nothing to offer. */
+static struct error *search_older(struct op *op, struct restoring *r, uint32_t number,
+	struct uuid account, const char **ret_advice)
+{
+	struct mailbox_list live;
+	struct run_list runs;
+	*ret_advice = NULL;
+	TRY(runs_list(op, r->store, &runs));
+	if (!runs.count || runs.items->number >= number)
+		return NULL;
+	TRY(mailbox_list(op, r->server->mails, r->target, &live));
+	for (size_t i = 0; i < live.count; i++)
+		TRY(visit_folder(op, r, live.items[i].id, note_sound));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = runs.count; i-- > 0 && !*ret_advice;) {
+		struct saved_account older;
+		if (runs.items[i].number >= number)
+			continue;
+		saved_account_init(&older);
+		struct error *err = search_run(op, r, &runs.items[i], account, &older, ret_advice);
+		saved_account_done(&older);
+		const bool must_stop = err && (error_is_outage(err) || err->kind == ERR_CANCELLED);
+		TRY(op_release(op, mark, must_stop ? err : NULL));
+	}
+	return NULL;
+}
+
+/* Older runs nearly always have mail that was deleted on purpose, so they are searched only if the
+ * command has visibly fallen short. */
+static struct error *name_older_run(
+	struct op *op, struct restoring *r, uint32_t number, const struct backup_entry *entry)
+{
+	const struct restoration_report *report = r->report;
+	const bool was_in_vain = !*report->restored && !*report->scripts && !r->request->run;
+	const char *advice;
+	if (!was_in_vain && !*report->failed && entry->refresh_us != ENTRY_HAS_PROBLEMS)
+		return NULL;
+	TRY(search_older(op, r, number, entry->id, &advice));
+	if (advice)
+		report->add_finding(report->context, advice);
+	if (advice && !*report->failed)
+		++*report->failed;
+	return NULL;
+}
+
 static struct error *restore(struct op *op, struct restoring *r, struct accounts *accounts)
 {
 	struct run_manifest manifest;
@@ -389,15 +496,22 @@ static struct error *restore(struct op *op, struct restoring *r, struct accounts
 	TRY(account_require_unlocked(op, r->server->mails, r->target));
 	report_problems(op, r, &manifest, &entry);
 	TRY(mailbox_list(op, r->server->mails, r->target, &live));
-	TRY(make_folders(op, r, &live));
+	struct error *err = make_folders(op, r, &live);
+	if (err && err->kind == ERR_NOT_FOUND) {
+		const char *advice;
+		TRY(search_older(op, r, manifest.run.number, entry.id, &advice));
+		return advice ? op_fail(op, ERR_NOT_FOUND, "%s; %s", err->message, advice) : err;
+	}
+	TRY(err);
 	for (size_t i = 0; i < r->saved.message_count; i++)
 		if (r->saved.messages[i].folder && r->saved.messages[i].folder->is_selected)
 			hash_map_put(&r->selected, ID_SLICE(r->saved.messages[i].message.id), r);
 	for (size_t i = 0; i < live.count; i++)
-		TRY(note_folder(op, r, live.items[i].id));
+		TRY(visit_folder(op, r, live.items[i].id, note_page));
 	TRY(restore_missing(op, r));
-	return r->request->wants_scripts && !ID_IS_NIL(r->saved.scripts) ? restore_scripts(op, r)
-									 : NULL;
+	if (r->request->wants_scripts && !ID_IS_NIL(r->saved.scripts))
+		TRY(restore_scripts(op, r));
+	return name_older_run(op, r, manifest.run.number, &entry);
 }
 
 struct error *backup_restore_account(struct op *op, struct backup_store *store,
@@ -410,10 +524,12 @@ struct error *backup_restore_account(struct op *op, struct backup_store *store,
 	saved_account_init(&r.saved);
 	hash_map_init(&r.selected);
 	hash_map_init(&r.live);
+	hash_map_init(&r.sound);
 	struct error *err = restore(op, &r, accounts);
 	saved_account_done(&r.saved);
 	hash_map_done(&r.selected);
 	hash_map_done(&r.live);
+	hash_map_done(&r.sound);
 	arena_done(&r.arena);
 	return err;
 }

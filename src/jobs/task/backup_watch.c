@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/clock_guard.h"
-#include "base/disk_room.h"
 #include "base/metric.h"
+#include "jobs/backup/directory.h"
 #include "jobs/backup/scrub.h"
 #include "jobs/backup/survey.h"
 #include "storage/checkpoint/last_backup.h"
@@ -37,7 +37,7 @@ struct backup_watch {
 static struct periodic job = {.failures = {.concern = HEALTH_STORAGE,
 				      .problem = "backup: the destination cannot be checked",
 				      .threshold = 2}};
-static atomic_bool is_on_data_disk;
+static atomic_bool is_on_data_disk, is_urgent;
 
 /* A run that is dated in the future may have any age. */
 static uint64_t age_us(struct uuid run)
@@ -58,6 +58,14 @@ static struct error *submit_if_due(
 	struct op *op, struct backup_watch *watch, const struct run_name *last, bool is_damaged)
 {
 	const uint64_t interval_us = backup_config.interval_ms * 1000;
+	if (is_urgent) {
+		struct uuid id;
+		TRY(task_submit(
+			op, watch->engine, &(struct task_request){.kind = SLICE("backup")}, &id));
+		is_urgent = false;
+		task_runner_wake(watch->runner);
+		return NULL;
+	}
 	if (!interval_us || (last && !is_damaged && age_us(last->id) < interval_us))
 		return NULL;
 	TRY(task_submit_due(op, watch->engine, SLICE("backup"), MIN_OF(interval_us, HOUR_US)));
@@ -134,7 +142,8 @@ static struct error *look_once(struct op *op, void *watch, uint64_t *ret_pause_n
 {
 	struct backup_store *store = NULL;
 	op->deadline_ns = clock_monotonic_ns() + LOOK_TIMEOUT_NS;
-	is_on_data_disk = backup_config.directory && disk_is_that_of_data(backup_config.directory);
+	is_on_data_disk = backup_config.directory &&
+			  backup_directory_is_on_data_disk(op, backup_config.directory);
 	struct error *err = backup_store_open(op, &store);
 	if (!err)
 		err = look(op, watch, store);
@@ -166,6 +175,12 @@ bool backup_is_on_data_disk(void)
 
 void backup_watch_wake(void)
 {
+	periodic_wake(&job);
+}
+
+void backup_watch_hurry(void)
+{
+	is_urgent = true;
 	periodic_wake(&job);
 }
 

@@ -18,5 +18,8 @@ void backup_watch_stop(struct backup_watch *watch);
 /* A run has ended on this node. */
 void backup_watch_wake(void);
 
+/* Starts a run now, whatever the schedule. Any thread, also before the start. */
+void backup_watch_hurry(void);
+
 /* As of the last look, so it does not wait for a mount that hangs. */
 bool backup_is_on_data_disk(void);

@@ -1,0 +1,34 @@
+#pragma once
+
+/* Runs file operations on a thread of their own. A system call on a hung mount cannot be
+ * interrupted, so the caller leaves it behind. Any thread. */
+
+#include "base/op.h"
+
+/* It owns all that the operation uses, because the operation may outlive the caller. */
+struct mount_call {
+	struct op op; /* for the arguments and results */
+	const char *root, *name;
+	struct slice bytes;
+	uint64_t offset, length;
+	void *items;
+	size_t count;
+	_Atomic uint64_t progress_ns; /* the operation sets it to now after each step */
+	/* Private. */
+	struct error *(*run)(struct mount_call *call);
+	struct error *err;
+	bool is_done, is_abandoned;
+};
+
+struct mount_call *mount_call_new(const char *root, const char *name);
+
+/* ERR_UNAVAILABLE: it made no progress for `patience_ns`, or another call has just hung. It may
+ * still take effect later. The results may be read only after a success. */
+MUST_CHECK struct error *mount_call_run(struct op *op, struct mount_call *call,
+	struct error *(*run)(struct mount_call *call), uint64_t patience_ns);
+
+/* A call that hangs is freed when it returns. */
+void mount_call_free(struct mount_call *call);
+
+/* From now on, no call waits for more than two seconds. For a process that is stopping. */
+void mount_calls_hurry(void);
