@@ -1,12 +1,15 @@
 #include "storage/engine/rocksdb.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/sync.h"
@@ -17,6 +20,9 @@ METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",
 	"Compare-and-set requests whose condition was false");
 METRIC_COUNTER(full_refusals, "engine_disk_full_refusals_total",
 	"Writes rejected because the disk is nearly full");
+HEALTH_SIGNAL(damage_found, HEALTH_STORAGE, 1,
+	"a file of the embedded store is damaged; check the disk, make a last backup, and restore "
+	"it into an empty data directory");
 METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 
 /* Partitions are hashed onto this many lock stripes. */
@@ -28,6 +34,7 @@ METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 /* Of the library's table files. It is pinned so that a newer library, with a newer default, does
  * not write files and backups that the older one cannot open. */
 #define TABLE_FORMAT_VERSION 5
+#define LOG_ONLY_HEADER 5 /* the library's HEADER_LEVEL */
 
 enum family { FAMILY_ROWS, FAMILY_LARGE, FAMILY_COUNT };
 
@@ -46,7 +53,7 @@ struct rocksdb_engine {
 	rocksdb_writeoptions_t *relaxed;
 	rocksdb_compactionfilter_t *filter;
 	rocksdb_cache_t *cache;
-	atomic_bool failed;
+	atomic_bool failed, is_damaged;
 	_Atomic uint64_t room_checked_ns;
 	_Atomic uint64_t free_bytes;
 	struct rocksdb_compactor compactor;
@@ -62,6 +69,51 @@ static rocksdb_column_family_handle_t *family_of(
 	const struct rocksdb_engine *rocks, const struct table *table)
 {
 	return rocks->families[table->large_values ? FAMILY_LARGE : FAMILY_ROWS];
+}
+
+/* ---- damage ---- */
+
+/* A compaction that reads a damaged block ends all writes, and would run again at each start. So
+ * this file in the store's directory turns compactions off, and the store keeps taking mail until
+ * it is restored. */
+static const char *damage_mark(struct arena *arena, const struct rocksdb_engine *rocks)
+{
+	return arena_printf(arena, "%s/DAMAGED", rocks->directory);
+}
+
+static void report_damage(struct rocksdb_engine *rocks, struct op *op, const char *detail)
+{
+	log_error(op, "engine-damaged", FIELD_TEXT("error", detail));
+	health_raise(&damage_found, detail);
+	if (rocks->owner.found_damage)
+		rocks->owner.found_damage(rocks->owner.context);
+}
+
+/* The mark is not synced. If a crash loses it, the damage is found again. */
+static struct error *stop_compacting(struct rocksdb_engine *rocks, struct op *op)
+{
+	const char *path = damage_mark(&op->arena, rocks);
+	const char *name = "disable_auto_compactions", *value = "true";
+	char *status = NULL;
+	int mark = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (mark < 0)
+		return op_fail(op, ERR_UNAVAILABLE, "cannot create %s: %m", path);
+	close(mark);
+	for (int i = 0; i < FAMILY_COUNT && !status; i++)
+		rocksdb_set_options_cf(rocks->db, rocks->families[i], 1, &name, &value, &status);
+	return rocksdb_status(op, status, false, "turn compactions off");
+}
+
+/* As rocksdb_status, for an open store. */
+static struct error *take_status(
+	struct rocksdb_engine *rocks, struct op *op, char *status, bool is_write, const char *what)
+{
+	if (rocksdb_status_is_damage(status) && !atomic_exchange(&rocks->is_damaged, true)) {
+		const struct error *err = stop_compacting(rocks, op);
+		report_damage(rocks, op,
+			err ? arena_printf(&op->arena, "%s; %s", status, err->message) : status);
+	}
+	return rocksdb_status(op, status, is_write, what);
 }
 
 /* ---- partition locks ---- */
@@ -134,7 +186,7 @@ static struct error *get_bytes(struct rocksdb_engine *rocks, struct op *op,
 		*ret_bytes = arena_dup(&op->arena, slice_of(bytes, len));
 		rocksdb_pinnableslice_destroy(pinned);
 	}
-	return rocksdb_status(op, status, false, "read a row");
+	return take_status(rocks, op, status, false, "read a row");
 }
 
 /* Decodes stored bytes. *ret_found is false for a tombstone or an expired row. */
@@ -177,6 +229,7 @@ static struct error *rocks_get(struct engine *engine, struct op *op, const struc
 /* An iterator over [from, to) in either direction, on one snapshot. RocksDB keeps pointers to the
  * options and their bounds, so both must outlive the iterator. */
 struct cursor {
+	struct rocksdb_engine *rocks;
 	rocksdb_readoptions_t *options;
 	rocksdb_iterator_t *iterator;
 	bool backwards;
@@ -185,6 +238,7 @@ struct cursor {
 static void cursor_open(struct rocksdb_engine *rocks, struct cursor *cursor,
 	const struct table *table, struct slice from, struct slice to, bool backwards)
 {
+	cursor->rocks = rocks;
 	cursor->backwards = backwards;
 	cursor->options = rocksdb_readoptions_create();
 	rocksdb_readoptions_set_iterate_lower_bound(cursor->options, from.ptr, from.len);
@@ -229,7 +283,7 @@ static struct error *cursor_status(struct op *op, const struct cursor *cursor)
 {
 	char *status = NULL;
 	rocksdb_iter_get_error(cursor->iterator, &status);
-	return rocksdb_status(op, status, false, "scan rows");
+	return take_status(cursor->rocks, op, status, false, "scan rows");
 }
 
 struct row_list {
@@ -444,7 +498,7 @@ static struct error *write_batch(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_write(
 		rocks->db, durability == DURABLE ? rocks->durable : rocks->relaxed, batch, &status);
 	bool is_fatal = status && rocksdb_status_is_fatal(status, true);
-	struct error *err = rocksdb_status(op, status, true, "write to the store");
+	struct error *err = take_status(rocks, op, status, true, "write to the store");
 	if (is_fatal)
 		fail_for_good(rocks, op, err);
 	metric_observe_ns(&write_time, clock_monotonic_ns() - start_ns);
@@ -531,6 +585,8 @@ static struct error *rocks_compact(
 	struct engine *engine, struct op *op, const struct engine_compaction *request)
 {
 	TRY(check_writable(self(engine), op, true));
+	if (self(engine)->is_damaged)
+		return op_fail(op, ERR_CORRUPT, "a damaged store is not compacted; restore it");
 	return rocksdb_compact(op, &self(engine)->compactor, request);
 }
 
@@ -617,6 +673,7 @@ static rocksdb_options_t *family_options(
 	rocksdb_options_set_create_if_missing(options, 1);
 	rocksdb_options_set_create_missing_column_families(options, 1);
 	rocksdb_options_set_paranoid_checks(options, 1);
+	rocksdb_options_set_disable_auto_compactions(options, rocks->is_damaged);
 	rocksdb_options_set_max_open_files(options, (int)limits->open_files);
 	rocksdb_options_set_max_total_wal_size(options, limits->write_buffer_bytes * 4);
 	rocksdb_options_set_db_write_buffer_size(options, limits->write_buffer_bytes * 2);
@@ -624,7 +681,9 @@ static rocksdb_options_t *family_options(
 	rocksdb_options_set_max_log_file_size(options, MIB(4));
 	/* The manifest grows with every flush, by default to 1 GiB or until a restart. */
 	rocksdb_options_set_max_manifest_file_size(options, MIB(4));
-	rocksdb_options_set_info_log_level(options, 2);
+	/* Once a write to its LOG has failed, the library aborts at the next line. So it logs only
+	 * at the start. Its errors reach our log with the next read or write. */
+	rocksdb_options_set_info_log_level(options, LOG_ONLY_HEADER);
 	/* This mode stops silently at the first damage. check_wal lets only a torn tail reach it.
 	 */
 	rocksdb_options_set_wal_recovery_mode(options, rocksdb_point_in_time_recovery);
@@ -726,6 +785,8 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	rocks->min_free_bytes = limits->min_free_bytes;
 	rocks->directory = heap_cstr(slice_from_cstr(directory));
 	rocks->free_bytes = UINT64_MAX;
+	const char *mark = damage_mark(&op->arena, rocks);
+	rocks->is_damaged = access(mark, F_OK) == 0;
 	for (size_t i = 0; i < LOCK_COUNT; i++)
 		mutex_init(&rocks->locks[i]);
 	rocks->cache = cache_new(limits->cache_bytes);
@@ -744,6 +805,8 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	rocks->compactor.rows = rocks->families[FAMILY_ROWS];
 	rocks->compactor.large = rocks->families[FAMILY_LARGE];
 	open_files_ahead(rocks);
+	if (rocks->is_damaged)
+		report_damage(rocks, op, arena_printf(&op->arena, "%s exists", mark));
 	*ret_engine = &rocks->engine;
 	return NULL;
 }

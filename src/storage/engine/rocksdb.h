@@ -27,6 +27,9 @@ extern const size_t rocksdb_setting_count;
 struct rocksdb_owner {
 	void (*engine_failed)(void *context, const char *reason);
 	void *context;
+	/* Called at most once, from any thread, at the first checksum error. It is called again
+	 * whenever that store is opened. May be NULL. */
+	void (*found_damage)(void *context);
 };
 
 /* Opens the directory, which is made when it is not there. ERR_EXISTS when another process has it.

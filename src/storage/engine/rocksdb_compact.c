@@ -101,7 +101,8 @@ static struct error *compact_family(struct op *op, const struct rocksdb_compacto
 	rocksdb_compactoptions_destroy(options);
 	if (property(compactor, compactor->rows, "rocksdb.background-errors") == errors)
 		return NULL;
-	return op_fail(op, ERR_CORRUPT, "a compaction failed: see %s/LOG", compactor->directory);
+	return op_fail(op, ERR_CORRUPT, "a compaction in %s failed; the next write logs why",
+		compactor->directory);
 }
 
 /* Compactions move the live values out of this oldest fraction of the blob files. */

@@ -40,6 +40,11 @@ bool rocksdb_status_is_fatal(const char *status, bool is_write)
 	return is_write && (i == ARRAY_SIZE(outcomes) || outcomes[i].is_fatal);
 }
 
+bool rocksdb_status_is_damage(const char *status)
+{
+	return status && rocksdb_outcome(status, false) == ERR_CORRUPT;
+}
+
 struct error *rocksdb_status(struct op *op, char *status, bool is_write, const char *what)
 {
 	if (!status)

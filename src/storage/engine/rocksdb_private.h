@@ -57,5 +57,7 @@ enum error_kind rocksdb_outcome(const char *status, bool is_write);
 /* Does this status mean that the library can no longer be trusted with writes? */
 bool rocksdb_status_is_fatal(const char *status, bool is_write);
 
+bool rocksdb_status_is_damage(const char *status);
+
 /* Converts a status string to an error, and frees it. A NULL status gives NULL. */
 struct error *rocksdb_status(struct op *op, char *status, bool is_write, const char *what);
