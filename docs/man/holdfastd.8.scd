@@ -64,7 +64,7 @@ SIGHUP
 
 *74*
 	The embedded store reported an internal error and accepts no more
-	writes. The next start verifies the stored data.
+	writes, or its disk is read-only. The next start verifies the stored data.
 
 *78*
 	The configuration is invalid, or the stored data cannot be used.

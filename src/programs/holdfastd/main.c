@@ -1,3 +1,5 @@
+#include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
 #include <malloc.h>
 #include <signal.h>
@@ -218,6 +220,16 @@ static void raise_file_limit(struct op *op, const struct config *config)
 						   (unsigned long long)limit.rlim_cur)));
 }
 
+/* After an error, ext4 refuses writes without showing it in the mount's flags. */
+static bool is_read_only(struct op *op, const char *data)
+{
+	int lock = open(arena_printf(&op->arena, "%s/LOCK", data), O_RDWR | O_CLOEXEC);
+	if (lock < 0)
+		return errno == EROFS;
+	close(lock);
+	return false;
+}
+
 static int serve(struct op *op, struct config *config)
 {
 	sigset_t signals;
@@ -228,8 +240,10 @@ static int serve(struct op *op, struct config *config)
 		return complain(
 			op, op_fail(op, ERR_INVALID, "core_dumps: cannot turn them off: %m"));
 	struct error *err = server_start(op, config, stop_because, &server);
-	if (err)
-		return complain(op, err);
+	if (err) {
+		const int code = complain(op, err);
+		return code == EXIT_FAILURE && is_read_only(op, app_config.data) ? EX_IOERR : code;
+	}
 	log_info(op, "ready", FIELD_TEXT("data", app_config.data),
 		FIELD_TEXT("listen", listeners_describe(&op->arena, config)));
 	notify_manager("READY=1");

@@ -1,5 +1,6 @@
 holdfastd_sources = files(
   'advice.c',
+  'blank_store.c',
   'cut_off.c',
   'file_settings.c',
   'health_notice.c',

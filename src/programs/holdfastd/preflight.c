@@ -1,6 +1,7 @@
 /* Checks the files, directories and addresses that the settings name against this host. */
 
 #include "programs/holdfastd/file_settings.h"
+#include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/preflight.h"
 
 #include <errno.h>
@@ -162,6 +163,7 @@ struct error *preflight_host(struct op *op, const struct config *config)
 	struct listen_endpoint *all;
 	size_t count;
 	TRY(blame(op, config, "data", check_data(op, app_config.data)));
+	TRY(blame(op, config, "data", blank_store_check_directory(op)));
 	TRY(check_files(op, config));
 	TRY(listeners_resolve(op, config, &all, &count));
 	for (size_t i = 0; i < count; i++)

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
+#include "programs/holdfastd/blank_store.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "events/consumer/webhook.h"
 #include "jobs/task/move_kind.h"
@@ -106,6 +107,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.filters = sending->filters,
 		.server_name = server_name,
 		.send_outgoing = outgoing_queue,
+		.confirm_refusal = blank_store_confirm_refusal,
 		.ask_old_server = prober_ask,
 		.old_server_context = outbound_prober(sending->outbound),
 		.sent = sent_counter_new(storage->accounts),

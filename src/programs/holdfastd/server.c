@@ -8,9 +8,11 @@
 
 #include "base/clock_guard.h"
 #include "base/disk_room.h"
+#include "jobs/backup/mount_call.h"
 #include "jobs/backup/restore.h"
 #include "jobs/backup/settings.h"
 #include "programs/holdfastd/advice.h"
+#include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/cut_off.h"
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
@@ -211,6 +213,13 @@ struct error *server_check(struct op *op, const struct config *config, bool is_s
 	return err ? err : check_file(op, config, "admin.token_file");
 }
 
+/* A backup can still save what is readable. */
+static void engine_damaged(void *context)
+{
+	(void)context;
+	backup_watch_hurry();
+}
+
 static void engine_failed(void *context, const char *reason)
 {
 	struct server *server = context;
@@ -250,6 +259,7 @@ static struct error *bind_all(struct op *op, struct server *server)
  * does that after a failure too, because the next start reads those files without privileges. */
 static struct error *bind_and_drop(struct op *op, struct server *server)
 {
+	TRY(blank_store_check_directory(op));
 	TRY(data_directory_open(op, app_config.data, &server->data));
 	struct error *err = bind_all(op, server);
 	struct error *left = privileges_give(op, app_config.user, app_config.data);
@@ -317,6 +327,7 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 	health_report_add(report, HEALTH_SERVICE, spool_find_fault(&op->arena));
 	if (report->is_partial)
 		return;
+	health_report_add(report, HEALTH_STORAGE, blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
 	task_runner_find_faults(op, server->tasks, report);
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));
@@ -376,7 +387,8 @@ static void open_jmap(struct server *server)
  * backlog. */
 static struct error *open_storage(struct op *op, struct server *server)
 {
-	const struct rocksdb_owner owner = {.engine_failed = engine_failed, .context = server};
+	const struct rocksdb_owner owner = {
+		.engine_failed = engine_failed, .context = server, .found_damage = engine_damaged};
 	struct error *unnoted =
 		suspects_open(op, data_directory_file(&op->arena, &server->data, "WORKING"));
 	if (unnoted)
@@ -390,6 +402,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
 	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
+	TRY(blank_store_check(op, server->storage.engine));
 	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
@@ -551,6 +564,7 @@ void server_stop(struct server *server)
 {
 	bool was_serving = server->is_serving;
 	server->is_serving = false;
+	mount_calls_hurry();
 	health_notice_stop(server->health_notice);
 	mail_probe_stop(server->mail_probe);
 	cut_off_stop(server->cut_off);

@@ -17,6 +17,8 @@ const struct setting app_settings[] = {
 		"User to switch to after binding ports. Required when started as root."},
 	{"data", SETTING_TEXT, &app_config.data, "/var/lib/holdfast", 0, 0, NULL, false,
 		"Data directory for mail, accounts and the control socket."},
+	{"store_exists", SETTING_BOOL, &app_config.store_exists, "no", 0, 0, NULL, false,
+		"The store has been set up, so the server refuses to start if it is missing or empty, as with an unmounted volume. holdfastctl init sets it."},
 	{"domains", SETTING_LIST, &app_config.domains, "", 0, 0, NULL, true,
 		"Domains to create if they do not exist, separated by commas. None is ever removed by this setting."},
 	{"core_dumps", SETTING_BOOL, &app_config.dumps_core, "yes", 0, 0, NULL, false,

@@ -13,6 +13,7 @@ struct app_config {
 	int role;      /* enum node_role */
 	int log_level; /* enum log_level */
 	int log_format;
+	bool store_exists;
 	bool dumps_core;
 	bool refuses_when_cut_off;
 	uint64_t clock_ahead_ms, clock_behind_ms; /* for tests */

@@ -160,6 +160,7 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	if (features_allow(FEATURE_LEVEL_3))
 		TRY(init_turn_compression_on(op, plan));
 	TRY(fill(op, offline, plan));
+	TRY(init_record_store(op, plan));
 	return init_report_ports(op, offline->config);
 }
 

@@ -309,6 +309,13 @@ struct error *init_turn_validation_off(struct op *op, const struct init_plan *pl
 		"dns:\n  trust_anchor: off\n");
 }
 
+struct error *init_record_store(struct op *op, const struct init_plan *plan)
+{
+	return add_settings(op, plan,
+		"# The server does not start without its store, as when a volume is not mounted.\n"
+		"store_exists: yes\n");
+}
+
 struct error *init_turn_compression_on(struct op *op, const struct init_plan *plan)
 {
 	return add_settings(op, plan, "content:\n  compression: zstd\n");

@@ -38,3 +38,6 @@ MUST_CHECK struct error *init_turn_compression_on(struct op *op, const struct in
 /* Creates a file that the server's user can read. `text` gets a final line break. */
 MUST_CHECK struct error *init_write_file(struct op *op, const struct init_plan *plan,
 	const char *path, const char *text, mode_t mode);
+
+/* Call it once the store has its first domain and user. */
+MUST_CHECK struct error *init_record_store(struct op *op, const struct init_plan *plan);
