@@ -139,6 +139,8 @@ class Machine(contextlib.ExitStack):
             self.node = Node(self.folder / "node", self.etc / "holdfast.conf", self.clock, self.build, self.settings)
             self.node.data = self.data_disk / "data"
             self.node.ctl("init", "--user", getpass.getuser(), "example.org", HOST)
+            if not self.is_embedded():  # it starts on an empty database, not on the store that init has made
+                self.node.config.write_text(self.node.config.read_text().replace("store_exists: yes\n", ""))
             self.lose_stores()
             self.renew_certificate_if_due()
             stack.enter_context(self.node).start()

@@ -1,4 +1,4 @@
-"""What `holdfastctl schema` alters in Cassandra. tests/engines/test_schema_changes.py uses a real cluster."""
+"""What `holdfastctl schema` alters in Cassandra."""
 
 import copy
 import subprocess
