@@ -15,6 +15,12 @@ struct error *rows_get(struct engine *engine, struct op *op, const struct table 
 	return *ret_found ? row_decode(op, type, row.value, ret_row) : NULL;
 }
 
+/* Cassandra's quorum read already copies what it returns to a quorum. */
+enum read_level rows_confirming_level(const struct engine *engine)
+{
+	return engine->is_shared && engine->is_atomic ? READ_SERIAL : READ_NORMAL;
+}
+
 uint64_t rows_version_above(uint64_t stored)
 {
 	uint64_t now_us = clock_realtime_us();

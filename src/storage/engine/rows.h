@@ -9,6 +9,11 @@ MUST_CHECK struct error *rows_get(struct engine *engine, struct op *op, const st
 	struct slice partition, struct slice key, const struct row_type *type, bool *ret_found,
 	void *ret_row);
 
+/* The level for a read whose result is reported as "already done". PostgreSQL shows a write before
+ * its standby has it, so a failover can undo what a normal read saw. A read at this level waits
+ * until the standby has everything that was visible to it, in any table. */
+enum read_level rows_confirming_level(const struct engine *engine);
+
 /* The time, as the version of a write that replaces `stored` even if that came from a faster clock.
  */
 uint64_t rows_version_above(uint64_t stored);
