@@ -15,6 +15,7 @@ sources += files(
   'memory.c',
   'metric.c',
   'op.c',
+  'parallel.c',
   'periodic.c',
   'quantity.c',
   'random.c',

@@ -1,0 +1,13 @@
+#pragma once
+
+/* Runs independent requests to a remote store at the same time. */
+
+#include "base/op.h"
+
+/* `op` is not the caller's, so nothing that is allocated in it outlives the call. */
+typedef struct error *(*parallel_work)(struct op *op, void *context, size_t index);
+
+/* Calls `work` for each index below `count`, on up to 16 threads, with the operation's deadline and
+ * modes. After an error no further call begins, and one of the errors is returned. */
+MUST_CHECK struct error *parallel_each(
+	struct op *op, size_t count, parallel_work work, void *context);
