@@ -49,7 +49,6 @@ struct plan {
 	struct cql_request *requests;
 	const struct table **tables; /* the table of each request's first row */
 	size_t count;
-	bool is_mixed;
 };
 
 static size_t size_of(const struct mutation *mutation)
@@ -58,74 +57,60 @@ static size_t size_of(const struct mutation *mutation)
 	       mutation->value.len;
 }
 
-/* The rows of one batch. */
+/* Rows of one partition stay in their order. */
+static int compare_partitions(const void *left, const void *right)
+{
+	const struct mutation *a = *(const struct mutation *const *)left;
+	const struct mutation *b = *(const struct mutation *const *)right;
+	int order = a->table->id - b->table->id;
+	order = order ? order : slice_compare(a->partition, b->partition);
+	return order ? order : (a > b) - (a < b);
+}
+
+/* The batch that is being filled. */
 struct parcel {
+	struct cql_request *request;
 	struct cql_bound *bound;
-	size_t rows, bytes;
+	size_t bytes, partitions;
 };
 
-static void pack(struct replicated *store, struct op *op, struct parcel *parcel,
-	const struct mutation *mutation, bool *taken)
+static struct parcel begin_parcel(struct op *op, struct plan *plan, const struct mutation *first,
+	size_t most_rows, enum level level)
 {
-	*taken = true;
-	parcel->bytes += size_of(mutation);
-	parcel->bound[parcel->rows++] =
-		bind(cassandra_statements(store, mutation->table), &op->arena, mutation);
-}
-
-/* Packs the first mutation and others of its partition that are not `taken` yet, up to the batch
- * limits. */
-static void pack_partition(struct replicated *store, struct op *op, struct parcel *parcel,
-	const struct mutation *mutations, size_t count, bool *taken)
-{
-	for (size_t i = 0; i < count && parcel->rows < BATCH_ROWS && parcel->bytes < BATCH_BYTES;
-		i++)
-		if (!taken[i] && same_partition(&mutations[0], &mutations[i]))
-			pack(store, op, parcel, &mutations[i], &taken[i]);
-}
-
-/* Returns the size of the unpacked rows in the first mutation's partition. It stops counting above
- * MIXED_BYTES. */
-static size_t size_of_partition(const struct mutation *mutations, size_t count, const bool *taken)
-{
-	size_t bytes = 0;
-	for (size_t i = 0; i < count && bytes <= MIXED_BYTES; i++)
-		if (!taken[i] && same_partition(&mutations[0], &mutations[i]))
-			bytes += size_of(&mutations[i]);
-	return bytes;
-}
-
-/* Adds other partitions to the batch if they fit whole. */
-static void pack_others(struct replicated *store, struct op *op, struct parcel *parcel,
-	const struct mutation *mutations, size_t count, bool *taken)
-{
-	size_t partitions = 1;
-	for (size_t i = 0; i < count && partitions < MIXED_PARTITIONS; i++) {
-		if (taken[i] ||
-			parcel->bytes + size_of_partition(&mutations[i], count - i, &taken[i]) >
-				MIXED_BYTES)
-			continue;
-		pack_partition(store, op, parcel, &mutations[i], count - i, &taken[i]);
-		partitions++;
-	}
-}
-
-static void add_request(struct replicated *store, struct op *op, struct plan *plan,
-	const struct mutation *mutations, size_t count, bool *taken, enum level level)
-{
-	struct parcel parcel = {
-		.bound = ARENA_ARRAY(&op->arena, struct cql_bound, MIN_OF(count, BATCH_ROWS))};
-	pack_partition(store, op, &parcel, mutations, count, taken);
-	if (plan->is_mixed && parcel.bytes < MIXED_BYTES)
-		pack_others(store, op, &parcel, mutations, count, taken);
-	plan->tables[plan->count] = mutations->table;
-	plan->requests[plan->count++] = (struct cql_request){.statements = parcel.bound,
-		.count = parcel.rows,
-		.batch = parcel.rows > 1 ? CQL_BATCH_UNLOGGED : CQL_NO_BATCH,
+	struct parcel parcel = {.request = &plan->requests[plan->count],
+		.bound = ARENA_ARRAY(&op->arena, struct cql_bound, most_rows)};
+	plan->tables[plan->count++] = first->table;
+	*parcel.request = (struct cql_request){.statements = parcel.bound,
 		.level = cassandra_level(level),
-		.routing_key = mutations->partition,
+		.routing_key = first->partition,
 		.datacenter = op->via,
 		.idempotent = true};
+	return parcel;
+}
+
+/* Returns how many of these rows of one partition fit into a batch, and in *ret_bytes their size.
+ */
+static size_t count_fitting(const struct mutation **rows, size_t count, size_t *ret_bytes)
+{
+	size_t taken = 0;
+	*ret_bytes = 0;
+	while (taken < MIN_OF(count, BATCH_ROWS) && *ret_bytes < BATCH_BYTES &&
+		same_partition(rows[0], rows[taken]))
+		*ret_bytes += size_of(rows[taken++]);
+	return taken;
+}
+
+static void pack(struct replicated *store, struct op *op, struct parcel *parcel,
+	const struct mutation **rows, size_t count)
+{
+	struct cql_request *request = parcel->request;
+	for (size_t i = 0; i < count; i++) {
+		parcel->bytes += size_of(rows[i]);
+		parcel->bound[request->count++] =
+			bind(cassandra_statements(store, rows[i]->table), &op->arena, rows[i]);
+	}
+	parcel->partitions++;
+	request->batch = request->count > 1 ? CQL_BATCH_UNLOGGED : CQL_NO_BATCH;
 }
 
 static struct plan plan_writes(struct replicated *store, struct op *op,
@@ -133,12 +118,26 @@ static struct plan plan_writes(struct replicated *store, struct op *op,
 {
 	const struct cql_statement *put = cassandra_statements(store, mutations->table)->put;
 	struct plan plan = {.requests = ARENA_ARRAY(&op->arena, struct cql_request, count),
-		.tables = ARENA_ARRAY(&op->arena, const struct table *, count),
-		.is_mixed = count > 1 && cql_is_everywhere(cassandra_of(store)->cluster, put)};
-	bool *taken = ARENA_ARRAY(&op->arena, bool, count);
+		.tables = ARENA_ARRAY(&op->arena, const struct table *, count)};
+	bool may_mix = count > 1 && cql_is_everywhere(cassandra_of(store)->cluster, put);
+	const struct mutation **rows = ARENA_ARRAY(&op->arena, const struct mutation *, count);
+	struct parcel mixed = {0};
 	for (size_t i = 0; i < count; i++)
-		if (!taken[i])
-			add_request(store, op, &plan, &mutations[i], count - i, &taken[i], level);
+		rows[i] = &mutations[i];
+	qsort((void *)rows, count, sizeof(const struct mutation *), compare_partitions);
+	for (size_t at = 0, taken, bytes; at < count; at += taken) {
+		taken = count_fitting(rows + at, count - at, &bytes);
+		if (!may_mix || bytes > MIXED_BYTES) {
+			struct parcel own = begin_parcel(op, &plan, rows[at], taken, level);
+			pack(store, op, &own, rows + at, taken);
+			continue;
+		}
+		if (!mixed.request || mixed.partitions == MIXED_PARTITIONS ||
+			mixed.bytes + bytes > MIXED_BYTES)
+			mixed = begin_parcel(op, &plan, rows[at],
+				MIN_OF(count - at, MIXED_BYTES / ROW_OVERHEAD_BYTES), level);
+		pack(store, op, &mixed, rows + at, taken);
+	}
 	return plan;
 }
 
