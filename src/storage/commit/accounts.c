@@ -255,19 +255,36 @@ struct ledger *commit_ledger(struct commit *commit)
 	return commit->ledger;
 }
 
+/* Takes a reference to each account of the shard. The caller frees the array. */
+static struct commit_account **get_all(struct account_shard *shard, size_t *ret_count)
+{
+	AUTO_LOCK(&shard->lock);
+	struct commit_account **all =
+		heap_realloc(NULL, (shard->accounts.count + 1) * sizeof(struct commit_account *));
+	*ret_count = 0;
+	for (struct commit_account *account = shard->oldest; account; account = account->newer) {
+		account->references++;
+		all[(*ret_count)++] = account;
+	}
+	return all;
+}
+
+/* A leader may need the shard's lock, so that is not held while waiting for leadership. */
 void commit_forget_heads(struct commit *commit)
 {
-	for (size_t i = 0; i < ACCOUNT_SHARDS; i++) {
-		struct account_shard *shard = &commit->shards[i];
-		AUTO_LOCK(&shard->lock);
-		for (struct commit_account *account = shard->oldest; account;
-			account = account->newer) {
+	for (size_t shard = 0; shard < ACCOUNT_SHARDS; shard++) {
+		size_t count;
+		struct commit_account **all = get_all(&commit->shards[shard], &count);
+		for (size_t i = 0; i < count; i++) {
+			struct commit_account *account = all[i];
 			mutex_lock(&account->lock);
 			account_lead(account);
 			head_done(&account->head);
 			head_init(&account->head);
 			account_release_leader(account);
 			mutex_unlock(&account->lock);
+			account_put(commit, account);
 		}
+		free((void *)all);
 	}
 }
