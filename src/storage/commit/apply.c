@@ -53,21 +53,27 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 #define TOGETHER_ROWS 512
 #define COUNTED_ROWS 1000
 #define PAGE_ROWS_MIN ((size_t)16)
+/* A log row may describe a thousand messages, so a page also ends with the row that brings it to
+ * this many changes of projection rows. */
+#define PAGE_CHANGES 2048
+/* The rows of one write, which bounds the requests in flight. */
+#define WRITE_ROWS ((size_t)512)
 
-/* Computes the projection rows for these log rows. *ret_editing is the number of log rows whose
- * first change edits a stored row. */
+/* Computes the projection rows for one page of these log rows, and lowers *inout_count to the rows
+ * that it covers. *ret_editing is the number of those whose first change edits a stored row. */
 static struct error *derive_rows(struct op *op, struct commit *commit, struct account_id account,
-	const struct log_row *rows, size_t count, struct mutations *out, size_t *ret_editing)
+	const struct log_row *rows, size_t *inout_count, struct mutations *out, size_t *ret_editing)
 {
 	struct row_changes changes;
-	size_t before = out->count;
+	size_t before = out->count, taken = 0;
 	row_changes_init(&changes, &op->arena);
 	*ret_editing = 0;
-	for (size_t i = 0; i < count; i++) {
+	for (; taken < *inout_count && changes.count < PAGE_CHANGES; taken++) {
 		size_t first = changes.count;
-		TRY(commit->rules.derive(op, account, &rows[i], &changes));
+		TRY(commit->rules.derive(op, account, &rows[taken], &changes));
 		*ret_editing += first < changes.count && changes.items[first].kind == ROW_EDIT;
 	}
+	*inout_count = taken;
 	TRY(projection_rows(op, commit->engine, &changes, out));
 	if (is_planted(BUG_LOST_PROJECTION) && out->count > before)
 		out->count--;
@@ -82,7 +88,7 @@ static struct error *apply_newest(struct op *op, struct commit *commit, struct a
 	struct mutations newest;
 	size_t editing;
 	mutations_init(&newest, &op->arena);
-	TRY(derive_rows(op, commit, account, rows + 1, count - 1, &newest, &editing));
+	TRY(derive_rows(op, commit, account, rows + 1, &(size_t){count - 1}, &newest, &editing));
 	return engine_write(commit->engine, op, newest.items, newest.count, DURABLE);
 }
 
@@ -113,6 +119,7 @@ struct turn {
 	struct span {
 		size_t first, count;
 	} sent, written;         /* its log rows and its projections among all that are written */
+	bool is_cut_short;       /* it has read more log rows than fit into a page */
 	bool wants_checkpoint;   /* even if the account is not quiet */
 	struct slice checkpoint; /* the image to be written; empty: none */
 	uint64_t checkpointed;   /* as it was before this turn */
@@ -160,17 +167,22 @@ static struct error *gather(
 	/* consistency/README.md, invariant 2. Reading the log has already failed on a gap. */
 	INVARIANT(!count || rows[0].row.previous <= turn->log.applied);
 	INVARIANT(log_is_unbroken(rows, count));
+	TRY(copy_after_commit(op, commit, turn->account));
+	if (is_planted(BUG_APPLIED_ALONE) && count > 1) {
+		TRY(apply_newest(op, commit, id, rows, count));
+		return derive_rows(
+			op, commit, id, rows, &(size_t){1}, &batch->projections, &turn->editing);
+	}
+	TRY(derive_rows(
+		op, commit, id, rows, &turn->log.count, &batch->projections, &turn->editing));
+	turn->is_cut_short = turn->log.count < count;
+	turn->log.has_more |= turn->is_cut_short;
 	/* The image says that the whole log is applied. */
 	if (turn->log.has_more)
 		turn->checkpoint = SLICE_NONE;
 	if (commit->engine->has_remote_datacenters && count)
 		TRY(replicate_unapplied(op, commit, id, &turn->log, &batch->log));
-	TRY(copy_after_commit(op, commit, turn->account));
-	if (is_planted(BUG_APPLIED_ALONE) && count > 1) {
-		TRY(apply_newest(op, commit, id, rows, count));
-		count = 1;
-	}
-	return derive_rows(op, commit, id, rows, count, &batch->projections, &turn->editing);
+	return NULL;
 }
 
 static struct error *write_checkpoint(struct op *op, struct commit *commit, const struct turn *turn)
@@ -488,7 +500,14 @@ static void begin_turn(struct op *op, struct commit *commit, struct account_id i
 static void resize_page(const struct turn *turn)
 {
 	size_t most = commit_settings.tail_entries, rows = turn->account->page_rows;
-	rows = turn->err ? MAX_OF((rows ? rows : most) / 2, PAGE_ROWS_MIN) : rows + rows / 2;
+	if (turn->is_cut_short)
+		rows = turn->log.count + 1; /* more would be read in vain */
+	else if (turn->err)
+		rows = rows && rows < PAGE_ROWS_MIN
+			       ? rows
+			       : MAX_OF((rows ? rows : most) / 2, PAGE_ROWS_MIN);
+	else
+		rows += rows / 2;
 	turn->account->page_rows = rows < most && (turn->err || turn->log.has_more) ? rows : 0;
 }
 
@@ -530,16 +549,23 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 	}
 }
 
+static struct error *write_span(
+	struct op *op, struct commit *commit, const struct mutations *rows, struct span span)
+{
+	for (size_t done = 0; done < span.count; done += WRITE_ROWS) {
+		if (done)
+			TRY(check_running(op, commit));
+		TRY(engine_write(commit->engine, op, rows->items + span.first + done,
+			MIN_OF(span.count - done, WRITE_ROWS), DURABLE_EVERYWHERE));
+	}
+	return NULL;
+}
+
 static struct error *write_spans(struct op *op, struct commit *commit, const struct batch *batch,
 	struct span log, struct span projections)
 {
-	if (log.count)
-		TRY(engine_write(commit->engine, op, batch->log.items + log.first, log.count,
-			DURABLE_EVERYWHERE));
-	if (!projections.count)
-		return NULL;
-	return engine_write(commit->engine, op, batch->projections.items + projections.first,
-		projections.count, DURABLE_EVERYWHERE);
+	TRY(write_span(op, commit, &batch->log, log));
+	return write_span(op, commit, &batch->projections, projections);
 }
 
 /* Writes the whole batch at once. If that fails, it writes each turn separately, so that one

@@ -267,6 +267,7 @@ struct paging {
 	const struct log_taker *taker;
 	uint32_t segment;
 	uint64_t after;
+	size_t rows; /* of the next page */
 };
 
 struct error *log_find_segment(struct op *op, struct commit *commit, const struct log_source *place,
@@ -303,12 +304,24 @@ static struct error *fill_page(
 	return NULL;
 }
 
+/* A row may describe one flag or a thousand messages, so the size of a page follows the last. */
+#define PAGE_ROWS_FIRST 8
+#define PAGE_BYTES MIB(1)
+
+static size_t rows_after(const struct paging *p, const struct log_walk *page)
+{
+	size_t bytes = 0;
+	for (size_t i = 0; i < page->count; i++)
+		bytes += page->rows[i].row.entry.len;
+	return bytes > PAGE_BYTES ? PAGE_ROWS_FIRST : MIN_OF(p->rows * 2, p->taker->page_rows);
+}
+
 static struct error *deliver_page(struct op *op, struct paging *p)
 {
 	struct engine_rows found;
 	struct log_walk page;
 	TRY(read_segment(op, p->commit, p->place, p->segment, p->after, p->state->trimmed,
-		p->taker->page_rows, &found));
+		MIN_OF(p->rows, p->taker->page_rows), &found));
 	if (!found.count) {
 		p->segment++;
 		return NULL;
@@ -320,6 +333,7 @@ static struct error *deliver_page(struct op *op, struct paging *p)
 	TRY(decode_segment(op, &found, &page));
 	TRY(fill_page(op, p, last, &page));
 	p->after = last;
+	p->rows = rows_after(p, &page);
 	return p->taker->take(op, p->taker->context, &page);
 }
 
@@ -334,7 +348,7 @@ struct error *log_read_page(struct op *op, struct commit *commit, const struct l
 	const struct account_static *state, uint64_t after, size_t most, struct log_walk *ret_walk)
 {
 	const struct log_taker keeper = {most, keep_page, ret_walk};
-	struct paging p = {commit, place, state, &keeper, 0, after};
+	struct paging p = {commit, place, state, &keeper, 0, after, most};
 	*ret_walk = (struct log_walk){0};
 	TRY(log_find_segment(op, commit, place, state, after, &p.segment));
 	while (p.after == after && p.segment <= state->segment)
@@ -348,7 +362,8 @@ static struct error *deliver_pages(struct op *op, struct commit *commit, struct 
 	struct tail_request *tail, const struct log_taker *taker, const bool *is_done)
 {
 	TRY(commit_read(op, commit, account, copy_tail, tail));
-	struct paging p = {commit, &tail->place, &tail->state, taker, 0, tail->after};
+	struct paging p = {
+		commit, &tail->place, &tail->state, taker, 0, tail->after, PAGE_ROWS_FIRST};
 	struct arena_mark mark = arena_mark(&op->arena);
 	if (p.after < tail->state.trimmed)
 		TRY(log_find_segment(op, commit, p.place, p.state, p.after, &p.segment));
@@ -366,22 +381,12 @@ struct error *commit_log_each(struct op *op, struct commit *commit, struct accou
 	return deliver_pages(op, commit, account, &tail, taker, &(bool){false});
 }
 
-/* A row may describe one flag or a thousand messages, so the size of a page follows the last. */
-#define VISIT_ROWS_MIN 8
 #define VISIT_ROWS_MAX 256
-#define VISIT_PAGE_BYTES MIB(1)
-
-struct visiting {
-	struct log_taker taker;
-	struct log_visit *visit;
-};
 
 static struct error *visit_page(struct op *op, void *context, const struct log_walk *page)
 {
-	struct visiting *v = context;
-	struct log_visit *visit = v->visit;
+	struct log_visit *visit = context;
 	struct arena_mark mark = arena_mark(&op->arena);
-	size_t bytes = 0;
 	visit->has_damage |= page->damaged_count != 0;
 	for (size_t i = 0; i < page->count && !visit->is_done; i++) {
 		const struct log_row *row = &page->rows[i];
@@ -390,21 +395,17 @@ static struct error *visit_page(struct op *op, void *context, const struct log_w
 		visit->is_complete &= visit->count == 1 ? row->row.previous <= visit->last
 							: row->row.previous == visit->last;
 		visit->last = row->modseq;
-		bytes += row->row.entry.len;
 		TRY(op_release(op, mark, visit->take(op, visit, row)));
 	}
-	v->taker.page_rows = bytes > VISIT_PAGE_BYTES
-				     ? VISIT_ROWS_MIN
-				     : MIN_OF(v->taker.page_rows * 2, VISIT_ROWS_MAX);
 	return NULL;
 }
 
 static struct error *visit_all(struct op *op, struct commit *commit, struct account_id account,
 	uint64_t modseq, struct log_visit *visit)
 {
-	struct visiting v = {{VISIT_ROWS_MIN, visit_page, &v}, visit};
+	const struct log_taker taker = {VISIT_ROWS_MAX, visit_page, visit};
 	struct tail_request tail = tail_after(commit, account, modseq);
-	TRY(deliver_pages(op, commit, account, &tail, &v.taker, &visit->is_done));
+	TRY(deliver_pages(op, commit, account, &tail, &taker, &visit->is_done));
 	visit->is_complete &= visit->count || modseq >= tail.state.modseq;
 	return check_copy(op, &tail, visit->is_complete);
 }
