@@ -73,6 +73,7 @@ struct mail_store {
 	struct mutex outbox_lock; /* held while the finisher runs */
 	outbox_finisher finish_outbox;
 	void *outbox_context;
+	uint64_t opened_ns;              /* boot time */
 	struct uuid instance;            /* identifies this process in the intents that it writes */
 	struct mutex lock;               /* guards the members below */
 	struct hash_map copying;         /* account_id -> number of COPYs in progress */
@@ -256,22 +257,41 @@ MUST_CHECK struct error *plan_live_mailbox(struct op *op, struct commit_plan *pl
 void log_acl(struct op *op, struct buf *entry, struct mailbox_id mailbox, struct slice acl,
 	bool is_granted);
 
-/* The state of a COPY that takes several commits. An intent in the target account lists the
- * messages copied so far, so that they can be expunged after a crash. The last commit removes the
- * intent. */
+/* The range of source UIDs that a COPY has passed. A range never gains a message, so the originals
+ * are all there while it still has `count`. */
+struct copy_originals {
+	struct account_id account;
+	struct mailbox_id mailbox;
+	uint32_t first_uid, last_uid, count;
+};
+
+/* Adds the UIDs of the next piece, which was read from `source`. */
+void originals_extend(struct copy_originals *originals, const struct snapshot *source,
+	uint32_t first_uid, uint32_t last_uid);
+/* ERR_NOT_FOUND: one may be gone. `plan` is of their account, or NULL. */
+MUST_CHECK struct error *originals_check(struct op *op, struct mail_store *store,
+	struct commit_plan *plan, const struct copy_originals *originals);
+
+/* The state of a COPY that takes several commits; see messages/copy_undo.c. */
 struct copy_pieces {
-	struct uuid intent; /* nil before the first commit */
-	uint64_t begun_us;
+	struct uuid intent; /* nil: none is open */
+	struct mailbox_id target;
 	struct uid_set copied; /* target UIDs assigned by earlier commits */
+	struct copy_originals originals;
 	bool is_last;
 };
 
-/* Returns ERR_UNAVAILABLE if the COPY's intent is gone, which means that it is being undone. */
-MUST_CHECK struct error *check_pieces(
-	struct op *op, struct commit_plan *plan, const struct copy_pieces *pieces);
 /* Adds `count` UIDs from `first_uid` to the intent, or removes the intent in the last commit. */
 void plan_pieces(struct op *op, const struct mail_store *store, struct commit_plan *plan,
-	const struct copy_pieces *pieces, struct mailbox_id to, uint32_t first_uid, size_t count);
+	const struct copy_pieces *pieces, uint32_t first_uid, size_t count);
+void pieces_committed(
+	const struct mail_store *store, struct copy_pieces *pieces, struct uuid operation);
+/* Removes the intent, if one is open. */
+MUST_CHECK struct error *pieces_close(struct op *op, struct mail_store *store,
+	struct account_id account, const struct copy_pieces *pieces);
+/* Takes the copies back and returns `cause`, or ERR_UNCERTAIN if some may stay. */
+MUST_CHECK struct error *pieces_fail(struct op *op, struct mail_store *store,
+	struct account_id account, const struct copy_pieces *pieces, struct error *cause);
 
 /* Copies these entries to a new mailbox. Copies none if they do not all fit. */
 void plan_copied_metadata(struct op *op, struct commit_plan *plan, struct buf *entry,
@@ -312,16 +332,15 @@ MUST_CHECK struct error *remove_map(struct op *op, struct mail_store *store,
 MUST_CHECK struct error *expunge_removed(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id mailbox);
 
-/* Expunges the messages that an unfinished COPY has put into `target`. `rest` is the part of the
- * intent's detail after the target. Does nothing if the COPY may still be running. */
+/* Takes back or keeps the messages that an unfinished COPY has put into `target`. `rest` is the
+ * part of the intent's detail after the target. Does nothing if the COPY may still be running. */
 MUST_CHECK struct error *undo_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct uuid intent, struct mailbox_id target,
 	struct reader *rest);
 
-/* As mailbox_expunge(), but stops as soon as a commit finds that the intent is gone. */
-MUST_CHECK struct error *expunge_for_intent(struct op *op, struct mail_store *store,
-	struct account_id account, struct mailbox_id mailbox, const struct uid_set *uids,
-	struct uuid intent);
+/* Stops as soon as an open intent is gone, and with ERR_NOT_FOUND as soon as an original is. */
+MUST_CHECK struct error *expunge_copies(struct op *op, struct mail_store *store,
+	struct account_id account, const struct copy_pieces *pieces);
 
 /* Does the account's log hold changes that its projections may lack? False if there is no such
  * account. */

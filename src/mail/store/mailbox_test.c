@@ -285,8 +285,11 @@ static void a_copy_that_was_finished_is_not_undone(void **state)
 	assert_null(mailbox_copy(&w->op, w->store, w->account, mail_world_status(w, "INBOX").id,
 		&all, mail_world_status(w, "Archive").id, &copied));
 	/* The intent was removed between being listed and being driven. */
-	assert_null(expunge_for_intent(&w->op, w->store, w->account,
-		mail_world_status(w, "Archive").id, &all, uuid_random()));
+	const struct copy_pieces pieces = {.intent = uuid_random(),
+		.target = mail_world_status(w, "Archive").id,
+		.copied = all,
+		.originals.account = w->account};
+	assert_null(expunge_copies(&w->op, w->store, w->account, &pieces));
 	assert_int_equal(mail_world_status(w, "Archive").messages, 1);
 }
 
@@ -646,54 +649,201 @@ static void the_same_mail_a_week_later_is_another_one(void **state)
 	assert_int_equal(mail_world_status(w, "INBOX").messages, 2);
 }
 
-struct undoer {
+struct interruption {
+	struct op_progress watcher;
 	struct mail_world *w;
-	struct mail_store *store; /* on a node whose clock makes the copy look abandoned */
+	uint32_t expunged_uid;
+	bool stops;
 };
 
-static uint32_t copied_by_now(struct undoer *undoer)
+/* Runs after the first commit of the COPY. */
+static void interrupt(struct op_progress *watcher, uint64_t done)
 {
-	AUTO_OP(op, "look");
-	struct mailbox_status archive;
-	assert_null(
-		mailbox_find(&op, undoer->store, undoer->w->account, SLICE("Archive"), &archive));
-	return archive.messages;
+	const struct interruption *plan = (struct interruption *)watcher;
+	struct mail_world *w = plan->w;
+	struct uid_set uids = {.arena = &w->op.arena};
+	struct expunge_result result;
+	uid_set_add(&uids, plan->expunged_uid);
+	uid_set_add(&uids, CHUNK_OF_MESSAGES + 1);
+	assert_null(mailbox_expunge(&w->op, w->store, w->account, mail_world_status(w, "INBOX").id,
+		&uids, false, &result));
+	w->store->is_stopping = plan->stops;
 }
 
-/* Undoes the copy while its last chunk is being copied. */
-static void *undo_copy_under_way(void *argument)
+static void fill_inbox(struct mail_world *w)
 {
-	struct undoer *undoer = argument;
-	AUTO_OP(op, "undo");
-	uint64_t until_ns = clock_monotonic_ns() + 30 * NS_PER_S;
-	while (copied_by_now(undoer) < 3 * CHUNK_OF_MESSAGES && clock_monotonic_ns() < until_ns)
-		sched_yield();
-	clock_set_skew_us(3 * 3600 * (int64_t)US_PER_S);
-	assert_null(drive_intents(&op, undoer->store, undoer->w->account));
+	struct mailbox_id inbox = mail_world_status(w, "INBOX").id;
+	struct copy_result result;
+	append(w, "INBOX", "a\r\n", 0);
+	for (uint32_t count = 1; count <= CHUNK_OF_MESSAGES + 1; count *= 2) {
+		struct uid_set all = {.arena = &w->op.arena};
+		uid_set_add_range(&all, 1, count);
+		assert_null(
+			mailbox_copy(&w->op, w->store, w->account, inbox, &all, inbox, &result));
+	}
+}
+
+/* The COPY fails in its second commit, because a message is gone. */
+static enum error_kind fail_copy(struct mail_world *w, uint32_t expunged_uid, bool stops)
+{
+	struct interruption plan = {{interrupt}, w, expunged_uid, stops};
+	struct uid_set uids = {.arena = &w->op.arena};
+	struct copy_result result;
+	AUTO_OP(op, "copy");
+	fill_inbox(w);
+	uid_set_add_range(&uids, 1, CHUNK_OF_MESSAGES + 2);
+	op.watcher = &plan.watcher;
+	const struct error *err =
+		mailbox_copy_all(&op, w->store, w->account, mail_world_status(w, "INBOX").id, &uids,
+			mail_world_status(w, "Archive").id, &result);
+	assert_non_null(err);
+	return err->kind;
+}
+
+static struct error *assert_no_intent(struct op *op, const struct head *head, void *context)
+{
+	assert_int_equal(head->intents.count, 0);
 	return NULL;
 }
 
-static void a_copy_that_another_node_undoes_is_not_said_to_be_done(void **state)
+static void then_copies_stay(struct mail_world *w, uint32_t count)
+{
+	assert_null(drive_intents(&w->op, w->store, w->account));
+	assert_null(commit_read(&w->op, w->store->commit, w->account, assert_no_intent, NULL));
+	assert_int_equal(mail_world_status(w, "Archive").messages, count);
+}
+
+static void a_failed_copy_is_taken_back_before_it_is_refused(void **state)
 {
 	struct mail_world *w = *state;
-	const uint32_t count = 4 * CHUNK_OF_MESSAGES;
-	struct undoer undoer = {.w = w, .store = mail_store_new(w->engine, w->ledger, w->blobs)};
-	struct copy_result result;
-	pthread_t thread;
-	w->engine->is_shared = true;
-	for (uint32_t i = 0; i < count; i++)
-		append(w, "INBOX", "a\r\n", 0);
-	struct uid_set all = all_uids(w);
-	thread_start(&thread, "undoer", undo_copy_under_way, &undoer);
-	struct error *err =
-		mailbox_copy(&w->op, w->store, w->account, mail_world_status(w, "INBOX").id, &all,
-			mail_world_status(w, "Archive").id, &result);
-	thread_join(thread);
-	assert_null(drive_intents(&w->op, undoer.store, w->account));
-	clock_set_skew_us(0);
-	mail_store_free(undoer.store);
+	w->engine->is_shared = engine_is_weak;
+	assert_int_equal(fail_copy(w, CHUNK_OF_MESSAGES + 1, false), ERR_NOT_FOUND);
+	assert_int_equal(mail_world_status(w, "Archive").messages, 0);
+	then_copies_stay(w, 0);
+}
+
+static void a_copy_whose_original_is_gone_stays(void **state)
+{
+	assert_int_equal(fail_copy(*state, 7, false), ERR_UNCERTAIN);
+	then_copies_stay(*state, CHUNK_OF_MESSAGES);
+}
+
+static void an_interrupted_copy_is_taken_back_at_the_next_start(void **state)
+{
+	assert_int_equal(fail_copy(*state, CHUNK_OF_MESSAGES + 1, true), ERR_UNCERTAIN);
+	mail_world_restart(*state);
+	then_copies_stay(*state, 0);
+}
+
+static void an_interrupted_copy_is_not_taken_back_later(void **state)
+{
+	struct mail_world *w = *state;
+	assert_int_equal(fail_copy(w, CHUNK_OF_MESSAGES + 1, true), ERR_UNCERTAIN);
 	mail_world_restart(w);
-	assert_int_equal(mail_world_status(w, "Archive").messages, err ? 0 : count);
+	w->store->opened_ns -= 31 * NS_PER_S;
+	then_copies_stay(w, CHUNK_OF_MESSAGES);
+}
+
+static struct error *plan_old_intent(struct op *op, struct commit_plan *plan, void *context)
+{
+	const struct copy_pieces *pieces = context;
+	const struct uuid instance = uuid_random();
+	struct buf detail = buf_in(&op->arena);
+	buf_append(&detail, ID_SLICE(pieces->target));
+	buf_append(&detail, uuid_as_slice(&instance));
+	buf_u64(&detail, clock_realtime_us() - 3 * 3600 * US_PER_S);
+	uid_set_encode(&pieces->copied, &detail);
+	plan_put_intent(plan, uuid_random(),
+		&(struct account_intent){
+			.kind = INTENT_UNDO_COPY, .detail = buf_as_slice(&detail)});
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+static void the_copies_of_an_earlier_version_stay(void **state)
+{
+	struct mail_world *w = *state;
+	struct copy_pieces pieces = {
+		.target = mail_world_status(w, "Archive").id, .copied = all_uids(w)};
+	struct commit_change change = {.plan = plan_old_intent, .context = &pieces};
+	w->engine->is_shared = engine_is_weak;
+	append(w, "Archive", "a\r\n", 0);
+	assert_null(commit_run(&w->op, w->store->commit, w->account, &change));
+	then_copies_stay(w, 1);
+}
+
+struct forgetting {
+	struct mail_world *w;
+	pthread_t thread;
+};
+
+static void *forget_heads(void *argument)
+{
+	commit_forget_heads(((struct mail_world *)argument)->store->commit);
+	return NULL;
+}
+
+/* Looks its account up in the cache while another thread waits for the leadership. */
+static struct error *plan_while_forgetting(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct forgetting *f = context;
+	thread_start(&f->thread, "forget", forget_heads, f->w);
+	clock_sleep_ns(50 * NS_PER_MS);
+	commit_hurry_map(f->w->store->commit, f->w->account);
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+static void forgetting_the_heads_does_not_block_a_leader(void **state)
+{
+	struct forgetting f = {.w = *state};
+	struct commit_change change = {.plan = plan_while_forgetting, .context = &f};
+	assert_null(commit_run(&f.w->op, f.w->store->commit, f.w->account, &change));
+	thread_join(f.thread);
+}
+
+static size_t largest_write;
+static const struct engine_ops *plain_ops;
+
+static struct error *measure_write(struct engine *engine, struct op *op,
+	const struct mutation *rows, size_t count, enum engine_durability durability)
+{
+	largest_write = MAX_OF(largest_write, count);
+	return plain_ops->write(engine, op, rows, count, durability);
+}
+
+static struct error *read_marks(struct op *op, const struct head *head, void *context)
+{
+	*(struct account_static *)context = head->state;
+	return NULL;
+}
+
+static void a_backlog_of_large_commits_is_applied_in_pages(void **state)
+{
+	struct mail_world *w = *state;
+	struct engine_ops measuring = *(plain_ops = w->engine->ops);
+	struct uid_set all = all_uids(w);
+	struct copy_result result;
+	struct account_static marks;
+	fill_inbox(w);
+	for (int i = 0; i < 3; i++)
+		assert_null(
+			mailbox_copy(&w->op, w->store, w->account, mail_world_status(w, "INBOX").id,
+				&all, mail_world_status(w, "Archive").id, &result));
+	measuring.write = measure_write;
+	largest_write = 0;
+	w->engine->ops = &measuring;
+	for (bool is_any = !engine_is_weak; !is_any; sched_yield())
+		commit_apply_pending(&w->op, w->store->commit, &is_any);
+	/* One turn has stored its progress, and has left the rest. */
+	assert_null(commit_read(&w->op, w->store->commit, w->account, read_marks, &marks));
+	assert_true(marks.applied > 0 && (marks.applied < result.modseq) == engine_is_weak);
+	assert_null(commit_apply_now(&w->op, w->store->commit, w->account));
+	w->engine->ops = plain_ops;
+	assert_true(largest_write <= 512);
+	mail_world_commit_nothing(w);
+	assert_null(commit_read(&w->op, w->store->commit, w->account, read_marks, &marks));
+	assert_true(marks.applied >= result.modseq);
 }
 
 static int run(const char *name)
@@ -716,7 +866,13 @@ static int run(const char *name)
 		SCENARIO(an_idempotency_key_suppresses_a_duplicate),
 		SCENARIO(a_large_mail_that_is_there_is_answered_as_such_when_the_mailbox_is_full),
 		SCENARIO(the_same_mail_a_week_later_is_another_one),
-		SCENARIO(a_copy_that_another_node_undoes_is_not_said_to_be_done),
+		SCENARIO(a_failed_copy_is_taken_back_before_it_is_refused),
+		SCENARIO(a_copy_whose_original_is_gone_stays),
+		SCENARIO(an_interrupted_copy_is_taken_back_at_the_next_start),
+		SCENARIO(an_interrupted_copy_is_not_taken_back_later),
+		SCENARIO(the_copies_of_an_earlier_version_stay),
+		SCENARIO(forgetting_the_heads_does_not_block_a_leader),
+		SCENARIO(a_backlog_of_large_commits_is_applied_in_pages),
 		SCENARIO(a_summary_that_was_shown_stays_in_memory),
 		SCENARIO(a_summary_that_was_lost_is_written_again_by_who_reads_it),
 		SCENARIO(what_has_gone_is_read_from_the_log),

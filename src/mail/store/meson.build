@@ -44,6 +44,7 @@ sources += files(
   'messages/change_flags.c',
   'messages/copy.c',
   'messages/copy_across.c',
+  'messages/copy_undo.c',
   'messages/departed.c',
   'messages/expunge.c',
   'messages/expunged.c',

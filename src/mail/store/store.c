@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/byte_cache.h"
 #include "base/metric.h"
 #include "mail/model/projections.h"
@@ -48,6 +49,7 @@ struct mail_store *mail_store_new(
 		mail_settings.summary_cache_bytes / 4, PLACE_KEPT_MAX, &summary_bytes);
 	store->recent = recent_markers_new();
 	store->instance = uuid_random();
+	store->opened_ns = clock_boottime_ns();
 	store->own_helper = (struct mail_helper){.store = store, .parts = 1};
 	mutex_init(&store->lock);
 	mutex_init(&store->outbox_lock);

@@ -5,7 +5,6 @@ import contextlib
 
 import pytest
 
-from support.patience import until
 from support.server import PASSWORD
 from support.transcript import Connection
 
@@ -66,8 +65,7 @@ def test_many_are_copied_to_another_account_or_none(people, shared_server):
     ask(b, "SELECT INBOX")
     shared_server.ctl("user", "quota", a.user, "0", "200")
     assert refused(b, f'COPY 1:* "Other Users/{a.user}/Archive"').startswith("NO [OVERQUOTA]")
-    # What was copied goes at once, behind the answer.
-    until(lambda: "(MESSAGES 0)" in ask(a, "STATUS Archive (MESSAGES)")[0])
+    assert "(MESSAGES 0)" in ask(a, "STATUS Archive (MESSAGES)")[0]
     assert "MESSAGE 0 200" in ask(a, "GETQUOTA \"\"")[0]
     shared_server.ctl("user", "quota", a.user, "0", "0")
     assert f" 1:{MESSAGES} " in ask(b, f'COPY 1:* "Other Users/{a.user}/Archive"')[-1]

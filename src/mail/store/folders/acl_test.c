@@ -314,7 +314,8 @@ static void a_crash_leaves_nothing_of_a_copy_in_pieces(void **state)
 	for (int i = 0; i < 250; i++)
 		append(p, p->bob, "INBOX", "Subject: many\r\n\r\n", 0, NULL);
 	mail_store_set_quota(p->w.store, room_for_150, NULL);
-	assert_int_equal(copy_to_alice(p, FLAGS_ALL, false, &result)->kind, ERR_LIMIT);
+	p->w.store->is_stopping = true;
+	assert_int_equal(copy_to_alice(p, FLAGS_ALL, false, &result)->kind, ERR_UNCERTAIN);
 	mail_world_restart(&p->w);
 	assert_int_equal(status_of(p, p->alice, "Archive").messages, 100);
 	assert_null(drive_intents(&p->w.op, p->w.store, p->alice));

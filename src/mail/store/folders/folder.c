@@ -449,7 +449,10 @@ static struct error *rename_inbox(
 	TRY(mailbox_metadata(op, store, account, &all_metadata));
 	metadata = metadata_of(&all_metadata, status.id);
 	TRY(commit_run(op, store->commit, account, &change));
-	return mailbox_move(op, store, account, status.id, &all, creation.id, &result);
+	/* The folder exists by now, so a failure must not be reported as "not done". */
+	return error_reclassify(
+		mailbox_move(op, store, account, status.id, &all, creation.id, &result),
+		ERR_UNCERTAIN);
 }
 
 struct error *mailbox_rename(struct op *op, struct mail_store *store, struct account_id account,

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/parallel.h"
 #include "base/random.h"
 #include "base/steps.h"
 #include "base/world.h"
@@ -30,7 +31,9 @@ struct part {
 	const struct append_request *request;
 	const struct message_summary *summary;
 	struct message message;
-	bool is_put; /* some of it may be stored, even if the commit fails */
+	struct op_sent sent; /* how the content's rows were sent, for the trace */
+	bool is_uploaded;    /* its content is durable already */
+	bool is_put;         /* some of it may be stored, even if the commit fails */
 };
 
 struct append {
@@ -45,7 +48,6 @@ struct append {
 	struct once once;              /* the idempotency row, as read before the commit */
 	bool has_once;
 	struct thread_lookup threads; /* one candidate for each part */
-	struct op_sent sent;          /* how the content's rows were sent, for the trace */
 	/* `applied` when `once` was read; the row covers the log up to here */
 	uint64_t once_applied;
 };
@@ -229,8 +231,6 @@ static struct error *plan_parts(
 	TRY(target_of(op, append->parts[first].request, plan, &mailbox));
 	TRY(plan_live_mailbox(op, plan, mailbox, &before));
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
-	if (pieces)
-		TRY(check_pieces(op, plan, pieces));
 	const struct keyword_names wanted = all_keywords(op, append->parts + first, count);
 	struct keyword_names slots;
 	TRY(plan_incoming_keywords(op, append->store, plan, mailbox, &wanted, &slots));
@@ -242,8 +242,7 @@ static struct error *plan_parts(
 		TRY(plan_part(op, append, plan, mailbox, &slots, i, &entry));
 	keyword_slots_store(&op->arena, &slots, plan_change_mailbox(plan, mailbox));
 	if (pieces)
-		plan_pieces(
-			op, append->store, plan, pieces, mailbox, append->result[first].uid, count);
+		plan_pieces(op, append->store, plan, pieces, append->result[first].uid, count);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
 }
@@ -388,7 +387,7 @@ static struct error *put_content(struct op *op, const struct append *append, str
 	const struct append_request *request = part->request;
 	struct shared_content *shared = request->shared;
 	struct slice content = request->content;
-	if (is_stored(request))
+	if (is_stored(request) || part->is_uploaded)
 		return NULL;
 	if (shared) {
 		staged = NULL;
@@ -450,11 +449,12 @@ struct error *gc_add_candidates(struct op *op, struct engine *engine, struct sli
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 
-static struct error *write_rows(struct op *op, struct append *append, const struct mutations *rows)
+static struct error *write_rows(
+	struct op *op, const struct append *append, struct part *part, const struct mutations *rows)
 {
 	struct error *err =
 		engine_write(append->store->engine, op, rows->items, rows->count, DURABLE);
-	append->sent = op->sent;
+	part->sent = op->sent;
 	return err;
 }
 
@@ -478,7 +478,7 @@ static struct error *put_beside_rows(struct op *op, struct append *append, struc
 	struct put put = {.append = append, .part = part, .sha256 = sha256};
 	struct overlapped_work overlapped = {.run = put_meanwhile, .context = &put};
 	op_set_overlapped(op, &overlapped);
-	struct error *err = write_rows(op, append, rows);
+	struct error *err = write_rows(op, append, part, rows);
 	part->is_put |= !err || !error_nothing_written(err);
 	if (!err)
 		op_run_overlapped(op);
@@ -505,7 +505,7 @@ static struct error *store_content(
 	} else {
 		err = put_content(op, append, part, sha256, staged);
 		if (!err && !engine_is_atomic(store->engine)) {
-			err = write_rows(op, append, staged);
+			err = write_rows(op, append, part, staged);
 			part->is_put |= !err || !error_nothing_written(err);
 		}
 	}
@@ -516,17 +516,50 @@ static struct error *store_content(
 	return err;
 }
 
+/* Does what needs no commit: on an atomic engine the upload, and otherwise the rows too. */
+static struct error *store_early(struct op *op, void *context, size_t index)
+{
+	struct append *append = context;
+	struct part *part = &append->parts[index];
+	struct mutations rows;
+	mutations_init(&rows, &op->arena);
+	if (!engine_is_atomic(append->store->engine))
+		return store_content(op, append, part, &rows);
+	if (!blob_is_apart(append->store->blobs, part->message.blob_id))
+		return NULL;
+	struct error *err =
+		put_content(op, append, part, digest_of(op, part->request->content), NULL);
+	part->is_uploaded = !err;
+	return err && err->kind == ERR_UNCERTAIN ? error_reclassify(err, ERR_UNAVAILABLE) : err;
+}
+
+/* Parts with shared content depend on the one that stores it. */
+static bool gains_from_threads(const struct append *append)
+{
+	size_t waiting = 0;
+	for (const struct part *part = append->parts; part < append->parts + append->part_count;
+		part++) {
+		if (part->request->shared)
+			return false;
+		waiting += !engine_is_atomic(append->store->engine) ||
+			   blob_is_apart(append->store->blobs, part->message.blob_id);
+	}
+	return waiting > 1;
+}
+
 /* On an atomic engine, `staged` receives the rows to write with the commit. */
 static struct error *store_parts(struct op *op, struct append *append, struct mutations *staged)
 {
-	struct error *err = NULL;
-	for (size_t i = 0; i < append->part_count && !err; i++) {
-		struct mutations rows;
-		mutations_init(&rows, &op->arena);
-		err = store_content(op, append, &append->parts[i],
-			engine_is_atomic(append->store->engine) ? staged : &rows);
+	bool is_parallel = gains_from_threads(append);
+	if (is_parallel)
+		TRY(parallel_each(op, append->part_count, store_early, append));
+	for (size_t i = 0; i < append->part_count; i++) {
+		if (engine_is_atomic(append->store->engine))
+			TRY(store_content(op, append, &append->parts[i], staged));
+		else if (!is_parallel)
+			TRY(store_early(op, append, i));
 	}
-	return err;
+	return NULL;
 }
 
 struct storing {
@@ -648,8 +681,8 @@ static struct error *commit_append(struct op *op, struct append *append)
 	if (is_unused && put.len)
 		abandon_content(op, append->store, put);
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
-	if (!err && pieces && uuid_is_nil(pieces->intent))
-		pieces->intent = change.operation.uuid;
+	if (!err && pieces)
+		pieces_committed(append->store, pieces, change.operation.uuid);
 	return err;
 }
 
@@ -733,7 +766,7 @@ static void trace_append(struct op *op, const struct append *append, const struc
 				   : result->was_done_before ? "done before"
 							     : "done",
 			.name_hash = part->summary ? part->summary->message_id_hash : 0,
-			.sent = append->sent};
+			.sent = part->sent};
 		if (!err) {
 			trace_append.uid = result->uid;
 			trace_append.modseq = result->modseq;

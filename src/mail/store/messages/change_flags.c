@@ -294,6 +294,8 @@ struct error *mailbox_change_flags(struct op *op, struct mail_store *store,
 		TRY(commit_with_repair(op, store, account, &commit_change, &f.rows_are_behind));
 		add_result(op, &f, mark, ret_result);
 		f.from_uid = f.next_uid;
+		if (f.next_uid)
+			op_report_progress(op, uid_set_size(&ret_result->changed));
 	} while (f.next_uid);
 	return NULL;
 }

@@ -8,9 +8,7 @@
 #include "mail/store/folders/kept.h"
 
 /* COPY and MOVE within an account, with one commit for each 1,000 messages. Each chunk of a MOVE is
- * atomic. A COPY must be all or nothing: if it takes several commits, an intent lists the messages
- * copied so far, and the last commit removes it. If the COPY does not finish, undo_copy() expunges
- * those messages. */
+ * atomic. A COPY that fails after some of its commits is taken back by copy_undo.c. */
 
 struct copying {
 	struct mail_store *store;
@@ -27,6 +25,7 @@ struct copying {
 	/* The state of the commit being planned. */
 	struct message *messages;
 	size_t count;
+	struct copy_originals originals; /* including these messages */
 	uint32_t first_uid;
 	uint64_t modseq;
 	uint32_t uidvalidity;
@@ -86,6 +85,10 @@ static struct error *choose(struct op *op, struct copying *c, struct commit_plan
 	}
 	struct error *err = read_known(op, c->store, plan, snapshot, &chosen, &c->messages,
 		&c->count, &c->rows_are_behind);
+	c->originals = c->pieces.originals;
+	if (!err && c->count)
+		originals_extend(
+			&c->originals, snapshot, c->messages[0].uid, c->messages[c->count - 1].uid);
 	snapshot_unref(snapshot);
 	return err;
 }
@@ -152,36 +155,6 @@ static void take_from_source(
 	log_entry_expunge(entry, c->from, gone, c->count);
 }
 
-struct error *check_pieces(
-	struct op *op, struct commit_plan *plan, const struct copy_pieces *pieces)
-{
-	if (!uuid_is_nil(pieces->intent) && !plan_has_intent(plan, pieces->intent))
-		return op_fail(op, ERR_UNAVAILABLE, "the copy was abandoned and undone");
-	return NULL;
-}
-
-void plan_pieces(struct op *op, const struct mail_store *store, struct commit_plan *plan,
-	const struct copy_pieces *pieces, struct mailbox_id to, uint32_t first_uid, size_t count)
-{
-	bool is_open = !uuid_is_nil(pieces->intent);
-	if (pieces->is_last) {
-		if (is_open)
-			plan_remove_intent(plan, pieces->intent);
-		return;
-	}
-	struct uuid id = is_open ? pieces->intent : plan_operation(plan).uuid;
-	struct uid_set all = {.arena = &op->arena};
-	uid_set_add_all(&all, &pieces->copied);
-	uid_set_add_range(&all, first_uid, first_uid + (uint32_t)count - 1);
-	struct buf detail = buf_in(&op->arena);
-	buf_append(&detail, ID_SLICE(to));
-	buf_append(&detail, uuid_as_slice(&store->instance));
-	buf_u64(&detail, pieces->begun_us);
-	uid_set_encode(&all, &detail);
-	struct account_intent intent = {.kind = INTENT_UNDO_COPY, .detail = buf_as_slice(&detail)};
-	plan_put_intent(plan, id, &intent);
-}
-
 static uint64_t total_size(const struct copying *c)
 {
 	uint64_t bytes = 0;
@@ -197,8 +170,6 @@ static struct error *plan_chunk(struct op *op, struct commit_plan *plan, void *c
 	c->modseq = 0;
 	TRY(plan_live_mailbox(op, plan, c->from, &row));
 	TRY(plan_live_mailbox(op, plan, c->to, &row));
-	if (!c->is_move)
-		TRY(check_pieces(op, plan, &c->pieces));
 	TRY(choose(op, c, plan));
 	if (!c->count && uuid_is_nil(c->pieces.intent))
 		return NULL;
@@ -207,10 +178,13 @@ static struct error *plan_chunk(struct op *op, struct commit_plan *plan, void *c
 		TRY(plan_take_quota(op, c->store, plan, total_size(c), c->count));
 	if (c->count)
 		TRY(put_in_target(op, c, plan, &entry));
-	if (c->is_move)
+	if (c->is_move) {
 		take_from_source(op, c, plan, &entry);
-	else
-		plan_pieces(op, c->store, plan, &c->pieces, c->to, c->first_uid, c->count);
+	} else {
+		struct copy_pieces pieces = c->pieces;
+		pieces.originals = c->originals;
+		plan_pieces(op, c->store, plan, &pieces, c->first_uid, c->count);
+	}
 	c->modseq = plan_modseq(plan);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
@@ -272,8 +246,9 @@ static struct error *copy_chunks(struct op *op, struct copying *c, struct accoun
 			uid_set_add_range(&c->pieces.copied, c->first_uid,
 				c->first_uid + (uint32_t)c->count - 1);
 		}
-		if (uuid_is_nil(c->pieces.intent))
-			c->pieces.intent = change.operation.uuid;
+		c->pieces.originals = c->originals;
+		if (!c->is_move)
+			pieces_committed(c->store, &c->pieces, change.operation.uuid);
 		if (!c->pieces.is_last)
 			op_report_progress(op, c->result->count);
 	} while (!c->pieces.is_last);
@@ -282,15 +257,16 @@ static struct error *copy_chunks(struct op *op, struct copying *c, struct accoun
 
 static struct error *copy_whole(struct op *op, struct copying *c, struct account_id account)
 {
+	c->pieces.originals.account = account;
 	count_running_copy(c->store, account, +1);
 	struct error *err = copy_chunks(op, c, account);
-	count_running_copy(c->store, account, -1);
 	if (err) {
-		/* If anything was or may have been copied, an intent lists it, and background work
-		 * undoes it. */
-		schedule_intents(c->store, account);
+		err = pieces_fail(op, c->store, account, &c->pieces, err);
 		*c->result = (struct copy_result){.is_refused = c->result->is_refused};
 	}
+	count_running_copy(c->store, account, -1);
+	if (err)
+		schedule_intents(c->store, account);
 	return err;
 }
 
@@ -303,7 +279,8 @@ static struct copying copying_of(struct op *op, struct mail_store *store, struct
 		.to = to,
 		.wanted = *uids,
 		.result = ret_result,
-		.pieces = {.begun_us = clock_realtime_us(), .copied = {.arena = &op->arena}}};
+		.pieces = {
+			.target = to, .copied = {.arena = &op->arena}, .originals.mailbox = from}};
 }
 
 struct error *plan_copy_step(struct op *op, const struct step_scope *scope, struct mail_step *step)
@@ -346,84 +323,4 @@ struct error *mailbox_move(struct op *op, struct mail_store *store, struct accou
 	struct copying c = copying_of(op, store, from, uids, to, ret_result);
 	c.is_move = true;
 	return copy_chunks(op, &c, account);
-}
-
-/* ---- Undoing a COPY ---- */
-
-/* On a shared engine, a COPY that another process began this long ago counts as abandoned. */
-#define ABANDONED_US (2 * 3600 * US_PER_S)
-
-struct undoing {
-	struct uuid intent;
-};
-
-static struct error *plan_undone(struct op *op, struct commit_plan *plan, void *context)
-{
-	(void)op;
-	struct undoing *undoing = context;
-	if (!plan_has_intent(plan, undoing->intent))
-		return NULL;
-	plan_remove_intent(plan, undoing->intent);
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
-struct taking {
-	struct uuid intent;
-	struct uid_set copied; /* as of the takeover */
-};
-
-/* Takes over the intent by giving it a new id. If the COPY is still running, its next commit finds
- * its intent gone and fails. This must precede the expunge, or the COPY could report success for
- * messages that are being removed. */
-static struct error *plan_taken(struct op *op, struct commit_plan *plan, void *context)
-{
-	static const struct uuid nobody;
-	struct taking *taking = context;
-	const struct head_intent *now =
-		hash_map_find(&plan_head(plan)->intents, uuid_as_slice(&taking->intent));
-	if (!now || !plan_has_intent(plan, taking->intent))
-		return NULL;
-	struct reader reader = reader_of(now->row.detail);
-	struct slice target = reader_bytes(&reader, sizeof(struct uuid));
-	reader_bytes(&reader, sizeof(struct uuid) + sizeof(uint64_t));
-	if (!uid_set_decode(&op->arena, &reader, &taking->copied))
-		return op_fail(op, ERR_CORRUPT, "an intent does not list the copied messages");
-	struct buf detail = buf_in(&op->arena);
-	buf_append(&detail, target);
-	buf_append(&detail, uuid_as_slice(&nobody));
-	buf_u64(&detail, 0);
-	uid_set_encode(&taking->copied, &detail);
-	struct account_intent intent = {.kind = INTENT_UNDO_COPY, .detail = buf_as_slice(&detail)};
-	plan_remove_intent(plan, taking->intent);
-	plan_put_intent(plan, plan_operation(plan).uuid, &intent);
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
-struct error *undo_copy(struct op *op, struct mail_store *store, struct account_id account,
-	struct uuid intent, struct mailbox_id target, struct reader *rest)
-{
-	struct taking taking = {.intent = intent};
-	struct commit_change take = {.plan = plan_taken, .context = &taking};
-	struct uuid instance;
-	bool has_instance = uuid_from_slice(reader_bytes(rest, sizeof(instance)), &instance);
-	uint64_t begun_us = reader_u64(rest);
-	bool is_ours = has_instance && uuid_equal(instance, store->instance);
-	if (is_ours ? is_copying(store, account)
-		    : store->engine->is_shared && clock_realtime_us() < begun_us + ABANDONED_US)
-		return NULL;
-	if (!has_instance)
-		return op_fail(
-			op, ERR_CORRUPT, "an intent does not identify the copying operation");
-	TRY(commit_run(op, store->commit, account, &take));
-	if (!take.modseq)
-		return NULL;
-	struct undoing undoing = {.intent = take.operation.uuid};
-	struct commit_change change = {.plan = plan_undone, .context = &undoing};
-	struct error *err =
-		expunge_for_intent(op, store, account, target, &taking.copied, undoing.intent);
-	if (err && err->kind != ERR_NOT_FOUND)
-		return err;
-	return commit_run(op, store->commit, account, &change);
 }

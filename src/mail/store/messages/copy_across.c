@@ -1,4 +1,3 @@
-#include "base/clock.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/internal.h"
 #include "mail/store/messages/keywords.h"
@@ -18,7 +17,6 @@ struct across {
 	size_t count;
 	size_t done;
 	struct copy_pieces pieces;
-	bool has_open_intent;
 	struct copy_result *result;
 };
 
@@ -73,13 +71,16 @@ static struct error *fill(struct piece *piece, struct across *a)
 	a->result->is_refused = a->copy->needs_all && count < end - a->done;
 	if (a->result->is_refused)
 		return op_fail(op, ERR_NOT_FOUND, "some of the messages no longer exist");
-	for (size_t i = 0; i < count; i++) {
+	for (size_t i = 0, covered = 0; i < count; i++) {
 		if (piece->bytes >= PIECE_BYTES) {
 			end = a->done;
 			while (a->uids[end] < messages[i].uid)
 				end++;
 			break;
 		}
+		if (!covered)
+			TRY(messages_read_ahead(op, a->store, messages + i, count - i, &covered));
+		covered -= covered > 0;
 		TRY(take_message(piece, a, &messages[i]));
 	}
 	a->done = end;
@@ -122,12 +123,13 @@ static struct error *run_piece(struct piece *piece, struct across *a)
 	if (!piece->count)
 		return NULL;
 	a->pieces.is_last = a->done == a->count;
+	originals_extend(
+		&a->pieces.originals, a->source, piece->uids[0], piece->uids[piece->count - 1]);
 	struct append_result *results = ARENA_ARRAY(&op->arena, struct append_result, piece->count);
 	struct append_batch batch = {.requests = piece->requests,
 		.count = piece->count,
 		.pieces = a->copy->is_move ? NULL : &a->pieces};
 	TRY(mailbox_append_batch(op, a->store, &batch, results));
-	a->has_open_intent = batch.pieces && !a->pieces.is_last;
 	if (a->copy->is_move)
 		TRY(expunge_source(piece, a));
 	add_results(a, piece, results);
@@ -154,32 +156,21 @@ static struct error *run_pieces(struct op *op, struct across *a)
 	return err;
 }
 
-/* Removes the intent when the last messages had been expunged, so that no final append removed
- * it. */
-static struct error *plan_closed(struct op *op, struct commit_plan *plan, void *context)
-{
-	const struct across *a = context;
-	TRY(check_pieces(op, plan, &a->pieces));
-	plan_remove_intent(plan, a->pieces.intent);
-	plan_log(plan, SLICE(""));
-	return NULL;
-}
-
 static struct error *copy_all(struct op *op, struct across *a)
 {
 	struct account_id to = a->copy->to_account;
-	struct commit_change close = {.plan = plan_closed, .context = a};
 	count_running_copy(a->store, to, +1);
 	struct error *err = run_pieces(op, a);
-	if (!err && a->has_open_intent)
-		err = commit_run(op, a->store->commit, to, &close);
-	count_running_copy(a->store, to, -1);
+	/* The intent is still open if the last messages had been expunged. */
+	if (!err)
+		err = pieces_close(op, a->store, to, &a->pieces);
 	if (err) {
-		/* If anything was or may have been copied, an intent lists it, and background work
-		 * undoes it. */
-		schedule_intents(a->store, to);
+		err = pieces_fail(op, a->store, to, &a->pieces, err);
 		*a->result = (struct copy_result){.is_refused = a->result->is_refused};
 	}
+	count_running_copy(a->store, to, -1);
+	if (err)
+		schedule_intents(a->store, to);
 	return err;
 }
 
@@ -205,7 +196,9 @@ struct error *mailbox_copy_across(struct op *op, struct mail_store *store,
 	struct across a = {.store = store,
 		.copy = copy,
 		.result = ret_result,
-		.pieces = {.begun_us = clock_realtime_us(), .copied = {.arena = &op->arena}}};
+		.pieces = {.target = copy->to,
+			.copied = {.arena = &op->arena},
+			.originals = {.account = copy->from_account, .mailbox = copy->from}}};
 	*ret_result = (struct copy_result){0};
 	TRY(mailbox_snapshot(op, store, copy->from_account, copy->from, &snapshot));
 	choose(op, &a, snapshot);

@@ -16,7 +16,7 @@ struct expunging {
 	bool of_removed_mailbox; /* the mailbox is deleted, and its counters are already zero */
 	/* In a deleted mailbox, also expunge messages whose rows are lost. */
 	bool without_lost_rows;
-	struct uuid intent;  /* if not nil, stop when this intent is gone */
+	const struct copy_pieces *undone; /* the COPY that is taken back, or NULL */
 	uint32_t done_uid;   /* earlier commits have examined the messages up to this one */
 	struct uid_set gone; /* the UIDs that this commit expunges */
 	uint64_t modseq;
@@ -160,8 +160,11 @@ static struct error *plan_expunge(struct op *op, struct commit_plan *plan, void 
 	if (!e->of_removed_mailbox)
 		TRY(plan_check_writable(op, plan));
 	/* The intent is gone, so there is nothing left to undo. */
-	if (!uuid_is_nil(e->intent) && !plan_has_intent(plan, e->intent))
+	if (e->undone && !uuid_is_nil(e->undone->intent) &&
+		!plan_has_intent(plan, e->undone->intent))
 		return NULL;
+	if (e->undone && ID_EQUAL(e->undone->originals.account, plan_account(plan)))
+		TRY(originals_check(op, e->store, plan, &e->undone->originals));
 	TRY(plan_snapshot(op, e->store, plan, e->mailbox, &snapshot));
 	choose(op, e, snapshot);
 	struct error *err = uid_set_is_empty(&e->gone) ? NULL : plan_gone(op, e, plan, snapshot);
@@ -200,8 +203,14 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 {
 	do {
 		/* An intent makes the next start go on with it. */
-		if (e->store->is_stopping && (e->of_removed_mailbox || !uuid_is_nil(e->intent)))
+		if (e->store->is_stopping && (e->of_removed_mailbox || e->undone))
 			return op_fail(op, ERR_CANCELLED, "the node is stopping");
+		if (e->undone && !op_time_left_ns(op))
+			return op_fail(op, ERR_TIMEOUT, "it is too late to take the copies back");
+		/* A plan must not read another account, whose leader may be waiting for this one.
+		 */
+		if (e->undone && !ID_EQUAL(e->undone->originals.account, account))
+			TRY(originals_check(op, e->store, NULL, &e->undone->originals));
 		struct commit_change change = {.plan = plan_expunge, .context = e};
 		struct arena_mark mark = arena_mark(&op->arena);
 		struct error *err =
@@ -217,6 +226,8 @@ static struct error *expunge_all(struct op *op, struct expunging *e, struct acco
 		if (!e->modseq)
 			break;
 		add_result(op, e, mark, result);
+		if (!e->is_complete && !e->undone)
+			op_report_progress(op, uid_set_size(&result->expunged));
 	} while (!e->is_complete);
 	return NULL;
 }
@@ -233,10 +244,13 @@ struct error *mailbox_expunge(struct op *op, struct mail_store *store, struct ac
 	return expunge_all(op, &e, account, ret_result);
 }
 
-struct error *expunge_for_intent(struct op *op, struct mail_store *store, struct account_id account,
-	struct mailbox_id mailbox, const struct uid_set *uids, struct uuid intent)
+struct error *expunge_copies(struct op *op, struct mail_store *store, struct account_id account,
+	const struct copy_pieces *pieces)
 {
-	struct expunging e = {.store = store, .mailbox = mailbox, .uids = uids, .intent = intent};
+	struct expunging e = {.store = store,
+		.mailbox = pieces->target,
+		.uids = &pieces->copied,
+		.undone = pieces};
 	struct expunge_result result = {0};
 	uid_set_init(&result.expunged, &op->arena);
 	return expunge_all(op, &e, account, &result);
