@@ -12,6 +12,7 @@
 #include "front/imap/cmd/imap_notify.h"
 #include "front/imap/imap_private.h"
 #include "search/query/sort_keys.h"
+#include "net/session/handover.h"
 #include "net/session/watch.h"
 #include "front/imap/stale_copies.h"
 #include "front/imap/imap_backlog.h"
@@ -364,6 +365,23 @@ static void answer(struct op *op, struct imap_session *imap, const struct imap_c
 	}
 }
 
+/* A command that changes many messages gets a new deadline with each commit. */
+struct renewal {
+	struct op_progress watcher;
+	struct op *op;
+	struct session *session;
+	bool has_progressed;
+};
+
+static void renew_deadline(struct op_progress *watcher, uint64_t done)
+{
+	(void)done;
+	struct renewal *renewal = (struct renewal *)watcher;
+	renewal->has_progressed = true;
+	if (!session_is_gone(renewal->session))
+		renewal->op->deadline_ns = command_deadline_ns();
+}
+
 static enum step run(struct op *op, struct imap_session *imap, struct command *command,
 	const struct imap_command *row, struct imap_args *args)
 {
@@ -371,7 +389,10 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 	op->allows_stale_read = row->flags & IMAP_IS_READ_ONLY;
 	op->accepts_cached_head = false;
 	op->refuses_copies = imap_refuses_copies();
+	struct renewal renewal = {{renew_deadline}, op, imap->session, false};
+	op->watcher = &renewal.watcher;
 	struct error *err = row->handler(op, imap, args);
+	op->watcher = NULL;
 	if (!err && args->wants_more) {
 		command->cursor = args;
 		if (row->flags & IMAP_TRIES_SIGN_IN)
@@ -379,7 +400,9 @@ static enum step run(struct op *op, struct imap_session *imap, struct command *c
 		return STEP_MORE;
 	}
 	/* NO would mean "not done". Without a tagged reply the client has to resynchronise. */
-	if (err && err->kind == ERR_UNCERTAIN && row->flags & IMAP_ADDS_MESSAGES) {
+	bool may_be_done = row->flags & IMAP_ADDS_MESSAGES ? err && err->kind == ERR_UNCERTAIN
+							   : err && renewal.has_progressed;
+	if (may_be_done) {
 		metric_add(&imap_failures, 1);
 		imap_write_uncertain(op, imap, err);
 		return STEP_CLOSE;

@@ -207,6 +207,31 @@ static void a_committed_command_succeeds_if_its_update_fails(void **state)
 	assert_non_null(strstr(w->heard, "* 1 EXPUNGE"));
 }
 
+static void select_many(struct world *w)
+{
+	const struct mailbox_id inbox = mail_world_status(&w->mail, "INBOX").id;
+	assert_true(when_asked(w, "APPEND INBOX (\\Deleted) {1+}\r\nA"));
+	for (uint32_t count = 1; count <= 2 * CHUNK_OF_MESSAGES; count *= 2) {
+		struct uid_set all = {.arena = &w->mail.op.arena};
+		struct copy_result result;
+		uid_set_add_range(&all, 1, count);
+		assert_null(mailbox_copy(
+			&w->mail.op, w->mail.store, w->mail.account, inbox, &all, inbox, &result));
+	}
+	assert_true(when_asked(w, "SELECT INBOX"));
+}
+
+static void a_partly_done_command_closes_the_session(void **state)
+{
+	struct world *w = *state;
+	select_many(w);
+	fault_on_call(w->mail.engine, FAULT_CAS, 2, FAULT_REFUSED);
+	say(w, "a STORE 1:* +FLAGS.SILENT (\\Seen)\r\n");
+	hear(w, "* BYE [UNAVAILABLE]");
+	assert_null(strstr(w->heard, "a NO"));
+	assert_int_equal(mail_world_status(&w->mail, "INBOX").unseen, 2048 - CHUNK_OF_MESSAGES);
+}
+
 /* The commit is applied, its reply is lost, and the store cannot be read afterwards. */
 static void an_uncertain_outcome_closes_the_session_without_a_tagged_reply(void **state)
 {
@@ -301,6 +326,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 			an_uncertain_outcome_closes_the_session_without_a_tagged_reply, set_up,
 			tear_down),
+		cmocka_unit_test_setup_teardown(
+			a_partly_done_command_closes_the_session, set_up, tear_down),
 		ON_TWO_SITES(a_mailbox_is_read_only_while_its_home_is_away),
 		ON_TWO_SITES(a_session_from_before_the_cut_reads_until_the_takeover),
 		ON_TWO_SITES(a_session_is_closed_rather_than_shown_an_older_copy),

@@ -56,7 +56,7 @@ static bool may_know_uids(const struct imap_found *target)
 
 /* Sends progress responses during a long COPY or MOVE, which runs as a single step. */
 struct reporter {
-	struct op_progress watcher;
+	struct op_progress watcher, *outer;
 	struct imap_session *session;
 	const struct imap_args *args;
 	struct imap_progress progress;
@@ -67,6 +67,7 @@ static void report_progress(struct op_progress *watcher, uint64_t done)
 {
 	struct reporter *reporter = (struct reporter *)watcher;
 	struct imap_session *session = reporter->session;
+	reporter->outer->part_done(reporter->outer, done);
 	imap_progress_report(session, reporter->args, &reporter->progress, done, reporter->goal);
 	session_flush(session->session);
 }
@@ -76,6 +77,7 @@ static struct error *copy_or_move(struct op *op, struct imap_session *session,
 	enum access_copy_kind kind, struct copy_result *result)
 {
 	struct reporter reporter = {.watcher.part_done = report_progress,
+		.outer = op->watcher,
 		.session = session,
 		.args = args,
 		.goal = uid_set_size(uids)};
@@ -83,7 +85,7 @@ static struct error *copy_or_move(struct op *op, struct imap_session *session,
 	op->watcher = &reporter.watcher;
 	struct error *err = access_copy(op, imap_principal(session), &session->selected, uids,
 		&target->access, kind, result);
-	op->watcher = NULL;
+	op->watcher = reporter.outer;
 	return err;
 }
 
@@ -153,6 +155,9 @@ IMAP_HANDLER(imap_move)
 	}
 	if (result.count)
 		report_modseq(op, session);
+	/* NO would mean that none has moved. */
+	if (err && result.count)
+		return error_reclassify(err, ERR_UNCERTAIN);
 	TRY(note_quota(args, err));
 	return check_all(op, args, &copy, result.count);
 }
