@@ -57,6 +57,7 @@ struct lease {
 	uint64_t empty_before_us; /* how far an unfinished check has come */
 	struct hash_map jobs;     /* by mail and group */
 	struct wake *wakes;
+	struct buf taken_commands; /* they stay in the shard's row until they have run */
 
 	/* cut.c */
 	uint64_t flushed_view;   /* the `view` for which its local groups were flushed */
@@ -113,6 +114,7 @@ struct queue {
 	struct uuid run; /* names this process as an owner */
 	char *node_name;
 
+	struct mutex order_lock; /* held from reading control rows to writing them */
 	struct mutex lock;
 	struct condition has_work, has_changed;
 	bool is_stopping;
@@ -221,6 +223,8 @@ enum item_presence { ITEM_PRESENT, ITEM_WITHOUT_GROUP, ITEM_ABSENT };
 MUST_CHECK struct error *item_read(struct op *op, struct engine *engine, struct uuid id,
 	uint32_t number, bool with_content, struct queue_item *ret_item,
 	enum item_presence *ret_presence);
+/* How many groups its mail has, as far as this one shows. */
+uint32_t item_count_groups(const struct queue_item *item, enum item_presence presence);
 MUST_CHECK struct error *item_content(struct op *op, struct queue *queue,
 	const struct queue_item *item, struct slice *ret_content);
 

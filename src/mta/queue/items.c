@@ -91,7 +91,26 @@ struct error *item_read(struct op *op, struct engine *engine, struct uuid id, ui
 			.control_version = ret_item->control_version,
 			.is_damaged = reads[READ_GROUP].found};
 	}
+	/* Only an administrator's order removes one group's row, and the order stays. */
+	if (reads[READ_GROUP].found || number >= ret_item->envelope.group_count ||
+		ret_item->control.order == ORDER_DELETE)
+		return NULL;
+	/* The rows are not read at one moment, so the mail may just have come or gone. */
+	TRY(engine_get_many(engine, op, reads, READ_CONTROL, READ_NORMAL));
+	if (!reads[READ_ENVELOPE].found) {
+		*ret_presence = ITEM_ABSENT;
+		return NULL;
+	}
+	*ret_presence = ITEM_PRESENT;
+	ret_item->is_damaged = !reads[READ_GROUP].found || decode_item(op, reads, ret_item);
 	return NULL;
+}
+
+/* With a damaged envelope, the groups end where no row is found. */
+uint32_t item_count_groups(const struct queue_item *item, enum item_presence presence)
+{
+	return item->envelope.group_count ? item->envelope.group_count
+					  : item->number + 1 + (presence == ITEM_PRESENT);
 }
 
 struct error *item_content(struct op *op, struct queue *queue, const struct queue_item *item,

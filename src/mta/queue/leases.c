@@ -52,6 +52,7 @@ void lease_free(struct lease *lease)
 		buf_done(&wake->encoded);
 		free(wake);
 	}
+	buf_done(&lease->taken_commands);
 	free(lease);
 }
 
@@ -262,6 +263,16 @@ static void take_commands(struct lease *lease, struct slice commands)
 {
 	for (struct reader reader = reader_of(commands); reader.rest.len && !reader.failed;)
 		lease_add_wake(lease, reader_slice(&reader));
+	lease->taken_commands.len = 0;
+	buf_append(&lease->taken_commands, commands);
+}
+
+/* Returns the commands that were added after those that have been taken. */
+static struct slice drop_finished(const struct lease *lease, struct slice commands)
+{
+	struct slice taken = buf_as_slice(&lease->taken_commands);
+	return taken.len && slice_starts_with(commands, taken) ? slice_from(commands, taken.len)
+							       : commands;
 }
 
 /* False if there is nothing to write yet. */
@@ -274,7 +285,8 @@ static bool plan_renewal(struct queue *queue, struct lease *lease, const struct 
 	/* The stored clock must stay close to the real one: shard_end_us depends on it. */
 	bool is_stale = lease_now_us(lease) - row->state.clock_us >= 2 * QUEUE_SLOT_US;
 	bool is_drained = lease->is_drained && queue->own != lease;
-	if (!is_due && !is_stale && !releases && !is_drained && !row->state.commands.len &&
+	bool has_commands = row->state.commands.len && !lease->wakes;
+	if (!is_due && !is_stale && !releases && !is_drained && !has_commands &&
 		lease->low == lease->stored_low)
 		return false;
 	*ret_next = row->state;
@@ -283,13 +295,15 @@ static bool plan_renewal(struct queue *queue, struct lease *lease, const struct 
 	ret_next->wall_us = clock_realtime_us();
 	ret_next->low = lease->low;
 	ret_next->dropped = lease->dropped;
+	if (!lease->wakes)
+		ret_next->commands = drop_finished(lease, row->state.commands);
 	if (releases || is_drained) {
 		ret_next->owner = (struct uuid){0};
 		ret_next->is_empty = is_drained;
 		return true;
 	}
-	take_commands(lease, row->state.commands);
-	ret_next->commands = SLICE_NONE;
+	if (!lease->wakes)
+		take_commands(lease, ret_next->commands);
 	return true;
 }
 

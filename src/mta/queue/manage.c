@@ -1,13 +1,17 @@
 /* Walks the queue for administrators, and stores their orders. */
 
 #include "base/clock.h"
+#include "base/parallel.h"
 #include "base/hash_map.h"
 #include "base/log.h"
 #include "storage/engine/reserve.h"
+#include "storage/engine/rows.h"
 #include "mta/queue/internal.h"
 #include "storage/schema/feature_level.h"
 
 #define PAGE_NS (2 * NS_PER_S)
+#define PROBED_SLOTS_MIN ((size_t)8)
+#define PROBED_SLOTS_MAX ((size_t)128)
 
 struct walk {
 	struct op *op;
@@ -108,10 +112,54 @@ static bool is_page_over(const struct walk *walk)
 	return !walk->room || clock_monotonic_ns() > walk->until_ns;
 }
 
-/* Stops early with *at on the first entry that was not visited. */
-static struct error *walk_shard(
+struct probe {
+	struct engine *engine;
+	uint32_t shard, first_slot;
+	bool is_empty[PROBED_SLOTS_MAX];
+};
+
+static struct error *probe_slot(struct op *op, void *context, size_t index)
+{
+	struct probe *probe = context;
+	struct position from = {.due_us = (probe->first_slot + index) * QUEUE_SLOT_US};
+	struct entry *entries;
+	size_t count;
+	TRY(entries_read(op, probe->engine, probe->shard, &from, UINT64_MAX - 1, &entries, &count));
+	probe->is_empty[index] = !count;
+	return NULL;
+}
+
+/* Most slots are empty, so they are read in parallel up to the first that is not. What was read
+ * behind that one does not count: its groups may move there before they are visited. */
+static struct error *skip_empty_slots(
 	struct walk *walk, uint32_t shard, uint64_t end_us, struct position *at)
 {
+	for (size_t most = PROBED_SLOTS_MIN; at->due_us <= end_us && !is_page_over(walk);
+		most = MIN_OF(most * 2, PROBED_SLOTS_MAX)) {
+		struct probe probe = {.engine = walk->queue->engine,
+			.shard = shard,
+			.first_slot = slot_of(at->due_us)};
+		size_t count = MIN_OF(most, (size_t)(slot_of(end_us) - probe.first_slot) + 1),
+		       empty = 0;
+		TRY(parallel_each(walk->op, count, probe_slot, &probe));
+		while (empty < count && probe.is_empty[empty])
+			empty++;
+		if (empty)
+			*at = (struct position){
+				.due_us = (probe.first_slot + empty) * QUEUE_SLOT_US};
+		if (empty < count)
+			break;
+	}
+	return NULL;
+}
+
+/* Stops early with *at on the first entry that was not visited. */
+static struct error *walk_shard(struct walk *walk, uint32_t shard, const struct queue_shard *state,
+	uint64_t end_us, struct position *at)
+{
+	/* Earlier slots are read in order, because one may be dropped after its groups have moved
+	 * on. */
+	uint64_t future_us = shard_clock_us(state) + 2 * QUEUE_SLOT_US;
 	while (at->due_us <= end_us && !is_page_over(walk)) {
 		AUTO_OP(page, "queue page");
 		struct entry *entries;
@@ -120,6 +168,8 @@ static struct error *walk_shard(
 			&page, walk->queue->engine, shard, at, end_us, &entries, &count);
 		if (err)
 			return op_error_copy(walk->op, err);
+		if (!count && at->due_us > future_us && walk->queue->engine->is_shared)
+			TRY(skip_empty_slots(walk, shard, end_us, at));
 		for (size_t i = 0; i < count; i++) {
 			if (i && is_page_over(walk)) {
 				*at = entries[i].at;
@@ -164,7 +214,7 @@ static struct error *walk_page(struct walk *walk, struct queue_page *page)
 		if (slot_of(MIN_OF(at.due_us, end_us)) < state->low)
 			at = (struct position){.due_us = state->low * QUEUE_SLOT_US};
 		hash_map_init(&walk->visited);
-		struct error *err = walk_shard(walk, shard, end_us, &at);
+		struct error *err = walk_shard(walk, shard, state, end_us, &at);
 		hash_map_done(&walk->visited);
 		if (err)
 			return err;
@@ -209,9 +259,7 @@ struct error *queue_show(struct op *op, struct queue *queue, struct uuid id,
 		TRY(item_read(op, queue->engine, id, number, false, &item, &presence));
 		if (presence == ITEM_ABSENT)
 			break;
-		/* With a damaged envelope, the groups end where no row is found. */
-		count = item.envelope.group_count ? item.envelope.group_count
-						  : number + 1 + (presence == ITEM_PRESENT);
+		count = item_count_groups(&item, presence);
 		if (presence == ITEM_PRESENT)
 			buf_append(&items, slice_of(&item, sizeof(item)));
 	}
@@ -283,6 +331,15 @@ static size_t plan_control(
 	return applied;
 }
 
+/* If two nodes change one control row at once, the order that sends less wins, as if it had come
+ * last. The versions differ, so the shard's owner notices it. */
+static uint64_t version_step(const struct walk *walk)
+{
+	static const uint8_t steps[] = {
+		[QUEUE_RELEASE] = 2, [QUEUE_HOLD] = 4, [QUEUE_BOUNCE] = 5, [QUEUE_DELETE] = 6};
+	return steps[walk->action] - (uint64_t)walk->is_for_login;
+}
+
 static struct error *give_order(struct walk *walk, struct queue_item *item)
 {
 	struct arena *arena = walk->orders.arena;
@@ -305,21 +362,37 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	mutations_put(&walk->orders, &queue_mail_table, key_id(arena, item->id),
 		key_queue_group(arena, QUEUE_CONTROL, item->number),
 		row_encode_in(arena, &queue_control_row, &control),
-		MAX_OF(item->control_version, uuid_made_at_us(item->id)) + 1);
+		MAX_OF(item->control_version, uuid_made_at_us(item->id)) + version_step(walk));
 	return NULL;
+}
+
+/* An order that seems to be in force may come from a write that a failover can still undo. */
+static struct error *confirm_reads(struct op *op, struct engine *engine)
+{
+	struct engine_row row;
+	bool found;
+	return engine_get(engine, op, &queue_shard_table,
+		key_queue_shard(&op->arena, 0, engine->datacenter), SLICE_NONE,
+		rows_confirming_level(engine), &found, &row);
 }
 
 static struct error *order_page(struct walk *walk, struct queue_page *page)
 {
 	USE_DISK_RESERVE(walk->op);
+	AUTO_LOCK(&walk->queue->order_lock);
 	struct arena arena;
 	arena_init(&arena);
 	mutations_init(&walk->orders, &arena);
 	walk->visit = give_order;
 	struct error *err = walk_page(walk, page);
-	if (!err && walk->orders.count)
+	if (!err && walk->orders.count) {
 		err = engine_write(walk->queue->engine, walk->op, walk->orders.items,
 			walk->orders.count, DURABLE);
+	} else if (walk->action != QUEUE_FLUSH &&
+		   (err ? err->kind == ERR_NOT_FOUND : !page->next.len)) {
+		struct error *unconfirmed = confirm_reads(walk->op, walk->queue->engine);
+		err = unconfirmed ? unconfirmed : err;
+	}
 	arena_done(&arena);
 	return err;
 }

@@ -45,6 +45,7 @@ struct queue *queue_new(
 		.carrier = *carrier,
 		.run = uuid_random(),
 		.node_name = heap_cstr(slice_from_cstr(node_name))};
+	mutex_init(&queue->order_lock);
 	mutex_init(&queue->lock);
 	condition_init(&queue->has_work);
 	condition_init(&queue->has_changed);
@@ -77,6 +78,7 @@ void queue_free(struct queue *queue)
 	condition_done(&queue->has_changed);
 	condition_done(&queue->has_work);
 	mutex_done(&queue->lock);
+	mutex_done(&queue->order_lock);
 	free(queue->node_name);
 	free(queue);
 }

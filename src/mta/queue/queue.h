@@ -142,6 +142,6 @@ struct queue_request {
 };
 
 /* NULL: the mail is durable and will be attempted. After an error the queue discards whatever was
- * written; only a crash before that can still send it. */
+ * written; only a crash or the loss of its shard before that can still send it. */
 MUST_CHECK struct error *queue_add(
 	struct op *op, struct queue *queue, struct queue_request *request);

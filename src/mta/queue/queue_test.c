@@ -134,9 +134,23 @@ static void mail_that_was_not_acknowledged_is_not_sent(void **state)
 	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
 }
 
-static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
+static void a_node_that_has_lost_its_shard_discards_nothing(void **state)
 {
 	struct world *w = *state;
+	fault_on_call(w->mail.engine, FAULT_WRITES, 1, FAULT_UNCERTAIN_APPLIED);
+	assert_non_null(add(w, uuid_v7()));
+	struct queue *former = w->queue;
+	start(w);
+	assert_null(queue_keep_leases(&w->mail.op, former));
+	assert_non_null(queue_work(&w->mail.op, former, queue_take(former, 0)));
+	assert_int_equal(former->job_count, 0);
+	queue_free(former);
+	run_until_idle(w);
+	assert_int_equal(w->sent, 1);
+}
+
+static void check_damage_is_kept_until_deleted(struct world *w, bool is_lost)
+{
 	struct op *op = &w->mail.op;
 	const struct queue_filter damaged = {.phase = PHASE_DAMAGED};
 	struct queue_page page = {.limit = 10};
@@ -151,6 +165,7 @@ static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
 	mutations_put(&rows, &queue_mail_table, key_id(&op->arena, id),
 		key_queue_group(&op->arena, QUEUE_GROUP, 0), SLICE("\x09\xff"),
 		uuid_made_at_us(id) + 100);
+	rows.items[0].is_delete = is_lost;
 	assert_null(engine_write(w->mail.engine, op, rows.items, rows.count, DURABLE));
 	run_until_idle(w);
 	assert_null(queue_list(op, w->queue, &damaged, &page, &items, &count));
@@ -164,6 +179,16 @@ static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
 	assert_null(queue_find_faults(op, w->queue, &findings));
 	assert_null(queue_list(op, w->queue, &damaged, &page, &items, &count));
 	assert_int_equal(count + findings.len + w->sent, 0);
+}
+
+static void damaged_mail_is_reported_and_kept_until_it_is_deleted(void **state)
+{
+	check_damage_is_kept_until_deleted(*state, false);
+}
+
+static void a_lost_group_row_is_damage(void **state)
+{
+	check_damage_is_kept_until_deleted(*state, true);
 }
 
 static struct world *racing;
@@ -289,6 +314,84 @@ static void a_command_is_sent_again_if_its_outcome_is_unknown(void **state)
 	assert_int_equal(w->sent, 1);
 }
 
+static struct error *order(struct op *op, struct queue *queue, enum queue_action action)
+{
+	return queue_change(op, queue, action, &(struct queue_filter){0},
+		&(struct queue_page){.limit = 10}, &(uint64_t){0});
+}
+
+static void a_command_outlives_the_owner_that_took_it(void **state)
+{
+	struct world *w = *state;
+	queue_config.retry_min_ms = queue_config.retry_max_ms = 600000;
+	w->defers = true;
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	w->defers = false;
+	assert_null(order(&w->mail.op, w->queue, QUEUE_FLUSH));
+	assert_null(queue_keep_leases(&w->mail.op, w->queue));
+	queue_free(w->queue);
+	start(w);
+	run_until_idle(w);
+	assert_int_equal(w->sent, 1);
+	struct shard_row *rows;
+	assert_null(shards_read(&w->mail.op, w->mail.engine, &rows, &(uint32_t){0}));
+	assert_int_equal(rows->state.commands.len, 0);
+}
+
+static enum queue_action rival_action;
+
+/* Another node gives its order between our read and our write. */
+static struct error *order_then_write(struct engine *engine, struct op *op,
+	const struct mutation *rows, size_t count, enum engine_durability durability)
+{
+	struct queue *rival = queue_new(racing->mail.store, "rival", &racing->queue->carrier);
+	engine->ops = plain_ops;
+	assert_null(order(op, rival, rival_action));
+	queue_free(rival);
+	return plain_ops->write(engine, op, rows, count, durability);
+}
+
+static void of_two_orders_at_once_the_one_that_sends_less_wins(void **state)
+{
+	struct world *w = racing = *state;
+	struct engine_ops racing_ops = *(plain_ops = w->mail.engine->ops);
+	racing_ops.write = order_then_write;
+	for (int is_ours = 0; is_ours < 2; is_ours++) {
+		struct uuid id = uuid_v7();
+		assert_null(add(w, id));
+		assert_null(order(&w->mail.op, w->queue, QUEUE_HOLD));
+		rival_action = is_ours ? QUEUE_RELEASE : QUEUE_DELETE;
+		w->mail.engine->ops = &racing_ops;
+		assert_null(order(&w->mail.op, w->queue, is_ours ? QUEUE_DELETE : QUEUE_RELEASE));
+		assert_int_equal(read_item(w, id).control.order, ORDER_DELETE);
+	}
+}
+
+static void a_listing_that_skips_empty_slots_finds_every_mail(void **state)
+{
+	static const uint64_t minutes[] = {3, 4, 5, 12, 13, 14, 38, 150, 240};
+	struct world *w = *state;
+	struct queue_page page = {.limit = 100};
+	size_t listed = 0;
+	w->defers = true;
+	for (size_t i = 0; i < ARRAY_SIZE(minutes); i++) {
+		queue_config.retry_min_ms = queue_config.retry_max_ms = minutes[i] * 60000;
+		assert_null(add(w, uuid_v7()));
+		run_until_idle(w);
+	}
+	w->mail.engine->is_shared = true;
+	do {
+		struct queue_item *items;
+		size_t count;
+		page.after = page.next;
+		assert_null(queue_list(
+			&w->mail.op, w->queue, &(struct queue_filter){0}, &page, &items, &count));
+		listed += count;
+	} while (page.next.len);
+	assert_int_equal(listed, ARRAY_SIZE(minutes));
+}
+
 static unsigned slot_reads_left;
 
 /* So slow that a step's deadline passes after some reads of the index. */
@@ -382,6 +485,11 @@ int main(void)
 		TEST(an_adopted_shard_is_kept_while_it_has_mail),
 		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
+		TEST(a_node_that_has_lost_its_shard_discards_nothing),
+		TEST(a_lost_group_row_is_damage),
+		TEST(a_command_outlives_the_owner_that_took_it),
+		TEST(of_two_orders_at_once_the_one_that_sends_less_wins),
+		TEST(a_listing_that_skips_empty_slots_finds_every_mail),
 		TEST(damaged_mail_is_reported_and_kept_until_it_is_deleted),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);

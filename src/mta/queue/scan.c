@@ -68,6 +68,10 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 	struct queue_item item;
 	enum item_presence presence;
 	TRY(item_read(op, queue->engine, at.mail, at.group, false, &item, &presence));
+	/* A lost group has been ordered deleted, and its job ends the finding and the mail. */
+	if (presence == ITEM_WITHOUT_GROUP && item.control.order == ORDER_DELETE)
+		offer(op, queue, lease, &(struct entry){.at = {UINT64_MAX, at.mail, at.group}},
+			OFFER_CHANGED);
 	if (presence != ITEM_PRESENT || !filter_matches(&command->filter, &item))
 		return NULL;
 	/* An entry from before a flush is not the group's current one. */
@@ -90,15 +94,17 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 static struct error *wake_mail(struct op *op, struct queue *queue, struct lease *lease,
 	const struct command_request *command)
 {
-	struct queue_item *items;
-	size_t count;
-	struct error *err = queue_show(op, queue, command->filter.id, &items, &count);
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	for (size_t i = 0; i < count; i++)
-		if (items[i].is_damaged || items[i].envelope.shard == lease->shard)
-			TRY(wake_group(op, queue, lease, command,
-				(struct position){0, items[i].id, items[i].number}));
+	const struct uuid id = command->filter.id;
+	for (uint32_t number = 0, count = 1; number < count; number++) {
+		struct queue_item item;
+		enum item_presence presence;
+		TRY(item_read(op, queue->engine, id, number, false, &item, &presence));
+		count = item_count_groups(&item, presence);
+		if (presence != ITEM_ABSENT &&
+			(item.is_damaged || item.envelope.shard == lease->shard))
+			TRY(wake_group(
+				op, queue, lease, command, (struct position){0, id, number}));
+	}
 	return NULL;
 }
 

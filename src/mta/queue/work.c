@@ -613,11 +613,15 @@ static struct error *do_job(struct work *w)
 	struct queue_item *item = &w->item;
 	enum item_presence presence;
 	bool is_deleted = false;
-	if (job->is_discarded)
-		return delete_mail(w, job->discarded_content, job->discarded_groups);
 	if (!owns_shard(w))
 		return op_fail(w->op, ERR_CANCELLED, "the queue shard's lease has ended");
+	/* Only with the lease: a successor may have adopted the mail, and others may rely on that.
+	 */
+	if (job->is_discarded)
+		return delete_mail(w, job->discarded_content, job->discarded_groups);
 	TRY(item_read(w->op, w->queue->engine, job->mail, job->group, true, item, &presence));
+	if (presence != ITEM_PRESENT)
+		outcome_track_age(w->queue, job->lease->shard, item, false);
 	if (presence == ITEM_ABSENT)
 		return item->has_leftovers ? delete_mail(w, (struct uuid){0}, job->group + 1)
 					   : NULL;
@@ -664,7 +668,7 @@ struct error *queue_work(struct op *op, struct queue *queue, struct queue_job *j
 	/* The flush for that change may have missed the group's new entry. */
 	if (view != queue->view && w.next_due_us && queue_item_is_local(&w.item))
 		job->is_forced = job->runs_again = true;
-	if (err && (!job->lease->is_lost || job->is_discarded))
+	if (err && !job->lease->is_lost)
 		schedule_pause(queue, job);
 	else
 		schedule_finish(queue, job, w.next_due_us);
