@@ -5,10 +5,14 @@
 
 #include "base/clock.h"
 #include "base/world.h"
+#include "mail/store/internal.h"
+#include "mail/store/transaction.h"
+#include "mta/intake/outbox.h"
 #include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
 #include "simulation/fibers.h"
 #include "simulation/worlds.h"
+#include "users/directory/accounts.h"
 
 #define MAILS 40
 #define RECIPIENTS_PER_MAIL 3
@@ -19,6 +23,7 @@
 
 struct recipient {
 	bool is_accepted, is_refused, is_reported, is_listed;
+	bool is_redirected; /* its mail goes through the outbox, which may queue it again */
 	unsigned arrivals;
 };
 
@@ -27,6 +32,12 @@ enum stage { STAGE_FAULTS, STAGE_DEFERRING, STAGE_DRAINING, STAGE_OVER };
 static struct {
 	struct sim_world *world;
 	struct queue *queues[NODES];
+	struct delivery_service services[NODES];
+	struct account_id account;
+	bool has_account;
+	struct uuid cut_mail; /* see write_then_cut() */
+	const struct engine_ops *plain_ops;
+	struct engine_ops cutting_ops;
 	enum stage stage;
 	uint64_t faults_ns;
 	struct uuid ids[MAILS];
@@ -61,7 +72,7 @@ static void arrive(struct sim_node *node, const struct queue_attempt *attempt,
 	struct recipient *recipient = recipient_of(queued, &index);
 	/* A power failure can lose the marker, which is not synced. */
 	bool may_not_know = sim.world->kind == SIM_ATOMIC && node->crashes;
-	if (recipient->arrivals++ && !queued->doubt && !may_not_know)
+	if (recipient->arrivals++ && !queued->doubt && !may_not_know && !recipient->is_redirected)
 		sim_fail(
 			sim.world, "recipient %zu got its mail again without a known cause", index);
 	if (attempt->content.len != sim.sizes[index / RECIPIENTS_PER_MAIL])
@@ -129,11 +140,31 @@ static struct error *report(
 
 /* ---- Nodes ---- */
 
+/* The write that makes `cut_mail` exist arrives. Its node then hears nothing for two leases. */
+static struct error *write_then_cut(struct engine *engine, struct op *op,
+	const struct mutation *rows, size_t count, enum engine_durability durability)
+{
+	struct sim_node *node = &sim.world->nodes[fiber_node()];
+	TRY(sim.plain_ops->write(engine, op, rows, count, durability));
+	for (const struct mutation *row = rows; row < rows + count; row++) {
+		if (row->table != &queue_mail_table || row->is_delete ||
+			row->key.ptr[0] != QUEUE_ENVELOPE ||
+			!slice_equal(row->partition, key_id(&op->arena, sim.cut_mail)))
+			continue;
+		uint64_t cut_ns = 2 * queue_config.lease_ms * NS_PER_MS;
+		node->stopped_until_ns = clock_monotonic_ns() + cut_ns;
+		clock_sleep_ns(cut_ns);
+		return op_fail(op, ERR_UNCERTAIN, "the reply was lost");
+	}
+	return NULL;
+}
+
 static void start_node(int number)
 {
 	struct sim_node *node = &sim.world->nodes[number];
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, node, false};
 	sim.queues[number] = queue_new(node->store, "node", &carrier);
+	sim.services[number].queue = sim.queues[number];
 	node->is_down = false;
 }
 
@@ -170,6 +201,45 @@ static struct error *work_step(struct op *op, struct queue *queue, bool *ret_has
 	return job ? queue_work(op, queue, job) : NULL;
 }
 
+/* As a delivery does it for a script's redirect. The mail is acknowledged after the commit. */
+static struct error *redirect(struct op *op, const struct queue_request *request, int first)
+{
+	const struct delivery_service *service = &sim.services[fiber_node()];
+	struct slice addresses[RECIPIENTS_PER_MAIL];
+	const struct outgoing outgoing = {.recipients = addresses,
+		.recipient_count = request->target_count,
+		.content = request->content};
+	struct mail_step step = {.kind = MAIL_SEND};
+	struct mail_transaction transaction = {.account = sim.account, .steps = &step, .count = 1};
+	for (size_t i = 0; i < request->target_count; i++) {
+		addresses[i] = request->targets[i].recipient.address;
+		sim.recipients[first + i].is_redirected = true;
+	}
+	TRY(outgoing_store(op, service, &outgoing, &step.send));
+	TRY(mailbox_transact(op, service->store, &transaction));
+	for (size_t i = 0; i < request->target_count; i++)
+		sim.recipients[first + i].is_accepted = !sim.world->nodes[fiber_node()].is_down;
+	if (!sim_below(3))
+		sim.cut_mail = step.send.queue_id;
+	TRY(outgoing_queue(op, service, sim.account, &step.send, &outgoing));
+	return outbox_remove(op, service->store, sim.account, &step.send, 1);
+}
+
+/* Stands in for the sweep, which does not find markers from a clock that is a day wrong. */
+static struct error *outbox_step(struct op *op, struct queue *queue, bool *ret_has_more)
+{
+	struct mail_store *store = sim.services[fiber_node()].store;
+	if (sim.has_account)
+		return drive_intents(op, store, sim.account);
+	struct error *err = fiber_node() ? NULL
+					 : mail_store_make_account(op, store, sim.account,
+						   SLICE("alice@example.org"));
+	if (err && err->kind != ERR_EXISTS)
+		return err;
+	sim.has_account |= !fiber_node();
+	return NULL;
+}
+
 static struct error *add_step(struct op *op, struct queue *queue, bool *ret_has_more)
 {
 	struct queue_target targets[RECIPIENTS_PER_MAIL] = {0};
@@ -185,6 +255,8 @@ static struct error *add_step(struct op *op, struct queue *queue, bool *ret_has_
 	for (size_t i = 0; i < request.target_count; i++)
 		targets[i].recipient.address = slice_from_cstr(
 			arena_printf(&op->arena, "%zu@%u.example", first + i, sim_below(2)));
+	if (sim.has_account && !sim_below(3))
+		return redirect(op, &request, first);
 	TRY(queue_add(op, queue, &request));
 	for (size_t i = 0; i < request.target_count; i++)
 		sim.recipients[first + i].is_accepted = !sim.world->nodes[fiber_node()].is_down;
@@ -222,6 +294,11 @@ static void add_run(void *argument)
 {
 	repeat(add_step, STAGE_DEFERRING,
 		sim.faults_ns / NS_PER_MS * sim.world->node_count / MAILS);
+}
+
+static void outbox_run(void *argument)
+{
+	repeat(outbox_step, STAGE_OVER, 4000);
 }
 
 static void administer_run(void *argument)
@@ -298,7 +375,8 @@ static int find_unsettled(bool may_be_listed)
 {
 	for (int i = 0; i < (int)ARRAY_SIZE(sim.recipients); i++)
 		if (!is_settled(&sim.recipients[i]) &&
-			!(may_be_listed && sim.recipients[i].is_listed))
+			!(may_be_listed &&
+				(sim.recipients[i].is_listed || sim.recipients[i].is_redirected)))
 			return i;
 	return -1;
 }
@@ -339,7 +417,12 @@ static void direct_run(void *argument)
 	sim.stage = STAGE_DRAINING;
 	uint64_t until_ns = clock_monotonic_ns() + DRAIN_NS;
 	size_t left;
+	int64_t hours_ahead = 48;
 	do {
+		/* The outbox waits up to an hour, counted from a clock that may have been ahead. */
+		hours_ahead += 2;
+		for (int i = 0; i < w->node_count; i++)
+			fibers_set_skew(i, hours_ahead * 3600 * (int64_t)US_PER_S);
 		release_all();
 		clock_sleep_ns(SETTLE_NS);
 	} while (((left = mark_listed()) || find_unsettled(false) >= 0) &&
@@ -364,14 +447,24 @@ void sending_scenario(struct sim_world *w, uint64_t seed)
 		.concurrency = WORKERS,
 		.destination_concurrency = 2};
 	world_open(w);
+	sim.account.uuid = uuid_v7();
+	sim.plain_ops = w->nodes[0].engine->ops;
+	sim.cutting_ops = *sim.plain_ops;
+	sim.cutting_ops.write = write_then_cut;
 	for (int i = 0; i < w->node_count; i++) {
 		AUTO_OP(op, "set-up");
 		struct sim_node *node = &w->nodes[i];
 		if (ledger_open(&op, NULL, &node->ledger))
 			abort();
+		node->engine->ops = &sim.cutting_ops;
 		w->blobs[i] = blob_engine_new(node->engine);
 		node->store = mail_store_new(node->engine, node->ledger, w->blobs[i]);
+		sim.services[i] = (struct delivery_service){.accounts = accounts_new(node->store),
+			.store = node->store,
+			.server_name = "node"};
+		outbox_set_finisher(node->store, outgoing_finish, &sim.services[i]);
 		start_node(i);
+		fiber_start(i, outbox_run, NULL);
 		fiber_start(i, keep_run, NULL);
 		fiber_start(i, scan_run, NULL);
 		fiber_start(i, add_run, NULL);
@@ -386,7 +479,9 @@ void sending_scenario(struct sim_world *w, uint64_t seed)
 	fiber_start(0, direct_run, NULL);
 	fibers_run();
 	for (int i = 0; i < w->node_count; i++) {
+		w->nodes[i].engine->ops = sim.plain_ops;
 		queue_free(sim.queues[i]);
+		accounts_free(sim.services[i].accounts);
 		mail_store_free(w->nodes[i].store);
 		ledger_close(w->nodes[i].ledger);
 		blob_store_close(w->blobs[i]);

@@ -156,12 +156,14 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 		.content = buf_as_slice(&content),
 		.targets = a->queued,
 		.target_count = a->count};
-	if (!uuid_is_nil(mail->queue_id))
-		request.id = mail->queue_id;
+	/* A mail may be split. Its later parts get ids of their own, to which the first one leads.
+	 */
+	if (!uuid_is_nil(mail->queue_id) && !uuid_equal(mail->cause, mail->queue_id))
+		request.id = mail->cause = mail->queue_id;
+	else if (is_first)
+		mail->cause = a->op->id;
 	if (mail->tracker)
 		request.envelope.submission = mail->tracker->submission;
-	if (is_first)
-		mail->cause = a->op->id;
 	struct queue *local_queue = a->service->local_queue;
 	/* A home that does not answer may have used up the operation's time. */
 	if (local_queue && op_time_left_ns(a->op) < ENQUEUE_MIN_NS)

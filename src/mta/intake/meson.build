@@ -21,6 +21,7 @@ sources += files(
 
 unit_tests += {
   'intake': files('intake_test.c'),
+  'outbox': files('outbox_test.c'),
 }
 
 fuzz_targets += {

@@ -69,24 +69,57 @@ struct error *outgoing_queue(struct op *op, const struct delivery_service *servi
 	return remember(op, service, account, outgoing);
 }
 
-enum earlier_attempt { EARLIER_FAILED, EARLIER_UNKNOWN, EARLIER_QUEUED };
-
-/* Rows in the queue prove nothing, because the queue discards a mail whose addition failed. Only
- * its history does. That is written before the rows are deleted, so it is read after them. */
-static struct error *find_earlier(struct op *op, struct queue *queue,
-	const struct outbox_entry *entry, enum earlier_attempt *ret_earlier)
-{
-	struct queue_item *items;
+/* What became of an entry's latest claim. */
+struct earlier_claim {
 	struct queue_history history;
-	size_t count;
-	struct error *err = queue_show(op, queue, entry->queue_id, &items, &count);
-	if (err && err->kind != ERR_NOT_FOUND)
-		return err;
-	bool may_wait = clock_realtime_us() < uuid_made_at_us(entry->queue_id) + QUEUE_WAIT_US;
-	TRY(queue_history(op, queue, entry->queue_id, &history));
-	*ret_earlier = history.step_count ? EARLIER_QUEUED
-		       : !err && may_wait ? EARLIER_UNKNOWN
-					  : EARLIER_FAILED;
+	bool is_in_queue;
+};
+
+/* The history is written before the rows are deleted, so it is read again after them. */
+static struct error *find_earlier(struct op *op, struct queue *queue,
+	const struct outbox_entry *entry, struct earlier_claim *ret)
+{
+	*ret = (struct earlier_claim){0};
+	TRY(queue_history(op, queue, entry->queue_id, &ret->history));
+	for (size_t i = 0; i < ret->history.mail_count && !ret->is_in_queue; i++) {
+		struct queue_item *items;
+		size_t count;
+		struct error *err = queue_show(op, queue, ret->history.mails[i], &items, &count);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+		ret->is_in_queue = !err;
+	}
+	return queue_history(op, queue, entry->queue_id, &ret->history);
+}
+
+/* An empty address stands for any recipient. */
+static bool has_final_result(const struct queue_history *history, struct slice address)
+{
+	for (size_t at = 0; at < history->step_count; at++) {
+		const struct queue_step *step = &history->steps[at];
+		for (size_t i = 0; i < step->recipient_count; i++)
+			if (step->recipients[i].state != QUEUE_PENDING &&
+				(!address.len || slice_equal(step->recipients[i].address, address)))
+				return true;
+	}
+	return false;
+}
+
+/* Rows in the queue and deferred attempts prove nothing: the node whose addition failed may still
+ * discard the mail, and may have added only a part of it. Only a final result for everybody does.
+ */
+static struct error *check_finished(struct op *op, const struct delivery_service *service,
+	struct account_id account, const struct outgoing *outgoing,
+	const struct queue_history *history, bool *ret_is_finished)
+{
+	*ret_is_finished = history->step_count > 0;
+	for (size_t i = 0; i < outgoing->recipient_count && *ret_is_finished; i++) {
+		struct delivery_recipient recipient = {
+			.address = outgoing->recipients[i], .writer = {WRITER_USER, account}};
+		TRY(intake_resolve_own(op, service, &recipient));
+		for (size_t k = 0; k < recipient.target_count; k++)
+			*ret_is_finished &= has_final_result(history, recipient.targets[k].address);
+	}
 	return NULL;
 }
 
@@ -95,25 +128,29 @@ struct error *outgoing_finish(
 {
 	const struct delivery_service *service = context;
 	struct outbox_entry claimed = *entry;
-	enum earlier_attempt earlier;
+	struct earlier_claim earlier;
 	struct outgoing outgoing;
 	struct slice stored;
+	bool is_finished;
 	TRY(find_earlier(op, service->queue, entry, &earlier));
-	if (earlier == EARLIER_UNKNOWN)
+	if (earlier.is_in_queue &&
+		clock_realtime_us() < uuid_made_at_us(entry->queue_id) + QUEUE_WAIT_US)
 		return NULL;
 	struct error *err = document_read(op, service->store, entry->content, &stored);
 	if (!err)
 		err = outgoing_decode(op, stored, &outgoing);
 	/* The content of an entry that was being removed may have been collected. */
-	if (err && (earlier != EARLIER_QUEUED || err->kind != ERR_CORRUPT))
-		return err;
-	if (earlier == EARLIER_FAILED) {
+	if (err && err->kind == ERR_CORRUPT && has_final_result(&earlier.history, SLICE_NONE))
+		return outbox_remove(op, service->store, account, entry, 1);
+	TRY(err);
+	TRY(check_finished(op, service, account, &outgoing, &earlier.history, &is_finished));
+	if (is_finished) {
+		TRY(remember(op, service, account, &outgoing));
+	} else {
 		TRY(outbox_claim(op, service->store, account, &claimed));
 		TRY(outgoing_queue(op, service, account, &claimed, &outgoing));
 		log_info(op, "outbox-resumed", FIELD_ID("account", op, account.uuid),
 			FIELD_ID("mail", op, claimed.queue_id));
-	} else if (!err) {
-		TRY(remember(op, service, account, &outgoing));
 	}
 	return outbox_remove(op, service->store, account, &claimed, 1);
 }

@@ -51,6 +51,17 @@ def test_junk_and_forgeries_are_not_forwarded(site, kind):
     assert site.remote.recipients() == [f"{name}@far.test" for name in "abcde"]
 
 
+@pytest.mark.full
+def test_a_redirect_that_is_split_reaches_everybody(site):
+    forwards, reads, redirects = site.users(3)
+    site.ctl("forward", "set", forwards, "a@far.test")
+    site.ctl("alias", "set", "split@example.org", forwards, reads)
+    put_script(site, 'redirect "split@example.org";', redirects)
+    as_stranger(site, redirects, KINDS["junk"], "split@honest.test")
+    assert sent(site) == []
+    until(lambda: site.counts(forwards, reads, folder="Junk") == [1, 1])
+
+
 def test_a_user_cannot_pass_for_a_subdomain(site):
     [user] = site.users(1)
     for author in ("ceo@example.org", "ceo@hr.example.org"):

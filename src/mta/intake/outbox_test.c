@@ -1,0 +1,139 @@
+/* What the outbox takes as proof that the mail of an interrupted delivery has been queued. */
+
+#include "testing/test.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "mail/store/transaction.h"
+#include "mta/intake/outbox.h"
+#include "mta/queue/internal.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
+#include "users/directory/accounts.h"
+
+static const struct slice addresses[] = {SLICE_INIT("a@one.example"), SLICE_INIT("b@two.example")};
+
+struct world {
+	struct mail_world mail;
+	struct delivery_service service;
+	struct outbox_entry entry;
+	bool defers[ARRAY_SIZE(addresses)];
+	unsigned arrivals[ARRAY_SIZE(addresses)];
+};
+
+static struct queue_route route(struct op *op, void *context, struct slice sender,
+	struct slice recipient, struct slice name)
+{
+	return (struct queue_route){.destination = SLICE("relay")};
+}
+
+static void deliver(struct op *op, void *context, struct queue_attempt *attempt)
+{
+	struct world *w = context;
+	size_t index = slice_equal(attempt->item->recipients->address, addresses[1]);
+	if (w->defers[index])
+		return;
+	attempt->item->recipients->state = QUEUE_DELIVERED;
+	w->arrivals[index]++;
+}
+
+static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return false;
+}
+
+/* The mail is in the queue, and its entry is still in the outbox. */
+static int set_up(void **state)
+{
+	struct world *w = *state = HEAP_NEW(struct world);
+	struct op *op = &w->mail.op;
+	const struct queue_carrier carrier = {route, deliver, wants_report, NULL, w, false};
+	const struct outgoing outgoing = {.recipients = addresses,
+		.recipient_count = ARRAY_SIZE(addresses),
+		.content = SLICE("Subject: x\r\n\r\n")};
+	struct mail_step step = {.kind = MAIL_SEND};
+	*w = (struct world){0};
+	queue_config = (struct queue_config){.retry_min_ms = 600000,
+		.retry_max_ms = 600000,
+		.lifetime_ms = 86400000,
+		.lease_ms = 10000,
+		.concurrency = 4,
+		.destination_concurrency = 4};
+	mail_world_open(&w->mail, memory_engine_new(true), NULL, 0);
+	mail_world_make_account(&w->mail, SLICE("alice@example.org"));
+	w->service = (struct delivery_service){.accounts = accounts_new(w->mail.store),
+		.store = w->mail.store,
+		.queue = queue_new(w->mail.store, "node", &carrier),
+		.server_name = "node"};
+	struct mail_transaction transaction = {
+		.account = w->mail.account, .steps = &step, .count = 1};
+	assert_null(queue_keep_leases(op, w->service.queue));
+	assert_null(outgoing_store(op, &w->service, &outgoing, &step.send));
+	assert_null(mailbox_transact(op, w->mail.store, &transaction));
+	w->entry = step.send;
+	assert_null(outgoing_queue(op, &w->service, w->mail.account, &w->entry, &outgoing));
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	struct world *w = *state;
+	queue_free(w->service.queue);
+	accounts_free(w->service.accounts);
+	mail_world_close(&w->mail);
+	free(w);
+	return 0;
+}
+
+static void attempt_all(struct world *w)
+{
+	for (struct queue_job *job; (job = queue_take(w->service.queue, 0));)
+		assert_null(queue_work(&w->mail.op, w->service.queue, job));
+}
+
+/* Returns whether the outbox is empty afterwards. */
+static bool finish(struct world *w)
+{
+	bool is_empty;
+	assert_null(outgoing_finish(&w->mail.op, &w->service, w->mail.account, &w->entry));
+	assert_null(outbox_is_empty(&w->mail.op, w->mail.store, w->mail.account, &is_empty));
+	return is_empty;
+}
+
+static void mail_that_everybody_got_is_not_queued_again(void **state)
+{
+	struct world *w = *state;
+	attempt_all(w);
+	assert_true(finish(w));
+	attempt_all(w);
+	assert_int_equal(w->arrivals[0], 1);
+	assert_int_equal(w->arrivals[1], 1);
+}
+
+static void deferred_mail_is_queued_again_if_it_is_discarded(void **state)
+{
+	struct world *w = *state;
+	struct mutations rows;
+	w->defers[1] = true;
+	attempt_all(w);
+	assert_false(finish(w));
+	mutations_init(&rows, &w->mail.op.arena);
+	mail_put_deletes(&rows, w->mail.engine, w->entry.queue_id, ARRAY_SIZE(addresses));
+	assert_null(engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
+	w->defers[1] = false;
+	assert_true(finish(w));
+	attempt_all(w);
+	assert_int_equal(w->arrivals[1], 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(mail_that_everybody_got_is_not_queued_again),
+		TEST(deferred_mail_is_queued_again_if_it_is_discarded),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
