@@ -4,6 +4,7 @@
 #include "wire/s3/s3_private.h"
 
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/clock.h"
 #include "base/metric.h"
@@ -231,7 +232,8 @@ static void set_headers(struct task *task)
 		headers[count++] = "content-type: application/xml";
 	if (request->method == S3_PUT)
 		headers[count++] = "content-type: application/octet-stream";
-	count = s3_sign(arena, task->s3, request, headers, count, clock_realtime_us() / US_PER_S);
+	/* The store compares this with its own clock, so a test's clock offset must not apply. */
+	count = s3_sign(arena, task->s3, request, headers, count, (uint64_t)time(NULL));
 	for (size_t i = 0; i < count; i++)
 		add_header(task, headers[i]);
 	curl_easy_setopt(task->easy, CURLOPT_HTTPHEADER, task->headers);
