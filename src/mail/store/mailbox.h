@@ -346,9 +346,9 @@ struct copy_result {
 	bool is_refused; /* all messages were required, and some no longer exist */
 };
 
-/* COPY is all or nothing, whatever its size. MOVE is atomic for each 1,000 messages, so no message
- * is ever in both mailboxes or in neither. After an error, MOVE's *ret_result lists the messages
- * that have moved. */
+/* A COPY that fails has copied nothing, unless the error is ERR_UNCERTAIN. MOVE is atomic for each
+ * 1,000 messages, so no message is ever in both mailboxes or in neither. After an error, MOVE's
+ * *ret_result lists the messages that have moved. */
 MUST_CHECK struct error *mailbox_copy(struct op *op, struct mail_store *store,
 	struct account_id account, struct mailbox_id from, const struct uid_set *uids,
 	struct mailbox_id to, struct copy_result *ret_result);
