@@ -5,6 +5,9 @@
 #include "admin/system/admin_pop3_profile.h"
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
+#include "mail/store/store.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/directory.h"
 #include "storage/schema/feature_level.h"
 
 static const struct {
@@ -258,6 +261,29 @@ static struct actor actor_of(const struct admin_request *request)
 	return actor;
 }
 
+/* A removal from a user or a domain may find nothing to do, because an earlier attempt is visible
+ * that a failover could still undo. The response then waits for the same confirmation as a write.
+ */
+static struct error *confirm_removal(struct admin_request *request, struct error *outcome)
+{
+	const struct admin_route *route = request->route;
+	if (strcmp(route->method, "DELETE") != 0 || route->scope != ADMIN_PATH_DOMAIN ||
+		(outcome && outcome->kind != ERR_NOT_FOUND))
+		return outcome;
+	struct engine *engine = mail_store_engine(request->context->store);
+	const enum read_level level = rows_confirming_level(engine);
+	struct engine_row row;
+	bool found;
+	struct error *err = level == READ_NORMAL
+				    ? NULL
+				    : engine_get(engine, &request->op, &domain_table,
+					      request->parts[2], SLICE_NONE, level, &found, &row);
+	return err ? op_fail(&request->op, ERR_UNCERTAIN,
+			     "the removal is not confirmed; repeat the request: %s",
+			     error_chain(&request->op.arena, err))
+		   : outcome;
+}
+
 static struct error *run_route(struct admin_request *request)
 {
 	const char *allow = NULL;
@@ -268,7 +294,7 @@ static struct error *run_route(struct admin_request *request)
 	TRY(check_scope(request));
 	TRY(admin_check_pop3_profile(request));
 	request->op.actor = actor_of(request);
-	TRY(request->route->handler(request));
+	TRY(confirm_removal(request, request->route->handler(request)));
 	if (request->op.has_unsent_change)
 		request->warning = features_allow(FEATURE_LEVEL_2) ? UNSENT
 					   "; `holdfastctl health` reports this until it has"

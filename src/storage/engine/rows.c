@@ -21,6 +21,16 @@ enum read_level rows_confirming_level(const struct engine *engine)
 	return engine->is_shared && engine->is_atomic ? READ_SERIAL : READ_NORMAL;
 }
 
+struct error *rows_find_to_delete(struct engine *engine, struct op *op, const struct table *table,
+	struct slice partition, struct slice key, bool *ret_found, struct engine_row *ret_row)
+{
+	const enum read_level level = rows_confirming_level(engine);
+	TRY(engine_get(engine, op, table, partition, key, READ_NORMAL, ret_found, ret_row));
+	if (*ret_found || level == READ_NORMAL)
+		return NULL;
+	return engine_get(engine, op, table, partition, key, level, ret_found, ret_row);
+}
+
 uint64_t rows_version_above(uint64_t stored)
 {
 	uint64_t now_us = clock_realtime_us();

@@ -14,6 +14,12 @@ MUST_CHECK struct error *rows_get(struct engine *engine, struct op *op, const st
  * until the standby has everything that was visible to it, in any table. */
 enum read_level rows_confirming_level(const struct engine *engine);
 
+/* Reads a row that is to be deleted. Only its absence is confirmed, so that the first attempt to
+ * delete it takes effect even while the standby is unavailable. */
+MUST_CHECK struct error *rows_find_to_delete(struct engine *engine, struct op *op,
+	const struct table *table, struct slice partition, struct slice key, bool *ret_found,
+	struct engine_row *ret_row);
+
 /* The time, as the version of a write that replaces `stored` even if that came from a faster clock.
  */
 uint64_t rows_version_above(uint64_t stored);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/buf.h"
+#include "storage/engine/rows.h"
 #include "users/auth/token.h"
 #include "base/clock.h"
 #include "base/digest.h"
@@ -306,32 +307,20 @@ struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	return NULL;
 }
 
-static struct error *delete_rows(
-	struct op *op, struct admin_tokens *tokens, const struct admin_token_info *info)
-{
-	struct mutations rows;
-	/* The deletion must have a higher version, even if the clock of the creating node was
-	 * ahead. */
-	uint64_t version = MAX_OF(clock_realtime_us(), info->token.created_us + 1);
-	mutations_init(&rows, &op->arena);
-	const uint8_t kinds[] = {TOKEN_ROW, USE_ROW};
-	for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-		mutations_delete(&rows, &admin_token_table, partition(&op->arena),
-			key_id_row(&op->arena, kinds[i], info->id), version);
-	return engine_write(tokens->engine, op, rows.items, rows.count, DURABLE);
-}
-
 struct error *admin_token_revoke(struct op *op, struct admin_tokens *tokens, struct uuid id)
 {
-	struct admin_token_info *infos;
-	size_t count;
-	TRY(read_all(op, tokens, &infos, &count));
-	for (size_t i = 0; i < count; i++) {
-		if (!uuid_equal(infos[i].id, id))
-			continue;
-		TRY(delete_rows(op, tokens, &infos[i]));
+	const struct slice key = key_id_row(&op->arena, TOKEN_ROW, id);
+	struct engine_row row;
+	bool found;
+	TRY(rows_find_to_delete(
+		tokens->engine, op, &admin_token_table, partition(&op->arena), key, &found, &row));
+	const struct engine_row rows[] = {{.key = key, .version = found ? row.version : 0},
+		{.key = key_id_row(&op->arena, USE_ROW, id)}};
+	struct error *err = found ? rows_delete(tokens->engine, op, &admin_token_table,
+					    partition(&op->arena), rows, ARRAY_SIZE(rows))
+				  : op_fail(op, ERR_NOT_FOUND, "token not found");
+	/* An uncertain delete may have been applied too. */
+	if (found && (!err || err->kind == ERR_UNCERTAIN))
 		forget(tokens);
-		return NULL;
-	}
-	return op_fail(op, ERR_NOT_FOUND, "token not found");
+	return err;
 }

@@ -128,7 +128,8 @@ struct error *delegation_revoke(struct op *op, struct accounts *accounts, struct
 	struct engine_row row;
 	bool found;
 	TRY(delegation_index_set(op, accounts, owner, delegate, false));
-	TRY(read_row(op, accounts, owner, delegate, &row, &found));
+	TRY(rows_find_to_delete(engine_of(accounts), op, &delegation_table, ID_SLICE(owner),
+		key_of(op, delegate), &found, &row));
 	if (!found)
 		return op_fail(op, ERR_NOT_FOUND, "delegate not found");
 	row.key = key_of(op, delegate);

@@ -127,8 +127,8 @@ struct error *token_revoke(struct op *op, struct accounts *accounts, struct acco
 	bool found;
 	struct slice key = key_id_row(&op->arena, 0, id);
 	struct engine_row row;
-	TRY(engine_get(engine_of(accounts), op, &user_token_table, ID_SLICE(account), key,
-		READ_NORMAL, &found, &row));
+	TRY(rows_find_to_delete(
+		engine_of(accounts), op, &user_token_table, ID_SLICE(account), key, &found, &row));
 	row.key = key;
 	if (found)
 		TRY(row_decode(op, &user_token_row, row.value, &token));

@@ -1,6 +1,7 @@
 /* Implements auth/totp.h. A pass is its expiry time and an HMAC of that under the user's key. */
 
 #include "mail/store/account/setting_note.h"
+#include "storage/engine/rows.h"
 #include "users/auth/totp.h"
 
 #include <openssl/crypto.h>
@@ -160,12 +161,17 @@ struct error *totp_enable(struct op *op, struct accounts *accounts, struct accou
 struct error *totp_disable(struct op *op, struct accounts *accounts, struct account_id account)
 {
 	struct stored stored = {0};
+	if (!features_allow(FEATURE_LEVEL_2))
+		return NULL;
 	for (enum totp_row_kind kind = TOTP_ROW_KEY; kind <= TOTP_ROW_RECOVERY; kind++) {
-		struct error *err = read_row(op, accounts, account, kind, &stored);
-		if (err && err->kind != ERR_CORRUPT)
-			return err;
-		if (err || stored.versions[kind])
-			TRY(write_row(op, accounts, account, kind, &stored, NULL));
+		struct engine_row row;
+		bool found;
+		TRY(rows_find_to_delete(engine_of(accounts), op, &totp_table, ID_SLICE(account),
+			key_kind_row(&op->arena, (uint8_t)kind), &found, &row));
+		if (!found)
+			continue;
+		stored.versions[kind] = row.version;
+		TRY(write_row(op, accounts, account, kind, &stored, NULL));
 	}
 	if (stored.versions[TOTP_ROW_KEY])
 		account_note_setting(
