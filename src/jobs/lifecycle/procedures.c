@@ -24,9 +24,13 @@ static bool is_from_ldap(const struct lifecycle *life)
 static struct error *disable(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
-	uint64_t held;
 	procedure_describe(op, procedure, "Disable the login, and close all sessions.");
-	return procedure->is_preview ? NULL : lifecycle_set_enabled(op, life, false, &held);
+	if (procedure->is_preview)
+		return NULL;
+	/* The queue is slow to read, so the procedures turn to it only after they have ended all
+	 * access. */
+	TRY(user_set_enabled(op, life->accounts, life->user.address, false));
+	return lifecycle_end_sessions(op, life->store, life->user.account);
 }
 
 static struct error *name_older_tokens(
@@ -179,9 +183,6 @@ static struct error *let_leave(struct op *op, const struct lifecycle *life,
 	struct procedure *procedure)
 {
 	TRY(disable(op, life, procedure));
-	if (forward_policy.disabling_stops_mail)
-		procedure_describe(
-			op, procedure, "Hold any mail that the user still has in the queue.");
 	if (is_from_ldap(life))
 		procedure_describe(op, procedure,
 			"Make the user a local one, so that the address no longer depends on LDAP, "
@@ -192,6 +193,13 @@ static struct error *let_leave(struct op *op, const struct lifecycle *life,
 	TRY(route_new_mail(op, life, leaving, procedure));
 	if (colleague->address.len)
 		TRY(hand_over(op, life, colleague, leaving->access, procedure));
+	if (forward_policy.disabling_stops_mail && life->queue) {
+		uint64_t held;
+		procedure_describe(
+			op, procedure, "Hold any mail that the user still has in the queue.");
+		if (!procedure->is_preview)
+			TRY(queue_hold_for_login(op, life->queue, life->user.account, true, &held));
+	}
 	TRY(name_dead_ends(op, life, leaving, procedure));
 	return name_older_tokens(op, life, procedure);
 }
