@@ -76,7 +76,7 @@ static struct error *disconnect(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/sessions", ADMIN_READ, ADMIN_SERVER, 200, list_sessions, "Lists the client sessions on this node", list_query, NULL, sessions_fields, NULL, true},
-	{"DELETE", "v1/sessions/{session}", ADMIN_OPERATE, ADMIN_SERVER, 204, disconnect, "Closes a session after its current command"},
+	{"DELETE", "v1/sessions/{session}", ADMIN_OPERATE, ADMIN_SERVER, 204, disconnect, "Closes a session's connection at once"},
 };
 /* clang-format on */
 const struct admin_routes admin_session_routes = ADMIN_ROUTES(routes);

@@ -1,9 +1,11 @@
 #include "net/connection.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -618,6 +620,20 @@ void connection_write_static(struct connection *connection, struct slice bytes)
 size_t connection_unsent(const struct connection *connection)
 {
 	return connection->bev ? evbuffer_get_length(bufferevent_get_output(connection->bev)) : 0;
+}
+
+bool connection_is_backed_up(const struct connection *connection)
+{
+	int waiting = 0;
+	return connection_unsent(connection) ||
+	       (ioctl(connection->origin.fd, SIOCOUTQNSD, &waiting) == 0 && waiting > 0);
+}
+
+void connection_abort(struct connection *connection)
+{
+	const struct linger none = {.l_onoff = 1};
+	setsockopt(connection->origin.fd, SOL_SOCKET, SO_LINGER, &none, sizeof(none));
+	connection_close(connection);
 }
 
 void connection_finish(struct connection *connection)

@@ -68,6 +68,12 @@ void connection_finish(struct connection *connection);
 /* Closes at once, and calls the `closed` event before it returns. */
 void connection_close(struct connection *connection);
 
+/* Is there output that has not left this machine, here or in the kernel's buffer? */
+bool connection_is_backed_up(const struct connection *connection);
+
+/* As connection_close, but the kernel discards its buffer too, and the peer gets a reset. */
+void connection_abort(struct connection *connection);
+
 /* Valid after the `secured` event; NULL without TLS. */
 const char *connection_tls_version(const struct connection *connection);
 const char *connection_tls_cipher(const struct connection *connection);

@@ -48,7 +48,7 @@ async function sessionsPanel(address) {
 		["TLS", (session) => (session.tls ? "yes" : "no")],
 		["Since", (session) => time(session.since_us), "time"],
 		actionsColumn(({ session }) => action({ id: `end-${session}`, label: "Disconnect", method: "DELETE", url: path`/v1/sessions/${session}`,
-			warning: "The session is closed after its current command.", done: "The session is being closed." })),
+			warning: "The connection is closed at once.", done: "The session is being closed." })),
 	], await getList(query("/v1/sessions", { address }), "sessions"), "The user is not connected."));
 }
 

@@ -8,6 +8,7 @@
 #include "storage/schema/feature_level.h"
 #include "users/access/whole_account.h"
 #include "users/auth/admin_token.h"
+#include "users/auth/server_rights.h"
 #include "users/directory/forward_policy.h"
 #include "users/directory/ldap_users.h"
 #include "users/directory/residence.h"
@@ -257,6 +258,20 @@ static struct error *cover_delegations(
 	return NULL;
 }
 
+static void name_server_rights(
+	struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	const struct slice address = life->user.address;
+	if (server_right_is_listed(op, life->accounts, SERVER_RIGHT_IMPERSONATION, address))
+		procedure_describe(op, procedure,
+			"You must search the log for the event impersonation: this password opened "
+			"every mailbox (auth.administrators).");
+	if (server_right_is_listed(op, life->accounts, SERVER_RIGHT_CONSOLE, address))
+		procedure_describe(op, procedure,
+			"You must review the log of admin requests: with a code, this password "
+			"opened the console, and so every mailbox (admin.users).");
+}
+
 static struct error *name_other_passwords(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
@@ -286,6 +301,7 @@ struct error *lifecycle_lock_down(
 	err = first_of(err, ways_end(op, life, ON_LOCKDOWN, kept, procedure));
 	err = first_of(err, hold_queued_mail(op, life, procedure));
 	err = first_of(err, cover_delegations(op, life, procedure));
+	name_server_rights(op, life, procedure);
 	err = first_of(err, name_other_passwords(op, life, procedure));
 	return unfinished(op, procedure, first_of(err, name_older_tokens(op, life, procedure)));
 }

@@ -28,7 +28,7 @@ void registry_add(struct session *session)
 		drain = stopping;
 	}
 	if (drain)
-		session_drain(session, false);
+		session_drain(session);
 }
 
 void registry_remove(struct session *session)
@@ -76,10 +76,23 @@ bool session_disconnect(uint64_t number)
 	for (struct session *session = sessions; session; session = session->next) {
 		if (session->number != number)
 			continue;
-		session_drain(session, true);
+		session_revoke(session);
 		return true;
 	}
 	return false;
+}
+
+/* After its logout, a session may still have responses that the client has not read. */
+static bool is_sending_its_rest(struct session *session)
+{
+	AUTO_LOCK(&session->lock);
+	return session->closing && session->idle_is_known;
+}
+
+bool session_account_is_ended(struct uuid account, uint64_t begun_us)
+{
+	AUTO_LOCK(&lock);
+	return begun_us < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account));
 }
 
 bool session_disconnect_account(struct uuid account, uint64_t before_us)
@@ -89,13 +102,14 @@ bool session_disconnect_account(struct uuid account, uint64_t before_us)
 	if (before_us > (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)))
 		hash_map_put(&ended, uuid_as_slice(&account), (void *)(uintptr_t)before_us);
 	for (struct session *session = sessions; session; session = session->next) {
-		if (!session->is_counted || session->begun_us >= before_us ||
+		if (session->begun_us >= before_us ||
 			(!uuid_equal(session->account, account) &&
-				!uuid_equal(session->actor, account)))
+				!uuid_equal(session->actor, account)) ||
+			!(session->is_counted || is_sending_its_rest(session)))
 			continue;
-		session_drain(session, true);
+		session_revoke(session);
 		AUTO_LOCK(&session->lock);
-		is_at_work |= session->busy || (session->current && !session->closing);
+		is_at_work |= session->busy || session->attention_posted;
 	}
 	return is_at_work;
 }
@@ -125,7 +139,7 @@ bool registry_sign_in(struct session *session, struct uuid account)
 	if (session->begun_us < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)) ||
 		session->begun_us <
 			(uintptr_t)hash_map_find(&ended, uuid_as_slice(&session->actor)))
-		session_drain(session, true);
+		session_revoke(session);
 	return true;
 }
 
@@ -150,7 +164,7 @@ void sessions_stop(void)
 		stopping = true;
 		emptied = &all_gone;
 		for (struct session *session = sessions; session; session = session->next)
-			session_drain(session, false);
+			session_drain(session);
 		uint64_t deadline_ns = session_shutdown_deadline_ns();
 		while (sessions && condition_wait_until(&all_gone, &lock, deadline_ns))
 			;

@@ -119,17 +119,10 @@ static void say_last_words(struct session *session, struct slice words)
 	session_attend(session);
 }
 
-static struct slice words_at_end(const struct session *session)
-{
-	const struct protocol *protocol = session->protocol;
-	return session->disconnected && protocol->say_disconnected.len ? protocol->say_disconnected
-								       : protocol->say_shutdown;
-}
-
 void session_schedule(struct session *session)
 {
 	if (session->draining && !session->busy && !session->current && !session->closing)
-		say_last_words(session, words_at_end(session));
+		say_last_words(session, session->protocol->say_shutdown);
 	enum lane lane;
 	if (next_work(session, &lane) == WORK_NONE)
 		return;
@@ -177,11 +170,27 @@ void session_wake_at(struct session *session, uint64_t due_ns)
 	session->wake_ns = due_ns;
 }
 
-void session_drain(struct session *session, bool by_administrator)
+void session_drain(struct session *session)
 {
 	AUTO_LOCK_SESSION(session);
 	session->draining = true;
-	session->disconnected |= by_administrator;
+	session_schedule(session);
+}
+
+/* A step that is running finishes, as after a lost connection. */
+void session_revoke(struct session *session)
+{
+	const struct protocol *protocol = session->protocol;
+	AUTO_LOCK_SESSION(session);
+	if (session->disconnected)
+		return;
+	session->draining = session->disconnected = true;
+	session->is_cut = session->held || session->is_proxied || !session->greeted ||
+			  (session->current && session->current->has_output);
+	if (!session->closing)
+		say_last_words(session, protocol->say_disconnected.len ? protocol->say_disconnected
+								       : protocol->say_shutdown);
+	session_attend(session);
 	session_schedule(session);
 }
 
@@ -203,11 +212,13 @@ static void hand_over(struct session *session, struct chunk *chunk)
 {
 	if (!chunk)
 		return;
-	if (session->gone) {
+	if (session->gone || session->disconnected) {
 		free(chunk->bytes);
 		free(chunk);
 		return;
 	}
+	if (session->current)
+		session->current->has_output = true;
 	*session->chunks_last = chunk;
 	session->chunks_last = &chunk->next;
 	session->unsent += chunk->len;

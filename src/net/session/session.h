@@ -164,13 +164,18 @@ struct session_info {
 /* Lists the open sessions by number, in the operation's arena. */
 void session_list(struct op *op, struct session_info **ret_sessions, size_t *ret_count);
 
-/* Asks a session to end after its current command. False: there is no such session. */
+/* Closes a session's connection. A step that is running finishes, but nothing more is sent except
+ * say_disconnected. False: there is no such session. */
 MUST_CHECK bool session_disconnect(uint64_t number);
 
 /* The same for the account's sessions that began before `before_us` (since 1970). That includes
  * connections which log in to it only later, because they may be using a credential that was
  * checked before its revocation. True: one is still running a command. */
 bool session_disconnect_account(struct uuid account, uint64_t before_us);
+
+/* For requests that have no session: would session_disconnect_account have ended one that began at
+ * this time? */
+bool session_account_is_ended(struct uuid account, uint64_t begun_us);
 
 /* ---- For handlers: call these only from the session's own steps, unless noted ---- */
 

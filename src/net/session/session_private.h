@@ -33,6 +33,7 @@ struct queued {
 	step_handler handler;
 	struct op op;
 	bool begun;        /* op is initialised */
+	bool has_output;   /* under the session's lock: a part of its response was handed over */
 	bool may_not_wait; /* its next step runs on a thread that must not block */
 };
 
@@ -60,6 +61,7 @@ struct session {
 	struct queued *framing;
 	struct slice say; /* sent once all earlier commands are answered */
 	bool input_ended;
+	bool knows_revocation;
 	uint64_t last_active_ns;
 	uint64_t second_began_ns;
 	uint64_t commands_this_second;
@@ -104,7 +106,8 @@ struct session {
 	bool hung_up; /* the client has closed its sending side */
 	bool is_left; /* see session_is_left */
 	bool draining;
-	bool disconnected; /* an administrator caused the draining */
+	bool disconnected; /* its access was revoked, so the output of its steps is discarded */
+	bool is_cut;       /* that happened in the middle of a response: reset the connection */
 	/* Framing waits for the response to a command that ends the pipeline. */
 	bool pipeline_ended;
 	bool held;               /* the output is delayed by held_ms */
@@ -140,7 +143,8 @@ void session_ref(struct session *session);
 void session_unref(struct session *session);
 void session_wake(struct session *session);
 void session_unwatch_all(struct session *session);
-void session_drain(struct session *session, bool by_administrator);
+void session_drain(struct session *session);
+void session_revoke(struct session *session);
 void queued_free(struct queued *queued);
 
 /* Holds session->lock until the end of the scope. What session_schedule and session_attend have

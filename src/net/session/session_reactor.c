@@ -225,19 +225,22 @@ struct orders {
 	struct chunk *chunks;
 	struct slice last_words;
 	bool finish, secure, compress, end_compression, proxy;
+	bool is_revoked, is_cut;
 };
 
 static struct orders take_orders(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	session->attention_posted = false;
-	struct orders orders = {.is_logged_in = session->idle_is_known};
+	struct orders orders = {.is_logged_in = session->idle_is_known,
+		.is_revoked = session->disconnected,
+		.is_cut = session->is_cut};
 	if (session->held)
 		return orders;
 	orders.chunks = session->chunks;
 	session->chunks = NULL;
 	session->chunks_last = &session->chunks;
-	orders.finish = session->closed;
+	orders.finish = session->closed || session->disconnected;
 	orders.secure = session->securing;
 	orders.compress = session->compressing;
 	orders.end_compression = session->ending_compression;
@@ -300,12 +303,24 @@ static void begin_hold(struct session *session)
 	reactor_post_later(session->reactor, &session->hold_over, hold_ms * NS_PER_MS);
 }
 
+/* A revoked session gets its last words only between two responses, and only if the client has
+ * taken all earlier output. Otherwise they would follow megabytes of mail. */
+static bool must_reset(struct session *session, const struct orders *orders)
+{
+	if (!orders->is_revoked || !session->connection || session->knows_revocation)
+		return false;
+	session->knows_revocation = true;
+	return orders->is_cut || orders->chunks || connection_is_backed_up(session->connection);
+}
+
 static void follow_orders(struct session *session)
 {
 	struct orders orders = take_orders(session);
 	/* After take_orders has cleared attention_posted, so that a response which is delayed from
 	 * now on posts again. */
 	begin_hold(session);
+	if (must_reset(session, &orders))
+		connection_abort(session->connection);
 	if (session->connection)
 		connection_set_logged_in(session->connection, orders.is_logged_in);
 	write_chunks(session, orders.chunks);

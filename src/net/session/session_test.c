@@ -695,9 +695,9 @@ static void disconnecting_an_account_ends_logins_in_progress(void **state)
 	while (session_disconnect_account(somebody, now_us))
 		clock_sleep_ns(NS_PER_MS);
 	assert_int_equal(__atomic_load_n(&slow_count, __ATOMIC_RELAXED), 1);
-	hear(working, "2 slow\nbye\n");
+	hear(working, "bye\n");
 	hear_end(working);
-	hear(late, "hello\n1 sign in\nbye\n");
+	hear(late, "hello\nbye\n");
 	hear_end(late);
 	int next = client();
 	say(next, "sign in\nquit\n");

@@ -66,7 +66,7 @@ struct neighbours {
 	struct node_info node;
 	struct hash_map seen; /* account -> struct seen */
 	struct roster roster;
-	uint64_t announce_ns, polled_ns;
+	uint64_t announce_ns, polled_ns, ended_ns;
 	uint64_t published;    /* the trace events published so far */
 	uint64_t ended_us;     /* revocations have been read up to this time */
 	struct hash_map ended; /* account -> time of its last applied revocation */
@@ -149,6 +149,8 @@ static void poll_group(
 		poll_accounts(neighbours, &accounts[i], 1);
 }
 
+static void end_sessions(struct neighbours *neighbours);
+
 static void poll_all(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "poll");
@@ -158,8 +160,12 @@ static void poll_all(struct neighbours *neighbours)
 	struct account_id *accounts = ARENA_ARRAY(&op.arena, struct account_id, key_count + 1);
 	for (size_t i = 0; i < key_count; i++)
 		count += uuid_from_slice(keys[i], &accounts[count].uuid);
-	for (size_t at = 0; at < count && !neighbours->job.is_stopping; at += POLLED_TOGETHER)
+	for (size_t at = 0; at < count && !neighbours->job.is_stopping; at += POLLED_TOGETHER) {
 		poll_group(neighbours, &accounts[at], MIN_OF(count - at, (size_t)POLLED_TOGETHER));
+		/* A long round must not delay a revocation. */
+		if (clock_monotonic_ns() - neighbours->ended_ns >= config.poll_ms * NS_PER_MS)
+			end_sessions(neighbours);
+	}
 	forget_unwatched(neighbours, &op.arena);
 }
 
@@ -246,6 +252,7 @@ static void end_sessions(struct neighbours *neighbours)
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
 	struct error *err = node_find_ended(
 		&op, engine, neighbours->ended_us - REVOCATION_LATE_US, &ended, &count);
+	neighbours->ended_ns = clock_monotonic_ns();
 	health_record(&ended_health, &op, err);
 	if (err) {
 		log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));

@@ -120,7 +120,7 @@ MUST_CHECK struct error *exchange_download(struct op *op, struct exchange *excha
 /* In a lane. Makes the download's next piece the content. */
 void exchange_read_piece(struct op *op, struct exchange *exchange);
 
-/* server.c. The library's content reader for an exchange with a download. */
+/* server.c. The library's content reader for a download or a large response. */
 ssize_t exchange_give_content(void *context, uint64_t position, char *buffer, size_t room);
 
 /* streams.c */

@@ -99,12 +99,14 @@ void exchange_fail(struct op *op, struct exchange *exchange, const struct error 
 enum MHD_Result exchange_send(struct exchange *exchange)
 {
 	const uint64_t more = download_left(&exchange->download);
+	/* A revocation ends the response between two pieces. */
+	const bool is_in_pieces = more || exchange->content.len > 4 * SEND_BUFFER;
 	/* The exchange outlives the response. The library does not write to the buffer. */
 	struct MHD_Response *response =
-		more ? MHD_create_response_from_callback(exchange->content.len + more, SEND_BUFFER,
-			       exchange_give_content, exchange, NULL)
-		     : MHD_create_response_from_buffer(exchange->content.len,
-			       (void *)exchange->content.ptr, MHD_RESPMEM_PERSISTENT);
+		is_in_pieces ? MHD_create_response_from_callback(exchange->content.len + more,
+				       SEND_BUFFER, exchange_give_content, exchange, NULL)
+			     : MHD_create_response_from_buffer(exchange->content.len,
+				       (void *)exchange->content.ptr, MHD_RESPMEM_PERSISTENT);
 	if (!response)
 		return MHD_NO;
 	metric_add(&failures, exchange->status >= MHD_HTTP_INTERNAL_SERVER_ERROR);

@@ -7,6 +7,7 @@
 #include "base/metric.h"
 #include "front/http/guard.h"
 #include "front/jmap/http/exchange.h"
+#include "net/session/session.h"
 #include "net/session/session_settings.h"
 
 METRIC_COUNTER(requests, "jmap_http_requests_total", "HTTP requests to the JMAP listeners");
@@ -116,10 +117,18 @@ static enum MHD_Result suspend(
 	return MHD_YES;
 }
 
+static bool is_revoked(const struct exchange *exchange)
+{
+	return exchange->is_logged_in &&
+	       session_account_is_ended(exchange->user.who.account.uuid, exchange->begun_us);
+}
+
 ssize_t exchange_give_content(void *context, uint64_t position, char *buffer, size_t room)
 {
 	struct exchange *exchange = context;
 	const size_t length = MIN_OF(exchange->content.len, room);
+	if (is_revoked(exchange))
+		return MHD_CONTENT_READER_END_WITH_ERROR;
 	if (length) {
 		memcpy(buffer, exchange->content.ptr, length);
 		exchange->content = slice_from(exchange->content, length);
@@ -270,6 +279,9 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *connec
 		return MHD_NO; /* closes the relay's stream, not the client's connection */
 	if (exchange->status)
 		return exchange_send(exchange);
+	/* A client can hold back the body for long after its login. */
+	if (is_revoked(exchange))
+		return MHD_NO;
 	struct slice bytes = slice_of(upload, *upload_len);
 	*upload_len = 0;
 	if (exchange->posted_to)
