@@ -1,6 +1,10 @@
 /* The routes that show and lift the locks that wrong passwords have caused. */
 
 #include "admin/admin_private.h"
+#include "base/clock.h"
+#include "mail/store/store.h"
+#include "storage/cluster/nodes.h"
+#include "storage/schema/feature_level.h"
 #include "users/auth/guess_limit.h"
 #include "users/auth/known_clients.h"
 
@@ -36,6 +40,25 @@ static struct error *list_locks(struct admin_request *request)
 	return NULL;
 }
 
+static struct error *unlock_elsewhere(
+	struct admin_request *request, struct account_id account, const char *client)
+{
+	struct engine *engine = mail_store_engine(request->context->store);
+	const struct ended_account unlocked = {
+		account.uuid, clock_realtime_us(), true, slice_from_cstr(client)};
+	if (!engine->is_shared)
+		return NULL;
+	if (!features_allow(FEATURE_LEVEL_4)) {
+		request->warning = "until every node is upgraded, this applies only to this node";
+		return NULL;
+	}
+	struct error *err = node_announce_ended(&request->op, engine, &unlocked);
+	return err ? op_fail(&request->op, ERR_UNCERTAIN,
+			     "the user is unlocked here, but perhaps not on other nodes: %s",
+			     error_chain(&request->op.arena, err))
+		   : NULL;
+}
+
 static struct error *unlock(struct admin_request *request)
 {
 	struct op *op = &request->op;
@@ -48,6 +71,7 @@ static struct error *unlock(struct admin_request *request)
 		return op_fail(op, ERR_INVALID, "the client's address must be an IP address");
 	known_client_add(user.account, peer.text);
 	guess_forget(op, request->context->auth, user.address);
+	TRY(unlock_elsewhere(request, user.account, peer.text));
 	if (!user.is_enabled)
 		request->warning = "the user is disabled, and still cannot log in";
 	else if (guess_list_locks(op, request->context->auth, user.address, &locks))
@@ -61,7 +85,7 @@ static struct error *unlock(struct admin_request *request)
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/users/{address}/locks", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, list_locks, "Lists where wrong passwords keep a user out of this node", NULL, NULL, locks_fields},
-	{"DELETE", "v1/users/{address}/locks", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 204, unlock, "Forgets the wrong passwords for a user on this node", unlock_query},
+	{"DELETE", "v1/users/{address}/locks", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 204, unlock, "Forgets the wrong passwords for a user on every node", unlock_query},
 };
 /* clang-format on */
 

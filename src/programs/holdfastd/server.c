@@ -468,7 +468,8 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		.settings = agreement_describe(&server->lifetime.arena, &server->clients,
 			storage_durability(&server->storage))};
 	TRY(data_directory_node_id(op, &server->data, &node.id));
-	server->neighbours = neighbours_start(server->storage.mails, server->bus, &node);
+	server->neighbours = neighbours_start(
+		server->storage.mails, server->bus, logins_backend(server->logins), &node);
 	neighbours_count_queue(server->neighbours, outbound_queue(server->sending.outbound));
 	if (app_config.role == ROLE_FRONT)
 		task_runner_abstain();

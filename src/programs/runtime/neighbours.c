@@ -17,6 +17,9 @@
 #include "net/session/session.h"
 #include "net/session/watch.h"
 #include "storage/schema/cluster.h"
+#include "users/auth/guess_limit.h"
+#include "users/auth/known_clients.h"
+#include "users/directory/account.h"
 
 METRIC_COUNTER(
 	polls, "watched_account_polls_total", "Polls of the MODSEQ of accounts with idle sessions");
@@ -62,6 +65,7 @@ const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 struct neighbours {
 	struct mail_store *store;
 	struct bus *bus;
+	const struct auth_backend *auth;
 	struct op node_op; /* its arena holds the strings of `node` */
 	struct node_info node;
 	struct hash_map seen; /* account -> struct seen */
@@ -69,7 +73,7 @@ struct neighbours {
 	uint64_t announce_ns, polled_ns, ended_ns;
 	uint64_t published;    /* the trace events published so far */
 	uint64_t ended_us;     /* revocations have been read up to this time */
-	struct hash_map ended; /* account -> time of its last applied revocation */
+	struct hash_map ended; /* kind and account -> time of the last one applied */
 	struct periodic job;
 	atomic_bool has_missed; /* notifications were lost: poll all accounts */
 	struct mutex lock;      /* guards `queue` */
@@ -237,7 +241,19 @@ static struct error *publish_events(struct op *op, struct neighbours *neighbours
 	return err;
 }
 
-/* Ends the sessions of users whom another node has disabled, removed or given a new password. */
+static struct error *unlock(
+	struct op *op, const struct auth_backend *auth, const struct ended_account *request)
+{
+	const struct account_id account = {request->account};
+	struct slice address;
+	TRY(account_address(op, auth->accounts, account, &address));
+	known_client_add(account, arena_cstr(&op->arena, request->client));
+	guess_forget(op, auth, address);
+	return NULL;
+}
+
+/* Ends the sessions of users whom another node has disabled, removed or given a new password, and
+ * follows its unlocks. */
 static void end_sessions(struct neighbours *neighbours)
 {
 	AUTO_OP(op, "ended");
@@ -260,14 +276,21 @@ static void end_sessions(struct neighbours *neighbours)
 	}
 	neighbours->ended_us = now_us;
 	for (size_t i = 0; i < count; i++) {
-		struct slice account = uuid_as_slice(&ended[i].account);
+		struct slice key = key_id_row(&op.arena, ended[i].is_unlock, ended[i].account);
 		void *applied = (void *)(uintptr_t)ended[i].at_us;
 		/* Apply each revocation only once. If its node's clock is ahead, even sessions that
 		 * begin now would look older than it. */
-		if (hash_map_find(&neighbours->ended, account) == applied)
+		if (hash_map_find(&neighbours->ended, key) == applied)
 			continue;
-		hash_map_put(&neighbours->ended, account, applied);
-		(void)session_disconnect_account(ended[i].account, MIN_OF(ended[i].at_us, now_us));
+		err = ended[i].is_unlock ? unlock(&op, neighbours->auth, &ended[i]) : NULL;
+		if (err) {
+			log_debug(&op, "ended-unknown", FIELD_ERROR(&op, err));
+			continue;
+		}
+		hash_map_put(&neighbours->ended, key, applied);
+		if (!ended[i].is_unlock)
+			(void)session_disconnect_account(
+				ended[i].account, MIN_OF(ended[i].at_us, now_us));
 	}
 }
 
@@ -328,12 +351,13 @@ static struct error *exchange_changes(struct op *op, void *neighbours, uint64_t 
 	return error_is_temporary(err) ? &periodic_not_due : err;
 }
 
-struct neighbours *neighbours_start(
-	struct mail_store *store, struct bus *bus, const struct node_info *node)
+struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
+	const struct auth_backend *auth, const struct node_info *node)
 {
 	struct neighbours *neighbours = HEAP_NEW(struct neighbours);
 	neighbours->store = store;
 	neighbours->bus = bus;
+	neighbours->auth = auth;
 	op_init(&neighbours->node_op, "node");
 	struct arena *arena = &neighbours->node_op.arena;
 	neighbours->node = (struct node_info){.id = node->id,

@@ -10,16 +10,17 @@
 #include "storage/cluster/nodes.h"
 #include "mail/store/store.h"
 
+struct auth_backend;
 struct neighbours;
 struct queue;
 
 extern const struct setting neighbours_settings[];
 extern const size_t neighbours_setting_count;
 
-/* Starts the thread that does it. `node` is copied; the store and the bus are borrowed. To be
+/* Starts the thread that does it. `node` is copied; the others are borrowed. To be
  * called before bus_start: it is the bus's watcher. It borrows the texts of node->settings. */
-struct neighbours *neighbours_start(
-	struct mail_store *store, struct bus *bus, const struct node_info *node);
+struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
+	const struct auth_backend *auth, const struct node_info *node);
 
 /* Adds the queue's unreplicated mail to what the node announces. A NULL `queue` ends that, which
  * must be done before the queue closes. `neighbours` may be NULL. */

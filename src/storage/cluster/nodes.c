@@ -68,12 +68,15 @@ struct error *node_announce_ended(
 	struct op *op, struct engine *engine, const struct ended_account *ended)
 {
 	struct arena *arena = &op->arena;
-	struct node_ended row = {.at_us = ended->at_us};
+	const struct node_ended row = {.at_us = ended->at_us};
+	const struct node_unlocked unlocked = {ended->at_us, ended->client};
 	struct mutations rows;
 	mutations_init(&rows, arena);
 	mutations_put(&rows, &node_table, key_ended(arena, row.at_us / NODE_ENDED_PERIOD_US),
-		key_id_row(arena, NODE_ENDED, ended->account),
-		row_encode_in(arena, &node_ended_row, &row), row.at_us);
+		key_id_row(arena, ended->is_unlock ? NODE_UNLOCKED : NODE_ENDED, ended->account),
+		ended->is_unlock ? row_encode_in(arena, &node_unlocked_row, &unlocked)
+				 : row_encode_in(arena, &node_ended_row, &row),
+		row.at_us);
 	return engine_write(engine, op, rows.items, rows.count, DURABLE);
 }
 
@@ -84,13 +87,17 @@ static struct error *find_ended_in(
 	TRY(engine_scan(engine, op, &node_table, key_ended(&op->arena, period), SLICE_NONE,
 		SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
 	for (size_t i = 0; i < rows.count; i++) {
-		struct node_ended row;
-		struct ended_account ended;
-		struct error *err = row_decode(op, &node_ended_row, rows.rows[i].value, &row);
+		struct ended_account ended = {
+			.is_unlock =
+				rows.rows[i].key.len && rows.rows[i].key.ptr[0] == NODE_UNLOCKED};
+		/* A row of NODE_ENDED has the first of these columns. */
+		struct node_unlocked row;
+		struct error *err = row_decode(op, &node_unlocked_row, rows.rows[i].value, &row);
 		if (engine_skip_damaged(op, &node_table, err))
 			continue;
 		TRY(err);
 		ended.at_us = row.at_us;
+		ended.client = row.client;
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &ended.account))
 			return op_fail(op, ERR_CORRUPT, "a row of node has a key of %zu bytes",
 				rows.rows[i].key.len);

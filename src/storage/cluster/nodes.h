@@ -37,6 +37,9 @@ MUST_CHECK struct error *node_list(
 struct ended_account {
 	struct uuid account;
 	uint64_t at_us;
+	/* Instead, forget the user's wrong passwords. Requires feature level 4. */
+	bool is_unlock;
+	struct slice client; /* as in struct node_unlocked */
 };
 
 MUST_CHECK struct error *node_announce_ended(

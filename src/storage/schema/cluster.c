@@ -29,6 +29,10 @@ ROW(node_steps_row, node_steps,
 ROW(node_ended_row, node_ended,
 	COLUMN(node_ended, at_us, COLUMN_U64));
 
+ROW(node_unlocked_row, node_unlocked,
+	COLUMN(node_unlocked, at_us, COLUMN_U64),
+	COLUMN(node_unlocked, client, COLUMN_TEXT));
+
 ROW(node_challenge_row, node_challenge,
 	COLUMN(node_challenge, response, COLUMN_TEXT));
 /* clang-format on */
@@ -50,11 +54,13 @@ const struct table node_table = {
 	.row_key = {[NODE_SEEN] = {{"node_id", KEY_UUID}},
 		[NODE_STEPS] = {{"node_id", KEY_UUID}, {"told_us", KEY_U64}},
 		[NODE_ENDED] = {{"account_id", KEY_UUID}},
-		[NODE_CHALLENGE] = {{"token", KEY_BYTES}}},
+		[NODE_CHALLENGE] = {{"token", KEY_BYTES}},
+		[NODE_UNLOCKED] = {{"account_id", KEY_UUID}}},
 	.rows = {[NODE_SEEN] = &node_row,
 		[NODE_STEPS] = &node_steps_row,
 		[NODE_ENDED] = &node_ended_row,
-		[NODE_CHALLENGE] = &node_challenge_row},
+		[NODE_CHALLENGE] = &node_challenge_row,
+		[NODE_UNLOCKED] = &node_unlocked_row},
 	.ttl_s = 86400,
 	.short_lived = true,
 };

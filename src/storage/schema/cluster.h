@@ -16,7 +16,13 @@ extern const struct row_type probe_row;
  * the minute in which those began), and whose sessions each is to end (2, and the period in which
  * that was said). Kind 3 is retired: earlier releases wrote scrub claims there, which expire.
  * Certificate challenges are in partition 4, 0. */
-enum node_row_kind { NODE_SEEN = 0, NODE_STEPS = 1, NODE_ENDED = 2, NODE_CHALLENGE = 4 };
+enum node_row_kind {
+	NODE_SEEN = 0,
+	NODE_STEPS = 1,
+	NODE_ENDED = 2,
+	NODE_CHALLENGE = 4,
+	NODE_UNLOCKED = 5
+};
 #define NODE_ENDED_PERIOD_US (600 * UINT64_C(1000000))
 
 struct node {
@@ -42,6 +48,12 @@ struct node_ended {
 	uint64_t at_us; /* sessions that began later may stay */
 };
 
+/* In the partitions of NODE_ENDED, from feature level 4 on. */
+struct node_unlocked {
+	uint64_t at_us;
+	struct slice client; /* an IP address that now counts as known for the user; may be empty */
+};
+
 struct node_challenge {
 	struct slice response;
 };
@@ -50,6 +62,7 @@ extern const struct table node_table;
 extern const struct row_type node_row;
 extern const struct row_type node_steps_row;
 extern const struct row_type node_ended_row;
+extern const struct row_type node_unlocked_row;
 extern const struct row_type node_challenge_row;
 
 /* Keys, each in the arena. */

@@ -125,7 +125,7 @@ const struct ctl_command ctl_account_commands[] = {
 		"Lists the client addresses from which this node refuses a user after too many wrong passwords.",
 		"alice@example.org", .list = "locks", .columns = lock_columns},
 	{"user", "unlock", "ADDRESS [--client IP{client_address}]", {"DELETE /v1/users/{address}/locks"},
-		"Forgets the wrong passwords for a user on this node. With --client, the failures of others no longer keep the user out at that address.",
+		"Forgets the wrong passwords for a user on every node. With --client, the failures of others no longer keep the user out at that address.",
 		"alice@example.org --client 192.0.2.7", .done = "Unlocked $1."},
 	{"user", "sending-limit", "ADDRESS", {"GET /v1/users/{address}/sending-limit"},
 		"Shows how many recipients a user may send to in a day, with today's count.",
