@@ -1,6 +1,7 @@
 #include "admin/admin_login.h"
 
 #include "users/auth/password_login.h"
+#include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
 #include "format/text/encoding.h"
@@ -73,6 +74,10 @@ static struct error *check_code(struct admin_request *request, const struct auth
 	enum totp_verdict verdict;
 	TRY(totp_verify(&request->op, request->context->accounts, user->account, given, &verdict,
 		&request->pass));
+	if (verdict == TOTP_NOT_ENABLED && login_config.requires_app_passwords)
+		return op_fail(&request->op, ERR_DENIED,
+			"a password needs a code here; ask an administrator to set up two-step "
+			"login");
 	if (verdict == TOTP_NOT_ENABLED && !request->is_self_service)
 		return op_fail(&request->op, ERR_DENIED,
 			"turn on two-step login on the self-service page first");

@@ -10,6 +10,7 @@
 #include "users/auth/login_name.h"
 #include "users/auth/password.h"
 #include "users/auth/password_login.h"
+#include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "base/clock.h"
 #include "base/digest.h"
@@ -167,7 +168,7 @@ static struct error *check_actor(
 	const struct auth_identity identity = {
 		.account = actor->account, .address = actor->address};
 	bool suffices = !actor->is_disabled;
-	if (suffices && actor->has_user)
+	if (suffices && (actor->has_user || login_config.requires_app_passwords))
 		TRY(password_suffices(op, backend, &identity, &suffices));
 	return suffices ? NULL : op_fail(op, ERR_DENIED, "the login is refused");
 }

@@ -6,6 +6,7 @@
 #include "users/auth/known_clients.h"
 #include "users/auth/login_cache.h"
 #include "users/auth/login_name.h"
+#include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
 #include "base/log.h"
@@ -13,12 +14,12 @@
 struct error *password_suffices(struct op *op, const struct auth_backend *backend,
 	const struct auth_identity *identity, bool *ret_does)
 {
-	bool has_totp = false;
-	if (backend->accounts)
-		TRY(totp_is_enabled(op, backend->accounts, identity->account, &has_totp));
-	if (has_totp)
+	bool is_refused = login_config.requires_app_passwords;
+	if (!is_refused && backend->accounts)
+		TRY(totp_is_enabled(op, backend->accounts, identity->account, &is_refused));
+	if (is_refused)
 		log_info(op, "app-password-required", FIELD_SLICE("user", identity->address));
-	*ret_does = !has_totp;
+	*ret_does = !is_refused;
 	return NULL;
 }
 

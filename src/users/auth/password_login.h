@@ -10,7 +10,7 @@ struct password_attempt {
 	struct slice name, password;
 	uint64_t cache_ms; /* how long ago a cached password may have been verified; 0: no cache */
 	bool may_hash;
-	bool checks_totp; /* the caller does; otherwise the password of a user with TOTP is wrong */
+	bool checks_totp; /* the caller does; otherwise password_suffices applies */
 };
 
 enum password_verdict {
@@ -25,6 +25,7 @@ MUST_CHECK struct error *password_log_in(struct op *op, const struct auth_backen
 	const struct password_attempt *attempt, struct auth_identity *ret_identity,
 	enum password_verdict *ret_verdict);
 
-/* May a mail program log in with the user's own password? The answer is no if the user has TOTP. */
+/* May a mail program log in with the user's own password? The answer is no if the user has TOTP, or
+ * with auth.require_app_passwords. */
 MUST_CHECK struct error *password_suffices(struct op *op, const struct auth_backend *backend,
 	const struct auth_identity *identity, bool *ret_does);

@@ -29,6 +29,8 @@ const struct setting login_settings[] = {
 		"Time in which a client that has reached a limit of wrong passwords gradually regains all its attempts."},
 	{"auth.webmail_hosts", SETTING_LIST, &login_config.webmail_hosts, "127.0.0.1, ::1", 0, 0, NULL, false,
 		"Addresses or networks of webmail servers and proxies, separated by commas. Of the limits on wrong passwords, only auth.failures_per_name applies to them."},
+	{"auth.require_app_passwords", SETTING_BOOL, &login_config.requires_app_passwords, "no", 0, 0, NULL, true,
+		"IMAP, POP3, SMTP, ManageSieve and JMAP take only app passwords and tokens. The web pages take a user's own password only with a code of two-step login."},
 	{"auth.administrators", SETTING_LIST, &login_config.administrators, "", 0, 0, NULL, false,
 		"Addresses of the users who may log in as any other user, separated by commas."},
 };

@@ -11,6 +11,7 @@ struct login_config {
 	const char *administrators;
 	uint64_t failures_per_name, failures_per_address, failures_per_user, failure_window_ms;
 	const char *webmail_hosts;
+	bool requires_app_passwords;
 };
 
 struct oidc_config {
