@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <sys/socket.h>
 
+#include "users/auth/login_name.h"
 #include "users/auth/oidc.h"
 #include "users/auth/settings.h"
 #include "users/auth/token.h"
@@ -74,13 +75,10 @@ static struct error *find_by_provider(struct admin_request *request, struct slic
 	return NULL;
 }
 
-struct error *admin_find_caller(struct admin_request *request, struct slice file_token)
+static struct error *find_by_token(
+	struct admin_request *request, struct slice given, struct slice file_token)
 {
 	struct admin_token_info info;
-	struct slice given = bearer(slice_from_cstr(MHD_lookup_connection_value(
-		request->connection, MHD_HEADER_KIND, "Authorization")));
-	if (!given.len)
-		return admin_log_in_administrator(request);
 	if (is_same(given, file_token)) {
 		request->caller = (struct admin_caller){.name = SLICE("admin.token_file"),
 			.role = ADMIN_ADMIN,
@@ -96,6 +94,37 @@ struct error *admin_find_caller(struct admin_request *request, struct slice file
 		return err;
 	refuse(request);
 	return NULL;
+}
+
+/* To the login rules, an API token is its maker's, and an operator has the provider's name. */
+static struct error *apply_rules(struct admin_request *request, bool is_oidc)
+{
+	struct auth_identity identity = {.account = request->caller.account,
+		.address = request->caller.person,
+		.kind = is_oidc ? CREDENTIAL_OIDC : CREDENTIAL_TOKEN};
+	bool is_allowed = false;
+	if (slice_starts_with(identity.address, SLICE("oidc:")))
+		identity.address = login_name_qualify(
+			&request->op, slice_from(identity.address, strlen("oidc:")));
+	struct error *err = admin_login_is_allowed(request, &identity, &is_allowed);
+	if (err || !is_allowed)
+		request->caller = (struct admin_caller){0};
+	if (!err && !is_allowed)
+		refuse(request);
+	return err;
+}
+
+struct error *admin_find_caller(struct admin_request *request, struct slice file_token)
+{
+	struct slice given = bearer(slice_from_cstr(MHD_lookup_connection_value(
+		request->connection, MHD_HEADER_KIND, "Authorization")));
+	if (!given.len)
+		return admin_log_in_administrator(request);
+	TRY(find_by_token(request, given, file_token));
+	return request->caller.role == ADMIN_OPEN
+		       ? NULL
+		       : apply_rules(request,
+				 !is_same(given, file_token) && is_for_provider(request, given));
 }
 
 static const char *const role_names[] = {"read", "operate", "admin", "user", NULL};

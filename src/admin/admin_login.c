@@ -1,5 +1,6 @@
 #include "admin/admin_login.h"
 
+#include "users/auth/login_policy.h"
 #include "users/auth/password_login.h"
 #include "users/auth/settings.h"
 #include "users/auth/token.h"
@@ -107,6 +108,18 @@ struct error *admin_may_change_user(struct admin_request *request, struct slice 
 		"a token for one domain cannot change an administrator of the server");
 }
 
+struct error *admin_login_is_allowed(
+	struct admin_request *request, const struct auth_identity *identity, bool *ret_is)
+{
+	const struct login_facts facts = {
+		request->is_self_service ? LOGIN_BY_SELF_SERVICE : LOGIN_BY_CONSOLE,
+		request->peer.text, request->is_tls, identity};
+	*ret_is = true;
+	return request->context->auth
+		       ? login_policy_allows(&request->op, request->context->auth, facts, ret_is)
+		       : NULL;
+}
+
 struct error *admin_log_in(struct admin_request *request, struct auth_identity *ret_identity)
 {
 	struct slice name, password;
@@ -118,9 +131,11 @@ struct error *admin_log_in(struct admin_request *request, struct auth_identity *
 	TRY(verify(request, name, password, ret_identity, &verdict));
 	if (verdict == PASSWORD_LIMITED)
 		return refuse_guessing(request);
-	if (verdict != PASSWORD_RIGHT ||
-		(!request->is_self_service &&
-			!is_listed(request, SERVER_RIGHT_CONSOLE, ret_identity->address)))
+	bool is_allowed = false;
+	if (verdict == PASSWORD_RIGHT)
+		TRY(admin_login_is_allowed(request, ret_identity, &is_allowed));
+	if (!is_allowed || (!request->is_self_service && !is_listed(request, SERVER_RIGHT_CONSOLE,
+								 ret_identity->address)))
 		return fail(request, name, "the address or the password is wrong");
 	return check_code(request, ret_identity);
 }

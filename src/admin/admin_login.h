@@ -11,6 +11,10 @@
 
 #define ADMIN_CODE_HEADER "Holdfast-Code"
 
+/* Asks the login rules about a caller who has authenticated. */
+MUST_CHECK struct error *admin_login_is_allowed(
+	struct admin_request *request, const struct auth_identity *identity, bool *ret_is);
+
 /* For the self-service listeners. */
 MUST_CHECK struct error *admin_log_in(
 	struct admin_request *request, struct auth_identity *ret_identity);

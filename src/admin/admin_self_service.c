@@ -26,7 +26,7 @@ static const struct user_route user_routes[] = {
 	{"DELETE", "v1/users/{address}/totp"},
 	{"POST", "v1/users/{address}/totp/recovery-codes"},
 	{"GET", "v1/users/{address}/app-passwords"},
-	{"POST", "v1/users/{address}/app-passwords", {"name", "days"}},
+	{"POST", "v1/users/{address}/app-passwords", {"name", "days", "protocols"}},
 	{"DELETE", "v1/users/{address}/app-passwords/{app_password}"},
 	{"POST", "v1/users/{address}/phones", {"name"}},
 	{"GET", "v1/users/{address}/vacation"},

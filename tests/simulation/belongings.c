@@ -117,8 +117,10 @@ static void change_tokens(
 				    owner->tokens[at].id)))
 			owner->tokens[at].is_revoked = true;
 	} else if (tries(w, op, "an app password",
-			   token_create(op, accounts, owner->account, TOKEN_APP_PASSWORD,
-				   SLICE("phone"), 0, &id, &secret)) &&
+			   token_create(op, accounts, owner->account,
+				   (struct user_token){
+					   .kind = TOKEN_APP_PASSWORD, .name = SLICE("phone")},
+				   &id, &secret)) &&
 		   owner->token_count < CHANGES_MAX) {
 		owner->tokens[owner->token_count++].id = id;
 	}

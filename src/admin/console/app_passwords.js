@@ -19,7 +19,7 @@ async function secretsPanel(address, { route, list, secret, title, noun, note })
 		fields: [{ name: "name", label: "Device or purpose", required: true }, DAYS_FIELD],
 		done: (made) => showSecret(`The new ${noun}`, made[secret]) });
 	return panel(title, note, create, table(title, [
-		["Name", (one) => one.name],
+		["Name", (one) => (one.protocols ? `${one.name} (only ${one.protocols.join(", ")})` : one.name)],
 		["Created", (one) => time(one.created_us), "time"],
 		["Expires", (one) => time(one.expires_us, "never"), "time"],
 		actionsColumn((one) => action({ id: `revoke-${one.id}`, label: "Revoke", title: `Revoke ${one.name}?`, method: "DELETE", url: `${url}/${one.id}`,

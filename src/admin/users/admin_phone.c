@@ -28,8 +28,10 @@ static struct error *set_up_phone(struct admin_request *request)
 			"setting up a phone requires admin.self_service_listen_tls and "
 			"autoconfig.enabled; create an app password instead");
 	TRY(admin_path_user(request, &user));
-	TRY(token_create(op, request->context->accounts, user.account, TOKEN_APP_PASSWORD,
-		admin_text_field(request, "name"), 0, &id, &password));
+	TRY(token_create(op, request->context->accounts, user.account,
+		(struct user_token){
+			.kind = TOKEN_APP_PASSWORD, .name = admin_text_field(request, "name")},
+		&id, &password));
 	/* A browser does not send the fragment, so no proxy logs it. */
 	const char *url =
 		arena_printf(&op->arena, "https://" SLICE_FMT ":%u/phone.html#" SLICE_FMT ".%s",

@@ -33,6 +33,10 @@ static struct error *parse_reply(
 	struct slice text =
 		defers ? SLICE("Deferred by policy, try again later") : SLICE("Rejected by policy");
 	uint32_t number;
+	if (stage == STAGE_LOGIN && node)
+		return parse_fail(p, node,
+			"takes no reply at the login stage, where a refusal looks like a wrong "
+			"password");
 	if (stage == STAGE_CONNECT)
 		code = defers ? SLICE("421") : SLICE("554");
 	if (stage == STAGE_AUTH) {

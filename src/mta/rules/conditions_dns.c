@@ -301,8 +301,8 @@ static struct error *test_dmarc(
 
 /* clang-format off */
 const struct condition_kind dns_conditions[] = {
-	{"dnsbl", AT_SESSION, CONDITION_WAITS, parse_block_lists, test_dnsbl},
-	{"reverse_dns", AT_SESSION, CONDITION_WAITS, parse_flag_condition, test_reverse_dns},
+	{"dnsbl", AT_LOGIN | AT_SESSION, CONDITION_WAITS, parse_block_lists, test_dnsbl},
+	{"reverse_dns", AT_LOGIN | AT_SESSION, CONDITION_WAITS, parse_flag_condition, test_reverse_dns},
 	{"helo_resolves", AT_SESSION_FROM(STAGE_HELO), CONDITION_WAITS, parse_flag_condition, test_helo_resolves},
 	{"sender_resolves", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_resolves},
 	{"sender_dnsbl", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_block_lists, test_sender_dnsbl},

@@ -171,13 +171,13 @@ static struct error *test_size_over(
 
 /* clang-format off */
 const struct condition_kind envelope_conditions[] = {
-	{"client", AT_SESSION, 0, parse_networks, test_client},
+	{"client", AT_LOGIN | AT_SESSION, 0, parse_networks, test_client},
 	{"listener", AT_SESSION, 0, parse_listener, test_listener},
-	{"tls", AT_SESSION, 0, parse_flag_condition, test_tls},
-	{"trusted", AT_ALL, 0, parse_flag_condition, test_trusted},
+	{"tls", AT_LOGIN | AT_SESSION, 0, parse_flag_condition, test_tls},
+	{"trusted", AT_FROM(STAGE_CONNECT), 0, parse_flag_condition, test_trusted},
 	{"helo", AT_SESSION_FROM(STAGE_HELO), 0, parse_pattern_condition, test_helo},
 	{"helo_valid", AT_SESSION_FROM(STAGE_HELO), 0, parse_flag_condition, test_helo_valid},
-	{"login", AT_SESSION_FROM(STAGE_AUTH), 0, parse_pattern_condition, test_login},
+	{"login", AT_LOGIN | AT_SESSION_FROM(STAGE_AUTH), 0, parse_pattern_condition, test_login},
 	{"authenticated", AT_SESSION_FROM(STAGE_MAIL), 0, parse_flag_condition, test_authenticated},
 	{"sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_sender},
 	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},

@@ -5,6 +5,7 @@
 #include "base/steps.h"
 #include "format/summary.h"
 #include "mta/rules/rule.h"
+#include "users/auth/login_policy.h"
 
 METRIC_COUNTER(fired_total, "rules_fired_total", "Rules that fired, counted for each recipient");
 METRIC_COUNTER(failed_total, "rules_failed_total", "Rules that could not be evaluated");
@@ -135,6 +136,14 @@ static void record(struct rule_run *run, struct rule *rule, const char *actions,
 		return;
 	rule->fired++;
 	metric_add(&fired_total, 1);
+	if (run->stage == STAGE_LOGIN) {
+		log_info(run->op, "login-rule-fired", FIELD_TEXT("rule", rule->name),
+			FIELD_TEXT("actions", actions),
+			FIELD_TEXT("protocol", login_protocol_names[run->facts->login->protocol]),
+			FIELD_SLICE("peer", run->facts->client.address),
+			FIELD_SLICE("user", run->facts->client.login));
+		return;
+	}
 	rules_trace(run->facts->id, name_hash_of(run), *last, recipient);
 	log_info(run->op, "rule-fired", FIELD_TEXT("rule", rule->name),
 		FIELD_TEXT("stage", rule_stage_names[run->stage]), FIELD_TEXT("actions", actions),

@@ -2,6 +2,7 @@
 
 #include "events/extension/extension.h"
 #include "mta/rules/rule.h"
+#include "users/auth/login_policy.h"
 
 #define TEXT_MAX KIB(256)
 #define FIELDS_MAX 1000
@@ -69,6 +70,33 @@ static json_t *mail_json(struct rule_run *run)
 	return mail;
 }
 
+static struct error *add_login(struct rule_run *run, json_t *facts)
+{
+	const struct login_facts *login = run->facts->login;
+	json_t *groups = json_array();
+	json_object_set_new(facts, "protocol", json_string(login_protocol_names[login->protocol]));
+	json_object_set_new(
+		facts, "credential", json_string(credential_kind_names[login->actor->kind]));
+	json_object_set_new(facts, "actor", extension_string(login->actor->address));
+	json_object_set_new(facts, "groups", groups);
+	for (size_t i = 0; i < run->set->group_count; i++) {
+		bool is_member;
+		TRY(run_is_member(run, run->set->groups[i], &is_member));
+		if (is_member)
+			json_array_append_new(groups, extension_string(run->set->groups[i]));
+	}
+	return NULL;
+}
+
+static struct error *call(
+	struct rule_run *run, enum extension_kind kind, const char *name, json_t **ret_result)
+{
+	json_auto_t *facts = mail_json(run);
+	if (run->stage == STAGE_LOGIN)
+		TRY(add_login(run, facts));
+	return extension_call(run->op, kind, name, json_incref(facts), ret_result);
+}
+
 static struct error *parse_condition(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
 {
@@ -79,7 +107,7 @@ static struct error *test(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	json_t *result;
-	TRY(extension_call(run->op, EXTENSION_CONDITION, condition->data, mail_json(run), &result));
+	TRY(call(run, EXTENSION_CONDITION, condition->data, &result));
 	*ret_holds = json_is_true(result);
 	return NULL;
 }
@@ -170,7 +198,7 @@ static struct error *apply(
 {
 	struct rule rule = {.name = run->rule->name, .stage = run->stage};
 	json_t *result;
-	TRY(extension_call(run->op, EXTENSION_ACTION, action->data, mail_json(run), &result));
+	TRY(call(run, EXTENSION_ACTION, action->data, &result));
 	bool is_empty = json_is_null(result) || (json_is_array(result) && !json_array_size(result));
 	struct error *err = is_empty ? NULL : parse_result(run, result, &rule);
 	json_decref(result);

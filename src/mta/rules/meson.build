@@ -16,6 +16,7 @@ sources += files(
   'limiter.c',
   'links.c',
   'lists.c',
+  'login.c',
   'lua.c',
   'parse.c',
   'patterns.c',

@@ -12,8 +12,8 @@
 #define NESTING_MAX 16
 
 static const struct condition_kind *const condition_tables[] = {logic_conditions,
-	envelope_conditions, content_conditions, dns_conditions, list_conditions, rate_conditions,
-	lua_conditions};
+	envelope_conditions, content_conditions, dns_conditions, list_conditions, login_conditions,
+	rate_conditions, lua_conditions};
 static const struct action_kind *const action_tables[] = {
 	verdict_actions, edit_actions, greylist_actions, lua_actions};
 

@@ -31,7 +31,7 @@ static void faults_in_the_file_have_a_line(void **state)
 		"line 2: unknown key \"when\"; use name, stage, if or then");
 	expect("- {name: a, then: log}", "line 1: the rule needs the key \"stage\"");
 	expect("- {name: a b, stage: mail, then: log}", "a name has 1 to 40");
-	expect("- {name: a, stage: post, then: log}", "stage: expected connect, helo,");
+	expect("- {name: a, stage: post, then: log}", "stage: expected login, connect, helo,");
 	expect("- {name: a, stage: send, then: log}", "requires outbound.enabled");
 	expect("- {name: a, stage: mail, then: log}\n- {name: a, stage: mail, then: log}",
 		"line 2: the rule in line 1 has the same name");

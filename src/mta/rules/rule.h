@@ -19,6 +19,7 @@
 #define AT_SESSION_FROM(stage) (AT(STAGE_SEND) - AT(stage))
 #define AT_SESSION AT_SESSION_FROM(STAGE_CONNECT)
 #define AT_CONTENT AT_FROM(STAGE_DATA)
+#define AT_LOGIN AT(STAGE_LOGIN)
 
 struct rule_parser;
 struct rule_condition;
@@ -57,7 +58,8 @@ struct rule_condition {
 
 /* Each table ends with a row without a name. */
 extern const struct condition_kind logic_conditions[], envelope_conditions[], content_conditions[],
-	dns_conditions[], list_conditions[], rate_conditions[], lua_conditions[];
+	dns_conditions[], list_conditions[], login_conditions[], rate_conditions[],
+	lua_conditions[];
 
 /* ---- Actions ---- */
 
@@ -113,6 +115,8 @@ struct rule_set {
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
 	bool tests_drop_lists;
+	struct slice *groups; /* that its conditions name */
+	size_t group_count;
 };
 
 /* What a file is checked against. */
@@ -287,6 +291,9 @@ MUST_CHECK struct error *run_match_body(
 	struct rule_run *run, const struct patterns *patterns, bool *ret_holds);
 MUST_CHECK struct error *run_match_file_names(
 	struct rule_run *run, const struct patterns *patterns, bool *ret_holds);
+
+/* login.c. Does the user of a login belong to the group? */
+MUST_CHECK struct error *run_is_member(struct rule_run *run, struct slice group, bool *ret_is);
 
 /* conditions_rate.c */
 void run_refund(struct rule_run *run);

@@ -10,6 +10,7 @@
 #include "wire/dns/dns.h"
 
 enum rule_stage {
+	STAGE_LOGIN, /* of every protocol; the others are the path of a mail */
 	STAGE_CONNECT,
 	STAGE_HELO,
 	STAGE_AUTH,
@@ -27,6 +28,7 @@ extern const char *const rule_stage_names[]; /* ends with NULL */
 struct rules;
 struct rule_set;
 struct rule_lists;
+struct login_facts;
 struct mail_store;
 struct scanners;
 
@@ -91,6 +93,7 @@ static inline bool client_is_stranger(const struct rule_client *client)
 struct rule_facts {
 	struct uuid id; /* that a trace finds the mail by */
 	struct rule_client client;
+	const struct login_facts *login; /* at STAGE_LOGIN */
 	struct slice sender;
 	size_t recipient_count; /* at STAGE_RCPT, including the new one */
 	uint64_t size;          /* before STAGE_DATA, as declared */
@@ -175,3 +178,8 @@ void rules_trace(struct uuid id, uint64_t name_hash, const struct rule_firing *f
 /* Sets facts->auth for a complete message, unless it is known. */
 MUST_CHECK struct error *rules_authenticate(
 	struct op *op, struct rules *rules, struct rule_facts *facts);
+
+/* Runs the login stage, for struct auth_backend. ERR_UNAVAILABLE: a rule defers the login, or
+ * cannot be evaluated. */
+MUST_CHECK struct error *rules_allow_login(
+	struct op *op, struct rules *rules, const struct login_facts *login, bool *ret_allows);

@@ -407,7 +407,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;
 	struct accounts *accounts = server->storage.accounts;
-	TRY(logins_open(op, accounts, &server->logins));
+	TRY(logins_open(op, accounts, server->sending.rules, &server->logins));
 	const struct auth_backend *auth = logins_backend(server->logins);
 	server->fronts.imap = (struct imap_context){.store = mails,
 		.accounts = accounts,

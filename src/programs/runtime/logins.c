@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "mta/rules/rules.h"
 #include "users/auth/ldap_backend.h"
 #include "users/auth/local_backend.h"
 #include "users/auth/login_cache.h"
@@ -52,7 +53,8 @@ static struct error *find_scram_keys(struct op *op, const struct auth_backend *f
 	return directory->find_scram_keys(op, directory, name, ret_keys);
 }
 
-struct error *logins_open(struct op *op, struct accounts *accounts, struct logins **ret_logins)
+struct error *logins_open(
+	struct op *op, struct accounts *accounts, struct rules *rules, struct logins **ret_logins)
 {
 	TRY(accounts_open_ldap(op, accounts));
 	struct oidc *oidc = NULL;
@@ -65,7 +67,9 @@ struct error *logins_open(struct op *op, struct accounts *accounts, struct login
 		.find_scram_keys = logins->directory->find_scram_keys ? find_scram_keys : NULL,
 		.accounts = accounts,
 		.cache = login_cache_new(logins->directory),
-		.oidc = oidc};
+		.oidc = oidc,
+		.ask_rules = rules_allow_login,
+		.rules = rules};
 	*ret_logins = logins;
 	return NULL;
 }

@@ -6,10 +6,11 @@
 
 struct accounts;
 struct logins;
+struct rules;
 
-/* Borrows the directory. */
+/* Borrows the directory and the rules. */
 MUST_CHECK struct error *logins_open(
-	struct op *op, struct accounts *accounts, struct logins **ret_logins);
+	struct op *op, struct accounts *accounts, struct rules *rules, struct logins **ret_logins);
 /* Accepts NULL. */
 void logins_close(struct logins *logins);
 

@@ -8,7 +8,8 @@ ROW(user_token_row, user_token,
 	COLUMN(user_token, name, COLUMN_TEXT),
 	COLUMN(user_token, created_us, COLUMN_U64),
 	COLUMN(user_token, expires_us, COLUMN_U64),
-	COLUMN(user_token, kind, COLUMN_U8));
+	COLUMN(user_token, kind, COLUMN_U8),
+	COLUMN(user_token, protocols, COLUMN_U8));
 /* clang-format on */
 
 const struct table user_token_table = {

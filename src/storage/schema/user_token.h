@@ -13,6 +13,9 @@ struct user_token {
 	uint64_t created_us;
 	uint64_t expires_us; /* 0: never */
 	uint8_t kind;        /* enum token_kind */
+	/* From feature level 4 on: a bit for each enum login_protocol that accepts it; 0: all do.
+	 */
+	uint8_t protocols;
 };
 
 extern const struct table user_token_table;

@@ -92,8 +92,9 @@ static void revocations_in_a_cut_converge_and_end_sessions(void **state)
 	struct slice secret;
 	struct uuid id;
 	size_t count;
-	assert_null(token_create(&w->op, w->accounts[A], w->ann, TOKEN_APP_PASSWORD, SLICE("phone"),
-		0, &id, &secret));
+	assert_null(token_create(&w->op, w->accounts[A], w->ann,
+		(struct user_token){.kind = TOKEN_APP_PASSWORD, .name = SLICE("phone")}, &id,
+		&secret));
 	assert_null(delegation_grant(&w->op, w->accounts[A], w->ann, w->bob));
 	two_sites_cut(&w->sites, true);
 	assert_null(token_revoke(&w->op, w->accounts[A], w->ann, TOKEN_APP_PASSWORD, id));

@@ -6,6 +6,7 @@
 #include "users/auth/delegation.h"
 #include "users/auth/known_clients.h"
 #include "users/auth/login_name.h"
+#include "users/auth/login_policy.h"
 #include "users/auth/old_server_login.h"
 #include "users/auth/password_login.h"
 #include "users/auth/settings.h"
@@ -46,6 +47,14 @@ struct error *admit_identity(struct op *op, const struct sasl_terms *terms,
 		right = ACTS_AS_SELF;
 	else if (terms->backend->accounts)
 		TRY(delegation_authorize(op, terms->backend, actor, other, &user, &right));
+	bool is_allowed = true;
+	if (right != ACTS_NOT && terms->session)
+		TRY(login_policy_allows(op, terms->backend,
+			login_facts_of(terms->session, actor, &user), &is_allowed));
+	if (!is_allowed) {
+		*ret_outcome = SASL_WRONG;
+		return NULL;
+	}
 	log_acting(op, terms->session, actor->address, right == ACTS_NOT ? other : user.address,
 		right);
 	*ret_outcome = right == ACTS_NOT ? SASL_WRONG : SASL_SIGNED_IN;

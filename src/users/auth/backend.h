@@ -9,7 +9,16 @@
 
 struct accounts;
 struct login_cache;
+struct login_facts;
 struct oidc;
+struct rules;
+
+enum credential_kind {
+	CREDENTIAL_PASSWORD,
+	CREDENTIAL_APP_PASSWORD,
+	CREDENTIAL_TOKEN,
+	CREDENTIAL_OIDC
+};
 
 struct auth_identity {
 	struct account_id account;
@@ -19,6 +28,8 @@ struct auth_identity {
 	struct slice credential_name; /* of an app password or token; in the arena */
 	uint64_t expires_us;          /* of the credential; 0: never */
 	bool is_by_former_address;    /* the name that was given is from before a rename */
+	enum credential_kind kind;
+	uint8_t protocols; /* as in struct user_token */
 };
 
 /* What a server needs for a SCRAM-SHA-256 exchange (RFC 5802 3), in the operation's arena. */
@@ -47,4 +58,8 @@ struct auth_backend {
 	struct accounts *accounts; /* stores app passwords and delegations */
 	struct login_cache *cache;
 	struct oidc *oidc;
+	/* The administrator's rules for logins. An error is a temporary failure. */
+	struct error *(*ask_rules)(struct op *op, struct rules *rules,
+		const struct login_facts *facts, bool *ret_allows);
+	struct rules *rules;
 };

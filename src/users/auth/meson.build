@@ -12,6 +12,7 @@ sources += files(
   'local_backend.c',
   'login_cache.c',
   'login_name.c',
+  'login_policy.c',
   'oauth_message.c',
   'oidc.c',
   'oidc_claims.c',

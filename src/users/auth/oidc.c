@@ -191,6 +191,7 @@ struct error *oidc_log_in(struct op *op, const struct auth_backend *backend, str
 		return NULL;
 	}
 	ret_identity->expires_us = oidc_claims_expiry_us(check.claims);
+	ret_identity->kind = CREDENTIAL_OIDC;
 	*ret_verdict = OIDC_VALID;
 	return NULL;
 }

@@ -8,6 +8,7 @@
 #include "users/auth/guess_limit.h"
 #include "users/auth/known_clients.h"
 #include "users/auth/login_name.h"
+#include "users/auth/login_policy.h"
 #include "users/auth/password.h"
 #include "users/auth/password_login.h"
 #include "users/auth/settings.h"
@@ -161,15 +162,21 @@ static struct error *create_user(struct op *op, struct accounts *accounts, struc
 	return residence_get(op, accounts, user->address, user);
 }
 
-/* The old server knows neither that the owner of a password is disabled here, nor of their TOTP. */
-static struct error *check_actor(
-	struct op *op, const struct auth_backend *backend, const struct residence *actor)
+/* The old server knows neither that the owner of a password is disabled here, nor of their TOTP or
+ * our rules. */
+static struct error *check_actor(struct op *op, const struct sasl_terms *terms,
+	const struct residence *actor, const struct residence *user)
 {
+	const struct auth_backend *backend = terms->backend;
+	const struct auth_identity opened = {.account = user->account, .address = user->address};
 	const struct auth_identity identity = {
 		.account = actor->account, .address = actor->address};
 	bool suffices = !actor->is_disabled;
 	if (suffices && (actor->has_user || login_config.requires_app_passwords))
 		TRY(password_suffices(op, backend, &identity, &suffices));
+	if (suffices)
+		TRY(login_policy_allows(op, backend,
+			login_facts_of(terms->session, &identity, &opened), &suffices));
 	return suffices ? NULL : op_fail(op, ERR_DENIED, "the login is refused");
 }
 
@@ -205,7 +212,7 @@ static struct error *log_in(struct op *op, const struct sasl_terms *terms,
 		return op_fail(op, ERR_DENIED, "the login is refused");
 	if (attempt->other.len)
 		TRY(residence_get(op, accounts, login_name_qualify(op, attempt->name), actor));
-	TRY(check_actor(op, terms->backend, actor));
+	TRY(check_actor(op, terms, actor, user));
 	TRY(old_server_locate(op, protocol, &login));
 	struct error *err = remote_open(op, &login, &remote);
 	old_server_note_login(op, ret_refusal->reason && !ret_refusal->is_outage ? NULL : err);

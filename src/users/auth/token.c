@@ -4,6 +4,7 @@
 
 #include "mail/store/account/setting_note.h"
 #include "storage/engine/rows.h"
+#include "storage/schema/feature_level.h"
 #include "users/auth/token.h"
 
 #include <openssl/crypto.h>
@@ -92,23 +93,24 @@ static const char *kind_name(enum token_kind kind)
 }
 
 struct error *token_create(struct op *op, struct accounts *accounts, struct account_id account,
-	enum token_kind kind, struct slice name, uint64_t expires_us, struct uuid *ret_id,
-	struct slice *ret_secret)
+	struct user_token token, struct uuid *ret_id, struct slice *ret_secret)
 {
 	struct engine_rows rows;
+	if (token.protocols && !features_allow(FEATURE_LEVEL_4))
+		return op_fail(op, ERR_INVALID,
+			"limiting an app password to protocols requires that every node is "
+			"upgraded");
 	TRY(scan(op, accounts, account, &rows));
 	if (rows.count >= TOKENS_MAX)
 		return op_fail(op, ERR_LIMIT,
 			"the user has %d tokens and app passwords; revoke one first", TOKENS_MAX);
 	*ret_id = uuid_v7();
-	*ret_secret = kind == TOKEN_BEARER ? new_token(op, account, *ret_id) : new_app_password(op);
+	*ret_secret =
+		token.kind == TOKEN_BEARER ? new_token(op, account, *ret_id) : new_app_password(op);
 	uint8_t hash[SHA256_SIZE];
 	sha256_of(*ret_secret, hash);
-	const struct user_token token = {.hash = slice_of(hash, sizeof(hash)),
-		.name = name,
-		.created_us = clock_realtime_us(),
-		.expires_us = expires_us,
-		.kind = (uint8_t)kind};
+	token.hash = slice_of(hash, sizeof(hash));
+	token.created_us = clock_realtime_us();
 	const struct mutation put = {.table = &user_token_table,
 		.partition = ID_SLICE(account),
 		.key = key_id_row(&op->arena, 0, *ret_id),
@@ -116,7 +118,7 @@ struct error *token_create(struct op *op, struct accounts *accounts, struct acco
 		.version = token.created_us};
 	TRY(engine_write(engine_of(accounts), op, &put, 1, DURABLE));
 	account_note_setting(op, accounts_store(accounts), account, "created the %s " SLICE_FMT,
-		kind_name(kind), SLICE_ARG(name));
+		kind_name(token.kind), SLICE_ARG(token.name));
 	return NULL;
 }
 
@@ -198,6 +200,7 @@ struct error *token_verify(struct op *op, struct accounts *accounts,
 	if (!found || !accepts(&token, hash))
 		return NULL;
 	TRY(find_user(op, accounts, backend, bytes.account, ret_identity, ret_is_valid));
+	ret_identity->kind = CREDENTIAL_TOKEN;
 	ret_identity->credential = bytes.id;
 	ret_identity->credential_name = token.name;
 	ret_identity->expires_us = token.expires_us;
@@ -233,6 +236,8 @@ struct error *app_password_verify(struct op *op, const struct auth_backend *back
 	for (size_t i = 0; i < count; i++) {
 		if (!accepts(&tokens[i].row, hash))
 			continue;
+		ret_identity->kind = CREDENTIAL_APP_PASSWORD;
+		ret_identity->protocols = tokens[i].row.protocols;
 		ret_identity->credential = tokens[i].id;
 		ret_identity->credential_name = tokens[i].row.name;
 		ret_identity->expires_us = tokens[i].row.expires_us;

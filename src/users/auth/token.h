@@ -15,10 +15,11 @@ struct token_info {
 	struct user_token row;
 };
 
-/* *ret_secret cannot be read again. `expires_us` 0: never. ERR_LIMIT: the user has too many. */
+/* *ret_secret cannot be read again. It fills in the hash and the creation time. ERR_LIMIT: the user
+ * has too many. ERR_INVALID: `protocols` below feature level 4. */
 MUST_CHECK struct error *token_create(struct op *op, struct accounts *accounts,
-	struct account_id account, enum token_kind kind, struct slice name, uint64_t expires_us,
-	struct uuid *ret_id, struct slice *ret_secret);
+	struct account_id account, struct user_token token, struct uuid *ret_id,
+	struct slice *ret_secret);
 
 /* Ascending by id, expired ones included. */
 MUST_CHECK struct error *token_list(struct op *op, struct accounts *accounts,

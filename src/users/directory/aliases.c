@@ -114,6 +114,7 @@ static struct error *store_targets(struct op *op, struct accounts *accounts, str
 	TRY(directory_list_name(
 		op, accounts, DIRECTORY_ALIAS, change.name, (struct account_id){0}, true));
 	TRY(record_change(op, accounts, &change));
+	recent_forget(&accounts->groups);
 	struct error *err =
 		is_forward ? NULL
 			   : groups_index_targets(op, accounts, address, edit.targets, edit.count);

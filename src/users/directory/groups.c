@@ -283,3 +283,43 @@ struct error *groups_of(struct op *op, struct accounts *accounts, struct account
 		ids.len / sizeof(struct account_id)};
 	return NULL;
 }
+
+static struct error *find_member(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice address, bool *ret_has)
+{
+	struct group group;
+	struct user user;
+	struct ldap_group *groups = NULL;
+	size_t count = 0;
+	TRY(user_read(op, accounts, address, &user));
+	if (user.state == RECORD_DELETED)
+		return NULL;
+	struct error *err = group_find(op, accounts, name, domain_of(address), &group);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	if (group.is_alias)
+		return resolve_has_member(
+			op, accounts, group.name, (struct account_id){user.account_id}, ret_has);
+	if (user_is_from_ldap(&user))
+		TRY(ldap_groups_of(op, accounts, address, &user, &groups, &count));
+	for (size_t i = 0; i < count; i++) {
+		const struct account_id id = make_id("ldap ", groups[i].key);
+		*ret_has |= ID_EQUAL(id, group.id);
+	}
+	return NULL;
+}
+
+struct error *group_has_member(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice address, bool *ret_has)
+{
+	/* It is longer than an account id, which is the other key of this cache. */
+	const struct slice key = slice_from_cstr(
+		arena_printf(&op->arena, "is a member of the group: " SLICE_FMT " " SLICE_FMT,
+			SLICE_ARG(address), SLICE_ARG(name)));
+	if (recent_find(&accounts->groups, key, ret_has))
+		return NULL;
+	*ret_has = false;
+	TRY(find_member(op, accounts, name, address, ret_has));
+	recent_keep(&accounts->groups, key, ret_has);
+	return NULL;
+}

@@ -22,3 +22,8 @@ MUST_CHECK struct error *group_register(
 /* The registered groups of a user. A change on another node shows within RECENT_NS. */
 MUST_CHECK struct error *groups_of(struct op *op, struct accounts *accounts,
 	struct account_id account, struct acl_groups *ret_groups);
+
+/* Is the user at this address a member, also through other groups? `name` is as for group_find, in
+ * the user's domain; a group that does not exist has no members. It is cached like groups_of. */
+MUST_CHECK struct error *group_has_member(struct op *op, struct accounts *accounts,
+	struct slice name, struct slice address, bool *ret_has);

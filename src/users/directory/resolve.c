@@ -318,22 +318,26 @@ static bool has_reached(const struct walk *walk, struct account_id account)
 	return false;
 }
 
-/* The inner walk has no writer, so it starts no further one. */
+/* This walk has no writer, so it starts no further one. */
+struct error *resolve_has_member(struct op *op, struct accounts *accounts, struct slice group,
+	struct account_id account, bool *ret_has)
+{
+	struct walk members = {
+		.op = op, .accounts = accounts, .purpose = FOR_SENDER, .is_for_members = true};
+	TRY(resolve(&members, group));
+	*ret_has = has_reached(&members, account);
+	return NULL;
+}
+
 static struct error *may_write(
 	const struct walk *walk, struct slice group, enum group_writers writers, bool *ret_may)
 {
 	const struct writer *writer = &walk->writer;
-	struct walk members = {.op = walk->op,
-		.accounts = walk->accounts,
-		.purpose = FOR_SENDER,
-		.is_for_members = true};
 	*ret_may = writers == WRITERS_ANYONE || writer->kind == WRITER_SERVER ||
 		   (writers == WRITERS_USERS && writer->kind == WRITER_USER);
 	if (*ret_may || ID_IS_NIL(writer->account))
 		return NULL;
-	TRY(resolve(&members, group));
-	*ret_may = has_reached(&members, writer->account);
-	return NULL;
+	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
 }
 
 static struct error *follow_alias(

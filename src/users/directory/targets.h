@@ -49,3 +49,7 @@ struct loop_check {
 };
 MUST_CHECK struct error *resolve_check_loop(
 	struct op *op, struct accounts *accounts, const struct loop_check *check);
+
+/* resolve.c: does the group lead to this enabled user, not counting forwards? */
+MUST_CHECK struct error *resolve_has_member(struct op *op, struct accounts *accounts,
+	struct slice group, struct account_id account, bool *ret_has);

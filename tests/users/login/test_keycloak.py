@@ -12,8 +12,9 @@ import urllib.request
 
 import pytest
 
-from support.logins import Client, jmap_status, logged, login_server
+from support.logins import Client, jmap_status, log_in, logged, login_server
 from support.name_server import free_port
+from support.slapd import Slapd
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(1200)]
 ROOT = pathlib.Path(__file__).parents[3]
@@ -188,3 +189,15 @@ def test_userinfo_completes_a_token_but_not_one_for_another_audience(tmp_path, i
         assert opens(node, tokens(issuer, "terse")["access_token"]) == MAIL_ONLY, logged(node, "oidc-token-refused")
         assert opens(node, tokens(issuer, "webmail", UNVERIFIED)["access_token"]) == MAIL_ONLY
         assert opens(node, tokens(issuer, "calendar")["access_token"]) == NOTHING
+
+
+def test_with_passwords_off_an_ldap_user_logs_in_only_through_the_provider(tmp_path, issuer):
+    rules = tmp_path / "rules.yaml"
+    rules.write_text("- {name: no-oidc, stage: login, if: {credential: oidc, protocol: [jmap, console]}, then: reject}")
+    with Slapd(tmp_path / "slapd") as slapd:
+        slapd.user(mail=ANN)
+        with serving(tmp_path, issuer, "jwks", slapd.settings() | {"rules.file": rules}) as node:
+            assert log_in(node, ANN) == "ok"
+            with node.reloaded({"auth.require_app_passwords": "yes"}):
+                assert log_in(node, ANN) == "wrong"
+                assert opens(node, tokens(issuer, "console")["access_token"]) == ("ok", 401, 401)

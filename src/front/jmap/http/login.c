@@ -1,6 +1,7 @@
 /* Authenticates a request by its password or token. */
 
 #include "users/activity/last_login.h"
+#include "users/auth/login_policy.h"
 #include "users/auth/oidc.h"
 #include "users/auth/password_login.h"
 #include "users/auth/token.h"
@@ -91,6 +92,20 @@ static void admit(struct exchange *exchange, const struct auth_identity *identit
 		exchange->peer.text);
 }
 
+/* A ticket is a minute old at most, and its client passed the policy to get it. */
+static struct error *apply_policy(struct op *op, const struct exchange *exchange,
+	const struct auth_identity *identity, enum password_verdict *inout_verdict)
+{
+	const struct login_facts facts = {
+		LOGIN_BY_JMAP, exchange->peer.text, exchange->is_tls, identity};
+	bool is_allowed = true;
+	if (*inout_verdict == PASSWORD_RIGHT && exchange->credentials.kind != CREDENTIALS_TICKET)
+		TRY(login_policy_allows(op, exchange->server->auth, facts, &is_allowed));
+	if (!is_allowed)
+		*inout_verdict = PASSWORD_WRONG;
+	return NULL;
+}
+
 enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 {
 	AUTO_OP(op, "jmap login");
@@ -98,6 +113,8 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 	enum password_verdict verdict = PASSWORD_WRONG;
 	op.deadline_ns = command_deadline_ns();
 	struct error *err = verify(&op, exchange, may_hash, &identity, &verdict);
+	if (!err)
+		err = apply_policy(&op, exchange, &identity, &verdict);
 	if (err)
 		exchange_fail(&op, exchange, err);
 	else if (verdict == PASSWORD_RIGHT)
