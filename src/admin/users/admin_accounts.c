@@ -1,3 +1,5 @@
+#include "jobs/lifecycle/queued.h"
+#include "jobs/lifecycle/referrers.h"
 #include "users/activity/recorder.h"
 #include "admin/users/admin_lifecycle.h"
 #include "users/auth/ldap_backend.h"
@@ -252,6 +254,17 @@ static const struct admin_field account_fields[] = {
 		"Mailboxes of other users whose ACL no longer names the user"},
 	{"acl_failures", ADMIN_NUMBER,
 		"Accounts whose ACLs could not be changed; the entries grant nothing"},
+	{"still_named_by", ADMIN_TEXTS,
+		"Scripts, patterns and settings that would lead to the address's next owner, if "
+		"any",
+		ADMIN_OPTIONAL},
+	{"queued_recipients", ADMIN_NUMBER,
+		"Recipients of the user's queued mail that is still delivered or returned, if any",
+		ADMIN_OPTIONAL},
+	{"held_recipients", ADMIN_NUMBER,
+		"Recipients of the user's scheduled or held mail, if any; it waits for an "
+		"administrator",
+		ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field password_fields[] = {
@@ -401,6 +414,19 @@ static struct error *apply_cap(
 	return quota_cap_apply(&request->op, request->context->accounts, address, inout_quota);
 }
 
+/* The warning is sent as a header, and so must be printable ASCII. */
+static void warn_of_predecessor(struct admin_request *request, const struct user_info *user)
+{
+	const struct lifecycle life = admin_lifecycle_of(request, user);
+	char *text = arena_printf(
+		&request->op.arena, "%s", referrers_of_predecessor(&request->op, &life));
+	for (char *at = text; *at; at++)
+		if (*at < ' ' || *at > '~')
+			*at = '?';
+	if (*text)
+		request->warning = text;
+}
+
 static struct error *post_user(struct admin_request *request)
 {
 	struct password_record password;
@@ -413,6 +439,7 @@ static struct error *post_user(struct admin_request *request)
 	TRY(user_add(&request->op, request->context->accounts, &new_user, &account));
 	TRY(read_back(
 		&request->op, user_get(&request->op, request->context->accounts, address, &user)));
+	warn_of_predecessor(request, &user);
 	admin_made(request, "/v1/users/", user.address);
 	request->answer = user_json(&request->op, &user);
 	return NULL;
@@ -429,6 +456,33 @@ static json_t *groups_json(
 	return list;
 }
 
+static void report_remains(struct admin_request *request, const struct lifecycle *life,
+	const struct user_references *removed, const struct queued_mail *mail)
+{
+	struct op *op = &request->op;
+	struct referrers found = {0};
+	struct slice *aliases = NULL;
+	size_t count = 0;
+	for (size_t i = 0; i < removed->group_count; i++)
+		if (removed->was_last[i])
+			*ARENA_PUSH(&op->arena, aliases, count) = removed->groups[i];
+	referrers_find(op, life, aliases, count, &found);
+	if (found.count)
+		json_object_set_new(request->answer, "still_named_by", json_array());
+	for (size_t i = 0; i < found.count; i++)
+		json_array_append_new(json_object_get(request->answer, "still_named_by"),
+			admin_json_text(slice_from_cstr(found.items[i])));
+	const uint64_t held = mail->scheduled + mail->held;
+	if (mail->due)
+		json_object_set_new(
+			request->answer, "queued_recipients", json_integer((json_int_t)mail->due));
+	if (!held)
+		return;
+	json_object_set_new(request->answer, "held_recipients", json_integer((json_int_t)held));
+	request->warning = "the user's scheduled or held mail stays in the queue until you "
+			   "release, bounce or delete it; see queue list --login";
+}
+
 static struct error *delete_user(struct admin_request *request)
 {
 	/* The response has the account's id, because only that finds its vault once the user is
@@ -436,13 +490,15 @@ static struct error *delete_user(struct admin_request *request)
 	struct op *op = &request->op;
 	struct lifecycle life;
 	struct user_references removed;
+	struct queued_mail mail;
 	TRY(admin_lifecycle(request, &life));
-	TRY(lifecycle_remove(op, &life, &removed));
+	TRY(lifecycle_remove(op, &life, &removed, &mail));
 	request->answer = json_pack("{s:s, s:o, s:o, s:I, s:I}", "account",
 		uuid_text(&op->arena, life.user.account.uuid), "removed_from_groups",
 		groups_json(request, &removed, false), "removed_aliases",
 		groups_json(request, &removed, true), "removed_from_acls",
 		(json_int_t)removed.acl_count, "acl_failures", (json_int_t)removed.acl_failed);
+	report_remains(request, &life, &removed, &mail);
 	return NULL;
 }
 

@@ -22,15 +22,11 @@ static const struct admin_field disable_fields[] = {
 	EFFECT_FIELDS("held_recipients", "Recipients of the user's queued mail that were held"),
 	{0}};
 static const struct admin_field enable_fields[] = {
-	EFFECT_FIELDS("released_recipients", "Recipients that disabling the user had held"), {0}};
-
-static struct error *admin_set_enabled(
-	struct admin_request *request, bool enabled, uint64_t *ret_recipients)
-{
-	struct lifecycle life;
-	TRY(admin_lifecycle(request, &life));
-	return lifecycle_set_enabled(&request->op, &life, enabled, ret_recipients);
-}
+	EFFECT_FIELDS("released_recipients", "Recipients that disabling the user had held"),
+	{"resumed_groups", ADMIN_TEXTS,
+		"For a leaver: the groups and forwards that lead to the user again",
+		ADMIN_OPTIONAL},
+	{0}};
 
 static struct error *list_outside_forwards(struct admin_request *request, json_t *list)
 {
@@ -57,11 +53,22 @@ static struct error *change(struct admin_request *request, bool enabled)
 	json_auto_t *forwards = json_array();
 	uint64_t recipients;
 	TRY(list_outside_forwards(request, forwards));
-	TRY(admin_set_enabled(request, enabled, &recipients));
+	struct lifecycle life;
+	struct slice *groups = NULL;
+	size_t count = 0;
+	TRY(admin_lifecycle(request, &life));
+	if (enabled)
+		TRY(lifecycle_find_skipping(&request->op, &life, &groups, &count));
+	TRY(lifecycle_set_enabled(&request->op, &life, enabled, &recipients));
 	request->answer = json_pack("{s:b, s:I, s:O, s:s}", "enabled", enabled,
 		enabled ? "released_recipients" : "held_recipients", (json_int_t)recipients,
 		"outside_forwards", forwards, "forwards_and_redirects",
 		enabled || !forward_policy.disabling_stops_mail ? "active" : "suspended");
+	if (count)
+		json_object_set_new(request->answer, "resumed_groups", json_array());
+	for (size_t i = 0; i < count; i++)
+		json_array_append_new(json_object_get(request->answer, "resumed_groups"),
+			admin_json_text(groups[i]));
 	return NULL;
 }
 
@@ -78,8 +85,10 @@ static struct error *enable(struct admin_request *request)
 static struct error *put_enabled(struct admin_request *request)
 {
 	uint64_t recipients;
-	return admin_set_enabled(
-		request, json_is_true(json_object_get(request->body, "enabled")), &recipients);
+	struct lifecycle life;
+	TRY(admin_lifecycle(request, &life));
+	return lifecycle_set_enabled(&request->op, &life,
+		json_is_true(json_object_get(request->body, "enabled")), &recipients);
 }
 
 /* clang-format off */

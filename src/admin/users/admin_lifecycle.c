@@ -31,16 +31,24 @@ static const struct admin_field lockdown_fields[] = {
 	{0},
 };
 
-struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life)
+struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct user_info *user)
 {
 	const struct admin_context *context = request->context;
-	*ret_life = (struct lifecycle){.accounts = context->accounts,
+	return (struct lifecycle){.user = *user,
+		.accounts = context->accounts,
 		.store = context->store,
 		.queue = context->queue,
 		.rule_lists = rules_lists(context->rules),
 		.admin_tokens = request->tokens,
 		.caller_domain = request->caller.domain};
-	return admin_path_user(request, &ret_life->user);
+}
+
+struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life)
+{
+	struct user_info user;
+	TRY(admin_path_user(request, &user));
+	*ret_life = admin_lifecycle_of(request, &user);
+	return NULL;
 }
 
 static bool is_set(struct admin_request *request, const char *field)

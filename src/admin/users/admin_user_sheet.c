@@ -3,11 +3,13 @@
 
 #include "admin/admin_login.h"
 #include "admin/admin_private.h"
+#include "admin/users/admin_lifecycle.h"
 #include "base/clock.h"
 #include "base/hash_map.h"
 #include "format/postfix_table.h"
 #include "format/text/encoding.h"
 #include "format/user_sheet.h"
+#include "jobs/lifecycle/referrers.h"
 #include "mail/store/store.h"
 #include "mta/transport/routes.h"
 #include "mta/transport/settings.h"
@@ -584,6 +586,18 @@ static struct error *plan_row(struct import *import, struct addition *add)
 
 /* ---- Storing ---- */
 
+static struct error *warn_of_predecessor(struct import *import, const struct addition *add)
+{
+	struct user_info user;
+	TRY(user_get(import->op, import->accounts, add->user.address, &user));
+	const struct lifecycle life = admin_lifecycle_of(import->request, &user);
+	const char *text = referrers_of_predecessor(import->op, &life);
+	if (*text)
+		warn(import,
+			arena_printf(&import->op->arena, "line %zu: %s", add->row->line, text));
+	return NULL;
+}
+
 static struct error *store_user(struct import *import, const struct addition *add)
 {
 	struct op *op = import->op;
@@ -613,8 +627,10 @@ static struct error *store_row(struct import *import, const struct addition *add
 		if (err && err->kind != ERR_EXISTS)
 			return err;
 	}
-	if (add->user.address.len)
+	if (add->user.address.len) {
 		TRY(store_user(import, add));
+		TRY(warn_of_predecessor(import, add));
+	}
 	if (add->forwarder.len)
 		TRY(forward_set(
 			op, import->accounts, add->forwarder, add->forward, add->forward_count));

@@ -3,7 +3,9 @@
 #include "jobs/lifecycle/lifecycle.h"
 
 #include "base/clock.h"
+#include "jobs/lifecycle/queued.h"
 #include "jobs/lifecycle/ways.h"
+#include "jobs/lifecycle/ways_private.h"
 #include "jobs/migrate/import.h"
 #include "mail/store/account/expiry_rules.h"
 #include "mail/store/follow.h"
@@ -17,6 +19,8 @@
 #include "storage/engine/rows.h"
 #include "storage/schema/table_policy.h"
 #include "users/directory/forward_policy.h"
+#include "users/directory/leavers.h"
+#include "users/directory/memberships.h"
 #include "users/directory/rename.h"
 
 #define WAIT_FOR_COMMANDS_NS (5 * NS_PER_S)
@@ -57,6 +61,25 @@ struct error *lifecycle_set_enabled(
 	return NULL;
 }
 
+struct error *lifecycle_find_skipping(struct op *op, const struct lifecycle *life,
+	struct slice **ret_addresses, size_t *ret_count)
+{
+	struct memberships all = {0};
+	if (life->user.has_left && leavers_are_skipped())
+		TRY(memberships_find(op, life->accounts, &life->user, &all));
+	*ret_addresses = ARENA_ARRAY(&op->arena, struct slice, all.count + 1);
+	*ret_count = 0;
+	for (size_t i = 0; i < all.count; i++) {
+		bool is_skipped;
+		TRY(membership_is_skipped(
+			op, life->accounts, &all.items[i], life->user.address, &is_skipped));
+		if (is_skipped)
+			(*ret_addresses)[(*ret_count)++] =
+				ways_visible_name(life, all.items[i].address);
+	}
+	return NULL;
+}
+
 static struct error *clear_owned_tables(
 	struct op *op, struct engine *engine, struct account_id account)
 {
@@ -68,8 +91,8 @@ static struct error *clear_owned_tables(
 	return NULL;
 }
 
-static struct error *remove_belongings(
-	struct op *op, const struct lifecycle *life, struct user_references *ret_removed)
+static struct error *remove_belongings(struct op *op, const struct lifecycle *life,
+	struct user_references *ret_removed, struct queued_mail *ret_mail)
 {
 	const struct account_id account = life->user.account;
 	struct engine *engine = mail_store_engine(life->store);
@@ -77,6 +100,9 @@ static struct error *remove_belongings(
 	struct error *err = ways_end(op, life, ON_REMOVAL, 0, &(struct procedure){0});
 	if (err && err->kind != ERR_CORRUPT)
 		return err;
+	TRY(queued_mail_count(op, life, ret_mail));
+	if (ret_mail->scheduled)
+		TRY(queued_mail_hold(op, life, true));
 	TRY(clear_owned_tables(op, engine, account));
 	TRY(import_forget(op, life->store, account, true));
 	TRY(user_remove_references(op, life->accounts, life->user.address, account, ret_removed));
@@ -87,8 +113,8 @@ static struct error *remove_belongings(
 	return user_delete(op, life->accounts, life->user.address, account);
 }
 
-struct error *lifecycle_remove(
-	struct op *op, const struct lifecycle *life, struct user_references *ret_removed)
+struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
+	struct user_references *ret_removed, struct queued_mail *ret_mail)
 {
 	USE_DISK_RESERVE(op);
 	const struct user_info *user = &life->user;
@@ -101,7 +127,7 @@ struct error *lifecycle_remove(
 	TRY(user_leave(op, life->accounts, user->address, user->account));
 	TRY(lifecycle_end_sessions(op, life->store, user->account));
 	if (!err || err->kind == ERR_NOT_FOUND)
-		err = remove_belongings(op, life, ret_removed);
+		err = remove_belongings(op, life, ret_removed, ret_mail);
 	if (err)
 		return op_fail(op, ERR_UNCERTAIN,
 			"the user can no longer log in; repeat the request to finish the removal: "

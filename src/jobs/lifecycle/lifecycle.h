@@ -26,8 +26,15 @@ MUST_CHECK struct error *lifecycle_end_sessions(
 MUST_CHECK struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients);
 
-MUST_CHECK struct error *lifecycle_remove(
-	struct op *op, const struct lifecycle *life, struct user_references *ret_removed);
+/* The groups and colleagues' forwards that skip a leaver, and resume when the user is enabled. */
+MUST_CHECK struct error *lifecycle_find_skipping(struct op *op, const struct lifecycle *life,
+	struct slice **ret_addresses, size_t *ret_count);
+
+struct queued_mail;
+
+/* *ret_mail is the queue as it was; the scheduled mail has been held since. */
+MUST_CHECK struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
+	struct user_references *ret_removed, struct queued_mail *ret_mail);
 
 struct procedure {
 	bool is_preview;

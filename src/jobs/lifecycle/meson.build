@@ -2,6 +2,8 @@ sources += files(
   'erase.c',
   'lifecycle.c',
   'procedures.c',
+  'queued.c',
+  'referrers.c',
   'ways.c',
   'ways_in.c',
   'ways_out.c',

@@ -1,21 +1,23 @@
 /* The procedures for a leaver and for a stolen password. All checks come before the first change.
  */
 
+#include "jobs/lifecycle/queued.h"
+#include "jobs/lifecycle/referrers.h"
 #include "jobs/lifecycle/ways_private.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/store.h"
-#include "mta/queue/manage.h"
 #include "storage/engine/reserve.h"
 #include "storage/schema/feature_level.h"
 #include "users/access/whole_account.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/server_rights.h"
-#include "users/directory/forward_policy.h"
 #include "users/directory/ldap_users.h"
+#include "users/directory/leavers.h"
+#include "users/directory/memberships.h"
 #include "users/directory/residence.h"
 #include "users/directory/rewriting.h"
 
 #define REFUSAL "550 5.1.6 The recipient has left"
-#define QUEUE_PAGE 10000
 
 static bool is_from_ldap(const struct lifecycle *life)
 {
@@ -75,7 +77,8 @@ static struct error *check_lives_here(
 	return NULL;
 }
 
-/* The target may be a group of the leaver's, because that membership ends first. */
+/* The target may be a group of the leaver's, because that group no longer leads to the leaver by
+ * then. */
 static struct error *check_forward(struct op *op, const struct lifecycle *life, struct slice target)
 {
 	struct delivery_target *targets;
@@ -179,6 +182,76 @@ static struct error *hand_over(struct op *op, const struct lifecycle *life,
 	return NULL;
 }
 
+/* Nothing is edited: the resolver skips the leaver. */
+static struct error *name_groups(
+	struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	struct memberships all;
+	TRY(memberships_find(op, life->accounts, &life->user, &all));
+	for (size_t i = 0; i < all.count; i++) {
+		const struct membership *one = &all.items[i];
+		const struct slice name = ways_visible_name(life, one->address);
+		bool is_skipped;
+		TRY(membership_is_skipped(
+			op, life->accounts, one, life->user.address, &is_skipped));
+		if (is_skipped)
+			procedure_describe(op, procedure, "Skip the user in the %s " SLICE_FMT ".",
+				one->is_forward ? "forward of" : "group", SLICE_ARG(name));
+		else
+			procedure_describe(op, procedure,
+				"Treat as the user's new mail: mail to " SLICE_FMT
+				", which leads to " SLICE_FMT ".",
+				SLICE_ARG(name), SLICE_ARG(ways_visible_name(life, one->target)));
+	}
+	return NULL;
+}
+
+static struct error *settle_queued_mail(
+	struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	struct queued_mail mail;
+	TRY(queued_mail_count(op, life, &mail));
+	if (mail.due)
+		procedure_describe(op, procedure,
+			"Deliver or return the user's queued mail as usual (recipients: %llu).",
+			(unsigned long long)mail.due);
+	if (mail.scheduled)
+		procedure_describe(op, procedure,
+			"Hold the user's scheduled mail (recipients: %llu).",
+			(unsigned long long)mail.scheduled);
+	if (mail.scheduled || mail.held)
+		procedure_describe(op, procedure,
+			"You must release, bounce or delete the user's held mail (recipients: "
+			"%llu); see queue list --login " SLICE_FMT,
+			(unsigned long long)(mail.scheduled + mail.held),
+			SLICE_ARG(life->user.address));
+	return mail.scheduled && !procedure->is_preview ? queued_mail_hold(op, life, true) : NULL;
+}
+
+static struct error *name_legal_hold(struct op *op, const struct lifecycle *life,
+	const struct leaving *leaving, struct procedure *procedure)
+{
+	bool is_held = false;
+	if (!mail_store_maildrops(life->store))
+		TRY(account_is_on_hold(op, life->store, life->user.account, &is_held));
+	if (is_held)
+		procedure_describe(op, procedure, "Keep the legal hold on the account.%s",
+			leaving->forward_to.len ? " It does not cover forwarded mail, so you "
+						  "should put the recipients on hold too."
+			: leaving->refuses_mail ? " It does not cover refused mail."
+						: "");
+	return NULL;
+}
+
+static void name_referrers(struct op *op, const struct lifecycle *life, struct procedure *procedure)
+{
+	struct referrers found = {0};
+	referrers_find(op, life, NULL, 0, &found);
+	for (size_t i = 0; i < found.count; i++)
+		procedure_describe(op, procedure,
+			"You should review what still names the user: %s.", found.items[i]);
+}
+
 static struct error *let_leave(struct op *op, const struct lifecycle *life,
 	const struct leaving *leaving, const struct user_info *colleague,
 	struct procedure *procedure)
@@ -190,17 +263,17 @@ static struct error *let_leave(struct op *op, const struct lifecycle *life,
 			"and skip it in LDAP groups that have other members.");
 	if (!procedure->is_preview)
 		TRY(user_mark_as_left(op, life->accounts, life->user.address));
-	TRY(ways_end(op, life, ON_LEAVING, 0, procedure));
+	const bool skips = leavers_are_skipped();
+	TRY(ways_end(
+		op, life, ON_LEAVING, skips ? 1U << WAY_GROUP | 1U << WAY_ALIAS : 0, procedure));
+	if (skips)
+		TRY(name_groups(op, life, procedure));
 	TRY(route_new_mail(op, life, leaving, procedure));
 	if (colleague->address.len)
 		TRY(hand_over(op, life, colleague, leaving->access, procedure));
-	if (forward_policy.disabling_stops_mail && life->queue) {
-		uint64_t held;
-		procedure_describe(
-			op, procedure, "Hold any mail that the user still has in the queue.");
-		if (!procedure->is_preview)
-			TRY(queue_hold_for_login(op, life->queue, life->user.account, true, &held));
-	}
+	TRY(settle_queued_mail(op, life, procedure));
+	TRY(name_legal_hold(op, life, leaving, procedure));
+	name_referrers(op, life, procedure);
 	TRY(name_dead_ends(op, life, leaving, procedure));
 	return name_older_tokens(op, life, procedure);
 }
@@ -223,19 +296,12 @@ struct error *lifecycle_leave(struct op *op, const struct lifecycle *life,
 static struct error *hold_queued_mail(
 	struct op *op, const struct lifecycle *life, struct procedure *procedure)
 {
-	const struct queue_filter filter = {.submitter = life->user.account.uuid};
-	struct queue_page page = {.limit = QUEUE_PAGE};
-	uint64_t held;
 	if (!life->queue)
 		return NULL;
 	procedure_describe(op, procedure,
 		"Hold the queued mail of " SLICE_FMT " until you release or delete it.",
 		SLICE_ARG(life->user.address));
-	for (bool has_more = !procedure->is_preview; has_more; has_more = page.next.len) {
-		page.after = page.next;
-		TRY(queue_change(op, life->queue, QUEUE_HOLD, &filter, &page, &held));
-	}
-	return NULL;
+	return procedure->is_preview ? NULL : queued_mail_hold(op, life, false);
 }
 
 /* The thief could log in as these too. Their scripts and rights may be their owners' own, so they

@@ -121,6 +121,7 @@ struct user_info {
 	struct slice password;       /* the hash, as in struct login */
 	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
+	bool has_left; /* user_mark_as_left */
 };
 
 /* Stored. */
@@ -220,7 +221,7 @@ MUST_CHECK struct error *user_set_quota(
 	struct op *op, struct accounts *accounts, struct slice address, struct quota_limits quota);
 MUST_CHECK struct error *user_set_enabled(
 	struct op *op, struct accounts *accounts, struct slice address, bool enabled);
-/* Until the user is enabled again, LDAP groups with other members skip the user. */
+/* The user must be disabled, and is a leaver (leavers.h) until enabled again. */
 MUST_CHECK struct error *user_mark_as_left(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(

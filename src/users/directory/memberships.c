@@ -3,6 +3,7 @@
 #include "users/directory/memberships.h"
 
 #include "users/directory/account_private.h"
+#include "users/directory/leavers.h"
 #include "users/directory/own_address.h"
 #include "users/directory/rewriting.h"
 #include "users/directory/targets.h"
@@ -104,4 +105,35 @@ struct error *membership_end(
 {
 	bool was_last;
 	return alias_remove_target(op, accounts, stored_name, target, &was_last);
+}
+
+static struct error *has_staying_target(struct op *op, struct accounts *accounts,
+	struct slice stored_name, struct slice address, bool *ret_has)
+{
+	struct alias_info alias = {0};
+	bool found;
+	*ret_has = false;
+	TRY(alias_read(op, accounts, stored_name, &alias, &found));
+	for (size_t i = 0; i < alias.target_count && !*ret_has; i++) {
+		struct slice named;
+		bool has_left;
+		TRY(address_follow_spelling(op, accounts, alias.targets[i], &named));
+		TRY(address_names_leaver(op, accounts, named, &has_left));
+		*ret_has = !has_left && !slice_equal(named, address);
+	}
+	return NULL;
+}
+
+struct error *membership_is_skipped(struct op *op, struct accounts *accounts,
+	const struct membership *membership, struct slice address, bool *ret_is)
+{
+	struct slice named;
+	bool needs_others = true;
+	TRY(address_follow_spelling(op, accounts, membership->target, &named));
+	*ret_is = slice_equal(named, address);
+	if (*ret_is && membership->is_forward)
+		TRY(address_names_leaver(op, accounts, membership->address, &needs_others));
+	return *ret_is && needs_others
+		       ? has_staying_target(op, accounts, membership->stored_name, address, ret_is)
+		       : NULL;
 }

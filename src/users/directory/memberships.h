@@ -24,3 +24,8 @@ MUST_CHECK struct error *memberships_find(struct op *op, struct accounts *accoun
 
 MUST_CHECK struct error *membership_end(
 	struct op *op, struct accounts *accounts, struct slice stored_name, struct slice target);
+
+/* Does the resolver skip this target once the user at `address` has left? Otherwise its mail
+ * follows the user's. */
+MUST_CHECK struct error *membership_is_skipped(struct op *op, struct accounts *accounts,
+	const struct membership *membership, struct slice address, bool *ret_is);

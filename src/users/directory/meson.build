@@ -13,6 +13,7 @@ sources += files(
   'ldap_search.c',
   'ldap_settings.c',
   'ldap_users.c',
+  'leavers.c',
   'memberships.c',
   'old_server.c',
   'overrides.c',

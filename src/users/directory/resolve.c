@@ -2,6 +2,7 @@
 
 #include "users/directory/forward_policy.h"
 #include "users/directory/ldap_search.h"
+#include "users/directory/leavers.h"
 #include "users/directory/own_address.h"
 #include "users/directory/srs.h"
 #include "users/directory/targets.h"
@@ -113,6 +114,31 @@ static struct error *follow_outside(struct walk *walk, struct slice name)
 	return NULL;
 }
 
+/* Takes the leavers out of the targets of `from`, whose mail must not follow theirs. With
+ * `follows_all`, targets that are all leavers stay, because that address is only another name for
+ * them. */
+static struct error *skip_leavers(struct walk *walk, struct slice from, bool follows_all,
+	struct slice *targets, size_t *inout_count)
+{
+	struct name_list staying = {0}, gone = {0};
+	if (follows_all && *inout_count < 2)
+		return NULL;
+	for (size_t i = 0; i < *inout_count; i++) {
+		bool has_left = false;
+		if (!slice_equal(targets[i], from))
+			TRY(address_names_leaver(walk->op, walk->accounts, targets[i], &has_left));
+		name_list_add(walk->op, has_left ? &gone : &staying, targets[i]);
+	}
+	if (follows_all && !staying.count)
+		return NULL;
+	for (size_t i = 0; i < gone.count; i++)
+		add_step(walk, from, "skipped leaver", gone.items[i]);
+	for (size_t i = 0; i < staying.count; i++)
+		targets[i] = staying.items[i];
+	*inout_count = staying.count;
+	return NULL;
+}
+
 static struct error *follow_user(struct walk *walk, struct slice name, const struct user *user)
 {
 	struct op *op = walk->op;
@@ -130,11 +156,14 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	if (user->may_forward && walk->purpose != FOR_SENDER)
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
+	/* A leaver's mail goes on to the successor of a successor who has left too. */
+	if (forwards && leavers_are_skipped())
+		TRY(skip_leavers(walk, name, user->has_left, targets, &count));
 	/* Mail that a user keeps has arrived, so two users may copy each other. */
 	for (size_t i = 0; forwards && walk->purpose == FOR_LOOPS && i < count; i++)
 		if (slice_equal(targets[i], name))
 			return NULL;
-	bool keeps_copy = !forwards;
+	bool keeps_copy = !forwards || !count;
 	bool is_suspended = user->state == USER_DISABLED && forward_policy.disabling_stops_mail &&
 			    walk->purpose != FOR_LOOPS;
 	if (forwards) {
@@ -161,7 +190,7 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	bool may_cache = walk->purpose == FOR_MAIL
 				 ? !forwards
 				 : walk->purpose == FOR_SENDER && !user->may_forward;
-	if (may_cache && !is_away && !user_is_from_ldap(user))
+	if (may_cache && !user->has_left && !is_away && !user_is_from_ldap(user))
 		recent_keep(&accounts->recipients, name, &account);
 	if (slice_equal(domain_of(name), walk->domain_name))
 		quota_learn(accounts, user, &walk->domain);
@@ -271,21 +300,6 @@ static struct error *follow_ldap_user(
 	return follow_user(walk, name, user);
 }
 
-/* We cannot take a leaver out of an LDAP group, whose mail must not follow the leaver's. */
-static struct error *drop_leavers(struct walk *walk, struct name_list *members)
-{
-	struct name_list staying = {0};
-	for (size_t i = 0; i < members->count; i++) {
-		struct user user = {0};
-		TRY(user_read(walk->op, walk->accounts, members->items[i], &user));
-		if (user.state != USER_DISABLED || !user.has_left)
-			name_list_add(walk->op, &staying, members->items[i]);
-	}
-	if (staying.count)
-		*members = staying;
-	return NULL;
-}
-
 /* For a name that is no local user or alias. A user who has left LDAP keeps the account, but not
  * the address. A group's members may not send as the group. */
 static struct error *follow_ldap(struct walk *walk, struct slice name, struct user *user)
@@ -301,7 +315,7 @@ static struct error *follow_ldap(struct walk *walk, struct slice name, struct us
 		TRY(ldap_contact_targets(walk->op, walk->accounts, name, &match.owners));
 	const char *rule = is_alias ? "ldap alias" : is_group ? "ldap group" : "ldap contact";
 	if (is_group)
-		TRY(drop_leavers(walk, &match.owners));
+		TRY(skip_leavers(walk, name, true, match.owners.items, &match.owners.count));
 	for (size_t i = 0; i < match.owners.count; i++)
 		TRY(lead(walk, name, rule, match.owners.items[i]));
 	return is_group || match.owners.count ? NULL : follow_unknown(walk, name);
@@ -340,8 +354,7 @@ static struct error *may_write(
 	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
 }
 
-static struct error *follow_alias(
-	struct walk *walk, struct slice name, const struct alias_info *alias)
+static struct error *follow_alias(struct walk *walk, struct slice name, struct alias_info *alias)
 {
 	bool may;
 	if (walk->is_for_send_as && alias->forbids_send_as)
@@ -354,6 +367,8 @@ static struct error *follow_alias(
 		add_step(walk, name, "policy",
 			alias->writers == WRITERS_USERS ? SLICE("only users may write")
 							: SLICE("only members may write"));
+	if (leavers_are_skipped())
+		TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
 	for (size_t i = 0; i < alias->target_count; i++)
 		TRY(lead(walk, name, "alias", alias->targets[i]));
 	return NULL;
@@ -519,8 +534,13 @@ struct error *resolve_check_loop(
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_LOOPS, .check = check};
 	hash_map_init(&walk.seen);
 	struct error *err = add_name(&walk, check->name);
-	for (size_t i = 0; !err && i < check->count; i++)
-		err = lead(&walk, check->name, "alias", check->targets[i]);
+	struct name_list targets = {0};
+	for (size_t i = 0; i < check->count; i++)
+		name_list_add(op, &targets, check->targets[i]);
+	if (!err && leavers_are_skipped())
+		err = skip_leavers(&walk, check->name, true, targets.items, &targets.count);
+	for (size_t i = 0; !err && i < targets.count; i++)
+		err = lead(&walk, check->name, "alias", targets.items[i]);
 	if (!err)
 		err = follow_all(&walk, check->targets ? 1 : 0);
 	hash_map_done(&walk.seen);

@@ -473,7 +473,8 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.created_us = user->created_us,
 		.password = user->password,
 		.successor_since_us = user->successor_since_us,
-		.has_confirmed_rights = user->has_confirmed_rights};
+		.has_confirmed_rights = user->has_confirmed_rights,
+		.has_left = user->has_left};
 }
 
 struct error *user_get(

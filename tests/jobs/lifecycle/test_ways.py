@@ -62,7 +62,8 @@ def test_a_leavers_groups_do_not_follow_the_leavers_mail(office, alias):
     office.ctl("user", "leave", leaver, "--forward", sales)
     for address in (board, council, copier, nickname):
         assert office.send(address).startswith("250")
-    assert office.counts(leaver, director, seller, copier) == [0, 2, 1, 1]
+    # The nickname leads only to the leaver, so it stays in the council and follows the forward.
+    assert office.counts(leaver, director, seller, copier) == [0, 2, 2, 1]
     office.ctl("user", "leave", leaver, "--refuse")
     assert office.send(nickname).startswith("550 5.1.6")
     assert nickname in office.ctl_json("user", "remove", leaver)["removed_aliases"]
@@ -113,6 +114,7 @@ def test_a_successor_inherits_nothing(office):
     office.add_user(master)
     office.smtp().sendmail("a@far.test", master, message(author="a@far.test", fields="X-Hold: yes\r\n"))
     assert office.ctl_json("user", "quarantine", master)["mails"] and impersonates(office, master, user)
+    assert "opened every mailbox" in office.ctl("user", "lockdown", master, "--dry-run").stdout
     token = bearer(office.api("POST", "/v1/tokens", {"name": "customer", "role": "admin", "domain": "example.org"}))
     assert ask(office, token, "PUT", f"/v1/users/{master}/password", {"password": "taken over"})[0] == 403
     office.ctl("user", "remove", master)

@@ -1,0 +1,54 @@
+/* Implements jobs/lifecycle/queued.h. */
+
+#include "jobs/lifecycle/queued.h"
+
+#include "mta/queue/manage.h"
+
+#define LISTED_PAGE 500
+#define CHANGED_PAGE 10000
+
+static void count_item(const struct queue_filter *filter, const struct queue_item *item,
+	struct queued_mail *counts)
+{
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		if (!queue_filter_selects(filter, item, &item->recipients[i]))
+			continue;
+		const enum queue_phase phase = queue_recipient_phase(item, &item->recipients[i]);
+		counts->held += phase == PHASE_HELD;
+		counts->scheduled += phase == PHASE_SCHEDULED;
+		counts->due += phase != PHASE_HELD && phase != PHASE_SCHEDULED;
+	}
+}
+
+struct error *queued_mail_count(
+	struct op *op, const struct lifecycle *life, struct queued_mail *ret_counts)
+{
+	const struct queue_filter filter = {.submitter = life->user.account.uuid};
+	struct queue_page page = {.limit = LISTED_PAGE};
+	*ret_counts = (struct queued_mail){0};
+	for (bool has_more = life->queue; has_more; has_more = page.after.len) {
+		AUTO_OP(listing, op->name);
+		struct queue_item *items = NULL;
+		size_t count = 0;
+		listing.deadline_ns = op->deadline_ns;
+		TRY(op_error_copy(
+			op, queue_list(&listing, life->queue, &filter, &page, &items, &count)));
+		for (size_t i = 0; i < count; i++)
+			count_item(&filter, &items[i], ret_counts);
+		page.after = arena_dup(&op->arena, page.next);
+	}
+	return NULL;
+}
+
+struct error *queued_mail_hold(struct op *op, const struct lifecycle *life, bool only_scheduled)
+{
+	const struct queue_filter filter = {.submitter = life->user.account.uuid,
+		.phase = only_scheduled ? PHASE_SCHEDULED : PHASE_ANY};
+	struct queue_page page = {.limit = CHANGED_PAGE};
+	uint64_t held;
+	for (bool has_more = life->queue; has_more; has_more = page.next.len) {
+		page.after = page.next;
+		TRY(queue_change(op, life->queue, QUEUE_HOLD, &filter, &page, &held));
+	}
+	return NULL;
+}

@@ -1,0 +1,22 @@
+#pragma once
+
+/* Whom an address names, and whether that user has left. From feature level 4 on, groups and
+ * colleagues' forwards and redirects keep naming a leaver, and skip that name. Any thread. */
+
+#include "users/directory/account.h"
+
+bool leavers_are_skipped(void);
+
+/* Follows the other spellings of a user's address: domain aliases, and the address from before a
+ * rename. Aliases and patterns are addresses of their own. `name` is a stored target. */
+MUST_CHECK struct error *address_follow_spelling(
+	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_name);
+
+/* Is that stored target the address of a leaver, in any spelling? */
+MUST_CHECK struct error *address_names_leaver(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_does);
+
+/* Must a user's script skip this address? It must for a leaver, and for a removed user while the
+ * address has no new meaning. `address` may be any text. */
+MUST_CHECK struct error *address_is_of_former_user(
+	struct op *op, struct accounts *accounts, struct slice address, bool *ret_is);
