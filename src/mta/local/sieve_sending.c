@@ -4,6 +4,7 @@
 
 #include "base/steps.h"
 #include "users/directory/forward_policy.h"
+#include "users/directory/leavers.h"
 #include "users/directory/srs.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/envelope/sender_check.h"
@@ -223,6 +224,13 @@ static struct error *admit_recipients(struct op *op, const struct filing *filing
 	size_t count = 0;
 	for (size_t i = 0; i < action->recipient_count; i++) {
 		struct delivery_recipient recipient = {.address = action->recipients[i]};
+		bool is_gone;
+		TRY(address_is_of_former_user(
+			op, filing->service->accounts, recipient.address, &is_gone));
+		if (is_gone) {
+			note_skipped(op, filing, "the recipient has left");
+			continue;
+		}
 		struct error *err = delivery_resolve(op, filing->service, true, &recipient);
 		if (error_is_temporary(err))
 			return err;
