@@ -6,6 +6,7 @@
 #include "programs/runtime/maildrop_worker.h"
 #include "programs/runtime/search_index.h"
 #include "programs/runtime/storage_monitor.h"
+#include "users/identity/identities.h"
 #include "wire/http/http.h"
 #include "programs/runtime/storage_postgresql.h"
 #include "programs/runtime/storage_private.h"
@@ -229,6 +230,15 @@ static struct error *wait_for_database(struct op *op, const struct data_director
 	}
 }
 
+static struct error *follow_rename(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice former_address)
+{
+	struct mail_store *store = accounts_store(accounts);
+	TRY(usage_follow_rename(op, store, account, former_address));
+	return identities_follow_rename(
+		op, (struct identity_owner){store, accounts, account}, former_address);
+}
+
 static struct error *open_mail(
 	struct op *op, const struct data_directory *data, struct storage *storage)
 {
@@ -239,7 +249,7 @@ static struct error *open_mail(
 	mail_repair_attach(storage->mails);
 	mail_merge_attach(storage->mails);
 	storage->accounts = accounts_new(storage->mails);
-	accounts_on_rename(storage->accounts, usage_follow_rename);
+	accounts_on_rename(storage->accounts, follow_rename);
 	return NULL;
 }
 

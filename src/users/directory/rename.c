@@ -3,6 +3,8 @@
 
 #include "mail/store/account/legal_hold.h"
 #include "storage/schema/feature_level.h"
+#include "users/directory/ldap_search.h"
+#include "users/directory/leavers.h"
 #include "users/directory/overrides.h"
 #include "users/directory/rename.h"
 
@@ -120,16 +122,28 @@ static struct error *unless_missing(struct error *err)
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
-/* Returns whether the old address was among the targets. */
-static bool replace_target(const struct renaming *r, struct alias_info *alias)
+/* Also with a domain alias, which would otherwise lead to the old address's next owner. */
+static struct error *is_old_address(
+	struct op *op, const struct renaming *r, struct slice target, bool *ret_is)
 {
-	bool is_replaced = false;
+	if (slice_starts_with(target, slice_range(r->from, 0, slice_find_char(r->from, '@') + 1)))
+		TRY(address_follow_spelling(op, r->accounts, target, &target));
+	*ret_is = slice_equal(target, r->from);
+	return NULL;
+}
+
+/* Adds the targets that it replaces to `replaced`. */
+static struct error *replace_targets(struct op *op, const struct renaming *r,
+	struct alias_info *alias, struct name_list *replaced)
+{
 	for (size_t i = 0; i < alias->target_count; i++) {
-		bool is_old = slice_equal(alias->targets[i], r->from);
+		bool is_old;
+		TRY(is_old_address(op, r, alias->targets[i], &is_old));
+		if (is_old)
+			name_list_add(op, replaced, alias->targets[i]);
 		alias->targets[i] = is_old ? r->to : target_text(alias->targets[i]);
-		is_replaced |= is_old;
 	}
-	return is_replaced;
+	return NULL;
 }
 
 static struct error *copy_forward(struct op *op, const struct renaming *r)
@@ -138,19 +152,23 @@ static struct error *copy_forward(struct op *op, const struct renaming *r)
 	struct error *err = forward_get(op, r->accounts, r->from, &forward);
 	if (err)
 		return unless_missing(err);
-	replace_target(r, &forward);
+	TRY(replace_targets(op, r, &forward, &(struct name_list){0}));
 	return forward_set(op, r->accounts, r->to, forward.targets, forward.target_count);
 }
 
 static struct error *update_alias(struct op *op, const struct renaming *r, struct alias_info *alias)
 {
 	struct slice forwarder = slice_from(alias->address, FORWARD_PREFIX.len);
-	if (!replace_target(r, alias))
+	struct name_list replaced = {0};
+	TRY(replace_targets(op, r, alias, &replaced));
+	if (!replaced.count)
 		return NULL;
 	if (!slice_starts_with(alias->address, FORWARD_PREFIX)) {
 		TRY(alias_add_member(op, r->accounts, alias->address, r->to));
-		return unless_missing(
-			alias_remove_member(op, r->accounts, alias->address, r->from));
+		for (size_t i = 0; i < replaced.count; i++)
+			TRY(unless_missing(alias_remove_member(
+				op, r->accounts, alias->address, replaced.items[i])));
+		return NULL;
 	}
 	struct alias_info current;
 	struct error *err = forward_get(op, r->accounts, forwarder, &current);
@@ -165,10 +183,13 @@ static struct error *update_patterns(struct op *op, struct accounts *accounts, s
 	const struct renaming *r = context;
 	struct domain_rewriting list = {0};
 	struct error *err = domain_get_rewriting(op, accounts, domain, &list);
-	for (size_t i = 0; !err && i < list.pattern_count; i++)
-		if (slice_equal(list.patterns[i].target, r->from))
+	for (size_t i = 0; !err && i < list.pattern_count; i++) {
+		bool is_old;
+		TRY(is_old_address(op, r, list.patterns[i].target, &is_old));
+		if (is_old)
 			err = domain_set_pattern(op, accounts, domain,
 				(struct address_pattern){list.patterns[i].expression, r->to});
+	}
 	return unless_missing(err);
 }
 
@@ -237,7 +258,7 @@ static struct error *take_steps(struct op *op, struct renaming *r)
 		TRY(unless_missing(alias_delete(op, accounts, r->from)));
 	TRY(directory_list_name(op, accounts, DIRECTORY_USER, r->from, r->account, false));
 	if (accounts->on_rename)
-		TRY(accounts->on_rename(op, accounts->store, r->account, r->from));
+		TRY(accounts->on_rename(op, accounts, r->account, r->from));
 	TRY(change(op, r, &user_table, r->from, retire_user));
 	return overrides_delete(op, accounts, r->from, &r->user);
 }

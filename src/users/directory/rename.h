@@ -7,7 +7,7 @@
 
 /* Lets a higher layer follow every rename, also one by LDAP. It is called when the account has its
  * new address, and again if the rename is repeated. Set it before the first one. */
-typedef struct error *(*rename_listener)(struct op *op, struct mail_store *store,
+typedef struct error *(*rename_listener)(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice former_address);
 void accounts_on_rename(struct accounts *accounts, rename_listener listener);
 

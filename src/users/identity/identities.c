@@ -335,3 +335,41 @@ struct error *identity_remove(struct op *op, struct identity_owner owner, struct
 {
 	return collection_edit(op, name_of(owner), take_out, &id);
 }
+
+struct renaming {
+	struct slice from, to;
+};
+
+/* A JMAP identity cannot change its address, so the new address gets a copy. */
+static struct error *copy_default(struct op *op, struct collection *all, void *context)
+{
+	const struct renaming *renaming = context;
+	struct identity former = {0}, present = {.id = uuid_v7()};
+	for (size_t i = 0; i < all->count; i++) {
+		struct identity one;
+		TRY(identity_decode(op, &all->items[i], &one));
+		if (one.is_default && slice_equal(one.email, renaming->from))
+			former = one;
+		if (one.is_default && slice_equal(one.email, renaming->to))
+			present = one;
+	}
+	if (!former.is_default || present.name.len || present.text_signature.len ||
+		present.html_signature.len)
+		return NULL;
+	/* The next refresh adds the default identity if there is room by then. */
+	if (!present.is_default && all->count >= IDENTITIES_MAX)
+		return NULL;
+	former.id = present.id;
+	former.email = renaming->to;
+	return put(op, all, &former);
+}
+
+struct error *identities_follow_rename(
+	struct op *op, struct identity_owner owner, struct slice former_address)
+{
+	struct renaming renaming = {.from = former_address};
+	if (mail_store_maildrops(owner.store))
+		return NULL;
+	TRY(account_address(op, owner.accounts, owner.account, &renaming.to));
+	return collection_edit(op, name_of(owner), copy_default, &renaming);
+}

@@ -75,3 +75,8 @@ MUST_CHECK struct error *identity_remove(
 /* The result borrows from the item. ERR_CORRUPT. */
 MUST_CHECK struct error *identity_decode(
 	struct op *op, const struct collection_item *item, struct identity *ret_identity);
+
+/* After a rename: gives the default identity of the new address the name, signatures and other
+ * properties of the former one's, unless it has a name or a signature of its own. */
+MUST_CHECK struct error *identities_follow_rename(
+	struct op *op, struct identity_owner owner, struct slice former_address);
