@@ -167,6 +167,8 @@ struct error *access_may_send_as(struct op *op, struct accounts *accounts,
 		return NULL;
 	TRY(access_account_rights(op, who, owner, &rights));
 	bool is_granted = (rights & needed) == needed;
+	if (is_granted)
+		TRY(account_could_send_as(op, accounts, owner, address, &is_granted));
 	if (!is_granted && account_config.delegate_sends_as_owner)
 		TRY(sends_as_delegate(op, who, owner, address, &is_granted));
 	if (!is_granted)

@@ -505,6 +505,19 @@ struct error *address_find_owner(struct op *op, struct accounts *accounts, struc
 	return error_is_temporary(err) ? err : NULL;
 }
 
+struct error *account_could_send_as(struct op *op, struct accounts *accounts,
+	struct account_id account, struct slice address, bool *ret_could)
+{
+	struct walk walk = {.op = op,
+		.accounts = accounts,
+		.purpose = FOR_SENDER,
+		.counts_disabled = true,
+		.is_for_send_as = true};
+	struct error *err = resolve(&walk, address);
+	*ret_could = !err && has_reached(&walk, account);
+	return error_is_temporary(err) ? err : NULL;
+}
+
 struct error *account_owns_address(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice address, bool *ret_owns)
 {

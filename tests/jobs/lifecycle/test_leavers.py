@@ -1,0 +1,114 @@
+"""A leaver is a state that groups, forwards and scripts know, and nothing of a former user is handed on silently."""
+
+import pytest
+
+from support.ruled import Ruled
+from support.sending import message, queued
+from support.sieve import put_script
+
+
+@pytest.fixture(scope="module")
+def other_domain(office):
+    office.add_domain("example.com")
+    office.api("PUT", "/v1/domains/example.com/alias", {"target": "example.org"})
+    return lambda address: address.replace("example.org", "example.com")
+
+
+def test_an_import_does_not_bring_a_leaver_back_but_enabling_does(office, alias, other_domain):
+    leaver, director, seller, colleague = office.users(4)
+    board, council = alias(leaver, director), alias(other_domain(leaver), director)
+    office.ctl("forward", "set", colleague, leaver)
+    steps = office.ctl("user", "leave", leaver, "--forward", seller).stdout
+    assert all(text in steps for text in (f"group {board}", f"group {council}", f"forward of {colleague}"))
+    office.ctl("user", "import", "-", text=f'Email,Targets\n{board},"{leaver}, {director}"\n')
+    for address in (board, council, colleague):
+        assert office.send(address).startswith("250")
+    assert office.counts(leaver, director, seller, colleague) == [0, 2, 0, 1]
+
+    office.ctl("forward", "remove", leaver)
+    assert set(office.ctl_json("user", "enable", leaver)["resumed_groups"]) == {board, council, colleague}
+    assert office.send(board).startswith("250") and office.counts(leaver) == [1]
+
+
+def test_a_leavers_mail_follows_a_successor_who_has_left_too(office):
+    first, second, third = office.users(3)
+    office.ctl("user", "leave", first, "--forward", second)
+    office.ctl("user", "leave", second, "--forward", third)
+    assert office.send(first).startswith("250") and office.counts(first, second, third) == [0, 0, 1]
+
+
+def test_a_redirect_to_a_former_user_keeps_the_mail_and_is_named(office, other_domain):
+    leaver, colleague, successor = office.users(3)
+    put_script(office, f'require "fileinto"; fileinto "Archive"; redirect "{leaver}";', colleague)
+    office.ctl("pattern", "set", "example.org", "old-.*", other_domain(leaver))
+    names = (f"script of {colleague}", "pattern old-.* of example.org")
+    preview = office.ctl("user", "leave", leaver, "--forward", successor, "--dry-run").stdout
+    office.ctl("user", "leave", leaver, "--forward", successor)
+    assert office.send(colleague).startswith("250")
+    removal = office.ctl("user", "remove", leaver).stdout
+    assert office.send(colleague).startswith("250")
+    assert office.counts(colleague, folder="Archive") == [2] and office.counts(colleague, successor) == [0, 0]
+    put_script(office, f'redirect "{leaver}";', colleague)
+    assert office.send(colleague).startswith("250") and office.counts(colleague) == [1]
+
+    added = office.ctl("user", "add", leaver, text="another password\n").stderr
+    assert all(name in said for name in names for said in (preview, removal, added))
+
+
+@pytest.mark.parametrize("command", ["leave", "remove"])
+def test_queued_mail_goes_on_and_scheduled_mail_is_held(office, command):
+    [user] = office.users(1)
+    with office.submission(user) as client:
+        client.sendmail(user, "now@far.test", message(author=user))
+        client.sendmail(user, "later@far.test", message(author=user), ["HOLDFOR=3600"])
+    if command == "leave":
+        assert office.ctl("user", "leave", user, "--dry-run").stdout.count("(recipients: 1)") == 3
+    done = office.ctl_json("user", command, user)
+    assert command == "leave" or (done["queued_recipients"], done["held_recipients"]) == (1, 1)
+    held = {one["recipient"]: one["state"] == "held" for one in queued(office)}
+    assert held == {"now@far.test": False, "later@far.test": True}
+    office.ctl("queue", "delete", "--login", user)
+
+
+def test_the_preview_names_a_legal_hold(office):
+    user, successor = office.users(2)
+    office.ctl("retention", "hold", user)
+    preview = office.ctl("user", "leave", user, "--forward", successor, "--dry-run").stdout
+    assert "legal hold" in preview and "does not cover forwarded mail" in preview
+
+
+def test_a_rename_reaches_a_domain_alias_and_keeps_the_identity(office, alias, other_domain):
+    old, other = office.users(2)
+    group = alias(other_domain(old), other)
+    [own] = [one for one in office.ctl_json("identity", "list", old)["identities"] if one["email"] == old]
+    office.ctl("identity", "set", old, own["id"], "Ann Berg", "Regards")
+    office.ctl("user", "rename", old, new := f"new.{old}")
+    office.ctl("alias", "remove", old)
+    office.add_user(old)
+    assert office.send(group).startswith("250") and office.counts(new, old) == [1, 0]
+    [own] = [one for one in office.ctl_json("identity", "list", new)["identities"] if one["email"] == new]
+    assert (own["name"], own["text_signature"]) == ("Ann Berg", "Regards")
+
+
+def test_a_grantee_sends_only_as_what_the_owner_may(office, alias):
+    owner, grantee = office.users(2)
+    office.ctl("share", "grant", owner, grantee, "--send-as")
+    name = alias(owner)
+
+    def sends():
+        return office.send(owner, sender=name, client=office.submission(grantee))[0] == "2"
+
+    assert sends()
+    office.ctl("alias", "policy", name, "--no-send-as")
+    assert not sends()
+
+
+@pytest.mark.full
+def test_below_feature_level_4_groups_are_edited_and_app_passwords_have_no_limits(tmp_path):
+    with Ruled(tmp_path, {"tests.feature_level": 3}) as server:
+        leaver, director = server.begin().users(2)
+        refusal = server.ctl("app-password", "create", leaver, "scanner", "--only", "smtp", check=False)
+        assert "every node is upgraded" in refusal.stderr
+        server.ctl("alias", "set", "board@example.org", leaver, director)
+        server.ctl("user", "leave", leaver)
+        assert server.api("GET", "/v1/aliases/board@example.org")["targets"] == [director]
