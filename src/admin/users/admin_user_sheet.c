@@ -454,6 +454,14 @@ static struct error *plan_forward(struct import *import, struct addition *add, s
 	if (!others || add->forward_count == old.target_count)
 		return NULL;
 	add->forwarder = user;
+	if (!keeps_copy && !old.target_count && !add->is_suspended)
+		warn(import,
+			arena_printf(&op->arena,
+				"line %zu: the mailbox " SLICE_FMT
+				" no longer gets its mail, which goes to" SLICE_FMT SLICE_FMT
+				"; `forward remove` undoes that",
+				add->row->line, SLICE_ARG(user), SLICE_ARG(buf_as_slice(&inside)),
+				SLICE_ARG(buf_as_slice(&outside))));
 	if (keeps_copy)
 		warn_of_old_table(
 			import, add->row->line, user, "the other targets get each mail twice");

@@ -196,8 +196,7 @@ def is_idle(postfix):
 
 def move_site(site, new, expected):
     def run(line, check=True):
-        script = f'holdfastctl() {{ "{HOLDFASTCTL}" --data "{new.data}" "$@" || failed=1; }}; '
-        script += line.replace("/etc/", f"{site.folder}/") + '; [ -z "$failed" ]'
+        script = line.replace("/etc/", f"{site.folder}/").replace("holdfastctl", f'"{HOLDFASTCTL}" --data "{new.data}"')
         environment = os.environ | {"DOMAINS": " ".join(DOMAINS)}
         done = subprocess.run(["sh", "-c", script], env=environment, capture_output=True, text=True, timeout=600)
         assert not check or done.returncode == 0, line + done.stdout + done.stderr

@@ -161,7 +161,9 @@ def test_a_targets_detail_is_named_with_a_sieve_test(office, tmp_path):
     ann, bob = add_users(office, "t.example", "ann", "bob")
     report = import_table(office, "tag ann+tag, Far+tag@far.example\nbob ann+bob\n", "--domain", "t.example")
     assert "ann+" not in str(report["rows"]) and "Far+tag@far.example" in recipients(office, "tag@t.example")
-    first, second = (remedies(warning)[0] for warning in report["warnings"])
+    *details, diverted = report["warnings"]
+    assert f"the mailbox {bob} no longer gets its mail" in diverted
+    first, second = (remedies(warning)[0] for warning in details)
     script = f'require ["envelope", "fileinto"]; if anyof({first}, {second}) {{ fileinto "Archive"; }}'
     (tmp_path / "script").write_text(script)
     office.ctl("sieve", "put", ann, "main", tmp_path / "script", "--activate")
