@@ -26,6 +26,8 @@ enum sheet_column {
 	DISABLED,
 	ALIASES,
 	TARGETS,
+	STATUS,
+	HASH_FUNCTION,
 	COLUMN_COUNT
 };
 
@@ -39,9 +41,11 @@ static const char *const titles[COLUMN_COUNT] = {
 	[HASH] = "passwordhash hash",
 	[QUOTA] = "quota",
 	[ENABLED] = "enabled active",
-	[DISABLED] = "disabled",
+	[DISABLED] = "disabled blockcredential",
 	[ALIASES] = "aliases alias",
 	[TARGETS] = "targets target members goto destination",
+	[STATUS] = "statusreadonly",
+	[HASH_FUNCTION] = "passwordhashfunction",
 };
 
 struct layout {
@@ -62,7 +66,7 @@ static bool is_one_of(struct slice word, const char *words)
 
 /* ---- The header ---- */
 
-static enum sheet_column column_titled(struct slice title)
+static enum sheet_column column_called(struct slice title)
 {
 	char letters[32] = "";
 	size_t len = 0;
@@ -76,6 +80,29 @@ static enum sheet_column column_titled(struct slice title)
 	return column;
 }
 
+/* Google Workspace adds remarks such as "[Required]". */
+static enum sheet_column column_titled(struct slice title)
+{
+	enum sheet_column column = column_called(title);
+	return column < COLUMN_COUNT
+		       ? column
+		       : column_called(slice_range(title, 0, slice_find_char(title, '[')));
+}
+
+/* In Microsoft 365's file, "Address" is the street, and "City" follows it. */
+static bool is_postal(const struct csv_record *header, size_t at)
+{
+	bool has_city = false;
+	if (!slice_equal_nocase(csv_trim(header->cells[at]), SLICE("address")))
+		return false;
+	for (size_t i = 0; i < header->count; i++)
+		has_city |= slice_equal_nocase(csv_trim(header->cells[i]), SLICE("city"));
+	for (size_t i = 0; has_city && i < header->count; i++)
+		if (i != at && column_titled(header->cells[i]) <= LOGIN)
+			return true;
+	return false;
+}
+
 static bool read_header(struct op *op, struct layout *layout)
 {
 	size_t *positions = layout->positions;
@@ -83,7 +110,7 @@ static bool read_header(struct op *op, struct layout *layout)
 		return false;
 	for (size_t i = 0; i < layout->header.count; i++) {
 		enum sheet_column column = column_titled(layout->header.cells[i]);
-		if (column == COLUMN_COUNT)
+		if (column == COLUMN_COUNT || is_postal(&layout->header, i))
 			continue;
 		if (positions[column])
 			layout->repeated = layout->header.cells[i];
@@ -146,6 +173,9 @@ static struct slice cell_of(
 	struct slice cell =
 		position && position <= record->count ? record->cells[position - 1] : SLICE_NONE;
 	if (!cell.len || slice_equal(cell, SLICE("NULL")) || slice_equal(cell, SLICE("\\N")))
+		return SLICE("");
+	/* What Google Workspace exports in place of every password. */
+	if (column == PASSWORD && slice_equal(cell, SLICE("****")))
 		return SLICE("");
 	return column == PASSWORD ? cell : csv_trim(cell);
 }
@@ -210,9 +240,12 @@ static struct error *read_row(struct op *op, const struct layout *layout,
 	if (!!row->password.len + !!row->hash.len + !!row->targets.len > 1)
 		return op_fail(op, ERR_INVALID,
 			"a row may have only one of a password, a password hash and targets");
+	if (row->password.len && cells[HASH_FUNCTION].len)
+		return op_fail(
+			op, ERR_INVALID, "the password is a hash; name its column password_hash");
 	TRY(read_flag(op, cells[ENABLED], &is_enabled));
 	TRY(read_flag(op, cells[DISABLED], &row->is_disabled));
-	row->is_disabled |= !is_enabled;
+	row->is_disabled |= !is_enabled || is_one_of(cells[STATUS], "suspended archived");
 	return read_quota(op, cells[QUOTA], &row->quota_bytes);
 }
 

@@ -92,3 +92,31 @@ def test_one_persons_address_or_alias_is_not_silently_anothers(office):
     report = run(office, head + rows)
     assert "belongs to Hans Berg" in report["rows"][0]["detail"] and "somebody else" in report["warnings"][0]
     assert office.send("neu@example.org").startswith("550")
+
+
+def test_the_files_of_google_workspace_and_microsoft_365(office):
+    google = (
+        "First Name [Required],Last Name [Required],Email Address [Required],Password [Required],"
+        "Password Hash Function [UPLOAD ONLY],New Primary Email [UPLOAD ONLY],Status [READ ONLY],Home Address\n"
+        "Gus,Berg,gus@example.org,long enough,,,Active,1 Main St\n"
+        "Sue,Berg,sue@example.org,long enough,,,Suspended,\n"
+        "Eve,Berg,eve@example.org,****,,,Active,\n"
+        "Max,Berg,max@example.org,5f4dcc3b5aa765d61d8327deb882cf99,MD5,,Active,\n"
+    )
+    details = [row["detail"] for row in run(office, google)["rows"]]
+    assert details[:2] == ["new user", "new user, disabled"]
+    assert "needs a password" in details[2] and "is a hash" in details[3]
+    microsoft = (
+        "Username,First name,Last name,Display name,Alternate email address,Address,City,Password\n"
+        "mia@example.org,Mia,Berg,Mia Berg,mia@far.example,1 Main St,Redmond,long enough\n"
+    )
+    [row] = run(office, microsoft)["rows"]
+    assert (row["address"], row["name"], row["result"]) == ("mia@example.org", "Mia Berg", "added")
+
+
+def test_a_table_names_each_mailbox_that_loses_its_mail(office):
+    news, copied, root = office.users(3)
+    table = f"{news} {root}\n{copied} {copied}, {root}\n"
+    for options in (["--dry-run"], []):
+        [warning] = office.ctl("alias", "import", "-", *options, text=table).stderr.splitlines()
+        assert f"the mailbox {news} no longer gets its mail, which goes to {root}" in warning
