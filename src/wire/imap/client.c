@@ -13,6 +13,9 @@
 /* The total time limit for one command, even if data keeps arriving. */
 #define COMMAND_MAX_NS (30 * 60 * NS_PER_S)
 #define LOOK_EVERY_MS 200
+#define BACKOFF_DEFAULT_MS 1000
+#define BACKOFF_MAX_MS 300000
+#define THROTTLED_TRIES 5
 #define READ_BYTES KIB(64)
 /* Large enough for a SEARCH result of over a million messages. */
 #define TEXT_BYTES_MAX MIB(16)
@@ -33,6 +36,8 @@ struct imap_client {
 	bool was_put_off; /* the last command got a temporary NO */
 	bool is_writing;  /* the last command was an APPEND */
 	bool says_later;  /* the server refused the login temporarily */
+	/* The wait that the server suggested after the last command; 0: none. */
+	uint64_t backoff_ms;
 	struct buf input; /* heap; the bytes from `used` on are unparsed */
 	size_t used;
 	char detail[CURL_ERROR_SIZE];
@@ -48,6 +53,12 @@ static int is_to_stop(
 	return !config->goes_on(config->context);
 }
 
+/* Exchange Online says this after NO or BAD, without a response code. */
+static bool is_throttled(struct slice text)
+{
+	return slice_find(text, SLICE("Request is throttled")) < text.len;
+}
+
 /* Inspects the server's lines during login. libcurl does not distinguish a temporary refusal (BYE,
  * RFC 9051 7.1.5; UNAVAILABLE, RFC 5530) from a protocol error or a wrong password. */
 static size_t take_line(char *bytes, size_t size, size_t count, void *context)
@@ -56,6 +67,7 @@ static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 	struct slice line = slice_of(bytes, size * count);
 	struct slice answer = slice_from(line, slice_find_char(line, ' ') + 1);
 	client->says_later |= slice_starts_with_nocase(line, SLICE("* BYE")) ||
+			      is_throttled(answer) ||
 			      slice_starts_with_nocase(answer, SLICE("NO [UNAVAILABLE]"));
 	if (slice_starts_with_nocase(answer, SLICE("NO ")) ||
 		slice_starts_with_nocase(answer, SLICE("BYE "))) {
@@ -351,7 +363,18 @@ static bool is_for_now(const struct imap_client *client, const struct imap_respo
 	for (size_t i = 0; response->status == IMAP_STATUS_NO && i < count; i++)
 		if (slice_equal_nocase(response->code, codes[i]))
 			return true;
-	return false;
+	return is_throttled(response->rest);
+}
+
+/* "Suggested Backoff Time: 4000 milliseconds" */
+static uint64_t backoff_ms(struct slice text)
+{
+	const struct slice label = SLICE("Backoff Time: ");
+	uint64_t ms;
+	text = slice_from(text, slice_find(text, label) + label.len);
+	if (!slice_parse_u64(slice_range(text, 0, slice_find_char(text, ' ')), &ms))
+		return BACKOFF_DEFAULT_MS;
+	return MIN_OF(MAX_OF(ms, 1), BACKOFF_MAX_MS);
 }
 
 static struct error *refused(
@@ -360,6 +383,7 @@ static struct error *refused(
 	const char *host = client->config->host;
 	client->was_refused = true;
 	client->was_put_off = is_for_now(client, response);
+	client->backoff_ms = is_throttled(response->rest) ? backoff_ms(response->rest) : 0;
 	if (client->was_put_off)
 		return op_fail(op, ERR_UNAVAILABLE, "%s reported a temporary failure: %s", host,
 			shown(op, response->rest));
@@ -379,6 +403,7 @@ struct exchange {
 	struct patience patience;
 	imap_visitor visit;
 	void *context;
+	bool has_visited;
 };
 
 /* Reads until the tagged response or, with `for_leave`, until the continuation request ("+"). */
@@ -404,6 +429,7 @@ static struct error *read_to_end(struct op *op, struct exchange *exchange, bool 
 		if (client->was_ended)
 			return op_fail(op, ERR_UNAVAILABLE, "%s closed the session: %s",
 				client->config->host, shown(op, response.rest));
+		exchange->has_visited |= exchange->visit != NULL;
 		if (exchange->visit)
 			TRY(exchange->visit(op, exchange->context, &response));
 	}
@@ -447,6 +473,7 @@ static void begin(
 	exchange->patience = (struct patience){.end_ns = clock_monotonic_ns() + COMMAND_MAX_NS};
 	note_byte(client, &exchange->patience);
 	client->was_refused = client->was_put_off = false;
+	client->backoff_ms = 0;
 	client->is_writing = is_writing;
 }
 
@@ -460,27 +487,50 @@ static struct error *finish(struct op *op, struct exchange *exchange, struct err
 	return err;
 }
 
+static struct error *back_off(struct op *op, struct exchange *exchange)
+{
+	const uint64_t until_ns = clock_monotonic_ns() + exchange->client->backoff_ms * NS_PER_MS;
+	for (uint64_t now_ns; (now_ns = clock_monotonic_ns()) < until_ns;) {
+		TRY(must_go_on(op, exchange->client, &exchange->patience));
+		clock_sleep_ns(MIN_OF(until_ns - now_ns, LOOK_EVERY_MS * NS_PER_MS));
+	}
+	return NULL;
+}
+
+/* `message` is NULL unless the command ends with one. A throttled command is repeated after the
+ * suggested time, unless its visitor has seen a part of the answer. */
+static struct error *run(struct op *op, struct imap_client *client, struct slice command,
+	const struct slice *message, size_t at_once, struct exchange exchange)
+{
+	for (int tries = 1;; tries++) {
+		begin(op, &exchange, client, message != NULL);
+		if (client->is_broken)
+			return was_cut(op, client);
+		struct error *err = finish(op, &exchange,
+			message ? send_with_message(op, &exchange, command, *message, at_once)
+				: send_line(op, &exchange,
+					  arena_printf(&op->arena, SLICE_FMT " " SLICE_FMT "\r\n",
+						  SLICE_ARG(exchange.tag), SLICE_ARG(command))));
+		if (!client->backoff_ms)
+			return err;
+		TRY(back_off(op, &exchange));
+		if (exchange.has_visited || tries == THROTTLED_TRIES)
+			return err;
+	}
+}
+
 struct error *imap_client_command(struct op *op, struct imap_client *client, struct slice command,
 	imap_visitor visit, void *context)
 {
-	struct exchange exchange = {.visit = visit, .context = context};
-	begin(op, &exchange, client, false);
-	if (client->is_broken)
-		return was_cut(op, client);
-	return finish(op, &exchange,
-		send_line(op, &exchange,
-			arena_printf(&op->arena, SLICE_FMT " " SLICE_FMT "\r\n",
-				SLICE_ARG(exchange.tag), SLICE_ARG(command))));
+	return run(op, client, command, NULL, 0,
+		(struct exchange){.visit = visit, .context = context});
 }
 
 struct error *imap_client_append(struct op *op, struct imap_client *client, struct slice command,
 	struct slice message, size_t at_once, imap_visitor visit, void *context)
 {
-	struct exchange exchange = {.visit = visit, .context = context};
-	begin(op, &exchange, client, true);
-	if (client->is_broken)
-		return was_cut(op, client);
-	return finish(op, &exchange, send_with_message(op, &exchange, command, message, at_once));
+	return run(op, client, command, &message, at_once,
+		(struct exchange){.visit = visit, .context = context});
 }
 
 /* A server may complete the commands in any order (RFC 9051 5.5). */

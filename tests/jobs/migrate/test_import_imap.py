@@ -6,6 +6,7 @@ import json
 import re
 import socket
 import threading
+import time
 
 import pytest
 
@@ -374,6 +375,32 @@ def test_a_message_that_the_source_refuses_is_told_and_the_others_come(target, u
     assert counts(run(target, user, source.port, "--clear", "--compare"), "differences", "failed") == (0, 5)
     source.is_broken = False
     assert counts(run(target, user, source.port, "--clear"), "added", "there_already", "failed") == (5, 55, 0)
+    source.listener.close()
+
+
+class Throttling(Renumbered):
+    """As Exchange Online, it refuses until its client has waited."""
+
+    def __init__(self):
+        super().__init__()
+        self.is_renumbered, self.fetches, self.until, self.early = True, 0, 0, 0
+
+    def refusal(self, command):
+        if not command.startswith(b"UID FETCH"):
+            return b""
+        self.fetches += 1
+        self.early += time.monotonic() < self.until
+        if self.fetches % 3 == 0:
+            return b""
+        self.until = time.monotonic() + 0.2
+        status = b"NO" if self.fetches % 3 == 1 else b"BAD"
+        return status + b" Request is throttled. Suggested Backoff Time: 200 milliseconds"
+
+
+def test_a_source_that_throttles_is_waited_for(target, user):
+    source = Throttling()
+    assert counts(run(target, user, source.port, "--clear"), "added", "failed") == (60, 0)
+    assert source.fetches > 3 and not source.early
     source.listener.close()
 
 
