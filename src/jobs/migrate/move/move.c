@@ -193,6 +193,7 @@ static struct error *unmark(struct op *op, struct mover *mover)
 	const struct import_config *config = &mover->config;
 	struct renewal renewal;
 	if (lives_on_old_server(mover->user.state)) {
+		OP_MODE(op, is_mover, true);
 		TRY(take_over(op, mover));
 		TRY(uidvalidity_renew(op, config->store, config->account, &renewal));
 		TRY(record_erase(op, mover));
