@@ -207,6 +207,7 @@ static struct error *resolve_uncertain(struct admin_request *request)
 static const struct admin_field node_fields[] = {
 	{"id", ADMIN_UUID, "The id in the node's data directory"},
 	{"name", ADMIN_TEXT, "The node's name"},
+	{"host", ADMIN_TEXT, "The name of its machine or container; empty for older releases"},
 	{"data_center", ADMIN_TEXT, "The data centre; empty with the embedded engine"},
 	{"version", ADMIN_TEXT, "The Holdfast version"},
 	{"started_us", ADMIN_TIME, "Start time"},
@@ -220,11 +221,12 @@ static const struct admin_field nodes_fields[] = {
 static json_t *node_json(struct op *op, const struct node_info *node, uint64_t now_us)
 {
 	uint64_t age_us = now_us > node->seen_us ? now_us - node->seen_us : 0;
-	return json_pack("{s:s, s:o, s:o, s:o, s:I, s:I, s:I}", "id",
-		uuid_text(&op->arena, node->id), "name", admin_json_text(node->name), "data_center",
-		admin_json_text(node->datacenter), "version", admin_json_text(node->version),
-		"started_us", (json_int_t)node->started_us, "seen_us", (json_int_t)node->seen_us,
-		"silent_s", (json_int_t)(age_us / US_PER_S));
+	return json_pack("{s:s, s:o, s:o, s:o, s:o, s:I, s:I, s:I}", "id",
+		uuid_text(&op->arena, node->id), "name", admin_json_text(node->name), "host",
+		admin_json_text(node->host), "data_center", admin_json_text(node->datacenter),
+		"version", admin_json_text(node->version), "started_us",
+		(json_int_t)node->started_us, "seen_us", (json_int_t)node->seen_us, "silent_s",
+		(json_int_t)(age_us / US_PER_S));
 }
 
 static struct error *list_nodes(struct admin_request *request)

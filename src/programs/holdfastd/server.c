@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/clock_guard.h"
@@ -461,7 +462,10 @@ static struct error *open_storage(struct op *op, struct server *server)
 
 static struct error *meet_neighbours(struct op *op, struct server *server)
 {
+	struct utsname system = {0};
+	(void)uname(&system); /* fails only for a bad pointer */
 	struct node_info node = {.name = slice_from_cstr(net_server_name()),
+		.host = slice_from_cstr(system.nodename),
 		.datacenter = slice_from_cstr(storage_datacenter(&server->storage)),
 		.version = slice_from_cstr(program_version),
 		.started_us = clock_realtime_us(),

@@ -362,6 +362,7 @@ struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 	struct arena *arena = &neighbours->node_op.arena;
 	neighbours->node = (struct node_info){.id = node->id,
 		.name = arena_dup(arena, node->name),
+		.host = arena_dup(arena, node->host),
 		.datacenter = arena_dup(arena, node->datacenter),
 		.version = arena_dup(arena, node->version),
 		.started_us = node->started_us,

@@ -9,6 +9,7 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 {
 	struct arena *arena = &op->arena;
 	struct node row = {.name = node->name,
+		.host = node->host,
 		.datacenter = node->datacenter,
 		.version = node->version,
 		.started_us = node->started_us,
@@ -41,6 +42,7 @@ struct error *node_list(
 			continue;
 		TRY(err);
 		nodes[count] = (struct node_info){.name = row.name,
+			.host = row.host,
 			.datacenter = row.datacenter,
 			.version = row.version,
 			.started_us = row.started_us,

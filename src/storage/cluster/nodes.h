@@ -14,6 +14,7 @@ struct node_settings {
 struct node_info {
 	struct uuid id; /* of its data directory */
 	struct slice name;
+	struct slice host;       /* the system's host name; empty from older releases */
 	struct slice datacenter; /* empty: the engine has none */
 	struct slice version;
 	uint64_t started_us; /* by its own clock, as is seen_us */

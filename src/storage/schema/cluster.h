@@ -34,6 +34,7 @@ struct node {
 	uint64_t replication_lag_us; /* struct replication_backlog */
 	uint64_t unreplicated_messages;
 	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
+	struct slice host;
 };
 
 struct node_steps {
