@@ -15,6 +15,7 @@ holdfastctl_sources = files(
   'init/ctl_init.c',
   'init/ctl_init_config.c',
   'init/ctl_init_host.c',
+  'init/ctl_init_stores.c',
   'mail/ctl_address_commands.c',
   'mail/ctl_dkim.c',
   'mail/ctl_domain_dns.c',

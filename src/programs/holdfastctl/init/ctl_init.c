@@ -9,8 +9,10 @@
 #include "users/auth/password.h"
 #include "base/buf.h"
 #include "base/log.h"
+#include "jobs/backup/settings.h"
 #include "storage/engine/postgresql/postgresql.h"
 #include "programs/holdfastctl/init/ctl_init_host.h"
+#include "programs/holdfastctl/init/ctl_init_stores.h"
 #include "programs/holdfastctl/storage/ctl_offline.h"
 #include "programs/holdfastctl/ctl_run.h"
 #include "mta/mailauth/domain_dns.h"
@@ -137,27 +139,41 @@ static struct error *create_schema(struct op *op, const char *connection)
 	return postgresql_schema_run(op, &options, POSTGRESQL_CREATE);
 }
 
+static struct error *open_stores(struct op *op, struct offline *offline, struct init_plan *plan)
+{
+	struct error *err = config_load(op, offline->config, plan->config_path);
+	if (!plan->stores_path)
+		return err ? err : offline_open_storage(op, offline, NULL);
+	if (err)
+		err = op_wrap(op, err, "%s may set only what init does not", plan->stores_path);
+	err = err ? err : init_open_stores(op, plan, offline);
+	if (err)
+		TRY(init_take_config_back(op, plan));
+	return err;
+}
+
 /* The directory is locked first, so that a running server's configuration is left alone. */
 static struct error *set_up(struct op *op, struct offline *offline, struct init_plan *plan)
 {
+
 	TRY(data_directory_open(op, plan->data, &offline->data));
 	init_look_around(op, plan);
 	TRY(init_write_config(op, plan));
+	TRY(open_stores(op, offline, plan));
 	printf("Wrote %s.\n", plan->config_path);
-	TRY(config_load(op, offline->config, plan->config_path));
 	if (plan->backup_path)
 		printf("A daily backup goes to %s. A backup on the same disk as the mail does not "
 		       "survive that disk. Keep a copy off this machine.\n",
 			plan->backup_path);
-	else
+	else if (!backup_is_configured())
 		puts("To get a daily backup, set backup.s3_bucket, or a backup.directory that all "
 		     "nodes share.");
-	TRY(probe_resolver(op, plan));
+	if (!plan->stores_set_anchor)
+		TRY(probe_resolver(op, plan));
 	TRY(init_prepare_rspamd(op, plan));
 	init_explain_certificate(op, plan);
-	TRY(offline_open_storage(op, offline, NULL));
 	/* Below this level, another node may not recognise compressed content. */
-	if (features_allow(FEATURE_LEVEL_3))
+	if (features_allow(FEATURE_LEVEL_3) && !plan->stores_set_compression)
 		TRY(init_turn_compression_on(op, plan));
 	TRY(fill(op, offline, plan));
 	TRY(init_record_store(op, plan));
@@ -237,6 +253,8 @@ static struct error *run(struct op *op, struct init_plan *plan, char *const name
 	if (plan->backup_path)
 		TRY(make_absolute(op, &plan->backup_path));
 	TRY(choose_user(op, plan));
+	if (plan->stores_path)
+		TRY(init_read_stores(op, plan));
 	if (plan->connection)
 		TRY(create_schema(op, plan->connection));
 	log_set_level(LOG_LEVEL_WARNING);
@@ -253,6 +271,7 @@ static int init(struct ctl *ctl)
 		.data = ctl->data ? ctl->data : "/var/lib/holdfast",
 		.user = ctl_option(ctl, "--user"),
 		.connection = ctl_option(ctl, "--postgres"),
+		.stores_path = ctl_option(ctl, "--stores"),
 		.replication = ctl_option(ctl, "--replication"),
 		.shared_name = ctl_option(ctl, "--shared-name"),
 		.mx_hosts = ctl_option(ctl, "--mx"),
@@ -271,8 +290,8 @@ static int init(struct ctl *ctl)
 
 /* clang-format off */
 const struct ctl_command ctl_init_commands[] = {
-	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]", {0},
-		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.",
+	{"init", "", "DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]", {0},
+		"Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.",
 		"example.org mail.example.org --config /etc/holdfast/holdfast.conf",
 		.run = init, .ignores_settings = true, .needs_whole_options = true, .allows_empty = true},
 	{0},

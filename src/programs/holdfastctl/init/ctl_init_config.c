@@ -50,7 +50,7 @@ static bool has_settings(struct slice text)
 	return false;
 }
 
-static struct error *make_way(struct op *op, const struct init_plan *plan)
+static struct error *make_way(struct op *op, struct init_plan *plan)
 {
 	struct slice text;
 	const char *path = plan->config_path;
@@ -66,7 +66,15 @@ static struct error *make_way(struct op *op, const struct init_plan *plan)
 			old);
 	if (renameat2(AT_FDCWD, path, AT_FDCWD, old, RENAME_NOREPLACE) != 0)
 		return file_fail(op, "create", old);
+	plan->old_path = old;
 	return NULL;
+}
+
+struct error *init_take_config_back(struct op *op, const struct init_plan *plan)
+{
+	const char *path = plan->config_path;
+	const int failed = plan->old_path ? rename(plan->old_path, path) : unlink(path);
+	return failed ? file_fail(op, "take back", path) : NULL;
 }
 
 /* The server reads the file through its group, and cannot change it. */
@@ -114,11 +122,11 @@ static struct error *prepare_database(
 {
 	const char *password = getenv("PGPASSWORD");
 	const char *path = arena_printf(&op->arena, "%s/postgresql-password", folder);
-	*ret_settings = "";
+	*ret_settings = plan->store_settings ? plan->store_settings : "";
 	if (!plan->connection)
 		return NULL;
 	*ret_settings = arena_printf(&op->arena,
-		"engine:\n  kind: postgresql\npostgresql:\n  connection: %s\n",
+		"%sengine:\n  kind: postgresql\npostgresql:\n  connection: %s\n", *ret_settings,
 		quoted(op, plan->connection));
 	if (plan->replication)
 		*ret_settings = arena_printf(
@@ -134,10 +142,10 @@ static struct error *prepare_database(
 	return NULL;
 }
 
-/* With PostgreSQL, all nodes must see the same destination, which only the operator can name. */
+/* In a cluster, all nodes must see the same destination, which only the operator can name. */
 static struct error *choose_backup(struct op *op, struct init_plan *plan)
 {
-	if (plan->backup_path || plan->connection)
+	if (plan->backup_path || plan->connection || plan->stores_path)
 		return NULL;
 	char *data = realpath(plan->data, NULL);
 	if (!data)

@@ -10,6 +10,9 @@ struct init_plan {
 	struct slice domain, host;
 	const char *config_path, *data, *user;
 	const char *connection; /* to PostgreSQL; NULL: the embedded engine */
+	/* The file of --stores, and its text. NULL: there is none. */
+	const char *stores_path, *store_settings;
+	bool stores_set_anchor, stores_set_compression; /* init would set these a second time */
 	/* For a node of several; NULL: the setting's default. The names are normalised. */
 	const char *replication, *shared_name, *mx_hosts;
 	bool is_forced, wants_acme, is_in_container;
@@ -20,6 +23,7 @@ struct init_plan {
 	bool has_rspamd, has_redis, has_sendmail;
 	/* Set by init_write_config(). */
 	const char *token_path;
+	const char *old_path; /* where the replaced configuration is; NULL: there was none */
 
 	const char *acme_path; /* NULL: the server gets no certificate by itself */
 };
@@ -27,6 +31,9 @@ struct init_plan {
 /* ERR_EXISTS: the file has settings of its own, and the plan is not forced. Existing certificates
  * and tokens are kept. */
 MUST_CHECK struct error *init_write_config(struct op *op, struct init_plan *plan);
+
+/* Undoes that after a failure, so that init can be repeated without --force. */
+MUST_CHECK struct error *init_take_config_back(struct op *op, const struct init_plan *plan);
 
 /* Random letters and digits, none of which looks like another. */
 const char *init_secret(struct arena *arena, size_t length);

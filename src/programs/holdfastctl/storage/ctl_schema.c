@@ -1,3 +1,5 @@
+#include "programs/holdfastctl/storage/ctl_schema.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <sysexits.h>
@@ -102,15 +104,34 @@ static struct error *run_on_postgresql(
 	return NULL;
 }
 
+static struct error *run_on_engine(struct op *op, const struct verb *verb, const char *directory)
+{
+	return strcmp(storage_engine_name(), "postgresql") == 0
+		       ? run_on_postgresql(op, verb, directory)
+		       : run_on_cassandra(op, verb);
+}
+
+static struct error *create_or_join(
+	struct op *op, struct cql_cluster *cluster, const struct cassandra_options *options)
+{
+	struct cassandra_differences found;
+	TRY(cassandra_schema_check(op, cluster, options, &found));
+	return found.faults.count ? create(op, cluster, options) : NULL;
+}
+
+struct error *schema_create_or_join(struct op *op)
+{
+	return run_on_engine(
+		op, &(const struct verb){"create", create_or_join, POSTGRESQL_CREATE}, NULL);
+}
+
 static struct error *run(
 	struct op *op, const char *config_path, const struct verb *verb, const char *directory)
 {
 	struct config *config = server_config_new();
 	struct error *err = config_load(op, config, config_path);
 	if (!err)
-		err = strcmp(storage_engine_name(), "postgresql") == 0
-			      ? run_on_postgresql(op, verb, directory)
-			      : run_on_cassandra(op, verb);
+		err = run_on_engine(op, verb, directory);
 	config_free(config);
 	return err;
 }
@@ -140,7 +161,7 @@ const struct ctl_command ctl_schema_commands[] = {
 		"Compares the tables with what this release requires.",
 		"", .run = run_verb, .context = &(const struct verb){"check", check, POSTGRESQL_CHECK}},
 	{"schema", "upgrade", "", {0},
-		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one. With PostgreSQL, run it after pg_upgrade too.",
+		"Adds missing tables and resets table options, except a longer gc_grace_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg_upgrade too.",
 		"", .run = run_verb, .context = &(const struct verb){"upgrade", upgrade, POSTGRESQL_UPGRADE}},
 	{"schema", "adopt", "[--keep-uidvalidity]", {0},
 		"Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped.",
