@@ -32,6 +32,7 @@ x-node: &node
 services:
   node1:
     <<: *node
+    hostname: node1
     volumes: [node1:/var/lib/holdfast]
     ports:
       - ${MAIL_ADDRESS:-127.0.0.1}:2525:2525
@@ -44,6 +45,7 @@ services:
 
   node2:
     <<: *node
+    hostname: node2
     volumes: [node2:/var/lib/holdfast]
     ports:
       - ${MAIL_ADDRESS:-127.0.0.1}:3525:2525
@@ -74,9 +76,11 @@ services:
         s3() {
           curl --silent --show-error --fail --output /dev/null --retry 30 --retry-delay 1 --retry-connrefused \
             --user "holdfast:$$(cat /run/secrets/s3)" --aws-sigv4 aws:amz:us-east-1:s3 \
-            --header x-amz-content-sha256:UNSIGNED-PAYLOAD "$$@" http://s3:9000/holdfast
+            --header x-amz-content-sha256:UNSIGNED-PAYLOAD "$$@"
         }
-        s3 --head || s3 --request PUT
+        for bucket in http://s3:9000/holdfast http://s3:9000/holdfast-backup; do
+          s3 --head $$bucket || s3 --request PUT $$bucket
+        done
     depends_on: [s3]
 
   cassandra:

@@ -1,4 +1,4 @@
-# A cluster with every store. The Secret holdfast-stores has the three files that these settings name.
+# A cluster with every store. The Secret holdfast-stores has the four files that these settings name.
 image:
   repository: registry.example.org/holdfast
 tlsSecret: holdfast-tls
@@ -18,6 +18,11 @@ config:
     bucket: example-mail
     access_key: holdfast
     secret_file: /etc/holdfast/s3.secret
+  backup:
+    s3_endpoint: https://s3.example.net
+    s3_bucket: example-backup
+    s3_access_key: backup
+    s3_secret_file: /etc/holdfast/backup.secret
   bus:
     hosts: rabbitmq.stores.svc
     user: holdfast

@@ -1,4 +1,4 @@
-# Two nodes whose only service is PostgreSQL. The Secret holdfast-stores has the file postgresql.password.
+# Two nodes over PostgreSQL, with a bucket for the backup. The Secret holdfast-stores has the files postgresql.password and backup.secret.
 image:
   repository: registry.example.org/holdfast
 tlsSecret: holdfast-tls
@@ -23,6 +23,11 @@ config:
     # Requires a synchronous standby: in CloudNativePG, postgresql.synchronous with three instances. Without this
     # setting, every switchover, such as for a node drain, renews every UIDVALIDITY.
     replication: synchronous
+  backup:
+    s3_endpoint: https://s3.example.net
+    s3_bucket: example-backup
+    s3_access_key: backup
+    s3_secret_file: /etc/holdfast/backup.secret
   content:
     store: postgresql
     inline_max: 0

@@ -112,6 +112,8 @@ def test_outbound_mail_is_held_until_a_relay_is_named(tmp_path):
 
 def follow_the_two_node_example(run):
     said = run.log.read_text()
+    [nodes] = re.findall(r"^List the nodes:  (.*) nodes$", said, re.M)
+    until(lambda: subprocess.run([*nodes.split(), "health"], cwd=ROOT).returncode == 0, every=1)
     before = said[said.index("  printf") : said.index("Show the server")]
     after = said[said.index("  kill -9") : said.index("List the nodes")]
     assert "How are you?" in subprocess.check_output(["bash", "-ec", before], text=True, timeout=60)

@@ -3,7 +3,7 @@
 #include "users/directory/operator.h"
 
 #include "base/health.h"
-#include "users/directory/accounts.h"
+#include "users/directory/account_private.h"
 
 #define DOMAINS_PAGE 100
 
@@ -44,7 +44,13 @@ struct error *operator_resolve(struct op *op, struct accounts *accounts, struct 
 	struct error *err = account_resolve(op, accounts, address, ret_targets, ret_count);
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_DENIED ||
 			   err->kind == ERR_INVALID)) {
-		health_raise(&unreachable, arena_cstr(&op->arena, address));
+		struct slice *users;
+		size_t count;
+		TRY(engine_partitions(
+			accounts->engine, op, &user_table, SLICE_NONE, 1, &users, &count));
+		/* A new installation is not at fault before it has its first user. */
+		if (count || account_config.operator_address)
+			health_raise(&unreachable, arena_cstr(&op->arena, address));
 		return op_fail(op, ERR_NOT_FOUND, "the operator's address leads to nobody");
 	}
 	TRY(err);

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.full
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 TOOLS = ROOT / "build-deploy/bin"
 CHART = [ROOT / "deploy/helm/holdfast", "--values", ROOT / "deploy/helm/example-values.yaml"]
-STORE_SECRETS = {"cassandra.password": "one", "s3.secret": 'a "b": c', "rabbitmq.password": "007"}
+STORE_SECRETS = {"cassandra.password": "one", "s3.secret": 'a "b": c', "rabbitmq.password": "007", "backup.secret": "b"}
 EVERYTHING = {
     "existingSecret": "",
     "secrets": STORE_SECRETS,
@@ -128,7 +128,7 @@ def test_the_chart_takes_a_postgresql_connection_string(secrets, tmp_path):
     rendered = yaml.safe_load_all(subprocess.check_output(command, text=True))
     objects = {(found["kind"], found["metadata"]["name"]): found for found in rendered if found}
     [nodes] = of_kind(objects, "StatefulSet")
-    stores = {"holdfast-stores": {"postgresql.password": "one"}}
+    stores = {"holdfast-stores": {"postgresql.password": "one", "backup.secret": "b"}}
     files = projected_files(nodes["spec"]["template"]["spec"], objects, secrets | stores)
     assert "cassandra" not in files["/etc/holdfast/holdfast.conf"]
     check(tmp_path, files, {})

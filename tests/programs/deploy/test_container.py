@@ -64,9 +64,9 @@ def test_it_is_well_and_comes_back_from_the_backup_volume(tmp_path, site, user):
         assert findings(container) == [] and container.stop() == 0
 
         checked(["find", container.mail, "-mindepth", "1", "-delete"])
-        assert container.start().stop() == 0
-        done = container.run("sh", "-c", "cd /var/lib/holdfast && mv data data.old && holdfastctl restore")
-        assert done.returncode == 0, done.stderr
+        done = container.run("start-container")
+        assert done.returncode == 78 and "holdfastctl restore" in done.stderr
+        container.ctl("restore")
         assert inbox(container.start()) == 1
         container.ctl("backup", "run", "--take-over")
         assert findings(container) == []
