@@ -62,8 +62,8 @@ or with *--json*, it prints all fields of the task instead.
 ; tools/generate-reference writes the lines from here to the next comment.
 ## Users and mail
 
-*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
-	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
+*init* DOMAIN HOSTNAME [--user USER] [--postgres CONNECTION] [--replication MODE] [--stores FILE] [--shared-name NAME] [--mx HOSTS] [--backup DIRECTORY] [--no-acme] [--force]
+	Writes a configuration with a self-signed certificate and an admin token, creates the domain, its DKIM key and postmaster, and prints the DNS records. Unless --no-acme is given, the server later gets a certificate from Let's Encrypt, whose terms you thereby accept. The server must be stopped. --postgres uses that database instead of the embedded store, and creates its tables; it takes the password from PGPASSWORD. --stores copies the settings of Cassandra, S3, RabbitMQ, OpenSearch and the backup from that file, tests each store, and creates the schema. Run it on each node: a further one joins the installation. --replication sets postgresql.replication, --shared-name the name that mail programs are given, and --mx the MX hosts, separated by commas. --backup names the directory of the daily backup, which all nodes must share. --force replaces an edited configuration.
 
 *domain list*
 	Lists the domains and their default quotas.
@@ -123,7 +123,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lists the client addresses from which this node refuses a user after too many wrong passwords.
 
 *user unlock* ADDRESS [--client IP]
-	Forgets the wrong passwords for a user on this node. With --client, the failures of others no longer keep the user out at that address.
+	Forgets the wrong passwords for a user on every node. With --client, the failures of others no longer keep the user out at that address.
 
 *user sending-limit* ADDRESS
 	Shows how many recipients a user may send to in a day, with today's count.
@@ -182,8 +182,8 @@ or with *--json*, it prints all fields of the task instead.
 *app-password list* ADDRESS
 	Lists a user's app passwords.
 
-*app-password create* ADDRESS NAME [DAYS]
-	Creates an app password and prints it once. Without DAYS it never expires.
+*app-password create* ADDRESS NAME [DAYS] [--only PROTOCOL]...
+	Creates an app password and prints it once. Without DAYS it never expires. --only limits it to imap, pop3, smtp, managesieve or jmap.
 
 *app-password revoke* ADDRESS ID
 	Revokes the app password with the id that *app-password list* shows, and closes the user's sessions.
@@ -501,7 +501,7 @@ or with *--json*, it prints all fields of the task instead.
 	Lists the client sessions on this node.
 
 *session disconnect* SESSION
-	Closes a session after its current command.
+	Closes a session's connection at once.
 
 *vault list* ACCOUNT [--since TIME] [--until TIME] [--folder PATH] [--limit N]
 	Lists deleted mail, newest deletion first. ACCOUNT is an address or an account id. Dates are local time; --until is exclusive. The default limit is 1000.
@@ -779,13 +779,13 @@ or with *--json*, it prints all fields of the task instead.
 ## Clusters
 
 *schema create*
-	Creates the tables, and with Cassandra the keyspace. It is safe to repeat.
+	Creates the missing tables, and with Cassandra the keyspace. It alters no option or replication factor, and is safe to repeat.
 
 *schema check*
 	Compares the tables with what this release requires.
 
 *schema upgrade*
-	Adds missing tables and updates table options and replication. With PostgreSQL, run it after pg\_upgrade too.
+	Adds missing tables and resets table options, except a longer gc\_grace\_seconds. It applies cassandra.replication, which may change a factor by one. It needs a user who may alter the keyspace. With PostgreSQL, run it after pg\_upgrade too.
 
 *schema adopt* [--keep-uidvalidity]
 	Accepts a PostgreSQL database that was restored, or a standby that was promoted by force. Stop all nodes first. The next one to start renews UIDVALIDITY and puts the queue on hold. --keep-uidvalidity does neither; it is only for a copy that was made after every node had stopped.
