@@ -29,7 +29,7 @@ uint64_t suspects_last_crash_us(void);
 struct suspect_guard {
 	enum suspect_step step;
 	struct uuid id;
-	unsigned crashes; /* that the caller knows of; suspect_enter() raises it to this node's
+	unsigned crashes; /* crashes known to the caller; suspect_enter() raises it to this node's
 			     count */
 	struct suspect_slot *slot;
 	uint64_t turn;

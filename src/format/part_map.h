@@ -55,7 +55,7 @@ struct abridged {
 	size_t omission_count;
 };
 
-/* Of a part that was scanned from the abridged bytes: what the whole message would give. */
+/* For a part scanned from the abridged bytes, these return the values for the whole message. */
 uint64_t abridged_header_start(const struct abridged *message, const struct mime_part *part);
 uint64_t abridged_decoded_size(
 	struct arena *arena, const struct abridged *message, const struct mime_part *part);

@@ -27,7 +27,7 @@ enum fake_action {
 
 struct fake_step {
 	enum fake_action action;
-	struct slice body; /* of FAKE_ERROR */
+	struct slice body; /* the body for FAKE_ERROR and FAKE_WARNING */
 };
 
 struct fake_options {

@@ -689,7 +689,8 @@ static bool take_part(struct slice *rest, struct uuid *ret_uuid)
 	return slice_split(rest, '.', &part) && uuid_parse(part, ret_uuid);
 }
 
-/* Parses the previous response's cursor, "ACCOUNT.MAILBOX.UID.READ". */
+/* Parses the cursor "ACCOUNT.MAILBOX.UID.COUNT". COUNT is the number of messages examined so far.
+ */
 static struct error *parse_cursor(struct trace *trace)
 {
 	struct slice rest = admin_argument(trace->request, "after"), uid;

@@ -9,7 +9,8 @@
 
 struct calendar_part {
 	struct slice text; /* UTF-8 */
-	/* Of the first event, to-do or journal entry, as iCalendar writes them; NULL if absent. */
+	/* Properties of the first event, to-do or journal entry, as iCalendar text; NULL if absent.
+	 */
 	const char *method, *uid, *recurrence_id, *dtstamp;
 	int sequence;
 };

@@ -28,7 +28,7 @@ MUST_CHECK struct error *usage_renew(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed);
 
 struct usage_total {
-	uint64_t accounts; /* that hold any mail */
+	uint64_t accounts; /* accounts that hold any mail */
 	uint64_t messages;
 	uint64_t bytes;
 };

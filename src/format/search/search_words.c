@@ -37,7 +37,7 @@ struct words {
 	struct buf out;
 	struct buf altered;
 	size_t start;           /* of the word under way, in `out` */
-	bool is_altered;        /* that word */
+	bool is_altered;        /* the current word was altered */
 	size_t characters;      /* of the current word; 0: between words */
 	UBreakIterator *breaks; /* NULL: none was needed yet */
 };

@@ -7,7 +7,8 @@
 
 #include "format/search/search_texts.h"
 
-/* Increase it whenever the words of some text change. */
+/* Increase this whenever a change makes the tokenizer produce different words for the same input.
+ */
 #define SEARCH_WORDS_VERSION 1
 
 /* Longer words are truncated. */

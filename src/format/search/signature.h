@@ -7,7 +7,7 @@
 
 #define SIGNATURE_NEEDLE_BITS 64
 
-/* Of the fields in `fields`, which has the bits 1 << enum text_field. */
+/* Makes the signature of the fields in `fields`, a mask of 1 << enum text_field. */
 struct slice signature_make(struct arena *arena, const struct search_texts *texts, unsigned fields);
 
 /* Bits that a signature of any size must have. Of a long needle, only the first are used. */

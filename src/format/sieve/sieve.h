@@ -122,7 +122,7 @@ struct sieve_result {
 	struct sieve_problem problem;
 	struct slice problem_script;
 	const char *note; /* why a redirect, vacation reply or notification is not sent; or NULL */
-	struct slice final_script; /* that has cancelled the keep; empty: none has */
+	struct slice final_script; /* the script that cancelled the keep; may be empty */
 };
 
 /* The result is in the operation's arena and may borrow from the input's slices, but not from the

@@ -9,7 +9,7 @@ struct losses {
 	const struct backup_entry *entry;
 	const char *title;
 	bool lacks_rows;                 /* so it is unknown which messages are lost */
-	const struct message **messages; /* that no older run has been found to have */
+	const struct message **messages; /* not yet found in an older run */
 	size_t count;
 };
 

@@ -35,7 +35,7 @@ struct backup_part {
 	size_t segment_count;
 	struct buf cursor;
 	struct backup_totals totals; /* without what the writer has counted */
-	/* Of the segment being made. */
+	/* The state of the segment being made. */
 	struct buf records;
 	uint64_t accounts_before, begun_ns;
 };

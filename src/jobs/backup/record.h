@@ -111,7 +111,7 @@ struct backup_run {
 	struct backup_totals totals;
 	struct slice foreign_runs; /* the ids of the earlier runs that are not its installation's */
 	struct slice packs_to_read; /* only in a plan: the ids of old packs, each a u64 */
-	uint64_t damaged_packs;     /* that it has found */
+	uint64_t damaged_packs;     /* number of damaged packs found */
 	uint8_t has_copies;         /* of its manifest and segments */
 	uint8_t has_content_key;    /* content.key_file was set */
 };

@@ -7,7 +7,7 @@
 
 struct backup_request {
 	struct uuid id;
-	uint32_t nodes;  /* that can share the work */
+	uint32_t nodes;  /* number of nodes that can share the work */
 	bool is_full;    /* it reuses nothing */
 	bool takes_over; /* the last run may be another installation's, or have gone */
 	bool only_prunes;

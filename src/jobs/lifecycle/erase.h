@@ -8,7 +8,7 @@ struct search;
 
 struct erasure {
 	uint64_t journal_entries;
-	uint64_t other_rows;  /* that were read */
+	uint64_t other_rows;  /* number of other rows read */
 	bool is_removed_user; /* and nothing but the record of that is left */
 };
 

@@ -61,7 +61,7 @@ static struct error *digest_of_stored(struct op *op, struct mail_store *store,
 
 /* ---- The source ---- */
 
-/* Of a reply with several lines. *ret_line has the ptr NULL at its end. */
+/* Reads the next line of a multi-line reply. ret_line->ptr is NULL at the end. */
 static struct error *next_line(struct op *op, struct remote *pop3, struct slice *ret_line)
 {
 	TRY(remote_read_line(op, pop3, ret_line));

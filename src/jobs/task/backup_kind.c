@@ -48,7 +48,7 @@ struct backup_work {
 	bool is_finished, has_helpers;
 	bool *is_part_done;
 	struct backup_totals done; /* of those parts */
-	struct backup_part *part;  /* that this node works on */
+	struct backup_part *part;  /* the part that this node works on */
 	uint32_t part_number;
 };
 

@@ -7,7 +7,7 @@
 
 struct task_run;
 
-/* Of the request only its options. A task without an input has none. */
+/* Encodes the request's options as task input. A task without input has no options. */
 struct slice task_backup_input(struct arena *arena, const struct backup_request *request);
 
 /* Nil if no backup is waiting or running. */

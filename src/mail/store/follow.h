@@ -20,7 +20,8 @@ struct account_changes {
 	size_t log_rows;               /* the number of log rows read */
 	struct account_location *gone; /* locations vacated after `since` */
 	size_t gone_count;
-	struct mailbox_list mailboxes; /* the mailboxes that exist at `modseq` or later */
+	struct mailbox_list
+		mailboxes; /* the account's mailboxes; the list may be newer than `modseq` */
 };
 
 /* Returns the changes after the cursor `since`. If `since` is 0, the caller knows nothing yet, so

@@ -106,7 +106,7 @@ MUST_CHECK struct error *delivery_has_room(struct op *op, const struct delivery_
 struct delivery_result {
 	enum { DELIVERY_STORED, DELIVERY_REDIRECTED, DELIVERY_DISCARDED } kind;
 	bool is_retry;   /* an earlier attempt had done it already */
-	char script[64]; /* that discarded the mail */
+	char script[64]; /* the script that discarded the mail */
 	/* For the mail log. */
 	char folders[160];
 	bool is_over_limit; /* a daily limit has stopped a redirect or a notification */

@@ -30,7 +30,7 @@ struct queue_filter {
 	struct uuid submitter;
 };
 
-/* Of a group that queue_list has returned for this filter, is the recipient one that it means? */
+/* Does the filter select this recipient? `item` must have been listed with the same filter. */
 bool queue_filter_selects(const struct queue_filter *filter, const struct queue_item *item,
 	const struct queue_recipient *recipient);
 

@@ -115,7 +115,7 @@ struct rule_set {
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
 	bool tests_drop_lists;
-	struct slice *groups; /* that its conditions name */
+	struct slice *groups; /* the groups that its conditions name */
 	size_t group_count;
 };
 

@@ -91,7 +91,7 @@ static inline bool client_is_stranger(const struct rule_client *client)
 
 /* What a stage does not know yet is left empty. */
 struct rule_facts {
-	struct uuid id; /* that a trace finds the mail by */
+	struct uuid id; /* identifies the mail in a trace */
 	struct rule_client client;
 	const struct login_facts *login; /* at STAGE_LOGIN */
 	struct slice sender;
@@ -144,7 +144,7 @@ struct rule_storing {
 
 struct rule_decision {
 	enum rule_verdict verdict;
-	const char *rule;   /* that gave the verdict; NULL: none did */
+	const char *rule;   /* the rule that gave the verdict, or NULL */
 	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
 	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, it never
 	 * can be for this message. */

@@ -19,7 +19,7 @@ struct tls_policy {
 	bool is_implicit;
 	bool is_from_sts;     /* with TLS_OPPORTUNISTIC, the policy is in testing mode */
 	bool is_for_mail;     /* only REQUIRETLS demands this level */
-	const char *names[3]; /* that the certificate may have; the first is sent in SNI */
+	const char *names[3]; /* accepted certificate names; the first is sent in SNI */
 	size_t name_count;
 	struct dns_record *tlsa; /* the usable records */
 	size_t tlsa_count;

@@ -54,7 +54,7 @@ struct frame {
 	/* FRAME_COMMAND only: */
 	enum lane lane;
 	unsigned flags;
-	const void *row; /* the command's table row, passed to the handler */
+	const void *row; /* the command's entry in the protocol's dispatch table */
 };
 
 /* ---- Commands ---- */

@@ -107,7 +107,7 @@ struct session {
 	bool is_left; /* see session_is_left */
 	bool draining;
 	bool disconnected; /* its access was revoked, so the output of its steps is discarded */
-	bool is_cut;       /* that happened in the middle of a response: reset the connection */
+	bool is_cut;       /* revoked in the middle of a response: reset the connection */
 	/* Framing waits for the response to a command that ends the pipeline. */
 	bool pipeline_ended;
 	bool held;               /* the output is delayed by held_ms */

@@ -164,7 +164,8 @@ static struct error *help(struct op *op, void *argument, uint64_t *ret_pause_ns)
 	return NULL;
 }
 
-/* Every write to a cluster is a round trip, so one thread could not keep up with many accounts. */
+/* Starts the prober, the data centre watcher and the helper threads. There are several helpers
+ * because each write to a cluster takes a round trip. */
 static void start_cluster_work(struct storage *storage)
 {
 	periodic_start(&storage->prober, "prober", 0, probe, storage->engine);

@@ -17,7 +17,7 @@ struct queue;
 extern const struct setting neighbours_settings[];
 extern const size_t neighbours_setting_count;
 
-/* Starts the thread that does it. `node` is copied; the others are borrowed. To be
+/* Starts the thread for heartbeats and polling. `node` is copied; the others are borrowed. To be
  * called before bus_start: it is the bus's watcher. It borrows the texts of node->settings. */
 struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 	const struct auth_backend *auth, const struct node_info *node);

@@ -117,8 +117,8 @@ static void s3_blob_read_many(
 			.length = parts[i].length};
 	s3_get_many(op, self(store)->s3, gets, count);
 	for (size_t i = 0; i < count; i++) {
-		/* A range request for an empty object is refused without its checksum, so repeat it
-		 * without a range. */
+		/* S3 answers a range request for an empty object with 416 and no checksum. Fetch
+		 * the whole object so that it can be verified. */
 		if (!gets[i].err && !gets[i].offset && !gets[i].bytes.len && gets[i].length &&
 			gets[i].size == UINT64_MAX) {
 			gets[i].length = UINT64_MAX;

@@ -496,12 +496,13 @@ static void begin_turn(struct op *op, struct commit *commit, struct account_id i
 	turn->written.count = batch->projections.count - turn->written.first;
 }
 
-/* A page that is too large for a slow store to write in time would fail for ever. */
+/* Adjusts the page size. It shrinks after an error, because a page too large to write in time would
+ * fail on every retry. */
 static void resize_page(const struct turn *turn)
 {
 	size_t most = commit_settings.tail_entries, rows = turn->account->page_rows;
 	if (turn->is_cut_short)
-		rows = turn->log.count + 1; /* more would be read in vain */
+		rows = turn->log.count + 1; /* no more rows than these fit into a page */
 	else if (turn->err)
 		rows = rows && rows < PAGE_ROWS_MIN
 			       ? rows

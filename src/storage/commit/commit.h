@@ -353,7 +353,7 @@ MUST_CHECK struct error *commit_apply_now(
 /* What this node has failed to send to every data centre, or has not sent to one that was out. */
 struct replication_backlog {
 	uint64_t lag_us;   /* the age of the oldest such commit; 0: there is none */
-	uint64_t messages; /* that those commits brought */
+	uint64_t messages; /* messages added by those commits */
 };
 struct replication_backlog commit_backlog(struct commit *commit);
 

@@ -305,8 +305,8 @@ uint64_t replicated_floor(const struct head *head, uint64_t sent);
 void replicate_put_row(struct mutations *out, struct account_id generation, uint32_t segment,
 	const struct log_row *row);
 
-/* Sends strictly what the applier must send before projections, but for the rows of the tail:
- * those it adds to `out`. */
+/* Replicates the unapplied commits' content and trimmed log rows to every data centre. Rows still
+ * in the tail are added to `out` instead. */
 MUST_CHECK struct error *replicate_unapplied(struct op *op, struct commit *commit,
 	struct account_id owner, const struct unapplied *log, struct mutations *out);
 

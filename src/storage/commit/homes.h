@@ -40,7 +40,7 @@ bool homes_are_settled(struct sites *sites, const struct account_homes *homes);
 MUST_CHECK struct error *homes_record_epoch(struct op *op, struct engine *engine,
 	struct account_id account, struct epoch epoch, enum engine_durability durability);
 
-/* These two write strictly. */
+/* Both write with DURABLE_EVERYWHERE. */
 MUST_CHECK struct error *homes_record_stage(struct op *op, struct engine *engine,
 	struct account_id account, uint32_t generation, enum generation_stage stage,
 	const struct home_stage *details);

@@ -11,7 +11,7 @@ struct log_visit {
 		struct op *scratch, struct log_visit *visit, const struct log_row *row);
 	void *context;
 	bool is_done; /* `take` sets it to stop */
-	/* Of the rows visited so far, the present one included. */
+	/* These describe the rows visited so far, including the current one. */
 	size_t count;
 	uint64_t first_previous, last;
 	bool is_complete; /* they reach back to the start, without a gap */

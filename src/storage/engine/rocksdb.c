@@ -31,8 +31,8 @@ METRIC_HISTOGRAM(write_time, "engine_write_seconds", "Durable write batches");
 /* How long a measurement of free disk space is reused. */
 #define ROOM_CHECK_NS (100 * NS_PER_MS)
 
-/* Of the library's table files. It is pinned so that a newer library, with a newer default, does
- * not write files and backups that the older one cannot open. */
+/* The format of RocksDB's table files. It is pinned so that a newer library, with a newer default,
+ * does not write files and backups that the older one cannot open. */
 #define TABLE_FORMAT_VERSION 5
 #define LOG_ONLY_HEADER 5 /* the library's HEADER_LEVEL */
 

@@ -32,6 +32,6 @@ MUST_CHECK struct error *sites_discover(
 /* Makes sure that this node knows the name of a number that a stored row has. */
 MUST_CHECK struct error *sites_know_number(struct op *op, struct engine *engine, unsigned number);
 
-/* Stores an order, as strictly as the state that it leads to requires, and follows it. */
+/* Stores an order with the durability that the resulting state requires, and applies it. */
 MUST_CHECK struct error *sites_give_order(struct op *op, struct engine *engine,
 	enum site_order_kind kind, unsigned site, unsigned heir);

@@ -43,7 +43,7 @@ bool sites_is_lost(struct sites *sites, unsigned number);
 /* The data centre that gets the accounts of a lost or draining one; else the same. */
 unsigned sites_heir(struct sites *sites, unsigned number);
 
-/* The data centres that a strict write needs, the local one first. Returns how many. */
+/* The data centres that a DURABLE_EVERYWHERE write needs, the local one first. Returns how many. */
 size_t sites_required(struct sites *sites, const char *ret_names[static SITES_MAX]);
 
 bool sites_any_is_out(struct sites *sites);
@@ -51,11 +51,11 @@ bool sites_any_is_out(struct sites *sites);
 /* Is every data centre in, or removed? */
 bool sites_are_settled(struct sites *sites);
 
-/* Is a data centre that strict writes need known not to answer? */
+/* Is a data centre that such writes need known not to answer? */
 bool sites_are_cut(struct sites *sites);
 
-/* Was the local data centre left out of strict writes since its last full repair? Then reads go
- * through *ret_via, or, if that is NULL, to a quorum of every data centre. */
+/* Was the local data centre left out of DURABLE_EVERYWHERE writes since its last full repair? Then
+ * reads go through *ret_via, or, if that is NULL, to a quorum of every data centre. */
 bool sites_lack_local_rows(struct sites *sites, const char **ret_via);
 
 /* Changes with every order; 0 while there is none. */

@@ -80,9 +80,11 @@ struct message_location {
 	uint64_t modseq;
 };
 
+/* Whether an expunged message is still kept, was restored or was purged. */
+enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
+
 /* The deletion record says where the message was when it was last expunged. It may still have other
  * locations. */
-enum gone_state { GONE_KEPT = 0, GONE_RESTORED = 1, GONE_PURGED = 2 };
 
 struct message_deletion {
 	uint64_t modseq; /* of the expunge: its time */

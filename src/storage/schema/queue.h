@@ -69,7 +69,7 @@ struct queue_recipient {
 	uint8_t owes_report;     /* the sender has not yet been notified of `state` */
 	uint8_t was_warned;
 	uint8_t doubt; /* enum queue_doubt */
-	/* Of the last attempt. */
+	/* The result of the last attempt. */
 	struct slice status; /* RFC 3463 */
 	struct slice reply;
 	struct slice peer;
@@ -89,7 +89,7 @@ struct queue_group {
 	uint32_t events;
 	uint64_t control_version; /* of the last control row that was acted on */
 	uint8_t is_sending;       /* the end of the data may have been sent */
-	struct slice route;       /* that a rule has chosen; empty: none */
+	struct slice route;       /* chosen by a rule; empty: none */
 	uint64_t epoch;           /* of the shard's owner that wrote the row */
 	uint8_t crashes; /* of any node while at work on it; counted before a retry begins */
 	/* The user whose forward or script sends the mail to other domains; nil: none. */

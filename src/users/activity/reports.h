@@ -22,6 +22,7 @@ struct report_summary {
 	size_t total_count;
 };
 
-/* Of the newest 2000 reports in so many days. The result is in the operation's arena. */
+/* Summarises the newest 2000 reports of the last `days` days. The result is in the operation's
+ * arena. */
 MUST_CHECK struct error *reports_summarise(struct op *op, struct engine *engine,
 	struct slice domain, unsigned days, struct report_summary *ret_summary);

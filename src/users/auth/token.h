@@ -7,7 +7,7 @@
 #include "users/auth/backend.h"
 #include "storage/schema/user_token.h"
 
-/* Of the tokens in front/admin. */
+/* The prefix of admin API tokens. */
 #define ADMIN_TOKEN_PREFIX "hf_"
 
 struct token_info {

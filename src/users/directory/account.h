@@ -221,7 +221,8 @@ MUST_CHECK struct error *user_set_quota(
 	struct op *op, struct accounts *accounts, struct slice address, struct quota_limits quota);
 MUST_CHECK struct error *user_set_enabled(
 	struct op *op, struct accounts *accounts, struct slice address, bool enabled);
-/* The user must be disabled, and is a leaver (leavers.h) until enabled again. */
+/* Marks a disabled user as a leaver (leavers.h) until enabled again. Succeeds without marking if
+ * the user is not disabled, or below feature level 3. */
 MUST_CHECK struct error *user_mark_as_left(
 	struct op *op, struct accounts *accounts, struct slice address);
 MUST_CHECK struct error *user_confirm_rights(

@@ -115,7 +115,7 @@ struct error *residence_forget_relayed(
 struct transition {
 	struct account_id account;
 	enum residence_state from, to;
-	uint64_t hold;     /* that must be in force; 0: any or none */
+	uint64_t hold;     /* the hold that must be in force; 0: any or none */
 	uint64_t new_hold; /* for LIVES_HELD */
 };
 

@@ -207,7 +207,7 @@ static void note_path(struct entries *entries, size_t at)
 
 struct collecting {
 	unsigned lost_parents; /* parents looked up so far */
-	unsigned levels;       /* that were added for missing parents */
+	unsigned levels;       /* levels added for missing parents */
 	struct imap_session *session;
 	struct list_request *request;
 	struct entries entries;

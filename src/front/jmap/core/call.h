@@ -18,7 +18,7 @@ struct jmap_call {
 	/* ifInState, until the call has changed something. A setter that can make its commit
 	 * depend on it fails with stateMismatch. */
 	const char *if_in_state;
-	uint64_t mail_commits; /* that the call has made; see jmap_has_only_own_commits() */
+	uint64_t mail_commits; /* commits by this call; see jmap_has_only_own_commits() */
 	/* The last error that jmap_fail() made, and its JMAP form. */
 	const struct error *failure;
 	json_t *failure_json;

@@ -10,7 +10,8 @@
 #include "front/jmap/push/subscriptions.h"
 #include "mail/store/store.h"
 
-/* Of the folders that are shared with a group or with anyone. Both are 0 if there are none. */
+/* Digests of the folders that are shared with a group or with anyone. Both are 0 if there are none.
+ */
 struct digests {
 	uint64_t rights, contents;
 };

@@ -21,7 +21,7 @@
 #define QUIET_MESSAGES 200
 #define DIFFERENCES_MAX 10000
 #define LEASE_MARGIN_MS 250
-/* Of the report: for the line that says why a move has stopped, and kept free of notes. */
+/* Bytes of the report that are reserved for the line that says why a move has stopped. */
 #define ERROR_ROOM 200
 #define DIFFERENCES_ROOM KIB(3)
 #define NOTES_MAX KIB(16)

@@ -34,7 +34,7 @@ struct mover {
 	size_t room; /* as in the request */
 	bool has_stopped_at_differences;
 
-	/* Of the current pass. */
+	/* The state of the current pass. */
 	bool is_last;
 	struct buf differences; /* as in the record, each once */
 	struct hash_map listed; /* those lines */

@@ -8,7 +8,7 @@ struct download {
 	struct mail_store *store;
 	struct message message;
 	uint64_t at, end; /* what is left: offsets in the message, or else in the decoded part */
-	/* Of an encoded part. */
+	/* Set only for an encoded part. */
 	enum transfer_encoding encoding;
 	struct slice segments; /* borrowed from the map */
 	uint64_t body_start;

@@ -1,6 +1,6 @@
-/* Reads the rows of new messages and documents in every data centre, and writes them strictly with
- * the versions that they have. So a row that has been deleted since stays deleted. The rows of a
- * batch are read and written in parallel. */
+/* Reads the rows of new messages and documents in every data centre, and writes them to a quorum of
+ * each, with the versions that they have. So a row that has been deleted since stays deleted. The
+ * rows of a batch are read and written in parallel. */
 
 #include "mail/store/content/resend.h"
 

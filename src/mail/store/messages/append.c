@@ -738,7 +738,7 @@ static struct error *append_messages(struct op *op, struct append *append)
 	append->begun_ns = clock_boottime_ns();
 	for (size_t i = 0; i < append->part_count; i++)
 		TRY(begin_part(op, append->store, &request[i], &append->parts[i]));
-	/* Before content is stored in vain. */
+	/* Refuse an account that is only a read-only copy here, before storing any content. */
 	if (append->store->engine->has_remote_datacenters)
 		TRY(commit_read_cached(
 			op, append->store->commit, request->account, refuse_copy, NULL));

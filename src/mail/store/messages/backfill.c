@@ -14,7 +14,7 @@ struct filling {
 	struct account_id account;
 	struct backfill *backfill;
 	struct mailbox_id mailbox;
-	/* Of the commit being planned. */
+	/* The state of the commit being planned. */
 	struct uid_set uids;
 	struct thread_lookup threads; /* in the order of `uids` */
 	size_t assigned;

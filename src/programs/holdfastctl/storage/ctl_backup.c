@@ -48,7 +48,7 @@ struct progress {
 	const struct backup_call *call;
 	const char *checkpoint; /* the checkpoint to renew; NULL: none */
 	uint64_t bytes;
-	const char *folder; /* that a checkpoint is copied to */
+	const char *folder; /* the checkpoint's destination directory */
 	uint64_t renew_ns;
 	struct ctl_progress line;
 };

@@ -10,7 +10,7 @@ struct run_request {
 	struct backup_store *store;
 	uint32_t run; /* 0: the newest */
 	unsigned jobs;
-	/* Of a restore. */
+	/* Used only by restore. */
 	const char *config_path;
 	const char *directory; /* the data directory */
 	bool keeps_uidvalidity;

@@ -21,7 +21,7 @@ struct import {
 	bool syncs;
 	struct import_manifest manifest;
 	struct manifest_origin *origin;
-	struct hash_map folders;  /* that are known to exist */
+	struct hash_map folders;  /* folders that are known to exist */
 	struct hash_map vanished; /* by identity: entries that are no longer at the source */
 	struct import_counts *counts;
 	uint64_t messages;

@@ -431,7 +431,7 @@ static struct slice make_definition(struct op *op, const struct opensearch_optio
 	return buf_as_slice(&out);
 }
 
-/* Of the mapping, the version of the texts, and whether documents have words and of what; not of
+/* Identifies the mapping, the version of the texts, and which words are indexed, but not
  * how many shards hold it. A new index lets `reindex` remove all older documents at once. */
 static uint32_t mapping_id(const struct opensearch_options *options)
 {

@@ -158,7 +158,7 @@ static void what_is_no_hint_is_passed_over(void **state)
 	bus_publish(w->speaker, &hint);
 	assert_true(comes_to(&w->changed, 1));
 	assert_true(comes_to(&w->taken, 1));
-	/* The bus has not reconnected. */
+	/* `missed` is still 2, as after start-up. A reconnect would have raised it. */
 	assert_int_equal(w->missed, 2);
 }
 
