@@ -20,9 +20,10 @@
 HEALTH_SIGNAL(has_jumped, HEALTH_STORAGE, 1,
 	"the clock has jumped, or the node was off for long, so pruning, expiry and the erasure of "
 	"deleted mail pause for three days; correct the clock or, if it is right, run holdfastctl "
-	"clock accept");
+	"clock accept",
+	.traits = HEALTH_IS_LOCAL);
 HEALTH_SIGNAL(cannot_record, HEALTH_STORAGE, 3,
-	"a jump of the clock during a restart would not be noticed");
+	"a jump of the clock during a restart would not be noticed", .traits = HEALTH_IS_LOCAL);
 
 uint64_t clock_max_jump_ms;
 

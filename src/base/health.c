@@ -3,6 +3,8 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "base/clock.h"
+
 const char *const health_concern_names[HEALTH_CONCERN_COUNT + 1] = {
 	[HEALTH_SERVICE] = "service",
 	[HEALTH_STORAGE] = "storage",
@@ -43,18 +45,24 @@ void health_unregister(struct health_signal *signal)
 	pthread_mutex_unlock(&lock);
 }
 
+void health_copy_detail(char to[static HEALTH_DETAIL_MAX], const char *text)
+{
+	size_t len = strlen(text);
+	if (len >= HEALTH_DETAIL_MAX) {
+		len = HEALTH_DETAIL_MAX - 1;
+		while (len && ((unsigned char)text[len] & 0xc0) == 0x80)
+			len--;
+	}
+	memcpy(to, text, len);
+	to[len] = '\0';
+}
+
 static void add_failures(struct health_signal *signal, unsigned count, const char *detail)
 {
 	pthread_mutex_lock(&lock);
-	size_t len = strlen(detail);
-	if (len >= sizeof(signal->detail)) {
-		/* Findings are sent as JSON, so the cut must not split a UTF-8 sequence. */
-		len = sizeof(signal->detail) - 1;
-		while (len && ((unsigned char)detail[len] & 0xc0) == 0x80)
-			len--;
-	}
-	memcpy(signal->detail, detail, len);
-	signal->detail[len] = '\0';
+	health_copy_detail(signal->detail, detail);
+	if (signal->lasts_ns)
+		signal->failed_ns = clock_monotonic_ns();
 	__atomic_store_n(&signal->failures, MIN_OF(signal->failures + count, signal->threshold),
 		__ATOMIC_RELAXED);
 	pthread_mutex_unlock(&lock);
@@ -93,19 +101,37 @@ void health_report_add_all(struct health_report *report, enum health_concern con
 			memcpy(report->items, old, report->count * sizeof(*old));
 	}
 	for (size_t i = 0; i < count; i++)
-		report->items[report->count++] = (struct health_finding){concern, texts[i]};
+		report->items[report->count++] = (struct health_finding){concern, texts[i], 0};
+}
+
+void health_report_add_as(struct health_report *report, enum health_concern concern,
+	unsigned traits, const char *text)
+{
+	if (!text)
+		return;
+	const struct slice finding = slice_from_cstr(text);
+	health_report_add_all(report, concern, &finding, 1);
+	report->items[report->count - 1].traits = traits;
 }
 
 void health_report_add(struct health_report *report, enum health_concern concern, const char *text)
 {
-	struct slice finding = slice_from_cstr(text);
-	health_report_add_all(report, concern, &finding, text ? 1 : 0);
+	health_report_add_as(report, concern, 0, text);
+}
+
+size_t health_report_outages(const struct health_report *report)
+{
+	size_t count = 0;
+	for (size_t i = 0; i < report->count; i++)
+		count += (report->items[i].traits & HEALTH_IS_OUTAGE) != 0;
+	return count;
 }
 
 /* The caller holds `lock`. */
 static const char *finding_of(const struct health_signal *signal, struct arena *arena)
 {
-	if (signal->failures < signal->threshold)
+	if (signal->failures < signal->threshold ||
+		(signal->lasts_ns && clock_monotonic_ns() - signal->failed_ns > signal->lasts_ns))
 		return NULL;
 	return arena_printf(
 		arena, "%s%s%s", signal->problem, signal->detail[0] ? ": " : "", signal->detail);
@@ -123,6 +149,7 @@ void health_report_add_signals(struct health_report *report)
 {
 	pthread_mutex_lock(&lock);
 	for (const struct health_signal *signal = registered; signal; signal = signal->next)
-		health_report_add(report, signal->concern, finding_of(signal, report->arena));
+		health_report_add_as(
+			report, signal->concern, signal->traits, finding_of(signal, report->arena));
 	pthread_mutex_unlock(&lock);
 }

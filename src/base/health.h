@@ -31,9 +31,16 @@ enum health_concern {
 /* As the admin API has them; ends with NULL. */
 extern const char *const health_concern_names[HEALTH_CONCERN_COUNT + 1];
 
+/* A finding without traits is a warning, whose cause other nodes may see too. */
+enum health_trait {
+	HEALTH_IS_OUTAGE = 1, /* mail or logins fail */
+	HEALTH_IS_LOCAL = 2,  /* the same finding on another node has another cause */
+};
+
 struct health_finding {
 	enum health_concern concern;
 	struct slice text;
+	unsigned traits;
 };
 
 /* A list of findings that grows in an arena. Set only `arena` to begin one. */
@@ -46,15 +53,21 @@ struct health_report {
 
 /* `text` is not copied. NULL adds nothing. */
 void health_report_add(struct health_report *report, enum health_concern concern, const char *text);
+void health_report_add_as(struct health_report *report, enum health_concern concern,
+	unsigned traits, const char *text);
 void health_report_add_all(struct health_report *report, enum health_concern concern,
 	const struct slice *texts, size_t count);
+size_t health_report_outages(const struct health_report *report);
 
 struct health_signal {
 	enum health_concern concern;
 	const char *problem; /* what is wrong and what to do, as one sentence */
 	unsigned threshold;  /* consecutive failures that make it a finding */
+	unsigned traits;
+	uint64_t lasts_ns; /* after the last failure; 0: until a success */
 	/* Private. */
 	unsigned failures;
+	uint64_t failed_ns;
 	char detail[HEALTH_DETAIL_MAX];
 	struct health_signal *next;
 };
@@ -76,11 +89,15 @@ const char *health_signal_finding(const struct health_signal *signal, struct are
 /* Adds one "problem: detail" finding for each signal that has reached its threshold. */
 void health_report_add_signals(struct health_report *report);
 
-#define HEALTH_SIGNAL(variable, about, failures_in_a_row, problem_text)                           \
-	static struct health_signal variable = {                                                  \
-		.concern = (about), .problem = (problem_text), .threshold = (failures_in_a_row)}; \
-	__attribute__((constructor)) static void register_##variable(void)                        \
-	{                                                                                         \
-		health_register(&(variable));                                                     \
-	}                                                                                         \
+/* Copies as much of `text` as fits, without splitting a UTF-8 sequence. */
+void health_copy_detail(char to[static HEALTH_DETAIL_MAX], const char *text);
+
+/* The last arguments are the problem, and then any other fields by name. */
+#define HEALTH_SIGNAL(variable, about, failures_in_a_row, ...)                                 \
+	static struct health_signal variable = {                                               \
+		.concern = (about), .threshold = (failures_in_a_row), .problem = __VA_ARGS__}; \
+	__attribute__((constructor)) static void register_##variable(void)                     \
+	{                                                                                      \
+		health_register(&(variable));                                                  \
+	}                                                                                      \
 	struct health_declared_##variable /* consumes the caller's semicolon */

@@ -118,7 +118,7 @@ void periodic_find_stuck(struct health_report *report)
 				(unsigned long long)hours);
 	}
 	if (names.len)
-		health_report_add(report, HEALTH_SERVICE,
+		health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
 			arena_printf(report->arena,
 				"background work is stuck; look for a disk or mount that hangs, "
 				"and restart the node: " SLICE_FMT,

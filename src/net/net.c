@@ -30,7 +30,8 @@ METRIC_COUNTER(accept_failures, "accept_failures_total",
 
 HEALTH_SIGNAL(web_port, HEALTH_SERVICE, 1,
 	"another program has the port of an HTTP listener, which is therefore off; move one of "
-	"them, and restart");
+	"them, and restart",
+	.traits = HEALTH_IS_LOCAL);
 
 #define REACTORS_MAX 64
 #define BACKLOG 1024

@@ -29,7 +29,8 @@
 #define SELF_SIGNED_SECONDS (3650L * 24 * 3600)
 
 HEALTH_SIGNAL(domain_certificates, HEALTH_SERVICE, 1,
-	"a domain's certificate cannot be used; replace or remove its folder");
+	"a domain's certificate cannot be used; replace or remove its folder",
+	.traits = HEALTH_IS_LOCAL);
 
 struct tls {
 	SSL_CTX *contexts[CERTIFICATES_MAX]; /* [0] is the default, for an unknown SNI name */

@@ -1,4 +1,4 @@
-/* The metric holdfast_health_findings. */
+/* The metrics holdfast_health_findings and holdfast_health_outages. */
 
 #include <stdio.h>
 
@@ -11,6 +11,9 @@
 /* The whole check asks the stores, so a scrape repeats it only when it is older than this or a
  * health signal has changed. */
 #define CHECK_AGE_MAX_NS (30 * NS_PER_S)
+
+METRIC_GAUGE(outages, "health_outages",
+	"Findings of holdfastctl health that mean that mail or logins fail");
 
 static struct metric gauges[HEALTH_CONCERN_COUNT];
 static char labels[HEALTH_CONCERN_COUNT][40];
@@ -64,6 +67,7 @@ void admin_refresh_health_metrics(struct admin_request *request)
 		return;
 	context->find_faults(&request->op, context->faults_context, &report);
 	count(&report, findings);
+	metric_set(&outages, (int64_t)health_report_outages(&report));
 	for (size_t i = 0; i < HEALTH_CONCERN_COUNT; i++)
 		metric_set(&gauges[i], findings[i]);
 }

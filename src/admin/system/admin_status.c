@@ -4,6 +4,7 @@
 #include "base/metric.h"
 #include "storage/bus/bus.h"
 #include "admin/admin_private.h"
+#include "base/health.h"
 #include "mail/store/store.h"
 #include "mail/gc/gc.h"
 #include "base/suspects.h"
@@ -17,6 +18,10 @@ static const char *const healths[] = {"well", "ailing", NULL};
 static const struct admin_field health_fields[] = {
 	{"status", ADMIN_TEXT, "Whether any problem needs attention", .choices = healths},
 	{"findings", ADMIN_TEXTS, "The problems, one sentence each"},
+	{"outages", ADMIN_NUMBER,
+		"How many of the findings mean that mail or logins fail; absent if all are "
+		"warnings",
+		ADMIN_OPTIONAL},
 	{"crash", ADMIN_TEXT, "Present for a day after the node has started from an unclean end",
 		ADMIN_OPTIONAL},
 	{"durability", ADMIN_TEXT, "With PostgreSQL, the replication mode and what it risks",
@@ -82,11 +87,17 @@ static const char *recent_crash(struct arena *arena)
 /* Reports the findings that need an operator's attention. */
 static struct error *get_faults(struct admin_request *request)
 {
-	json_t *list = admin_findings_json(request);
-	bool is_well = json_array_size(list) == 0;
-	request->answer = json_pack("{s:s, s:o, s:s*, s:s*}", "status", is_well ? "well" : "ailing",
-		"findings", list, "crash", recent_crash(&request->op.arena), "durability",
-		request->context->durability);
+	const struct admin_context *context = request->context;
+	struct health_report report = {.arena = &request->op.arena};
+	context->find_faults(&request->op, context->faults_context, &report);
+	const size_t outages = health_report_outages(&report);
+	json_t *list = json_array();
+	for (size_t i = 0; i < report.count; i++)
+		json_array_append_new(list, admin_json_text(report.items[i].text));
+	request->answer = json_pack("{s:s, s:o, s:o*, s:s*, s:s*}", "status",
+		report.count ? "ailing" : "well", "findings", list, "outages",
+		outages ? json_integer((json_int_t)outages) : NULL, "crash",
+		recent_crash(&request->op.arena), "durability", context->durability);
 	return NULL;
 }
 

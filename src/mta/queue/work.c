@@ -16,7 +16,8 @@
 
 HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,
 	"the results of delivery attempts cannot be recorded, so sending has paused; check the row "
-	"store");
+	"store",
+	.traits = HEALTH_IS_OUTAGE);
 
 #define LOCAL_RETRY_MIN_MS 2000
 #define TAKEOVER_RETRY_MS 5000

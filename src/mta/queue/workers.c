@@ -12,13 +12,15 @@
 
 HEALTH_SIGNAL(lease_health, HEALTH_QUEUE, 20,
 	"this node cannot keep its share of the mail queue, so it cannot queue mail; "
-	"check the row store");
+	"check the row store",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(scan_health, HEALTH_QUEUE, 20,
-	"the mail queue cannot be read, so deferred mail is not retried; check the row store");
+	"the mail queue cannot be read, so deferred mail is not retried; check the row store",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(inherit_health, HEALTH_QUEUE, 10,
 	"the mail queue of a lost data centre cannot be taken over; check the row store");
-HEALTH_SIGNAL(
-	work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; check the row store");
+HEALTH_SIGNAL(work_health, HEALTH_QUEUE, 10, "queued mail cannot be processed; check the row store",
+	.traits = HEALTH_IS_OUTAGE);
 
 #define STEP_INTERVAL_NS (250 * NS_PER_MS)
 #define STEP_DEADLINE_NS (10 * NS_PER_S)

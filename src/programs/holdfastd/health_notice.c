@@ -254,7 +254,8 @@ static struct error *look(struct op *op, void *context, uint64_t *ret_pause_ns)
 	notice->find_faults(op, notice->context, &report);
 	notice->now_ns = clock_monotonic_ns();
 	op->deadline_ns = notice->now_ns + TIMEOUT_MS * NS_PER_MS;
-	if (health_ping_url && !report.count)
+	if (health_ping_url &&
+		!(health_pings_despite_warnings ? health_report_outages(&report) : report.count))
 		ping(op, notice);
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_MS * NS_PER_MS;
 	struct error *err = health_notify_after_ms ? report_failure(op, notice, &report) : NULL;

@@ -24,7 +24,8 @@
 #define HEALTH_DEADLINE_NS NS_PER_S
 
 HEALTH_SIGNAL(stranded_health, HEALTH_QUEUE, 1,
-	"the queue has mail, but outbound.enabled is off; switch it on and restart");
+	"the queue has mail, but outbound.enabled is off; switch it on and restart",
+	.traits = HEALTH_IS_OUTAGE);
 
 struct error *sending_check(struct op *op, const char **ret_setting)
 {

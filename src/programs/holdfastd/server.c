@@ -307,28 +307,40 @@ static const char *find_uncovered_name(struct op *op, const struct server *serve
 		SLICE_ARG(host));
 }
 
-static void find_faults(struct op *op, void *context, struct health_report *report)
+static void find_certificate_faults(
+	struct op *op, const struct server *server, struct health_report *report)
 {
-	struct server *server = context;
-	report->is_partial = !storage_find_faults(op, &server->storage, report);
-	const char *end = advice_on_end(&op->arena, net_certificate_end_us(server->net));
+	const uint64_t end_us = net_certificate_end_us(server->net);
+	const char *end = advice_on_end(&op->arena, end_us);
 	if (end)
-		health_report_add(report, HEALTH_SERVICE,
+		health_report_add_as(report, HEALTH_SERVICE,
+			HEALTH_IS_LOCAL | (end_us <= clock_realtime_us() ? HEALTH_IS_OUTAGE : 0),
 			arena_printf(&op->arena,
-				"a certificate %s (tls.certificate); renew it and reload. If "
-				"get-certificate made it, certbot renew shows why that fails",
+				"a certificate %s (tls.certificate); renew it: if there is an "
+				"acme.ini, run /usr/share/holdfast/get-certificate, and otherwise "
+				"replace the files and reload",
 				end));
-	health_report_add(report, HEALTH_SERVICE, find_uncovered_name(op, server));
-	health_report_add(report, HEALTH_SERVICE, net_find_failed_renewal(op));
+	health_report_add_as(
+		report, HEALTH_SERVICE, HEALTH_IS_LOCAL, find_uncovered_name(op, server));
+	health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL, net_find_failed_renewal(op));
+}
+
+static void find_causes(struct op *op, struct server *server, struct health_report *report)
+{
+	report->is_partial = !storage_find_faults(op, &server->storage, report);
+	find_certificate_faults(op, server, report);
 	if (server->has_old_settings)
-		health_report_add(report, HEALTH_SERVICE,
-			"the last reload failed (reload-failed in the log), so "
-			"the old settings and certificates are still in use");
+		health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
+			"the last reload failed (reload-failed in the log), so the old settings "
+			"and certificates are still in use; correct them, or the next start will "
+			"fail too");
 	health_report_add(report, HEALTH_SERVICE, sending_find_exposure(op));
-	health_report_add(report, HEALTH_SERVICE, spool_find_fault(&op->arena));
+	health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_OUTAGE | HEALTH_IS_LOCAL,
+		spool_find_fault(&op->arena));
 	if (report->is_partial)
 		return;
-	health_report_add(report, HEALTH_STORAGE, blank_store_finding(op, server->storage.engine));
+	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
+		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
 	task_runner_find_faults(op, server->tasks, report);
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));
@@ -341,13 +353,19 @@ static void find_faults(struct op *op, void *context, struct health_report *repo
 	add_texts(report, HEALTH_REPOSITORIES, &repositories);
 }
 
+static void find_faults(struct op *op, void *server, struct health_report *report)
+{
+	find_causes(op, server, report);
+}
+
 static void find_start_faults(struct op *op, void *context, struct health_report *report)
 {
 	(void)op;
 	(void)context;
 	health_report_add_signals(report);
 	if (!report->count)
-		health_report_add(report, HEALTH_SERVICE, "the node is starting");
+		health_report_add_as(
+			report, HEALTH_SERVICE, HEALTH_IS_OUTAGE, "the node is starting");
 }
 
 static bool is_never_ready(void *context)

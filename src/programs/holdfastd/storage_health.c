@@ -93,8 +93,10 @@ bool storage_find_faults(struct op *op, struct storage *storage, struct health_r
 	size_t uncertain = ledger_length(storage->ledger);
 	const char *outage = storage_find_outage(&op->arena, storage);
 	bool is_full;
-	health_report_add(report, HEALTH_STORAGE, find_disk(op, storage, &is_full));
-	health_report_add(report, HEALTH_STORAGE, outage);
+	const char *disk = find_disk(op, storage, &is_full);
+	health_report_add_as(
+		report, HEALTH_STORAGE, HEALTH_IS_LOCAL | (is_full ? HEALTH_IS_OUTAGE : 0), disk);
+	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE, outage);
 	if (outage || is_full)
 		return false;
 	health_report_add(report, HEALTH_STORAGE,

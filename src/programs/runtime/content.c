@@ -20,12 +20,14 @@
 
 HEALTH_SIGNAL(s3_fails, HEALTH_STORAGE, 2,
 	"the object store is unavailable or refuses access, so message content cannot be stored or "
-	"read; check the store, s3.endpoint and s3.access_key");
+	"read; check the store, s3.endpoint and s3.access_key",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(claim_fails, HEALTH_STORAGE, 3,
 	"the owner of the object store cannot be checked, so no orphans are collected");
 HEALTH_SIGNAL(folder_fails, HEALTH_STORAGE, 2,
 	"the folder of content files is not writable; check the disk and the permissions of the "
-	"data directory");
+	"data directory",
+	.traits = HEALTH_IS_OUTAGE | HEALTH_IS_LOCAL);
 
 #define KEY_SAMPLES 4
 #define PROBES_PER_VERSIONING_CHECK 60

@@ -31,10 +31,12 @@
 /* The reason for waiting is logged again this often. */
 #define LOG_AGAIN_NS (30 * NS_PER_S)
 
-HEALTH_SIGNAL(waiting_for_cassandra, HEALTH_STORAGE, 1, "the node is waiting for Cassandra");
+HEALTH_SIGNAL(waiting_for_cassandra, HEALTH_STORAGE, 1, "the node is waiting for Cassandra",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(waiting_for_postgresql, HEALTH_STORAGE, 1,
 	"the node is waiting for PostgreSQL; start the primary or, after promoting a standby by "
-	"force, run `holdfastctl schema adopt`");
+	"force, run `holdfastctl schema adopt`",
+	.traits = HEALTH_IS_OUTAGE);
 
 uint64_t storage_gc_interval_ms;
 
@@ -98,7 +100,9 @@ const struct setting storage_settings[] = {
 	{"health.notify_after", SETTING_DURATION, &health_notify_after_ms, "0 s", 0, 604800000, NULL, false,
 		"The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail.", .level_3_default = "30 min"},
 	{"health.ping_url", SETTING_TEXT, &health_ping_url, "", 0, 0, NULL, false,
-		"An http or https URL that the node requests regularly while health has no finding, so that an outside monitor notices silence."},
+		"An http or https URL that the node requests regularly while it is healthy, so that an outside monitor notices silence."},
+	{"health.ping_despite_warnings", SETTING_BOOL, &health_pings_despite_warnings, "no", 0, 0, NULL, false,
+		"Stop the requests to health.ping_url only for an outage, in which mail or logins fail. With no, every finding stops them.", .level_4_default = "yes"},
 	{"commit.group_changes", SETTING_NUMBER, &commit_settings.group_changes, "128", 1, 1000, NULL, true,
 		"Maximum changes to one account per commit."},
 	{"commit.waiting_changes", SETTING_NUMBER, &commit_settings.waiting_changes, "1024", 1, 100000, NULL, true,

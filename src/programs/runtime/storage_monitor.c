@@ -18,7 +18,8 @@ METRIC_GAUGE_OPTIONAL(disk_size, "disk_size_bytes", "Size of the data directory'
 METRIC_GAUGE_OPTIONAL(backup_age, "backup_age_seconds",
 	"Age of the newest complete backup; absent if none was made");
 HEALTH_SIGNAL(rows_fail, HEALTH_STORAGE, 3,
-	"the row store cannot be read; check the database or, with the embedded store, the disk");
+	"the row store cannot be read; check the database or, with the embedded store, the disk",
+	.traits = HEALTH_IS_OUTAGE);
 
 /* A failure is confirmed, and a recovery noticed, sooner than the interval. */
 #define AFTER_FAILURE_NS NS_PER_S
@@ -29,6 +30,7 @@ const char *mail_probe_address;
 uint64_t mail_probe_interval_ms;
 uint64_t health_notify_after_ms;
 const char *health_ping_url;
+bool health_pings_despite_warnings;
 
 enum probe_kind { PROBE_ROWS, PROBE_CONTENT, PROBE_SEARCH, PROBE_KIND_COUNT };
 

@@ -3,6 +3,7 @@
 /* Probes the content store and the search services in the background, so that health reports an
  * outage on an idle node too, and never has to wait for a store. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct arena;
@@ -15,6 +16,7 @@ extern const char *mail_probe_address;
 extern uint64_t mail_probe_interval_ms;
 extern uint64_t health_notify_after_ms;
 extern const char *health_ping_url;
+extern bool health_pings_despite_warnings;
 
 struct storage_monitor *storage_monitor_start(struct storage *storage);
 

@@ -15,7 +15,8 @@
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 2,
 	"PostgreSQL does not confirm writes, so mail is deferred; check the primary and its "
-	"synchronous standby");
+	"synchronous standby",
+	.traits = HEALTH_IS_OUTAGE);
 
 struct postgresql_storage {
 	struct op lifetime; /* its arena holds the options */

@@ -18,7 +18,8 @@ HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"content files cannot be written, so new mail is refused; check the disk and the "
 	"permissions of the data directory");
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
-	"content files cannot be read; check the disk and the permissions of the data directory");
+	"content files cannot be read; check the disk and the permissions of the data directory",
+	.traits = HEALTH_IS_OUTAGE);
 
 /* Stores each blob in a file, in two levels of 256 folders named by the id's last two bytes. The
  * first bytes are a timestamp, and would not spread the files. A file is written under a temporary

@@ -8,9 +8,11 @@
 
 HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
 	"writes to the object store fail, so new mail is refused; check the store and the "
-	"permissions of s3.access_key");
+	"permissions of s3.access_key",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
-	"reads from the object store fail; check the store and the permissions of s3.access_key");
+	"reads from the object store fail; check the store and the permissions of s3.access_key",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(versioned, HEALTH_STORAGE, 1,
 	"the S3 bucket is versioned, so purged mail stays in it as old versions; add a lifecycle "
 	"rule that expires noncurrent versions, then set s3.allow_versioning");

@@ -17,7 +17,8 @@
 
 HEALTH_SIGNAL(tokens_health, HEALTH_LOGINS, 5,
 	"the last access tokens for mail were all refused; compare the oidc settings with the "
-	"provider's");
+	"provider's",
+	.traits = HEALTH_IS_OUTAGE);
 
 struct check {
 	struct oidc *oidc;

@@ -23,11 +23,13 @@
 #include "wire/dns/system.h"
 
 HEALTH_SIGNAL(resolver_fails, HEALTH_SERVICE, 1,
-	"DNS lookups fail, so mail is deferred; check dns.resolvers and dns.trust_anchor");
+	"DNS lookups fail, so mail is deferred; check dns.resolvers and dns.trust_anchor",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(validation_fails, HEALTH_SERVICE, 1,
 	"no DNS answer can be validated, so mail is deferred. Most likely the resolver strips "
 	"DNSSEC records: name another in dns.resolvers, or set dns.trust_anchor to off, which "
-	"disables DANE. Otherwise the trust anchor or the clock is wrong");
+	"disables DANE. Otherwise the trust anchor or the clock is wrong",
+	.traits = HEALTH_IS_OUTAGE);
 METRIC_COUNTER(lookups, "dns_lookups_total", "DNS lookups, including those answered from cache.");
 METRIC_COUNTER(failures, "dns_lookup_failures_total",
 	"DNS lookups that failed, timed out or had a bogus answer.");

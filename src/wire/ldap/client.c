@@ -22,7 +22,8 @@ METRIC_COUNTER(failures, "ldap_failures_total",
 METRIC_GAUGE(servers_down, "ldap_servers_down", "LDAP servers whose last request failed");
 HEALTH_SIGNAL(ldap_fails, HEALTH_LOGINS, 1,
 	"LDAP requests fail, so its users cannot log in and their mail is deferred; check the LDAP "
-	"servers and the ldap settings");
+	"servers and the ldap settings",
+	.traits = HEALTH_IS_OUTAGE);
 
 /* A connection that has checked a password has that user's rights, so it never searches. */
 enum purpose { FOR_SEARCHES, FOR_PASSWORDS, PURPOSE_COUNT };
