@@ -11,6 +11,7 @@ sources += files(
   'file_list.c',
   'hash_map.c',
   'health.c',
+  'health_share.c',
   'log.c',
   'memory.c',
   'metric.c',
@@ -33,6 +34,7 @@ sources += files(
 unit_tests += {
   'base': files('base_test.c'),
   'health': files('health_test.c'),
+  'health_share': files('health_share_test.c'),
   'periodic': files('periodic_test.c'),
   'quantity': files('quantity_test.c'),
   'text_file': files('text_file_test.c'),

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "front/smtp/smtp_private.h"
+#include "mta/intake/deferrals.h"
 
 struct answer {
 	const char *reply;
@@ -28,12 +29,26 @@ static const struct answer answers[] = {
 };
 static_assert(ARRAY_SIZE(answers) == ERR_KIND_COUNT, "every kind has an answer");
 
+/* A mail counts once, however many recipients it has. */
+void smtp_count(struct op *op, struct smtp *smtp, const struct error *fault)
+{
+	struct envelope *envelope = smtp->envelope;
+	if ((envelope && envelope->is_counted) ||
+		(fault && (op->has_to_wait || !deferrals_is_our_fault(fault))))
+		return;
+	if (envelope)
+		envelope->is_counted = true;
+	deferrals_count(op, fault);
+}
+
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about)
 {
 	const struct answer *answer = &answers[err->kind];
 	/* RFC 4954 6 */
 	const char *reply = smtp->exchange && answer->is_temporary ? "454 4.7.0" : answer->reply;
+	if (answer->is_temporary && !smtp->exchange)
+		smtp_count(op, smtp, err);
 	if (log_is_on(answer->level)) {
 		const struct log_field fields[] = {FIELD_TEXT("peer", session_peer(smtp->session)),
 			FIELD_SLICE("sender", smtp->envelope ? smtp->envelope->sender : SLICE("")),

@@ -29,6 +29,8 @@ static void send_reply(struct op *op, struct smtp *smtp, const struct intake_rep
 	static const char *const remarks[] = {[RETRIES_NONE] = "",
 		[RETRIES_SOME] = "duplicate suppressed for some recipients, ",
 		[RETRIES_ALL] = "duplicate suppressed, already "};
+	if (reply->refusal.len && reply->fault)
+		smtp_count(op, smtp, reply->fault);
 	if (reply->err)
 		smtp_answer_error(op, smtp, reply->err, reply->about);
 	else if (reply->refusal.len)
@@ -77,8 +79,13 @@ static struct error *take_in(
 	request.signed_content = content;
 	smtp_trace_firings(op, smtp);
 	const struct intake_result result = intake(op, &smtp->service->delivery, &request);
-	for (size_t i = 0; i < (request.has_own_replies ? request.recipient_count : 1); i++)
+	bool is_accepted = false;
+	for (size_t i = 0; i < (request.has_own_replies ? request.recipient_count : 1); i++) {
 		send_reply(op, smtp, &result.replies[i]);
+		is_accepted |= intake_is_accepted(&result.replies[i]);
+	}
+	if (is_accepted)
+		smtp_count(op, smtp, NULL);
 	return NULL;
 }
 
@@ -216,8 +223,10 @@ enum step smtp_bdat(struct op *op, struct smtp *smtp, struct command *command, s
 	if (refusal)
 		return break_off(op, smtp, is_last, refusal);
 	struct error *err = add_chunk(op, smtp->envelope, command);
-	if (err)
+	if (err) {
+		smtp_count(op, smtp, err);
 		return break_off(op, smtp, is_last, "451 4.3.0 Temporary failure, try again later");
+	}
 	if (!is_last) {
 		smtp_reply(smtp, "250 2.0.0 %llu octets received", (unsigned long long)size);
 		return STEP_DONE;

@@ -20,6 +20,7 @@ struct envelope {
 	size_t recipient_count;
 	bool is_for_one;              /* its recipient may be over quota, so no other is accepted */
 	struct spool *chunks;         /* BDAT so far */
+	bool is_counted;              /* for health */
 	bool is_broken;               /* a chunk was refused, so the rest are too */
 	struct smtp_firings *firings; /* of rules at MAIL and RCPT */
 	const struct auth_results *auth; /* of smtp.mx_checks, during the last command */
@@ -55,6 +56,8 @@ enum step smtp_refuse(struct smtp *smtp, const char *format, ...) PRINTF_LIKE(2,
 void smtp_answer_error(
 	struct op *op, struct smtp *smtp, const struct error *err, struct slice about);
 
+/* Tells health that the mail was accepted (NULL), or which failure has turned it away. */
+void smtp_count(struct op *op, struct smtp *smtp, const struct error *fault);
 void smtp_forget_envelope(struct smtp *smtp);
 
 enum step smtp_greet(struct op *op, struct session *session);

@@ -98,6 +98,7 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 	if (err) {
 		log_warn(op, "mail-refused", FIELD_TEXT("peer", session_peer(smtp->session)),
 			FIELD_ERROR(op, err));
+		smtp_count(op, smtp, err);
 		return stage == STAGE_AUTH ? SLICE("454 4.7.0 Temporary failure, try again later")
 					   : SLICE("451 4.3.0 Temporary failure, try again later");
 	}
@@ -108,6 +109,8 @@ struct slice smtp_ask_rules(struct op *op, struct smtp *smtp, enum rule_stage st
 	}
 	const struct rule_decision decision =
 		admission_ask_rules(op, smtp->service->rules, stage, &facts, recipient);
+	if (decision.err)
+		smtp_count(op, smtp, decision.err);
 	keep_firings(envelope ? &envelope->firings : &smtp->firings, decision.fired,
 		recipient ? recipient->address : SLICE_NONE);
 	/* An id would tell a refused login from a wrong password. */

@@ -326,6 +326,8 @@ static const struct intake_reply *make_replies(struct processing *p, size_t coun
 		if (first == i) {
 			replies[i] = reply_make(
 				op, p->sorted + p->starts[i], p->starts[i + 1] - p->starts[i]);
+			if (p->plan.fault)
+				replies[i].fault = p->plan.fault;
 		} else {
 			replies[i] = replies[first];
 			replies[i].retries = RETRIES_ALL;

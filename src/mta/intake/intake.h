@@ -47,6 +47,7 @@ struct intake_reply {
 	struct error *err;
 	struct slice about;   /* the recipient that `err` is about, if any */
 	struct slice refusal; /* an SMTP reply */
+	struct error *fault;  /* the failure of a rule, filter or store behind `refusal`, if any */
 	struct uuid queue_id; /* nil: nothing was queued */
 	bool has_direct;      /* some account has the mail already */
 	enum { RETRIES_NONE, RETRIES_SOME, RETRIES_ALL } retries;

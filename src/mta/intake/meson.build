@@ -1,6 +1,7 @@
 sources += files(
   'admission.c',
   'allowed.c',
+  'deferrals.c',
   'dsn_request.c',
   'enqueue.c',
   'hand_over.c',

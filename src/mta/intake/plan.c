@@ -154,6 +154,8 @@ static struct scan_verdict scan(struct plan *plan)
 	plan->facts.is_spam_tested = verdict.is_spam_tested;
 	plan->facts.spam_score = verdict.spam_score;
 	plan->spam_reasons = verdict.spam_reasons;
+	if (verdict.failure)
+		plan->fault = verdict.failure;
 	plan->is_stopped_by_filter =
 		verdict.action >= SCAN_DISCARD || verdict.spam_action >= SCAN_DISCARD;
 	if (verdict.action >= SCAN_DISCARD)

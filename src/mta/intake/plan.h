@@ -27,6 +27,7 @@ struct plan {
 	size_t count;
 	bool is_charged; /* to the daily limit of the user who sends it */
 	struct slice spam_reasons;
+	struct error *fault;       /* it turns the mail away for every recipient */
 	bool is_stopped_by_filter; /* a spam or virus filter wants it refused or discarded */
 	struct slice author; /* of scanned mail: its only From address, normalised; may be empty */
 	bool has_allowed_author;      /* it is authenticated, and on a list of some recipient */

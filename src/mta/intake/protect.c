@@ -29,6 +29,8 @@ struct slice plan_charge(struct plan *plan)
 			FIELD_SLICE("peer", plan->request->client.address),
 			FIELD_ERROR(plan->op, err));
 	plan->is_charged = !err && !refusal.len;
+	if (err)
+		plan->fault = err;
 	return err ? TEMPORARY_FAILURE : refusal;
 }
 

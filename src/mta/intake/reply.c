@@ -70,6 +70,9 @@ struct intake_reply reply_make(struct op *op, struct addressee *const *all, size
 			severity = severity_of(outcome);
 			worst = all[i];
 		}
+		if (all[i]->decision.err)
+			reply.fault = all[i]->decision.err;
+
 		if (outcome->is_copy || outcome->kind == OUTCOME_REFUSED)
 			continue;
 		direct += outcome->is_direct;

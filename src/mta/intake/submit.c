@@ -15,6 +15,7 @@
 #include "mta/mailauth/inbound.h"
 #include "mta/intake/intake.h"
 #include "format/sieve/compose.h"
+#include "mta/intake/deferrals.h"
 #include "mta/tracking/records.h"
 
 /* Rules and filters treat it as mail from this listener. */
@@ -32,6 +33,7 @@ struct submitting {
 	struct delivery_mail mail;
 	/* For what the tracker learns: delivery releases parts of the operation's arena. */
 	struct arena tracked;
+	bool is_counted; /* for health */
 	bool has_queued;
 };
 
@@ -59,6 +61,8 @@ static struct slice ask_rules(
 	}
 	const struct rule_decision decision =
 		admission_ask_rules(s->op, s->service->rules, stage, &facts, recipient);
+	if (decision.err)
+		deferrals_count(s->op, decision.err);
 	for (const struct rule_firing *fired = decision.fired; fired; fired = fired->next)
 		rules_trace(s->op->id, 0, fired, recipient ? recipient->address : SLICE_NONE);
 	return decision.reply;
@@ -343,6 +347,10 @@ static struct error *take_in(struct submitting *s)
 		.signed_content = s->request->content};
 	const struct intake_result result = intake(s->op, s->service->delivery, &request);
 	struct error *err = judge(s, result.replies);
+	/* A rule or a filter has decided, so a deferral may be their policy. */
+	s->is_counted = !result.replies->err;
+	if (s->is_counted && (!err || result.replies->fault))
+		deferrals_count(s->op, err ? result.replies->fault : NULL);
 	if (!s->request->is_tracked || (err && err->kind == ERR_UNCERTAIN))
 		return err;
 	if (!err)
@@ -377,6 +385,8 @@ struct error *submit(
 	request->fault = SUBMIT_OTHER;
 	arena_init(&s.tracked);
 	struct error *err = run(&s);
+	if (error_is_temporary(err) && !s.is_counted)
+		deferrals_count(op, err);
 	if (err) {
 		log_info(op, "mail-refused", FIELD_SLICE("peer", request->client_address),
 			FIELD_SLICE("sender", request->record.sender.address),

@@ -128,6 +128,7 @@ struct queue {
 	uint64_t swept_ns;
 	struct hash_map overdue; /* by mail and group */
 	struct hash_map set_aside;
+	struct hash_map delayed; /* like `overdue`, but by the fault of a remote domain */
 
 	uint64_t sites_state; /* which data centres answer, and their orders */
 	uint64_t view;        /* counts the changes of `sites_state`; 0 with one data centre */

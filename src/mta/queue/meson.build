@@ -1,5 +1,6 @@
 sources += files(
   'add.c',
+  'blame.c',
   'cut.c',
   'filter.c',
   'history.c',

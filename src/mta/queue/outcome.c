@@ -4,6 +4,7 @@
 #include "users/activity/mail_log.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "mta/queue/blame.h"
 #include "mta/queue/internal.h"
 
 #define RESULTS_HELP "Results of delivery attempts from the queue, per recipient"
@@ -138,22 +139,32 @@ static void *mark_of(uint32_t shard)
 	return (void *)((uintptr_t)shard + 1);
 }
 
+static size_t count_overdue(const struct queue *queue, bool has_remote)
+{
+	return MIN_OF(queue->overdue.count + (has_remote ? queue->delayed.count : 0),
+		(size_t)OVERDUE_TRACKED_MAX);
+}
+
 void outcome_track_age(
 	struct queue *queue, uint32_t shard, const struct queue_item *item, bool is_deferred)
 {
 	struct group_key key;
 	bool is_old = queue_config.overdue_ms && item_age_ms(item) >= queue_config.overdue_ms;
 	struct slice name = group_key(&key, item->id, item->number);
+	struct hash_map *list = is_deferred && is_old && blame_is_remote(queue, item)
+					? &queue->delayed
+					: &queue->overdue;
 	AUTO_LOCK(&queue->lock);
 	hash_map_remove(&queue->set_aside, name);
 	for (size_t i = 0; is_deferred && item->group.crashes && i < item->recipient_count; i++)
 		if (slice_equal(item->recipients[i].reply, SLICE(SET_ASIDE_REPLY)))
 			hash_map_put(&queue->set_aside, name, mark_of(shard));
-	if (!is_deferred || !(is_old || item->is_damaged || is_unreturnable(queue, item)))
-		hash_map_remove(&queue->overdue, name);
-	else if (queue->overdue.count < OVERDUE_TRACKED_MAX)
-		hash_map_put(&queue->overdue, name, mark_of(shard));
-	metric_set(&overdue_groups, (int64_t)queue->overdue.count);
+	hash_map_remove(&queue->overdue, name);
+	hash_map_remove(&queue->delayed, name);
+	if (is_deferred && (is_old || item->is_damaged || is_unreturnable(queue, item)) &&
+		list->count < OVERDUE_TRACKED_MAX)
+		hash_map_put(list, name, mark_of(shard));
+	metric_set(&overdue_groups, (int64_t)count_overdue(queue, true));
 }
 
 static void forget_shard(struct hash_map *groups, uint32_t shard)
@@ -173,8 +184,9 @@ static void forget_shard(struct hash_map *groups, uint32_t shard)
 void outcome_forget_ages(struct queue *queue, uint32_t shard)
 {
 	forget_shard(&queue->overdue, shard);
+	forget_shard(&queue->delayed, shard);
 	forget_shard(&queue->set_aside, shard);
-	metric_set(&overdue_groups, (int64_t)queue->overdue.count);
+	metric_set(&overdue_groups, (int64_t)count_overdue(queue, true));
 }
 
 static void add_finding(struct buf *findings, const char *text)
@@ -188,7 +200,8 @@ struct error *queue_find_faults(struct op *op, struct queue *queue, struct buf *
 	struct shard_row *rows;
 	uint32_t count;
 	mutex_lock(&queue->lock);
-	size_t overdue = queue->overdue.count, left = queue->inheritance.reported_left;
+	size_t overdue = count_overdue(queue, blame_reports_remote_delays);
+	size_t left = queue->inheritance.reported_left;
 	size_t set_aside = queue->set_aside.count;
 	mutex_unlock(&queue->lock);
 	if (set_aside)
@@ -202,8 +215,8 @@ struct error *queue_find_faults(struct op *op, struct queue *queue, struct buf *
 		add_finding(findings,
 			arena_printf(&op->arena,
 				"%zu%s queued deliveries are overdue (queue.overdue_after) or "
-				"damaged%s; see holdfastctl queue list, and release mail that a "
-				"restore or outbound.hold is holding",
+				"damaged%s; see holdfastctl queue list, and release or bounce "
+				"mail that an order, a restore or outbound.hold is holding",
 				overdue, overdue == OVERDUE_TRACKED_MAX ? " or more" : "",
 				queue->carrier.is_local_only
 					? ", or have failed and cannot be returned because "

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "mta/queue/blame.h"
 #include "mta/queue/internal.h"
 
 struct queue_config queue_config;
@@ -29,7 +30,9 @@ const struct setting queue_settings[] = {
 	{"queue.lifetime", SETTING_DURATION, &queue_config.lifetime_ms, "5 d", 100, 100 * DAY_MS, NULL, true,
 		"Age at which an undelivered message is returned to its sender."},
 	{"queue.overdue_after", SETTING_DURATION, &queue_config.overdue_ms, "1 d", 0, 100 * DAY_MS, NULL, true,
-		"Age at which health reports a message that is still being retried. 0 disables this."},
+		"Age at which health reports a message that is still held or being retried. 0 disables this."},
+	{"queue.report_remote_delays", SETTING_BOOL, &blame_reports_remote_delays, "yes", 0, 0, NULL, true,
+		"Let health also report overdue mail that waits only for the recipient's own server. Its sender is told in either case.", .level_4_default = "no"},
 	{"queue.lease", SETTING_DURATION, &queue_config.lease_ms, "10 s", 2000, 600000, NULL, false,
 		"In a cluster, how long a node may be silent before another takes over its queue. It must be the same on every node."},
 };
@@ -74,6 +77,7 @@ void queue_free(struct queue *queue)
 	schedule_done(queue);
 	buf_done(&queue->inheritance.after);
 	hash_map_done(&queue->overdue);
+	hash_map_done(&queue->delayed);
 	hash_map_done(&queue->set_aside);
 	condition_done(&queue->has_changed);
 	condition_done(&queue->has_work);

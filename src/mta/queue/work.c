@@ -13,6 +13,7 @@
 #include "mta/envelope/memory_budget.h"
 #include "mta/queue/internal.h"
 #include "base/suspects.h"
+#include "mta/queue/blame.h"
 
 HEALTH_SIGNAL(record_health, HEALTH_QUEUE, 3,
 	"the results of delivery attempts cannot be recorded, so sending has paused; check the row "
@@ -292,6 +293,7 @@ static void attempt(struct work *w)
 	if (item->group.is_sending && !owns_shard(w))
 		outcome_count_stall(w->op, item);
 	item->group.is_sending = false;
+	w->is_down = attempt.is_destination_down;
 	struct slice failure = SLICE_NONE;
 	for (size_t i = 0; attempt.is_destination_down && i < item->recipient_count; i++)
 		if (is_sendable(item, &item->recipients[i]))
@@ -400,6 +402,7 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 	}
 	outcome_announce(w->op, item, changed, count, w->tls);
 	outcome_log(w->op, item, changed, count, w->content);
+	blame_count(w->op, w->queue, item, changed, count, w->is_down);
 	outcome_track_age(w->queue, w->job->lease->shard, item, item_has_pending(item));
 	return NULL;
 }
@@ -441,15 +444,12 @@ static struct error *send_report(struct work *w)
 
 /* ---- Deciding ---- */
 
-/* A restore or a setting holds it, so nobody has decided about this mail, and it may be forgotten.
- */
-static bool is_held_unseen(const struct queue_item *item)
+/* Held mail never expires, so it may be forgotten. */
+static bool is_on_hold(const struct queue_item *item)
 {
-	bool has_held = false;
 	for (size_t i = 0; i < item->recipient_count; i++)
-		has_held |= is_held(item, &item->recipients[i]);
-	if (has_held)
-		return item->control.is_restored;
+		if (is_held(item, &item->recipients[i]))
+			return true;
 	return queue_config.holds_outbound && !queue_item_is_local(item) &&
 	       item->envelope.release_us <= clock_realtime_us();
 }
@@ -462,7 +462,7 @@ static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item
 	for (size_t i = 0; i < item->recipient_count; i++)
 		has_sendable |= is_sendable(item, &item->recipients[i]);
 	/* Each visit renews the finding, which a restart forgets. */
-	if (!has_sendable && is_held_unseen(item))
+	if (!has_sendable && is_on_hold(item))
 		return queue_config.retry_max_ms;
 	if (!has_sendable || item_needs_sending(queue, item))
 		return HORIZON_US / 1000;
@@ -562,7 +562,7 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 		return record(w, ret_is_deleted);
 	if (w->wait_ms) {
 		outcome_track_age(w->queue, w->job->lease->shard, item,
-			item_needs_sending(w->queue, item) || is_held_unseen(item));
+			item_needs_sending(w->queue, item) || is_on_hold(item));
 		return reschedule(w, w->wait_ms);
 	}
 	if (unchecked) {

@@ -146,12 +146,19 @@ static struct error *test_uribl(
 
 /* ---- Names ---- */
 
+/* The client has chosen the name, so health must not blame this server for a failed lookup. A
+ * broken resolver has a finding of its own. */
+static struct error *blame_client(struct error *err)
+{
+	return err && err->kind != ERR_CANCELLED ? error_reclassify(err, ERR_NOT_FOUND) : err;
+}
+
 static struct error *has_address(struct rule_run *run, struct slice name, bool *ret_has)
 {
 	struct dns_answer answer;
-	TRY(lookup(run, name, DNS_A, &answer));
+	TRY(blame_client(lookup(run, name, DNS_A, &answer)));
 	if (!answer.count && answer.name_exists)
-		TRY(lookup(run, name, DNS_AAAA, &answer));
+		TRY(blame_client(lookup(run, name, DNS_AAAA, &answer)));
 	*ret_has = answer.count;
 	return NULL;
 }
@@ -174,7 +181,7 @@ static struct error *test_sender_resolves(
 	*ret_holds = !run->facts->sender.len;
 	if (!sender_domain(run, &domain))
 		return NULL;
-	TRY(lookup(run, domain, DNS_MX, &answer));
+	TRY(blame_client(lookup(run, domain, DNS_MX, &answer)));
 	/* An empty name is a null MX (RFC 7505). */
 	for (size_t i = 0; i < answer.count; i++)
 		*ret_holds |= answer.records[i].data.len != 0;
@@ -186,8 +193,8 @@ static struct error *test_reverse_dns(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	struct slice name;
-	TRY(reverse_name_find(
-		run->op, run->rules->options.resolver, run->facts->client.address, &name));
+	TRY(blame_client(reverse_name_find(
+		run->op, run->rules->options.resolver, run->facts->client.address, &name)));
 	*ret_holds = name.len;
 	return NULL;
 }

@@ -147,7 +147,7 @@ struct rule_decision {
 	const char *rule;   /* the rule that gave the verdict, or NULL */
 	struct slice reply; /* reject, defer, bounce: one line of printable ASCII with its codes */
 	/* A rule could not be evaluated, and the verdict is VERDICT_DEFER. With ERR_LIMIT, it never
-	 * can be for this message. */
+	 * can be for this message. With ERR_NOT_FOUND, the DNS of the client's name fails. */
 	struct error *err;
 	bool is_junk;
 	struct slice folder, route;

@@ -111,7 +111,7 @@ struct slice scan_printable(struct arena *arena, struct slice text)
 	return slice_of(copy, text.len);
 }
 
-static void handle_failure(struct scan *scan, const struct error *err)
+static void handle_failure(struct scan *scan, struct error *err)
 {
 	struct op *op = scan->op;
 	const char *detail = arena_printf(&op->arena, SLICE_FMT ": %s",
@@ -120,6 +120,10 @@ static void handle_failure(struct scan *scan, const struct error *err)
 	health_raise(&filter_health, detail);
 	log_warn(
 		op, "scan-failed", FIELD_SLICE("filter", scan->filter->name), FIELD_ERROR(op, err));
+	if (scan->filter->on_failure == FAILURE_DEFER || scan->filter->on_failure == FAILURE_REJECT)
+		scan->verdict.failure = error_reclassify(
+			op_wrap(op, err, "ask " SLICE_FMT, SLICE_ARG(scan->filter->name)),
+			ERR_UNAVAILABLE);
 	if (scan->filter->on_failure == FAILURE_DEFER)
 		scan_decide(scan, SCAN_REFUSE,
 			SLICE("451 4.7.1 The content filter is unavailable; try again later"));

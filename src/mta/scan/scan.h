@@ -46,7 +46,8 @@ struct scan_rejection {
 
 struct scan_verdict {
 	enum scan_action action;
-	struct slice filter; /* which one decided */
+	struct slice filter;   /* which one decided */
+	struct error *failure; /* of a filter whose on_failure setting has refused the mail */
 	/* SCAN_REFUSE: one SMTP reply, 4xx or 5xx. SCAN_QUARANTINE: the reason. */
 	struct slice reply;
 	struct slice content; /* with the filters' changes; without any, the request's slice */

@@ -5,7 +5,6 @@ sources += files(
   'peer.c',
   'policy.c',
   'pool.c',
-  'reach.c',
   'relay_login.c',
   'routes.c',
   'routes_file.c',

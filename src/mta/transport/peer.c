@@ -215,8 +215,8 @@ static bool authenticate(struct opening *self)
 	request->was_greeted =
 		err ? fail(self, "4.7.0", "Cannot authenticate", error_chain(&self->op->arena, err))
 		    : self->response.code == 235 || refused(self);
-	relay_login_end(self->op, request->logins, route,
-		request->was_greeted ? SLICE_NONE : request->setback.text);
+	if (!request->was_greeted)
+		relay_login_failed(request->logins, route);
 	return request->was_greeted;
 }
 

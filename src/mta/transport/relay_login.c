@@ -8,15 +8,11 @@
 
 #include "base/clock.h"
 #include "base/hash_map.h"
-#include "base/health.h"
 #include "base/secret_file.h"
 #include "base/sync.h"
 #include "format/text/encoding.h"
 #include "mta/transport/settings.h"
 #include "wire/http/http.h"
-
-HEALTH_SIGNAL(login_health, HEALTH_QUEUE, 1,
-	"the login at a relay fails, so its mail waits; check the relay's user and password");
 
 #define ANSWER_MAX KIB(64)
 #define TOKEN_LIFETIME_DEFAULT_S 600
@@ -31,8 +27,7 @@ struct relay_logins {
 	struct http_client *client;
 	const atomic_bool *is_cancelled;
 	struct mutex lock;
-	struct hash_map tokens;      /* by the route's name */
-	const struct route *failing; /* the one that health names */
+	struct hash_map tokens; /* by the route's name */
 };
 
 struct relay_logins *relay_logins_new(const atomic_bool *is_cancelled)
@@ -173,23 +168,8 @@ struct error *relay_login_begin(struct op *op, struct relay_logins *logins,
 	return NULL;
 }
 
-void relay_login_end(
-	struct op *op, struct relay_logins *logins, const struct route *route, struct slice failure)
+void relay_login_failed(struct relay_logins *logins, const struct route *route)
 {
 	AUTO_LOCK(&logins->lock);
-	if (failure.len) {
-		free(hash_map_remove(&logins->tokens, slice_from_cstr(route->name)));
-		logins->failing = route;
-		health_raise(&login_health, arena_printf(&op->arena, "route %s: " SLICE_FMT,
-						    route->name, SLICE_ARG(failure)));
-	} else if (logins->failing == route) {
-		logins->failing = NULL;
-		health_clear(&login_health);
-	}
-}
-
-bool relay_login_is_failing(struct relay_logins *logins, const struct route *route)
-{
-	AUTO_LOCK(&logins->lock);
-	return logins->failing == route;
+	free(hash_map_remove(&logins->tokens, slice_from_cstr(route->name)));
 }

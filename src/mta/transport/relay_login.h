@@ -20,10 +20,5 @@ MUST_CHECK struct error *relay_login_begin(struct op *op, struct relay_logins *l
 	const struct route *route, const struct smtp_offer *offer,
 	const char *ret_lines[static RELAY_LOGIN_LINES]);
 
-/* Reports the result to health. `failure` is empty after success; otherwise the token is dropped.
- */
-void relay_login_end(struct op *op, struct relay_logins *logins, const struct route *route,
-	struct slice failure);
-
-/* Does health report this route's login? */
-bool relay_login_is_failing(struct relay_logins *logins, const struct route *route);
+/* Drops the route's token, so that the next login gets a new one. */
+void relay_login_failed(struct relay_logins *logins, const struct route *route);

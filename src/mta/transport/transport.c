@@ -10,7 +10,6 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "mta/transport/pool.h"
-#include "mta/transport/reach.h"
 #include "mta/transport/settings.h"
 #include "mta/transport/transaction.h"
 #include "wire/dns/resolver.h"
@@ -26,7 +25,6 @@ struct transport {
 	struct resolver *resolver;
 	struct resolver *relay_resolver; /* NULL: no route has a relay */
 	struct relay_logins *logins;
-	struct reach reach;
 	SSL_CTX *tls_context;
 	struct sts_cache *sts;
 	struct peer_pool pool;
@@ -386,12 +384,7 @@ static void run(struct transport *transport, struct job *job)
 		job->peer = walk.permanent_peer;
 		job_record_all(job, RECIPIENT_WAITING, &walk.permanent_fault);
 	}
-	const bool is_down = walk.has_temporary_fault && !walk.was_greeted;
-	job->attempt->is_destination_down |= is_down;
-	/* A refused login has a finding of its own. */
-	if (job->route == &transport->routes.fallback &&
-		!relay_login_is_failing(transport->logins, job->route))
-		reach_note(&transport->reach, job, is_down);
+	job->attempt->is_destination_down |= walk.has_temporary_fault && !walk.was_greeted;
 }
 
 static bool is_throttled(const struct transport_attempt *attempt)

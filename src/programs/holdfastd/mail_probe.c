@@ -100,7 +100,8 @@ struct mail_probe *mail_probe_start(const struct delivery_service *service, stru
 					     .server_name = service->server_name},
 		.node = node,
 		.job.failures = {.problem = "the mail-to-self check (health.probe_address) fails",
-			.threshold = 2}};
+			.threshold = 2,
+			.traits = HEALTH_IS_OUTAGE}};
 	periodic_start(&probe->job, "mail-probe", 0, probe_if_due, probe);
 	return probe;
 }

@@ -39,7 +39,7 @@
 #include "users/auth/password.h"
 #include "users/auth/settings.h"
 #include "base/clock.h"
-#include "base/health.h"
+#include "base/health_share.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
 #include "storage/consistency/levels.h"
@@ -356,6 +356,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 static void find_faults(struct op *op, void *server, struct health_report *report)
 {
 	find_causes(op, server, report);
+	health_report_add_shares(report);
 }
 
 static void find_start_faults(struct op *op, void *context, struct health_report *report)

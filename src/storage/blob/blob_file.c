@@ -14,9 +14,6 @@
 #include "base/health.h"
 #include "base/log.h"
 
-HEALTH_SIGNAL(writes_fail, HEALTH_STORAGE, 3,
-	"content files cannot be written, so new mail is refused; check the disk and the "
-	"permissions of the data directory");
 HEALTH_SIGNAL(reads_fail, HEALTH_STORAGE, 3,
 	"content files cannot be read; check the disk and the permissions of the data directory",
 	.traits = HEALTH_IS_OUTAGE);
@@ -158,10 +155,8 @@ static struct error *file_put(struct blob_store *store, struct op *op, struct bl
 	 * space. */
 	uint64_t size = atomic_fetch_add(&files->under_way, content.len) + content.len;
 	struct error *err = refuse_when_full(op, files, size);
-	if (!err) {
+	if (!err)
 		err = write_file(op, store, id, content, sha256);
-		health_record(&writes_fail, op, err);
-	}
 	atomic_fetch_sub(&files->under_way, content.len);
 	return err;
 }

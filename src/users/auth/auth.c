@@ -19,6 +19,7 @@
 #include "users/directory/old_server.h"
 #include "format/text/encoding.h"
 #include "net/session/session.h"
+#include "users/auth/login_share.h"
 
 /* What one step may bring; the longest is an OAuth token in base64. */
 #define INPUT_MAX KIB(24)
@@ -57,7 +58,10 @@ struct sasl_terms sasl_terms_of(const struct auth_backend *backend, struct sessi
 struct error *sasl_login(struct op *op, const struct sasl_terms *terms, struct slice user_name,
 	struct slice password, struct account_id *ret_account, enum sasl_outcome *ret_outcome)
 {
-	return admit_password(op, terms, user_name, SLICE_NONE, password, ret_account, ret_outcome);
+	struct error *err = admit_password(
+		op, terms, user_name, SLICE_NONE, password, ret_account, ret_outcome);
+	login_share_count(op, err, !err && *ret_outcome == SASL_SIGNED_IN);
+	return err;
 }
 
 /* ---- Callbacks of libgsasl ---- */
@@ -396,7 +400,7 @@ static struct error *step_library(struct op *op, struct sasl_exchange *exchange,
 	return outcome_of(op, exchange, rc, ret_outcome);
 }
 
-struct error *sasl_step(struct op *op, struct sasl_exchange *exchange, struct slice input,
+static struct error *take_step(struct op *op, struct sasl_exchange *exchange, struct slice input,
 	struct slice *ret_output, enum sasl_outcome *ret_outcome)
 {
 	bool is_first = !exchange->began;
@@ -437,4 +441,12 @@ struct error *sasl_step(struct op *op, struct sasl_exchange *exchange, struct sl
 			return NULL;
 	}
 	return step_library(op, exchange, bytes, ret_output, ret_outcome);
+}
+
+struct error *sasl_step(struct op *op, struct sasl_exchange *exchange, struct slice input,
+	struct slice *ret_output, enum sasl_outcome *ret_outcome)
+{
+	struct error *err = take_step(op, exchange, input, ret_output, ret_outcome);
+	login_share_count(op, err, !err && *ret_outcome == SASL_SIGNED_IN);
+	return err;
 }

@@ -15,6 +15,7 @@ sources += files(
   'login_policy.c',
   'oauth_message.c',
   'oidc.c',
+  'login_share.c',
   'oidc_claims.c',
   'oidc_provider.c',
   'old_server_login.c',

@@ -215,7 +215,7 @@ static struct error *log_in(struct op *op, const struct sasl_terms *terms,
 	TRY(check_actor(op, terms, actor, user));
 	TRY(old_server_locate(op, protocol, &login));
 	struct error *err = remote_open(op, &login, &remote);
-	old_server_note_login(op, ret_refusal->reason && !ret_refusal->is_outage ? NULL : err);
+	old_server_note_login(ret_refusal->reason && !ret_refusal->is_outage ? NULL : err);
 	TRY(err);
 	err = user->has_user ? NULL : create_user(op, accounts, user);
 	if (!err && !user->has_user)
@@ -292,7 +292,7 @@ struct error *old_server_admit(
 		return refusal.reason && *refusal.reason
 			       ? NULL
 			       : op_fail(op, ERR_UNAVAILABLE,
-					 "the user's server cannot be reached");
+					 "the old server does not answer (move.imap)");
 	}
 	attempt->outcome = SASL_SIGNED_IN;
 	attempt->account = user.account;

@@ -5,7 +5,6 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
-#include "base/health.h"
 #include "base/secret_file.h"
 #include "base/text_file.h"
 #include "users/directory/account.h"
@@ -18,9 +17,6 @@
 /* Longer than Dovecot delays its reply to a wrong password. */
 #define STALL_NS (3 * NS_PER_S)
 #define TURN_POLL_NS (10 * NS_PER_MS)
-
-HEALTH_SIGNAL(unanswered, HEALTH_LOGINS, 3,
-	"the old server does not answer logins; check it and the move settings");
 
 struct old_server_config old_server;
 
@@ -158,10 +154,9 @@ static atomic_uint logins_under_way;
 static _Atomic uint64_t last_begun_ns;
 static atomic_bool has_failed;
 
-void old_server_note_login(struct op *op, const struct error *err)
+void old_server_note_login(const struct error *err)
 {
 	has_failed = err && err->kind == ERR_UNAVAILABLE;
-	health_record(&unanswered, op, has_failed ? err : NULL);
 }
 
 struct error *old_server_begin_login(struct op *op)
@@ -176,8 +171,6 @@ struct error *old_server_begin_login(struct op *op)
 			continue;
 		}
 		bool has_stalled = clock_monotonic_ns() > last_begun_ns + STALL_NS;
-		if (has_stalled)
-			health_raise(&unanswered, "logins are waiting for it");
 		if (has_stalled || has_failed || clock_monotonic_ns() > began_ns + 2 * STALL_NS)
 			return op_fail(op, ERR_UNAVAILABLE, "too many logins are waiting for it");
 		clock_sleep_ns(TURN_POLL_NS);

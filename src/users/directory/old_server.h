@@ -47,5 +47,5 @@ MUST_CHECK struct error *old_server_as_master(struct op *op, enum remote_protoco
 MUST_CHECK struct error *old_server_begin_login(struct op *op);
 void old_server_end_login(void);
 
-/* Tells health how a login has ended. Only ERR_UNAVAILABLE counts against the old server. */
-void old_server_note_login(struct op *op, const struct error *err);
+/* After ERR_UNAVAILABLE, other logins do not wait for a turn. */
+void old_server_note_login(const struct error *err);

@@ -241,15 +241,15 @@ def test_users_who_live_here_log_in_while_the_old_server_hangs(old, new, domain)
         devices = [new.imap(None) for _ in range(40)]
         for number, device in enumerate(devices):
             device.send(f'a LOGIN away{number}@{domain} "{PASSWORD}"\r\n'.encode())
+        until(lambda: "the old server does not answer" in str(new.ctl_json("health")))
         new.imap(SHARED).logout()
         # The first logins are still waiting, which they do for 20 s.
         assert not re.search("old-server-login-failed.*cannot log in", new.log_text())
-        assert "the old server does not answer" in str(new.ctl_json("health"))
     finally:
         os.killpg(old.process.pid, signal.SIGCONT)
     replies = [device.readline() for device in devices]
     assert sum(b"[UNAVAILABLE]" in reply for reply in replies) >= 30
-    until(lambda: "the old server does not answer" not in str(new.ctl_json("health")))
+    until(lambda: new.imap(SHARED).logout() and "the old server does not answer" not in str(new.ctl_json("health")))
 
 
 @pytest.mark.full

@@ -70,7 +70,7 @@ def test_a_wrong_relay_password_pauses_sending(start, tmp_path):
         until_attempted(server, 30)
         assert sum(line.startswith("AUTH") for line in relay.commands) <= 8
         [finding] = server.ctl_json("health")["findings"]
-        assert "route default: 535 5.7.8" in finding
+        assert "route default: " in finding and "535 5.7.8" in finding
         (tmp_path / "password").write_text("new\n")
         server.ctl("queue", "flush", "--all")
         until(lambda: len(relay.mails) == 30)

@@ -4,6 +4,7 @@
 #include "users/auth/login_policy.h"
 #include "users/auth/oidc.h"
 #include "users/auth/password_login.h"
+#include "users/auth/login_share.h"
 #include "users/auth/token.h"
 #include "front/jmap/http/exchange.h"
 
@@ -122,6 +123,7 @@ enum login_outcome exchange_log_in(struct exchange *exchange, bool may_hash)
 	else if (verdict == PASSWORD_LIMITED)
 		exchange_refuse(exchange, MHD_HTTP_TOO_MANY_REQUESTS,
 			"too many failed logins; try again later");
+	login_share_count(&op, err, verdict == PASSWORD_RIGHT);
 	if (err || verdict == PASSWORD_RIGHT || verdict == PASSWORD_LIMITED)
 		return LOGIN_DONE;
 	if (verdict == PASSWORD_NEEDS_HASH)

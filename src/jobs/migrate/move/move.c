@@ -151,7 +151,7 @@ struct error *move_open_source(struct op *op, struct mover *mover)
 {
 	struct error *err = source_open(op, &mover->source);
 	if (!err || err->kind == ERR_UNAVAILABLE)
-		old_server_note_login(op, err);
+		old_server_note_login(err);
 	return err;
 }
 

@@ -58,7 +58,7 @@ static inline struct error *unless_declined(struct error *err)
 
 /* ---- move.c ---- */
 
-/* Connects, and tells health whether the old server answers. */
+/* Connects, and notes whether the old server answers. */
 MUST_CHECK struct error *move_open_source(struct op *op, struct mover *mover);
 
 /* Tells of something that does not stop the move. */

@@ -1,0 +1,126 @@
+/* Implements mta/queue/blame.h. */
+
+#include "mta/queue/blame.h"
+
+#include "base/health_share.h"
+#include "mta/queue/internal.h"
+
+HEALTH_SHARE(stuck, .concern = HEALTH_QUEUE, .subjects = 3, .percent = 10,
+	.problem = "outgoing mail cannot leave this server or its relay",
+	.advice = "see holdfastctl queue list, and check any relay (outbound.relay)");
+HEALTH_SHARE(refused, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
+	.problem = "many domains refuse our mail or cannot be reached",
+	.advice = "check that the address is on no block list, that port 25 is open outwards, and "
+		  "holdfastctl domain dns DOMAIN --check");
+
+bool blame_reports_remote_delays;
+
+#define RELAY_PREFIX SLICE("relay:")
+
+/* The name of the route, if it has a relay. */
+static struct slice relay_of(struct op *op, struct queue *queue, const struct queue_item *item,
+	const struct queue_recipient *one)
+{
+	const struct slice destination =
+		schedule_route(op, queue, item->group.sender, one->address, item->group.route)
+			.destination;
+	return slice_starts_with(destination, RELAY_PREFIX)
+		       ? slice_from(destination, RELAY_PREFIX.len)
+		       : SLICE_NONE;
+}
+
+static bool has_status(const struct queue_recipient *one, const char *prefix)
+{
+	return slice_starts_with(one->status, slice_from_cstr(prefix));
+}
+
+static bool has_peer_reply(const struct queue_recipient *one, const char *prefix)
+{
+	return one->peer.len && slice_starts_with(one->reply, slice_from_cstr(prefix));
+}
+
+/* A store, a rule, the signer or a route has failed. */
+static bool has_failed_here(const struct queue_recipient *one)
+{
+	return (has_status(one, "4.3.0") || has_status(one, "4.3.5")) && !has_peer_reply(one, "4");
+}
+
+/* Without an enhanced status, only the words tell a mistyped address from a block list. */
+static bool speaks_of_recipient(struct op *op, struct slice reply)
+{
+	static const char *const words[] = {"unknown", "no such", "not found", "not exist",
+		"unrouteable", "mailbox", "user", "invalid", "quota"};
+	const char *text = arena_cstr(&op->arena, reply);
+	for (size_t i = 0; i < ARRAY_SIZE(words); i++)
+		if (strcasestr(text, words[i]))
+			return true;
+	return false;
+}
+
+/* Not for the recipient's address or mailbox, nor for the size or form of the message. */
+static bool is_refused_for_sender(struct op *op, const struct queue_recipient *one)
+{
+	if (one->state != QUEUE_FAILED || !has_peer_reply(one, "5"))
+		return false;
+	if (has_status(one, "5.0."))
+		return !has_peer_reply(one, "552") && !speaks_of_recipient(op, one->reply);
+	return has_status(one, "5.7.") || has_status(one, "5.1.7") || has_status(one, "5.1.8");
+}
+
+static struct slice domain_of(struct slice address)
+{
+	const char *at = address.len ? memrchr(address.ptr, '@', address.len) : NULL;
+	return at ? slice_from(address, (size_t)(at - address.ptr)) : address;
+}
+
+/* Bounces and automatic replies go to addresses that strangers have chosen. A dead domain is tried
+ * for days, so only the first attempt counts, and a greeting with 4xx may be a greylister's. */
+static bool counts_against_us(struct op *op, const struct queue_item *item,
+	const struct queue_recipient *one, bool is_down)
+{
+	return item->group.sender.len &&
+	       (is_refused_for_sender(op, one) ||
+		       (is_down && item->group.attempts <= 1 && !has_peer_reply(one, "4")));
+}
+
+void blame_count(struct op *op, struct queue *queue, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, bool is_down)
+{
+	if (!count || queue_item_is_local(item))
+		return;
+	const struct queue_recipient *one = changed;
+	for (size_t i = 0; i < count; i++)
+		if (changed[i].state == QUEUE_DELIVERED)
+			one = &changed[i];
+	const struct slice relay = is_down ? relay_of(op, queue, item, one) : SLICE_NONE;
+	if (one->state == QUEUE_DELIVERED) {
+		health_share_record(&stuck, op, NULL);
+		health_share_record(&refused, op, NULL);
+	} else if (relay.len) {
+		health_share_record(&stuck, op,
+			op_fail(op, ERR_UNAVAILABLE, "route " SLICE_FMT ": " SLICE_FMT,
+				SLICE_ARG(relay), SLICE_ARG(one->reply)));
+	} else if (has_failed_here(one)) {
+		health_share_record(
+			&stuck, op, op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
+	} else if (counts_against_us(op, item, one, is_down)) {
+		health_share_record_for(&refused, op, domain_of(one->address),
+			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
+	}
+}
+
+bool blame_is_remote(struct queue *queue, const struct queue_item *item)
+{
+	AUTO_OP(op, "queue");
+	if (item->is_damaged || queue_item_is_local(item) || queue->carrier.is_local_only ||
+		queue_config.holds_outbound)
+		return false;
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		const struct queue_recipient *one = &item->recipients[i];
+		if (one->state == QUEUE_PENDING &&
+			(recipient_order(item, one) == ORDER_HOLD || has_failed_here(one) ||
+				relay_of(&op, queue, item, one).len))
+			return false;
+	}
+	return true;
+}

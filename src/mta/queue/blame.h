@@ -1,0 +1,15 @@
+#pragma once
+
+/* Private to mta/queue: decides whose fault a failed attempt is, and tells health of ours. */
+
+#include "mta/queue/queue.h"
+
+/* queue.report_remote_delays */
+extern bool blame_reports_remote_delays;
+
+/* Counts the results of one attempt. `is_down`: no server of the destination has greeted. */
+void blame_count(struct op *op, struct queue *queue, const struct queue_item *item,
+	const struct queue_recipient *changed, size_t count, bool is_down);
+
+/* Does the group wait only because its recipients' own servers do not take it? */
+bool blame_is_remote(struct queue *queue, const struct queue_item *item);
