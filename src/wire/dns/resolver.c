@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/stat.h>
 #include <unbound.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #include "base/clock.h"
 #include "base/hash_map.h"
 #include "base/health.h"
+#include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/sync.h"
@@ -34,6 +36,7 @@ METRIC_COUNTER(lookups, "dns_lookups_total", "DNS lookups, including those answe
 METRIC_COUNTER(failures, "dns_lookup_failures_total",
 	"DNS lookups that failed, timed out or had a bogus answer.");
 
+#define RESOLV_CONF "/etc/resolv.conf"
 #define CLASS_IN 1
 #define TYPE_DNSKEY 48
 #define RCODE_NXDOMAIN 3
@@ -52,6 +55,8 @@ struct query {
 	bool is_abandoned; /* the callback frees it */
 	int failure;
 	struct ub_result *result;
+	char *name;
+	int type;
 };
 
 struct cached {
@@ -62,6 +67,7 @@ struct cached {
 struct unbound_resolver {
 	struct resolver resolver;
 	enum dns_purpose purpose;
+	struct mutex context_lock; /* taken before `lock`; the dispatcher reads without it */
 	struct ub_ctx *context;
 	pthread_t dispatcher;
 	int wake_fd;
@@ -71,17 +77,20 @@ struct unbound_resolver {
 	struct hash_map cache;
 	bool is_cancelled;
 	bool needs_probe;
-	bool has_failed; /* a caller's lookup, at any time */
+	uint64_t woken_ns; /* to look at resolv.conf */
+	bool has_failed;   /* a caller's lookup, at any time */
 
 	/* The dispatcher's. */
 	struct query *probe;
 	uint64_t probe_deadline_ns, probed_ns;
+	uint64_t file_stamp, refused_stamp; /* of resolv.conf */
 };
 
 static void query_free(struct query *query)
 {
 	ub_resolve_free(query->result);
 	condition_done(&query->finished);
+	free(query->name);
 	free(query);
 }
 
@@ -96,10 +105,9 @@ static void query_finish(struct query *query, int failure, struct ub_result *res
 	query->is_finished = true;
 }
 
-static void on_result(void *argument, int failure, struct ub_result *result)
+/* Under the lock. */
+static void query_end(struct query *query, int failure, struct ub_result *result)
 {
-	struct query *query = argument;
-	AUTO_LOCK(&query->owner->lock);
 	query_finish(query, failure, result);
 	if (query->is_abandoned)
 		query_free(query);
@@ -107,11 +115,22 @@ static void on_result(void *argument, int failure, struct ub_result *result)
 		condition_signal(&query->finished);
 }
 
+static void on_result(void *argument, int failure, struct ub_result *result)
+{
+	struct query *query = argument;
+	AUTO_LOCK(&query->owner->lock);
+	query_end(query, failure, result);
+}
+
 static struct query *query_start(struct unbound_resolver *self, const char *name, int type)
 {
 	struct query *query = HEAP_NEW(struct query);
-	*query = (struct query){.owner = self, .link = &self->queries};
+	*query = (struct query){.owner = self,
+		.link = &self->queries,
+		.name = heap_cstr(slice_from_cstr(name)),
+		.type = type};
 	condition_init(&query->finished);
+	mutex_lock(&self->context_lock);
 	mutex_lock(&self->lock);
 	query->next = self->queries;
 	if (query->next)
@@ -123,6 +142,7 @@ static struct query *query_start(struct unbound_resolver *self, const char *name
 		AUTO_LOCK(&self->lock);
 		query_finish(query, failure, NULL);
 	}
+	mutex_unlock(&self->context_lock);
 	return query;
 }
 
@@ -216,6 +236,11 @@ static void wake_dispatcher(struct unbound_resolver *self)
 	(void)eventfd_write(self->wake_fd, 1);
 }
 
+static bool follows_system(const struct unbound_resolver *self)
+{
+	return self->purpose == DNS_FOR_MAIL && !slice_from_cstr(dns_config.resolvers).len;
+}
+
 static struct error *cancelled(struct op *op)
 {
 	return op_fail(op, ERR_CANCELLED, "the server is shutting down");
@@ -244,6 +269,10 @@ static struct error *resolve(struct unbound_resolver *self, struct op *op, struc
 		const struct cached *cached = hash_map_find(&self->cache, key);
 		if (cached && cached->expires_ns > now)
 			return decode(op, cached->result, name, type, ret_answer);
+		if (follows_system(self) && now > self->woken_ns + NS_PER_S) {
+			self->woken_ns = now;
+			wake_dispatcher(self);
+		}
 	}
 	TRY(op_wait(op));
 	if (self->purpose == DNS_FOR_HOSTS && !dns_config.resolvers)
@@ -330,6 +359,54 @@ static int advance_probe(struct unbound_resolver *self)
 	return (int)(((self->probe ? self->probe_deadline_ns : next_ns) - now) / NS_PER_MS) + 1;
 }
 
+static uint64_t stamp_of_resolv_conf(void)
+{
+	struct stat file;
+	if (stat(RESOLV_CONF, &file) != 0)
+		return 1;
+	return (uint64_t)file.st_ctim.tv_sec * NS_PER_S + (uint64_t)file.st_ctim.tv_nsec +
+	       file.st_ino + (uint64_t)file.st_size;
+}
+
+/* The lookups that are under way start again in the new context. */
+static void replace_context(struct unbound_resolver *self, struct ub_ctx *context)
+{
+	mutex_lock(&self->context_lock);
+	ub_ctx_delete(self->context);
+	self->context = context;
+	mutex_lock(&self->lock);
+	cache_clear(&self->cache);
+	for (struct query *query = self->queries, *next; query; query = next) {
+		next = query->next;
+		const int failure = ub_resolve_async(
+			context, query->name, query->type, CLASS_IN, query, on_result, NULL);
+		if (failure)
+			query_end(query, failure, NULL);
+	}
+	mutex_unlock(&self->lock);
+	mutex_unlock(&self->context_lock);
+}
+
+/* libunbound reads the file only once, and DHCP or an administrator may rewrite it at any time. */
+static void follow_resolv_conf(struct unbound_resolver *self)
+{
+	const uint64_t stamp = stamp_of_resolv_conf();
+	if (stamp == self->file_stamp)
+		return;
+	AUTO_OP(op, "dns");
+	struct ub_ctx *context;
+	const char *setting;
+	struct error *err = dns_context_open(&op, self->purpose, &context, &setting);
+	if (!err) {
+		replace_context(self, context);
+		self->file_stamp = stamp;
+		log_info(&op, "resolvers-changed");
+	} else if (stamp != self->refused_stamp) {
+		self->refused_stamp = stamp;
+		log_warn(&op, "resolvers-not-changed", FIELD_ERROR(&op, err));
+	}
+}
+
 static bool is_cancelled(struct unbound_resolver *self)
 {
 	AUTO_LOCK(&self->lock);
@@ -339,9 +416,11 @@ static bool is_cancelled(struct unbound_resolver *self)
 static void *dispatch(void *argument)
 {
 	struct unbound_resolver *self = argument;
-	struct pollfd fds[] = {{.fd = ub_fd(self->context), .events = POLLIN},
-		{.fd = self->wake_fd, .events = POLLIN}};
 	while (!is_cancelled(self)) {
+		if (follows_system(self))
+			follow_resolv_conf(self);
+		struct pollfd fds[] = {{.fd = ub_fd(self->context), .events = POLLIN},
+			{.fd = self->wake_fd, .events = POLLIN}};
 		if (poll(fds, ARRAY_SIZE(fds), advance_probe(self)) <= 0)
 			continue;
 		eventfd_t count;
@@ -361,6 +440,7 @@ static struct error *open_for(
 {
 	struct ub_ctx *context;
 	const char *setting;
+	const uint64_t stamp = stamp_of_resolv_conf();
 	TRY(dns_context_open(op, purpose, &context, &setting));
 	int wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (wake_fd < 0) {
@@ -372,7 +452,9 @@ static struct error *open_for(
 	*self = (struct unbound_resolver){.resolver.lookup = lookup,
 		.purpose = purpose,
 		.context = context,
+		.file_stamp = stamp,
 		.wake_fd = wake_fd};
+	mutex_init(&self->context_lock);
 	mutex_init(&self->lock);
 	hash_map_init(&self->cache);
 	thread_start(&self->dispatcher, "dns", dispatch, self);
@@ -456,5 +538,6 @@ void resolver_close(struct resolver *resolver)
 	health_clear(&validation_fails);
 	close(self->wake_fd);
 	mutex_done(&self->lock);
+	mutex_done(&self->context_lock);
 	free(self);
 }
