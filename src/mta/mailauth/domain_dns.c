@@ -2,6 +2,9 @@
 
 #include "mta/mailauth/domain_dns.h"
 
+#include <ifaddrs.h>
+#include <netinet/in.h>
+
 #include "base/clock.h"
 #include "mta/mailauth/dmarc.h"
 #include "mta/mailauth/dns_budget.h"
@@ -184,6 +187,44 @@ static struct error *leads_to_us(struct checking *c, struct slice host, bool *re
 	return NULL;
 }
 
+static bool is_of_this_machine(const struct addresses *addresses)
+{
+	struct ifaddrs *all;
+	bool is_found = false;
+	if (getifaddrs(&all) != 0)
+		return false;
+	for (const struct ifaddrs *one = all; one && !is_found; one = one->ifa_next) {
+		const void *any = one->ifa_addr;
+		const int family = any ? one->ifa_addr->sa_family : AF_UNSPEC;
+		struct ip_address address = {.len = family == AF_INET ? 4 : 16};
+		if (family == AF_INET)
+			memcpy(address.bytes, &((const struct sockaddr_in *)any)->sin_addr, 4);
+		else if (family == AF_INET6)
+			memcpy(address.bytes, &((const struct sockaddr_in6 *)any)->sin6_addr, 16);
+		else
+			continue;
+		is_found = has_address(addresses, &address);
+	}
+	freeifaddrs(all);
+	return is_found;
+}
+
+/* The records agree with server.name, but that name may still lead to an old machine. Behind NAT or
+ * a load balancer, this cannot be told from here. */
+static struct error *conclude_mx(struct checking *c, const char *preface)
+{
+	struct addresses ours;
+	TRY(find_addresses(c, c->dns->host, &ours));
+	if (!ours.count || is_of_this_machine(&ours))
+		return conclude(c, RECORD_OK, "%sMail for the domain goes to %s.", preface,
+			ours.count ? "this server" : "another node");
+	return conclude(c, RECORD_OK,
+		"%sThe records agree with " SLICE_FMT ", but its address " SLICE_FMT
+		" is not one of this machine. Mail arrives only if that address leads here.",
+		preface, SLICE_ARG(c->dns->host),
+		SLICE_ARG(ip_address_text(&c->op->arena, &ours.items[0])));
+}
+
 static struct error *conclude_no_address(struct checking *c)
 {
 	return conclude(c, RECORD_DIFFERENT,
@@ -200,9 +241,8 @@ static struct error *check_mx(struct checking *c)
 	TRY(dns_lookup(c->op, c->resolver, c->dns->domain, DNS_MX, &answer));
 	if (!answer.count) {
 		TRY(leads_to_us(c, c->dns->domain, &is_ours));
-		return is_ours ? conclude(c, RECORD_OK,
-					 "There is no MX record, but the domain's address is this "
-					 "server's.")
+		return is_ours ? conclude_mx(c,
+					 "There is no MX record, so the domain's address is used. ")
 			       : conclude(c, RECORD_MISSING,
 					 "There is no MX record, so mail does not reach this "
 					 "server.");
@@ -228,7 +268,7 @@ static struct error *check_mx(struct checking *c)
 				"this server's address.",
 				SLICE_ARG(host), (unsigned)best);
 	}
-	return conclude(c, RECORD_OK, "Mail for the domain goes to this server.");
+	return conclude_mx(c, "");
 }
 
 /* Concludes and returns false if the result shows a problem that concerns every client. */

@@ -2,6 +2,7 @@ holdfastd_sources = files(
   'advice.c',
   'blank_store.c',
   'cut_off.c',
+  'dns_watch.c',
   'file_settings.c',
   'health_notice.c',
   'listed_domains.c',

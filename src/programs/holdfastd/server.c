@@ -15,6 +15,7 @@
 #include "programs/holdfastd/advice.h"
 #include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/cut_off.h"
+#include "programs/holdfastd/dns_watch.h"
 #include "programs/holdfastd/health_notice.h"
 #include "programs/holdfastd/listed_domains.h"
 #include "programs/holdfastd/mail_probe.h"
@@ -87,6 +88,7 @@ struct server {
 	struct backup_watch *backup_watch;
 	struct mail_probe *mail_probe;
 	struct cut_off *cut_off;
+	struct dns_watch *dns_watch;
 	struct health_notice *health_notice;
 	struct op lifetime; /* its arena holds the documents */
 	struct client_setup clients;
@@ -524,6 +526,15 @@ static struct error *begin_serving(struct op *op, struct server *server)
 	net_start(server->net);
 	server->is_serving = true;
 	server->cut_off = cut_off_start(&server->storage, server->net);
+	if (app_config.role != ROLE_WORKER)
+		server->dns_watch =
+			dns_watch_start(&(struct dns_watch_options){.data = &server->data,
+				.engine = server->storage.engine,
+				.accounts = server->storage.accounts,
+				.resolver = server->sending.resolver,
+				.signer = server->sending.signer,
+				.host = net_server_name(),
+				.mx_hosts = server->clients.mx_hosts});
 	server->health_notice =
 		health_notice_start(&server->sending.delivery, &server->data, find_faults, server);
 	TRY(err);
@@ -592,6 +603,7 @@ void server_stop(struct server *server)
 	health_notice_stop(server->health_notice);
 	mail_probe_stop(server->mail_probe);
 	cut_off_stop(server->cut_off);
+	dns_watch_stop(server->dns_watch);
 	ldap_watch_stop(server->ldap_watch);
 	admin_stop(server->admin);
 	if (was_serving)

@@ -99,6 +99,8 @@ const struct setting storage_settings[] = {
 		"Interval of the checks for health.probe_address, health.notify_after and health.ping_url."},
 	{"health.notify_after", SETTING_DURATION, &health_notify_after_ms, "0 s", 0, 604800000, NULL, false,
 		"The operator (server.operator) gets one mail when a health finding has lasted this long, and one when it has been gone this long. 0: no mail.", .level_3_default = "30 min"},
+	{"health.dns_interval", SETTING_DURATION, &health_dns_interval_ms, "0 s", 0, 604800000, NULL, false,
+		"How often the node checks the DNS records of its domains. One that was right and no longer is becomes a health finding. 0: never.", .level_4_default = "1 d"},
 	{"health.ping_url", SETTING_TEXT, &health_ping_url, "", 0, 0, NULL, false,
 		"An http or https URL that the node requests regularly while it is healthy, so that an outside monitor notices silence."},
 	{"health.ping_despite_warnings", SETTING_BOOL, &health_pings_despite_warnings, "no", 0, 0, NULL, false,

@@ -29,6 +29,7 @@ uint64_t storage_probe_interval_ms;
 const char *mail_probe_address;
 uint64_t mail_probe_interval_ms;
 uint64_t health_notify_after_ms;
+uint64_t health_dns_interval_ms;
 const char *health_ping_url;
 bool health_pings_despite_warnings;
 

@@ -15,6 +15,7 @@ extern uint64_t storage_probe_interval_ms;
 extern const char *mail_probe_address;
 extern uint64_t mail_probe_interval_ms;
 extern uint64_t health_notify_after_ms;
+extern uint64_t health_dns_interval_ms;
 extern const char *health_ping_url;
 extern bool health_pings_despite_warnings;
 

@@ -1,0 +1,184 @@
+/* Implements programs/holdfastd/dns_watch.h. */
+
+#include "programs/holdfastd/dns_watch.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/hash_map.h"
+#include "base/periodic.h"
+#include "base/text_file.h"
+#include "programs/runtime/storage_monitor.h"
+#include "storage/cluster/nodes.h"
+#include "users/directory/account.h"
+
+/* In the data directory: the records that have been right, one on each line. */
+#define SEEN_FILE "DNS_SEEN"
+#define SEEN_MAX MIB(64)
+#define DOMAINS_PER_PAGE 1000
+/* For the first check, and for the next while there is a finding or a failure. */
+#define SOON_MS UINT64_C(1800000)
+#define ADVICE                                                                             \
+	"; see holdfastctl domain dns DOMAIN --check or, if that is intended, remove the " \
+	"file " SEEN_FILE " from the data directory"
+
+HEALTH_SIGNAL(mx_gone, HEALTH_SERVICE, 1, "an MX record no longer leads to this server" ADVICE,
+	.traits = HEALTH_IS_OUTAGE);
+HEALTH_SIGNAL(other_gone, HEALTH_SERVICE, 1,
+	"an SPF, DKIM or DMARC record that was right has changed" ADVICE);
+
+struct dns_watch {
+	struct dns_watch_options options;
+	struct periodic job;
+};
+
+struct losses {
+	size_t count;
+	const char *first;
+};
+
+struct round {
+	struct op *op;
+	struct dns_watch *watch;
+	struct domain_dns model; /* without a domain */
+	struct hash_map before;
+	struct buf after;
+	struct losses mx, others;
+};
+
+static struct error *recall(struct round *round, struct slice *ret_text)
+{
+	struct op *op = round->op;
+	const char *path = data_directory_file(&op->arena, round->watch->options.data, SEEN_FILE);
+	*ret_text = SLICE("");
+	if (access(path, F_OK) == 0)
+		TRY(text_file_read(op, path, SEEN_MAX, ret_text));
+	struct slice rest = *ret_text, line;
+	while (slice_split(&rest, '\n', &line))
+		hash_map_put(&round->before, line, round);
+	return NULL;
+}
+
+static struct error *describe_nodes(struct round *round)
+{
+	struct op *op = round->op;
+	const struct dns_watch_options *options = &round->watch->options;
+	struct domain_dns *model = &round->model;
+	struct node_info *nodes;
+	size_t count;
+	TRY(domain_normalise(op, slice_from_cstr(options->host), &model->host));
+	TRY(node_list(op, options->engine, &nodes, &count));
+	struct slice *names = ARENA_ARRAY(&op->arena, struct slice, count + 1);
+	for (size_t i = 0; i < count; i++)
+		if (!domain_normalise(op, nodes[i].name, &names[model->node_count]))
+			model->node_count++;
+	model->nodes = names;
+	model->mx_hosts = options->mx_hosts;
+	return NULL;
+}
+
+/* A failed lookup says nothing about the record. */
+static void judge(struct round *round, struct op *op, const struct domain_record *record)
+{
+	static const char *const kinds[] = {[RECORD_MX] = "mx",
+		[RECORD_SPF] = "spf",
+		[RECORD_DKIM] = "dkim",
+		[RECORD_DMARC] = "dmarc"};
+	const char *line = arena_printf(
+		&op->arena, "%s " SLICE_FMT, kinds[record->purpose], SLICE_ARG(record->name));
+	if (record->status != RECORD_OK && !hash_map_find(&round->before, slice_from_cstr(line)))
+		return;
+	buf_printf(&round->after, "%s\n", line);
+	struct losses *losses = record->purpose == RECORD_MX ? &round->mx : &round->others;
+	if (record->status != RECORD_OK && record->status != RECORD_LOOKUP_FAILED &&
+		!losses->count++)
+		losses->first = arena_printf(&round->op->arena, SLICE_FMT ": %s",
+			SLICE_ARG(record->name), record->explanation);
+}
+
+static struct error *check_domain(struct round *round, struct slice name)
+{
+	AUTO_OP(op, "dns watch");
+	struct domain_dns dns = round->model;
+	dns.domain = name;
+	if (round->watch->job.is_stopping)
+		return &periodic_not_due;
+	struct error *err = domain_dns_plan(&op, round->watch->options.signer, &dns);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : op_error_copy(round->op, err);
+	domain_dns_check(&op, round->watch->options.resolver, &dns);
+	/* The MX records come first, and have one result. */
+	for (size_t i = 0; i < dns.count; i++)
+		if (!i || dns.records[i].purpose != RECORD_MX)
+			judge(round, &op, &dns.records[i]);
+	return NULL;
+}
+
+static void show(struct op *op, struct health_signal *signal, struct losses losses)
+{
+	if (!losses.count)
+		health_clear(signal);
+	else if (losses.count == 1)
+		health_raise(signal, losses.first);
+	else
+		health_raise(signal, arena_printf(&op->arena, "%zu records, such as %s",
+					     losses.count, losses.first));
+}
+
+static struct error *check_all(struct round *round)
+{
+	struct op *op = round->op;
+	const struct dns_watch_options *options = &round->watch->options;
+	struct list_part part = {.limit = DOMAINS_PER_PAGE};
+	struct slice recalled;
+	TRY(recall(round, &recalled));
+	TRY(describe_nodes(round));
+	do {
+		struct domain_info *domains;
+		size_t count;
+		part.after = part.last;
+		TRY(domain_list(op, options->accounts, &part, &domains, &count));
+		for (size_t i = 0; i < count; i++)
+			TRY(check_domain(round, domains[i].name));
+	} while (part.has_more);
+	show(op, &mx_gone, round->mx);
+	show(op, &other_gone, round->others);
+	const struct slice lines = buf_as_slice(&round->after);
+	if (slice_equal(slice_trim(lines), slice_trim(recalled)))
+		return NULL;
+	return data_directory_write_line(
+		op, options->data, SEEN_FILE, arena_cstr(&op->arena, lines));
+}
+
+static struct error *watch_once(struct op *op, void *watch, uint64_t *ret_pause_ns)
+{
+	struct round round = {.op = op, .watch = watch, .after = buf_in(&op->arena)};
+	hash_map_init(&round.before);
+	struct error *err = check_all(&round);
+	hash_map_done(&round.before);
+	const bool is_urgent = err || round.mx.count || round.others.count;
+	*ret_pause_ns =
+		(is_urgent ? MIN_OF(health_dns_interval_ms, SOON_MS) : health_dns_interval_ms) *
+		NS_PER_MS;
+	return err;
+}
+
+struct dns_watch *dns_watch_start(const struct dns_watch_options *options)
+{
+	if (!health_dns_interval_ms)
+		return NULL;
+	struct dns_watch *watch = HEAP_NEW(struct dns_watch);
+	watch->options = *options;
+	watch->job.has_long_rounds = true;
+	periodic_start(&watch->job, "dns-watch",
+		MIN_OF(health_dns_interval_ms, SOON_MS) * NS_PER_MS, watch_once, watch);
+	return watch;
+}
+
+void dns_watch_stop(struct dns_watch *watch)
+{
+	if (watch)
+		periodic_stop(&watch->job);
+	free(watch);
+}
