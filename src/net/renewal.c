@@ -2,8 +2,15 @@
 
 #include "net/renewal.h"
 
+#include "base/health.h"
 #include "base/log.h"
 #include "net/net_private.h"
+
+/* One check may come between the writes of a key and its certificate. */
+HEALTH_SIGNAL(files_fail, HEALTH_SERVICE, 2,
+	"a new certificate or key cannot be loaded, so the old ones are still in use; correct the "
+	"files, or the next start will fail",
+	.traits = HEALTH_IS_LOCAL);
 
 uint64_t net_renewal_interval_ms(void)
 {
@@ -18,9 +25,10 @@ void net_renew_certificates(struct net *net)
 	uint64_t digest = tls_digest_files(&op.arena);
 	bool has_changed = current && digest != tls_files_digest(current);
 	tls_unref(current);
+	struct error *err = has_changed ? net_reload_certificates(&op, net) : NULL;
+	health_record(&files_fail, &op, err);
 	if (!has_changed)
 		return;
-	struct error *err = net_reload_certificates(&op, net);
 	if (!err)
 		log_info(&op, "certificate-renewed");
 	else if (digest != failed_digest)

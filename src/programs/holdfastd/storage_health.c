@@ -15,6 +15,7 @@
 
 /* The only store that is asked while the caller waits. */
 #define CASSANDRA_TIMEOUT_NS (3 * NS_PER_S)
+#define INODES_ENOUGH ((fsfilcnt_t)100000)
 
 static void find_levels(struct op *op, struct storage *storage, struct health_report *report)
 {
@@ -77,6 +78,19 @@ static const char *find_disk(struct op *op, const struct storage *storage, bool 
 		rule);
 }
 
+/* A file system that makes inodes as it needs them reports none. */
+static const char *find_inodes(struct op *op, const struct storage *storage)
+{
+	struct statvfs disk;
+	if (statvfs(storage->folder, &disk) < 0 ||
+		disk.f_favail >= MIN_OF(disk.f_files / 20, INODES_ENOUGH))
+		return NULL;
+	return arena_printf(&op->arena,
+		"the disk is running out of inodes: %s has %llu left; remove files or enlarge the "
+		"file system",
+		storage->folder, (unsigned long long)disk.f_favail);
+}
+
 static void find_cassandra(struct op *op, struct storage *storage, struct health_report *report)
 {
 	struct slice *findings;
@@ -96,6 +110,7 @@ bool storage_find_faults(struct op *op, struct storage *storage, struct health_r
 	const char *disk = find_disk(op, storage, &is_full);
 	health_report_add_as(
 		report, HEALTH_STORAGE, HEALTH_IS_LOCAL | (is_full ? HEALTH_IS_OUTAGE : 0), disk);
+	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_LOCAL, find_inodes(op, storage));
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE, outage);
 	if (outage || is_full)
 		return false;
