@@ -1,6 +1,10 @@
 #include "base/log.h"
 
+#include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <syslog.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -83,6 +87,34 @@ static void append_field(struct buf *line, bool json, struct log_field field)
 		buf_append(line, field.text);
 }
 
+static bool is_journal;
+
+/* A child inherits the variable even if its output is redirected, so compare the stream itself. */
+static void find_journal(void)
+{
+	const char *named = getenv("JOURNAL_STREAM");
+	struct stat stream;
+	char own[48];
+	if (!named || fstat(STDERR_FILENO, &stream) != 0)
+		return;
+	(void)snprintf(own, sizeof(own), "%llu:%llu", (unsigned long long)stream.st_dev,
+		(unsigned long long)stream.st_ino);
+	is_journal = strcmp(named, own) == 0;
+}
+
+/* systemd takes this prefix off, and stores it as the line's priority. */
+static void append_priority(struct buf *line, enum log_level level)
+{
+	static const int priorities[] = {[LOG_LEVEL_DEBUG] = LOG_DEBUG,
+		[LOG_LEVEL_INFO] = LOG_INFO,
+		[LOG_LEVEL_WARNING] = LOG_WARNING,
+		[LOG_LEVEL_ERROR] = LOG_ERR};
+	static pthread_once_t once = PTHREAD_ONCE_INIT;
+	pthread_once(&once, find_journal);
+	if (is_journal)
+		buf_printf(line, "<%d>", priorities[level]);
+}
+
 void log_event(enum log_level level, struct op *op, const char *event,
 	const struct log_field *fields, size_t count)
 {
@@ -92,6 +124,7 @@ void log_event(enum log_level level, struct op *op, const char *event,
 		errors++;
 	bool json = as_json;
 	struct buf line = buf_heap();
+	append_priority(&line, level);
 	if (json)
 		buf_append(&line, SLICE("{\"time\":\""));
 	append_time(&line);
