@@ -255,6 +255,7 @@ static const char *config_text(struct op *op, const struct init_plan *plan, cons
 		"# This listener also serves the settings for mail programs and the MTA-STS "
 		"policy.\n"
 		"jmap:\n  listen_tls: \"*:443\"\n"
+		"quota_warning:\n  thresholds: [80, 95]\n"
 		"mta_sts:\n  mode: testing\n%s"
 		"admin:\n%s  self_service_listen_tls: \"*:8443\"\n"
 		"  token_file: %s",
