@@ -15,12 +15,13 @@ const BACKUP_OLD_S = 2 * 86400;
 
 /** @typedef {import("./cards.js").Card} Card */
 
-/** @param {{received: number, sent: number, spam: number, refused: number} | undefined} day */
+/** @param {{received: number, sent: number, spam: number, refused: number, bounced: number, full: number} | undefined} day */
 function figures(day) {
 	if (!day)
 		return make("p", { class: "note" }, "Turn on activity.mail_log to see the day's mail here, and to find a mail.");
 	/** @type {[string, number][]} */
-	const all = [["Received", day.received], ["Sent", day.sent], ["Spam", day.spam], ["Refused", day.refused]];
+	const all = [["Received", day.received], ["Sent", day.sent], ["Spam", day.spam], ["Refused", day.refused],
+		["Bounced", day.bounced], ["Mailbox full", day.full]];
 	return make("section", { id: "figures", class: "figures", "aria-label": "Mail in the last 24 hours" }, all.map(([title, number]) =>
 		make("div", { class: "card" }, make("h3", {}, title), make("div", { class: "value" }, number.toLocaleString("en")), make("p", {}, "in the last 24 hours"))));
 }

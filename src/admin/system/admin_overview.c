@@ -24,6 +24,8 @@ static const struct admin_field mail_fields[] = {
 	{"sent", ADMIN_NUMBER, "Recipients that other servers accepted"},
 	{"spam", ADMIN_NUMBER, "Messages filed as spam, quarantined, or stopped by a filter"},
 	{"refused", ADMIN_NUMBER, "Recipients and clients that were refused for good"},
+	{"bounced", ADMIN_NUMBER, "Recipients of accepted mail that failed for good"},
+	{"full", ADMIN_NUMBER, "Delivery attempts that found a mailbox full"},
 	{0},
 };
 static const struct admin_field overview_fields[] = {
@@ -192,9 +194,11 @@ static void add_mail(
 	add_failure(report, HEALTH_STORAGE, err);
 	if (!err)
 		json_object_set_new(answer, "last_day",
-			json_pack("{s:I, s:I, s:I, s:I}", "received", (json_int_t)counts.received,
-				"sent", (json_int_t)counts.sent, "spam", (json_int_t)counts.spam,
-				"refused", (json_int_t)counts.refused));
+			json_pack("{s:I, s:I, s:I, s:I, s:I, s:I}", "received",
+				(json_int_t)counts.received, "sent", (json_int_t)counts.sent,
+				"spam", (json_int_t)counts.spam, "refused",
+				(json_int_t)counts.refused, "bounced", (json_int_t)counts.bounced,
+				"full", (json_int_t)counts.full));
 }
 
 static struct error *get_overview(struct admin_request *request)

@@ -11,6 +11,7 @@
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/follow.h"
 #include "mail/store/store.h"
+#include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
 #include "users/directory/residence.h"
 
@@ -196,6 +197,8 @@ static struct error *put_into_mailbox(struct op *op, const struct delivery_servi
 		return err;
 	if (err) {
 		metric_add(&failed, err->kind != ERR_LIMIT);
+		if (err->kind == ERR_LIMIT)
+			mail_log_count_full(&op->arena);
 		/* The user was removed after the address was resolved. A temporary error makes the
 		 * sender retry, and the address is then resolved again. */
 		if (err->kind == ERR_NOT_FOUND)

@@ -27,7 +27,9 @@ ROW(mail_counts_row, mail_counts,
 	COLUMN(mail_counts, received, COLUMN_U64),
 	COLUMN(mail_counts, sent, COLUMN_U64),
 	COLUMN(mail_counts, spam, COLUMN_U64),
-	COLUMN(mail_counts, refused, COLUMN_U64));
+	COLUMN(mail_counts, refused, COLUMN_U64),
+	COLUMN(mail_counts, bounced, COLUMN_U64),
+	COLUMN(mail_counts, full, COLUMN_U64));
 
 ROW(last_login_row, last_login,
 	COLUMN(last_login, credential, COLUMN_UUID),

@@ -47,7 +47,7 @@ struct mail_event {
 
 /* The events of one process in one hour. Partition: the day; row key: the hour and the process. */
 struct mail_counts {
-	uint64_t received, sent, spam, refused;
+	uint64_t received, sent, spam, refused, bounced, full;
 };
 
 /* Partition: the account; row key: the credential and the protocol. */

@@ -8,6 +8,7 @@
 #include "format/header.h"
 #include "format/text/encoded_word.h"
 #include "storage/schema/feature_level.h"
+#include "storage/schema/feature_level.h"
 
 #define US_PER_HOUR (3600 * US_PER_S)
 #define TEXT_MAX 320
@@ -64,6 +65,10 @@ static void add_counts(struct arena *arena, uint32_t hour, struct mail_counts mo
 	tally.counts.sent += more.sent;
 	tally.counts.spam += more.spam;
 	tally.counts.refused += more.refused;
+	if (features_allow(FEATURE_LEVEL_4)) {
+		tally.counts.bounced += more.bounced;
+		tally.counts.full += more.full;
+	}
 	struct buf key = buf_in(arena);
 	buf_append(&key, key_u32_row(arena, tally.hour));
 	buf_append(&key, uuid_as_slice(&tally.id));
@@ -78,13 +83,23 @@ void mail_log_count_message(struct arena *arena, bool is_spam)
 		(struct mail_counts){.received = !is_spam, .spam = is_spam});
 }
 
+void mail_log_count_full(struct arena *arena)
+{
+	if (!mail_log_is_on())
+		return;
+	AUTO_LOCK(&tally_lock);
+	add_counts(arena, (uint32_t)(clock_realtime_us() / US_PER_HOUR),
+		(struct mail_counts){.full = 1});
+}
+
 /* False: the hour has no room for the event. */
 static bool count_event(struct arena *arena, uint32_t hour, enum mail_outcome outcome)
 {
 	AUTO_LOCK(&tally_lock);
 	add_counts(arena, hour,
-		(struct mail_counts){
-			.sent = outcome == MAIL_SENT, .refused = outcome == MAIL_REFUSED});
+		(struct mail_counts){.sent = outcome == MAIL_SENT,
+			.refused = outcome == MAIL_REFUSED,
+			.bounced = outcome == MAIL_BOUNCED});
 	return outcome == MAIL_REFUSED || outcome == MAIL_DEFERRED
 		       ? ++tally.refusals <= REFUSALS_MAX
 		       : ++tally.events <= EVENTS_MAX;
@@ -204,6 +219,8 @@ struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_c
 			ret_counts->sent += counts.sent;
 			ret_counts->spam += counts.spam;
 			ret_counts->refused += counts.refused;
+			ret_counts->bounced += counts.bounced;
+			ret_counts->full += counts.full;
 		}
 	}
 	return NULL;

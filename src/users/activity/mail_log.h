@@ -29,6 +29,9 @@ struct mail_search {
 MUST_CHECK struct error *mail_log_search(
 	struct op *op, struct engine *engine, struct mail_search *search);
 
+/* Counts a delivery that has found its mailbox full. */
+void mail_log_count_full(struct arena *arena);
+
 /* Of all nodes, in this hour and the 23 before it. */
 MUST_CHECK struct error *mail_log_count(
 	struct op *op, struct engine *engine, struct mail_counts *ret_counts);

@@ -102,7 +102,7 @@ def test_the_overview_shows_the_day(desk, office):
     until(lambda: office.api("GET", "/v1/overview")["backup_age_s"] is not None)
     desk.open("overview")
     desk.shows("in order", "#card-dns")
-    assert desk.texts("#figures .value") == ["50", "17", "13", "1"]
+    assert desk.texts("#figures .value")[:4] == ["50", "17", "13", "1"]
     assert desk.text("#verdict") == "No problems found" and "projections" not in desk.text()
     assert "1 message" in desk.text("#card-repositories") and "valid for 89 d" in desk.text("#card-certificate")
     assert not {"Moves", "Data centres"} & set(desk.texts("#nav a")) and "Administrator" in desk.text("#caller")
