@@ -22,6 +22,10 @@ HEALTH_SIGNAL(modes_differ, HEALTH_NODES, 1,
 	"the nodes disagree on what a failover may lose; set the same postgresql.replication on "
 	"all");
 
+HEALTH_SIGNAL(no_worker, HEALTH_NODES, 1,
+	"no worker is running in this data centre, so tasks, backups and garbage collection have "
+	"stopped; start a node whose node.role is worker or both");
+
 /* Without the endpoint, which may have another name on each node. */
 static const char *backup_destination(struct arena *arena)
 {
@@ -71,6 +75,23 @@ static void show(struct health_signal *signal, const char *text)
 		health_clear(signal);
 }
 
+/* Only a front node announces a policy and no backup. */
+static bool is_front(const struct node_info *node)
+{
+	return node->settings.sts_id.len && !node->settings.backup.len;
+}
+
+/* A front node may start before the workers do. */
+static bool lacks_worker(const struct node_info *self, const struct node_info *nodes, size_t count)
+{
+	const uint64_t now_us = clock_realtime_us();
+	for (const struct node_info *other = nodes; other < nodes + count; other++)
+		if (!is_front(other) && slice_equal(other->datacenter, self->datacenter) &&
+			other->seen_us + SILENT_US >= now_us)
+			return false;
+	return is_front(self) && self->started_us + SILENT_US < now_us;
+}
+
 void agreement_check(
 	struct op *op, const struct node_info *self, const struct node_info *nodes, size_t count)
 {
@@ -95,6 +116,7 @@ void agreement_check(
 	if (!has_backup && backup_config.is_required)
 		backup = "no node has one, so there is no backup (backup.required)";
 	show(&backups_differ, backup);
+	show(&no_worker, lacks_worker(self, nodes, count) ? "" : NULL);
 	show(&modes_differ, mode);
 	show(&names_differ, name);
 	show(&policies_differ, policy);
