@@ -10,6 +10,7 @@
 #include "format/date.h"
 #include "mta/intake/intake.h"
 #include "programs/runtime/storage_monitor.h"
+#include "storage/cluster/notices.h"
 #include "users/directory/operator.h"
 #include "wire/http/http.h"
 
@@ -24,12 +25,14 @@
 struct watched {
 	char text[TEXT_MAX + 1];
 	uint64_t first_ns, last_ns; /* when it was seen */
-	bool is_told;
+	bool is_told, is_local;
+	enum notice_claim claim;
 };
 
 struct health_notice {
 	const struct delivery_service *service;
 	const struct data_directory *data;
+	struct uuid node;
 	void (*find_faults)(struct op *op, void *context, struct health_report *report);
 	void *context;
 	struct periodic job;
@@ -42,21 +45,20 @@ struct health_notice {
 
 /* ---- Following findings ---- */
 
-static const char *skip_varying(const char *text)
+/* A finding keeps its beginning, apart from numbers and plurals. Its end may quote any error. */
+static struct slice name_of(const char *text, char letters[static SAME_LETTERS])
 {
-	return text + strspn(text, "0123456789s");
+	size_t count = 0;
+	for (; *text && count < SAME_LETTERS; text++)
+		if (!ascii_is_digit(*text) && *text != 's')
+			letters[count++] = *text;
+	return slice_of(letters, count);
 }
 
-/* A finding keeps its beginning, apart from numbers and plurals. Its end may quote any error. */
 static bool is_same_finding(const char *a, const char *b)
 {
-	for (size_t i = 0; i < SAME_LETTERS; i++, a++, b++) {
-		a = skip_varying(a);
-		b = skip_varying(b);
-		if (*a != *b || !*a)
-			return *a == *b;
-	}
-	return true;
+	char first[SAME_LETTERS], second[SAME_LETTERS];
+	return slice_equal(name_of(a, first), name_of(b, second));
 }
 
 /* NULL if there is no room; the finding then waits for others to clear. */
@@ -94,13 +96,31 @@ enum news { NEWS_NEW, NEWS_CLEARED, NEWS_OPEN, NEWS_NONE };
 /* A finding that kept its own mail from being delivered is told when it has cleared. */
 static enum news news_of(const struct health_notice *notice, const struct watched *watched)
 {
-	if (!has_persisted(watched))
+	if (!has_persisted(watched) || (!watched->is_told && watched->claim != CLAIM_OURS))
 		return NEWS_NONE;
 	if (has_cleared(notice, watched))
 		return NEWS_CLEARED;
 	if (watched->last_ns != notice->now_ns)
 		return NEWS_NONE;
 	return watched->is_told ? NEWS_OPEN : NEWS_NEW;
+}
+
+/* One node tells of a cause that several see. Its claim outlasts the time by which the nodes' views
+ * may differ; if it then lapses while the finding is open, another node takes over. A claim that
+ * fails counts as ours, because a second mail is better than none. */
+static void claim_findings(struct op *op, struct health_notice *notice)
+{
+	const uint64_t lasts_us =
+		(health_notify_after_ms + 3 * mail_probe_interval_ms + TIMEOUT_MS) * 1000;
+	struct engine *engine = mail_store_engine(notice->service->store);
+	struct error *err = NULL;
+	for (struct watched *one = notice->watched; one < notice->watched + notice->count; one++) {
+		char letters[SAME_LETTERS];
+		one->claim = CLAIM_OURS;
+		if (!err && !one->is_local && has_persisted(one))
+			err = notice_claim(op, engine, notice->node, name_of(one->text, letters),
+				lasts_us, &one->claim);
+	}
 }
 
 static struct error *recall(struct op *op, struct health_notice *notice)
@@ -200,8 +220,12 @@ static struct error *report_failure(
 	struct op *op, struct health_notice *notice, const struct health_report *report)
 {
 	size_t counts[NEWS_NONE + 1] = {0};
-	for (size_t i = 0; i < report->count; i++)
-		see(notice, report->items[i].text);
+	for (size_t i = 0; i < report->count; i++) {
+		struct watched *watched = see(notice, report->items[i].text);
+		if (watched)
+			watched->is_local = report->items[i].traits & HEALTH_IS_LOCAL;
+	}
+	claim_findings(op, notice);
 	/* A finding that is hidden has not cleared. */
 	for (size_t i = 0; i < notice->count && report->is_partial; i++)
 		if (notice->watched[i].is_told)
@@ -221,7 +245,8 @@ static struct error *report_failure(
 	for (size_t i = notice->count; i-- > 0;) {
 		struct watched *watched = &notice->watched[i];
 		watched->is_told |= news_of(notice, watched) == NEWS_NEW;
-		if (has_cleared(notice, watched))
+		if (has_cleared(notice, watched) &&
+			(watched->is_told || watched->claim != CLAIM_PENDING))
 			*watched = notice->watched[--notice->count];
 	}
 	return notice->is_recorded ? NULL : record(op, notice);
@@ -268,7 +293,7 @@ static struct error *look(struct op *op, void *context, uint64_t *ret_pause_ns)
 }
 
 struct health_notice *health_notice_start(const struct delivery_service *service,
-	const struct data_directory *data,
+	const struct data_directory *data, struct uuid node,
 	void (*find_faults)(struct op *op, void *context, struct health_report *report),
 	void *context)
 {
@@ -278,6 +303,7 @@ struct health_notice *health_notice_start(const struct delivery_service *service
 	struct health_notice *notice = HEAP_NEW(struct health_notice);
 	notice->service = service;
 	notice->data = data;
+	notice->node = node;
 	notice->find_faults = find_faults;
 	notice->context = context;
 	notice->now_ns = clock_monotonic_ns();

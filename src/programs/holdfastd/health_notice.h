@@ -11,7 +11,7 @@ struct health_notice;
 
 /* NULL if neither is set. Borrows its arguments. */
 struct health_notice *health_notice_start(const struct delivery_service *service,
-	const struct data_directory *data,
+	const struct data_directory *data, struct uuid node,
 	void (*find_faults)(struct op *op, void *context, struct health_report *report),
 	void *context);
 void health_notice_stop(struct health_notice *notice);

@@ -535,8 +535,8 @@ static struct error *begin_serving(struct op *op, struct server *server)
 				.signer = server->sending.signer,
 				.host = net_server_name(),
 				.mx_hosts = server->clients.mx_hosts});
-	server->health_notice =
-		health_notice_start(&server->sending.delivery, &server->data, find_faults, server);
+	server->health_notice = health_notice_start(&server->sending.delivery, &server->data,
+		server->storage.node, find_faults, server);
 	TRY(err);
 	return admin_start(op, server->admin);
 }

@@ -101,8 +101,43 @@ static struct error *probe_round(struct op *op, void *prober, uint64_t *ret_paus
 	return NULL;
 }
 
+static bool has_outage_signal(struct arena *arena)
+{
+	struct health_report report = {.arena = arena};
+	health_report_add_signals(&report);
+	return health_report_outages(&report) > 0;
+}
+
+/* Without a majority, fallback levels may still keep mail going, so that alone is no outage. */
+static const char *find_cassandra_outage(struct arena *arena, const struct storage *storage)
+{
+	struct cql_host *hosts;
+	size_t count, local = 0, down = 0;
+	struct buf names = buf_in(arena);
+	cql_cluster_hosts(storage->cluster, arena, &hosts, &count);
+	for (size_t i = 0; i < count; i++) {
+		local += hosts[i].is_local;
+		if (hosts[i].is_local && !hosts[i].is_up)
+			buf_printf(&names, "%s%s", down++ ? ", " : "", hosts[i].address);
+	}
+	const char *unreadable = health_signal_finding(&rows_fail, arena);
+	if (down && (unreadable || !storage_is_in_reach(storage) ||
+			    (2 * down >= local && has_outage_signal(arena))))
+		return arena_printf(arena,
+			"Cassandra is unavailable, so mail and logins fail; start these hosts, or "
+			"check the network: " SLICE_FMT,
+			SLICE_ARG(buf_as_slice(&names)));
+	return unreadable && !storage->engine->has_remote_datacenters
+		       ? arena_printf(arena,
+				 "Cassandra is unavailable, so mail and logins fail; %s",
+				 unreadable)
+		       : NULL;
+}
+
 const char *storage_find_outage(struct arena *arena, const struct storage *storage)
 {
+	if (storage->cluster)
+		return find_cassandra_outage(arena, storage);
 	if (!storage->postgresql)
 		return NULL;
 	const char *finding = health_signal_finding(&rows_fail, arena);

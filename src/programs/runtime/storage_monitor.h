@@ -24,6 +24,6 @@ struct storage_monitor *storage_monitor_start(struct storage *storage);
 /* Waits for the probes that are under way. NULL is allowed. */
 void storage_monitor_stop(struct storage_monitor *monitor);
 
-/* The finding if PostgreSQL cannot be read or written, or NULL. Every job fails with it, so it is
- * then the only one worth reporting. Cassandra's own findings name the hosts, and so stay. */
+/* The finding if the database cannot be read or written, or NULL. Every job fails with it, so it is
+ * then the only one worth reporting. */
 const char *storage_find_outage(struct arena *arena, const struct storage *storage);

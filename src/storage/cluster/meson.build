@@ -4,6 +4,7 @@ sources += files(
   'features.c',
   'challenges.c',
   'nodes.c',
+  'notices.c',
   'roster.c',
   'trail.c',
 )

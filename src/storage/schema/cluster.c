@@ -36,6 +36,10 @@ ROW(node_unlocked_row, node_unlocked,
 
 ROW(node_challenge_row, node_challenge,
 	COLUMN(node_challenge, response, COLUMN_TEXT));
+
+ROW(node_notice_row, node_notice,
+	COLUMN(node_notice, node, COLUMN_UUID),
+	COLUMN(node_notice, at_us, COLUMN_U64));
 /* clang-format on */
 
 const struct table probe_table = {
@@ -56,12 +60,14 @@ const struct table node_table = {
 		[NODE_STEPS] = {{"node_id", KEY_UUID}, {"told_us", KEY_U64}},
 		[NODE_ENDED] = {{"account_id", KEY_UUID}},
 		[NODE_CHALLENGE] = {{"token", KEY_BYTES}},
-		[NODE_UNLOCKED] = {{"account_id", KEY_UUID}}},
+		[NODE_UNLOCKED] = {{"account_id", KEY_UUID}},
+		[NODE_NOTICE] = {{"finding", KEY_BYTES}}},
 	.rows = {[NODE_SEEN] = &node_row,
 		[NODE_STEPS] = &node_steps_row,
 		[NODE_ENDED] = &node_ended_row,
 		[NODE_CHALLENGE] = &node_challenge_row,
-		[NODE_UNLOCKED] = &node_unlocked_row},
+		[NODE_UNLOCKED] = &node_unlocked_row,
+		[NODE_NOTICE] = &node_notice_row},
 	.ttl_s = 86400,
 	.short_lived = true,
 };

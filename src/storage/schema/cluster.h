@@ -15,13 +15,14 @@ extern const struct row_type probe_row;
 /* The nodes that serve from these tables (partition 0, 0), their trace events of operations (1, and
  * the minute in which those began), and whose sessions each is to end (2, and the period in which
  * that was said). Kind 3 is retired: earlier releases wrote scrub claims there, which expire.
- * Certificate challenges are in partition 4, 0. */
+ * Certificate challenges are in partition 4, 0, and claims on notices in 6, 0. */
 enum node_row_kind {
 	NODE_SEEN = 0,
 	NODE_STEPS = 1,
 	NODE_ENDED = 2,
 	NODE_CHALLENGE = 4,
-	NODE_UNLOCKED = 5
+	NODE_UNLOCKED = 5,
+	NODE_NOTICE = 6
 };
 #define NODE_ENDED_PERIOD_US (600 * UINT64_C(1000000))
 
@@ -59,12 +60,18 @@ struct node_challenge {
 	struct slice response;
 };
 
+struct node_notice {
+	struct uuid node; /* which tells the operator */
+	uint64_t at_us;
+};
+
 extern const struct table node_table;
 extern const struct row_type node_row;
 extern const struct row_type node_steps_row;
 extern const struct row_type node_ended_row;
 extern const struct row_type node_unlocked_row;
 extern const struct row_type node_challenge_row;
+extern const struct row_type node_notice_row;
 
 /* Keys, each in the arena. */
 struct slice key_node_steps(struct arena *arena, struct uuid node, uint64_t us);
