@@ -74,7 +74,7 @@ static void print_histogram(struct buf *out, struct metric *metric)
 	}
 	total += __atomic_load_n(&metric->buckets[METRIC_BUCKETS - 1], __ATOMIC_RELAXED);
 	buf_printf(out, "%s_bucket{le=\"+Inf\"} %llu\n", metric->name, (unsigned long long)total);
-	buf_printf(out, "%s_sum %g\n", metric->name,
+	buf_printf(out, "%s_sum %.15g\n", metric->name,
 		(double)__atomic_load_n(&metric->sum_us, __ATOMIC_RELAXED) / 1e6);
 	buf_printf(out, "%s_count %llu\n", metric->name, (unsigned long long)total);
 }

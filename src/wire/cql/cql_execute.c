@@ -1,7 +1,14 @@
 /* Executes one caller's requests concurrently, and waits for their results. */
 
 #include "base/clock.h"
+#include "base/metric.h"
 #include "wire/cql/cql_attempt.h"
+
+METRIC_COUNTER(requests_made, "cassandra_requests_total", "Requests to Cassandra, without retries");
+METRIC_COUNTER(requests_failed, "cassandra_failures_total",
+	"Requests to Cassandra that failed after all attempts");
+METRIC_HISTOGRAM(request_time, "cassandra_request_seconds",
+	"Latency of a request to Cassandra, including retries and the wait for its turn");
 
 /* Returns why the request cannot be encoded, or NULL if it can. */
 static const char *find_fault(const struct cql_request *request)
@@ -42,6 +49,7 @@ struct request_group {
 	struct cql_execution *executions;
 	size_t count, begun, first; /* all executions before `first` have finished */
 	size_t active, limit;
+	uint64_t begun_ns;
 };
 
 /* Starts requests up to the limit. They are queued and then flushed together, to save system calls.
@@ -74,6 +82,8 @@ static uint64_t advance(struct request_group *request_group)
 			uint64_t own = cql_execution_advance(execution, now);
 			wake = MIN_OF(wake, own);
 			request_group->active -= execution->is_over;
+			if (execution->is_over)
+				metric_observe_ns(&request_time, now - request_group->begun_ns);
 		}
 		if (execution->is_over && i == request_group->first)
 			request_group->first++;
@@ -91,6 +101,7 @@ static void execute(struct cql_cluster *cluster, struct cql_execution *execution
 	/* Use half of the per-host limit, so that one caller cannot reach it alone. */
 	struct request_group request_group = {.executions = executions,
 		.count = count,
+		.begun_ns = clock_monotonic_ns(),
 		.limit = MAX_OF(cluster->options.max_requests_per_host / 2, 1u)};
 	for (;;) {
 		begin_more(&request_group, op);
@@ -128,7 +139,10 @@ void cql_execute_many(struct op *op, struct cql_cluster *cluster,
 	for (size_t i = 0; i < count; i++) {
 		ret_failures[i] = executions[i].failure;
 		ret_errors[i] = executions[i].err;
+		if (executions[i].err)
+			metric_add(&requests_failed, 1);
 	}
+	metric_add(&requests_made, (int64_t)count);
 }
 
 struct error *cql_execute(struct op *op, struct cql_cluster *cluster,
