@@ -225,7 +225,7 @@ static struct error *check_repair(struct health *health)
 {
 	struct history history = {0};
 	TRY(read_history(health, &history));
-	int64_t newest_ms = repairs_complete_since(
+	int64_t newest_ms = repairs_needed_since(
 		&health->op->arena, history.runs, history.count, only_datacenter(health));
 	metric_set(&repaired, newest_ms * 1000);
 	int64_t age_s = ((int64_t)(clock_realtime_us() / 1000) - newest_ms) / 1000;
@@ -245,9 +245,13 @@ static struct error *check_repair(struct health *health)
 					: arena_printf(arena, "keyspace %s has %s", keyspace,
 						  history.count ? "been repaired only in part"
 								: "never been repaired");
-	add(health, arena_printf(arena,
-			    "%s; run `nodetool repair %s` on every Cassandra host, once a week",
-			    problem, keyspace));
+	add(health,
+		arena_printf(arena,
+			"%s; run `nodetool repair %s` on every Cassandra host, once a week%s",
+			problem, keyspace,
+			history.count
+				? ". Reaper skips account_log unless blacklistTwcsTables is false"
+				: ""));
 	return NULL;
 }
 

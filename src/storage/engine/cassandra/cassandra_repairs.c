@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "storage/schema/account.h"
 #include "storage/schema/keys.h"
 
 /* The tokens above `left`, up to and including `right`. */
@@ -145,8 +146,8 @@ static int64_t covered_since(const struct spans *spans, size_t table, int64_t hi
 	return low_ms;
 }
 
-int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
-	const char *only_datacenter)
+static int64_t repaired_since(struct arena *arena, const struct repair_run *runs, size_t count,
+	const char *only_datacenter, bool needs_all)
 {
 	struct spans spans = {.arena = arena};
 	int64_t since_ms = 0;
@@ -160,8 +161,21 @@ int64_t repairs_complete_since(struct arena *arena, const struct repair_run *run
 	if (!spans.count)
 		return 0;
 	qsort(spans.items, spans.count, sizeof(*spans.items), compare_spans);
-	table_all(&tables);
+	const struct table *const *all = table_all(&tables);
 	for (size_t table = 0; table < tables; table++)
-		since_ms = covered_since(&spans, table, since_ms);
+		if (needs_all || !all[table]->ttl_s || all[table] == &account_log_table)
+			since_ms = covered_since(&spans, table, since_ms);
 	return since_ms;
+}
+
+int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
+	const char *only_datacenter)
+{
+	return repaired_since(arena, runs, count, only_datacenter, true);
+}
+
+int64_t repairs_needed_since(struct arena *arena, const struct repair_run *runs, size_t count,
+	const char *only_datacenter)
+{
+	return repaired_since(arena, runs, count, only_datacenter, false);
 }

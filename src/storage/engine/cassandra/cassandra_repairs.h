@@ -19,3 +19,9 @@ struct repair_run {
  * What cannot be parsed covers nothing. */
 int64_t repairs_complete_since(struct arena *arena, const struct repair_run *runs, size_t count,
 	const char *only_datacenter);
+
+/* The same for the tables that need regular repair. Rows that expire may be missing on a replica or
+ * return after a delete, at the cost of a repeated step. But account_log holds the changes from
+ * which mailboxes are rebuilt. */
+int64_t repairs_needed_since(struct arena *arena, const struct repair_run *runs, size_t count,
+	const char *only_datacenter);

@@ -54,6 +54,24 @@ static void a_run_of_one_table_does_not_count_for_the_others(void **state)
 	assert_int_equal(repairs_complete_since(&op.arena, runs, 2, NULL), 10);
 }
 
+static void of_the_tables_that_expire_only_the_log_is_needed(void **state)
+{
+	(void)state;
+	AUTO_OP(op, "test");
+	size_t count;
+	const struct table *const *tables = table_all(&count);
+	const char *names = "";
+	for (size_t i = 0; i < count; i++)
+		if (!tables[i]->ttl_s)
+			names = arena_printf(&op.arena, "%s %s", tables[i]->name, names);
+	struct repair_run runs[] = {run(&op, 20, LOW " " HIGH, ""), run(&op, 10, LOW " " HIGH, "")};
+	runs[0].tables = collection(&op, names);
+	runs[1].tables = collection(&op, "account_log");
+	assert_int_equal(repairs_needed_since(&op.arena, runs, 1, NULL), 0);
+	assert_int_equal(repairs_needed_since(&op.arena, runs, 2, NULL), 10);
+	assert_int_equal(repairs_complete_since(&op.arena, runs, 2, NULL), 0);
+}
+
 static void a_run_that_leaves_out_replicas_does_not_count(void **state)
 {
 	(void)state;
@@ -73,6 +91,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(ranges_add_up_and_the_oldest_needed_run_counts),
 		cmocka_unit_test(a_run_of_one_table_does_not_count_for_the_others),
+		cmocka_unit_test(of_the_tables_that_expire_only_the_log_is_needed),
 		cmocka_unit_test(a_run_that_leaves_out_replicas_does_not_count),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
