@@ -6,6 +6,7 @@
 #include "storage/commit/commit_private.h"
 
 #include "base/clock.h"
+#include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
@@ -13,6 +14,11 @@
 #include "base/world.h"
 #include "storage/schema/dirty.h"
 #include "base/memory.h"
+
+HEALTH_SIGNAL(ledger_fails, HEALTH_UNCERTAIN, 1,
+	"in the last hour, a change of unknown outcome could not be recorded (ledger-write-failed "
+	"in the log); check the data directory's disk, and run holdfastctl check",
+	.traits = HEALTH_IS_LOCAL, .lasts_ns = 3600 * NS_PER_S);
 
 METRIC_COUNTER(
 	groups_sent, "commits_total", "Compare-and-set requests sent to commit a group of changes");
@@ -425,8 +431,10 @@ static void record_uncertain(
 	struct error *err = count && !s->account->is_pinned
 				    ? ledger_record(s->op, s->commit->ledger, entries, count)
 				    : NULL;
-	if (err)
-		log_error(s->op, "ledger-write-failed", FIELD_ERROR(s->op, err));
+	if (!err)
+		return;
+	log_error(s->op, "ledger-write-failed", FIELD_ERROR(s->op, err));
+	health_record(&ledger_fails, s->op, err);
 }
 
 /* Records the group's changes in the ledger and fails them with `err`. One write covers them all,
