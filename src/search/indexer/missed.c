@@ -41,8 +41,9 @@ struct look {
 	struct search *search;
 	struct looked_at *items;
 	size_t count;
-	unsigned unread; /* consecutive read failures */
-	bool lacks_room; /* the queue has refused an account */
+	unsigned unread;  /* consecutive read failures */
+	bool has_skipped; /* an account that may be readable next time */
+	bool lacks_room;  /* the queue has refused an account */
 };
 
 void missed_init(struct missed *missed)
@@ -131,6 +132,7 @@ static bool is_read(struct look *look, struct looked_at *now)
 	struct arena_mark mark = arena_mark(&look->op->arena);
 	struct error *err = read_account(look, now);
 	look->unread = err ? look->unread + 1 : 0;
+	look->has_skipped |= err && error_is_outage(err);
 	if (look->unread == 1)
 		log_info(look->op, "index-look-failed",
 			FIELD_ID("account", look->op, now->account.uuid),
@@ -213,7 +215,7 @@ static uint64_t sweep_once(struct search *search)
 		wait_until(&search->missed, clock_monotonic_ns() + MIN_OF(AT_WORK_NS, interval_ns),
 			false);
 	put_behind(&look);
-	if (!look.lacks_room)
+	if (!look.lacks_room && !look.has_skipped)
 		search->missed.complete_ns = clock_monotonic_ns();
 	qsort(look.items, look.count, sizeof(*look.items), compare);
 	if (!missed_is_stopping(&search->missed))
