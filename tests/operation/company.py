@@ -1,6 +1,7 @@
 """The people of a small company: what they do in a day, and what their accounts must hold. It sees the server only
 through SMTP, IMAP and holdfastctl."""
 
+import contextlib
 import copy
 import dataclasses
 import hashlib
@@ -8,6 +9,7 @@ import imaplib
 import re
 import smtplib
 
+from operation.machine import DEAD_DOMAINS
 from support import control
 
 STAFF = 5
@@ -156,6 +158,22 @@ class Company:
             return False
         self.outgoing[subject] = self.machine.clock.now()
         return True
+
+    def meet_strangers(self):
+        """Typos, dead domains, greylisters, spam and a wrong password. None of it is this server's fault."""
+        person, number = self.anyone(), self.next_number()
+        recipients = [f"typo{number}@d{number}.example", f"grey{number}@d{number}.example"]
+        recipients.append(f"buyer@{self.random.choice(DEAD_DOMAINS)}")
+        refusals = contextlib.suppress(smtplib.SMTPException)
+        with refusals, self.node.submission(person.address, person.password) as client:
+            for to in recipients:
+                client.sendmail(person.address, [to], self.new_mail(person.address, to, 100)[2])
+        sender = "offers@example.net"
+        for to in f"nobody{number}@example.org", "buyer@example.com":
+            with refusals, self.node.smtp() as client:
+                client.ehlo("spam.example")
+                client.sendmail(sender, [to], self.new_mail(sender, to, 100)[2])
+        assert not log_in(self.node, f"admin{number}@example.org", "guess")
 
     def unsent(self):
         while self.machine.relay.mails:

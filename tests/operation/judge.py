@@ -49,7 +49,8 @@ def size_of(folder, pattern="*"):
 
 
 class Judge:
-    def __init__(self, machine, seed):
+    def __init__(self, machine, seed, is_untidy=False):
+        self.is_untidy = is_untidy
         self.machine, self.random = machine, random.Random(seed)
         self.company = Company(machine, self.random)
         self.company.backed_up = 0
@@ -98,6 +99,8 @@ class Judge:
         """What the people and the operator find out today, without asking health."""
         self.company.remember()
         broken = self.company.work()
+        if self.is_untidy:
+            self.company.meet_strangers()
         if not self.may_break("there is room"):
             self.company.change_staff()
         self.company.remember()

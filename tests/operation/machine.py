@@ -25,6 +25,9 @@ MINUTE, HOUR, DAY = 60, 3600, 86400
 DISK_MIB = 4096
 HOST = "mail.example.org"
 RECORDS = ["example.net. MX 10 mx.example.net.", "mx.example.net. A 127.0.0.1", 'example.net. TXT "v=spf1 +all"']
+# Mail to these goes past the relay, to an address where nothing listens.
+DEAD_DOMAINS = [f"dead{number}.example" for number in range(3)]
+RECORDS += [f"{name}. A 127.0.0.2" for name in DEAD_DOMAINS]
 
 # They stand in for the jumps of the clock.
 SHORT_INTERVALS = {
@@ -35,6 +38,20 @@ SHORT_INTERVALS = {
     "health.probe_interval": "1 s",
     "content.reclaim_interval": "5 s",
 }
+
+
+class Strangers:
+    """What other domains say to RCPT: some addresses are mistyped, and some must try twice."""
+
+    def __init__(self):
+        self.seen = set()
+
+    def __call__(self, line):
+        is_new = line not in self.seen
+        self.seen.add(line)
+        if "<typo" in line:
+            return "550 5.1.1 Bad address" if len(self.seen) % 2 else "550 No such user here"
+        return "450 4.7.1 Greylisted" if "<grey" in line and is_new else None
 
 
 class Clock:
@@ -118,7 +135,7 @@ class Machine(contextlib.ExitStack):
             self.backup_disk = stack.enter_context(small_disk(self.folder / "backup-disk", DISK_MIB))
             self.names = stack.enter_context(NameServer(RECORDS, strips=True))
             self.filter = stack.enter_context(Milter())
-            self.relay = stack.enter_context(Peer())
+            self.relay = stack.enter_context(Peer(RCPT=Strangers()))
             self.backup = self.backup_disk / "backup"
             self.backup.mkdir()
             self.key = key_file(self.etc / "backup.key")
@@ -135,6 +152,9 @@ class Machine(contextlib.ExitStack):
                 "password.rounds": "1",
                 "password.scram_iterations": "4096",
             }
+            routes = self.etc / "routes.yaml"
+            routes.write_text(json.dumps([{"name": "direct", "recipients": DEAD_DOMAINS, "relay": "mx"}]))
+            self.settings |= {"outbound.routes_file": routes, "outbound.mx_port": self.relay.port}
             self.settings |= {} if self.clock_jumps else SHORT_INTERVALS
             self.node = Node(self.folder / "node", self.etc / "holdfast.conf", self.clock, self.build, self.settings)
             self.node.data = self.data_disk / "data"

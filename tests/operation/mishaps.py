@@ -113,7 +113,7 @@ def dead_filter(machine, company):
 def dead_relay(machine, company):
     machine.relay.script["GREETING"] = CUT
     yield
-    machine.relay.script.clear()
+    del machine.relay.script["GREETING"]
 
 
 @mishap(r"DNS lookups fail.*dns\.resolvers", "mail comes in", days=3)

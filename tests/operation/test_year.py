@@ -44,6 +44,16 @@ def test_health_tells_of_each_mishap_and_its_step_resolves_it(tmp_path):
 
 
 @pytest.mark.full
+def test_a_week_in_an_untidy_world(tmp_path):
+    with Machine(tmp_path, BUILD) as machine:
+        judge = Judge(machine, SEED, is_untidy=True)
+        judge.live(6)
+        assert machine.node.metric("queue_overdue") and machine.node.metric('queue_results_total{result="failed"}') > 6
+        judge.suffer("dead_relay")
+        assert not judge.violations and judge.counts["reported"] == 1
+
+
+@pytest.mark.full
 @pytest.mark.timeout(7200)
 @pytest.mark.parametrize("mishaps_per_day", [0.25, 0])
 def test_400_days_from_the_last_release_on(tmp_path, released, mishaps_per_day):
@@ -52,6 +62,7 @@ def test_400_days_from_the_last_release_on(tmp_path, released, mishaps_per_day):
         judge = Judge(machine, SEED)
         judge.live(20)
         machine.upgrade(BUILD)
+        judge.is_untidy = True  # the release took a dead domain for a fault
         judge.live(400 - judge.day, mishaps_per_day)
         judge.recover()
         print(dict(judge.counts), judge.growth())
