@@ -3,6 +3,7 @@
 #include "net/networks.h"
 #include "mta/rules/rule.h"
 #include "mta/transport/names.h"
+#include "users/directory/leavers.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
 
@@ -67,12 +68,44 @@ static struct error *test_authenticated(
 	return NULL;
 }
 
+/* A login rule also keeps the addresses that it lists, to follow them after a rename. */
+static struct error *parse_login(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
+{
+	struct slice *addresses = NULL;
+	size_t count = 0;
+	TRY(parse_pattern_condition(p, node, condition));
+	if (p->rule->stage != STAGE_LOGIN || node->type == YAML_MAPPING_NODE)
+		return NULL;
+	for (size_t i = 0; i < node_count(node); i++) {
+		struct slice text;
+		TRY(parse_line(p, node_item(p, node, i), &text));
+		if (slice_find_char(text, '*') == text.len && slice_find_char(text, '@') < text.len)
+			*ARENA_PUSH(p->arena, addresses, count) = text;
+	}
+	condition->data = addresses;
+	condition->number = count;
+	p->set->waiting_stages |= count ? AT_LOGIN : 0;
+	return NULL;
+}
+
 static struct error *test_login(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	struct slice login = run->facts->client.login;
 	*ret_holds = false;
-	return login.len ? run_match(run, &condition->patterns, login, ret_holds) : NULL;
+	if (!login.len)
+		return NULL;
+	TRY(run_match(run, &condition->patterns, login, ret_holds));
+	const struct slice *addresses = condition->data;
+	for (size_t i = 0; i < condition->number && !*ret_holds; i++) {
+		struct slice named = run_address(run, addresses[i]).text;
+		if (named.len)
+			TRY(address_follow_spelling(
+				run->op, run->rules->options.accounts, named, &named));
+		*ret_holds = slice_equal(named, login);
+	}
+	return NULL;
 }
 
 static struct error *test_helo(
@@ -177,7 +210,7 @@ const struct condition_kind envelope_conditions[] = {
 	{"trusted", AT_FROM(STAGE_CONNECT), 0, parse_flag_condition, test_trusted},
 	{"helo", AT_SESSION_FROM(STAGE_HELO), 0, parse_pattern_condition, test_helo},
 	{"helo_valid", AT_SESSION_FROM(STAGE_HELO), 0, parse_flag_condition, test_helo_valid},
-	{"login", AT_LOGIN | AT_SESSION_FROM(STAGE_AUTH), 0, parse_pattern_condition, test_login},
+	{"login", AT_LOGIN | AT_SESSION_FROM(STAGE_AUTH), 0, parse_login, test_login},
 	{"authenticated", AT_SESSION_FROM(STAGE_MAIL), 0, parse_flag_condition, test_authenticated},
 	{"sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_sender},
 	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},

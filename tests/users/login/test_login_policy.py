@@ -108,6 +108,13 @@ def test_a_login_rule_applies_to_every_protocol_and_an_auth_rule_to_smtp(server)
     assert caller_status(server, "self_service", {"Authorization": basic(user)}) == 401
 
 
+def test_a_login_rule_follows_a_rename(server):
+    user, other = local_users(server, 2)
+    server.use_one("login", f"login: {user.upper()}")
+    server.ctl("user", "rename", user, f"new-{user}")
+    assert not opens(server, f"new-{user}") and log_in(server, other) == "ok"
+
+
 def test_the_rules_of_the_guide(server, slapd):
     guide = (pathlib.Path(__file__).parents[3] / "docs/guides/rules.md").read_text().partition("## Login rules")[2]
     (member, dn), [local, other] = slapd.user(), local_users(server, 2)
