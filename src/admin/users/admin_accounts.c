@@ -250,6 +250,10 @@ static const struct admin_field account_fields[] = {
 	{"removed_from_groups", ADMIN_TEXTS, "Aliases that no longer have the user as a target"},
 	{"removed_aliases", ADMIN_TEXTS,
 		"Aliases that were removed because the user was their only target"},
+	{"removed_from_forwards", ADMIN_TEXTS,
+		"Users whose forward led to the user, if any; without another target, their mail "
+		"stays in their own mailbox",
+		ADMIN_OPTIONAL},
 	{"removed_from_acls", ADMIN_NUMBER,
 		"Mailboxes of other users whose ACL no longer names the user"},
 	{"acl_failures", ADMIN_NUMBER,
@@ -472,6 +476,16 @@ static void report_remains(struct admin_request *request, const struct lifecycle
 	for (size_t i = 0; i < found.count; i++)
 		json_array_append_new(json_object_get(request->answer, "still_named_by"),
 			admin_json_text(slice_from_cstr(found.items[i])));
+	if (removed->forwarder_count) {
+		json_t *list = json_array();
+		for (size_t i = 0; i < removed->forwarder_count; i++)
+			if (!admin_may_see(request, removed->forwarders[i]))
+				json_array_append_new(
+					list, admin_json_text(removed->forwarders[i]));
+		json_object_set_new(request->answer, "removed_from_forwards", list);
+		request->warning = "other users forwarded their mail to this one; give any leaver "
+				   "among them a new forward";
+	}
 	const uint64_t held = mail->scheduled + mail->held;
 	if (mail->due)
 		json_object_set_new(

@@ -52,11 +52,13 @@ static struct error *change(struct admin_request *request, bool enabled)
 {
 	json_auto_t *forwards = json_array();
 	uint64_t recipients;
-	TRY(list_outside_forwards(request, forwards));
 	struct lifecycle life;
 	struct slice *groups = NULL;
 	size_t count = 0;
 	TRY(admin_lifecycle(request, &life));
+	const bool returns = enabled && life.user.has_left;
+	if (!returns)
+		TRY(list_outside_forwards(request, forwards));
 	if (enabled)
 		TRY(lifecycle_find_skipping(&request->op, &life, &groups, &count));
 	TRY(lifecycle_set_enabled(&request->op, &life, enabled, &recipients));
@@ -64,6 +66,9 @@ static struct error *change(struct admin_request *request, bool enabled)
 		enabled ? "released_recipients" : "held_recipients", (json_int_t)recipients,
 		"outside_forwards", forwards, "forwards_and_redirects",
 		enabled || !forward_policy.disabling_stops_mail ? "active" : "suspended");
+	if (returns)
+		request->warning = "the user had left; new mail goes to the mailbox again, but a "
+				   "colleague who was given access keeps it";
 	if (count)
 		json_object_set_new(request->answer, "resumed_groups", json_array());
 	for (size_t i = 0; i < count; i++)

@@ -22,6 +22,7 @@
 #include "users/directory/leavers.h"
 #include "users/directory/memberships.h"
 #include "users/directory/rename.h"
+#include "users/directory/rewriting.h"
 
 #define WAIT_FOR_COMMANDS_NS (5 * NS_PER_S)
 
@@ -46,6 +47,13 @@ struct error *lifecycle_set_enabled(
 	struct op *op, const struct lifecycle *life, bool enabled, uint64_t *ret_recipients)
 {
 	*ret_recipients = 0;
+	/* The forward or refusal that leaving has set. It goes first, so that a repetition still
+	 * finds a leaver. */
+	struct error *kept = enabled && life->user.has_left
+				     ? forward_delete(op, life->accounts, life->user.address)
+				     : NULL;
+	if (kept && kept->kind != ERR_NOT_FOUND)
+		return kept;
 	TRY(user_set_enabled(op, life->accounts, life->user.address, enabled));
 	if (!enabled)
 		TRY(lifecycle_end_sessions(op, life->store, life->user.account));

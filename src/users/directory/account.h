@@ -198,6 +198,8 @@ struct user_references {
 	struct slice *groups; /* aliases that lost the user as a target */
 	bool *was_last;       /* the alias had no other target, and was removed too */
 	size_t group_count;
+	struct slice *forwarders; /* users whose forward lost the user */
+	size_t forwarder_count;
 	size_t acl_count;  /* mailboxes whose ACL lost the user */
 	size_t acl_failed; /* accounts whose ACLs could not be changed */
 };

@@ -38,6 +38,9 @@ static struct error *leave_groups(struct op *op, struct accounts *accounts,
 			return err;
 		if (!err && !one->is_forward)
 			add_group(op, removed, one->address, one->is_sole);
+		else if (!err)
+			*ARENA_PUSH(&op->arena, removed->forwarders, removed->forwarder_count) =
+				one->address;
 	}
 	return NULL;
 }

@@ -25,9 +25,21 @@ def test_an_import_does_not_bring_a_leaver_back_but_enabling_does(office, alias,
         assert office.send(address).startswith("250")
     assert office.counts(leaver, director, seller, colleague) == [0, 2, 0, 1]
 
-    office.ctl("forward", "remove", leaver)
     assert set(office.ctl_json("user", "enable", leaver)["resumed_groups"]) == {board, council, colleague}
     assert office.send(board).startswith("250") and office.counts(leaver) == [1]
+
+
+def test_enabling_ends_a_leavers_refusal(office):
+    [user] = office.users(1)
+    office.ctl("user", "leave", user, "--refuse")
+    assert "had left" in office.ctl("user", "enable", user).stderr
+    assert office.send(user).startswith("250") and office.counts(user) == [1]
+
+
+def test_removing_a_successor_names_the_leaver(office):
+    leaver, successor = office.users(2)
+    office.ctl("user", "leave", leaver, "--forward", successor)
+    assert office.ctl_json("user", "remove", successor)["removed_from_forwards"] == [leaver]
 
 
 def test_a_leavers_mail_follows_a_successor_who_has_left_too(office):
