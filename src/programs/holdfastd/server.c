@@ -424,7 +424,11 @@ static struct error *open_storage(struct op *op, struct server *server)
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
 	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
-	TRY(blank_store_check(op, server->storage.engine));
+	struct error *blank = blank_store_check(op, server->storage.engine);
+	if (blank) {
+		storage_disown_postgresql(&server->storage);
+		return blank;
+	}
 	TRY(sending_open(op, &server->data, &server->storage, net_server_name(), &server->sending));
 	struct queue *queue = outbound_queue(server->sending.outbound);
 	struct mail_store *mails = server->storage.mails;

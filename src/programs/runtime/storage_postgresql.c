@@ -23,6 +23,8 @@ struct postgresql_storage {
 	struct postgresql_options options;
 	struct data_directory data;
 	struct rocksdb_owner owner;
+	struct postgresql_memory at_start;
+	bool is_wrong_database;
 };
 
 static struct error *recall(
@@ -64,9 +66,8 @@ static void restart(void *context, const char *reason)
 static struct error *open_engine(struct op *op, struct storage *storage)
 {
 	struct postgresql_storage *p = storage->postgresql;
-	struct postgresql_memory memory;
-	TRY(recall(op, &p->data, &memory));
-	return postgresql_engine_open(op, &p->options, memory,
+	TRY(recall(op, &p->data, &p->at_start));
+	return postgresql_engine_open(op, &p->options, p->at_start,
 		(struct postgresql_owner){remember, restart, p}, &storage->engine);
 }
 
@@ -166,8 +167,19 @@ bool storage_postgresql_is_in_reach(const struct storage *storage)
 	return postgresql_is_in_reach(storage->engine);
 }
 
+void storage_disown_postgresql(struct storage *storage)
+{
+	if (storage->postgresql)
+		storage->postgresql->is_wrong_database = true;
+}
+
 void storage_close_postgresql(struct storage *storage)
 {
+	struct postgresql_storage *p = storage->postgresql;
+	struct error *err =
+		p && p->is_wrong_database ? remember(&p->lifetime, p, p->at_start) : NULL;
+	if (err)
+		log_warn(&p->lifetime, "doubtful-setting", FIELD_TEXT("what", err->message));
 	if (storage->postgresql)
 		op_done(&storage->postgresql->lifetime);
 	free(storage->postgresql);

@@ -30,5 +30,9 @@ const char *storage_durability(const struct storage *storage);
 
 bool storage_postgresql_is_in_reach(const struct storage *storage);
 
+/* The database is not the node's own. Closing then restores the term from before this start, or the
+ * right database would look like a former primary. */
+void storage_disown_postgresql(struct storage *storage);
+
 /* After the engine is closed. */
 void storage_close_postgresql(struct storage *storage);

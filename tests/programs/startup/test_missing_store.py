@@ -111,6 +111,23 @@ def test_a_node_does_not_start_on_an_empty_database(tmp_path, postgresql):
         assert reply_to(nodes.start(store_exists="yes"), ALICE) == 550
 
 
+@pytest.mark.full
+def test_a_start_on_an_empty_database_does_not_keep_a_node_from_its_own(tmp_path, postgresql):
+    with postgresql.keyspace() as own, postgresql.keyspace() as empty, Nodes(tmp_path, postgresql, own) as nodes:
+        node = nodes.start()
+        node.add_domain("example.org")
+        node.add_user(ALICE)
+        before = node.folders(ALICE)
+        node.stop()
+        node.settings |= postgresql.settings(empty) | {"store_exists": "yes"}
+        node.write_configuration()
+        node.ctl("--config", node.config, "schema", "create")
+        with pytest.raises(RuntimeError, match="the store is empty"):
+            node.start()
+        node.settings |= postgresql.settings(own)
+        assert node.start().folders(ALICE) == before
+
+
 @pytest.mark.parametrize("settings", [{}, {"domains": "example.org"}])
 def test_an_older_configuration_defers_until_the_store_is_in_use(tmp_path, settings):
     with Server(tmp_path, settings) as server:

@@ -188,7 +188,8 @@ static struct error *run(struct op *op, const struct postgresql_options *options
 	TRY(check_format(op, link, &exists));
 	if (!exists && !may_create)
 		return op_fail(op, ERR_NOT_FOUND,
-			"the schema holdfast does not exist; run `holdfastctl schema create`");
+			"the schema holdfast does not exist; run `holdfastctl schema create`, "
+			"unless this is the wrong database");
 	if (may_create || command == POSTGRESQL_UPGRADE || command == POSTGRESQL_ADOPT ||
 		command == POSTGRESQL_ADOPT_COPY)
 		TRY(run_script(op, link, postgresql_schema));
