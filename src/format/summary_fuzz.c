@@ -3,6 +3,7 @@
 
 #include "format/text/charset.h"
 #include "format/search/envelope_texts.h"
+#include "format/imap/bodystructure.h"
 #include "format/mime.h"
 #include "format/text/preview.h"
 #include "format/summary.h"
@@ -49,6 +50,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	struct envelope_texts texts;
 	envelope_texts_read(&op.arena, summary.envelope, &texts);
 	envelope_texts_read(&op.arena, message, &texts);
+	struct buf rev1 = buf_in(&op.arena);
+	bodystructure_copy_for_rev1(&rev1, summary.bodystructure);
+	assert(rev1.len < summary.bodystructure.len ||
+		slice_equal(buf_as_slice(&rev1), summary.bodystructure));
+	bodystructure_copy_for_rev1(&rev1, message);
 	struct slice preview = preview_make(&op.arena, message);
 	assert(utf8_is_valid(preview) && preview.len <= PREVIEW_CHARACTERS_MAX * 4);
 	const struct mime_part *root = mime_scan(&op.arena, message);

@@ -154,3 +154,90 @@ void bodystructure_print(struct buf *out, struct arena *scratch, struct slice me
 	struct printer printer = {out, scratch, message, extended};
 	print_part(&printer, part);
 }
+
+/* ---- For IMAP4rev1 ---- */
+
+static bool next_is(struct slice rest, char c)
+{
+	return rest.len && rest.ptr[0] == c;
+}
+
+/* Returns the length of the string, literal or single character with which `text` begins. */
+static size_t token_length(struct slice text)
+{
+	size_t at = 1, literal = 0;
+	if (next_is(text, '"')) {
+		while (at < text.len && text.ptr[at] != '"')
+			at += text.ptr[at] == '\\' ? 2 : 1;
+		at++;
+	} else if (next_is(text, '{')) {
+		for (; at < text.len && text.ptr[at] != '}' && literal < text.len; at++)
+			literal = literal * 10 + (unsigned char)text.ptr[at] % 16;
+		at += strlen("}\r\n") + literal;
+	}
+	return MIN_OF(at, text.len);
+}
+
+/* Takes one field, which may be a list, and the space before it. */
+static struct slice take_field(struct slice *inout_rest)
+{
+	const struct slice text = *inout_rest;
+	size_t at = next_is(text, ' ');
+	for (size_t depth = 0; at < text.len; at += token_length(slice_from(text, at))) {
+		if (!depth && (text.ptr[at] == ' ' || text.ptr[at] == ')'))
+			break;
+		depth += text.ptr[at] == '(';
+		depth -= text.ptr[at] == ')';
+	}
+	*inout_rest = slice_from(text, at);
+	return slice_range(text, 0, at);
+}
+
+static void copy_part(struct buf *out, struct slice *inout_rest, unsigned depth);
+
+static void copy_leaf(struct buf *out, struct slice *inout_rest, unsigned depth)
+{
+	enum { FIELDS_AFTER_SUBTYPE = 5, FIELDS_OF_MESSAGE = 3 };
+	const struct slice type = take_field(inout_rest), subtype = take_field(inout_rest);
+	buf_append(out, type);
+	buf_append(out, subtype);
+	if (!slice_equal_nocase(type, SLICE("\"message\"")))
+		return;
+	for (int i = 0; i < FIELDS_AFTER_SUBTYPE; i++)
+		buf_append(out, take_field(inout_rest));
+	if (!slice_starts_with(*inout_rest, SLICE(" (")))
+		return;
+	if (slice_equal_nocase(subtype, SLICE(" \"global\""))) {
+		for (int i = 0; i < FIELDS_OF_MESSAGE; i++)
+			take_field(inout_rest);
+		return;
+	}
+	buf_append(out, take_field(inout_rest));
+	buf_append_char(out, ' ');
+	*inout_rest = slice_from(*inout_rest, next_is(*inout_rest, ' '));
+	copy_part(out, inout_rest, depth + 1);
+}
+
+static void copy_part(struct buf *out, struct slice *inout_rest, unsigned depth)
+{
+	if (!next_is(*inout_rest, '(') || depth > 2 * MIME_DEPTH_MAX) {
+		buf_append(out, take_field(inout_rest));
+		return;
+	}
+	buf_append_char(out, '(');
+	*inout_rest = slice_from(*inout_rest, 1);
+	if (!next_is(*inout_rest, '('))
+		copy_leaf(out, inout_rest, depth);
+	while (next_is(*inout_rest, '('))
+		copy_part(out, inout_rest, depth + 1);
+	while (inout_rest->len && !next_is(*inout_rest, ')'))
+		buf_append(out, take_field(inout_rest));
+	buf_append_char(out, ')');
+	*inout_rest = slice_from(*inout_rest, next_is(*inout_rest, ')'));
+}
+
+/* It works on the printed form, because that is what old summaries have stored. */
+void bodystructure_copy_for_rev1(struct buf *out, struct slice printed)
+{
+	copy_part(out, &printed, 0);
+}

@@ -8,3 +8,7 @@
 /* `extended`: BODYSTRUCTURE, otherwise BODY. Recursion is bounded by MIME_DEPTH_MAX. */
 void bodystructure_print(struct buf *out, struct arena *scratch, struct slice message,
 	const struct mime_part *part, bool extended);
+
+/* Copies a printed BODY or BODYSTRUCTURE for an IMAP4rev1 client. RFC 3501 has message/global as a
+ * basic part, without an envelope, a body and a line count. */
+void bodystructure_copy_for_rev1(struct buf *out, struct slice printed);

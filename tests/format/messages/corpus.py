@@ -46,8 +46,10 @@ class Corpus:
     def seen_by_gmime(self):
         return views.of_gmime(self.contents)
 
-    def open(self, address, mailbox=b"INBOX"):
+    def open(self, address, mailbox=b"INBOX", is_rev2=False):
         client = ImapClient(self.server.port("imap"), address, PASSWORD)
+        if is_rev2:
+            client.ask(b"ENABLE IMAP4rev2")
         client.ask(b"EXAMINE " + mailbox)
         return client
 
@@ -128,16 +130,18 @@ def fetch_parts(client, message, nodes, view, mail):
 
 def see(corpus):
     """[View] of the server, and checked on the way: what it says of each mail agrees with itself."""
+    with corpus.open(ALICE, is_rev2=True) as client:
+        structures = client.fetch("1:*", "BODYSTRUCTURE")
     seen = []
     with corpus.open(ALICE) as client:
-        items = "ENVELOPE BODYSTRUCTURE RFC822.SIZE PREVIEW BINARY.PEEK[] BODY.PEEK[] BODY.PEEK[HEADER] BODY.PEEK[TEXT]"
+        items = "ENVELOPE RFC822.SIZE PREVIEW BINARY.PEEK[] BODY.PEEK[] BODY.PEEK[HEADER] BODY.PEEK[TEXT]"
         found = client.fetch("1:*", items)
         for number, mail in enumerate(corpus.contents, 1):
             told = found[number]
             assert told["BINARY[]"] == mail
             assert told["BODY[HEADER]"] + told["BODY[TEXT]"] == told["BODY[]"] == as_plain_literal(mail)
             assert int(told["RFC822.SIZE"]) == len(mail)
-            nodes = list(views.structure(told["BODYSTRUCTURE"]))
+            nodes = list(views.structure(structures[number]["BODYSTRUCTURE"]))
             view = views.of_server(told["ENVELOPE"], nodes)
             view.preview = told["PREVIEW"].decode()
             fetch_parts(client, number, nodes, view, mail)

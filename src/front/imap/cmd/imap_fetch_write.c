@@ -1,6 +1,7 @@
 #include "base/clock.h"
 #include "format/date.h"
 #include "format/text/encoding.h"
+#include "format/imap/bodystructure.h"
 #include "format/imap/imap_string.h"
 #include "format/text/preview.h"
 #include "front/imap/cmd/imap_fetch.h"
@@ -265,13 +266,15 @@ static struct error *write_summary(
 	if (kind == FETCH_ENVELOPE) {
 		buf_append(out, SLICE("ENVELOPE "));
 		buf_append(out, content->summary.envelope);
-	} else if (kind == FETCH_BODY) {
-		buf_append(out, SLICE("BODY "));
-		buf_append(out, content->summary.body);
-	} else {
-		buf_append(out, SLICE("BODYSTRUCTURE "));
-		buf_append(out, content->summary.bodystructure);
+		return NULL;
 	}
+	const struct slice structure =
+		kind == FETCH_BODY ? content->summary.body : content->summary.bodystructure;
+	buf_append(out, kind == FETCH_BODY ? SLICE("BODY ") : SLICE("BODYSTRUCTURE "));
+	if (session->has_rev2)
+		buf_append(out, structure);
+	else
+		bodystructure_copy_for_rev1(out, structure);
 	return NULL;
 }
 
