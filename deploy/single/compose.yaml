@@ -20,16 +20,17 @@ services:
       HOLDFAST__RSPAMD__URL: http://rspamd:11333
       HOLDFAST__RSPAMD__LEARN_URL: http://rspamd:11334
       HOLDFAST__RSPAMD__CLIENTS: untrusted
+    # IPv4 only, because Docker's proxy for IPv6 would hide the clients' addresses.
     ports:
-      - "25:25"
-      - "80:80"
-      - "143:143"
-      - "443:443"
-      - "465:465"
-      - "587:587"
-      - "993:993"
-      - "4190:4190"
-      - "8443:8443"
+      - "0.0.0.0:25:25"
+      - "0.0.0.0:80:80"
+      - "0.0.0.0:143:143"
+      - "0.0.0.0:443:443"
+      - "0.0.0.0:465:465"
+      - "0.0.0.0:587:587"
+      - "0.0.0.0:993:993"
+      - "0.0.0.0:4190:4190"
+      - "0.0.0.0:8443:8443"
       # The console takes its token without TLS, so only this host may reach it.
       - "127.0.0.1:8080:8080"
     volumes:

@@ -7,12 +7,18 @@
 #include "jobs/backup/settings.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/discovery.h"
+#include "programs/runtime/storage.h"
 
 #define SILENT_US (60 * US_PER_S)
 #define NONE "none"
 
 HEALTH_SIGNAL(backups_differ, HEALTH_STORAGE, 1,
 	"backup: every node needs the same backup.s3_bucket, or a backup.directory that all share");
+HEALTH_SIGNAL(contents_differ, HEALTH_STORAGE, 1,
+	"the nodes keep content in different stores, so they cannot read each other's mail; stop "
+	"the "
+	"node whose content.store, s3.bucket or s3.prefix is wrong",
+	.traits = HEALTH_IS_OUTAGE);
 HEALTH_SIGNAL(names_differ, HEALTH_NODES, 1,
 	"the nodes give mail programs different names; set the same autoconfig.host on all");
 HEALTH_SIGNAL(policies_differ, HEALTH_NODES, 1,
@@ -45,8 +51,8 @@ struct node_settings agreement_describe(
 	struct arena *arena, const struct client_setup *clients, const char *durability)
 {
 	const struct slice mode = slice_from_cstr(durability);
-	struct node_settings own = {
-		.replication = slice_range(mode, 0, slice_find_char(mode, ':'))};
+	struct node_settings own = {.replication = slice_range(mode, 0, slice_find_char(mode, ':')),
+		.content = slice_from_cstr(storage_describe_content(arena))};
 	if (app_config.role != ROLE_FRONT)
 		own.backup = slice_from_cstr(backup_destination(arena));
 	if (app_config.role == ROLE_WORKER)
@@ -96,7 +102,7 @@ void agreement_check(
 	struct op *op, const struct node_info *self, const struct node_info *nodes, size_t count)
 {
 	const struct node_settings *own = &self->settings;
-	const char *backup = NULL, *name = NULL, *policy = NULL, *mode = NULL;
+	const char *backup = NULL, *name = NULL, *policy = NULL, *mode = NULL, *content = NULL;
 	bool has_backup = backup_is_configured();
 	for (const struct node_info *other = nodes; other < nodes + count; other++) {
 		const struct node_settings *theirs = &other->settings;
@@ -110,11 +116,13 @@ void agreement_check(
 		if (!slice_equal(other->datacenter, self->datacenter))
 			continue;
 		compare(op, other, own->replication, theirs->replication, &mode);
+		compare(op, other, own->content, theirs->content, &content);
 		compare(op, other, own->backup, theirs->backup, &backup);
 		compare(op, other, own->shared_name, theirs->shared_name, &name);
 	}
 	if (!has_backup && backup_config.is_required)
 		backup = "no node has one, so there is no backup (backup.required)";
+	show(&contents_differ, content);
 	show(&backups_differ, backup);
 	show(&no_worker, lacks_worker(self, nodes, count) ? "" : NULL);
 	show(&modes_differ, mode);

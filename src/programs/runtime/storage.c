@@ -14,6 +14,7 @@
 #include "base/health.h"
 #include "base/log.h"
 #include "storage/blob/blob_inline.h"
+#include "storage/blob/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/consistency/levels.h"
 #include "events/consumer/quota_warning.h"
@@ -317,6 +318,14 @@ struct error *storage_open_copy(struct op *op, const struct data_directory *data
 const char *storage_engine_name(void)
 {
 	return engine_kinds[config.engine_kind];
+}
+
+const char *storage_describe_content(struct arena *arena)
+{
+	if (config.content_store != CONTENT_S3)
+		return "the database";
+	return arena_printf(arena, "bucket %s/%s", blob_s3_config.client.bucket,
+		blob_s3_config.prefix ? blob_s3_config.prefix : "");
 }
 
 const char *storage_datacenter(const struct storage *storage)

@@ -73,6 +73,9 @@ MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_dire
 /* As engine.kind names it. */
 const char *storage_engine_name(void);
 
+/* Where content is kept: "the database", or a bucket and prefix without the endpoint. */
+const char *storage_describe_content(struct arena *arena);
+
 /* Does the database take connections? True for the embedded engine. */
 bool storage_is_in_reach(const struct storage *storage);
 

@@ -8,7 +8,7 @@
 
 /* What must be the same on the nodes. */
 struct node_settings {
-	struct slice backup, shared_name, sts_id, replication;
+	struct slice backup, shared_name, sts_id, replication, content;
 };
 
 struct node_info {

@@ -18,7 +18,8 @@ ROW(node_row, node,
 	COLUMN(node, shared_name, COLUMN_TEXT),
 	COLUMN(node, sts_id, COLUMN_TEXT),
 	COLUMN(node, replication, COLUMN_TEXT),
-	COLUMN(node, host, COLUMN_TEXT));
+	COLUMN(node, host, COLUMN_TEXT),
+	COLUMN(node, content, COLUMN_TEXT));
 
 ROW(node_steps_row, node_steps,
 	COLUMN(node_steps, name, COLUMN_TEXT),

@@ -36,6 +36,7 @@ struct node {
 	uint64_t unreplicated_messages;
 	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
 	struct slice host;
+	struct slice content; /* struct node_settings */
 };
 
 struct node_steps {

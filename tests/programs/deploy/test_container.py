@@ -64,6 +64,10 @@ def test_it_is_well_and_comes_back_from_the_backup_volume(tmp_path, site, user):
         assert findings(container) == [] and container.stop() == 0
 
         checked(["find", container.mail, "-mindepth", "1", "-delete"])
+        container.launch()
+        until((container.mail / "data").exists, every=0.001)
+        container.process.kill()
+        container.process.wait()
         done = container.run("start-container")
         assert done.returncode == 78 and "holdfastctl restore" in done.stderr
         container.ctl("restore")

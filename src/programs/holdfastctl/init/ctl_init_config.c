@@ -65,7 +65,9 @@ static struct error *make_way(struct op *op, struct init_plan *plan)
 			"%s already has settings; --force replaces it and keeps it as %s", path,
 			old);
 	if (renameat2(AT_FDCWD, path, AT_FDCWD, old, RENAME_NOREPLACE) != 0)
-		return file_fail(op, "create", old);
+		return errno == EEXIST
+			       ? op_fail(op, ERR_EXISTS, "%s exists; move it away first", old)
+			       : file_fail(op, "create", old);
 	plan->old_path = old;
 	return NULL;
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/text_file.h"
@@ -14,6 +15,7 @@
 #include "programs/runtime/storage_monitor.h"
 #include "storage/blob/blob_owner.h"
 #include "storage/blob/blob_s3.h"
+#include "storage/cluster/nodes.h"
 
 #define FILE_MAX MIB(1)
 #define TIMEOUT_NS (30 * NS_PER_S)
@@ -21,23 +23,61 @@
 /* More than any probe needs to make its failure a finding. */
 #define SEARCH_PROBES 5
 
+struct path_search {
+	const struct config *config;
+	const char *relative; /* the name of such a setting */
+};
+
+static void find_relative_path(void *context, const struct setting *row)
+{
+	static const char *const ends[] = {
+		"_file", ".tls_ca", ".tls_certificate", ".tls_key", ".directory"};
+	struct path_search *search = context;
+	const char *value = config_value(search->config, row->name);
+	for (size_t i = 0; i < ARRAY_SIZE(ends) && *value && *value != '/'; i++)
+		if (slice_ends_with(slice_from_cstr(row->name), slice_from_cstr(ends[i])))
+			search->relative = row->name;
+}
+
+static struct error *load(struct op *op, struct config *config, struct init_plan *plan)
+{
+	struct path_search search = {config};
+	TRY(config_load(op, config, plan->stores_path));
+	plan->stores_set_anchor = config_is_set(config, "dns.trust_anchor");
+	plan->stores_set_compression = config_is_set(config, "content.compression");
+	config_each(config, find_relative_path, &search);
+	return search.relative ? config_fault(op, config, search.relative,
+					 "must be an absolute path, because the server runs in "
+					 "another directory")
+			       : NULL;
+}
+
+/* The text becomes a part of another document, so it loses the marks of its own. */
+static const char *without_marks(struct arena *arena, struct slice text)
+{
+	const struct slice byte_order_mark = SLICE("\xef\xbb\xbf");
+	struct buf kept = buf_in(arena);
+	struct slice line;
+	text = slice_from(text, slice_starts_with(text, byte_order_mark) ? byte_order_mark.len : 0);
+	while (slice_split(&text, '\n', &line))
+		if (!slice_starts_with(line, SLICE("---")) &&
+			!slice_starts_with(line, SLICE("...")))
+			buf_printf(&kept, SLICE_FMT "\n", SLICE_ARG(line));
+	return arena_cstr(arena, buf_as_slice(&kept));
+}
+
 struct error *init_read_stores(struct op *op, struct init_plan *plan)
 {
 	struct slice text;
 	struct config *config = server_config_new();
-	struct error *err = config_load(op, config, plan->stores_path);
-	plan->stores_set_anchor = !err && config_is_set(config, "dns.trust_anchor");
-	plan->stores_set_compression = !err && config_is_set(config, "content.compression");
+	struct error *err = load(op, config, plan);
 	config_free(config);
 	TRY(err);
 	if (!plan->connection && strcmp(storage_engine_name(), "rocksdb") == 0)
 		return op_fail(op, ERR_INVALID, "%s: set engine.kind to cassandra or postgresql",
 			plan->stores_path);
 	TRY(text_file_read(op, plan->stores_path, FILE_MAX, &text));
-	/* It becomes a part of another document. */
-	if (slice_starts_with(text, SLICE("---\n")))
-		text = slice_from(text, strlen("---\n"));
-	plan->store_settings = arena_printf(&op->arena, SLICE_FMT "\n", SLICE_ARG(text));
+	plan->store_settings = without_marks(&op->arena, text);
 	return NULL;
 }
 
@@ -58,6 +98,26 @@ static struct error *check_settings(struct op *op, const struct init_plan *plan)
 		"%s names no backup; set backup.s3_bucket, a backup.directory that all nodes "
 		"share, or backup.required: no",
 		plan->stores_path);
+}
+
+/* Another data centre may have a bucket of its own. */
+static struct error *compare_content(struct op *op, struct storage *storage)
+{
+	const char *own = storage_describe_content(&op->arena);
+	struct node_info *nodes;
+	size_t count;
+	TRY(node_list(op, storage->engine, &nodes, &count));
+	for (const struct node_info *other = nodes; other < nodes + count; other++)
+		if (other->settings.content.len && !uuid_equal(other->id, storage->node) &&
+			slice_equal(
+				other->datacenter, slice_from_cstr(storage_datacenter(storage))) &&
+			!slice_equal(other->settings.content, slice_from_cstr(own)))
+			return op_fail(op, ERR_INVALID,
+				"this node would keep content in %s, but " SLICE_FMT
+				" keeps it in " SLICE_FMT
+				"; give all nodes the same content.store, s3.bucket and s3.prefix",
+				own, SLICE_ARG(other->name), SLICE_ARG(other->settings.content));
+	return NULL;
 }
 
 static struct error *try_objects(struct op *op, struct content_source *content)
@@ -137,6 +197,7 @@ static struct error *try_stores(struct op *op, struct storage *storage)
 	storage_monitor_stop(storage->monitor);
 	storage->monitor = NULL;
 	op->deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
+	TRY(compare_content(op, storage));
 	TRY(blame(op, try_objects(op, &storage->content), "the object store", "the section s3"));
 	TRY(blame(
 		op, try_search(op, storage->search), "the search index", "the section opensearch"));
