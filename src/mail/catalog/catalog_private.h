@@ -5,12 +5,20 @@
 #include "base/hash_map.h"
 #include "base/sync.h"
 #include "storage/commit/head.h"
-#include "mail/catalog/catalog.h"
+#include "mail/catalog/changes.h"
 
 /* An open-addressing table of objects that begin with their id. */
 struct id_table {
 	void **slots;
 	size_t count, size;
+};
+
+#define KEPT_CHANGES_MAX 4
+
+struct kept_changes {
+	uint64_t since, until;
+	struct catalog_changes changes;
+	struct arena arena;
 };
 
 /* Objects live in the arena and are never freed one by one. A catalog with too many that are gone
@@ -25,6 +33,8 @@ struct catalog_contents {
 	struct buf uncounted; /* pointers to threads */
 	size_t copy_count, gone_count;
 	uint64_t last_mark;
+	struct kept_changes kept[KEPT_CHANGES_MAX]; /* the oldest first */
+	size_t kept_count;
 };
 
 struct catalog_key {
@@ -87,6 +97,9 @@ MUST_CHECK struct error *catalog_walk_log(
 /* Applies the log up to the head. If it cannot, the catalog is no longer loaded. */
 MUST_CHECK struct error *catalog_follow(
 	struct op *op, struct catalog *catalog, const struct catalog_head *head);
+
+size_t kept_changes_bytes(const struct catalog_contents *contents);
+void kept_changes_done(struct catalog_contents *contents);
 
 /* ---- contents.c. A series of changes ends with contents_settle(). ---- */
 

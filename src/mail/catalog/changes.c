@@ -6,8 +6,12 @@
 
 #include <stdlib.h>
 
+#include "base/metric.h"
 #include "mail/catalog/catalog_private.h"
 #include "mail/model/log_entry.h"
+
+METRIC_COUNTER(lists_made, "catalog_change_lists_total",
+	"Lists of changes that were computed from the log for JMAP");
 
 #define COPIES_MAX 200000
 
@@ -376,6 +380,7 @@ struct error *catalog_changes(struct op *op, const struct catalog *catalog, uint
 	for (size_t i = 0; i < ARRAY_SIZE(maps); i++)
 		hash_map_init(maps[i]);
 	arena_init(&r.kept);
+	metric_add(&lists_made, 1);
 	struct error *err = read_changes(&r, ret_changes);
 	arena_done(&r.kept);
 	for (size_t i = 0; i < ARRAY_SIZE(maps); i++)

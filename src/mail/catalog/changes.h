@@ -37,3 +37,14 @@ struct catalog_changes {
  * change only in their counts. */
 MUST_CHECK struct error *catalog_changes(struct op *op, const struct catalog *catalog,
 	uint64_t since, uint64_t until, struct catalog_changes *ret_changes);
+
+/* Keeps changes in the catalog, for a caller that reports them in pages. Only the latest few are
+ * kept, and they go with the catalog. */
+void catalog_keep_changes(struct catalog *catalog, uint64_t since, uint64_t until,
+	const struct catalog_changes *changes);
+void catalog_forget_changes(struct catalog *catalog, uint64_t since, uint64_t until);
+
+/* NULL: they are not kept. The result lasts until the next call of either function above, or until
+ * the catalog is closed. */
+const struct catalog_changes *catalog_kept_changes(
+	const struct catalog *catalog, uint64_t since, uint64_t until);

@@ -65,6 +65,7 @@ void contents_done(struct catalog_contents *contents)
 	free(contents->messages.slots);
 	free(contents->threads.slots);
 	free(contents->by_date);
+	kept_changes_done(contents);
 	buf_done(&contents->uncounted);
 	hash_map_done(&contents->keyword_sets);
 	arena_done(&contents->slot_names);
@@ -80,7 +81,7 @@ size_t contents_bytes(const struct catalog_contents *c)
 	       c->folders.count * sizeof(struct catalog_folder) +
 	       c->copy_count * sizeof(struct catalog_copy) +
 	       c->messages.count * sizeof(struct catalog_message) +
-	       c->threads.count * sizeof(struct catalog_thread);
+	       c->threads.count * sizeof(struct catalog_thread) + kept_changes_bytes(c);
 }
 
 /* ---- Counts ---- */

@@ -3,5 +3,6 @@ sources += files(
   'changes.c',
   'contents.c',
   'follow.c',
+  'kept_changes.c',
   'load.c',
 )

@@ -39,8 +39,11 @@ static struct change_list mailbox_changes(
 	const struct change_list found = delta->found.folders;
 	struct change_list all = {
 		ARENA_ARRAY(&call->op->arena, struct change, found.count + list->count + 1)};
+	for (size_t i = 0; i < found.count; i++)
+		all.items[all.count++] = found.items[i];
+	const struct change_list copied = all;
 	for (size_t i = 0; i < list->count; i++) {
-		struct change *change = find_change(found, &list->items[i]);
+		struct change *change = find_change(copied, &list->items[i]);
 		if (list->items[i].status.created_modseq > delta->until ||
 			!is_changed_by_others(&list->items[i], delta))
 			continue;
@@ -50,8 +53,6 @@ static struct change_list mailbox_changes(
 			all.items[all.count++] =
 				(struct change){list->items[i].status.id.uuid, CHANGE_UPDATED};
 	}
-	for (size_t i = 0; i < found.count; i++)
-		all.items[all.count++] = found.items[i];
 	qsort(all.items, all.count, sizeof(*all.items), compare_changes);
 	return all;
 }
@@ -70,7 +71,7 @@ struct error *jmap_mailbox_changes(struct jmap_call *call)
 	bool only_counts = all.count > 0;
 	for (size_t i = 0; i < all.count; i++)
 		only_counts &= all.items[i].only_counts;
-	jmap_delta_reply(call, &delta, JMAP_MAILBOX, all, &changes);
+	jmap_delta_reply(call, catalog, &delta, JMAP_MAILBOX, all, &changes);
 	jmap_put(call->result, "updatedProperties",
 		only_counts ? jmap_words(JMAP_MAILBOX_COUNTS) : json_null());
 	return NULL;

@@ -78,7 +78,15 @@ struct error *jmap_delta_find(struct jmap_call *call, const struct catalog *cata
 	struct catalog_state now, const char *since, struct jmap_delta *ret_delta)
 {
 	*ret_delta = (struct jmap_delta){.now = now, .until = now.modseq};
-	if (parse_state(since, ret_delta))
+	if (!parse_state(since, ret_delta))
+		return cannot_calculate(call);
+	const struct catalog_changes *kept =
+		uuid_is_nil(ret_delta->after)
+			? NULL
+			: catalog_kept_changes(catalog, ret_delta->since, ret_delta->until);
+	if (kept)
+		ret_delta->found = *kept;
+	else
 		TRY(catalog_changes(
 			call->op, catalog, ret_delta->since, ret_delta->until, &ret_delta->found));
 	return ret_delta->found.is_known ? NULL : cannot_calculate(call);
@@ -102,13 +110,26 @@ void jmap_changes_add(struct jmap_changes *changes, char id_kind, struct change_
 		jmap_add(arrays[list.items[i].kind], jmap_id_json(id_kind, list.items[i].id));
 }
 
-void jmap_delta_reply(struct jmap_call *call, const struct jmap_delta *delta, char id_kind,
-	struct change_list list, struct jmap_changes *changes)
+static struct change_list changes_after(struct change_list list, struct uuid after)
+{
+	while (list.count && uuid_compare(list.items->id, after) <= 0) {
+		size_t skipped = 1;
+		while (skipped * 2 <= list.count &&
+			uuid_compare(list.items[skipped * 2 - 1].id, after) <= 0)
+			skipped *= 2;
+		list.items += skipped;
+		list.count -= skipped;
+	}
+	return list;
+}
+
+void jmap_delta_reply(struct jmap_call *call, struct catalog *catalog,
+	const struct jmap_delta *delta, char id_kind, struct change_list list,
+	struct jmap_changes *changes)
 {
 	struct arena *arena = &call->op->arena;
 	const uint64_t max = MIN_OF(changes->max, CHANGES_PER_RESPONSE);
-	for (; list.count && uuid_compare(list.items->id, delta->after) <= 0; list.count--)
-		list.items++;
+	list = changes_after(list, delta->after);
 	const bool is_cut = list.count > max;
 	list.count = MIN_OF(list.count, max);
 	jmap_changes_add(changes, id_kind, list);
@@ -119,6 +140,10 @@ void jmap_delta_reply(struct jmap_call *call, const struct jmap_delta *delta, ch
 		changes->new_state = arena_printf(arena, "%s_%llu_%s", changes->new_state,
 			(unsigned long long)delta->until, uuid_text(arena, list.items[max - 1].id));
 	jmap_changes_reply(call, changes);
+	if (is_cut)
+		catalog_keep_changes(catalog, delta->since, delta->until, &delta->found);
+	else if (!uuid_is_nil(delta->after))
+		catalog_forget_changes(catalog, delta->since, delta->until);
 }
 
 static struct error *answer_changes(struct jmap_call *call, char id_kind)
@@ -129,7 +154,7 @@ static struct error *answer_changes(struct jmap_call *call, char id_kind)
 	TRY(jmap_changes_begin(call, &changes));
 	TRY(jmap_catalog_open(call, call->account, &catalog));
 	TRY(jmap_delta_find(call, catalog, catalog_state(catalog), changes.old_state, &delta));
-	jmap_delta_reply(call, &delta, id_kind,
+	jmap_delta_reply(call, catalog, &delta, id_kind,
 		id_kind == JMAP_EMAIL ? delta.found.messages : delta.found.threads, &changes);
 	return NULL;
 }
