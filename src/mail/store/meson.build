@@ -60,6 +60,7 @@ sources += files(
 )
 
 unit_tests += {
+  'head_cache': files('head_cache_test.c'),
   'collection': files('documents/collection_test.c'),
   'journal': files('documents/journal_test.c'),
   'mailbox': files('mailbox_test.c'),

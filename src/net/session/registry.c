@@ -1,3 +1,5 @@
+#include "net/session/registry.h"
+
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -87,6 +89,12 @@ static bool is_sending_its_rest(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	return session->closing && session->idle_is_known;
+}
+
+bool account_has_sessions(struct uuid account)
+{
+	AUTO_LOCK(&lock);
+	return hash_map_find(&accounts, uuid_as_slice(&account)) != NULL;
 }
 
 bool session_account_is_ended(struct uuid account, uint64_t begun_us)

@@ -28,7 +28,7 @@ const struct setting memory_settings[] = {
 const size_t memory_setting_count = ARRAY_SIZE(memory_settings);
 /* clang-format on */
 
-/* Two thirds in all. The rest is for the program, its sessions and their commands. */
+/* Seven tenths in all. The rest is for the program, its sessions and their commands. */
 static const struct {
 	const char *setting;
 	uint64_t divisor;
@@ -36,6 +36,7 @@ static const struct {
 	{"smtp.memory_budget", 4},
 	{"jmap.cache_size", 8},
 	{"memory.mailbox_cache", 16},
+	{"commit.cache_size", 16},
 	{"rocksdb.cache", 16},
 	{"rocksdb.write_buffer", 32}, /* there are two */
 	{"content.cache", 32},

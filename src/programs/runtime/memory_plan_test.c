@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "mta/envelope/smtp_config.h"
 #include "programs/runtime/all_settings.h"
+#include "storage/commit/cache.h"
 #include "storage/engine/rocksdb.h"
 #include "testing/scratch.h"
 #include "testing/test.h"
@@ -34,6 +35,7 @@ static void only_what_is_not_set_follows_the_limit(void **state)
 	given_settings("memory:\n  limit: 512 MiB\nrocksdb:\n  cache: 100 MiB\n");
 	assert_int_equal(rocksdb_limits.cache_bytes, MIB(100));
 	assert_int_equal(rocksdb_limits.write_buffer_bytes, MIB(16));
+	assert_int_equal(commit_cache_bytes, MIB(32));
 	assert_int_equal(smtp_config.memory_budget, MIB(128));
 	assert_int_equal(memory_ceiling_bytes, MIB(400));
 }

@@ -16,6 +16,8 @@
 #include "storage/blob/blob_inline.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/blob/blob_sealed.h"
+#include "net/session/registry.h"
+#include "storage/commit/cache.h"
 #include "storage/consistency/levels.h"
 #include "events/consumer/quota_warning.h"
 #include "events/consumer/usage.h"
@@ -115,7 +117,9 @@ const struct setting storage_settings[] = {
 	{"commit.projection_delay", SETTING_DURATION, &commit_settings.projection_delay_ms, "50 ms", 0, 60000, NULL, true,
 		"With Cassandra, delay before writing projections, so that several commits are batched. Unless it is 0, it grows to a second for accounts with hundreds of flag changes per second."},
 	{"commit.cached_accounts", SETTING_NUMBER, &commit_settings.cached_accounts, "5000", 16, 10000000, NULL, true,
-		"Number of accounts whose state is cached in memory."},
+		"Number of accounts whose state is cached in memory.", .level_4_default = "100000"},
+	{"commit.cache_size", SETTING_BYTES, &commit_cache_bytes, "1 GiB", MIB(1), 1099511627776, NULL, true,
+		"Size of the cache for the state of accounts. Accounts with sessions stay longest."},
 };
 const size_t storage_setting_count = ARRAY_SIZE(storage_settings);
 /* clang-format on */
@@ -253,6 +257,7 @@ static struct error *open_mail(
 	TRY(content_open(op, (enum content_store)config.content_store, data, storage->engine,
 		&storage->content, &storage->blobs));
 	storage->mails = mail_store_new(storage->engine, storage->ledger, storage->blobs);
+	commit_prefer_accounts(mail_store_commit(storage->mails), account_has_sessions);
 	mail_repair_attach(storage->mails);
 	mail_merge_attach(storage->mails);
 	storage->accounts = accounts_new(storage->mails);

@@ -4,12 +4,27 @@
 #include "storage/commit/commit_private.h"
 
 #include <assert.h>
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "storage/commit/cache.h"
 
 METRIC_GAUGE(cached_accounts, "cached_accounts", "Accounts whose head is cached in memory");
+METRIC_GAUGE(cached_bytes, "cached_account_bytes", "Bytes of the heads that are cached in memory");
+
+/* One eviction passes over at most this many accounts with sessions. That leaves an eighth of the
+ * cache to the others, whose deliveries and background work would otherwise load them repeatedly.
+ */
+#define SPARED_MAX 7
+/* What the allocator and a hash map add to a row, about. */
+#define ROW_OVERHEAD 96
+#define LOG_ROW_OVERHEAD 16
+/* Measuring an account costs this many rows for each commit. */
+#define ROWS_MEASURED_PER_TURN 16
+
+uint64_t commit_cache_bytes = MIB(1024);
 
 static struct account_shard *shard_of(struct commit *commit, struct account_id id)
 {
@@ -33,8 +48,18 @@ static void link_newest(struct account_shard *shard, struct commit_account *acco
 	shard->newest = account;
 }
 
-static void free_account(struct commit_account *account)
+static void count_bytes(struct commit *commit, struct commit_account *account, size_t bytes)
 {
+	if (bytes == account->counted_bytes)
+		return;
+	commit->cached_bytes += bytes - account->counted_bytes;
+	metric_add(&cached_bytes, (int64_t)bytes - (int64_t)account->counted_bytes);
+	account->counted_bytes = bytes;
+}
+
+static void free_account(struct commit *commit, struct commit_account *account)
+{
+	count_bytes(commit, account, 0);
 	log_indexes_drop(account);
 	head_done(&account->head);
 	mutex_done(&account->lock);
@@ -44,18 +69,33 @@ static void free_account(struct commit_account *account)
 	metric_add(&cached_accounts, -1);
 }
 
-static void evict_old(struct account_shard *shard)
+/* The limit in bytes is for all shards together, because one head can be larger than a shard's
+ * share. Each shard evicts its own accounts when it is used. */
+static bool is_overfull(const struct commit *commit, const struct account_shard *shard)
 {
-	size_t most = commit_settings.cached_accounts / ACCOUNT_SHARDS + 1;
-	for (struct commit_account *account = shard->oldest;
-		account && shard->accounts.count > most;) {
-		struct commit_account *newer = account->newer;
-		if (!account->references) {
-			hash_map_remove(&shard->accounts, ID_SLICE(account->id));
-			unlink_account(shard, account);
-			free_account(account);
+	return shard->accounts.count > commit_settings.cached_accounts / ACCOUNT_SHARDS + 1 ||
+	       commit->cached_bytes > commit_cache_bytes;
+}
+
+static void evict_old(struct commit *commit, struct account_shard *shard)
+{
+	unsigned spared = 0;
+	for (struct commit_account *account = shard->oldest, *next;
+		account && is_overfull(commit, shard); account = next) {
+		next = account->newer;
+		if (account->references)
+			continue;
+		unlink_account(shard, account);
+		if (spared < SPARED_MAX && commit->has_sessions &&
+			commit->has_sessions(account->id.uuid)) {
+			spared++;
+			link_newest(shard, account);
+			next = next ? next : account;
+			continue;
 		}
-		account = newer;
+		spared = 0;
+		hash_map_remove(&shard->accounts, ID_SLICE(account->id));
+		free_account(commit, account);
 	}
 }
 
@@ -67,9 +107,10 @@ struct commit_account *account_get(struct commit *commit, struct account_id id)
 	if (account) {
 		unlink_account(shard, account);
 	} else {
-		evict_old(shard);
+		evict_old(commit, shard);
 		account = HEAP_NEW(struct commit_account);
 		account->id = account->owner = id;
+		account->bytes = sizeof(*account);
 		mutex_init(&account->lock);
 		condition_init(&account->led_no_more);
 		condition_init(&account->polled);
@@ -87,6 +128,10 @@ void account_put(struct commit *commit, struct commit_account *account)
 {
 	struct account_shard *shard = shard_of(commit, account->id);
 	AUTO_LOCK(&shard->lock);
+	count_bytes(commit, account, account->bytes);
+	/* Before the reference goes, so that an account that is larger than the cache stays. */
+	if (commit->cached_bytes > commit_cache_bytes)
+		evict_old(commit, shard);
 	account->references--;
 }
 
@@ -98,7 +143,7 @@ void account_drop(struct commit *commit, struct commit_account *account)
 		return;
 	hash_map_remove(&shard->accounts, ID_SLICE(account->id));
 	unlink_account(shard, account);
-	free_account(account);
+	free_account(commit, account);
 }
 
 void account_lead(struct commit_account *account)
@@ -108,9 +153,45 @@ void account_lead(struct commit_account *account)
 	account->is_led = true;
 }
 
+static size_t measure_rows(const struct head *head)
+{
+	size_t bytes = head->intents.count * (sizeof(struct head_intent) + ROW_OVERHEAD) +
+		       head->subscriptions.count * ROW_OVERHEAD;
+	struct hash_cursor cursor = {0};
+	void *value;
+	while (hash_map_next(&head->mailboxes, &cursor, NULL, &value)) {
+		const struct head_mailbox *mailbox = value;
+		bytes += sizeof(*mailbox) + ROW_OVERHEAD + malloc_usable_size(mailbox->bytes);
+	}
+	cursor = (struct hash_cursor){0};
+	while (hash_map_next(&head->annotations, &cursor, NULL, &value)) {
+		const struct head_annotation *annotation = value;
+		bytes += sizeof(*annotation) + ROW_OVERHEAD + malloc_usable_size(annotation->bytes);
+	}
+	return bytes + head->paths.count * ROW_OVERHEAD;
+}
+
+/* Only the leader changes the head, so this follows each of its turns. */
+static void measure(struct commit_account *account)
+{
+	const struct head *head = &account->head;
+	if (account->turns_to_measure) {
+		account->turns_to_measure--;
+	} else {
+		account->row_bytes = measure_rows(head);
+		account->turns_to_measure =
+			(head->mailboxes.count + head->annotations.count) / ROWS_MEASURED_PER_TURN;
+	}
+	account->bytes = sizeof(*account) + account->row_bytes + head->tail_bytes +
+			 head->recent.bytes +
+			 (head->tail_capacity + head->recent.count) *
+				 (sizeof(struct log_row) + LOG_ROW_OVERHEAD);
+}
+
 void account_release_leader(struct commit_account *account)
 {
 	INVARIANT(account->is_led); /* README.md, invariant 3 */
+	measure(account);
 	account->is_led = false;
 	condition_broadcast(&account->led_no_more);
 	/* Waking the first queued change is enough: its thread leads a group that includes the next
@@ -138,6 +219,7 @@ static void replace_head(struct commit_account *account, struct head *fresh, uin
 	INVARIANT(account->is_led); /* README.md, invariant 3 */
 	struct head old = account->head;
 	account->head = *fresh;
+	account->turns_to_measure = 0;
 	head_inherit_recent(&account->head, &old);
 	if (fresh->is_loaded)
 		reset_marks(account, fresh->epoch);
@@ -218,7 +300,7 @@ void commit_free(struct commit *commit)
 			/* Unlinking moves `oldest` on, which the analyzer does not see. */
 			/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc) */
 			unlink_account(shard, account);
-			free_account(account);
+			free_account(commit, account);
 		}
 		hash_map_done(&shard->accounts);
 		mutex_done(&shard->lock);
@@ -226,6 +308,11 @@ void commit_free(struct commit *commit)
 	pending_projections_free(commit);
 	mutex_done(&commit->pending_lock);
 	free(commit);
+}
+
+void commit_prefer_accounts(struct commit *commit, bool (*has_sessions)(struct uuid account))
+{
+	commit->has_sessions = has_sessions;
 }
 
 void commit_listen(struct commit *commit,
@@ -281,6 +368,7 @@ void commit_forget_heads(struct commit *commit)
 			account_lead(account);
 			head_done(&account->head);
 			head_init(&account->head);
+			account->turns_to_measure = 0;
 			account_release_leader(account);
 			mutex_unlock(&account->lock);
 			account_put(commit, account);

@@ -65,7 +65,13 @@ struct commit_account {
 	bool is_indexing;
 	struct log_index indexes[LOG_INDEXES];
 
+	/* The memory that the account takes. The leader sets these, under `lock`. */
+	_Atomic size_t bytes;
+	size_t row_bytes;        /* the part that is not log */
+	size_t turns_to_measure; /* turns as the leader until `row_bytes` is measured again */
+
 	/* The cache's bookkeeping, guarded by the shard's lock. */
+	size_t counted_bytes; /* its part of commit->cached_bytes */
 	size_t references;
 	struct commit_account *newer;
 	struct commit_account *older;
@@ -94,6 +100,8 @@ struct commit {
 		void *context;
 	} followers[COMMIT_FOLLOWERS_MAX];
 	struct account_shard shards[ACCOUNT_SHARDS];
+	_Atomic size_t cached_bytes;
+	bool (*has_sessions)(struct uuid account);
 	struct mutex pending_lock;
 	struct sweep_state sweep;
 	struct hash_map owed; /* account_id -> pending projection work (apply.c) */
