@@ -13,6 +13,7 @@
 #include "storage/cluster/roster.h"
 #include "storage/commit/sweep.h"
 #include "storage/cluster/trail.h"
+#include "storage/engine/sites.h"
 #include "mta/queue/manage.h"
 #include "net/session/session.h"
 #include "net/session/watch.h"
@@ -39,6 +40,9 @@ HEALTH_SIGNAL(ended_health, HEALTH_NODES, 10,
 /* The deadline of one poll. The next round repeats what it missed. */
 #define POLL_TIMEOUT_NS NS_PER_S
 #define POLLED_TOGETHER 64
+#define RARE_POLL_MS UINT64_C(300000)
+/* For changes that no notification may announce. */
+#define WARY_POLL_MS UINT64_C(15000)
 /* A revocation may become visible this long after its timestamp, so each read goes back that
  * far. */
 #define REVOCATION_LATE_US (10 * US_PER_S)
@@ -56,8 +60,8 @@ const struct setting neighbours_settings[] = {
 		"In a cluster: front serves the protocols and sends its own queue, worker does the shared background work and opens only the admin listeners, and both does all of it."},
 	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
 		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
-	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 50, 3600000, NULL, true,
-		"Polling interval while the event bus works. It catches lost notifications."},
+	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 0, 3600000, NULL, true,
+		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres.", .level_4_default = "0"},
 };
 const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 /* clang-format on */
@@ -75,6 +79,7 @@ struct neighbours {
 	uint64_t ended_us;     /* revocations have been read up to this time */
 	struct hash_map ended; /* kind and account -> time of the last one applied */
 	struct periodic job;
+	bool has_unpolled;      /* the last round could not read an account */
 	atomic_bool has_missed; /* notifications were lost: poll all accounts */
 	struct mutex lock;      /* guards `queue` */
 	struct queue *queue;
@@ -113,6 +118,7 @@ static bool poll_accounts(
 	metric_add(&polls, (int64_t)count);
 	if (err) {
 		metric_add(&failures, 1);
+		neighbours->has_unpolled |= count == 1;
 		log_debug(&op, "poll-failed", FIELD_ERROR(&op, err));
 		return false;
 	}
@@ -160,6 +166,7 @@ static void poll_all(struct neighbours *neighbours)
 	AUTO_OP(op, "poll");
 	struct slice *keys;
 	size_t key_count, count = 0;
+	neighbours->has_unpolled = false;
 	watch_keys(&op.arena, &keys, &key_count);
 	struct account_id *accounts = ARENA_ARRAY(&op.arena, struct account_id, key_count + 1);
 	for (size_t i = 0; i < key_count; i++)
@@ -326,14 +333,26 @@ static void subscribe_on_bus(void *context, struct slice key, bool is_watched)
 
 /* ---- The thread ---- */
 
+static uint64_t poll_interval_ms(const struct neighbours *neighbours)
+{
+	uint64_t interval_ms = config.bus_poll_ms;
+	if (!neighbours->bus->reaches_others || !bus_is_live(neighbours->bus))
+		return config.poll_ms;
+	/* Another data centre may have a bus of its own, and its rows may arrive after their
+	 * notification. A failed round may have been the one that follows lost notifications. */
+	if (!interval_ms)
+		interval_ms = sites_are_several(mail_store_engine(neighbours->store)->sites) ||
+					      neighbours->has_unpolled
+				      ? WARY_POLL_MS
+				      : RARE_POLL_MS;
+	return MAX_OF(interval_ms, config.poll_ms);
+}
+
 static void poll_if_due(struct neighbours *neighbours)
 {
 	bool has_missed = atomic_exchange(&neighbours->has_missed, false);
 	uint64_t now_ns = clock_monotonic_ns();
-	uint64_t interval_ms = neighbours->bus->reaches_others && bus_is_live(neighbours->bus)
-				       ? MAX_OF(config.bus_poll_ms, config.poll_ms)
-				       : config.poll_ms;
-	bool is_due = now_ns - neighbours->polled_ns >= interval_ms * NS_PER_MS;
+	bool is_due = now_ns - neighbours->polled_ns >= poll_interval_ms(neighbours) * NS_PER_MS;
 	if (!mail_store_engine(neighbours->store)->is_shared || (!has_missed && !is_due))
 		return;
 	poll_all(neighbours);
