@@ -91,6 +91,7 @@ dependencies = [
   dependency('libgsasl'),
   dependency('cjose'),
   dependency('libargon2'),
+  dependency('libsodium'),
   dependency('libcrypt'),
   dependency('icu-uc'),
   dependency('icu-i18n'),

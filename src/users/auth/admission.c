@@ -95,6 +95,9 @@ struct error *admit_password(struct op *op, const struct sasl_terms *terms, stru
 	struct auth_identity actor;
 	enum password_verdict verdict;
 	size_t separator = name.len;
+	if (terms->may_hash && terms->session && session_has_hung_up(terms->session) &&
+		clock_monotonic_ns() - op->begun_ns >= LOGIN_ABANDONED_AFTER_NS)
+		return op_fail(op, ERR_CANCELLED, "The client disconnected");
 	if (is_same_name(op, name, other))
 		other = SLICE_NONE;
 	if (!other.len && terms->backend->accounts)

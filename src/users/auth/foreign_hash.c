@@ -3,11 +3,11 @@
 #include <crypt.h>
 #include <errno.h>
 
-#include <argon2.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include "format/text/encoding.h"
+#include "users/auth/argon.h"
 
 /* These limits keep one check below about a second and 256 MiB. */
 #define ROUNDS_MAX 2000000
@@ -238,7 +238,7 @@ static const char *argon_fault(struct op *op, const struct scheme *scheme, struc
 static struct error *argon_check(struct op *op, const struct scheme *scheme, struct slice text,
 	struct slice password, bool *ret_matches)
 {
-	int rc = argon2_verify(arena_cstr(&op->arena, text), password.ptr, password.len,
+	int rc = argon_verify(&op->arena, text, password,
 		slice_equal(scheme->start, SLICE("$argon2i$")) ? Argon2_i : Argon2_id);
 	if (rc != ARGON2_OK && rc != ARGON2_VERIFY_MISMATCH)
 		return op_fail(op,

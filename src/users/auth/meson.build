@@ -1,6 +1,7 @@
 sources += files(
   'admin_token.c',
   'admission.c',
+  'argon.c',
   'auth.c',
   'delegation.c',
   'delegation_index.c',
@@ -31,6 +32,7 @@ sources += files(
 unit_tests += {
   'account_foreign_hash': files('foreign_hash_test.c'),
   'account_passwd_line': files('passwd_line_test.c'),
+  'argon': files('argon_test.c'),
   'auth': files('auth_test.c'),
   'credentials_across_sites': files('across_sites_test.c'),
   'totp': files('totp_test.c'),

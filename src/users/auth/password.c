@@ -2,19 +2,20 @@
 
 #include <stdlib.h>
 
-#include <argon2.h>
 #include <gsasl.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include "users/auth/argon.h"
 #include "users/auth/foreign_hash.h"
 #include "base/digest.h"
+#include "base/metric.h"
 #include "base/random.h"
 #include "base/sync.h"
 
+METRIC_COUNTER(checks, "password_checks_total", "Passwords that were hashed for a login");
+
 #define PASSWORD_LENGTH_MAX 1024
-#define ARGON_SALT_SIZE 16
-#define ARGON_HASH_SIZE 32
 #define SCRAM_SALT_SIZE 16
 
 static struct password_config {
@@ -83,19 +84,11 @@ static bool prepare(struct op *op, struct slice password, char **ret_prepared)
 
 static struct error *hash(struct op *op, const char *prepared, struct slice *ret_text)
 {
-	uint8_t salt[ARGON_SALT_SIZE];
-	random_bytes(salt, sizeof(salt));
-	uint32_t memory_kib = (uint32_t)(config.memory_bytes / 1024);
-	uint32_t rounds = (uint32_t)config.rounds;
-	size_t size =
-		argon2_encodedlen(rounds, memory_kib, 1, sizeof(salt), ARGON_HASH_SIZE, Argon2_id);
-	char *text = arena_alloc(&op->arena, size);
-	int rc = argon2id_hash_encoded(rounds, memory_kib, 1, prepared, strlen(prepared), salt,
-		sizeof(salt), ARGON_HASH_SIZE, text, size);
+	int rc = argon_make(&op->arena, (uint32_t)config.rounds,
+		(uint32_t)(config.memory_bytes / 1024), slice_from_cstr(prepared), ret_text);
 	if (rc != ARGON2_OK)
 		return op_fail(
 			op, ERR_UNAVAILABLE, "hash a password: %s", argon2_error_message(rc));
-	*ret_text = slice_from_cstr(text);
 	return NULL;
 }
 
@@ -236,7 +229,7 @@ static struct error *check_own(
 	*ret_matches = false;
 	if (!hash_text.len)
 		return hash(op, prepared, &unused);
-	int rc = argon2id_verify(arena_cstr(&op->arena, hash_text), prepared, strlen(prepared));
+	int rc = argon_verify(&op->arena, hash_text, slice_from_cstr(prepared), Argon2_id);
 	if (rc != ARGON2_OK && rc != ARGON2_VERIFY_MISMATCH)
 		return op_fail(op,
 			rc == ARGON2_MEMORY_ALLOCATION_ERROR ? ERR_UNAVAILABLE : ERR_CORRUPT,
@@ -280,6 +273,7 @@ struct error *password_check(
 	struct attempt attempt = {.typed = password};
 	bool is_typed = can_be_typed(password);
 	bool matches = false;
+	metric_add(&checks, 1);
 	attempt.is_possible = prepare(op, password, &attempt.prepared);
 	if (!attempt.is_possible)
 		attempt.prepared = arena_cstr(&op->arena, SLICE("no password"));

@@ -45,7 +45,11 @@ struct error *password_log_in(struct op *op, const struct auth_backend *backend,
 			TRY(login_cache_find(op, cache, name, password, attempt->cache_ms,
 				ret_identity, &is_valid));
 	} else if (cache && attempt->cache_ms) {
-		TRY(login_cache_verify(op, cache, name, password, ret_identity, &is_valid));
+		/* Another login may have verified the password while this one waited. */
+		TRY(login_cache_find(
+			op, cache, name, password, attempt->cache_ms, ret_identity, &is_valid));
+		if (!is_valid)
+			TRY(login_cache_verify(op, cache, name, password, ret_identity, &is_valid));
 	} else {
 		TRY(backend->verify(op, backend, name, password, ret_identity, &is_valid));
 	}

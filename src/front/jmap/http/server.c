@@ -1,6 +1,7 @@
 /* Takes each request through its steps: the checks of its head, the login, the body and the route's
  * work. The login and the work run in lanes while the connection is suspended. */
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -9,6 +10,7 @@
 #include "front/jmap/http/exchange.h"
 #include "net/session/session.h"
 #include "net/session/session_settings.h"
+#include "users/auth/password_login.h"
 
 METRIC_COUNTER(requests, "jmap_http_requests_total", "HTTP requests to the JMAP listeners");
 METRIC_HISTOGRAM(work_time, "jmap_http_work_seconds",
@@ -87,9 +89,21 @@ static void after_login(struct exchange *exchange, enum login_outcome outcome)
 	}
 }
 
+static bool is_abandoned(const struct exchange *exchange)
+{
+	struct pollfd end = {.fd = http_descriptor(exchange->connection), .events = POLLRDHUP};
+	return clock_realtime_us() >= exchange->begun_us + LOGIN_ABANDONED_AFTER_NS / 1000 &&
+	       poll(&end, 1, 0) == 1;
+}
+
 static void hash_password(struct lane_task *task)
 {
 	struct exchange *exchange = EXCHANGE_OF(task, task);
+	if (is_abandoned(exchange)) {
+		exchange_refuse(exchange, MHD_HTTP_SERVICE_UNAVAILABLE, "the client disconnected");
+		resume(exchange);
+		return;
+	}
 	after_login(exchange, exchange_log_in(exchange, true));
 }
 
