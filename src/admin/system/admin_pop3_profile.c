@@ -23,6 +23,7 @@ static const struct {
 	{"undo", "an account has no log"},
 	{"retention", "deleted mail cannot be restored"},
 	{"restore-vault", "deleted mail cannot be restored"},
+	{"purge-vault", "deleted mail cannot be restored"},
 	{"imports", "mail can only be added over SMTP or LMTP"},
 	{"sieve", "Sieve scripts do not run"},
 	{"vacation", "Sieve scripts do not run"},

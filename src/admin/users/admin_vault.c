@@ -1,9 +1,12 @@
 #include "base/clock.h"
 #include "format/search/envelope_texts.h"
 #include "admin/admin_private.h"
+#include "mail/store/account/legal_hold.h"
+#include "mail/store/follow.h"
 #include "mail/store/store.h"
+#include "storage/schema/feature_level.h"
 #include "mail/vault/vault.h"
-#include "jobs/task/restore_kind.h"
+#include "jobs/task/vault_kinds.h"
 #include "jobs/task/task.h"
 
 /* In "v1/users/{account}/vault/{message}", {account} is an address or an account's id. */
@@ -229,7 +232,7 @@ static struct error *restore(struct admin_request *request)
 
 static struct error *restore_all(struct admin_request *request)
 {
-	struct vault_restoration all;
+	struct vault_order all;
 	struct user_info target;
 	TRY(read_filter(request, &all.filter));
 	TRY(find_account(request, &all.account));
@@ -241,7 +244,7 @@ static struct error *restore_all(struct admin_request *request)
 	return admin_submit_task(
 		request, &(struct task_request){.kind = SLICE("vault-restore"),
 				 .subject = target.address,
-				 .input = task_restore_input(&request->op.arena, &all)});
+				 .input = task_vault_input(&request->op.arena, &all)});
 }
 
 static struct error *purge(struct admin_request *request)
@@ -252,6 +255,29 @@ static struct error *purge(struct admin_request *request)
 	return vault_purge(&request->op, request->context->store, account, id);
 }
 
+static struct error *purge_all(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct vault_order all = {0};
+	struct account_status status;
+	bool is_on_hold;
+	if (!features_allow(FEATURE_LEVEL_4))
+		return op_fail(op, ERR_DENIED, "this requires feature level 4; upgrade every node");
+	TRY(read_filter(request, &all.filter));
+	TRY(find_account(request, &all.account));
+	TRY(account_is_on_hold(op, request->context->store, all.account, &is_on_hold));
+	if (is_on_hold)
+		return op_fail(
+			op, ERR_DENIED, "the account is on legal hold, so nothing can be purged");
+	/* What the user deletes from now on stays in the vault, also if the task is resumed. */
+	TRY(account_status_get(op, request->context->store, all.account, &status));
+	if (!all.filter.until_us || all.filter.until_us > status.modseq)
+		all.filter.until_us = status.modseq + 1;
+	return admin_submit_task(request, &(struct task_request){.kind = SLICE("vault-purge"),
+						  .subject = ACCOUNT(request),
+						  .input = task_vault_input(&op->arena, &all)});
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/users/{account}/vault", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, list_vault, "Lists deleted mail that can be restored", list_query, NULL, messages_fields, .is_audited = true},
@@ -259,6 +285,7 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/users/{account}/vault/{message}/restore", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, restore, "Restores a deleted message", NULL, target_fields, restored_fields},
 	{"POST", "v1/users/{account}/restore-vault", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, restore_all, "Starts a task that restores all matching deleted mail", FILTER_QUERY, all_fields, admin_task_id_fields},
 	{"DELETE", "v1/users/{account}/vault/{message}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, purge, "Purges a deleted message permanently"},
+	{"POST", "v1/users/{account}/purge-vault", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, purge_all, "Starts a task that purges all matching deleted mail", FILTER_QUERY, NULL, admin_task_id_fields},
 };
 /* clang-format on */
 const struct admin_routes admin_vault_routes = ADMIN_ROUTES(routes);

@@ -15,7 +15,7 @@
 #include "jobs/task/expire_kind.h"
 #include "jobs/task/move_kind.h"
 #include "jobs/task/reconcile_kind.h"
-#include "jobs/task/restore_kind.h"
+#include "jobs/task/vault_kinds.h"
 #include "jobs/task/sieve_kind.h"
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
@@ -506,7 +506,14 @@ const struct task_kind task_kinds[] = {
 		.takes_input = true,
 		.counts = task_restore_counts,
 		.step = task_restore_step,
-		.end = task_restore_end},
+		.end = task_vault_end},
+	{.name = "vault-purge",
+		.help = "Purges deleted mail. Start it with holdfastctl vault purge --all.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = task_purge_counts,
+		.step = task_purge_step,
+		.end = task_vault_end},
 	{.name = "backup",
 		.help = "Writes a run of the backup to its destination, and prunes old runs.",
 		.has_options = true,

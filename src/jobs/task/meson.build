@@ -13,7 +13,7 @@ sources += files(
   'phases.c',
   'reconcile_kind.c',
   'restore_account_kind.c',
-  'restore_kind.c',
+  'vault_kinds.c',
   'runner.c',
   'schedule.c',
   'scrub.c',

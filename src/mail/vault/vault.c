@@ -22,6 +22,8 @@
 #include "mail/model/projections.h"
 #include "mail/store/messages/origin.h"
 #include "mail/vault/internal.h"
+#include "mail/vault/purge.h"
+#include "storage/commit/several.h"
 #include "storage/schema/content.h"
 #include "storage/engine/rows.h"
 
@@ -668,28 +670,112 @@ void put_purged(struct mutations *out, struct message_id id, const struct messag
 		row_encode_in(out->arena, &blob_candidate_row, &candidate), clock_realtime_us());
 }
 
+static struct error *refuse_if_held(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	bool is_on_hold;
+	TRY(account_is_on_hold(op, store, account, &is_on_hold));
+	return is_on_hold ? op_fail(op, ERR_DENIED,
+				    "the account is on legal hold, so nothing can be purged")
+			  : NULL;
+}
+
+/* The writes of one purge. */
+struct purging {
+	struct account_id account;
+	struct mutations marked;
+	struct commit_change *logged; /* one for each message */
+	size_t count;
+	size_t repeated; /* messages that were marked already */
+};
+
+static struct purging purging_of(struct op *op, struct account_id account, size_t most)
+{
+	struct purging purging = {
+		account, .logged = ARENA_ARRAY(&op->arena, struct commit_change, most + 1)};
+	mutations_init(&purging.marked, &op->arena);
+	return purging;
+}
+
+static struct error *plan_mark(struct op *op, struct commit_plan *plan, void *context)
+{
+	plan_log(plan, SLICE(""));
+	return NULL;
+}
+
+/* False: the message is not in the vault. */
+static bool add_purge(
+	struct op *op, struct purging *purging, struct message_id id, struct message_rows *rows)
+{
+	/* Purging again is allowed, in case the first attempt wrote only some of its rows. */
+	bool was_purged = rows->gone.state == GONE_PURGED;
+	if (was_purged)
+		rows->gone.state = GONE_KEPT;
+	if (!is_in_vault(rows, purging->account, false))
+		return false;
+	mark(op, id, rows, GONE_PURGED, &purging->marked);
+	put_purged(&purging->marked, id, &rows->gone);
+	purging->repeated += was_purged;
+	purging->logged[purging->count++] = (struct commit_change){.plan = plan_mark,
+		.once_key = vault_mark_key(op, id, rows->gone.modseq, GONE_PURGED)};
+	return true;
+}
+
+/* Logs the marks after they are written, as log_mark() does. `first` is for the server's log. */
+static struct error *write_purges(
+	struct op *op, struct mail_store *store, struct purging *purging, struct message_id first)
+{
+	TRY(engine_write(store->engine, op, purging->marked.items, purging->marked.count, DURABLE));
+	struct error *err = commit_run_several(
+		op, store->commit, purging->account, purging->logged, purging->count);
+	if (err)
+		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, first.uuid),
+			FIELD_ERROR(op, err));
+	metric_add(&purged, (int64_t)(purging->count - purging->repeated));
+	return NULL;
+}
+
 struct error *vault_purge(
 	struct op *op, struct mail_store *store, struct account_id account, struct message_id id)
 {
 	USE_DISK_RESERVE(op);
 	struct message_rows rows;
-	struct mutations marked;
+	struct purging purging = purging_of(op, account, 1);
 	TRY(read_repaired_rows(op, store, account, id, &rows));
-	bool is_on_hold;
-	TRY(account_is_on_hold(op, store, account, &is_on_hold));
-	if (is_on_hold)
-		return op_fail(
-			op, ERR_DENIED, "the account is on legal hold, so nothing can be purged");
-	/* Purging again is allowed, in case the first attempt wrote only some of its rows. */
-	bool was_purged = rows.gone.state == GONE_PURGED;
-	if (was_purged)
-		rows.gone.state = GONE_KEPT;
-	TRY(require_in_vault(op, store, account, id, &rows));
-	mutations_init(&marked, &op->arena);
-	mark(op, id, &rows, GONE_PURGED, &marked);
-	put_purged(&marked, id, &rows.gone);
-	TRY(engine_write(store->engine, op, marked.items, marked.count, DURABLE));
-	log_mark(op, store, id, &rows.gone, GONE_PURGED);
-	metric_add(&purged, !was_purged);
+	TRY(refuse_if_held(op, store, account));
+	if (!add_purge(op, &purging, id, &rows))
+		return not_there(op, id);
+	return write_purges(op, store, &purging, id);
+}
+
+static struct error *add_purges(struct op *op, struct mail_store *store, struct purging *purging,
+	struct owed *owed, const struct vault_message *messages, size_t count)
+{
+	struct account_static state;
+	TRY(commit_read_state(op, store->commit, purging->account, &state));
+	TRY(pending_changes_find(op, store, purging->account, &state, owed));
+	for (size_t i = 0; i < count; i++) {
+		struct message_rows rows;
+		TRY(message_rows_read(op, store, owed, messages[i].id, &rows));
+		rows.modseq = owed->modseq;
+		add_purge(op, purging, messages[i].id, &rows);
+	}
 	return NULL;
+}
+
+struct error *vault_purge_many(struct op *op, struct mail_store *store, struct account_id account,
+	const struct vault_message *messages, size_t count, size_t *ret_purged)
+{
+	USE_DISK_RESERVE(op);
+	struct purging purging = purging_of(op, account, count);
+	struct owed owed = {0};
+	hash_map_init(&owed.last);
+	struct error *err = add_purges(op, store, &purging, &owed, messages, count);
+	hash_map_done(&owed.last);
+	TRY(err);
+	/* Reading may have taken a while, and the hold must be as recent as for one message. */
+	op_require_fresh_reads(op);
+	TRY(refuse_if_held(op, store, account));
+	*ret_purged = purging.count;
+	return purging.count ? write_purges(op, store, &purging, messages[0].id) : NULL;
 }

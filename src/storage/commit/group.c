@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "base/steps.h"
 #include "base/world.h"
+#include "storage/commit/several.h"
 #include "storage/schema/dirty.h"
 #include "base/memory.h"
 
@@ -782,11 +783,8 @@ static void lead_while_needed(
 	}
 }
 
-struct error *commit_run(
-	struct op *op, struct commit *commit, struct account_id id, struct commit_change *change)
+static void begin_change(struct op *op, struct commit_change *change)
 {
-	MEMORY_EXEMPT(); /* it may lead the changes of others, and resolve an uncertain commit */
-	uint64_t begun = clock_monotonic_ns();
 	change->op = op;
 	change->stale_retries = 0;
 	change->operation.uuid = uuid_random();
@@ -795,6 +793,14 @@ struct error *commit_run(
 	change->is_settled = false;
 	change->is_done = false;
 	condition_init(&change->wake);
+}
+
+struct error *commit_run(
+	struct op *op, struct commit *commit, struct account_id id, struct commit_change *change)
+{
+	MEMORY_EXEMPT(); /* it may lead the changes of others, and resolve an uncertain commit */
+	uint64_t begun = clock_monotonic_ns();
+	begin_change(op, change);
 	struct commit_account *account = account_get(commit, id);
 	bool is_pinned = account->is_pinned;
 	struct error *err = NULL;
@@ -812,5 +818,43 @@ struct error *commit_run(
 	metric_observe_ns(&commit_time, clock_monotonic_ns() - begun);
 	if (!err && change->modseq && commit->listener && !is_pinned)
 		commit->listener(commit->listener_context, id, change->modseq);
+	return err;
+}
+
+struct error *commit_run_several(struct op *op, struct commit *commit, struct account_id id,
+	struct commit_change *changes, size_t count)
+{
+	MEMORY_EXEMPT();
+	struct commit_account *account = account_get(commit, id);
+	const bool is_pinned = account->is_pinned;
+	struct error *err = NULL;
+	uint64_t modseq = 0;
+	mutex_lock(&account->lock);
+	for (size_t done = 0; done < count && !err;) {
+		/* One group at a time, which leaves room in the queue for other threads. */
+		const size_t most = MIN_OF(
+			commit_settings.group_changes, commit_settings.waiting_changes / 2 + 1);
+		size_t end = done;
+		while (end < MIN_OF(count, done + most) && !err) {
+			begin_change(op, &changes[end]);
+			err = enqueue(op, commit, account, &changes[end]);
+			if (err)
+				condition_done(&changes[end].wake);
+			else
+				end++;
+		}
+		/* In the order of the queue, because only its first change is woken to lead. */
+		for (; done < end; done++) {
+			struct commit_change *change = &changes[done];
+			lead_while_needed(commit, account, change);
+			condition_done(&change->wake);
+			err = err ? err : change->err;
+			modseq = change->err ? modseq : MAX_OF(modseq, change->modseq);
+		}
+	}
+	mutex_unlock(&account->lock);
+	account_put(commit, account);
+	if (modseq && commit->listener && !is_pinned)
+		commit->listener(commit->listener_context, id, modseq);
 	return err;
 }

@@ -12,6 +12,8 @@
 #include "programs/holdfastctl/ctl_run.h"
 
 #define PAGE_MESSAGES 5000
+/* So few are purged by requests, without waiting for a task worker. */
+#define PURGED_SINGLY_MAX 100
 
 static const struct ctl_column columns[] = {{"ID", "id", CTL_TEXT},
 	{"DELETED", "deleted_us", CTL_DATE}, {"MAILBOX", "mailbox", CTL_TEXT},
@@ -104,8 +106,31 @@ static int call_for_page(struct ctl *ctl, const json_t *messages, FILE *mbox, si
 	return worst;
 }
 
-/* Calls the second route for each message that the first lists. `mbox` may be NULL. */
-static int call_for_listed(struct ctl *ctl, FILE *mbox, size_t *ret_done)
+/* False: the server does not start it, for example because it is older. */
+static bool purge_by_task(struct ctl *ctl, const char *path, size_t *ret_done, int *ret_code)
+{
+	struct arena *arena = &ctl->op.arena;
+	AUTO_REPLY(started);
+	AUTO_REPLY(ended);
+	if (ctl_request(&ctl->op, ctl->socket_path, "POST", path, NULL, &started) ||
+		ctl_fault(&started))
+		return false;
+	const char *id = ctl_announce_task(ctl, started.json);
+	struct error *err = ctl_follow_task(
+		ctl, arena_printf(arena, "v1/tasks/%s", ctl_encode(arena, id)), &ended);
+	if (!err && ctl_fault(&ended))
+		err = op_fail(&ctl->op, ERR_INTERNAL, "%s", ctl_fault(&ended));
+	else if (!err && strcmp(ctl_text_of(ended.json, "state"), "done") != 0)
+		err = op_fail(&ctl->op, ERR_INTERNAL, "the task ended as %s. %s",
+			ctl_text_of(ended.json, "state"), ctl_text_of(ended.json, "error"));
+	*ret_done = (size_t)ctl_number_of(json_object_get(ended.json, "counts"), "purged");
+	*ret_code = err ? ctl_complain(&ctl->op, err) : EXIT_SUCCESS;
+	return true;
+}
+
+/* Calls the second route for each message that the first lists. `mbox` may be NULL. If they are
+ * many, it first tries to purge them at `task_path`, unless that is NULL. */
+static int call_for_listed(struct ctl *ctl, FILE *mbox, const char *task_path, size_t *ret_done)
 {
 	int worst = EXIT_SUCCESS;
 	struct arena_mark mark = arena_mark(&ctl->op.arena);
@@ -119,8 +144,12 @@ static int call_for_listed(struct ctl *ctl, FILE *mbox, size_t *ret_done)
 		int code = ctl_call(ctl, 0, NULL, &listing);
 		if (code)
 			return code;
-		code = call_for_page(
-			ctl, json_object_get(listing.json, "messages"), mbox, ret_done);
+		const json_t *messages = json_object_get(listing.json, "messages");
+		if (task_path && json_array_size(messages) > PURGED_SINGLY_MAX &&
+			purge_by_task(ctl, task_path, ret_done, &code))
+			return code;
+		task_path = NULL;
+		code = call_for_page(ctl, messages, mbox, ret_done);
 		worst = code ? code : worst;
 		json_t *next = json_object_get(listing.json, "next");
 		if (!json_is_string(next))
@@ -132,7 +161,11 @@ static int call_for_listed(struct ctl *ctl, FILE *mbox, size_t *ret_done)
 static int purge_all(struct ctl *ctl)
 {
 	size_t count;
-	int code = call_for_listed(ctl, NULL, &count);
+	const char *filter = strchr(ctl_path(ctl, 0, NULL), '?');
+	const char *task_path =
+		arena_printf(&ctl->op.arena, "%s%s", ctl_path(ctl, 2, NULL), filter ? filter : "");
+	int code = call_for_listed(
+		ctl, NULL, json_object_get(ctl->query, "limit") ? NULL : task_path, &count);
 	if (ctl_is_interactive(ctl))
 		printf("Purged %zu message%s.\n", count, count == 1 ? "" : "s");
 	return code;
@@ -155,7 +188,7 @@ static int export_mail(struct ctl *ctl)
 	FILE *out = file < 0 ? NULL : fdopen(file, "w");
 	if (!out)
 		return cannot_write(name);
-	int code = call_for_listed(ctl, out, &count);
+	int code = call_for_listed(ctl, out, NULL, &count);
 	bool is_written = fflush(out) == 0 && !ferror(out) && (to_stdout || fsync(file) == 0);
 	if (!is_written)
 		code = cannot_write(name);
@@ -197,8 +230,8 @@ const struct ctl_command ctl_vault_commands[] = {
 		"Removes messages from the vault. They cannot be restored afterwards.",
 		"alice@example.org 0190c3a2-7b1e-7c3d-9f4a-5e6b7c8d9e0f", .run = purge_named, .done = "Purged the messages."},
 	{"vault", "purge", "ACCOUNT --all " FILTERS,
-		{"GET /v1/users/{account}/vault", "DELETE /v1/users/{account}/vault/{message}"},
-		"Does the same for all that match.",
+		{"GET /v1/users/{account}/vault", "DELETE /v1/users/{account}/vault/{message}", "POST /v1/users/{account}/purge-vault"},
+		"Does the same for all that match. Without --limit, a task purges more than 100.",
 		"alice@example.org --all --until 30d", .run = purge_all},
 	{0},
 };

@@ -1,29 +1,33 @@
-/* Lists the matching mail once per run, and restores one message in each step, oldest first. It
- * needs no cursor, because restored mail leaves the vault. */
+/* Lists the matching mail once per run, and works through it, oldest first. It needs no cursor,
+ * because restored and purged mail leaves the vault. */
 
-#include "jobs/task/restore_kind.h"
+#include "jobs/task/vault_kinds.h"
 
 #include <stdlib.h>
 
 #include "jobs/task/task_private.h"
+#include "mail/vault/purge.h"
 
-enum { TOTAL, RESTORED, FAILED };
+#define PURGED_TOGETHER 1000
+
+enum { TOTAL, DONE, FAILED };
+const char *const task_purge_counts[] = {"total", "purged", "failed", NULL};
 const char *const task_restore_counts[] = {"total", "restored", "failed", NULL};
 
-struct restoring {
+struct vault_work {
 	struct op op; /* holds the list */
-	struct vault_restoration request;
+	struct vault_order request;
 	struct vault_message *messages;
 	size_t left;
 };
 
-struct slice task_restore_input(struct arena *arena, const struct vault_restoration *restoration)
+struct slice task_vault_input(struct arena *arena, const struct vault_order *order)
 {
-	const struct vault_filter *filter = &restoration->filter;
+	const struct vault_filter *filter = &order->filter;
 	struct buf input = buf_in(arena);
-	buf_append(&input, ID_SLICE(restoration->account));
-	buf_append(&input, ID_SLICE(restoration->target));
-	buf_slice(&input, restoration->destination);
+	buf_append(&input, ID_SLICE(order->account));
+	buf_append(&input, ID_SLICE(order->target));
+	buf_slice(&input, order->destination);
 	buf_u64(&input, filter->since_us);
 	buf_u64(&input, filter->until_us);
 	buf_slice(&input, filter->path);
@@ -35,7 +39,7 @@ struct slice task_restore_input(struct arena *arena, const struct vault_restorat
 	return buf_as_slice(&input);
 }
 
-static struct error *read_input(struct op *op, struct slice bytes, struct vault_restoration *out)
+static struct error *read_input(struct op *op, struct slice bytes, struct vault_order *out)
 {
 	struct reader input = reader_of(arena_dup(&op->arena, bytes));
 	struct vault_filter *filter = &out->filter;
@@ -61,9 +65,9 @@ static struct error *read_input(struct op *op, struct slice bytes, struct vault_
 	return NULL;
 }
 
-void task_restore_end(struct task_run *run)
+void task_vault_end(struct task_run *run)
 {
-	struct restoring *own = run->own;
+	struct vault_work *own = run->own;
 	if (own)
 		op_done(&own->op);
 	free(own);
@@ -72,22 +76,22 @@ void task_restore_end(struct task_run *run)
 
 static struct error *begin(struct op *op, struct task_run *run)
 {
-	struct restoring *own = HEAP_NEW(struct restoring);
+	struct vault_work *own = HEAP_NEW(struct vault_work);
 	bool has_more;
 	run->own = own;
-	op_init(&own->op, "vault-restore");
+	op_init(&own->op, "vault");
 	struct error *err = read_input(&own->op, run->task->input, &own->request);
 	if (!err)
 		err = vault_list(&own->op, run->store, own->request.account, &own->request.filter,
 			&own->messages, &own->left, &has_more);
 	if (err) {
 		err = op_error_copy(op, err);
-		task_restore_end(run);
+		task_vault_end(run);
 		return err;
 	}
 	/* A resumed task retries the messages that failed. */
 	run->counts[FAILED] = 0;
-	run->counts[TOTAL] = run->counts[RESTORED] + own->left;
+	run->counts[TOTAL] = run->counts[DONE] + own->left;
 	return NULL;
 }
 
@@ -96,8 +100,8 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 	struct append_result result;
 	if (!run->own)
 		TRY(begin(op, run));
-	struct restoring *own = run->own;
-	const struct vault_restoration *request = &own->request;
+	struct vault_work *own = run->own;
+	const struct vault_order *request = &own->request;
 	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
 	*ret_more = own->left != 0;
 	if (!own->left)
@@ -114,7 +118,27 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "%s: %s",
 					      uuid_text(&op->arena, message->id.uuid),
 					      error_chain(&op->arena, err))));
-	run->counts[err ? FAILED : RESTORED]++;
+	run->counts[err ? FAILED : DONE]++;
 	own->left--;
+	return NULL;
+}
+
+struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_more)
+{
+	size_t purged;
+	if (!run->own)
+		TRY(begin(op, run));
+	struct vault_work *own = run->own;
+	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
+	const size_t count = MIN_OF(own->left, (size_t)PURGED_TOGETHER);
+	*ret_more = count != 0;
+	if (!count)
+		return NULL;
+	if (run->pace && !run->pace(run->pace_context, count))
+		return op_fail(op, ERR_CANCELLED, "the task is stopping");
+	TRY(vault_purge_many(op, run->store, own->request.account,
+		own->messages + own->left - count, count, &purged));
+	run->counts[DONE] += purged;
+	own->left -= count;
 	return NULL;
 }

@@ -1,0 +1,11 @@
+#pragma once
+
+/* Purges many deleted messages with few writes. */
+
+#include "mail/vault/vault.h"
+
+/* As vault_purge() for listed messages. It skips those that have left the vault, and counts the
+ * others. After an error the same call can be repeated. */
+MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
+	struct account_id account, const struct vault_message *messages, size_t count,
+	size_t *ret_purged);

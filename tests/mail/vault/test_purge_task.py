@@ -1,0 +1,70 @@
+"""Much deleted mail is purged by a task, with few commits."""
+
+import pytest
+
+from support import control
+from support.jmap_mail import Both, message, ok
+from support.patience import until
+from support.vault import expunge, fetch_all, listed
+
+ALICE = "alice@example.org"
+RECLAIMS = {"content.reclaim_interval": "100 ms", "content.purge_after": "0 s"}
+
+
+def purge_tasks(server):
+    return [task for task in control.get(server.data, "/v1/tasks")["tasks"] if task["kind"] == "vault-purge"]
+
+
+def delete_many(server, count):
+    user = Both(server, ALICE)
+    user.append_many(count)
+    expunge(user.imap)
+    return user
+
+
+def test_only_what_matches_is_purged_and_in_few_commits(server):
+    user = Both(server, ALICE)
+    user.append_many(1102)
+    ok(user.imap.select("INBOX"))
+    ok(user.imap.uid("COPY", "1", "Archive"))
+    ok(user.imap.uid("MOVE", "2", "Trash"))
+    expunge(user.imap)
+    expunge(user.imap, folder="Trash")
+    before = server.metric("commits_total")
+    server.ctl("vault", "purge", ALICE, "--all", "--folder", "INBOX")
+    assert server.metric("commits_total") - before <= 15
+    assert [task["counts"]["purged"] for task in purge_tasks(server)] == [1100] == [server.metric("vault_purged_total")]
+    assert [one["mailbox"] for one in listed(server.restart())] == ["Trash"]
+    with server.imap() as client:
+        assert len(fetch_all(client, "Archive")) == 1
+    server.ctl("check", ALICE)
+
+
+@pytest.mark.full
+@pytest.mark.settings(RECLAIMS)
+def test_the_content_of_a_removed_user_goes(server):
+    delete_many(server, 150).imap.logout()
+    account = server.ctl_json("user", "remove", ALICE)["account"]
+    server.deliver(message(), to="bob@example.org")
+    server.ctl("vault", "purge", account, "--all")
+    assert len(purge_tasks(server)) == 1 and listed(server, account=account) == []
+    until(lambda: server.ctl_json("blobs", "audit")["blobs"] == 1)
+
+
+def test_a_hold_and_a_limit_apply_to_many_too(server):
+    delete_many(server, 250)
+    server.ctl("vault", "purge", ALICE, "--all", "--limit", "120")
+    assert len(listed(server)) == 130
+    server.ctl("retention", "hold", ALICE)
+    refused = server.ctl("vault", "purge", ALICE, "--all", check=False)
+    assert refused.returncode == 1 and "legal hold" in refused.stderr
+    assert len(listed(server)) == 130 and purge_tasks(server) == []
+
+
+@pytest.mark.full
+@pytest.mark.alarms
+@pytest.mark.settings({"tests.feature_level": 3})
+def test_no_task_is_stored_before_feature_level_4(server):
+    delete_many(server, 150)
+    server.ctl("vault", "purge", ALICE, "--all")
+    assert listed(server) == [] and purge_tasks(server) == []
