@@ -461,10 +461,8 @@ static struct error *add_large(struct rocksdb_engine *rocks, struct op *op,
 }
 
 static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
-	rocksdb_writebatch_t *batch, const struct mutation *mutation)
+	rocksdb_writebatch_t *batch, const struct mutation *mutation, struct slice key)
 {
-	struct slice key =
-		rocksdb_key(&op->arena, mutation->table, mutation->partition, mutation->key);
 	rocksdb_column_family_handle_t *family = rocks->families[FAMILY_ROWS];
 	if (mutation->table->large_values)
 		return add_large(rocks, op, batch, mutation, key);
@@ -482,11 +480,33 @@ static struct error *add_mutation(struct rocksdb_engine *rocks, struct op *op,
 	return NULL;
 }
 
+struct keyed_mutation {
+	struct slice key;
+	const struct mutation *mutation;
+};
+
+/* Mutations of one row keep their order. */
+static int compare_keys(const void *a, const void *b)
+{
+	const struct keyed_mutation *left = a, *right = b;
+	int order = slice_compare(left->key, right->key);
+	return order ? order
+		     : (left->mutation > right->mutation) - (left->mutation < right->mutation);
+}
+
+/* In the order of the keys, because the memtable then finds each place from the one before. */
 static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
 	rocksdb_writebatch_t *batch, const struct mutation *mutations, size_t count)
 {
+	struct keyed_mutation *sorted = ARENA_ARRAY(&op->arena, struct keyed_mutation, count + 1);
+	for (size_t i = 0; i < count; i++) {
+		const struct mutation *one = &mutations[i];
+		sorted[i] = (struct keyed_mutation){
+			rocksdb_key(&op->arena, one->table, one->partition, one->key), one};
+	}
+	qsort(sorted, count, sizeof(*sorted), compare_keys);
 	for (size_t i = 0; i < count; i++)
-		TRY(add_mutation(rocks, op, batch, &mutations[i]));
+		TRY(add_mutation(rocks, op, batch, sorted[i].mutation, sorted[i].key));
 	return NULL;
 }
 
@@ -704,8 +724,9 @@ static rocksdb_options_t *family_options(
 	} else {
 		rocksdb_options_set_compaction_filter(options, rocks->filter);
 		rocksdb_options_set_merge_operator(options, rocksdb_version_merge());
-		/* Merge repeated writes of a row as they arrive, not at every read. */
-		rocksdb_options_set_max_successive_merges(options, 1);
+		/* Bounds the writes of one row that a read must merge. Merging at a write costs a
+		 * read, so it is not done at each. */
+		rocksdb_options_set_max_successive_merges(options, 16);
 	}
 	return options;
 }
