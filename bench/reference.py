@@ -1,0 +1,248 @@
+"""The IMAP and JMAP loads of Apache James's published benchmark: see bench/run reference.
+
+IMAP: each user keeps a connection with INBOX selected, and acts every 2 to 18 s; the shares are in
+reference_load/imap.go. 10,000 users make 1,010 commands a second. JMAP: the shares are in reference_load/jmap.go, and
+few users make the rate with short pauses.
+
+The accounts are smaller than those that James's manual asks for, and have a cheap password hash. CPU time is of whole
+processes, with their background work but without the JVMs' compiler threads. The rows of single actions have the idle
+cost subtracted. The cluster is one node over one Cassandra node, S3, OpenSearch and RabbitMQ.
+"""
+
+import argparse
+import collections
+import contextlib
+import functools
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import set_ups
+from processes import clocks_ms
+from support.engines import PATIENT_OPENSEARCH, OpenSearch, RabbitMQ
+from support.patience import until
+
+TOP = pathlib.Path(__file__).parents[1]
+PASSWORD = "testpass"
+ACTIONS = {
+    "imap": "status idle quota headers body noop unseen undeleted select list check expunge store append".split(),
+    "jmap": "read changes folder home keyword text flag move send".split(),
+}
+STORES = {
+    "cassandra": "cassandra/node1/pid",
+    "s3": "s3-*/pid",
+    "opensearch": "opensearch/pid",
+    "rabbitmq": "rabbitmq/node1/pid",
+}
+COUNTS = {"S3": "s3_requests_total", "OS": "opensearch_requests_total", "commits": "commits_total"}
+IMPORT_BATCH = 500
+# With Cassandra, a quiet account gets another commit after 30 s.
+CLUSTER_WARM_UP_SECONDS = 35
+
+Reading = dict[str, float]
+Result = dict[str, Any]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("kind", choices=["embedded", "cluster"])
+    for name, default, text in [
+        ("users", 10000, "IMAP users"),
+        ("folders", 0, "folders of each; 0: those of a new account"),
+        ("mails", 1, "mails in each INBOX"),
+        ("jmap-users", 0, "JMAP users: the first ones, who get 15 folders and 30 more mails"),
+        ("jmap-rate", 1000, "JMAP requests a second"),
+        ("seconds", 30, "of each mix"),
+        ("bytes", 22000, "of a new mail"),
+        ("each", 200, "times that each single action is measured; 0: not"),
+    ]:
+        parser.add_argument(f"--{name}", type=int, default=default, help=f"{text} [{default}]")
+    parser.add_argument("--pause", type=float, default=10, help="mean seconds between a user's IMAP commands [10]")
+    parser.add_argument("--set", action="append", default=[], metavar="SECTION.NAME=VALUE", help="a server setting")
+    return parser.parse_args()
+
+
+def build_driver() -> pathlib.Path:
+    program = TOP / "build-go/reference_load"
+    subprocess.run([TOP / "tools/install-go"], check=True)
+    command = [str(TOP / "build-go/toolchain/bin/go"), "build", "-buildvcs=false", "-o", str(program), "."]
+    environment = os.environ | {"GOTOOLCHAIN": "local", "CGO_ENABLED": "0"}
+    subprocess.run(command, cwd=TOP / "bench/reference_load", env=environment, check=True)
+    return program
+
+
+@contextlib.contextmanager
+def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
+    settings: dict[str, object] = {
+        "compatibility_level": 4,
+        "log.level": "warning",
+        "backup.required": "no",
+        "outbound.enabled": "yes",
+        "outbound.hold": "yes",
+        "net.max_connections": options.users + 5000,
+        "net.max_connections_per_address": options.users + 5000,
+        "tasks.scrub_interval": "0",
+        "password.memory": "8 KiB",
+        "password.scram": "no",
+        "search.small_account": "256 KiB",
+    }
+    chosen = dict(one.split("=", 1) for one in options.set)
+    with contextlib.ExitStack() as stack:
+        if options.kind == "embedded":
+            yield stack.enter_context(set_ups.embedded(settings | chosen))
+            return
+        os.environ.setdefault("HOLDFAST_OPENSEARCH_HEAP", "1g")
+        for store in (OpenSearch(), RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))):
+            stack.callback(store.down)
+            store.up()
+        settings |= PATIENT_OPENSEARCH | {
+            "bus.hosts": RabbitMQ.HOST,
+            "search.index": "opensearch",
+            "opensearch.hosts": OpenSearch.URL,
+            "opensearch.replicas": 0,
+        }
+        yield stack.enter_context(set_ups.over_cassandra(settings | chosen))
+
+
+def store_pids() -> dict[str, int]:
+    engines = pathlib.Path(os.environ.get("HOLDFAST_ENGINES", TOP / "build-engines"))
+    return {name: int(next(engines.glob(pattern)).read_text().split()[0]) for name, pattern in STORES.items()}
+
+
+class Run:
+    """The server, the clients in reference_load, and the meters of both."""
+
+    def __init__(self, options: argparse.Namespace, set_up: set_ups.SetUp, driver: subprocess.Popen[str]) -> None:
+        self.options, self.cluster, self.driver = options, set_up.cluster, driver
+        self.server = set_up.servers[0]
+        self.users = {"imap": options.users, "jmap": options.jmap_users}
+        self.pids = {"holdfast": self.server.process.pid, **(store_pids() if self.cluster else {})}
+        self.counts = ["CQL", *COUNTS] if self.cluster else ["commits"]
+        self.compilers: dict[int, dict[str, float]] = collections.defaultdict(dict)
+        self.errors = 0
+
+    def order(self, line: str) -> Result:
+        assert self.driver.stdin and self.driver.stdout
+        print(line, file=self.driver.stdin, flush=True)
+        result: Result = json.loads(self.driver.stdout.readline())
+        self.errors += result["errors"]
+        if result["errors"]:
+            print(f"{line}: {result['errors']} errors, the first: {result['first_error']!r}", file=sys.stderr)
+        return result
+
+    def cpu_seconds(self, pid: int) -> float:
+        """A compiler thread may end, so the last reading of each is kept."""
+        for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+            with contextlib.suppress(OSError):
+                if "Compiler" in (task / "comm").read_text():
+                    self.compilers[pid][task.name] = int((task / "schedstat").read_text().split()[0]) / 1e9
+        return float(clocks_ms([pid])[pid]) / 1000 - sum(self.compilers[pid].values())
+
+    def read(self) -> Reading:
+        reading = {name: self.cpu_seconds(pid) for name, pid in self.pids.items()}
+        reading |= {name: self.server.metric(metric) for name, metric in COUNTS.items()}
+        if self.cluster:
+            with self.cluster.session() as session:
+                clients = session.execute("SELECT driver_name, request_count FROM system_views.clients")
+                reading["CQL"] = sum(row.request_count for row in clients if row.driver_name == "Holdfast")
+        return reading | {"time": time.monotonic()}
+
+    def measure(self, work: Callable[[], Result]) -> tuple[Result, Reading]:
+        before = self.read()
+        result = work()
+        return result, {name: value - before[name] for name, value in self.read().items()}
+
+    def print_row(self, name: str, spent: Reading, count: float) -> None:
+        each = {key: max(value, 0) / max(count, 1) for key, value in spent.items()}
+        cells = [f"{each[one] * 1e6:,.0f}" for one in self.pids] + [f"{each[one]:.2f}" for one in self.counts]
+        print(f"| {name} | {' | '.join(cells)} |", flush=True)
+
+    def settle(self) -> None:
+        until(lambda: not self.server.metric("index_accounts_waiting") and not self.server.metric("queue_due"), 1800)
+
+    def provision(self) -> None:
+        self.server.add_domain("example.org")
+        self.server.add_user("first@example.org", PASSWORD)
+        [hashed] = re.findall(r"\$argon2id\$[^:\"\s]+", self.server.ctl("user", "export").stdout)
+        lines = [f"user{number}@example.org:{{ARGON2ID}}{hashed}\n" for number in range(max(self.users.values()))]
+        for first in range(0, len(lines), IMPORT_BATCH):
+            self.server.ctl("user", "import", "-", text="".join(lines[first : first + IMPORT_BATCH]), seconds=600)
+        self.order(f"fill 0 {self.users['imap']} {self.options.folders} {self.options.mails}")
+        self.order(f"fill 0 {self.users['jmap']} 15 30")
+        self.settle()
+        if self.cluster:
+            until(lambda: not self.server.metric("projection_accounts_owed"), 1800)
+
+    def settled(self, line: str) -> Result:
+        result = self.order(line)
+        self.settle()
+        return result
+
+    def single_actions(self, protocol: str) -> None:
+        before = self.read()
+        time.sleep(3)
+        idle = {name: value - before[name] for name, value in self.read().items()}
+        self.print_row("An idle second", idle, idle["time"])
+        count = min(self.options.each, self.users[protocol])
+        for action in ACTIONS[protocol]:
+            _, spent = self.measure(functools.partial(self.settled, f"only {protocol} {action} {count}"))
+            own = {name: value - idle[name] / idle["time"] * spent["time"] for name, value in spent.items()}
+            self.print_row(f"{protocol.upper()} {action}", own, count)
+
+    def mix(self, protocol: str, pause: float) -> str:
+        warm_up = CLUSTER_WARM_UP_SECONDS if self.cluster else min(self.options.seconds, 10)
+        self.order(f"mix {protocol} {warm_up} {pause}")
+        result, spent = self.measure(lambda: self.order(f"mix {protocol} {self.options.seconds} {pause}"))
+        times = result["all"]
+        self.print_row(f"{protocol.upper()} mix, each", spent, times["count"])
+        slowest = sorted(result["each"].items(), key=lambda item: -item[1]["p99"])[:4]
+        worst = ", ".join(f"{name} {one['p99']:.0f} ms" for name, one in slowest)
+        return (
+            f"{protocol.upper()}: {times['count'] / result['seconds']:,.0f} a second, {result['errors']} errors in "
+            f"{times['count']:,}; p50 {times['p50']:.1f} ms, p99 {times['p99']:.0f} ms, max {times['max']:.0f} ms. "
+            f"Highest p99: {worst}. "
+            f"{sum(spent[one] for one in self.pids) / spent['time']:.2f} cores, "
+            f"{self.server.memory_kib() / 1024:,.0f} MiB in Holdfast, "
+            f"{self.server.metric('index_accounts_waiting'):,.0f} accounts wait for the index."
+        )
+
+    def run(self) -> None:
+        self.provision()
+        titles = [f"{name} CPU, µs" for name in self.pids] + self.counts
+        print(f"| Operation | {' | '.join(titles)} |\n|---|{'---|' * len(titles)}")
+        pauses = {"imap": self.options.pause, "jmap": self.users["jmap"] / self.options.jmap_rate}
+        verdicts = []
+        for protocol, count in self.users.items():
+            if not count:
+                continue
+            _, spent = self.measure(functools.partial(self.order, f"open {protocol} {count}"))
+            self.print_row(f"{protocol.upper()} start of a client", spent, count)
+            if self.options.each:
+                self.single_actions(protocol)
+            verdicts.append(self.mix(protocol, pauses[protocol]))
+            self.order(f"close {protocol}")
+        print("", *verdicts, f"The server logged {len(self.server.alarms())} warnings and errors.", sep="\n")
+
+
+def main() -> int:
+    options = parse_options()
+    program = build_driver()
+    with servers(options) as set_up:
+        command = [str(program), "-pass", PASSWORD, "-bytes", str(options.bytes)]
+        for protocol in ACTIONS:
+            command += [f"-{protocol}", f"127.0.0.1:{set_up.servers[0].port(protocol)}"]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
+            run = Run(options, set_up, driver)
+            run.run()
+    return 1 if run.errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
