@@ -159,9 +159,9 @@ class Cassandra:
         self._cluster("cut", "dc1", "dc2")
         self.is_partitioned = True
 
-    def repair(self, keyspace):
-        """A full repair. Every node has all rows, so one node's ranges are all ranges."""
-        self._cluster("nodetool", 1, "repair", "--full", keyspace)
+    def repair(self, keyspace, node=1):
+        """A full repair. If every node has all rows, one node's ranges are all ranges."""
+        self._cluster("nodetool", node, "repair", "--full", keyspace)
 
     def heal(self):
         self._cluster("heal")
