@@ -272,6 +272,7 @@ part_lint() {
 	check check-scripts tools/check-scripts
 	check check-python tools/check-python
 	check check-javascript tools/check-javascript
+	check check-go tools/check-go
 	check check-manual tools/check-manual build-asan/docs/man/*.[58]
 	if [ "$tier" = full ]; then
 		check check-tidy tools/check-tidy build-asan --analyze-all
