@@ -522,7 +522,7 @@ or with *--json*, it prints all fields of the task instead.
 	Removes messages from the vault. They cannot be restored afterwards.
 
 *vault purge* ACCOUNT --all [--since TIME] [--until TIME] [--folder PATH] [--limit N]
-	Does the same for all that match.
+	Does the same for all that match. Without --limit, a task purges more than 100.
 
 *journal* ACCOUNT [--since TIME] [--until TIME] [--by ACTOR] [--folder PATH] [--subject WORDS] [--limit N]
 	Shows the latest changes of an account, and who made them. A TIME is a duration before now, such as 2h, or a date. An ACTOR is a login, the name of an app password or token, a protocol, an IP address, the kind or id of a task, or one of password, admin, script and rule.
