@@ -70,6 +70,7 @@ static int set_up(void **state)
 	struct world *w = HEAP_NEW(struct world);
 	*w = (struct world){0};
 	queue_config = (struct queue_config){.lifetime_ms = 86400000,
+		.retry_max_ms = 3600000,
 		.lease_ms = 600000,
 		.concurrency = 4,
 		.destination_concurrency = 4};
