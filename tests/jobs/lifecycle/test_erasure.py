@@ -7,14 +7,15 @@ from support.damage import RocksRows
 from support.erasure import PLANTED, erase_after, plant
 from support.patience import until
 
-TABLES = (pathlib.Path(__file__).parents[3] / "src/storage/schema/tables.c").read_text()
+SCHEMA = "".join(file.read_text() for file in pathlib.Path(__file__).parents[3].glob("src/storage/schema/*.c"))
 ALICE, BOB, HELD = "alice@example.org", "bob@example.org", "held@example.org"
 
 
 def places_of(server, needles):
     server.stop()
     rows = RocksRows(server)
-    names = [name.replace("sts_policy", "mta_sts_policy") for name in re.findall(r"\tX\((\w+),", TABLES)]
+    names = re.findall(r'_table = \{\s+\.name = "(\w+)"', SCHEMA)
+    assert len(names) == len(re.findall(r"\tX\(\w+,", SCHEMA))
     stores = {name: b"".join(row.partition + row.key + row.value for row in rows.dump(name)) for name in names}
     for file in server.data.rglob("*"):
         if file.is_file() and file.parent.name != "rows":
