@@ -223,7 +223,7 @@ static struct error *settle_queued_mail(
 		procedure_describe(op, procedure,
 			"You must release, bounce or delete the user's held mail (recipients: "
 			"%llu); see queue list --login " SLICE_FMT,
-			(unsigned long long)(mail.scheduled + mail.held),
+			(unsigned long long)mail.scheduled + mail.held,
 			SLICE_ARG(life->user.address));
 	return mail.scheduled && !procedure->is_preview ? queued_mail_hold(op, life, true) : NULL;
 }
