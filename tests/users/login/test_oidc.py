@@ -289,8 +289,8 @@ def test_known_keys_outlive_an_outage_and_an_unknown_key_is_a_temporary_failure(
         assert (jmap_status(node, f"Bearer {new}"), admin_status(node, new)) == (503, 503)
         assert (attempt(node, known), log_in(node, user)) == ("ok", "ok")
         assert "OpenID provider" in str(node.ctl_json("health"))
-    until(lambda: attempt(node, new) == "ok")
-    assert "OpenID provider" not in str(node.ctl_json("health"))
+    # Some logins succeeded during the outage too, so it takes a longer run of them to end the finding.
+    until(lambda: attempt(node, new) == "ok" and "OpenID provider" not in str(node.ctl_json("health")))
 
 
 def test_unknown_keys_do_not_cause_a_request_each(tmp_path, provider):
