@@ -30,7 +30,8 @@ static const struct ctl_column level_columns[] = {{"KIND", "kind", CTL_TEXT},
 static const struct ctl_column node_columns[] = {{"NODE", "id", CTL_TEXT},
 	{"NAME", "name", CTL_TEXT}, {"DATA CENTER", "data_center", CTL_TEXT},
 	{"VERSION", "version", CTL_TEXT}, {"SINCE", "started_us", CTL_DATE},
-	{"SILENT FOR (S)", "silent_s", CTL_NUMBER}, {"HOST", "host", CTL_TEXT}, {0}};
+	{"SILENT FOR (S)", "silent_s", CTL_NUMBER},
+	{"HOST", "host", CTL_TEXT, .is_for_terminal = true}, {0}};
 static const struct ctl_column consumer_columns[] = {{"CONSUMER", "name", CTL_TEXT},
 	{"PENDING", "waiting", CTL_NUMBER}, {"RETRYING", "retrying", CTL_NUMBER},
 	{"OLDEST (MS)", "oldest_ms", CTL_NUMBER}, {"DEAD LETTERS", "dead_letters", CTL_NUMBER},
