@@ -17,6 +17,7 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
 from support.postgresql import connection_to
+from support.sending import submit
 from support.server import Server
 from support.smtp_peer import Peer
 
@@ -81,6 +82,40 @@ def test_a_block_list_is_an_outage_although_one_domain_accepts(tmp_path, names, 
             shows=lambda: health(server),
         )
         assert health(server)["outages"] == 1
+
+
+def test_deferrals_that_outlast_greylisting_are_an_outage_but_one_mail_to_dead_domains_is_not(tmp_path, names):
+    with sending(tmp_path, names) as (server, peer):
+        submit(server, [f"buyer@{domain}" for domain in DEAD])
+        until(lambda: all(f"recipient=buyer@{domain} result=" in server.log_text() for domain in DEAD))
+        peer.script["RCPT"] = "450 4.7.25 Cannot find your hostname"
+        for domain in LIVE[:6]:
+            send_and_await_result(server, f"buyer@{domain}")
+        assert not findings(server)
+        server.settings["tests.clock_ahead"] = "1 h"
+        server.restart()
+        wait_for_finding(server, "Cannot find your hostname")
+
+
+@pytest.mark.parametrize("reply", ["454 4.7.1 Relay access denied", "530 5.7.0 Authentication required"])
+def test_a_relay_that_turns_three_mails_away_is_an_outage(tmp_path, names, reply):
+    with Peer() as relay, running(tmp_path, names, {"outbound.relay": f"127.0.0.1:{relay.port}"}) as server:
+        relay.script["RCPT"] = reply
+        for number in range(3):
+            send_and_await_result(server, f"buyer{number}@{LIVE[0]}")
+        wait_for_finding(server, "cannot leave this server or its relay")
+
+
+def test_a_hosted_domain_that_moves_away_is_only_a_warning(tmp_path):
+    own = ["mail.example.org. A 192.0.2.1", "example.org. MX 10 mail.example.org."]
+    with NameServer([*own, "customer.example. MX 10 mail.example.org."]) as names:
+        with running(tmp_path, names, {"health.dns_interval": "200 ms"}) as server:
+            server.add_domain("customer.example")
+            seen = server.data / "DNS_SEEN"
+            until(lambda: seen.exists() and "mx customer.example" in seen.read_text())
+            names.set(own)
+            wait_for_finding(server, "customer.example: There is no MX record")
+            assert health(server)["outages"] == 0
 
 
 def test_only_an_outage_stops_the_ping(tmp_path, names):

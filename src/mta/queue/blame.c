@@ -15,6 +15,9 @@ HEALTH_SHARE(refused, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
 
 bool blame_reports_remote_delays;
 
+/* Deferrals count from when greylisting is over, but not for all the days that a mail is tried. */
+#define DEFERRAL_FROM_MS UINT64_C(1800000)
+#define DEFERRAL_UNTIL_MS (8 * DEFERRAL_FROM_MS)
 #define RELAY_PREFIX SLICE("relay:")
 
 /* The name of the route, if it has a relay. */
@@ -67,6 +70,19 @@ static bool is_refused_for_sender(struct op *op, const struct queue_recipient *o
 	return has_status(one, "5.7.") || has_status(one, "5.1.7") || has_status(one, "5.1.8");
 }
 
+static bool is_deferred_for_sender(struct op *op, const struct queue_recipient *one)
+{
+	return one->state == QUEUE_PENDING && has_peer_reply(one, "4") &&
+	       (has_status(one, "4.7.") || has_status(one, "4.1.8") ||
+		       (has_status(one, "4.0.") && !speaks_of_recipient(op, one->reply)));
+}
+
+static bool is_turned_away_by_relay(struct op *op, const struct queue_recipient *one)
+{
+	return is_refused_for_sender(op, one) || is_deferred_for_sender(op, one) ||
+	       (has_status(one, "4.3.") && has_peer_reply(one, "4"));
+}
+
 static struct slice domain_of(struct slice address)
 {
 	const char *at = address.len ? memrchr(address.ptr, '@', address.len) : NULL;
@@ -74,12 +90,16 @@ static struct slice domain_of(struct slice address)
 }
 
 /* Bounces and automatic replies go to addresses that strangers have chosen. A dead domain is tried
- * for days, so only the first attempt counts, and a greeting with 4xx may be a greylister's. */
+ * for days, so only the first attempt counts, and a greeting with 4xx may be a greylister's. One
+ * mail to an old list of addresses counts once. */
 static bool counts_against_us(struct op *op, const struct queue_item *item,
 	const struct queue_recipient *one, bool is_down)
 {
-	return item->group.sender.len &&
+	return item->group.sender.len && item->number == 0 &&
 	       (is_refused_for_sender(op, one) ||
+		       (item_age_ms(item) >= DEFERRAL_FROM_MS &&
+			       item_age_ms(item) < DEFERRAL_UNTIL_MS &&
+			       is_deferred_for_sender(op, one)) ||
 		       (is_down && item->group.attempts <= 1 && !has_peer_reply(one, "4")));
 }
 
@@ -92,12 +112,15 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 	for (size_t i = 0; i < count; i++)
 		if (changed[i].state == QUEUE_DELIVERED)
 			one = &changed[i];
-	const struct slice relay = is_down ? relay_of(op, queue, item, one) : SLICE_NONE;
+	const bool may_be_relay =
+		is_down || (item->group.sender.len && is_turned_away_by_relay(op, one));
+	const struct slice relay = may_be_relay ? relay_of(op, queue, item, one) : SLICE_NONE;
 	if (one->state == QUEUE_DELIVERED) {
 		health_share_record(&stuck, op, NULL);
 		health_share_record(&refused, op, NULL);
 	} else if (relay.len) {
-		health_share_record(&stuck, op,
+		/* A relay that answers may dislike just one mail, however often that is tried. */
+		health_share_record_for(&stuck, op, is_down ? SLICE_NONE : uuid_as_slice(&item->id),
 			op_fail(op, ERR_UNAVAILABLE, "route " SLICE_FMT ": " SLICE_FMT,
 				SLICE_ARG(relay), SLICE_ARG(one->reply)));
 	} else if (has_failed_here(one)) {

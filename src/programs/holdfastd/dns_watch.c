@@ -21,10 +21,11 @@
 #define SOON_MS UINT64_C(1800000)
 #define ADVICE                                                                             \
 	"; see holdfastctl domain dns DOMAIN --check or, if that is intended, remove the " \
-	"file " SEEN_FILE " from the data directory"
+	"domain, or its line from " SEEN_FILE " in the data directory"
 
 HEALTH_SIGNAL(mx_gone, HEALTH_SERVICE, 1, "an MX record no longer leads to this server" ADVICE,
 	.traits = HEALTH_IS_OUTAGE);
+HEALTH_SIGNAL(one_moved, HEALTH_SERVICE, 1, "the MX record of a hosted domain has changed" ADVICE);
 HEALTH_SIGNAL(other_gone, HEALTH_SERVICE, 1,
 	"an SPF, DKIM or DMARC record that was right has changed" ADVICE);
 
@@ -45,6 +46,7 @@ struct round {
 	struct hash_map before;
 	struct buf after;
 	struct losses mx, others;
+	bool has_right_mx, has_lost_own_mx;
 };
 
 static struct error *recall(struct round *round, struct slice *ret_text)
@@ -90,6 +92,10 @@ static void judge(struct round *round, struct op *op, const struct domain_record
 	if (record->status != RECORD_OK && !hash_map_find(&round->before, slice_from_cstr(line)))
 		return;
 	buf_printf(&round->after, "%s\n", line);
+	if (record->purpose == RECORD_MX && record->status == RECORD_OK)
+		round->has_right_mx = true;
+	else if (record->purpose == RECORD_MX && record->status != RECORD_LOOKUP_FAILED)
+		round->has_lost_own_mx |= slice_ends_with(round->model.host, record->name);
 	struct losses *losses = record->purpose == RECORD_MX ? &round->mx : &round->others;
 	if (record->status != RECORD_OK && record->status != RECORD_LOOKUP_FAILED &&
 		!losses->count++)
@@ -142,7 +148,10 @@ static struct error *check_all(struct round *round)
 		for (size_t i = 0; i < count; i++)
 			TRY(check_domain(round, domains[i].name));
 	} while (part.has_more);
-	show(op, &mx_gone, round->mx);
+	/* A customer who moves a domain away has not broken this server. */
+	const bool is_outage = round->has_lost_own_mx || !round->has_right_mx;
+	show(op, &mx_gone, is_outage ? round->mx : (struct losses){0});
+	show(op, &one_moved, is_outage ? (struct losses){0} : round->mx);
 	show(op, &other_gone, round->others);
 	const struct slice lines = buf_as_slice(&round->after);
 	if (slice_equal(slice_trim(lines), slice_trim(recalled)))
