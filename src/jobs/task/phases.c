@@ -28,6 +28,10 @@ static struct error *step_phase(struct op *op, struct task_run *run, const struc
 	part.kind = kind;
 	part.cursor = buf_heap();
 	buf_append(&part.cursor, slice_from(buf_as_slice(&run->cursor), run->cursor.len > 0));
+	/* A copy, because the runner reads the original whenever it renews the lease during the
+	 * step. */
+	part.findings = buf_heap();
+	buf_append(&part.findings, buf_as_slice(&run->findings));
 	memset(part.counts, 0, sizeof(part.counts));
 	if (kind->begin && !part.own)
 		kind->begin(&part);
@@ -38,6 +42,7 @@ static struct error *step_phase(struct op *op, struct task_run *run, const struc
 			*total += part.counts[i];
 	}
 	run->own = part.own;
+	buf_done(&run->findings);
 	run->findings = part.findings;
 	run->findings_left_out = part.findings_left_out;
 	*ret_cursor = arena_dup(&op->arena, buf_as_slice(&part.cursor));
