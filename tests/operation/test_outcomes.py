@@ -115,7 +115,7 @@ def test_a_hosted_domain_that_moves_away_is_only_a_warning(tmp_path):
             until(lambda: seen.exists() and "mx customer.example" in seen.read_text())
             names.set(own)
             wait_for_finding(server, "customer.example: There is no MX record")
-            assert health(server)["outages"] == 0
+            assert not health(server).get("outages")
 
 
 def test_only_an_outage_stops_the_ping(tmp_path, names):
