@@ -100,7 +100,7 @@ def test_a_full_mailbox_of_the_operator_is_a_finding_and_delays_the_notice(tmp_p
         until(lambda: len(findings(server)) == 1)
 
 
-def test_health_says_when_every_domain_refuses_the_server(tmp_path):
+def test_health_says_when_the_relay_refuses_every_mail(tmp_path):
     with Peer(RCPT="550 5.7.1 Client host blocked") as peer:
         settings = {"domains": "example.org", "outbound.enabled": "yes", "outbound.relay": f"127.0.0.1:{peer.port}"}
         with Server(tmp_path, settings) as server:
@@ -113,9 +113,9 @@ def test_health_says_when_every_domain_refuses_the_server(tmp_path):
                         client.sendmail(ALICE, f"far@{domain}.example", f"From: {ALICE}\r\n\r\ntext\r\n")
                 until(lambda: len(notices(server)) == count)
 
-            send_and_await_bounces(*"abcdd")
+            send_and_await_bounces(*"aa")
             assert not findings(server)
-            send_and_await_bounces("e")
+            send_and_await_bounces("a")
             wait_for_finding(server, "Client host blocked")
             peer.script.clear()
             with server.submission() as client:
