@@ -164,7 +164,7 @@ foreach name, file : unit_tests
   test(
     name,
     program,
-    suite: name in concurrent_tests ? ['unit', 'concurrent'] : ['unit'],
+    suite: ['unit'] + (name in concurrent_tests ? ['concurrent'] : []) + (name == 'report_child' ? ['seccomp'] : []),
     protocol: 'exitcode',
     timeout: 900,
   )

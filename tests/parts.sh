@@ -318,6 +318,12 @@ part_clients() {
 		python_tests clients build-asan clients tests "${others[@]}"
 }
 
+# qemu-user implements no seccomp filters, so those tests run only natively.
+part_arm64() {
+	step packages tools/install-packages arm64 && step "arm64 libraries" tools/configure-arm64 &&
+		step "arm64 build" compile build-arm64 && meson_suite arm64 build-arm64 --suite unit --no-suite seccomp -t 4
+}
+
 part_clang() {
 	step packages tools/install-packages full && check "clang build" build_clang
 }

@@ -120,12 +120,15 @@ static NORETURN void write_until_killed(int acknowledged)
  * does not have. */
 static pid_t start_writer(int acknowledged)
 {
-	char name[] = "writer";
-	char descriptor[16];
+	/* Under emulation, Meson names the program that must start this one. */
+	char shell[] = "/bin/sh", option[] = "-c",
+	     script[] = "exec $MESON_EXE_WRAPPER \"$0\" \"$@\"";
+	char descriptor[16], self[PATH_MAX] = "";
+	assert_true(readlink("/proc/self/exe", self, sizeof(self) - 1) > 0);
 	snprintf(descriptor, sizeof(descriptor), "%d", acknowledged);
-	char *const arguments[] = {name, directory, descriptor, NULL};
+	char *const arguments[] = {shell, option, script, self, directory, descriptor, NULL};
 	pid_t child;
-	assert_int_equal(posix_spawn(&child, "/proc/self/exe", NULL, NULL, arguments, environ), 0);
+	assert_int_equal(posix_spawn(&child, shell, NULL, NULL, arguments, environ), 0);
 	return child;
 }
 
