@@ -40,6 +40,8 @@ def test_each_system_call_of_a_delivery(tmp_path):
     prefix = [f"LD_PRELOAD={library}", f"HOLDFAST_FAULT={fault}", f"ASAN_OPTIONS={options}"]
     with NameServer() as names, Milter() as milter:
         settings = UNPROBED | {"session.spool_directory": spool, "milter.servers": milter.address}
+        # The indexer may still be reading an earlier mail when a fault begins, and would add a finding of its own.
+        settings["search.index"] = "none"
         with running(tmp_path, names, settings, prefix) as server:
             for step in CALLS:
                 fault.symlink_to(step)
