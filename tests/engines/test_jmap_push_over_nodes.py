@@ -29,8 +29,8 @@ def test_push_and_revocation_cross_nodes(database, tmp_path):
             heard = [events.changed(), socket.receive()["changed"], service.message()["changed"]]
             assert heard == [{user.account: {"Email": user.call("Email/get", ids=[])["state"]}}] * 3
             other.ctl("user-token", "revoke", ALICE, token["id"])
-            assert events.next() is None or events.next() is None  # its journal entry may come first
-            assert socket.close_code() == 1001
+            assert events.is_revoked()
+            assert socket.is_revoked()
         other.ctl("user", "password", ALICE, text="another\n")
         for revoked in (user, by_token):
             assert fetch(one, "GET", "/jmap/session", headers={"Authorization": revoked.authorization}).status == 401

@@ -46,6 +46,13 @@ class Events:
             fields[name] = json.loads(value) if name == "data" else value
         return fields or None
 
+    def is_revoked(self):
+        """The journal's entry for the revocation may come first. If that is still unsent, the server resets."""
+        try:
+            return self.next() is None or self.next() is None
+        except ConnectionResetError:
+            return True
+
     def changed(self):
         event = self.next()
         assert (event["event"], event["data"]["@type"]) == ("state", "StateChange")
@@ -90,6 +97,13 @@ class Socket:
             opcode, data = self.raw.recv_data()
         assert opcode == websocket.ABNF.OPCODE_CLOSE, data
         return int.from_bytes(data[:2], "big")
+
+    def is_revoked(self):
+        """As Events.is_revoked."""
+        try:
+            return self.close_code() == 1001
+        except ConnectionResetError:
+            return True
 
 
 class PushService:

@@ -255,9 +255,12 @@ class Server:
 
     def lane_seconds(self, lane):
         """What the threads of a lane have worked."""
-        threads = pathlib.Path(f"/proc/{self.process.pid}/task").iterdir()
-        mine = [thread for thread in threads if (thread / "comm").read_text().split()[0] == lane]
-        return sum(int((thread / "schedstat").read_text().split()[0]) for thread in mine) / 1e9
+        nanoseconds = 0
+        for thread in pathlib.Path(f"/proc/{self.process.pid}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+                if (thread / "comm").read_text().split()[0] == lane:
+                    nanoseconds += int((thread / "schedstat").read_text().split()[0])
+        return nanoseconds / 1e9
 
     # ---- administration ----
 

@@ -70,7 +70,7 @@ def test_revoking_a_token_closes_its_connections_and_spares_other_tokens(new_use
     assert user.server.ctl("user-token", "revoke", new_user().address, revoked["id"], check=False).returncode != 0
     with Events(Jmap(user.server, None, token=revoked["token"])) as events:
         user.server.ctl("user-token", "revoke", user.address, revoked["id"])
-        assert events.next() is None or events.next() is None  # its journal entry may come first
+        assert events.is_revoked()
     assert [status_of(user.server, f"Bearer {made['token']}") for made in (revoked, kept)] == [401, 200]
 
 
@@ -79,8 +79,8 @@ def test_a_change_of_the_user_ends_logins_and_connections(user, change, token_st
     token = new_token(user)["token"]
     with Events(user) as events, Socket(user) as socket:
         user.server.ctl("user", change, user.address, text="another\n")
-        assert events.next() is None or events.next() is None  # its journal entry may come first
-        assert socket.close_code() == 1001
+        assert events.is_revoked()
+        assert socket.is_revoked()
     assert status_of(user.server, user.authorization) == 401
     assert status_of(user.server, f"Bearer {token}") == token_status
 

@@ -1,5 +1,6 @@
 """The logical backup of one server into a directory."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -261,6 +262,14 @@ def kill_when(server, condition):
     server.kill()
 
 
+def opens_fifo(process):
+    for thread in pathlib.Path(f"/proc/{process.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            if "partner" in (thread / "wchan").read_text():
+                return True
+    return False
+
+
 def test_kills_during_backup_pruning_and_restore(tmp_path):
     def packs(run):
         return len(list((tmp_path / "backup").glob(f"packs/{run:08}-*")))
@@ -290,13 +299,10 @@ def test_kills_during_backup_pruning_and_restore(tmp_path):
         pack.unlink()
         os.mkfifo(pack)
         with subprocess.Popen([HOLDFASTCTL, "--data", new.data, "--config", new.config, "restore"]) as process:
-            threads = f"/proc/{process.pid}/task"
-            until(
-                lambda: any(
-                    "partner" in pathlib.Path(threads, name, "wchan").read_text() for name in os.listdir(threads)
-                )
-            )
-            process.kill()
+            try:
+                until(lambda: opens_fifo(process))
+            finally:
+                process.kill()
         pack.unlink()
         pack.write_bytes(whole)
         with pytest.raises(RuntimeError, match="restore"):
