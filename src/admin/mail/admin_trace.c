@@ -211,6 +211,7 @@ static struct error *copy_state(struct op *op, const struct head *head, void *co
 	struct account_static *state = context;
 	*state = head->state;
 	state->address = SLICE_NONE;
+	state->applied = head_applied(head);
 	return NULL;
 }
 

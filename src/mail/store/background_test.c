@@ -360,7 +360,8 @@ static void each_account_is_swept_by_one_node(void **state)
 static void only_unfinished_accounts_are_swept_again(void **state)
 {
 	struct mail_world *w = *state;
-	append(w, "INBOX");
+	for (int i = 0; i < 3; i++)
+		append(w, "INBOX");
 	mail_world_restart(w);
 	clock_set_skew_us(20 * MINUTE_US);
 	assert_int_equal(sweep(w), 1);
@@ -372,6 +373,98 @@ static void only_unfinished_accounts_are_swept_again(void **state)
 	/* A node has died, and may have left work in any slice. */
 	commit_share_sweep(w->store->commit, (struct sweep_share){0, 1, 2});
 	assert_int_equal(sweep(w), 1);
+	clock_set_skew_us(0);
+}
+
+static struct account_static stored_state(struct mail_world *w)
+{
+	struct account_static stored;
+	assert_null(commit_read_state(&w->op, w->store->commit, w->account, &stored));
+	return stored;
+}
+
+static size_t apply_due(struct mail_world *w)
+{
+	return commit_apply_pending(&w->op, w->store->commit, NULL);
+}
+
+static void a_change_every_hour_costs_one_commit(void **state)
+{
+	struct mail_world *w = *state;
+	uint64_t applied_before_us, last = 0;
+	apply_all(w);
+	spy.commits = 0;
+	for (int64_t i = 0; i < 8; i++) {
+		clock_set_skew_us(i * 55 * MINUTE_US);
+		sweep(w);
+		assert_int_equal(apply_due(w), 0);
+		append(w, "INBOX");
+		assert_int_equal(apply_due(w), 0);
+		assert_true(stored_state(w).applied >= last);
+		last = stored_state(w).modseq;
+	}
+	assert_int_equal(spy.commits, 8);
+	/* The marker stays while `applied` lags, and the sweep ends the lag. */
+	clock_set_skew_us(12 * 60 * MINUTE_US);
+	sweep(w);
+	assert_null(commit_applied_before(&w->op, w->store->commit, &applied_before_us));
+	assert_in_range(applied_before_us, last - 120 * MINUTE_US, last);
+	apply_all(w);
+	assert_true(stored_state(w).applied >= last);
+	clock_set_skew_us(13 * 60 * MINUTE_US);
+	sweep(w);
+	assert_null(commit_applied_before(&w->op, w->store->commit, &applied_before_us));
+	assert_true(applied_before_us > last);
+	clock_set_skew_us(0);
+}
+
+static void a_lone_change_of_a_dead_node_is_applied(void **state)
+{
+	struct mail_world *w = *state;
+	apply_all(w);
+	struct append_result mail = append(w, "INBOX");
+	mail_world_restart(w);
+	assert_int_equal(mail_world_locations(w, mail.message), 0);
+	spy.commits = 0;
+	sweep(w);
+	assert_int_equal(apply_due(w), 0);
+	assert_int_equal(mail_world_locations(w, mail.message), 1);
+	assert_int_equal(spy.commits, 0);
+}
+
+static void changes_through_many_nodes_are_not_applied_again_and_again(void **state)
+{
+	struct mail_world *w = *state;
+	apply_all(w);
+	for (int i = 0; i < 3; i++) {
+		mail_world_restart(w);
+		append(w, "INBOX");
+		/* The third waits for the commit that stores `applied`. */
+		assert_int_equal(apply_due(w), i == 2);
+	}
+}
+
+static struct error *count_tail(struct op *op, const struct head *head, void *context)
+{
+	*(size_t *)context = head->tail_count;
+	return NULL;
+}
+
+static void a_quiet_account_has_a_short_tail(void **state)
+{
+	struct mail_world *w = *state;
+	size_t rows, most = 0;
+	struct log_walk log;
+	for (int64_t i = 0; i < 100; i++) {
+		clock_set_skew_us(i * 10 * MINUTE_US);
+		append(w, "INBOX");
+		apply_due(w);
+		assert_null(commit_read(&w->op, w->store->commit, w->account, count_tail, &rows));
+		most = MAX_OF(most, rows);
+	}
+	assert_in_range(most, 32, 48);
+	assert_null(commit_log_walk(&w->op, w->store->commit, w->account, 0, &log));
+	assert_true(log.is_complete && log.count > 100);
 	clock_set_skew_us(0);
 }
 
@@ -459,6 +552,10 @@ int main(void)
 		TEST(content_that_another_data_centre_shares_is_kept),
 		TEST(each_account_is_swept_by_one_node),
 		TEST(only_unfinished_accounts_are_swept_again),
+		TEST(a_change_every_hour_costs_one_commit),
+		TEST(a_lone_change_of_a_dead_node_is_applied),
+		TEST(changes_through_many_nodes_are_not_applied_again_and_again),
+		TEST(a_quiet_account_has_a_short_tail),
 		TEST(a_candidate_that_is_written_days_late_is_reclaimed),
 		TEST(steps_that_keep_failing_show_in_health),
 	};

@@ -13,6 +13,7 @@
 #include "mail/store/account/attribution.h"
 #include "mail/store/messages/recent.h"
 #include "mail/store/content/resend.h"
+#include "storage/commit/sweep.h"
 
 METRIC_GAUGE(summary_bytes, "summary_cache_bytes",
 	"Bytes of summaries and message rows cached in memory");
@@ -124,8 +125,9 @@ struct error *account_has_unapplied(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_has_pending)
 {
 	*ret_has_pending = false;
-	struct error *err =
-		commit_read(op, store->commit, account, read_has_unapplied, ret_has_pending);
+	struct error *err = commit_end_lag(op, store->commit, account);
+	if (!err)
+		err = commit_read(op, store->commit, account, read_has_unapplied, ret_has_pending);
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 

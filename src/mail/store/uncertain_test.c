@@ -853,7 +853,7 @@ static void a_minority_commit_is_found_before_its_dirty_marker_is_cleared(void *
 	commit_settings.projection_delay_ms = saved_delay_ms;
 
 	assert_null(err);
-	assert_int_equal(owed, 1);
+	assert_int_equal(owed, 0);
 	struct engine_rows rows;
 	assert_null(engine_scan(w->mail.engine, &w->mail.op, &mailbox_message_table,
 		key_message_bucket(&w->mail.op.arena, mail_world_status(&w->mail, "INBOX").id, 1),

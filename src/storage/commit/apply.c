@@ -40,6 +40,13 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
  * the head costs none. */
 #define QUIET_NS (1 * NS_PER_S)
 #define QUIET_SHARED_NS (30 * NS_PER_S)
+/* That commit is left out while only this little is above `applied`, for the account's next commit
+ * carries the mark along. Readers overlay these rows, and another node's applier writes their
+ * projections again, so more rows would cost more than the commit. The age stays below the two
+ * hours after which the sweep looks at a marker for the last time. */
+#define LAG_ROWS_MAX 2
+#define LAG_BYTES_MAX KIB(8)
+#define LAG_AGE_MAX_US (3600 * US_PER_S)
 #define RETRY_FIRST_NS (100 * NS_PER_MS)
 #define RETRY_DOUBLINGS 7
 /* Editing a stored row costs a read and a write, but many edits in one partition cost little more
@@ -109,6 +116,26 @@ static struct error *check_running(struct op *op, const struct commit *commit)
 static uint64_t quiet_ns(const struct commit *commit)
 {
 	return commit->engine->is_shared ? QUIET_SHARED_NS : QUIET_NS;
+}
+
+uint64_t find_allowed_lag(const struct engine *engine, const struct head *head)
+{
+	/* A move, and a takeover by another data centre, depend on `applied`. */
+	if (engine_is_atomic(engine) || !engine->is_shared || engine->has_remote_datacenters ||
+		sites_are_several(engine->sites) || head->state.trimmed > head->state.applied)
+		return 0;
+	uint64_t first = 0;
+	size_t rows = 0, bytes = 0;
+	for (size_t i = head_tail_after(head, head->state.applied);
+		i < head->tail_count && rows <= LAG_ROWS_MAX; i++) {
+		const struct log_row *row = &head->tail[i];
+		if (row->row.entry.len && !rows++)
+			first = row->modseq;
+		bytes += row->row.entry.len;
+	}
+	const uint64_t now_us = clock_realtime_us();
+	bool is_recent = first <= now_us && now_us - first < LAG_AGE_MAX_US;
+	return is_recent && rows <= LAG_ROWS_MAX && bytes <= LAG_BYTES_MAX ? first : 0;
 }
 
 /* One pass of the applier over one account. */
@@ -230,6 +257,7 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	bool needs_head_copy = commit->engine->has_remote_datacenters &&
 			       head_has_changes_after(head, head->state.checkpoint);
 	bool is_closed = head->state.is_closed;
+	bool may_lag = find_allowed_lag(commit->engine, head) != 0;
 	turn->again_ns = account->last_commit_ns + quiet_ns(commit);
 	bool is_quiet = clock_monotonic_ns() > turn->again_ns;
 	/* The quiet account's commit must not put off a checkpoint that has just become due. */
@@ -253,8 +281,8 @@ static struct error *record_applied(struct op *op, struct commit *commit, struct
 	bool meant_something = false;
 	for (size_t i = 0; i < count; i++)
 		meant_something |= rows[i].row.entry.len != 0;
-	turn->is_clean = !meant_something && !needs_map && !needs_head_copy &&
-			 (!is_behind || (count && !turn->written.count));
+	bool is_marked = !meant_something && (!is_behind || (count && !turn->written.count));
+	turn->is_clean = !needs_map && !needs_head_copy && (is_marked || may_lag);
 	turn->is_quiet = is_quiet && !turn->is_clean && !awaits_checkpoint;
 	if (awaits_checkpoint)
 		turn->again_ns = MAX_OF(turn->again_ns, clock_monotonic_ns() + RETRY_FIRST_NS);
@@ -662,4 +690,28 @@ struct error *commit_apply_now(struct op *op, struct commit *commit, struct acco
 			TRY(check_running(op, commit));
 	} while (turn.log.has_more);
 	return NULL;
+}
+
+struct lag_check {
+	const struct engine *engine;
+	bool is_lagging;
+};
+
+static struct error *check_for_lag(struct op *op, const struct head *head, void *context)
+{
+	(void)op;
+	struct lag_check *check = context;
+	check->is_lagging = find_allowed_lag(check->engine, head) != 0;
+	return NULL;
+}
+
+struct error *commit_end_lag(struct op *op, struct commit *commit, struct account_id id)
+{
+	struct lag_check check = {.engine = commit->engine};
+	struct commit_change change = {.plan = move_applied};
+	TRY(commit_read(op, commit, id, check_for_lag, &check));
+	if (!check.is_lagging)
+		return NULL;
+	TRY(commit_apply_now(op, commit, id));
+	return commit_run(op, commit, id, &change);
 }

@@ -184,6 +184,10 @@ MUST_CHECK struct error *commit_read_serial(
 void schedule_projections(struct commit *commit, struct account_id account);
 void pending_projections_free(struct commit *commit);
 
+/* apply.c: may `applied` wait for the account's next commit? If so, returns the MODSEQ of the first
+ * change above it. Returns 0 if it may not, or if there is no such change. */
+uint64_t find_allowed_lag(const struct engine *engine, const struct head *head);
+
 /* Copies a row, with its slices in the operation's arena. */
 void log_copy_row(struct op *op, const struct log_row *row, struct log_row *ret_copy);
 
@@ -320,7 +324,7 @@ MUST_CHECK struct error *replicate_unapplied(struct op *op, struct commit *commi
 
 /* ---- trim.c ---- */
 
-/* If the tail is full, plans to move its older part to account_log. The deletes are added to
+/* If the tail is full or old, plans to move its older part to account_log. The deletes are added to
  * `account_rows`. The copies are added to `plain` on an atomic engine, and written at once on
  * others. */
 MUST_CHECK struct error *trim_if_full(struct op *op, struct commit *commit,

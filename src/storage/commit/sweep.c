@@ -2,7 +2,11 @@
  *
  * A live node finishes its own work, so a marker is checked only twice: when its bucket has closed,
  * and two hours later, before it is dropped. Accounts that were found unfinished are checked in
- * every sweep. After a node has started or fallen silent, all markers are checked again. */
+ * every sweep. After a node has started or fallen silent, all markers are checked again.
+ *
+ * `applied` may lag by a change or two (find_allowed_lag), and the head does not show whether their
+ * projections are written. A live node has written them, so the sweep writes them again only when
+ * a node may have died. */
 
 #include "storage/commit/commit_private.h"
 #include "storage/commit/unreadable.h"
@@ -49,6 +53,7 @@ struct sweep {
 	uint64_t shards;
 	struct unreadable_accounts unread; /* consecutive ones */
 	bool is_partial;
+	bool is_alert;                       /* a node may have died */
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
 };
 
@@ -85,6 +90,7 @@ static bool account_of(const struct engine_row *marker, struct account_id *ret_a
 enum finding {
 	FOUND_CLEAN, /* or it does not exist */
 	FOUND_UNFINISHED,
+	FOUND_LAGGING,   /* `applied` waits for the account's next commit */
 	FOUND_ELSEWHERE, /* applied, and its home data centre does the rest */
 	FOUND_UNREADABLE,
 	FOUND_DAMAGED,
@@ -93,6 +99,7 @@ enum finding {
 struct inspection {
 	const struct engine *engine;
 	enum finding finding;
+	uint64_t lags_from; /* with FOUND_LAGGING: the MODSEQ of the first change above `applied` */
 };
 
 static struct error *inspect_head(struct op *op, const struct head *head, void *context)
@@ -103,32 +110,39 @@ static struct error *inspect_head(struct op *op, const struct head *head, void *
 	if (inspection->engine->has_remote_datacenters)
 		is_clean &= !head_has_changes_after(head, head->state.checkpoint);
 	inspection->finding = is_clean && !head->intents.count ? FOUND_CLEAN : FOUND_UNFINISHED;
+	inspection->lags_from = find_allowed_lag(inspection->engine, head);
+	if (inspection->lags_from && !head->intents.count)
+		inspection->finding = FOUND_LAGGING;
 	/* A node of this data centre may have left it unapplied, unknown to the home. */
 	if (is_clean && !commit_is_at_home(inspection->engine, head))
 		inspection->finding = FOUND_ELSEWHERE;
 	return NULL;
 }
 
-static struct error *inspect(struct sweep *s, struct account_id account, enum finding *ret_finding)
+static struct error *inspect(
+	struct sweep *s, struct account_id account, struct inspection *ret_found)
 {
-	struct inspection inspection = {s->commit->engine, FOUND_CLEAN};
-	struct error *err = commit_read(s->op, s->commit, account, inspect_head, &inspection);
-	*ret_finding = inspection.finding;
+	*ret_found = (struct inspection){s->commit->engine, FOUND_CLEAN};
+	struct error *err = commit_read(s->op, s->commit, account, inspect_head, ret_found);
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
 /* A normal read may miss a commit that is decided but has reached few replicas, because its node
  * was killed. The last check of a marker therefore adds a serial read. */
 static struct error *inspect_last(
-	struct sweep *s, struct account_id account, enum finding *ret_finding)
+	struct sweep *s, struct account_id account, struct inspection *ret_found)
 {
-	TRY(inspect(s, account, ret_finding));
-	if (*ret_finding != FOUND_CLEAN || !s->commit->engine->is_shared)
+	const struct engine *engine = s->commit->engine;
+	*ret_found = (struct inspection){engine, FOUND_CLEAN};
+	/* Only an account's home makes the serial read. */
+	if (!engine->is_shared || sites_are_several(engine->sites))
+		TRY(inspect(s, account, ret_found));
+	if (ret_found->finding != FOUND_CLEAN || !engine->is_shared)
 		return NULL;
 	struct error *err = commit_read_serial(s->op, s->commit, account);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	return inspect(s, account, ret_finding);
+	return inspect(s, account, ret_found);
 }
 
 /* Returns the error only if the sweep is to end. */
@@ -148,22 +162,24 @@ static struct error *skip_unreadable(struct sweep *s, struct account_id account,
 
 /* Hands pending projections to the applier, and keeps the set of unfinished accounts current. */
 static struct error *check_account(
-	struct sweep *s, struct account_id account, bool is_last, enum finding *ret_finding)
+	struct sweep *s, struct account_id account, bool is_last, struct inspection *ret_found)
 {
 	struct hash_map *unfinished = &s->commit->sweep.unfinished;
 	TRY(check_running(s));
 	struct arena_mark mark = arena_mark(&s->op->arena);
-	struct error *err = (is_last ? inspect_last : inspect)(s, account, ret_finding);
+	struct error *err = (is_last ? inspect_last : inspect)(s, account, ret_found);
 	metric_add(&swept, 1);
 	if (err) {
-		*ret_finding = err->kind == ERR_CORRUPT ? FOUND_DAMAGED : FOUND_UNREADABLE;
+		ret_found->finding = err->kind == ERR_CORRUPT ? FOUND_DAMAGED : FOUND_UNREADABLE;
 		err = skip_unreadable(s, account, err);
 	} else {
 		s->unread.count = 0;
 	}
-	if (*ret_finding == FOUND_UNFINISHED)
+	const enum finding finding = ret_found->finding;
+	bool is_in_doubt = s->is_alert || hash_map_find(unfinished, ID_SLICE(account));
+	if (finding == FOUND_UNFINISHED || (finding == FOUND_LAGGING && is_in_doubt))
 		schedule_projections(s->commit, account);
-	if (*ret_finding != FOUND_CLEAN && *ret_finding != FOUND_ELSEWHERE)
+	if (finding != FOUND_CLEAN && finding != FOUND_LAGGING && finding != FOUND_ELSEWHERE)
 		hash_map_put(unfinished, ID_SLICE(account), s->commit);
 	else
 		hash_map_remove(unfinished, ID_SLICE(account));
@@ -189,11 +205,11 @@ size_t commit_list_unfinished(
 static struct error *check_once(
 	struct sweep *s, struct hash_map *checked, struct account_id account)
 {
-	enum finding finding;
+	struct inspection found;
 	if (hash_map_find(checked, ID_SLICE(account)))
 		return NULL;
 	hash_map_put(checked, ID_SLICE(account), s);
-	return check_account(s, account, false, &finding);
+	return check_account(s, account, false, &found);
 }
 
 static struct error *check_bucket(struct sweep *s, struct hash_map *checked, struct bucket_id id)
@@ -215,9 +231,9 @@ static struct error *check_recent(struct sweep *s, struct hash_map *checked)
 	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
 	uint32_t first_open = bucket_at(s->now_us - MIN_OF(s->now_us, BUCKET_CLOSE_US));
 	uint32_t first = MAX_OF(first_kept(s->now_us), MIN_OF(state->next_bucket, first_open));
-	bool is_alert = !state->share.count || !state->next_bucket ||
-			clock_monotonic_ns() < state->changed_ns + ALERT_NS;
-	uint32_t end = is_alert ? bucket_at(s->now_us + CLOCK_AHEAD_US) + 1 : first_open;
+	s->is_alert = !state->share.count || !state->next_bucket ||
+		      clock_monotonic_ns() < state->changed_ns + ALERT_NS;
+	uint32_t end = s->is_alert ? bucket_at(s->now_us + CLOCK_AHEAD_US) + 1 : first_open;
 	for (uint32_t slice = end; slice-- > first;)
 		for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++) {
 			if (!(s->shards >> shard & 1))
@@ -276,7 +292,8 @@ static void find_absent(
 
 /* Gives a receipt to each marker that is not needed in its bucket any more. A marker that only a
  * follower or a damaged account needs moves to the current bucket, so that the old one can go. One
- * with unfinished work stays, which commit_applied_before relies on. */
+ * with unfinished work stays, and that of a lagging account moves to the bucket of its first
+ * unapplied change; commit_applied_before relies on both. */
 static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct slice partition,
 	const struct engine_row *markers, size_t count)
 {
@@ -291,17 +308,20 @@ static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct
 		find_absent(s, markers, count, is_absent);
 	for (size_t i = 0; i < count; i++) {
 		struct account_id account;
-		enum finding finding = FOUND_CLEAN;
+		struct inspection found = {engine, FOUND_CLEAN};
 		bool is_valid = account_of(&markers[i], &account);
 		TRY(check_running(s));
 		if (is_valid && id.shard < DIRTY_FOLLOWED && !is_absent[i])
-			TRY(check_account(s, account, true, &finding));
-		if (finding != FOUND_CLEAN && finding != FOUND_DAMAGED)
+			TRY(check_account(s, account, true, &found));
+		const bool is_lagging = found.finding == FOUND_LAGGING;
+		if (found.finding != FOUND_CLEAN && found.finding != FOUND_DAMAGED && !is_lagging)
 			continue;
-		if (is_valid &&
-			(finding == FOUND_DAMAGED || is_follower_behind(s->commit, account, NULL)))
+		if (is_valid && (found.finding != FOUND_CLEAN ||
+					is_follower_behind(s->commit, account, NULL)))
 			mutations_put(&moved, &dirty_table,
-				key_shard(arena, id.shard, bucket_at(now_us)), markers[i].key,
+				key_shard(arena, id.shard,
+					bucket_at(is_lagging ? found.lags_from : now_us)),
+				markers[i].key,
 				row_encode_in(arena, &dirty_row, &(struct dirty){0}), now_us);
 		bucket_put_receipt(
 			&receipts, &dirty_table, partition, markers[i].key, markers[i].version);

@@ -36,6 +36,10 @@ size_t commit_list_unfinished(
 MUST_CHECK struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count);
 
+/* Stores `applied` now if it was left to the account's next commit, for a caller that needs the
+ * stored mark. */
+MUST_CHECK struct error *commit_end_lag(struct op *op, struct commit *commit, struct account_id id);
+
 /* The projections of all commits before *ret_us have been written. 0: unknown. */
 MUST_CHECK struct error *commit_applied_before(
 	struct op *op, struct commit *commit, uint64_t *ret_us);

@@ -3,6 +3,7 @@
 
 #include "storage/commit/commit_private.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/world.h"
@@ -18,6 +19,8 @@ METRIC_COUNTER(
 /* Beyond these limits, a commit fails if its trim fails. */
 #define TAIL_ENTRIES_HARD 512
 #define TAIL_BYTES_HARD KIB(256)
+/* On a shared engine, rows of this age leave a tail that is not full. */
+#define AGED_US (60 * US_PER_S)
 
 struct head_finder {
 	struct mailbox_finder finder;
@@ -286,6 +289,22 @@ static struct error *move_rows(struct op *op, struct commit *commit, struct comm
 	return NULL;
 }
 
+/* Returns how many rows leave for their age. A node reads the whole head after each change by
+ * another, so a quiet account keeps only a few rows. A busy one keeps a long tail, which spreads
+ * the cost of the trim and the map over more changes. */
+static size_t count_aged(const struct commit *commit, const struct head *head)
+{
+	const size_t least = MAX_OF(commit_settings.tail_entries / 12, (uint64_t)2);
+	const size_t kept = least / 4 + 1;
+	const uint64_t now_us = clock_realtime_us();
+	if (!commit->engine->is_shared || head->tail_count < least + kept)
+		return 0;
+	size_t aged = head_tail_after(
+		head, MIN_OF(head->state.applied, now_us - MIN_OF(now_us, AGED_US)));
+	aged = MIN_OF(aged, head->tail_count - kept);
+	return aged >= least ? aged : 0;
+}
+
 struct error *trim_if_full(struct op *op, struct commit *commit, struct commit_plan *plan,
 	struct mutations *account_rows, struct mutations *plain)
 {
@@ -299,6 +318,7 @@ struct error *trim_if_full(struct op *op, struct commit *commit, struct commit_p
 		(head->tail_count - count > commit_settings.tail_entries / 2 ||
 			bytes > commit_settings.tail_bytes / 2))
 		bytes -= head->tail[count++].size;
+	count = MAX_OF(count, count_aged(commit, head));
 	while (count < head->tail_count && head->tail[count].modseq < plan->trims_before)
 		count++;
 	if (!count)
