@@ -397,6 +397,23 @@ struct error *catch_up_is_spared(struct op *op, struct mail_store *store, struct
 	return NULL;
 }
 
+static bool is_due(const struct index_state *state, const struct account_changes *news)
+{
+	if (!state->cursor)
+		return has_had_messages(news);
+	bool is_due = !news->is_complete || cursor_lags(state, news);
+	for (size_t i = 0; i < state->covered_count && !is_due; i++)
+		is_due = !is_listed(&news->mailboxes, &state->covered[i]);
+	for (size_t i = 0; i < news->gone_count && !is_due; i++)
+		is_due = is_gone_known(state, &news->gone[i]);
+	for (size_t i = 0; i < news->mailboxes.count && !is_due; i++) {
+		const struct mailbox_status *mailbox = &news->mailboxes.items[i];
+		const struct index_coverage *covered = find_coverage(state, mailbox->id);
+		is_due = mailbox->uidnext > (covered ? MAX_OF(covered->uidnext, 1U) : 1);
+	}
+	return is_due;
+}
+
 static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_more)
 {
 	struct index_state state;
@@ -416,7 +433,9 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 					      (work->spares_small && is_small(work->index, &news)));
 	if (work->is_needless)
 		return NULL;
-	TRY(verify_altered(op, work));
+	/* Only a write could hide that the index was altered. */
+	if (is_due(&state, &news))
+		TRY(verify_altered(op, work));
 	TRY(follow_log(op, work, &news, &state));
 	work->cursor = state.cursor;
 	work->id = state.id;
@@ -436,23 +455,6 @@ struct error *catch_up_run(struct op *op, struct catch_up *work, bool *ret_more)
 	bool is_behind = err && err->kind == ERR_CONFLICT;
 	*ret_more |= is_behind;
 	return is_behind ? NULL : err;
-}
-
-static bool is_due(const struct index_state *state, const struct account_changes *news)
-{
-	if (!state->cursor)
-		return has_had_messages(news);
-	bool is_due = !news->is_complete || cursor_lags(state, news);
-	for (size_t i = 0; i < state->covered_count && !is_due; i++)
-		is_due = !is_listed(&news->mailboxes, &state->covered[i]);
-	for (size_t i = 0; i < news->gone_count && !is_due; i++)
-		is_due = is_gone_known(state, &news->gone[i]);
-	for (size_t i = 0; i < news->mailboxes.count && !is_due; i++) {
-		const struct mailbox_status *mailbox = &news->mailboxes.items[i];
-		const struct index_coverage *covered = find_coverage(state, mailbox->id);
-		is_due = mailbox->uidnext > (covered ? MAX_OF(covered->uidnext, 1U) : 1);
-	}
-	return is_due;
 }
 
 struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct index *index,

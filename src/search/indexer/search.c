@@ -47,6 +47,8 @@ struct search_config search_config = {.threads = 32,
 	.sweep_interval_ms = 300000,
 	.text_bytes = MIB(1)};
 
+static uint64_t batch_ms;
+
 static const char *const attached_choices[] = {
 	[ATTACHED_IN_FUZZY] = "fuzzy", [ATTACHED_IN_TEXT] = "text", NULL};
 
@@ -56,6 +58,8 @@ const struct setting search_settings[] = {
 		"Maximum messages indexed per second. 0 means unlimited."},
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MAX, NULL, false,
 		"With OpenSearch, the number of accounts that a node indexes concurrently."},
+	{"search.batch_interval", SETTING_DURATION, &batch_ms, "0", 0, 60000, NULL, true,
+		"With OpenSearch, changed accounts are indexed together at this interval, so that they share refreshes. 0 indexes each soon after its change. Searches find new mail either way.", .level_4_default = "2 s"},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
@@ -140,11 +144,21 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	return search;
 }
 
+/* Accounts that are due at the same moment share bulk requests. The system's clock makes that
+ * moment the same for all nodes. */
+static uint64_t delay_ns(const struct search *search)
+{
+	const uint64_t interval_ns = search_is_shared(search) ? batch_ms * NS_PER_MS : 0;
+	if (!interval_ns)
+		return DELAY_NS;
+	return DELAY_NS + interval_ns - (clock_realtime_us() * 1000 + DELAY_NS) % interval_ns;
+}
+
 void search_account_changed(struct search *search, struct account_id account)
 {
 	if (!search)
 		return;
-	backlog_put(&search->queue, account, DELAY_NS, NULL);
+	backlog_put(&search->queue, account, delay_ns(search), NULL);
 }
 
 /* ---- A work group ---- */
@@ -158,7 +172,7 @@ static void take_work(void *context, const struct bus_notification *hint, struct
 {
 	struct search *search = context;
 	struct held_notification *held = held_notification_new(search->bus, work);
-	backlog_put(&search->queue, hint->account, DELAY_NS, held);
+	backlog_put(&search->queue, hint->account, delay_ns(search), held);
 	held_notification_end(held);
 }
 

@@ -43,7 +43,7 @@ static void ask_for_attached(
 }
 
 static void narrow_one(struct op *op, const struct query_scope *scope, const struct snapshot *now,
-	struct search_node *node)
+	struct search_node *node, const struct search_narrowing *known)
 {
 	struct account_id account = scope->account;
 	unsigned fields = search_node_fields(node);
@@ -54,7 +54,9 @@ static void narrow_one(struct op *op, const struct query_scope *scope, const str
 	else if (node->attached)
 		search_rank(op, scope->search, account, now, INDEX_ATTACHED_FIELD, node->attached,
 			true, &node->ranking);
-	if (!node->words)
+	if (known)
+		node->narrowing = *known;
+	else if (!node->words)
 		search_narrow(op, scope->search, account, now, fields, needle_of(op, node),
 			&node->narrowing);
 }
@@ -66,20 +68,52 @@ struct narrowing {
 	bool sees_attached;
 };
 
-/* Asks the index for the texts in the tree. */
-static void narrow(struct op *op, const struct query_scope *scope, const struct snapshot *now,
-	struct search_node *node, struct narrowing *narrowing)
+static bool may_ask(const struct narrowing *narrowing)
 {
+	return narrowing->asked < NARROWED_TEXTS_ALWAYS ||
+	       clock_monotonic_ns() < narrowing->until_ns;
+}
+
+/* The fields of an OR that looks for one exact text in each, or 0. */
+static unsigned fields_of_one_text(const struct search_node *node)
+{
+	unsigned fields = 0;
+	if (node->kind != SEARCH_OR)
+		return 0;
+	for (const struct search_node *key = node->first; key; key = key->next) {
+		bool is_text = key->kind == SEARCH_HEADER || key->kind == SEARCH_BODY;
+		if (!is_text || key->words || !key->text.len ||
+			!slice_equal(key->text, node->first->text))
+			return 0;
+		fields |= search_node_fields(key);
+	}
+	return fields;
+}
+
+/* Asks the index for the texts in the tree. `known` is a result that covers this key, or NULL. */
+static void narrow(struct op *op, const struct query_scope *scope, const struct snapshot *now,
+	struct search_node *node, const struct search_narrowing *known, struct narrowing *narrowing)
+{
+	/* Each query of a remote index takes several requests. The candidates for all the fields
+	 * include those for each, but do not show which field has the text. */
+	const unsigned fields = search_is_shared(scope->search) ? fields_of_one_text(node) : 0;
+	struct search_narrowing of_all;
+	if (fields && may_ask(narrowing)) {
+		search_narrow(
+			op, scope->search, scope->account, now, fields, node->first->text, &of_all);
+		uid_set_init(&of_all.sure, &op->arena);
+		known = &of_all;
+	}
 	if (node->cost == SEARCH_COSTS_CONTENT && !node->first) {
 		ask_for_attached(op, scope, node);
 		narrowing->sees_attached |= node->attached != NULL;
-		if (narrowing->asked++ < NARROWED_TEXTS_ALWAYS ||
-			clock_monotonic_ns() < narrowing->until_ns)
-			narrow_one(op, scope, now, node);
+		if (may_ask(narrowing))
+			narrow_one(op, scope, now, node, known);
+		narrowing->asked++;
 		narrowing->owed = MAX_OF(narrowing->owed, node->ranking.owed);
 	}
 	for (struct search_node *child = node->first; child; child = child->next)
-		narrow(op, scope, now, child, narrowing);
+		narrow(op, scope, now, child, known, narrowing);
 }
 
 /* Returns true if every top-level UID key includes this UID. */
@@ -301,7 +335,7 @@ void query_begin(struct op *op, const struct query *query, const struct snapshot
 		.uidvalidity = snapshot_uidvalidity(now),
 		.scores = buf_in(&op->arena)};
 	search_node_set_instants(query->filter);
-	narrow(op, &query->scope, now, query->filter, &narrowing);
+	narrow(op, &query->scope, now, query->filter, NULL, &narrowing);
 	ret_run->sees_attached = narrowing.sees_attached;
 	ret_run->unread = narrowing.owed;
 	find_candidates(op, shown, now, ret_run);
