@@ -202,8 +202,8 @@ struct error *net_reload_certificates(struct op *op, struct net *net)
 	mutex_lock(&net->lock);
 	struct tls *old = net->tls;
 	net->tls = fresh;
-	mutex_unlock(&net->lock);
 	tell_end(fresh);
+	mutex_unlock(&net->lock);
 	tls_unref(old);
 	return NULL;
 }

@@ -1,6 +1,7 @@
 /* James's routes for aliases, groups, forwards and the list of all mappings. */
 
 #include "admin/james/call.h"
+#include "admin/james/regex_mapping.h"
 
 #define ALIASES ((struct james_list){V1("GET", "aliases"), "aliases"})
 #define FORWARDS ((struct james_list){V1("GET", "forwards"), "forwards"})
@@ -218,6 +219,29 @@ static struct error *list_sources(struct james_call *call)
 	return james_fail(call, 400, "\"type\" must be alias, address, group or forward");
 }
 
+static struct error *change_regex(struct james_call *call)
+{
+	struct james_pattern ours;
+	TRY(james_parse_regex_mapping(call->op, call->names[0], call->names[1], &ours));
+	if (strcmp(call->route->method, "DELETE") == 0)
+		return james_allow(call, 404,
+			james_v1(call,
+				V1("DELETE", "domains/*/patterns", {ours.domain},
+					{{"pattern", ours.pattern}}),
+				NULL));
+	if (!slice_starts_with(call->names[0], SLICE("*@"))) {
+		json_t *user;
+		TRY(read_entry(call, "users/*", &user));
+		if (user)
+			return james_fail(
+				call, 409, "patterns do not apply to a user; set a forward");
+	}
+	const struct james_v1 *v1 = V1("PUT", "domains/*/patterns", {ours.domain},
+		BODY(call, "{s:o, s:o}", "pattern", admin_json_text(ours.pattern), "target",
+			admin_json_text(ours.target)));
+	return james_restate(call, 404, 400, james_v1(call, v1, NULL));
+}
+
 /* clang-format off */
 const struct james_route james_address_routes[] = {
 	{"GET", "address/aliases", 200, list_alias_targets},
@@ -235,6 +259,8 @@ const struct james_route james_address_routes[] = {
 	{"GET", "mappings", 200, list_mappings},
 	{"GET", "mappings/user/*", 200, show_mappings},
 	{"GET", "mappings/sources/*", 200, list_sources, "type"},
+	{"POST", "mappings/regex/*/targets/*", 204, change_regex},
+	{"DELETE", "mappings/regex/*/targets/*", 204, change_regex},
 	{"POST", "mappings/address/*/targets/*", 204, add_mapping},
 	{"DELETE", "mappings/address/*/targets/*", 204, remove_member},
 	{0},

@@ -41,9 +41,22 @@ static struct error *reindex(struct james_call *call)
 	return submit(call, "reindex");
 }
 
+static struct error *subscribe_all(struct james_call *call)
+{
+	json_t *reply;
+	TRY(james_v1(call, V1("POST", "users/*/subscribe-all", {call->names[0]}), &reply));
+	return james_record_task(call, "SubscribeAllTask", call->names[0],
+		james_keep(call,
+			json_pack("{s:O, s:i}", "subscribedCount",
+				json_object_get(reply, "subscribed"), "unsubscribedCount", 0)));
+}
+
 static struct error *start_equivalent(struct james_call *call)
 {
-	const char *names = "";
+	const bool is_of_user = call->names[0].len != 0;
+	const char *names = is_of_user ? "subscribeAll" : "";
+	if (is_of_user && james_parameter_is(call, "task", "subscribeAll"))
+		return subscribe_all(call);
 	for (size_t i = 0; i < ARRAY_SIZE(equivalents); i++) {
 		const char *task = equivalents[i].task, *kind = equivalents[i].kind;
 		if (strcmp(equivalents[i].path, call->route->path) != 0)
@@ -60,6 +73,27 @@ static struct error *collect_blobs(struct james_call *call)
 {
 	TRY(james_require(call, "scope", "unreferenced"));
 	return submit(call, "gc");
+}
+
+/* James needs a periodic request for what here expires by itself, and is never served afterwards.
+ */
+static struct error *confirm_expiry(struct james_call *call)
+{
+	const bool is_vault = strcmp(call->route->path, "deletedMessages") == 0;
+	TRY(james_require(call, "scope", "expired"));
+	/* It refuses a token for one domain. */
+	TRY(james_v1(call, V1("GET", "status"), NULL));
+	return james_record_task(call,
+		is_vault ? "deleted-messages-blob-store-based-garbage-collection"
+			 : "UploadRepositoryCleanupTask",
+		SLICE_NONE, NULL);
+}
+
+static struct error *reload_certificates(struct james_call *call)
+{
+	if (!james_parameter(call, "reload-certificate").ptr)
+		return james_fail(call, 400, "the parameter \"reload-certificate\" is required");
+	return james_v1(call, V1("POST", "certificate/reload"), NULL);
 }
 
 static struct error *expire_messages(struct james_call *call)
@@ -85,6 +119,9 @@ const struct james_route james_maintenance_routes[] = {
 	{"POST", "quota/users", 201, start_equivalent, TUNING " quotaComponent"},
 	{"POST", "cassandra/mappings", 201, start_equivalent, TUNING},
 	{"DELETE", "blobs", 201, collect_blobs, "scope associatedProbability expectedBlobCount"},
+	{"DELETE", "deletedMessages", 201, confirm_expiry, "scope"},
+	{"DELETE", "jmap/uploads", 201, confirm_expiry, "scope"},
+	{"POST", "servers", 204, reload_certificates, "reload-certificate port"},
 	{"DELETE", "messages", 201, expire_messages, "olderThan mailbox user usersPerSecond useSavedDate"},
 	{0},
 };

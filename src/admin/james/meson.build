@@ -8,6 +8,7 @@ sources += files(
   'maintenance.c',
   'queues.c',
   'quotas.c',
+  'regex_mapping.c',
   'repositories.c',
   'rule_lists.c',
   'tasks.c',

@@ -1,7 +1,9 @@
-/* James's routes for mail queues. Our queue is "outgoing". We process mail before we accept it, so
- * "spool" is always empty. */
+/* James's routes for mail queues, and the one that sends a mail. Our queue is "outgoing". We
+ * process mail before we accept it, so "spool" is always empty. */
 
 #include "admin/james/call.h"
+#include "format/text/encoding.h"
+#include "mta/intake/submit.h"
 
 static struct error *authorise(struct james_call *call)
 {
@@ -105,6 +107,34 @@ static struct error *flush(struct james_call *call)
 	return change(call, "queue/flush", james_keep(call, json_pack("{s:b}", "all", 1)), &sums);
 }
 
+/* *inout_address may be an alias of one user. */
+static struct error *find_sender(struct james_call *call, struct slice *inout_address)
+{
+	json_t *alias;
+	TRY(james_allow(
+		call, 404, james_v1(call, V1("GET", "aliases/*", {*inout_address}), &alias)));
+	const json_t *targets = json_object_get(alias, "targets");
+	if (json_array_size(targets) == 1)
+		*inout_address = james_string(json_array_get(targets, 0));
+	return NULL;
+}
+
+static struct error *send_mail(struct james_call *call)
+{
+	const struct slice content = buf_as_slice(&call->request->upload);
+	struct buf authors = buf_in(&call->op->arena), encoded = buf_in(&call->op->arena);
+	struct slice sender;
+	submit_header_addresses(&authors, content, "From");
+	if (authors.len != sizeof(sender))
+		return james_fail(call, 400, "the body must be a message with one address in From");
+	memcpy(&sender, authors.ptr, sizeof(sender));
+	TRY(find_sender(call, &sender));
+	base64_encode(&encoded, content);
+	const struct james_v1 *v1 = V1("POST", "users/*/send", {sender},
+		BODY(call, "{s:o}", "content", admin_json_text(buf_as_slice(&encoded))));
+	return james_restate(call, 404, 400, james_v1(call, v1, NULL));
+}
+
 /* clang-format off */
 const struct james_route james_queue_routes[] = {
 	{"GET", "mailQueues", 200, list_queues},
@@ -113,6 +143,7 @@ const struct james_route james_queue_routes[] = {
 	{"GET", "mailQueues/*/mails", 200, list_mails, "limit"},
 	{"PATCH", "mailQueues/*/mails", 204, flush, "delayed"},
 	{"DELETE", "mailQueues/*/mails", 201, remove_mails, "sender recipient name"},
+	{"POST", "mail-transfer-service", 204, send_mail},
 	{0},
 };
 /* clang-format on */

@@ -69,6 +69,15 @@ static struct error *show_repository(struct james_call *call)
 	return NULL;
 }
 
+/* A repository needs no creation, so this only checks the name. */
+static struct error *create_repository(struct james_call *call)
+{
+	TRY(james_v1(call, V1("GET", "repositories"), NULL));
+	return repository_name_is_valid(NAME(call))
+		       ? NULL
+		       : james_fail(call, 400, "that is no valid name for a repository");
+}
+
 static struct error *list_mails(struct james_call *call)
 {
 	uint64_t offset = 0, limit = INT32_MAX;
@@ -155,6 +164,7 @@ static struct error *reprocess(struct james_call *call)
 const struct james_route james_repository_routes[] = {
 	{"GET", "mailRepositories", 200, list_repositories},
 	{"GET", "mailRepositories/*", 200, show_repository},
+	{"PUT", "mailRepositories/*", 204, create_repository, "protocol"},
 	{"GET", "mailRepositories/*/mails", 200, list_mails, "offset limit sender recipient"},
 	{"DELETE", "mailRepositories/*/mails", 201, clear},
 	{"PATCH", "mailRepositories/*/mails", 201, reprocess, "action queue processor consume limit"},

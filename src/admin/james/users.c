@@ -58,10 +58,57 @@ static struct error *remove_user(struct james_call *call)
 static struct error *rename_user(struct james_call *call)
 {
 	const struct james_v1 *v1 = V1("POST", "users/*/rename", {USER(call)},
-		BODY(call, "{s:o}", "to", admin_json_text(call->names[1])));
+		BODY(call, "{s:o, s:b}", "to", admin_json_text(call->names[1]), "replace_unused",
+			true));
 	TRY(james_require(call, "action", "rename"));
 	TRY(james_restate(call, 404, 400, james_v1(call, v1, NULL)));
 	return james_record_task(call, "UsernameChangeTask", call->names[1], NULL);
+}
+
+static struct error *delete_data(struct james_call *call)
+{
+	const struct james_v1 *v1 = V1("POST", "users/*/delete-data", {USER(call)});
+	TRY(james_require(call, "action", "deleteData"));
+	struct error *err = james_v1(call, v1, NULL);
+	/* With `force`, the user may have been deleted first, which here takes the data along. */
+	TRY(james_parameter(call, "force").ptr ? james_allow(call, 404, err)
+					       : james_restate(call, 404, 400, err));
+	return james_record_task(call, "DeleteUserDataTask", USER(call), NULL);
+}
+
+/* The addresses are read first, so that the list does not change under the reader. */
+static struct error *delete_data_of_domain(struct james_call *call)
+{
+	struct james_list list = {
+		V1("GET", "users", .query = {{"domain", call->names[0]}}), "users"};
+	json_t *users = james_keep(call, json_array());
+	TRY(james_require(call, "action", "deleteData"));
+	TRY(james_restate(
+		call, 404, 400, james_v1(call, V1("GET", "domains/*", {call->names[0]}), NULL)));
+	while (james_next(call, &list))
+		json_array_append(users, json_object_get(list.item, "address"));
+	TRY(list.err);
+	for (size_t i = 0; i < json_array_size(users); i++) {
+		const struct slice user = james_string(json_array_get(users, i));
+		TRY(james_allow(call, 404,
+			james_v1(call, V1("POST", "users/*/delete-data", {user}), NULL)));
+	}
+	return james_record_task(call, "DeleteUsersDataOfDomainTask", SLICE_NONE,
+		james_keep(call, json_pack("{s:o, s:I, s:i, s:[]}", "domain",
+					 admin_json_text(call->names[0]), "successfulUsersCount",
+					 (json_int_t)json_array_size(users), "failedUsersCount", 0,
+					 "failedUsers")));
+}
+
+/* Each address that the user may send as has an identity. */
+static struct error *list_senders(struct james_call *call)
+{
+	struct james_list list = {V1("GET", "users/*/identities", {USER(call)}), "identities"};
+	json_t *seen = james_keep(call, json_object());
+	while (james_next(call, &list))
+		json_object_set_new(seen, james_text(list.item, "email").ptr, json_true());
+	call->answer = james_sorted_keys(&call->op->arena, seen);
+	return list.err;
 }
 
 static struct error *list_delegates(struct james_call *call)
@@ -98,7 +145,10 @@ const struct james_route james_user_routes[] = {
 	{"PUT", "users/*", 204, put_user, "force"},
 	{"DELETE", "users/*", 204, remove_user},
 	{"POST", "users/*/verify", 204, verify},
-	{"POST", "users/*/rename/*", 201, rename_user, "action force"},
+	{"POST", "users/*/rename/*", 201, rename_user, "action force fromStep"},
+	{"POST", "users/*", 201, delete_data, "action force fromStep"},
+	{"POST", "domains/*", 201, delete_data_of_domain, "action"},
+	{"GET", "users/*/allowedFromHeaders", 200, list_senders},
 	{"GET", "users/*/authorizedUsers", 200, list_delegates},
 	{"DELETE", "users/*/authorizedUsers", 200, remove_delegates},
 	{"PUT", "users/*/authorizedUsers/*", 200, change_delegate},

@@ -1,7 +1,8 @@
-/* Fuzzes the readers of James's names, times, limits and vault queries. */
+/* Fuzzes the readers of James's names, times, limits, vault queries and regex mappings. */
 
 #include <assert.h>
 
+#include "admin/james/regex_mapping.h"
 #include "admin/james/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
@@ -19,6 +20,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	json_decref(james_addresses(text));
 	if (!james_parse_time(&op, text, &number))
 		json_decref(james_time_json(number));
+	struct james_pattern pattern;
+	if (!james_parse_regex_mapping(&op, SLICE("*@example.org"), text, &pattern))
+		assert(pattern.pattern.len < text.len);
 	json_t *json = json_loadb(text.ptr, text.len, JSON_DECODE_ANY, NULL);
 	if (!james_parse_limit(&op, json, true, &number))
 		assert(number <= INT64_MAX);

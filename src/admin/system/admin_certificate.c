@@ -1,10 +1,12 @@
-/* The routes that list the names which the certificates should cover, and publish a challenge. */
+/* The routes that list the names which the certificates should cover, reload the certificates, and
+ * publish a challenge. */
 
 #include "admin/admin_private.h"
 #include "admin/admin_acme.h"
 #include "mail/store/store.h"
 #include "mta/mailauth/domain_dns.h"
 #include "net/certificate.h"
+#include "net/net.h"
 #include "storage/cluster/challenges.h"
 
 #define DOMAINS_PAGE 100
@@ -103,9 +105,16 @@ static struct error *post_challenge(struct admin_request *request)
 		admin_text_field(request, "response"));
 }
 
+static struct error *reload(struct admin_request *request)
+{
+	return error_reclassify(
+		net_reload_certificates(&request->op, request->context->net), ERR_INVALID);
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/certificate", ADMIN_READ, ADMIN_SERVER, 200, list_names, "Lists the names that the certificates should cover, with the state of each", NULL, NULL, names_fields},
+	{"POST", "v1/certificate/reload", ADMIN_ADMIN, ADMIN_SERVER, 204, reload, "Makes this node read its certificates and keys again; after an error it keeps the old ones"},
 	{"POST", "v1/certificate/challenges", ADMIN_ADMIN, ADMIN_SERVER, 204, post_challenge, "Makes every node answer a certificate challenge at acme.listen", NULL, challenge_fields, NULL},
 };
 /* clang-format on */

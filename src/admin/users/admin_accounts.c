@@ -631,6 +631,29 @@ static struct error *delete_folder(struct admin_request *request)
 		admin_argument(request, "path"), NULL);
 }
 
+static const struct admin_field subscribed_fields[] = {
+	{"subscribed", ADMIN_NUMBER, "Folders that were not subscribed before"}, {0}};
+
+/* Other subscriptions stay, for they may be to other users' folders. */
+static struct error *subscribe_all(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct mail_store *store = request->context->store;
+	struct account_id account;
+	struct mailbox_list folders;
+	json_int_t added = 0;
+	TRY(account_named(request, &account));
+	TRY(mailbox_list(op, store, account, &folders));
+	for (size_t i = 0; i < folders.count; i++) {
+		if (folders.items[i].is_subscribed)
+			continue;
+		TRY(mailbox_subscribe(op, store, account, folders.items[i].path, true));
+		added++;
+	}
+	request->answer = json_pack("{s:I}", "subscribed", added);
+	return NULL;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", NULL, NULL, domains_fields, NULL, true},
@@ -648,6 +671,7 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/solve", ADMIN_OPERATE, ADMIN_PATH_DOMAIN, 200, repair_user, "Verifies and repairs the account's derived data", NULL, NULL, solved_fields},
 	{"GET", "v1/users/{address}/folders", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_folders, "Lists an account's folders", NULL, NULL, folders_fields},
 	{"POST", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, post_folder, "Adds a folder and any missing parents", NULL, path_fields, folder_fields},
+	{"POST", "v1/users/{address}/subscribe-all", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, subscribe_all, "Subscribes a user to all of the user's folders", NULL, NULL, subscribed_fields},
 	{"DELETE", "v1/users/{address}/folders", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, delete_folder, "Removes a folder and its mail", path_fields},
 };
 /* clang-format on */

@@ -100,10 +100,18 @@ static struct error *confirm_rights(struct admin_request *request)
 	return user_confirm_rights(&request->op, request->context->accounts, request->parts[2]);
 }
 
+static struct error *start_afresh(struct admin_request *request)
+{
+	struct lifecycle life;
+	TRY(admin_lifecycle(request, &life));
+	return lifecycle_start_afresh(&request->op, &life);
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"POST", "v1/users/{address}/leave", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, leave, "Ends a user's access, says where new mail goes, and shares the mailbox with a colleague", NULL, leave_fields, steps_fields},
 	{"POST", "v1/users/{address}/lockdown", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, lock_down, "After a stolen password: ends every way in, holds the queued mail, and stops forwards and scripts", NULL, lockdown_fields, steps_fields},
+	{"POST", "v1/users/{address}/delete-data", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, start_afresh, "Removes a user, and adds one with the same address, password and quota"},
 	{"POST", "v1/users/{address}/confirm-rights", ADMIN_ADMIN, ADMIN_SERVER, 204, confirm_rights, "Gives a later owner of an address the rights that the settings list it for"},
 };
 /* clang-format on */

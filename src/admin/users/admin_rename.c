@@ -2,10 +2,29 @@
 
 #include "users/directory/rename.h"
 #include "admin/admin_login.h"
+#include "admin/users/admin_lifecycle.h"
 #include "admin/users/admin_user_tokens.h"
 
-static const struct admin_field rename_fields[] = {
-	{"to", ADMIN_TEXT, "The new address", 0, 3, 320}, {0}};
+static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new address", 0, 3, 320},
+	{"replace_unused", ADMIN_BOOL,
+		"Replace a user with the new address who has never had mail, and take over that "
+		"user's password",
+		ADMIN_OPTIONAL},
+	{0}};
+
+static struct error *replace_unused(
+	struct admin_request *request, const struct user_info *heir, struct slice address)
+{
+	struct user_info user;
+	struct error *err = user_get(&request->op, request->context->accounts, address, &user);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	/* An unfinished rename has left the heir's own account there. */
+	if (ID_EQUAL(user.account, heir->account))
+		return NULL;
+	const struct lifecycle life = admin_lifecycle_of(request, &user);
+	return lifecycle_make_way(&request->op, &life, heir->address);
+}
 
 static struct error *rename_user(struct admin_request *request)
 {
@@ -19,6 +38,8 @@ static struct error *rename_user(struct admin_request *request)
 	TRY(admin_may_change_user(request, to.text));
 	if (to.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
+	if (json_is_true(json_object_get(request->body, "replace_unused")))
+		TRY(replace_unused(request, &user, to.text));
 	TRY(user_rename(op, request->context->accounts, user.address, to.text));
 	admin_made(request, "/v1/users/", to.text);
 	return admin_end_sessions(request, user.account);

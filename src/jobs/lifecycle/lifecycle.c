@@ -113,7 +113,9 @@ static struct error *remove_belongings(struct op *op, const struct lifecycle *li
 		TRY(queued_mail_hold(op, life, true));
 	TRY(clear_owned_tables(op, engine, account));
 	TRY(import_forget(op, life->store, account, true));
-	TRY(user_remove_references(op, life->accounts, life->user.address, account, ret_removed));
+	if (!life->keeps_references)
+		TRY(user_remove_references(
+			op, life->accounts, life->user.address, account, ret_removed));
 	TRY(rule_lists_purge(op, life->rule_lists, (struct list_owner){account}));
 	TRY(sending_limit_set(op, life->accounts, (struct limit_owner){account}, 0));
 	TRY(expiry_rules_remove(

@@ -15,6 +15,7 @@ struct lifecycle {
 	struct admin_tokens *admin_tokens;
 	struct slice
 		caller_domain; /* not empty: results name no alias or account of another domain */
+	bool keeps_references; /* a removal leaves aliases and forwards that name the address */
 };
 
 /* Here when it returns, unless a command takes too long, and on other nodes at their next poll.
@@ -35,6 +36,15 @@ struct queued_mail;
 /* *ret_mail is the queue as it was; the scheduled mail has been held since. */
 MUST_CHECK struct error *lifecycle_remove(struct op *op, const struct lifecycle *life,
 	struct user_references *ret_removed, struct queued_mail *ret_mail);
+
+/* Removes the user, and adds one with the same address, password, quota and state. */
+MUST_CHECK struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life);
+
+/* Removes a user who has never had mail, so that the user `heir` can be renamed to the address. The
+ * heir gets the password; aliases and forwards keep the address. ERR_EXISTS: the user has had mail,
+ * or is from LDAP. */
+MUST_CHECK struct error *lifecycle_make_way(
+	struct op *op, const struct lifecycle *life, struct slice heir);
 
 struct procedure {
 	bool is_preview;

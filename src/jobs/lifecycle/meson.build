@@ -4,6 +4,7 @@ sources += files(
   'procedures.c',
   'queued.c',
   'referrers.c',
+  'replace.c',
   'ways.c',
   'ways_in.c',
   'ways_out.c',

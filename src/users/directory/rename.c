@@ -21,6 +21,7 @@ struct renaming {
 	struct user user; /* the old record */
 	struct account_id account;
 	bool keeps_alias;
+	bool ignores_user; /* with the new address */
 };
 
 static struct error *leads_only_to(struct op *op, struct accounts *accounts, struct slice alias,
@@ -49,7 +50,8 @@ static struct error *check(struct op *op, struct renaming *r)
 	r->account.uuid = r->user.account_id;
 	TRY(domain_must_exist(op, r->accounts, domain_of(r->to), &domain));
 	TRY(user_read(op, r->accounts, r->to, &other));
-	if (other.state != RECORD_DELETED && !uuid_equal(other.account_id, r->account.uuid))
+	if (other.state != RECORD_DELETED && !uuid_equal(other.account_id, r->account.uuid) &&
+		!r->ignores_user)
 		return op_fail(op, ERR_EXISTS, "a user with the new address already exists");
 	TRY(leads_only_to(op, r->accounts, r->to, r->from, &is_alias, &is_own));
 	if (is_alias && !is_own)
@@ -311,16 +313,28 @@ static struct error *keep_hold(struct op *op, const struct renaming *r)
 	return is_held ? legal_hold_set(op, r->accounts->engine, scopes[0], true) : NULL;
 }
 
+static struct error *check_all(struct op *op, struct renaming *r)
+{
+	struct slice other;
+	TRY(check(op, r));
+	TRY(find_other_name(op, r->accounts, r->from, r->account, &other));
+	return other.len && !slice_equal(other, r->to) ? unfinished(op, other) : NULL;
+}
+
+struct error *user_check_rename(
+	struct op *op, struct accounts *accounts, struct slice from, struct slice to)
+{
+	return check_all(
+		op, &(struct renaming){
+			    .accounts = accounts, .from = from, .to = to, .ignores_user = true});
+}
+
 static struct error *rename_user(struct op *op, struct accounts *accounts, struct slice from,
 	struct slice to, bool keeps_alias)
 {
 	struct renaming r = {
 		.accounts = accounts, .from = from, .to = to, .keeps_alias = keeps_alias};
-	struct slice other;
-	TRY(check(op, &r));
-	TRY(find_other_name(op, accounts, from, r.account, &other));
-	if (other.len && !slice_equal(other, to))
-		return unfinished(op, other);
+	TRY(check_all(op, &r));
 	TRY(keep_hold(op, &r));
 	struct error *err = take_steps(op, &r);
 	if (err)

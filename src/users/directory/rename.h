@@ -16,7 +16,11 @@ void accounts_on_rename(struct accounts *accounts, rename_listener listener);
 MUST_CHECK struct error *user_rename(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
-/* The same, but the old address becomes free. */
+/* Fails as user_rename would before it changes anything, except that `to` may be another user. */
+MUST_CHECK struct error *user_check_rename(
+	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
+
+/* As user_rename, but the old address becomes free. */
 MUST_CHECK struct error *user_move(
 	struct op *op, struct accounts *accounts, struct slice from, struct slice to);
 
