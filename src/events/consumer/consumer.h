@@ -86,8 +86,9 @@ void consumers_free(struct consumers *consumers);
  * bus. */
 void consumers_account_changed(struct consumers *consumers, struct account_id account);
 
-/* Queues the accounts with dirty markers for which a consumer lags. A thread runs this at the
- * start, after lost notifications, and periodically. Exported for tests. */
+/* Queues the accounts for which a consumer lags. The first sweep, and one after lost notifications,
+ * examine all that have dirty markers; a periodic one only this node's share of those that have
+ * changed since. Exported for tests. */
 MUST_CHECK struct error *consumers_sweep(struct op *op, struct consumers *consumers);
 
 /* ---- For the administrator ---- */

@@ -9,6 +9,7 @@
 #include "base/periodic.h"
 #include "base/sync.h"
 #include "events/consumer/consumer.h"
+#include "storage/commit/sweep.h"
 #include "storage/follow/backlog.h"
 #include "mail/store/follow.h"
 
@@ -47,6 +48,7 @@ struct consumers {
 	struct periodic sweeper;
 	bool has_workers; /* this and the times are the sweeper's own */
 	uint64_t sweep_due_ns, count_due_ns, rests_until_ns;
+	struct dirty_cursor swept;
 	uint64_t told_ns;       /* sweeper only: when a failure was last logged */
 	atomic_bool must_sweep; /* notifications may have been lost */
 	_Atomic uint64_t letters;

@@ -110,7 +110,8 @@ struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 	struct account_id *accounts;
 	size_t count;
 	uint64_t delay_ns = consumers->engine->is_shared ? FOUND_DELAY_NS : 0;
-	TRY(mail_store_dirty_accounts(op, consumers->store, &accounts, &count));
+	TRY(commit_list_changed(op, mail_store_commit(consumers->store), true, &consumers->swept,
+		&accounts, &count));
 	for (size_t i = 0; i < count && !consumers->sweeper.is_stopping; i++) {
 		bool behind[CONSUMERS_MAX];
 		struct arena_mark mark = arena_mark(&op->arena);
@@ -271,7 +272,11 @@ static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pa
 	*ret_pause_ns = AGAIN_NS;
 	if (!consumers->has_workers)
 		TRY(prepare(op, consumers));
-	if (atomic_exchange(&consumers->must_sweep, false) || now_ns >= consumers->sweep_due_ns) {
+	/* A failed sweep requests the next one, so that begins afresh too. */
+	const bool is_requested = atomic_exchange(&consumers->must_sweep, false);
+	if (is_requested)
+		consumers->swept = (struct dirty_cursor){0};
+	if (is_requested || now_ns >= consumers->sweep_due_ns) {
 		err = sweep(op, consumers);
 		consumers->sweep_due_ns =
 			clock_monotonic_ns() + consumer_config.sweep_interval_ms * NS_PER_MS;

@@ -376,6 +376,45 @@ static void only_unfinished_accounts_are_swept_again(void **state)
 	clock_set_skew_us(0);
 }
 
+static size_t list_changed(struct mail_world *w, struct dirty_cursor *cursor)
+{
+	struct account_id *accounts;
+	size_t count;
+	assert_null(commit_list_changed(&w->op, w->store->commit, true, cursor, &accounts, &count));
+	assert_true(commit_cursor_has_share(w->store->commit, cursor));
+	return count;
+}
+
+static void followers_divide_the_markers_and_read_only_new_ones(void **state)
+{
+	struct mail_world *w = *state;
+	struct dirty_cursor cursor = {0};
+	size_t total = 0;
+	for (int i = 0; i < 59; i++)
+		assert_null(mail_store_make_account(&w->op, w->store,
+			(struct account_id){uuid_random()}, SLICE("b@example.org")));
+	commit_share_sweep(w->store->commit, (struct sweep_share){0, 3, 1});
+	assert_int_equal(list_changed(w, &cursor), 60);
+	clock_set_skew_us(10 * MINUTE_US);
+	for (unsigned node = 0; node < 3; node++) {
+		commit_share_sweep(w->store->commit, (struct sweep_share){node, 3, 2});
+		assert_false(commit_cursor_has_share(w->store->commit, &cursor));
+		total += list_changed(w, &cursor);
+		assert_int_equal(list_changed(w, &cursor), 0);
+	}
+	assert_int_equal(total, 60);
+	commit_share_sweep(w->store->commit, (struct sweep_share){0, 1, 3});
+	assert_int_equal(list_changed(w, &cursor), 60);
+	/* A later commit in the same bucket writes no marker, so it is listed until the bucket has
+	 * closed. */
+	append(w, "INBOX");
+	assert_int_equal(list_changed(w, &cursor), 1);
+	clock_set_skew_us(20 * MINUTE_US);
+	assert_int_equal(list_changed(w, &cursor), 1);
+	assert_int_equal(list_changed(w, &cursor), 0);
+	clock_set_skew_us(0);
+}
+
 static struct account_static stored_state(struct mail_world *w)
 {
 	struct account_static stored;
@@ -552,6 +591,7 @@ int main(void)
 		TEST(content_that_another_data_centre_shares_is_kept),
 		TEST(each_account_is_swept_by_one_node),
 		TEST(only_unfinished_accounts_are_swept_again),
+		TEST(followers_divide_the_markers_and_read_only_new_ones),
 		TEST(a_change_every_hour_costs_one_commit),
 		TEST(a_lone_change_of_a_dead_node_is_applied),
 		TEST(changes_through_many_nodes_are_not_applied_again_and_again),

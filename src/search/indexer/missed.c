@@ -1,8 +1,9 @@
 /* The sweep for lost change notifications. With a shared index, only one node is notified of each
  * change. The notification is lost if a node dies before publishing it, or if the broker loses its
- * queue. The dirty markers name all recently changed accounts, so each node checks those
- * periodically, skipping any whose MODSEQ it has already examined. A node with its own index checks
- * all accounts after a start or a long gap, because the markers are not kept for it. */
+ * queue. The dirty markers name all recently changed accounts, so the nodes divide those
+ * and check the new ones periodically, skipping any whose MODSEQ they have already examined. A node
+ * with its own index has no share: it checks all markers, and all accounts after a start or a long
+ * gap, because the markers are not kept for it. */
 
 #include "search/indexer/search_private.h"
 
@@ -14,6 +15,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "mail/store/follow.h"
+#include "mail/store/store.h"
 
 METRIC_COUNTER(
 	found, "index_found_behind_total", "Accounts with missed index updates found by the sweep");
@@ -33,14 +35,16 @@ struct looked_at {
 	uint64_t modseq;
 	uint64_t progress; /* from catch_up_is_due() */
 	bool is_behind;
+	bool is_open; /* the next sweep checks it again */
 };
 
-/* One sweep. At its end, `items` holds the accounts that need no further check. */
+/* One sweep. */
 struct look {
 	struct op *op;
 	struct search *search;
 	struct looked_at *items;
 	size_t count;
+	struct dirty_cursor cursor;
 	unsigned unread;  /* consecutive read failures */
 	bool has_skipped; /* an account that may be readable next time */
 	bool lacks_room;  /* the queue has refused an account */
@@ -76,13 +80,17 @@ static bool has_looked_at(struct missed *missed, const struct looked_at *now)
 {
 	AUTO_LOCK(&missed->lock);
 	const struct looked_at *before = find(missed, &now->account);
-	return before && before->modseq == now->modseq;
+	return before && !before->is_open && before->modseq == now->modseq;
 }
 
-bool missed_has_looked_at(struct missed *missed, struct account_id account)
+bool missed_has_looked_at(struct search *search, struct account_id account)
 {
+	struct missed *missed = &search->missed;
 	AUTO_LOCK(&missed->lock);
-	return clock_monotonic_ns() - missed->looked_ns < LOOK_LASTS_NS && find(missed, &account);
+	const struct looked_at *last = find(missed, &account);
+	return clock_monotonic_ns() - missed->looked_ns < LOOK_LASTS_NS &&
+	       commit_cursor_has_share(mail_store_commit(search->store), &missed->cursor) &&
+	       !(last && last->is_open);
 }
 
 static void keep(struct missed *missed, const struct look *look)
@@ -92,6 +100,7 @@ static void keep(struct missed *missed, const struct look *look)
 		heap_realloc(missed->looked_at, (look->count + 1) * sizeof(*look->items));
 	memcpy(missed->looked_at, look->items, look->count * sizeof(*look->items));
 	missed->count = look->count;
+	missed->cursor = look->cursor;
 	missed->looked_ns = clock_monotonic_ns();
 }
 
@@ -107,7 +116,10 @@ static void wait_until(struct missed *missed, uint64_t until_ns, bool ends_when_
 	while (!missed->is_stopping && clock_monotonic_ns() < until_ns &&
 		!(ends_when_wanted && missed->is_wanted))
 		condition_wait_until(&missed->wake, &missed->lock, until_ns);
-	missed->is_wanted &= !ends_when_wanted;
+	if (ends_when_wanted && missed->is_wanted) {
+		missed->is_wanted = false;
+		missed->cursor = (struct dirty_cursor){0};
+	}
 }
 
 /* ---- One sweep ---- */
@@ -121,6 +133,13 @@ static struct error *read_account(struct look *look, struct looked_at *now)
 		return err;
 	if (has_looked_at(&search->missed, now))
 		return NULL;
+	/* The index is compared with the cached head, which may not have the last commit yet. */
+	struct account_status facts;
+	err = account_status_get(look->op, search->store, now->account, &facts);
+	if (err && error_is_outage(err))
+		return err;
+	if (!err)
+		now->modseq = MIN_OF(now->modseq, facts.modseq);
 	attachments_enqueue(search, now->account);
 	return catch_up_is_due(look->op, search->store, search->index, now->account,
 		&now->is_behind, &now->progress);
@@ -141,26 +160,47 @@ static bool is_read(struct look *look, struct looked_at *now)
 	return !err;
 }
 
-/* Nodes start at random accounts, so that concurrent sweeps share the work. */
-static struct error *read_notes(struct look *look)
+/* Fills `items` with the accounts that have changed, and those that the last sweep left open. Only
+ * this thread changes the last sweep's results, so it reads them without the lock. */
+static struct error *list_accounts(struct look *look)
 {
 	struct account_id *accounts;
 	size_t count;
 	const struct search *search = look->search;
-	const uint64_t complete_ns = search->missed.complete_ns;
+	const struct missed *missed = &search->missed;
+	look->cursor = missed->cursor;
+	TRY(commit_list_changed(look->op, mail_store_commit(search->store), !search->follows_others,
+		&look->cursor, &accounts, &count));
 	if (search->follows_others &&
-		(!complete_ns || clock_monotonic_ns() - complete_ns > LOOK_LASTS_NS))
+		(!missed->complete_ns ||
+			clock_monotonic_ns() - missed->complete_ns > LOOK_LASTS_NS)) {
 		TRY(mail_store_all_accounts(look->op, search->store, &accounts, &count));
-	else
-		TRY(mail_store_dirty_accounts(look->op, search->store, &accounts, &count));
-	look->items = ARENA_ARRAY(&look->op->arena, struct looked_at, count + 1);
-	size_t first = count ? random_below(count) : 0;
+		if (count)
+			qsort(accounts, count, sizeof(*accounts), compare);
+	}
+	look->items = ARENA_ARRAY(&look->op->arena, struct looked_at, count + missed->count + 1);
+	for (size_t i = 0; i < count; i++)
+		look->items[look->count++].account = accounts[i];
+	for (size_t i = 0; i < missed->count; i++) {
+		const struct looked_at *last = &missed->looked_at[i];
+		if (last->is_open &&
+			!(count && bsearch(last, accounts, count, sizeof(*accounts), compare)))
+			look->items[look->count++].account = last->account;
+	}
+	return NULL;
+}
+
+/* Nodes start at random accounts, so that concurrent sweeps of all markers share the work. */
+static struct error *read_notes(struct look *look)
+{
+	TRY(list_accounts(look));
+	const size_t count = look->count, first = count ? random_below(count) : 0;
 	for (size_t i = 0; i < count && !missed_is_stopping(&look->search->missed); i++) {
 		if (look->unread == READ_FAILURES_MAX)
 			return op_fail(look->op, ERR_UNAVAILABLE, "no account can be read");
-		struct looked_at now = {.account = accounts[(first + i) % count]};
-		if (is_read(look, &now))
-			look->items[look->count++] = now;
+		struct looked_at *now = &look->items[(first + i) % count];
+		if (!is_read(look, now))
+			*now = (struct looked_at){.account = now->account, .is_open = true};
 	}
 	return NULL;
 }
@@ -177,19 +217,17 @@ static bool has_moved(struct look *look, const struct looked_at *before)
 static void put_behind(struct look *look)
 {
 	struct search *search = look->search;
-	size_t kept = 0;
 	for (size_t i = 0; i < look->count && !missed_is_stopping(&search->missed); i++) {
-		const struct looked_at now = look->items[i];
-		if (now.is_behind && has_moved(look, &now))
+		struct looked_at *now = &look->items[i];
+		if (!now->is_behind)
 			continue;
-		if (now.is_behind && !backlog_hurry(&search->queue, now.account, 0)) {
-			look->lacks_room = true;
-			continue;
-		}
-		metric_add(&found, now.is_behind);
-		look->items[kept++] = now;
+		if (has_moved(look, now))
+			now->is_open = true;
+		else if (backlog_hurry(&search->queue, now->account, 0))
+			metric_add(&found, 1);
+		else
+			now->is_open = look->lacks_room = true;
 	}
-	look->count = kept;
 }
 
 static bool is_any_behind(const struct look *look)

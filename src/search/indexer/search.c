@@ -90,7 +90,7 @@ const size_t search_setting_count = ARRAY_SIZE(search_settings);
 static bool is_behind(void *context, struct account_id account)
 {
 	struct search *search = context;
-	if (search_is_shared(search) && !missed_has_looked_at(&search->missed, account))
+	if (search_is_shared(search) && !missed_has_looked_at(search, account))
 		return true;
 	return backlog_has(&search->queue, account) ||
 	       (search->tika && backlog_has(&search->owed, account));

@@ -4,6 +4,7 @@
 
 #include "base/hash_map.h"
 #include "base/sync.h"
+#include "storage/commit/sweep.h"
 #include "storage/follow/backlog.h"
 #include "format/attachments.h"
 #include "search/indexer/search.h"
@@ -45,11 +46,12 @@ struct looked_at;
 struct missed {
 	struct mutex lock; /* guards the members down to is_stopping */
 	struct condition wake;
-	/* The accounts that the last sweep examined, with their state, sorted by ID. */
+	/* The accounts of the last sweep, with their state, sorted by ID. */
 	struct looked_at *looked_at;
 	size_t count;
 	uint64_t looked_ns;
-	bool is_wanted; /* an early sweep was requested */
+	struct dirty_cursor cursor; /* after the last sweep */
+	bool is_wanted;             /* an early sweep was requested */
 	bool is_stopping;
 
 	pthread_t thread;
@@ -66,9 +68,9 @@ void missed_stop(struct missed *missed);
 /* Requests a sweep now, because notifications may have been lost. */
 void missed_request_sweep(struct missed *missed);
 
-/* Returns true if a recent sweep examined the account. Otherwise this node might not notice a lost
- * notification for it. */
-bool missed_has_looked_at(struct missed *missed, struct account_id account);
+/* Returns true if the sweeps have dealt with the account's old markers. Otherwise this node might
+ * not notice a lost notification for it. */
+bool missed_has_looked_at(struct search *search, struct account_id account);
 
 struct search {
 	struct mail_store *store;

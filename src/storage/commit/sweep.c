@@ -62,6 +62,12 @@ static uint32_t bucket_at(uint64_t us)
 	return (uint32_t)(us / DIRTY_BUCKET_US);
 }
 
+/* Commits may still rely on the markers of this bucket and later ones. */
+static uint32_t first_open_bucket(uint64_t now_us)
+{
+	return bucket_at(now_us - MIN_OF(now_us, BUCKET_CLOSE_US));
+}
+
 /* Buckets below this one are old enough to be retired. */
 static uint32_t first_kept(uint64_t now_us)
 {
@@ -229,7 +235,7 @@ static struct error *check_recent(struct sweep *s, struct hash_map *checked)
 	struct sweep_state *state = &s->commit->sweep;
 	struct account_id *accounts;
 	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
-	uint32_t first_open = bucket_at(s->now_us - MIN_OF(s->now_us, BUCKET_CLOSE_US));
+	uint32_t first_open = first_open_bucket(s->now_us);
 	uint32_t first = MAX_OF(first_kept(s->now_us), MIN_OF(state->next_bucket, first_open));
 	s->is_alert = !state->share.count || !state->next_bucket ||
 		      clock_monotonic_ns() < state->changed_ns + ALERT_NS;
@@ -390,11 +396,19 @@ bool commit_sweep_is_urgent(struct commit *commit)
 	return !is_same_share(&commit->sweep.wanted, &commit->sweep.share);
 }
 
+static uint64_t shards_of(const struct commit *commit, const struct sweep_share *share)
+{
+	uint64_t shards = 0;
+	for (unsigned shard = 0; shard < dirty_list.shards; shard++)
+		if (!share->count || shard % share->count == share->index)
+			shards |= UINT64_C(1) << shard;
+	return shards & used_shards(commit);
+}
+
 /* Returns the shards that this node sweeps. */
 static uint64_t take_share(struct commit *commit)
 {
 	struct sweep_state *state = &commit->sweep;
-	uint64_t shards = 0;
 	AUTO_LOCK(&commit->pending_lock);
 	if (!is_same_share(&state->wanted, &state->share)) {
 		state->share = state->wanted;
@@ -402,10 +416,7 @@ static uint64_t take_share(struct commit *commit)
 		state->next_bucket = 0;
 		state->retired_us = 0;
 	}
-	for (unsigned shard = 0; shard < dirty_list.shards; shard++)
-		if (!state->share.count || shard % state->share.count == state->share.index)
-			shards |= UINT64_C(1) << shard;
-	return shards & used_shards(commit);
+	return shards_of(commit, &state->share);
 }
 
 void commit_stop_sweeping(struct commit *commit)
@@ -454,12 +465,12 @@ static struct error *add_accounts(
 }
 
 /* Old buckets are read first, so a marker that is moved meanwhile is seen in one of them. */
-struct error *commit_list_dirty(
-	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count)
+static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t shards,
+	uint32_t first, struct account_id **ret_accounts, size_t *ret_count)
 {
 	uint64_t now_us = clock_realtime_us();
 	const struct bucket_range all = {
-		used_shards(commit), first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
+		shards, first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
 	struct bucket_id *ids;
 	size_t count;
 	struct hash_map found;
@@ -470,7 +481,9 @@ struct error *commit_list_dirty(
 	hash_map_init(&found);
 	for (size_t i = 0; !err && i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		err = op_release(op, mark, add_accounts(op, commit->engine, ids[i], &found));
+		if (ids[i].number >= first)
+			err = op_release(
+				op, mark, add_accounts(op, commit->engine, ids[i], &found));
 	}
 	*ret_accounts = ARENA_ARRAY(&op->arena, struct account_id, found.count + 1);
 	*ret_count = 0;
@@ -479,6 +492,40 @@ struct error *commit_list_dirty(
 	hash_map_done(&found);
 	qsort(*ret_accounts, *ret_count, sizeof(struct account_id), compare_accounts);
 	return err;
+}
+
+struct error *commit_list_dirty(
+	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count)
+{
+	return list_dirty(op, commit, used_shards(commit), 0, ret_accounts, ret_count);
+}
+
+static struct sweep_share wanted_share(struct commit *commit)
+{
+	AUTO_LOCK(&commit->pending_lock);
+	return commit->sweep.wanted;
+}
+
+bool commit_cursor_has_share(struct commit *commit, const struct dirty_cursor *cursor)
+{
+	const struct sweep_share share = wanted_share(commit);
+	return cursor->next_bucket && is_same_share(&cursor->share, &share);
+}
+
+struct error *commit_list_changed(struct op *op, struct commit *commit, bool divides,
+	struct dirty_cursor *inout_cursor, struct account_id **ret_accounts, size_t *ret_count)
+{
+	const struct dirty_cursor now = {
+		wanted_share(commit), first_open_bucket(clock_realtime_us())};
+	const uint64_t shards = divides && inout_cursor->next_bucket ? shards_of(commit, &now.share)
+								     : used_shards(commit);
+	/* The clock may have gone back. */
+	const uint32_t first = is_same_share(&now.share, &inout_cursor->share)
+				       ? MIN_OF(inout_cursor->next_bucket, now.next_bucket)
+				       : 0;
+	TRY(list_dirty(op, commit, shards, first, ret_accounts, ret_count));
+	*inout_cursor = now;
+	return NULL;
 }
 
 struct error *commit_applied_before(struct op *op, struct commit *commit, uint64_t *ret_us)

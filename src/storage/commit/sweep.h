@@ -36,6 +36,21 @@ size_t commit_list_unfinished(
 MUST_CHECK struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count);
 
+/* How far a follower of the logs has read the markers. All zero: not at all. */
+struct dirty_cursor {
+	struct sweep_share share;
+	uint32_t next_bucket;
+};
+
+/* As commit_list_dirty, but only the accounts that may have changed since the cursor, which it
+ * advances. With `divides`, each node lists its share of the shards, and all of that share's
+ * markers again after a node has started or died. A zero cursor lists every marker. */
+MUST_CHECK struct error *commit_list_changed(struct op *op, struct commit *commit, bool divides,
+	struct dirty_cursor *inout_cursor, struct account_id **ret_accounts, size_t *ret_count);
+
+/* Was the cursor advanced with this node's present share? */
+bool commit_cursor_has_share(struct commit *commit, const struct dirty_cursor *cursor);
+
 /* Stores `applied` now if it was left to the account's next commit, for a caller that needs the
  * stored mark. */
 MUST_CHECK struct error *commit_end_lag(struct op *op, struct commit *commit, struct account_id id);
