@@ -412,6 +412,15 @@ static void followers_divide_the_markers_and_read_only_new_ones(void **state)
 	clock_set_skew_us(20 * MINUTE_US);
 	assert_int_equal(list_changed(w, &cursor), 1);
 	assert_int_equal(list_changed(w, &cursor), 0);
+	/* At the usual interval, each marker is listed once. */
+	clock_set_skew_us(25 * MINUTE_US);
+	append(w, "INBOX");
+	total = 0;
+	for (int64_t minutes = 25; minutes < 45; minutes += 5) {
+		clock_set_skew_us(minutes * MINUTE_US);
+		total += list_changed(w, &cursor);
+	}
+	assert_int_equal(total, 1);
 	clock_set_skew_us(0);
 }
 

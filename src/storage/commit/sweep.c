@@ -466,7 +466,7 @@ static struct error *add_accounts(
 
 /* Old buckets are read first, so a marker that is moved meanwhile is seen in one of them. */
 static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t shards,
-	uint32_t first, struct account_id **ret_accounts, size_t *ret_count)
+	uint32_t first, uint32_t end, struct account_id **ret_accounts, size_t *ret_count)
 {
 	uint64_t now_us = clock_realtime_us();
 	const struct bucket_range all = {
@@ -481,7 +481,7 @@ static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t s
 	hash_map_init(&found);
 	for (size_t i = 0; !err && i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		if (ids[i].number >= first)
+		if (ids[i].number >= first && ids[i].number < end)
 			err = op_release(
 				op, mark, add_accounts(op, commit->engine, ids[i], &found));
 	}
@@ -497,7 +497,7 @@ static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t s
 struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count)
 {
-	return list_dirty(op, commit, used_shards(commit), 0, ret_accounts, ret_count);
+	return list_dirty(op, commit, used_shards(commit), 0, UINT32_MAX, ret_accounts, ret_count);
 }
 
 static struct sweep_share wanted_share(struct commit *commit)
@@ -523,7 +523,10 @@ struct error *commit_list_changed(struct op *op, struct commit *commit, bool div
 	const uint32_t first = is_same_share(&now.share, &inout_cursor->share)
 				       ? MIN_OF(inout_cursor->next_bucket, now.next_bucket)
 				       : 0;
-	TRY(list_dirty(op, commit, shards, first, ret_accounts, ret_count));
+	/* An open bucket must be read again when it has closed. So it is left until then, unless
+	 * the caller comes more often than buckets close. */
+	const uint32_t end = first && first < now.next_bucket ? now.next_bucket : UINT32_MAX;
+	TRY(list_dirty(op, commit, shards, first, end, ret_accounts, ret_count));
 	*inout_cursor = now;
 	return NULL;
 }
