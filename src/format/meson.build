@@ -13,6 +13,7 @@ sources += files(
   'mime_settings.c',
   'part_map.c',
   'summary.c',
+  'template.c',
   'user_sheet.c',
   'postfix_table.c',
   'imap/base_subject.c',

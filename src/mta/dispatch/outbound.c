@@ -103,7 +103,8 @@ static void deliver_locally(struct op *op, struct outbound *outbound, const stru
 		.parameters = recipient->parameters,
 		.targets = &target,
 		.target_count = 1,
-		.folder = recipient->folder};
+		.folder = recipient->folder,
+		.flags = recipient->flags};
 	struct slice address;
 	struct delivery_result result;
 	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;

@@ -84,6 +84,7 @@ static bool are_alike(const struct rule_decision *a, const struct rule_decision 
 	return a->verdict == b->verdict && a->rule == b->rule && !a->err == !b->err &&
 	       (!a->err || a->err->kind == b->err->kind) && slice_equal(a->reply, b->reply) &&
 	       slice_equal(a->route, b->route) && slice_equal(a->stored.reason, b->stored.reason) &&
+	       slice_equal(a->stored.repository, b->stored.repository) &&
 	       edits_compare(&a->edits, &b->edits) == 0;
 }
 
@@ -133,6 +134,8 @@ void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
 	struct sending s = {op, store, attempt,
 		{.id = item->id,
 			.client.is_trusted = item->envelope.flags & QUEUE_MAY_SIGN,
+			.client.login = item->envelope.login,
+			.priority = item->envelope.priority - QUEUE_PRIORITY_NORMAL,
 			.sender = item->envelope.sender,
 			.size = attempt->content.len,
 			.content = attempt->content,

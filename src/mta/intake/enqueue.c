@@ -8,6 +8,7 @@
 #include "format/header.h"
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
+#include "storage/schema/feature_level.h"
 
 #define LOOP_REPLY "554 5.4.6 Mail forwarding loop"
 #define ENQUEUE_MIN_NS (10 * NS_PER_S)
@@ -111,6 +112,8 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		target->recipient.account = from->account.uuid;
 		target->recipient.once_key = idempotency_key_of(a->op, a->mail, recipient);
 		target->recipient.folder = recipient->folder;
+		if (features_allow(FEATURE_LEVEL_4))
+			target->recipient.flags = recipient->flags;
 		if (from->is_away &&
 			has_passed(a->mail->content, SLICE(RELAYED_TO_FIELD), from->address))
 			fail(target, SLICE(LOOP_REPLY));

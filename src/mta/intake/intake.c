@@ -45,6 +45,8 @@ static int compare_messages(const struct addressee *a, const struct addressee *b
 	if (is_rejected(a) || is_rejected(b))
 		return is_rejected(a) - is_rejected(b);
 	int order = edits_compare(&a->decision.edits, &b->decision.edits);
+	order = order ? order : a->decision.has_priority - b->decision.has_priority;
+	order = order ? order : a->decision.priority - b->decision.priority;
 	order = order ? order : a->allows_author - b->allows_author;
 	return order ? order : a->decision.is_junk - b->decision.is_junk;
 }
@@ -195,6 +197,8 @@ static void deliver_group(
 	}
 	struct delivery_mail variant = *mail;
 	variant.flags |= group[0]->decision.is_junk ? QUEUE_IS_JUNK : 0;
+	if (group[0]->decision.has_priority)
+		variant.priority = group[0]->decision.priority;
 	/* Otherwise a script's spamtest would bring the verdict back. */
 	if (group[0]->allows_author)
 		variant.spam_level = MIN_OF(variant.spam_level, 1);
@@ -377,6 +381,7 @@ struct intake_result intake(
 	if (intake_is_accepted(replies) && (replies->has_direct || !uuid_is_nil(replies->queue_id)))
 		sent_notice_record(
 			op, service, request->mail, request->recipients, request->recipient_count);
+	plan_follow_up(plan, replies);
 	if (!intake_is_accepted(replies) && !replies->has_direct && uuid_is_nil(replies->queue_id))
 		plan_refund(plan);
 	plan_refund_forwards(plan);

@@ -4,6 +4,7 @@ sources += files(
   'deferrals.c',
   'dsn_request.c',
   'enqueue.c',
+  'follow_up.c',
   'hand_over.c',
   'intake.c',
   'keep.c',

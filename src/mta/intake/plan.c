@@ -71,6 +71,7 @@ static struct error *add_others(struct plan *plan, const struct addressee *origi
 		if (is_copy) {
 			other.recipient.parameters = SLICE("NOTIFY=NEVER");
 			other.recipient.folder = other.recipient.route = SLICE_NONE;
+			other.recipient.flags = SLICE_NONE;
 		}
 		for (size_t i = 0; i < resolved.target_count; i++) {
 			other.recipient.targets = &resolved.targets[i];
@@ -108,6 +109,7 @@ static void decide(struct plan *plan, struct addressee addressee)
 	if (decision->folder.len)
 		recipient->folder = decision->folder;
 	recipient->route = decision->route;
+	recipient->flags = decision->flags;
 	add(plan, &addressee);
 	/* What is redirected is not delivered to this target. */
 	if (decision->verdict == VERDICT_REDIRECT) {
@@ -277,6 +279,7 @@ void plan_make(struct plan *plan)
 	facts->id = plan->op->id;
 	facts->sender = mail->sender; /* a milter may have changed it */
 	facts->recipient_count = request->recipient_count;
+	facts->priority = mail->priority;
 	facts->size = mail->content.len;
 	facts->received_by_us = mail->received_by_us;
 	facts->content = mail->content;

@@ -52,6 +52,10 @@ bool plan_author_is_unproven(const struct plan *plan);
 /* record.c: adds the outcomes to the mail log, and reads the reports in mail for a postmaster. */
 void plan_record(const struct plan *plan);
 
+/* follow_up.c: what the rules want done once the mail is accepted. A failure is only logged,
+ * because the client's retry would send the mail twice. */
+void plan_follow_up(const struct plan *plan, const struct intake_reply *replies);
+
 /* The index of the reply that covers the addressee. */
 static inline size_t plan_reply_of(const struct plan *plan, const struct addressee *addressee)
 {

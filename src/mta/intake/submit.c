@@ -380,6 +380,7 @@ struct error *submit(
 			.address = request->client_address,
 			.login = request->login,
 			.is_tls = request->is_tls,
+			.is_jmap = request->is_jmap,
 			.is_trusted = true}};
 	request->record.id = op->id;
 	request->fault = SUBMIT_OTHER;

@@ -32,6 +32,7 @@ struct submit_request {
 	struct slice login;          /* the account's address */
 	struct slice client_address; /* empty: unknown */
 	bool is_tls;
+	bool is_jmap;
 	struct slice content;
 	/* The caller sets `sender` and each recipient's `given`, and for a tracked submission also
 	 * `identity`, `email` and `thread`. The rest is a result. */

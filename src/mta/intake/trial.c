@@ -96,6 +96,8 @@ static void try_sending(struct trying *t, const struct addressee *addressee, con
 {
 	const struct delivery_target *target = addressee->recipient.targets;
 	struct rule_facts facts = {.client.is_trusted = t->request->client.is_trusted,
+		.client.login = t->request->client.login,
+		.priority = addressee->decision.priority,
 		.sender = t->request->sender,
 		.is_dry_run = true};
 	struct error *err =

@@ -87,6 +87,7 @@ struct delivery_recipient {
 	/* Where mail goes that no script files elsewhere; created if missing. Empty: INBOX or Junk.
 	 */
 	struct slice folder;
+	struct slice flags;   /* IMAP flags and keywords for each copy, separated by spaces */
 	struct slice route;   /* for other servers; empty: chosen by the domains */
 	struct writer writer; /* for delivery_resolve */
 };

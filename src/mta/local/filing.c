@@ -13,6 +13,7 @@
 #include "users/scripts/memory.h"
 #include "users/scripts/script_set.h"
 #include "users/scripts/steps.h"
+#include "mail/model/flags.h"
 #include "mail/store/content/held_content.h"
 #include "mail/store/folders/folder_role.h"
 
@@ -183,6 +184,26 @@ static struct error *plan_keep(struct work *w, struct append_request request)
 	return NULL;
 }
 
+static void add_rule_flags(struct work *w, struct append_request *request)
+{
+	struct slice rest = w->filing->recipient->flags, name, *keywords = NULL;
+	size_t count = 0;
+	if (!rest.len)
+		return;
+	for (size_t i = 0; i < request->keyword_count; i++)
+		*ARENA_PUSH(&w->op->arena, keywords, count) = request->keywords[i];
+	while (slice_split(&rest, ' ', &name)) {
+		bool is_new = keyword_is_valid(name);
+		for (size_t i = 0; i < count; i++)
+			is_new &= !slice_equal_nocase(keywords[i], name);
+		request->flags |= message_flag_named(name);
+		if (is_new)
+			*ARENA_PUSH(&w->op->arena, keywords, count) = name;
+	}
+	request->keywords = keywords;
+	request->keyword_count = count;
+}
+
 static struct error *plan_store(struct work *w, const struct sieve_action *action)
 {
 	struct arena *arena = &w->op->arena;
@@ -190,6 +211,7 @@ static struct error *plan_store(struct work *w, const struct sieve_action *actio
 	struct mail_step folder;
 	request.content = action->content;
 	sieve_store_flags(arena, action, &request);
+	add_rule_flags(w, &request);
 	if (!action->folder.len)
 		return plan_keep(w, request);
 	request.path = sieve_store_path(arena, action);
@@ -238,15 +260,18 @@ static struct error *keep(struct work *w)
 	struct append_request request = w->filing->request;
 	begin(w, 1);
 	*w->result = (struct append_result){0};
+	add_rule_flags(w, &request);
 	TRY(plan_keep(w, request));
 	if (!w->transaction.count)
 		return NULL;
 	struct error *err = commit(w);
 	const struct mail_step *append = &w->transaction.steps[w->transaction.count - 1];
-	if (!may_fall_back(w, err) || slice_equal(append->append.path, SLICE("INBOX")))
+	if (!may_fall_back(w, err) ||
+		(slice_equal(append->append.path, SLICE("INBOX")) && !request.keyword_count))
 		return err;
 	steps_record_detail(w->op, w->account.uuid, "file", "error", slice_from_cstr(err->message));
 	request.path = SLICE("INBOX");
+	request.keyword_count = 0; /* the account may have no room for another keyword */
 	begin(w, 1);
 	plan_message(w, request);
 	return commit(w);

@@ -1,5 +1,6 @@
 /* The actions that decide whether and where a mail is delivered. */
 
+#include "format/template.h"
 #include "mta/repository/repository.h"
 #include "mta/rules/rule.h"
 
@@ -157,6 +158,20 @@ static struct error *apply_folder(
 	return NULL;
 }
 
+static struct error *parse_sender_folder(
+	struct rule_parser *p, const yaml_node_t *node, struct rule_action *action)
+{
+	return node ? parse_folder(p, node, action) : NULL;
+}
+
+static struct error *apply_sender_folder(
+	struct rule_run *run, const struct rule_action *action, struct rule_decision *decision)
+{
+	decision->files_for_sender = true;
+	decision->sender_folder = action->text;
+	return NULL;
+}
+
 static struct error *parse_route(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_action *action)
 {
@@ -176,16 +191,55 @@ static struct error *apply_route(
 	return NULL;
 }
 
+/* They have few values, so that strangers cannot make repositories at will. */
+static const char *const repository_variables[] = {
+	"sender_domain", "recipient_domain", "rule", NULL};
+
 static struct error *parse_repository(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_action *action)
 {
 	action->text = SLICE(REPOSITORY_QUARANTINE);
 	if (node)
 		TRY(parse_line(p, node, &action->text));
-	if (!repository_name_is_valid(action->text))
+	const struct template_value samples[] = {{SLICE("a")}, {SLICE("a")}, {SLICE("a")}};
+	const char *problem = template_check(&p->op->arena, action->text, repository_variables);
+	if (problem)
+		return parse_fail(p, node, "%s", problem);
+	if (!repository_name_is_valid(
+		    template_fill(&p->op->arena, action->text, repository_variables, samples)))
 		return parse_fail(p, node,
 			"a repository's name has 1 to %d lower-case letters, digits, '-' or '_'",
 			REPOSITORY_NAME_MAX);
+	return NULL;
+}
+
+static struct error *name_domain(struct rule_run *run, struct slice address, struct slice *ret_name)
+{
+	struct slice domain = run_address(run, address).domain;
+	bool is_local;
+	TRY(run_is_local_domain(run, domain, &is_local));
+	*ret_name = is_local ? domain : SLICE("other");
+	return NULL;
+}
+
+static struct error *name_repository(
+	struct rule_run *run, struct slice text, struct slice *ret_name)
+{
+	struct arena *arena = &run->op->arena;
+	struct template_value values[] = {[2] = {slice_from_cstr(run->rule->name)}};
+	if (template_mentions(text, "${sender_domain}"))
+		TRY(name_domain(run, run->facts->sender, &values[0].text));
+	if (template_mentions(text, "${recipient_domain}"))
+		TRY(name_domain(run, run->recipient->address, &values[1].text));
+	char *name = arena_cstr(
+		arena, slice_range(template_fill(arena, text, repository_variables, values), 0,
+			       REPOSITORY_NAME_MAX));
+	for (char *at = name; *at; at++) {
+		*at = ascii_lower(*at);
+		if (!repository_name_is_valid(slice_of(at, 1)))
+			*at = '_';
+	}
+	*ret_name = slice_from_cstr(name);
 	return NULL;
 }
 
@@ -195,7 +249,7 @@ static struct error *apply_store(
 	decision->verdict = (enum rule_verdict)action->kind->variant;
 	struct rule_storing *storing =
 		decision->verdict == VERDICT_STORE ? &decision->stored : &decision->stored_copy;
-	storing->repository = action->text;
+	TRY(name_repository(run, action->text, &storing->repository));
 	storing->reason = slice_from_cstr(arena_printf(&run->op->arena, "rule %s%s" SLICE_FMT,
 		run->rule->name, run->match.len ? ": " : "", SLICE_ARG(run->match)));
 	return NULL;
@@ -218,6 +272,7 @@ const struct action_kind verdict_actions[] = {
 	{"route", AT_CONTENT, ACTION_SENDS, parse_route, apply_route},
 	{"store", AT_CONTENT, BARE_AND_FINAL | ACTION_STORES, parse_repository, apply_store, VERDICT_STORE},
 	{"store_copy", AT(STAGE_DATA), ACTION_IS_BARE, parse_repository, apply_store, VERDICT_ACCEPT},
+	{"file_for_sender", AT(STAGE_DATA), ACTION_IS_BARE, parse_sender_folder, apply_sender_folder},
 	{0},
 };
 /* clang-format on */

@@ -199,6 +199,16 @@ static struct error *test_reverse_dns(
 	return NULL;
 }
 
+static struct error *test_helo_is_reverse(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct slice name;
+	TRY(blame_client(reverse_name_find(
+		run->op, run->rules->options.resolver, run->facts->client.address, &name)));
+	*ret_holds = name.len && slice_equal_nocase(name, run->facts->client.helo);
+	return NULL;
+}
+
 /* ---- Sender authentication ---- */
 
 static struct error *parse_results(
@@ -311,6 +321,7 @@ const struct condition_kind dns_conditions[] = {
 	{"dnsbl", AT_LOGIN | AT_SESSION, CONDITION_WAITS, parse_block_lists, test_dnsbl},
 	{"reverse_dns", AT_LOGIN | AT_SESSION, CONDITION_WAITS, parse_flag_condition, test_reverse_dns},
 	{"helo_resolves", AT_SESSION_FROM(STAGE_HELO), CONDITION_WAITS, parse_flag_condition, test_helo_resolves},
+	{"helo_is_reverse", AT_SESSION_FROM(STAGE_HELO), CONDITION_WAITS, parse_flag_condition, test_helo_is_reverse},
 	{"sender_resolves", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_resolves},
 	{"sender_dnsbl", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_block_lists, test_sender_dnsbl},
 	{"uribl", AT_CONTENT, CONDITION_WAITS, parse_block_lists, test_uribl},

@@ -1,5 +1,6 @@
 /* Conditions on the client and the envelope. */
 
+#include "mail/store/mailbox.h"
 #include "net/networks.h"
 #include "mta/rules/rule.h"
 #include "mta/transport/names.h"
@@ -156,16 +157,39 @@ static struct error *test_recipient(
 	return match_address(run, &condition->patterns, recipient->target->address, ret_holds);
 }
 
-static struct error *test_sender_local(
-	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+struct error *run_is_local_domain(struct rule_run *run, struct slice domain, bool *ret_is)
 {
-	struct slice domain = run_address(run, run->facts->sender).domain;
 	struct domain_info info;
 	struct error *err =
 		domain.len ? domain_get(run->op, run->rules->options.accounts, domain, &info)
 			   : NULL;
-	*ret_holds = domain.len && !err;
+	*ret_is = domain.len && !err;
 	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
+static struct error *test_sender_local(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return run_is_local_domain(run, run_address(run, run->facts->sender).domain, ret_holds);
+}
+
+static struct error *test_jmap(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	*ret_holds = run->facts->client.is_jmap;
+	return NULL;
+}
+
+static struct error *test_over_quota(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	const struct delivery_target *target = run->recipient->target;
+	bool has_room = true;
+	if (target && target->kind == TARGET_ACCOUNT && !target->is_away)
+		TRY(mailbox_has_room(run->op, run->rules->options.store, target->account,
+			run->facts->size + run->facts->received_by_us.len, &has_room));
+	*ret_holds = !has_room;
+	return NULL;
 }
 
 static struct error *test_recipient_local(
@@ -210,14 +234,16 @@ const struct condition_kind envelope_conditions[] = {
 	{"trusted", AT_FROM(STAGE_CONNECT), 0, parse_flag_condition, test_trusted},
 	{"helo", AT_SESSION_FROM(STAGE_HELO), 0, parse_pattern_condition, test_helo},
 	{"helo_valid", AT_SESSION_FROM(STAGE_HELO), 0, parse_flag_condition, test_helo_valid},
-	{"login", AT_LOGIN | AT_SESSION_FROM(STAGE_AUTH), 0, parse_login, test_login},
-	{"authenticated", AT_SESSION_FROM(STAGE_MAIL), 0, parse_flag_condition, test_authenticated},
+	{"login", AT_LOGIN | AT_FROM(STAGE_AUTH), 0, parse_login, test_login},
+	{"authenticated", AT_FROM(STAGE_MAIL), 0, parse_flag_condition, test_authenticated},
 	{"sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_sender},
 	{"sender_local", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_local},
 	{"size_over", AT_FROM(STAGE_MAIL), 0, parse_bytes, test_size_over},
 	{"recipient", AT_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_recipient},
 	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
 	{"recipients_over", AT_SESSION_FROM(STAGE_RCPT), 0, parse_count, test_recipients_over},
+	{"jmap", AT_SESSION, 0, parse_flag_condition, test_jmap},
+	{"over_quota", AT_SESSION_FROM(STAGE_RCPT), CONDITION_WAITS | CONDITION_RECIPIENT, parse_flag_condition, test_over_quota},
 	{0},
 };
 /* clang-format on */

@@ -41,8 +41,7 @@ static struct error *parse_rate(
 {
 	static const char *const subjects[] = {
 		"server", "client", "login", "sender", "recipient", NULL};
-	static const unsigned stages[] = {
-		AT_ALL, AT_SESSION, AT_SESSION, AT_ALL, AT_FROM(STAGE_RCPT)};
+	static const unsigned stages[] = {AT_ALL, AT_SESSION, AT_ALL, AT_ALL, AT_FROM(STAGE_RCPT)};
 	const yaml_node_t *values[ARRAY_SIZE(keys)];
 	struct rate *rate = ARENA_NEW(p->arena, struct rate);
 	size_t per;

@@ -176,6 +176,56 @@ static struct error *run_rule(
 	return NULL;
 }
 
+static void record_failure(struct rule_run *run, const struct rule *rule, const struct error *err)
+{
+	struct op *op = run->op;
+	if (run->facts->is_dry_run)
+		return;
+	metric_add(&failed_total, 1);
+	rules_trace(run->facts->id, name_hash_of(run),
+		&(struct rule_firing){.stage = run->stage,
+			.rule = rule->name,
+			.match = printable_text(
+				&op->arena, slice_from_cstr(err->message), MATCH_MAX)},
+		SLICE_NONE);
+	if (rule->is_optional)
+		log_warn(op, "rule-skipped", FIELD_TEXT("rule", rule->name),
+			FIELD_TEXT("stage", rule_stage_names[run->stage]),
+			FIELD_SLICE("sender", run->facts->sender), FIELD_ERROR(op, err));
+	else
+		log_warn(op, "rule-failed", FIELD_TEXT("rule", rule->name),
+			FIELD_TEXT("stage", rule_stage_names[run->stage]),
+			FIELD_SLICE("peer", run->facts->client.address),
+			FIELD_SLICE("sender", run->facts->sender), FIELD_ERROR(op, err));
+}
+
+static struct rule_addresses **end_of(struct rule_addresses **list)
+{
+	while (*list)
+		list = &(*list)->next;
+	return list;
+}
+
+/* If the rule fails, what its earlier actions have decided is taken back. */
+static struct error *run_optional_rule(
+	struct rule_run *run, struct rule *rule, struct rule_decision *decision)
+{
+	struct rule_decision before = *decision;
+	struct rule_addresses **end_of_copies = end_of(&decision->copies);
+	const struct rule_tag *tags = run->tags;
+	struct error *err = run_rule(run, rule, decision);
+	/* That is no failure: the stage is run again on a thread that may wait. */
+	if (!err || run->op->has_to_wait)
+		return err;
+	before.edits.items = decision->edits.items;
+	*end_of_copies = NULL;
+	*decision = before;
+	run->tags = tags;
+	run_tag(run, slice_from_cstr(arena_printf(&run->op->arena, "failed:%s", rule->name)));
+	record_failure(run, rule, err);
+	return NULL;
+}
+
 static void fail(struct rule_run *run, const struct rule *rule, struct error *err,
 	struct rule_decision *decision)
 {
@@ -189,19 +239,7 @@ static void fail(struct rule_run *run, const struct rule *rule, struct error *er
 			arena_printf(&op->arena, "%s Temporary failure, try again later", codes)),
 		.err = op_wrap(op, err, "evaluate the rule %s", rule->name),
 		.fired = decision->fired};
-	if (run->facts->is_dry_run)
-		return;
-	metric_add(&failed_total, 1);
-	rules_trace(run->facts->id, name_hash_of(run),
-		&(struct rule_firing){.stage = run->stage,
-			.rule = rule->name,
-			.match = printable_text(
-				&op->arena, slice_from_cstr(err->message), MATCH_MAX)},
-		SLICE_NONE);
-	log_warn(op, "rule-failed", FIELD_TEXT("rule", rule->name),
-		FIELD_TEXT("stage", rule_stage_names[run->stage]),
-		FIELD_SLICE("peer", run->facts->client.address),
-		FIELD_SLICE("sender", run->facts->sender), FIELD_ERROR(op, err));
+	record_failure(run, rule, err);
 }
 
 /* Its condition is then not tested either, because a failed lookup would defer the mail. */
@@ -220,14 +258,18 @@ struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipi
 	if (!run)
 		return decision;
 	run->recipient = recipient;
+	run->decision = &decision;
+	run->tags = NULL;
 	for (size_t i = 0; i < run->set->count && !decision.rule; i++) {
 		struct rule *rule = &run->set->rules[i];
 		bool is_released = run->facts->is_released;
 		if (rule->stage != run->stage || is_pointless(run, rule))
 			continue;
-		struct error *err = run_rule(run, rule, &decision);
+		struct error *err = rule->is_optional ? run_optional_rule(run, rule, &decision)
+						      : run_rule(run, rule, &decision);
 		if (err && !(is_released && err->kind == ERR_LIMIT))
 			fail(run, rule, err, &decision);
 	}
+	run->decision = NULL;
 	return decision;
 }

@@ -1,4 +1,4 @@
-/* The login stage, and the conditions that only it has. */
+/* The login stage, the conditions that only it has, and those on groups. */
 
 #include "mta/rules/rule.h"
 #include "users/auth/login_policy.h"
@@ -54,39 +54,69 @@ static struct error *parse_groups(
 	struct slice *names = ARENA_ARRAY(p->arena, struct slice, count);
 	for (size_t i = 0; i < count; i++) {
 		TRY(parse_line(p, node_item(p, node, i), &names[i]));
-		TRY(note_group(p, node, names[i]));
+		if (p->rule->stage == STAGE_LOGIN)
+			TRY(note_group(p, node, names[i]));
 	}
 	condition->data = names;
 	condition->number = count;
 	return NULL;
 }
 
-/* The name of an API token's maker, or of an operator, need not be an address. */
-struct error *run_is_member(struct rule_run *run, struct slice group, bool *ret_is)
+/* A sender, the maker of an API token or an operator need not have an address. */
+static struct error *is_member(
+	struct rule_run *run, struct address user, struct slice group, bool *ret_is)
 {
-	const struct address user = run_address(run, run->facts->client.login);
 	*ret_is = false;
 	return user.domain.len ? group_has_member(run->op, run->rules->options.accounts, group,
 					 user.text, ret_is)
 			       : NULL;
 }
 
-static struct error *test_groups(
-	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+struct error *run_is_member(struct rule_run *run, struct slice group, bool *ret_is)
+{
+	return is_member(run, run_address(run, run->facts->client.login), group, ret_is);
+}
+
+static struct error *is_in_any(struct rule_run *run, const struct rule_condition *condition,
+	struct address user, bool *ret_holds)
 {
 	const struct slice *names = condition->data;
+	bool is_local = run->stage == STAGE_LOGIN;
 	*ret_holds = false;
-	for (size_t i = 0; i < condition->number && !*ret_holds; i++) {
-		TRY(run_is_member(run, names[i], ret_holds));
+	if (!is_local)
+		TRY(run_is_local_domain(run, user.domain, &is_local));
+	for (size_t i = 0; is_local && i < condition->number && !*ret_holds; i++) {
+		TRY(is_member(run, user, names[i], ret_holds));
 		run->match = names[i];
 	}
 	return NULL;
 }
 
+static struct error *test_groups(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return is_in_any(run, condition, run_address(run, run->facts->client.login), ret_holds);
+}
+
+static struct error *test_sender_groups(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return is_in_any(run, condition, run_address(run, run->facts->sender), ret_holds);
+}
+
+static struct error *test_recipient_groups(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return is_in_any(run, condition, run_recipient(run), ret_holds);
+}
+
 const struct condition_kind login_conditions[] = {
 	{"protocol", AT_LOGIN, 0, parse_protocol, test_protocol},
 	{"credential", AT_LOGIN, 0, parse_credential, test_credential},
-	{"group", AT_LOGIN, CONDITION_WAITS, parse_groups, test_groups},
+	{"group", AT_LOGIN | AT_FROM(STAGE_AUTH), CONDITION_WAITS, parse_groups, test_groups},
+	{"sender_group", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_groups, test_sender_groups},
+	{"recipient_group", AT_SESSION_FROM(STAGE_RCPT), CONDITION_WAITS | CONDITION_RECIPIENT,
+		parse_groups, test_recipient_groups},
 	{0},
 };
 

@@ -18,6 +18,7 @@ sources += files(
   'lists.c',
   'login.c',
   'lua.c',
+  'marks.c',
   'parse.c',
   'patterns.c',
   'redis.c',

@@ -13,9 +13,9 @@
 
 static const struct condition_kind *const condition_tables[] = {logic_conditions,
 	envelope_conditions, content_conditions, dns_conditions, list_conditions, login_conditions,
-	rate_conditions, lua_conditions};
+	rate_conditions, lua_conditions, mark_conditions};
 static const struct action_kind *const action_tables[] = {
-	verdict_actions, edit_actions, greylist_actions, lua_actions};
+	verdict_actions, edit_actions, greylist_actions, lua_actions, mark_actions};
 
 static const struct condition_kind *find_condition(struct slice name)
 {
@@ -172,16 +172,17 @@ static struct error *parse_name(struct rule_parser *p, const yaml_node_t *node)
 
 static struct error *parse_rule(struct rule_parser *p, const yaml_node_t *node)
 {
-	enum { NAME, STAGE, IF, THEN };
-	static const char *const keys[] = {"name", "stage", "if", "then", NULL};
+	enum { NAME, STAGE, IF, THEN, ON_ERROR };
+	static const char *const keys[] = {"name", "stage", "if", "then", "on_error", NULL};
+	static const char *const on_error[] = {"defer", "skip", NULL};
 	const yaml_node_t *values[ARRAY_SIZE(keys)];
-	size_t stage;
+	size_t stage, choice = 0;
 	p->key = SLICE_NONE;
 	p->rate_count = 0;
 	p->rule->line = node->start_mark.line + 1;
 	TRY(parse_keys(p, node, keys, values));
 	for (size_t i = 0; keys[i]; i++)
-		if (!values[i] && i != IF)
+		if (!values[i] && i != IF && i != ON_ERROR)
 			return parse_fail(p, node, "the rule needs the key \"%s\"", keys[i]);
 	TRY(parse_name(p, values[NAME]));
 	p->key = SLICE("stage");
@@ -190,6 +191,10 @@ static struct error *parse_rule(struct rule_parser *p, const yaml_node_t *node)
 		return parse_fail(p, values[STAGE], "the send stage requires outbound.enabled");
 	p->rule->stage = (enum rule_stage)stage;
 	p->set->stages |= AT(stage);
+	p->key = SLICE("on_error");
+	if (values[ON_ERROR])
+		TRY(parse_choice(p, values[ON_ERROR], on_error, &choice));
+	p->rule->is_optional = choice == 1;
 	p->key = SLICE("if");
 	if (values[IF])
 		TRY(parse_conditions(p, values[IF], &p->rule->condition));

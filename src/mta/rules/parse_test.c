@@ -28,7 +28,7 @@ static void faults_in_the_file_have_a_line(void **state)
 	expect("name: a", "line 1: the file must be one list");
 	expect("[]\n---\n[]", "line 3: the file must be one list");
 	expect("- name: a\n  when: mail",
-		"line 2: unknown key \"when\"; use name, stage, if or then");
+		"line 2: unknown key \"when\"; use name, stage, if, then or on_error");
 	expect("- {name: a, then: log}", "line 1: the rule needs the key \"stage\"");
 	expect("- {name: a b, stage: mail, then: log}", "a name has 1 to 40");
 	expect("- {name: a, stage: post, then: log}", "stage: expected login, connect, helo,");
@@ -76,12 +76,16 @@ static void faulty_conditions_and_actions_are_explained(void **state)
 		{"mail", "{tls: no}", "{defer: 421 Bye}", "only for the connect stage"},
 		{"mail", "{tls: no}", "{reject: \"a\\n250 b\"}", "a line break"},
 		{"mail", "{tls: no}", "{reject: Nö}", "must be ASCII"},
-		{"mail", "{tls: no}", "{reject: '${subject}'}", "unknown variable"},
+		{"mail", "{tls: no}", "{reject: '${body}'}", "unknown variable"},
 		{"data", "{tls: no}", "bounce", "requires outbound.enabled"},
 		{"data", "{tls: no}", "copy", "requires a value"},
 		{"data", "{tls: no}", "{copy: archive}", "invalid address"},
 		{"data", "{tls: no}", "{folder: a//b}", "expected a folder"},
 		{"data", "{tls: no}", "{store: A}", "a repository's name"},
+		{"data", "{tls: no}", "{store: 'A${rule}'}", "a repository's name"},
+		{"data", "{tls: no}", "{store: '${sender}'}", "unknown variable"},
+		{"data", "{tls: no}", "{flags: 'a b'}", "expected a flag"},
+		{"data", "{tls: no}", "{priority: -10}", "from -9 to 9"},
 		{"data", "{tls: no}", "{add_header: 'X: y'}", "expected header fields"},
 		{"data", "{tls: no}", "{add_header: {X Y: z}}", "no space or colon"},
 		{"data", "{tls: no}", "{remove_header: content-type}", "unreadable"},

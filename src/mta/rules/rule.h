@@ -61,6 +61,8 @@ extern const struct condition_kind logic_conditions[], envelope_conditions[], co
 	dns_conditions[], list_conditions[], login_conditions[], rate_conditions[],
 	lua_conditions[];
 
+extern const struct condition_kind mark_conditions[];
+
 /* ---- Actions ---- */
 
 enum action_flag {
@@ -95,6 +97,8 @@ struct rule_action {
 extern const struct action_kind verdict_actions[], edit_actions[], greylist_actions[],
 	lua_actions[];
 
+extern const struct action_kind mark_actions[];
+
 /* ---- Rules ---- */
 
 struct rule {
@@ -104,6 +108,7 @@ struct rule {
 	struct rule_condition condition;
 	struct rule_action *actions;
 	size_t action_count;
+	bool is_optional; /* it is skipped if it cannot be evaluated */
 	_Atomic uint64_t fired;
 };
 
@@ -225,7 +230,13 @@ MUST_CHECK struct error *parse_actions(struct rule_parser *p, const yaml_node_t 
 MUST_CHECK struct error *parse_template(
 	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
 
-/* Valid UTF-8 without control characters. */
+MUST_CHECK struct error *parse_variables(
+	struct rule_parser *p, const yaml_node_t *node, struct slice text);
+
+/* `variable` is written out, as in "${sender}". */
+bool template_mentions(struct slice text, const char *variable);
+
+/* The values are valid UTF-8 without control characters. */
 struct slice template_expand(struct rule_run *run, struct slice text);
 
 /* At most `max` bytes, with '?' for whatever is not printable ASCII. */
@@ -242,6 +253,12 @@ struct condition_memo {
 	struct condition_memo *next;
 };
 
+/* Never changed once it is linked, so an earlier list stays valid. */
+struct rule_tag {
+	struct slice name;
+	const struct rule_tag *next;
+};
+
 struct rule_run {
 	struct op *op;
 	struct rules *rules;
@@ -256,6 +273,8 @@ struct rule_run {
 
 	const struct rule *rule;
 	const struct rule_recipient *recipient;
+	const struct rule_decision *decision; /* so far, for this recipient */
+	const struct rule_tag *tags;          /* the same */
 	struct slice match;
 };
 
@@ -294,6 +313,13 @@ MUST_CHECK struct error *run_match_file_names(
 
 /* login.c. Does the user of a login belong to the group? */
 MUST_CHECK struct error *run_is_member(struct rule_run *run, struct slice group, bool *ret_is);
+
+/* Is the domain, which may be empty, one of this server's? */
+MUST_CHECK struct error *run_is_local_domain(
+	struct rule_run *run, struct slice domain, bool *ret_is);
+
+/* marks.c */
+void run_tag(struct rule_run *run, struct slice name);
 
 /* conditions_rate.c */
 void run_refund(struct rule_run *run);

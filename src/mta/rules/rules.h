@@ -81,6 +81,7 @@ struct rule_client {
 	struct slice login;       /* the account's address; empty: not authenticated */
 	struct slice tls_version; /* for the filters */
 	bool is_tls;
+	bool is_jmap;
 	bool is_trusted; /* authenticated, or from outbound.networks */
 };
 
@@ -102,6 +103,7 @@ struct rule_facts {
 	const struct auth_results *auth; /* NULL: computed if a rule asks */
 	bool is_spam_tested;
 	double spam_score;
+	int priority;     /* MT-PRIORITY, from STAGE_DATA */
 	bool is_released; /* from a repository: a rule that would put it back is skipped */
 	bool is_dry_run;  /* nothing is stored, counted or logged */
 };
@@ -151,6 +153,11 @@ struct rule_decision {
 	struct error *err;
 	bool is_junk;
 	struct slice folder, route;
+	struct slice flags; /* IMAP flags and keywords, separated by spaces */
+	bool has_priority;
+	int priority;
+	bool files_for_sender;
+	struct slice sender_folder; /* empty: the one for sent mail */
 	struct rule_storing stored, stored_copy;
 	struct rule_addresses *copies, *redirects;
 	struct edits edits;

@@ -76,6 +76,7 @@ struct queue_recipient {
 	uint8_t is_peer_reply;
 	uint8_t peer_takes_dsn;
 	struct slice folder; /* as in struct delivery_recipient */
+	struct slice flags;  /* the same; from feature level 4 */
 };
 
 /* Recipients that share their attempts. Only the shard's owner writes it. */

@@ -67,6 +67,7 @@ struct error *jmap_submit(struct jmap_call *call, struct submit_request *request
 	request->login = call->user->address;
 	request->client_address = call->user->peer;
 	request->is_tls = call->user->is_tls;
+	request->is_jmap = true;
 	struct error *err = submit(call->op, &service, request);
 	if (!err || !types[request->fault])
 		return err;

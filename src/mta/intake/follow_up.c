@@ -1,0 +1,89 @@
+/* What the rules want done once a mail is accepted. */
+
+#include "base/digest.h"
+#include "base/log.h"
+#include "format/header.h"
+#include "mail/model/flags.h"
+#include "mail/store/transaction.h"
+#include "mta/intake/plan.h"
+
+/* It survives the client's retry, unless nothing tells a retry from a second, equal mail. */
+static struct slice name_of_mail(const struct plan *plan)
+{
+	struct arena *arena = &plan->op->arena;
+	const struct delivery_mail *mail = plan->request->mail;
+	struct slice content = plan->facts.signed_content;
+	struct header_field field;
+	uint8_t digest[SHA256_SIZE];
+	bool is_named = mail->has_received_id ||
+			header_find(slice_range(content, 0, header_length(content)),
+				SLICE("Message-ID"), &field);
+	struct buf name = buf_in(arena);
+	sha256_of(is_named ? content : uuid_as_slice(&plan->op->id), digest);
+	buf_append(&name, slice_of(digest, sizeof(digest)));
+	buf_slice(&name, mail->sender);
+	return buf_as_slice(&name);
+}
+
+static struct error *find_sent_folder(const struct plan *plan, struct mail_step *folder)
+{
+	struct mailbox_list list;
+	TRY(mailbox_list(plan->op, plan->service->store, plan->request->mail->submitter, &list));
+	folder->path = SLICE("Sent");
+	folder->special_use = SPECIAL_SENT;
+	for (size_t i = 0; i < list.count; i++)
+		if (list.items[i].special_use & SPECIAL_SENT) {
+			folder->path = list.items[i].path;
+			break;
+		}
+	return NULL;
+}
+
+/* The login decides whose account it is, because anybody can give a local sender. */
+static struct error *file_for_sender(const struct plan *plan, struct slice path)
+{
+	struct op *op = plan->op;
+	const struct delivery_mail *mail = plan->request->mail;
+	struct mail_step steps[] = {
+		{.kind = MAIL_ENSURE_FOLDER, .path = path}, {.kind = MAIL_APPEND}};
+	struct buf content = buf_in(&op->arena), name = buf_in(&op->arena);
+	uint8_t key[IDEMPOTENCY_KEY_SIZE];
+	if (mail_store_maildrops(plan->service->store))
+		return op_fail(op, ERR_INVALID, "a maildrop has no folders");
+	if (!path.len)
+		TRY(find_sent_folder(plan, &steps[0]));
+	buf_append(&name, SLICE("copy for the sender"));
+	buf_append(&name, name_of_mail(plan));
+	sha256_of(buf_as_slice(&name), key);
+	buf_reserve(&content, mail->received_by_us.len + mail->content.len);
+	buf_append(&content, mail->received_by_us);
+	buf_append(&content, mail->content);
+	steps[1].append = (struct append_request){
+		.path = steps[0].path, .content = buf_as_slice(&content), .flags = FLAG_SEEN};
+	struct mail_transaction transaction = {.account = mail->submitter,
+		.once_key = slice_of(key, sizeof(key)),
+		.steps = steps,
+		.count = ARRAY_SIZE(steps)};
+	return mailbox_transact(op, plan->service->store, &transaction);
+}
+
+void plan_follow_up(const struct plan *plan, const struct intake_reply *replies)
+{
+	struct op *op = plan->op;
+	const struct delivery_mail *mail = plan->request->mail;
+	const struct rule_decision *filing = NULL;
+	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
+		one++) {
+		if (!intake_is_accepted(&replies[plan_reply_of(plan, one)]))
+			continue;
+		if (!filing && one->decision.files_for_sender)
+			filing = &one->decision;
+	}
+	if (!filing || ID_IS_NIL(mail->submitter))
+		return;
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct error *err = op_release(op, mark, file_for_sender(plan, filing->sender_folder));
+	if (err)
+		log_warn(op, "sender-copy-lost", FIELD_SLICE("login", mail->login),
+			FIELD_ERROR(op, err));
+}
