@@ -52,6 +52,7 @@ folders = [
   'mail/merge',
   'mail/gc',
   'mail/maildrop',
+  'mail/texts',
   'search/index',
   'search/index/fts5',
   'search/index/opensearch',

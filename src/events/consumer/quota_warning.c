@@ -7,7 +7,9 @@
 #include "base/log.h"
 #include "format/text/charset.h"
 #include "format/date.h"
+#include "format/sieve/compose.h"
 #include "mail/store/store.h"
+#include "mail/texts/texts.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/quota_warning.h"
 
@@ -73,32 +75,71 @@ static uint64_t percent_of(uint64_t used, uint64_t limit)
 	return limit ? used * 100 / limit : 0;
 }
 
+static struct template_value number(struct arena *arena, uint64_t value)
+{
+	return (struct template_value){
+		slice_from_cstr(arena_printf(arena, "%llu", (unsigned long long)value))};
+}
+
+static struct template_value mebibytes(struct arena *arena, uint64_t bytes)
+{
+	return (struct template_value){
+		slice_from_cstr(arena_printf(arena, "%.2f", (double)bytes / MIB(1)))};
+}
+
+static struct site_text own_wording(struct arena *arena, struct slice address, struct slice domain,
+	const struct quota *quota, uint64_t percent)
+{
+	const struct template_value values[QUOTA_TEXT_VARIABLE_COUNT] = {
+		[QUOTA_TEXT_USER] = {address},
+		[QUOTA_TEXT_PERCENT] = number(arena, percent),
+		[QUOTA_TEXT_USED] = mebibytes(arena, quota->used_bytes),
+		[QUOTA_TEXT_LIMIT] = mebibytes(arena, quota->limit_bytes),
+		[QUOTA_TEXT_MESSAGES] = number(arena, quota->used_count),
+		[QUOTA_TEXT_MESSAGE_LIMIT] = number(arena, quota->limit_count),
+		[QUOTA_TEXT_ADVICE] = {slice_from_cstr(config.text), .is_trusted = true}};
+	return site_text_make(arena, TEXT_QUOTA, &domain, 1, values);
+}
+
+static void put_built_in_text(struct buf *out, const struct quota *quota)
+{
+	struct slice advice = slice_from_cstr(config.text), line;
+	buf_append(out, SLICE("Content-Type: text/plain; charset=utf-8\r\n"
+			      "Content-Transfer-Encoding: 8bit\r\n\r\n"));
+	if (quota->limit_bytes)
+		buf_printf(out, "Storage: %.2f of %.2f MiB\r\n", (double)quota->used_bytes / MIB(1),
+			(double)quota->limit_bytes / MIB(1));
+	if (quota->limit_count)
+		buf_printf(out, "Messages: %llu of %llu\r\n", (unsigned long long)quota->used_count,
+			(unsigned long long)quota->limit_count);
+	buf_append(out, SLICE("\r\n"));
+	while (slice_split(&advice, '\n', &line))
+		buf_printf(out, SLICE_FMT "\r\n", SLICE_ARG(slice_trim(line)));
+}
+
 static struct slice compose(
 	struct op *op, struct slice address, const struct quota *quota, uint64_t percent)
 {
-	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1), line;
-	struct slice advice = slice_from_cstr(config.text);
+	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
+	const struct site_text own = own_wording(&op->arena, address, domain, quota, percent);
 	struct buf out = buf_in(&op->arena);
+	buf_printf(&out, "From: Postmaster <postmaster@" SLICE_FMT ">\r\nTo: <" SLICE_FMT ">\r\n",
+		SLICE_ARG(domain), SLICE_ARG(address));
+	if (own.subject.len)
+		compose_field(&out, SLICE("Subject"), own.subject);
+	else
+		buf_printf(&out, "Subject: Your mailbox is %llu%% full\r\n",
+			(unsigned long long)percent);
 	buf_printf(&out,
-		"From: Postmaster <postmaster@" SLICE_FMT ">\r\nTo: <" SLICE_FMT ">\r\n"
-		"Subject: Your mailbox is %llu%% full\r\nMessage-ID: <%s@" SLICE_FMT ">\r\nDate: ",
-		SLICE_ARG(domain), SLICE_ARG(address), (unsigned long long)percent,
-		uuid_text(&op->arena, uuid_v7()), SLICE_ARG(domain));
+		"Message-ID: <%s@" SLICE_FMT ">\r\nDate: ", uuid_text(&op->arena, uuid_v7()),
+		SLICE_ARG(domain));
 	date_print_rfc5322(
 		&out, (struct date){.seconds = (int64_t)(clock_realtime_us() / US_PER_S)});
-	buf_append(&out, SLICE("\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n"
-			       "Content-Type: text/plain; charset=utf-8\r\n"
-			       "Content-Transfer-Encoding: 8bit\r\n\r\n"));
-	if (quota->limit_bytes)
-		buf_printf(&out, "Storage: %.2f of %.2f MiB\r\n",
-			(double)quota->used_bytes / MIB(1), (double)quota->limit_bytes / MIB(1));
-	if (quota->limit_count)
-		buf_printf(&out, "Messages: %llu of %llu\r\n",
-			(unsigned long long)quota->used_count,
-			(unsigned long long)quota->limit_count);
-	buf_append(&out, SLICE("\r\n"));
-	while (slice_split(&advice, '\n', &line))
-		buf_printf(&out, SLICE_FMT "\r\n", SLICE_ARG(slice_trim(line)));
+	buf_append(&out, SLICE("\r\nAuto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n"));
+	if (own.text.len)
+		compose_text(&out, "text/plain", own.text);
+	else
+		put_built_in_text(&out, quota);
 	return buf_as_slice(&out);
 }
 

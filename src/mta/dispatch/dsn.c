@@ -7,11 +7,17 @@
 #include "format/date.h"
 #include "format/text/encoding.h"
 #include "format/header.h"
+#include "format/sieve/compose.h"
+#include "format/text/encoded_word.h"
+#include "mail/texts/texts.h"
+#include "mta/intake/own_mail.h"
+#include "mta/transport/names.h"
 
 /* A larger message is returned only if the sender has asked for it, and never above the maximum. */
 #define RETURNED_DEFAULT_MAX KIB(100)
 #define LINE_WIDTH 76
 #define LINE_MAX_BYTES 900
+#define DOUBT_LINE "    An earlier attempt was not confirmed, and may have arrived.\r\n"
 
 struct report {
 	struct arena *arena;
@@ -19,6 +25,7 @@ struct report {
 	const char *server_name;
 	bool is_utf8; /* an address in the report is not ASCII */
 	bool has_failure, has_delay;
+	struct site_text own[QUEUE_DELETED]; /* by state */
 	struct buf out;
 };
 
@@ -127,8 +134,7 @@ static void put_recipient_text(struct report *report, const struct queue_recipie
 	else if (recipient->state != QUEUE_DELIVERED)
 		put_wrapped(report, "    ", recipient->reply, "    ");
 	if (recipient->doubt && recipient->state != QUEUE_DELIVERED)
-		buf_printf(
-			out, "    An earlier attempt was not confirmed, and may have arrived.\r\n");
+		buf_printf(out, DOUBT_LINE);
 }
 
 static void put_section(struct report *report, enum queue_state state, const char *heading)
@@ -148,19 +154,105 @@ static void put_section(struct report *report, enum queue_state state, const cha
 	}
 }
 
+static void put_built_in_section(struct report *report, enum queue_state state)
+{
+	static const char *const headings[] = {[QUEUE_FAILED] =
+						       "Your message could not be delivered to "
+						       "these recipients, and will not be\r\n"
+						       "tried again.",
+		[QUEUE_PENDING] = "Your message has not yet reached these recipients. You do not "
+				  "need to send\r\n"
+				  "it again.",
+		[QUEUE_DELIVERED] = "Your message was delivered for these recipients."};
+	put_section(report, state, headings[state]);
+}
+
+/* For templates, so it has no English unless the mail may have arrived. */
+static struct slice details_of(const struct report *report, enum queue_state state)
+{
+	struct report part = *report;
+	part.out = buf_in(report->arena);
+	EACH_REPORTED(report, recipient)
+	{
+		if (recipient->state != state)
+			continue;
+		struct slice address = shown_address(recipient);
+		buf_printf(&part.out, "<" SLICE_FMT ">", SLICE_ARG(printable(report, address)));
+		if (!slice_equal_nocase(address, recipient->original))
+			buf_printf(&part.out, " (<" SLICE_FMT ">)",
+				SLICE_ARG(printable(report, recipient->original)));
+		buf_append(&part.out, SLICE("\r\n"));
+		if (recipient->is_peer_reply)
+			put_wrapped(&part, "    ", recipient->peer, "    ");
+		put_wrapped(&part, "    ", recipient->reply, "    ");
+		if (recipient->doubt)
+			buf_printf(&part.out, DOUBT_LINE);
+	}
+	return slice_trim(buf_as_slice(&part.out));
+}
+
+/* The sender is the reader, so their domain comes first. Empty if nobody has this state. */
+static struct site_text own_wording(const struct report *report, enum queue_state state,
+	struct slice message, struct slice domain)
+{
+	const struct queue_envelope *envelope = &report->item->envelope;
+	const struct slice domains[] = {name_domain_of(envelope->sender), domain};
+	const struct queue_recipient *first = NULL;
+	struct buf until = buf_in(report->arena);
+	struct header_field field;
+	EACH_REPORTED(report, recipient)
+	{
+		if (!first && recipient->state == state)
+			first = recipient;
+	}
+	if (!first)
+		return (struct site_text){0};
+	date_print_rfc5322(
+		&until, (struct date){.seconds = (int64_t)(expiry_us(envelope) / US_PER_S)});
+	struct template_value values[REPORT_VARIABLE_COUNT] = {[REPORT_SENDER] = {envelope->sender},
+		[REPORT_RECIPIENT] = {first->original},
+		[REPORT_DETAILS] = {details_of(report, state), .is_trusted = true},
+		[REPORT_UNTIL] = {buf_as_slice(&until)},
+		[REPORT_SERVER] = {slice_from_cstr(report->server_name)},
+		[REPORT_ID] = {slice_from_cstr(uuid_text(report->arena, report->item->id))}};
+	if (header_find(slice_range(message, 0, header_length(message)), SLICE("Subject"), &field))
+		values[REPORT_SUBJECT].text = slice_trim(
+			encoded_words_decode(report->arena, slice_range(field.value, 0, KIB(8))));
+	return site_text_make(report->arena, state == QUEUE_FAILED ? TEXT_BOUNCE : TEXT_DELAY,
+		domains, ARRAY_SIZE(domains), values);
+}
+
+/* A report on several states has a section for each, with or without a template. */
+static void put_own_text(struct report *report)
+{
+	static const enum queue_state states[] = {QUEUE_FAILED, QUEUE_PENDING, QUEUE_DELIVERED};
+	struct report part = *report;
+	part.out = buf_in(report->arena);
+	for (size_t i = 0; i < ARRAY_SIZE(states); i++) {
+		struct slice text = report->own[states[i]].text;
+		if (!text.len) {
+			put_built_in_section(&part, states[i]);
+			continue;
+		}
+		buf_printf(&part.out, "%s" SLICE_FMT "%s", part.out.len ? "\n" : "",
+			SLICE_ARG(text), slice_ends_with(text, SLICE("\n")) ? "" : "\n");
+	}
+	compose_text(&report->out, "text/plain", buf_as_slice(&part.out));
+}
+
 static void put_text(struct report *report)
 {
+	if (report->own[QUEUE_FAILED].text.len || report->own[QUEUE_PENDING].text.len) {
+		put_own_text(report);
+		return;
+	}
 	buf_printf(&report->out,
 		"Content-Type: text/plain; charset=utf-8\r\n%s\r\n"
 		"This is the mail server %s.\r\n",
 		report->is_utf8 ? "Content-Transfer-Encoding: 8bit\r\n" : "", report->server_name);
-	put_section(report, QUEUE_FAILED,
-		"Your message could not be delivered to these recipients, and will not be\r\n"
-		"tried again.");
-	put_section(report, QUEUE_PENDING,
-		"Your message has not yet reached these recipients. You do not need to send\r\n"
-		"it again.");
-	put_section(report, QUEUE_DELIVERED, "Your message was delivered for these recipients.");
+	put_built_in_section(report, QUEUE_FAILED);
+	put_built_in_section(report, QUEUE_PENDING);
+	put_built_in_section(report, QUEUE_DELIVERED);
 	buf_printf(&report->out,
 		"\r\nIf you ask your administrator for help, quote this id:\r\n%s\r\n",
 		uuid_text(report->arena, report->item->id));
@@ -262,33 +354,6 @@ static bool returns_body(const struct report *report, struct slice message)
 		       : message.len <= RETURNED_DEFAULT_MAX;
 }
 
-/* The whole fields that fit into the maximum. */
-static struct slice returned_header(struct slice header)
-{
-	struct slice rest = header;
-	struct header_field field;
-	size_t length = 0;
-	if (header.len <= safeguards.returned_bytes_max)
-		return header;
-	while (header_next(&rest, &field) &&
-		length + field.raw.len <= safeguards.returned_bytes_max)
-		length += field.raw.len;
-	return slice_range(header, 0, length);
-}
-
-static void put_message(struct report *report, struct slice message)
-{
-	struct slice header = slice_range(message, 0, header_length(message));
-	bool is_whole = returns_body(report, message);
-	bool is_global = report->item->envelope.flags & QUEUE_IS_UTF8 && !slice_is_ascii(header);
-	struct slice returned = is_whole ? message : returned_header(header);
-	buf_printf(&report->out, "Content-Type: %s\r\n%s\r\n",
-		is_whole ? (is_global ? "message/global" : "message/rfc822")
-			 : (is_global ? "message/global-headers" : "text/rfc822-headers"),
-		slice_is_ascii(returned) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
-	buf_append(&report->out, returned);
-}
-
 static void put_header(
 	struct report *report, struct slice message, struct slice domain, const char *id)
 {
@@ -298,10 +363,12 @@ static void put_header(
 						  : "Successful mail delivery report";
 	buf_printf(&report->out,
 		"From: Mail Delivery System <MAILER-DAEMON@" SLICE_FMT ">\r\n"
-		"To: <" SLICE_FMT ">\r\nSubject: %s\r\nMessage-ID: <%s@%s>\r\n",
+		"To: <" SLICE_FMT ">\r\n",
 		SLICE_ARG(printable(report, domain)),
-		SLICE_ARG(printable(report, report->item->envelope.sender)), subject, id,
-		report->server_name);
+		SLICE_ARG(printable(report, report->item->envelope.sender)));
+	struct slice own = report->own[report->has_failure ? QUEUE_FAILED : QUEUE_PENDING].subject;
+	compose_field(&report->out, SLICE("Subject"), own.len ? own : slice_from_cstr(subject));
+	buf_printf(&report->out, "Message-ID: <%s@%s>\r\n", id, report->server_name);
 	put_date(report, "Date: ", clock_realtime_us(), "");
 	if (header_find(
 		    slice_range(message, 0, header_length(message)), SLICE("Message-ID"), &field))
@@ -329,6 +396,8 @@ struct dsn dsn_compose(struct arena *arena, const struct queue_item *item, struc
 		report.has_failure |= recipient->state == QUEUE_FAILED;
 		report.has_delay |= recipient->state == QUEUE_PENDING;
 	}
+	report.own[QUEUE_FAILED] = own_wording(&report, QUEUE_FAILED, message, domain);
+	report.own[QUEUE_PENDING] = own_wording(&report, QUEUE_PENDING, message, domain);
 	/* It is also the boundary, which the returned message's author cannot have guessed. */
 	const char *id = uuid_text(arena, uuid_random());
 	put_header(&report, message, domain, id);
@@ -338,7 +407,8 @@ struct dsn dsn_compose(struct arena *arena, const struct queue_item *item, struc
 	put_status(&report);
 	if (message.len) {
 		buf_printf(&report.out, "\r\n--%s\r\n", id);
-		put_message(&report, message);
+		own_mail_attach(
+			&report.out, message, item->envelope.flags, returns_body(&report, message));
 	}
 	buf_printf(&report.out, "\r\n--%s--\r\n", id);
 	return (struct dsn){buf_as_slice(&report.out), report.is_utf8};

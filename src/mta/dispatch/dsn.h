@@ -1,6 +1,6 @@
 #pragma once
 
-/* Composes delivery status notifications (RFC 3464, 6533). Pure. */
+/* Composes delivery status notifications (RFC 3464, 6533), in the site's wording if it has one. */
 
 #include "mta/queue/queue.h"
 

@@ -8,8 +8,8 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/intake.h"
 #include "mta/intake/outbox.h"
+#include "mta/intake/own_mail.h"
 #include "users/activity/mail_log.h"
-#include "users/directory/hosted.h"
 #include "users/directory/old_server.h"
 #include "users/directory/residence.h"
 #include "storage/engine/sites.h"
@@ -23,7 +23,6 @@
 #include "mta/queue/workers.h"
 #include "mta/repository/undeliverable.h"
 #include "mta/tracking/records.h"
-#include "mta/transport/names.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 
@@ -404,27 +403,6 @@ static bool wants_report(const struct queue_item *item, const struct queue_recip
 	       (recipient->state == QUEUE_FAILED || mail_may_be_answered(item->envelope.flags));
 }
 
-/* A report comes from one of our domains, so that it is signed and passes DMARC: that of the
- * recipient, else of the sender, else of the server's name, else the first. */
-static struct error *find_reporting_domain(struct op *op, const struct outbound *outbound,
-	const struct queue_item *item, struct slice *ret_domain)
-{
-	struct accounts *accounts = outbound->options.accounts;
-	struct slice server_name = slice_from_cstr(outbound->options.server_name);
-	const struct slice names[] = {name_domain_of(item->recipients->original),
-		name_domain_of(item->group.sender), server_name};
-	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-		struct error *err = hosted_domain_of(op, accounts, names[i], ret_domain);
-		if (err ? err->kind != ERR_INVALID : ret_domain->len)
-			return err;
-	}
-	struct domain_info *domains;
-	size_t count;
-	TRY(domain_list(op, accounts, &(struct list_part){.limit = 1}, &domains, &count));
-	*ret_domain = count ? domains->name : server_name;
-	return NULL;
-}
-
 /* The same report, made again after a crash, reaches a local sender once. */
 static struct slice report_name(struct arena *arena, const struct queue_item *item)
 {
@@ -478,7 +456,8 @@ static struct error *report(
 	if (!sender.address.len || !mail_may_be_answered(item->envelope.flags))
 		return keep_unreturnable(op, outbound, item, content);
 	TRY(intake_resolve_own(op, &outbound->delivery, &sender));
-	TRY(find_reporting_domain(op, outbound, item, &domain));
+	TRY(own_mail_domain(
+		op, &outbound->delivery, item->recipients->original, item->group.sender, &domain));
 	struct dsn dsn =
 		dsn_compose(&op->arena, item, content, outbound->options.server_name, domain);
 	struct delivery_mail mail = {.content = dsn.content,

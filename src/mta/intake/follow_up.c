@@ -5,6 +5,7 @@
 #include "format/header.h"
 #include "mail/model/flags.h"
 #include "mail/store/transaction.h"
+#include "mta/intake/own_mail.h"
 #include "mta/intake/plan.h"
 
 /* It survives the client's retry, unless nothing tells a retry from a second, equal mail. */
@@ -72,12 +73,22 @@ void plan_follow_up(const struct plan *plan, const struct intake_reply *replies)
 	struct op *op = plan->op;
 	const struct delivery_mail *mail = plan->request->mail;
 	const struct rule_decision *filing = NULL;
+	struct notifier notifier = {
+		plan->service, mail->sender, mail->received_by_us, mail->content, op->id};
 	for (const struct addressee *one = plan->addressees; one < plan->addressees + plan->count;
 		one++) {
 		if (!intake_is_accepted(&replies[plan_reply_of(plan, one)]))
 			continue;
 		if (!filing && one->decision.files_for_sender)
 			filing = &one->decision;
+		/* The addressees that a rule has added repeat the notices of the original one. */
+		if (!one->decision.notices || one->decision.verdict == VERDICT_REDIRECT)
+			continue;
+		if (!notifier.name.len)
+			notifier.name = name_of_mail(plan);
+		notifier_send(op, &notifier, one->decision.notices,
+			mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0),
+			one->recipient.parameters);
 	}
 	if (!filing || ID_IS_NIL(mail->submitter))
 		return;

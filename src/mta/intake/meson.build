@@ -10,6 +10,7 @@ sources += files(
   'keep.c',
   'long_lines.c',
   'outbox.c',
+  'own_mail.c',
   'plan.c',
   'protect.c',
   'record.c',

@@ -94,17 +94,8 @@ static struct error *parse_addresses(
 	if (!action->count || action->count > ADDRESSES_MAX)
 		return parse_fail(p, node, "expected 1 to %d addresses", ADDRESSES_MAX);
 	struct slice *addresses = ARENA_ARRAY(p->arena, struct slice, action->count);
-	for (size_t i = 0; i < action->count; i++) {
-		const yaml_node_t *item = node_item(p, node, i);
-		struct address address;
-		TRY(parse_line(p, item, &addresses[i]));
-		struct error *err = address_normalise(p->op, NULL, addresses[i], &address);
-		if (err)
-			return parse_fail(p, item, "%s", err->message);
-		if (strpbrk(arena_cstr(&p->op->arena, addresses[i]), " <>,"))
-			return parse_fail(
-				p, item, "expected one address without a name or brackets");
-	}
+	for (size_t i = 0; i < action->count; i++)
+		TRY(parse_address(p, node_item(p, node, i), &addresses[i]));
 	action->data = addresses;
 	return NULL;
 }

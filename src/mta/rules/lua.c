@@ -112,17 +112,20 @@ static struct error *test(
 	return NULL;
 }
 
+/* What a text of an action may contain. */
+enum text_freedom { ONE_LINE, LINES, VERBATIM };
+
 /* The text may come from a mail, so it must not be able to name a variable or to break a line. */
-static int add_scalar(
-	struct arena *arena, yaml_document_t *document, struct slice text, bool has_lines)
+static int add_scalar(struct arena *arena, yaml_document_t *document, struct slice text,
+	enum text_freedom freedom)
 {
 	struct buf safe = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {
 		char c = text.ptr[i];
-		bool is_control =
-			((unsigned char)c < ' ' && !(c == '\n' && has_lines)) || c == 0x7f;
+		bool is_control = ((unsigned char)c < ' ' && !(c == '\n' && freedom != ONE_LINE)) ||
+				  c == 0x7f;
 		buf_append_char(&safe, is_control ? ' ' : c);
-		if (!has_lines && slice_starts_with(slice_from(text, i), SLICE("${")))
+		if (freedom != VERBATIM && slice_starts_with(slice_from(text, i), SLICE("${")))
 			buf_append_char(&safe, ' ');
 	}
 	return yaml_document_add_scalar(document, NULL,
@@ -130,33 +133,41 @@ static int add_scalar(
 		YAML_PLAIN_SCALAR_STYLE);
 }
 
+/* A footer has no variables, so it needs no protection from them. */
+static enum text_freedom freedom_below(const char *key, enum text_freedom outer)
+{
+	if (outer == VERBATIM || strcmp(key, "footer") == 0)
+		return VERBATIM;
+	return strcmp(key, "text") == 0 ? LINES : ONE_LINE;
+}
+
 /* Returns the node's index, or 0. `true` stands for an action without a value. */
-static int add_node(struct arena *arena, yaml_document_t *document, json_t *value, bool has_lines)
+static int add_node(
+	struct arena *arena, yaml_document_t *document, json_t *value, enum text_freedom freedom)
 {
 	const char *key;
 	json_t *member;
 	if (json_is_string(value) || json_is_true(value))
 		return add_scalar(arena, document,
-			slice_of(json_string_value(value), json_string_length(value)), has_lines);
+			slice_of(json_string_value(value), json_string_length(value)), freedom);
 	if (json_is_number(value))
 		return add_scalar(arena, document,
 			slice_from_cstr(arena_printf(arena, "%.15g", json_number_value(value))),
-			false);
+			ONE_LINE);
 	int node = json_is_array(value)
 			   ? yaml_document_add_sequence(document, NULL, YAML_ANY_SEQUENCE_STYLE)
 		   : json_is_object(value)
 			   ? yaml_document_add_mapping(document, NULL, YAML_ANY_MAPPING_STYLE)
 			   : 0;
 	for (size_t i = 0; node && i < json_array_size(value); i++) {
-		int item = add_node(arena, document, json_array_get(value, i), has_lines);
+		int item = add_node(arena, document, json_array_get(value, i), freedom);
 		if (!item || !yaml_document_append_sequence_item(document, node, item))
 			return 0;
 	}
 	json_object_foreach(value, key, member)
 	{
-		int name = add_scalar(arena, document, slice_from_cstr(key), false);
-		int item =
-			add_node(arena, document, member, has_lines || strcmp(key, "footer") == 0);
+		int name = add_scalar(arena, document, slice_from_cstr(key), ONE_LINE);
+		int item = add_node(arena, document, member, freedom_below(key, freedom));
 		if (!node || !name || !item ||
 			!yaml_document_append_mapping_pair(document, node, name, item))
 			return 0;
@@ -180,7 +191,7 @@ static struct error *parse_result(struct rule_run *run, json_t *result, struct r
 		return op_fail(op, ERR_INVALID, "several actions must be a list of tables");
 	if (!yaml_document_initialize(&document, NULL, NULL, NULL, 1, 1))
 		return op_fail(op, ERR_INTERNAL, "out of memory");
-	int root = add_node(&op->arena, &document, result, false);
+	int root = add_node(&op->arena, &document, result, ONE_LINE);
 	struct error *err = root ? parse_actions(&parser, yaml_document_get_node(&document, root))
 				 : op_fail(op, ERR_INVALID, "an action's value cannot be false");
 	yaml_document_delete(&document);

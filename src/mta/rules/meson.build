@@ -19,6 +19,7 @@ sources += files(
   'login.c',
   'lua.c',
   'marks.c',
+  'notify.c',
   'parse.c',
   'patterns.c',
   'redis.c',

@@ -97,7 +97,7 @@ struct rule_action {
 extern const struct action_kind verdict_actions[], edit_actions[], greylist_actions[],
 	lua_actions[];
 
-extern const struct action_kind mark_actions[];
+extern const struct action_kind mark_actions[], notify_actions[];
 
 /* ---- Rules ---- */
 
@@ -197,6 +197,8 @@ MUST_CHECK struct error *parse_lines(
 	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_text);
 MUST_CHECK struct error *parse_field_name(
 	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_name);
+MUST_CHECK struct error *parse_address(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_address);
 MUST_CHECK struct error *parse_number(
 	struct rule_parser *p, const yaml_node_t *node, uint64_t *ret_number);
 MUST_CHECK struct error *parse_size(

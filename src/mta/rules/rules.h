@@ -144,6 +144,20 @@ struct rule_storing {
 	struct slice reason;
 };
 
+enum notice_attachment { ATTACH_NOTHING, ATTACH_HEADER, ATTACH_MESSAGE };
+
+/* A mail that the action `notify` wants sent. */
+struct rule_notice {
+	const char *rule;
+	struct slice about; /* the recipient that the rule has fired for */
+	struct slice to;    /* an address, or "postmaster" */
+	bool is_for_sender;
+	struct slice from; /* empty: the postmaster */
+	struct slice subject, text;
+	enum notice_attachment attachment;
+	const struct rule_notice *next;
+};
+
 struct rule_decision {
 	enum rule_verdict verdict;
 	const char *rule;   /* the rule that gave the verdict, or NULL */
@@ -160,6 +174,7 @@ struct rule_decision {
 	struct slice sender_folder; /* empty: the one for sent mail */
 	struct rule_storing stored, stored_copy;
 	struct rule_addresses *copies, *redirects;
+	const struct rule_notice *notices;
 	struct edits edits;
 	struct rule_firing *fired;
 };

@@ -147,6 +147,19 @@ struct error *parse_field_name(
 	return NULL;
 }
 
+struct error *parse_address(
+	struct rule_parser *p, const yaml_node_t *node, struct slice *ret_address)
+{
+	struct address address;
+	TRY(parse_line(p, node, ret_address));
+	struct error *err = address_normalise(p->op, NULL, *ret_address, &address);
+	if (err)
+		return parse_fail(p, node, "%s", err->message);
+	if (strpbrk(arena_cstr(&p->op->arena, *ret_address), " <>,"))
+		return parse_fail(p, node, "expected one address without a name or brackets");
+	return NULL;
+}
+
 struct error *parse_number(struct rule_parser *p, const yaml_node_t *node, uint64_t *ret_number)
 {
 	uint32_t number;

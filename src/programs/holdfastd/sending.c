@@ -17,6 +17,7 @@
 #include "mta/scan/scan.h"
 #include "mta/transport/names.h"
 #include "mta/transport/settings.h"
+#include "mail/texts/texts.h"
 #include "mta/transport/transport.h"
 #include "net/endpoint.h"
 #include "wire/dns/resolver.h"
@@ -38,6 +39,10 @@ struct error *sending_check(struct op *op, const char **ret_setting)
 	*ret_setting = "move.imap";
 	if (old_server_is_set() && !transport_config.old_host)
 		return op_fail(op, ERR_INVALID, "move.imap requires move.mail_host");
+	struct site_texts *texts;
+	*ret_setting = "templates.file";
+	TRY(site_texts_read(op, &texts));
+	site_texts_install(texts);
 	return rules_check(op, ret_setting);
 }
 
@@ -134,14 +139,19 @@ struct error *sending_reload(struct op *op, struct sending *sending)
 {
 	struct rule_set *rules;
 	TRY(rules_read(op, sending->rules, &rules));
-	struct error *err = sending->filters ? filters_reload(op, sending->filters) : NULL;
-	if (err)
+	struct site_texts *texts;
+	struct error *err = site_texts_read(op, &texts);
+	if (!err && sending->filters)
+		err = filters_reload(op, sending->filters);
+	if (err) {
 		rule_set_release(rules);
-	else
-		rules_install(sending->rules, rules);
-	if (!err)
-		probe_resolver_if_used(sending);
-	return err;
+		site_texts_free(texts);
+		return err;
+	}
+	rules_install(sending->rules, rules);
+	site_texts_install(texts);
+	probe_resolver_if_used(sending);
+	return NULL;
 }
 
 void sending_start(struct sending *sending)

@@ -56,6 +56,7 @@
 #include "mta/queue/queue.h"
 #include "mta/repository/manage.h"
 #include "mta/repository/undeliverable.h"
+#include "mail/texts/texts.h"
 #include "mta/rules/rules.h"
 #include "mta/scan/scan.h"
 #include "mta/transport/transport.h"
@@ -88,6 +89,7 @@ static const struct setting_group groups[] = {
 	{mailauth_settings, &mailauth_setting_count},
 	{scan_settings, &scan_setting_count},
 	{rules_settings, &rules_setting_count},
+	{site_text_settings, &site_text_setting_count},
 	{listener_settings, &listener_setting_count},
 	{imap_settings, &imap_setting_count},
 	{pop3_settings, &pop3_setting_count},

@@ -1,0 +1,228 @@
+#include "mta/intake/own_mail.h"
+
+#include "base/clock.h"
+#include "base/digest.h"
+#include "base/log.h"
+#include "format/date.h"
+#include "format/header.h"
+#include "format/mime_field.h"
+#include "format/sieve/compose.h"
+#include "mta/envelope/safeguards.h"
+#include "mta/intake/dsn_request.h"
+#include "mta/intake/intake.h"
+#include "users/directory/hosted.h"
+
+static struct slice domain_of(struct slice address)
+{
+	size_t start = address.len;
+	while (start && address.ptr[start - 1] != '@')
+		start--;
+	return start ? slice_from(address, start) : SLICE("");
+}
+
+struct error *own_mail_domain(struct op *op, const struct delivery_service *service,
+	struct slice recipient, struct slice sender, struct slice *ret_domain)
+{
+	struct slice server_name = slice_from_cstr(service->server_name);
+	const struct slice names[] = {domain_of(recipient), domain_of(sender), server_name};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		struct error *err = hosted_domain_of(op, service->accounts, names[i], ret_domain);
+		if (err ? err->kind != ERR_INVALID : ret_domain->len)
+			return err;
+	}
+	struct domain_info *domains;
+	size_t count;
+	TRY(domain_list(op, service->accounts, &(struct list_part){.limit = 1}, &domains, &count));
+	*ret_domain = count ? domains->name : server_name;
+	return NULL;
+}
+
+static struct slice header_of(struct slice message)
+{
+	return slice_range(message, 0, header_length(message));
+}
+
+/* The whole fields that fit into the maximum. */
+static struct slice returned_header(struct slice header)
+{
+	struct slice rest = header;
+	struct header_field field;
+	size_t length = 0;
+	if (header.len <= safeguards.returned_bytes_max)
+		return header;
+	while (header_next(&rest, &field) &&
+		length + field.raw.len <= safeguards.returned_bytes_max)
+		length += field.raw.len;
+	return slice_range(header, 0, length);
+}
+
+void own_mail_attach(struct buf *out, struct slice message, unsigned flags, bool is_whole)
+{
+	struct slice header = header_of(message);
+	bool is_global = flags & QUEUE_IS_UTF8 && !slice_is_ascii(header);
+	struct slice returned = is_whole ? message : returned_header(header);
+	buf_printf(out, "Content-Type: %s\r\n%s\r\n",
+		is_whole ? (is_global ? "message/global" : "message/rfc822")
+			 : (is_global ? "message/global-headers" : "text/rfc822-headers"),
+		slice_is_ascii(returned) ? "" : "Content-Transfer-Encoding: 8bit\r\n");
+	buf_append(out, returned);
+}
+
+/* ---- Notices ---- */
+
+/* Why the notice must not go out (RFC 3834 2, RFC 5436 2.7); NULL if it may. Each notice is marked
+ * as automatic, so none leads to another. */
+static const char *find_obstacle(const struct notifier *notifier, const struct rule_notice *notice,
+	unsigned flags, struct slice parameters)
+{
+	struct slice header = header_of(notifier->content);
+	struct header_field field;
+	bool is_bulk = false;
+	while (header_next(&header, &field)) {
+		struct slice word = mime_token(&field.value);
+		if (slice_equal_nocase(field.name, SLICE("Auto-Submitted")) &&
+			!slice_equal_nocase(word, SLICE("no")))
+			return "the mail is automatic";
+		is_bulk |= slice_equal_nocase(field.name, SLICE("List-Id")) ||
+			   (slice_equal_nocase(field.name, SLICE("Precedence")) &&
+				   is_listed(SLICE("bulk list junk"), word));
+	}
+	if (!notice->is_for_sender)
+		return NULL;
+	if (!notifier->sender.len || is_bulk)
+		return "the mail is a report, or comes from a list";
+	if (flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags))
+		return "the mail is junk, or its sender is forged";
+	return slice_equal_nocase(smtp_parameter_value(parameters, SLICE("NOTIFY")), SLICE("NEVER"))
+		       ? "the recipient has NOTIFY=NEVER"
+		       : NULL;
+}
+
+static void put_header(struct buf *out, const struct notifier *notifier,
+	const struct rule_notice *notice, struct slice from, const char *id)
+{
+	struct header_field field;
+	compose_mailbox(out, "From", (struct mailbox){.address = from});
+	compose_mailbox(out, "To", (struct mailbox){.address = notice->to});
+	compose_field(out, SLICE("Subject"), notice->subject);
+	buf_printf(out, "Message-ID: <%s@%s>\r\nDate: ", id, notifier->service->server_name);
+	date_print_rfc5322(
+		out, (struct date){.seconds = (int64_t)(clock_realtime_us() / US_PER_S)});
+	buf_printf(out, "\r\nAuto-Submitted: %s\r\nX-Auto-Response-Suppress: All\r\n",
+		notice->is_for_sender ? "auto-replied" : "auto-generated");
+	struct slice original =
+		header_find(header_of(notifier->content), SLICE("Message-ID"), &field)
+			? message_id_next(&field.value)
+			: SLICE_NONE;
+	if (original.len) {
+		compose_words(out, SLICE("In-Reply-To"), &original, 1);
+		compose_words(out, SLICE("References"), &original, 1);
+	}
+	buf_append(out, SLICE("MIME-Version: 1.0\r\n"));
+}
+
+/* The boundary is random, so the attached message's author cannot have guessed it. */
+static void put_parts(struct buf *out, const struct notifier *notifier,
+	const struct rule_notice *notice, unsigned flags, const char *boundary)
+{
+	struct buf message = buf_in(out->arena);
+	bool is_whole =
+		notice->attachment == ATTACH_MESSAGE &&
+		!(flags & (QUEUE_IS_BINARY | QUEUE_REQUIRES_TLS)) &&
+		(!notice->is_for_sender || notifier->content.len <= safeguards.returned_bytes_max);
+	struct slice content = is_whole ? notifier->content : header_of(notifier->content);
+	buf_reserve(&message, notifier->received_by_us.len + content.len);
+	buf_append(&message, notifier->received_by_us);
+	buf_append(&message, content);
+	buf_printf(out, "Content-Type: multipart/mixed; boundary=\"%s\"\r\n%s\r\n--%s\r\n",
+		boundary,
+		slice_is_ascii(buf_as_slice(&message)) ? "" : "Content-Transfer-Encoding: 8bit\r\n",
+		boundary);
+	compose_text(out, "text/plain", notice->text);
+	buf_printf(out, "\r\n--%s\r\n", boundary);
+	buf_reserve(out, message.len + KIB(1));
+	own_mail_attach(out, buf_as_slice(&message), flags, is_whole);
+	buf_printf(out, "\r\n--%s--\r\n", boundary);
+}
+
+static struct error *send_notice(struct op *op, const struct notifier *notifier,
+	const struct rule_notice *given, unsigned flags, struct slice name)
+{
+	struct arena *arena = &op->arena;
+	struct rule_notice notice = *given;
+	struct slice domain;
+	TRY(own_mail_domain(op, notifier->service, notice.about, notifier->sender, &domain));
+	struct slice postmaster =
+		slice_from_cstr(arena_printf(arena, "postmaster@" SLICE_FMT, SLICE_ARG(domain)));
+	struct slice from = notice.from.len ? notice.from : postmaster;
+	struct delivery_recipient recipient = {.address = notice.to};
+	TRY(intake_resolve_own(op, notifier->service, &recipient));
+	if (slice_equal(notice.to, SLICE("postmaster")))
+		notice.to = postmaster;
+	const char *id = uuid_text(arena, uuid_random());
+	struct buf out = buf_in(arena);
+	put_header(&out, notifier, &notice, from, id);
+	if (notice.attachment == ATTACH_NOTHING)
+		compose_text(&out, "text/plain", notice.text);
+	else
+		put_parts(&out, notifier, &notice, flags, id);
+	bool is_ascii = slice_is_ascii(from) && slice_is_ascii(notice.to);
+	struct delivery_mail mail = {.content = buf_as_slice(&out),
+		.flags = QUEUE_MAY_SIGN | (is_ascii ? 0 : QUEUE_IS_UTF8) |
+			 (flags & QUEUE_REQUIRES_TLS),
+		.name = name,
+		.cause = notifier->id};
+	const struct intake_request request = {
+		.mail = &mail, .recipients = &recipient, .recipient_count = 1, .must_report = true};
+	return intake(op, notifier->service, &request).replies->err;
+}
+
+/* The sender gets one notice from a rule, so that many recipients do not multiply a mail. */
+static struct slice name_of(
+	struct arena *arena, const struct notifier *notifier, const struct rule_notice *notice)
+{
+	uint8_t *digest = arena_alloc(arena, SHA256_SIZE);
+	struct arena_mark mark = arena_mark(arena);
+	struct buf name = buf_in(arena);
+	buf_slice(&name, notifier->name);
+	buf_slice(&name, slice_from_cstr(notice->rule));
+	buf_slice(&name, notice->to);
+	if (!notice->is_for_sender) {
+		buf_slice(&name, notice->subject);
+		buf_slice(&name, notice->text);
+	}
+	sha256_of(buf_as_slice(&name), digest);
+	arena_release(arena, mark);
+	return slice_of(digest, SHA256_SIZE);
+}
+
+static bool was_sent(const struct notifier *notifier, struct slice name)
+{
+	for (size_t i = 0; i < notifier->sent_count; i++)
+		if (slice_equal(notifier->sent[i], name))
+			return true;
+	return false;
+}
+
+void notifier_send(struct op *op, struct notifier *notifier, const struct rule_notice *notices,
+	unsigned flags, struct slice parameters)
+{
+	for (const struct rule_notice *notice = notices; notice; notice = notice->next) {
+		struct slice name = name_of(&op->arena, notifier, notice);
+		if (was_sent(notifier, name))
+			continue;
+		const char *obstacle = find_obstacle(notifier, notice, flags, parameters);
+		if (obstacle) {
+			log_info(op, "rule-notice-withheld", FIELD_TEXT("rule", notice->rule),
+				FIELD_SLICE("to", notice->to), FIELD_TEXT("reason", obstacle));
+			continue;
+		}
+		*ARENA_PUSH(&op->arena, notifier->sent, notifier->sent_count) = name;
+		struct arena_mark mark = arena_mark(&op->arena);
+		struct error *err =
+			op_release(op, mark, send_notice(op, notifier, notice, flags, name));
+		if (err)
+			log_warn(op, "rule-notice-lost", FIELD_TEXT("rule", notice->rule),
+				FIELD_SLICE("to", notice->to), FIELD_ERROR(op, err));
+	}
+}
