@@ -101,7 +101,18 @@ static struct error *test_groups(
 static struct error *test_sender_groups(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
-	return is_in_any(run, condition, run_address(run, run->facts->sender), ret_holds);
+	const struct address sender = run_address(run, run->facts->sender);
+	struct user_info user;
+	bool is_local;
+	*ret_holds = false;
+	TRY(run_is_local_domain(run, sender.domain, &is_local));
+	if (!is_local)
+		return NULL;
+	/* This finds a user of LDAP who has neither logged in nor had mail. */
+	struct error *err = user_get(run->op, run->rules->options.accounts, sender.text, &user);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	return is_in_any(run, condition, sender, ret_holds);
 }
 
 static struct error *test_recipient_groups(

@@ -42,8 +42,8 @@ def mx(tmp_path_factory, key):
         yield server
 
 
-def tried(server, client):
-    trial = server.api("POST", "/v1/rules/test", {"recipients": [server.user], "client": client})
+def tried(server, client, **more):
+    trial = server.api("POST", "/v1/rules/test", {"recipients": [server.user], "client": client, **more})
     return trial["outcomes"][0]["result"]
 
 
@@ -105,6 +105,9 @@ def test_names_that_must_resolve(mx):
     assert [mx.send(mx.user, helo=name)[:3] for name in ("host.test", "mx.test")] == ["250", "550"]
     mx.use_one("connect", "reverse_dns: no")
     assert [tried(mx, f"93.0.2.{last}") for last in (7, 8, 9)] == ["deliver", "reject", "reject"]
+    mx.use_one("helo", "helo_is_reverse: no")
+    clients = [("93.0.2.7", "HOST.test"), ("93.0.2.7", "mx.test"), ("93.0.2.8", "host.test")]
+    assert [tried(mx, client, helo=helo) for client, helo in clients] == ["deliver", "reject", "reject"]
 
 
 @pytest.mark.parametrize("mx_checks", ["no", "yes"])
