@@ -23,6 +23,9 @@ enum webhook_event {
 	WEBHOOK_QUOTA = 64,
 	WEBHOOK_SENT = 128,
 	WEBHOOK_CALENDAR = 256,
+	WEBHOOK_RELAYED = 512,
+	WEBHOOK_DELAYED = 1024,
+	WEBHOOK_BOUNCED = 2048,
 };
 
 /* 0 if no event has this name. */

@@ -1,4 +1,4 @@
-/* The webhook events mailbox, acl, sent and quota. */
+/* The webhook events mailbox, acl, sent and quota, and the results of sending. */
 
 #include "events/consumer/webhook_private.h"
 #include "mail/model/acl.h"
@@ -54,6 +54,25 @@ static struct error *add_sent(struct op *op, const struct log_item *item, json_t
 			     : NULL;
 }
 
+static struct error *add_result(
+	struct op *op, const struct log_item *item, unsigned wanted, json_t *changes)
+{
+	static const char *const events[] = {"relayed", "delayed", "bounced"};
+	static const char *const fields[] = {"mail", "message_id", "envelope_id", "sender",
+		"recipient", "final_recipient", "status", "reply", "peer"};
+	const char *event = events[item->notice.kind - NOTICE_RELAYED];
+	struct reader reader = reader_of(item->notice.detail);
+	if (!(wanted & webhook_event_named(slice_from_cstr(event))))
+		return NULL;
+	json_t *change = json_pack("{s:s}", "event", event);
+	for (size_t i = 0; i < ARRAY_SIZE(fields); i++) {
+		struct slice text = reader_slice(&reader);
+		json_object_set_new(change, fields[i], text.len ? webhook_text(text) : json_null());
+	}
+	json_array_append_new(changes, change);
+	return reader.failed ? op_fail(op, ERR_CORRUPT, "the result in the log is damaged") : NULL;
+}
+
 struct error *webhook_add_notice(
 	struct op *op, const struct log_item *item, unsigned wanted, json_t *changes)
 {
@@ -65,6 +84,8 @@ struct error *webhook_add_notice(
 		return add_acl(op, item, changes);
 	if (kind == NOTICE_SENT && wanted & WEBHOOK_SENT)
 		return add_sent(op, item, changes);
+	if (kind >= NOTICE_RELAYED && kind <= NOTICE_BOUNCED)
+		return add_result(op, item, wanted, changes);
 	if (!kind || kind >= ARRAY_SIZE(names) || !(wanted & WEBHOOK_MAILBOX))
 		return NULL;
 	json_t *change = mailbox_event(op, names[kind], item);

@@ -32,7 +32,8 @@ static const struct {
 	{SLICE_INIT("flagged"), WEBHOOK_FLAGGED}, {SLICE_INIT("expunged"), WEBHOOK_EXPUNGED},
 	{SLICE_INIT("mailbox"), WEBHOOK_MAILBOX}, {SLICE_INIT("acl"), WEBHOOK_ACL},
 	{SLICE_INIT("quota"), WEBHOOK_QUOTA}, {SLICE_INIT("sent"), WEBHOOK_SENT},
-	{SLICE_INIT("calendar"), WEBHOOK_CALENDAR}};
+	{SLICE_INIT("calendar"), WEBHOOK_CALENDAR}, {SLICE_INIT("relayed"), WEBHOOK_RELAYED},
+	{SLICE_INIT("delayed"), WEBHOOK_DELAYED}, {SLICE_INIT("bounced"), WEBHOOK_BOUNCED}};
 
 static bool is_name(struct slice name)
 {
@@ -97,7 +98,8 @@ static struct error *parse_line(
 		fault = "the URL must start with http:// or https:// and contain no user name";
 	else if (!parse_events(list, &options.events))
 		fault = "events must be a comma-separated list of delivered, moved, flagged, "
-			"expunged, mailbox, acl, quota, sent and calendar";
+			"expunged, mailbox, acl, quota, sent, calendar, relayed, delayed and "
+			"bounced";
 	*ret_options = options;
 	return fault ? op_fail(op, ERR_INVALID, "line %zu: %s", number, fault) : NULL;
 }

@@ -55,6 +55,11 @@ enum log_notice_kind {
 	NOTICE_DELETED,
 	NOTICE_ACL,  /* `detail` is the mailbox's new ACL */
 	NOTICE_SENT, /* `detail` has a varint-counted address and name for each recipient */
+	/* From feature level 4. `detail` has varint-counted texts: the queue id, Message-ID, ENVID,
+	 * sender, recipient as given, final recipient, status, reply and peer. */
+	NOTICE_RELAYED,
+	NOTICE_DELAYED,
+	NOTICE_BOUNCED,
 };
 
 struct log_notice {

@@ -260,7 +260,7 @@ static void put_text(struct report *report)
 
 /* ---- The part for programs ---- */
 
-static struct slice xtext_decode(struct arena *arena, struct slice text)
+struct slice xtext_decode(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
 	for (size_t i = 0; i < text.len; i++) {

@@ -2,6 +2,7 @@ sources += files(
   'dsn.c',
   'outbound.c',
   'probe.c',
+  'results.c',
   'send_rules.c',
 )
 

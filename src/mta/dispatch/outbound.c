@@ -16,6 +16,7 @@
 #include "mail/store/follow.h"
 #include "mta/dispatch/dsn.h"
 #include "mta/dispatch/probe.h"
+#include "mta/dispatch/results.h"
 #include "mta/dispatch/send_rules.h"
 #include "mta/envelope/safeguards.h"
 #include "mta/queue/manage.h"
@@ -470,6 +471,30 @@ static struct error *report(
 	return intake(op, &outbound->delivery, &request).replies->err;
 }
 
+/* ---- Results for rules and subscribers ---- */
+
+static unsigned debts_for(void *context, const struct queue_recipient *recipient)
+{
+	const struct outbound_options *options = &((struct outbound *)context)->options;
+	const bool tells[] = {[RESULT_RELAYED] = options->tells_relayed,
+		[RESULT_DELAYED] = options->tells_delayed,
+		[RESULT_BOUNCED] = options->tells_bounced};
+	enum rule_outcome outcome;
+	if (!result_outcome(recipient, &outcome))
+		return 0;
+	return (rules_exist(options->rules, STAGE_RESULT) ? OWES_RULES : 0) |
+	       (tells[outcome] ? OWES_EVENT : 0);
+}
+
+static struct error *settle(struct op *op, void *context, struct queue_item *item,
+	enum queue_debt debt, struct slice content)
+{
+	struct outbound *outbound = context;
+	return debt == OWES_EVENT ? results_publish(op, &outbound->delivery, item, content)
+				  : results_apply_rules(op, &outbound->delivery,
+					    outbound->options.rules, item, content);
+}
+
 /* ---- Submissions ---- */
 
 static struct error *check_cancelled(struct op *op, void *context, const struct queue_item *item,
@@ -502,7 +527,7 @@ struct error *outbound_open(
 		options->server_name, &transport));
 	struct outbound *outbound = HEAP_NEW(struct outbound);
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
-		options->is_local_only, check_cancelled, track};
+		options->is_local_only, check_cancelled, track, debts_for, settle};
 	*outbound = (struct outbound){.options = *options,
 		.delivery = {.accounts = options->accounts,
 			.store = options->store,

@@ -18,6 +18,8 @@ struct outbound_options {
 	struct dkim_signer *signer;
 	struct rules *rules; /* may be NULL */
 	const char *server_name;
+	/* Does a webhook or a listener subscribe to the event of this name? */
+	bool tells_relayed, tells_delayed, tells_bounced;
 	bool is_local_only; /* as in struct queue_carrier */
 };
 

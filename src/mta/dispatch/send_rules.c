@@ -8,8 +8,6 @@
 #include "mta/repository/repository.h"
 #include "mta/intake/keep.h"
 
-#define RULES_DEADLINE_NS (120 * NS_PER_S)
-
 struct sending {
 	struct op *op;
 	struct mail_store *store;
@@ -36,34 +34,54 @@ static void set_all(const struct send_batch *batch, enum queue_state state, stru
 		set_result(batch->recipients[i], state, status, reply);
 }
 
-static void keep(struct sending *s, const struct send_batch *batch, struct slice repository,
-	struct slice reason)
+struct rule_facts queued_facts(const struct queue_item *item, struct slice content)
 {
-	struct op *op = s->op;
-	const struct queue_item *item = s->attempt->item;
+	const struct queue_envelope *envelope = &item->envelope;
+	return (struct rule_facts){.id = item->id,
+		.client = {.login = envelope->login,
+			.is_trusted = envelope->flags & QUEUE_MAY_SIGN},
+		.sender = envelope->sender,
+		.size = content.len,
+		.content = content,
+		.priority = envelope->priority - QUEUE_PRIORITY_NORMAL,
+		.is_released = envelope->flags & QUEUE_IS_RELEASED};
+}
+
+struct error *keep_queued(struct op *op, struct mail_store *store, const struct queue_item *item,
+	const struct send_batch *batch, struct rule_storing where)
+{
 	const struct delivery_mail mail = {.sender = item->group.sender,
 		.sender_parameters = item->envelope.parameters,
 		.received_by_us = item->group.header,
-		.content = s->attempt->content,
+		.content = batch->content,
 		.flags = item->envelope.flags,
-		.priority = item->envelope.priority - QUEUE_PRIORITY_NORMAL,
-		.cause = item->id,
-		.protocol = "queue",
-		.peer = ""};
+		.protocol = "queue"};
 	struct delivery_recipient *recipients =
 		ARENA_ARRAY(&op->arena, struct delivery_recipient, batch->count);
 	for (size_t i = 0; i < batch->count; i++)
 		recipients[i] =
 			(struct delivery_recipient){.address = batch->recipients[i]->address,
 				.parameters = batch->recipients[i]->parameters,
-				.is_relayed = true,
+				.is_relayed = uuid_is_nil(batch->recipients[i]->account),
 				.route = batch->route};
-	struct error *err =
-		keep_in_repository(op, s->store, (struct rule_storing){repository, reason},
-			&s->facts.client, &mail, recipients, batch->count);
+	return keep_in_repository(op, store, where,
+		&(struct rule_client){.login = item->envelope.login}, &mail, recipients,
+		batch->count);
+}
+
+static void keep(struct sending *s, const struct send_batch *batch, struct slice repository,
+	struct slice reason)
+{
+	struct op *op = s->op;
+	const struct queue_item *item = s->attempt->item;
+	struct send_batch unedited = *batch;
+	unedited.content = s->attempt->content;
+	struct error *err = keep_queued(
+		op, s->store, item, &unedited, (struct rule_storing){repository, reason});
 	if (err) {
 		log_warn(op, "queue-attempt-failed", FIELD_ID("mail", op, item->id),
-			FIELD_SLICE("recipient", recipients->address), FIELD_ERROR(op, err));
+			FIELD_SLICE("recipient", batch->recipients[0]->address),
+			FIELD_ERROR(op, err));
 		set_all(batch, QUEUE_PENDING, SLICE("4.3.0"),
 			SLICE("Temporary failure in the mail store"));
 		return;
@@ -131,15 +149,7 @@ void send_by_rules(struct op *op, struct rules *rules, struct mail_store *store,
 	struct queue_item *item = attempt->item;
 	size_t count = item->recipient_count;
 	uint64_t deadline_ns = op->deadline_ns;
-	struct sending s = {op, store, attempt,
-		{.id = item->id,
-			.client.is_trusted = item->envelope.flags & QUEUE_MAY_SIGN,
-			.client.login = item->envelope.login,
-			.priority = item->envelope.priority - QUEUE_PRIORITY_NORMAL,
-			.sender = item->envelope.sender,
-			.size = attempt->content.len,
-			.content = attempt->content,
-			.is_released = item->envelope.flags & QUEUE_IS_RELEASED},
+	struct sending s = {op, store, attempt, queued_facts(item, attempt->content),
 		ARENA_ARRAY(&op->arena, struct rule_decision, count),
 		ARENA_ARRAY(&op->arena, bool, count)};
 	struct rule_run *run = rules_begin(op, rules, STAGE_SEND, &s.facts);

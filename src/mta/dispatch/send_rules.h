@@ -2,8 +2,11 @@
 
 /* Applies the rules of the send stage to one attempt to reach other servers. */
 
+#include "base/clock.h"
 #include "mta/queue/queue.h"
 #include "mta/rules/rules.h"
+
+#define RULES_DEADLINE_NS (120 * NS_PER_S)
 
 /* Recipients that get the same message by the same route. */
 struct send_batch {
@@ -15,6 +18,11 @@ struct send_batch {
 
 typedef void (*batch_sender)(struct op *op, void *context, struct queue_attempt *attempt,
 	const struct send_batch *batch);
+
+/* These two serve the result stage too. */
+struct rule_facts queued_facts(const struct queue_item *item, struct slice content);
+MUST_CHECK struct error *keep_queued(struct op *op, struct mail_store *store,
+	const struct queue_item *item, const struct send_batch *batch, struct rule_storing where);
 
 /* Every pending recipient either gets its result from a rule, or is passed to `send`. `rules` may
  * be NULL. */

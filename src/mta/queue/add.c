@@ -87,6 +87,8 @@ static void form_groups(struct op *op, struct addition *add)
 				.recipients = &recipients[i]};
 		}
 		recipients[i] = target->recipient;
+		if (recipients[i].state == QUEUE_FAILED && !request->is_inherited)
+			recipient_add_debts(add->queue, &recipients[i]);
 		item->recipient_count++;
 	}
 }

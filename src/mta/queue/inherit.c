@@ -56,18 +56,14 @@ static struct error *check_turn(struct op *op, struct queue *queue, bool *ret_is
 
 /* ---- One group ---- */
 
-static bool is_finished(const struct queue_item *item)
-{
-	return !item->is_damaged && !item_has_pending(item) && !item_owes_report(item);
-}
-
 static struct error *add_copy(struct op *op, struct queue *queue, const struct queue_item *item)
 {
 	struct queue_request request = {.id = uuid_v7(),
 		.envelope = item->envelope,
 		.control = item->control,
 		.targets = ARENA_ARRAY(&op->arena, struct queue_target, item->recipient_count),
-		.cause = item->id};
+		.cause = item->id,
+		.is_inherited = true};
 	if (item->is_damaged)
 		return op_fail(op, ERR_CORRUPT, "its rows are damaged");
 	if (item_needs_sending(queue, item))
@@ -78,7 +74,7 @@ static struct error *add_copy(struct op *op, struct queue *queue, const struct q
 	request.envelope.content_id = (struct uuid){0};
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient recipient = item->recipients[i];
-		if (recipient.state != QUEUE_PENDING && !recipient.owes_report)
+		if (recipient.state != QUEUE_PENDING && !recipient.owes_report && !recipient.debts)
 			continue;
 		if (recipient.state == QUEUE_PENDING && !queue_item_is_local(item))
 			recipient.doubt = DOUBT_FAILOVER;
@@ -109,7 +105,7 @@ static struct error *delete_if_finished(
 		enum item_presence presence;
 		TRY(item_read(op, queue->engine, item->id,
 			(item->number + i) % envelope->group_count, false, &other, &presence));
-		if (presence != ITEM_PRESENT || !is_finished(&other))
+		if (presence != ITEM_PRESENT || !item_is_finished(&other))
 			return NULL;
 		arena_release(&op->arena, mark);
 	}
@@ -130,7 +126,7 @@ static struct error *take_group(
 	/* It was sent, or has not arrived. Its own data centre may still need the entry. */
 	if (presence != ITEM_PRESENT)
 		return NULL;
-	if (!is_finished(&item)) {
+	if (!item_is_finished(&item)) {
 		TRY(add_copy(op, queue, &item));
 		mutations_init(&rows, &op->arena);
 		item_put_group_taken(&rows, &item);

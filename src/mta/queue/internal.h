@@ -242,6 +242,11 @@ void item_put_group_delete(struct mutations *out, const struct queue_item *item)
 
 bool item_has_pending(const struct queue_item *item);
 bool item_owes_report(const struct queue_item *item);
+bool item_owes(const struct queue_item *item, unsigned debts); /* any of them */
+/* No recipient is pending, and everybody has been told. */
+bool item_is_finished(const struct queue_item *item);
+/* For a recipient whose state is new. */
+void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient);
 /* Does the group need more than this queue's local-only carrier can do? */
 bool item_needs_sending(const struct queue *queue, const struct queue_item *item);
 

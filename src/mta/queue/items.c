@@ -2,6 +2,7 @@
 
 #include "storage/blob/blob_sealed.h"
 #include "mta/queue/internal.h"
+#include "storage/schema/feature_level.h"
 
 /* Versions count up from the time in the mail's id, and the delete beats them all. */
 #define DELETE_VERSION_OFFSET (UINT64_C(1) << 32)
@@ -148,6 +149,7 @@ void item_put_group_taken(struct mutations *out, struct queue_item *item)
 {
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		item->recipients[i].owes_report = false;
+		item->recipients[i].debts = 0;
 		if (item->recipients[i].state == QUEUE_PENDING)
 			item->recipients[i].state = QUEUE_DELETED;
 	}
@@ -176,6 +178,27 @@ bool item_owes_report(const struct queue_item *item)
 		if (item->recipients[i].owes_report)
 			return true;
 	return false;
+}
+
+bool item_owes(const struct queue_item *item, unsigned debts)
+{
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (item->recipients[i].debts & debts)
+			return true;
+	return false;
+}
+
+bool item_is_finished(const struct queue_item *item)
+{
+	return !item->is_damaged && !item_has_pending(item) && !item_owes_report(item) &&
+	       !item_owes(item, OWES_RULES | OWES_EVENT);
+}
+
+void recipient_add_debts(const struct queue *queue, struct queue_recipient *recipient)
+{
+	const struct queue_carrier *carrier = &queue->carrier;
+	if (carrier->debts_for && features_allow(FEATURE_LEVEL_4))
+		recipient->debts |= (uint8_t)carrier->debts_for(carrier->context, recipient);
 }
 
 bool item_needs_sending(const struct queue *queue, const struct queue_item *item)

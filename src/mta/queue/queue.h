@@ -113,6 +113,13 @@ struct queue_carrier {
 		const struct queue_item *item, bool is_due, bool *ret_is_cancelled);
 	/* Durably passes on the recipients' states. It may be repeated. */
 	struct error *(*track)(struct op *op, void *context, const struct queue_item *item);
+	/* Who wants to know the recipient's new state: enum queue_debt. NULL: nobody ever does. */
+	unsigned (*debts_for)(void *context, const struct queue_recipient *recipient);
+	/* Durably serves the recipients that have this debt. It is repeated after an error or a
+	 * crash. OWES_RULES comes before the report, and may clear `owes_report`. `content` as
+	 * there. */
+	struct error *(*settle)(struct op *op, void *context, struct queue_item *item,
+		enum queue_debt debt, struct slice content);
 };
 
 /* Borrows the store. Nothing runs until the steps of mta/queue/steps.h are called. */
@@ -139,6 +146,7 @@ struct queue_request {
 	struct queue_target *targets; /* reordered by the call */
 	size_t target_count;
 	struct uuid cause; /* another id under which a trace finds the mail; nil: none */
+	bool is_inherited; /* from another queue, so the recipients have their debts already */
 };
 
 /* NULL: the mail is durable and will be attempted. After an error the queue discards whatever was

@@ -141,7 +141,7 @@ static struct error *delete_if_finished(struct work *w)
 		enum item_presence presence;
 		TRY(item_read(w->op, w->queue->engine, w->item.id,
 			(w->item.number + i) % envelope->group_count, false, &other, &presence));
-		if (other.is_damaged || item_has_pending(&other) || item_owes_report(&other))
+		if (!item_is_finished(&other))
 			return NULL;
 		arena_release(&w->op->arena, mark);
 	}
@@ -361,6 +361,14 @@ static void apply_age(
 	}
 }
 
+/* A retry that fails like the one before is no news, nor is a wait for this server's own limits. */
+static bool is_news(const struct work *w, const struct queue_recipient *before,
+	const struct queue_recipient *now)
+{
+	return now->state != QUEUE_PENDING || now->was_warned != before->was_warned ||
+	       ((!w->excuse || w->is_down) && !slice_equal(now->status, before->status));
+}
+
 /* One write can both record the result and delete the mail. */
 static bool ends_at_once(struct work *w)
 {
@@ -368,7 +376,7 @@ static bool ends_at_once(struct work *w)
 	const struct engine *engine = w->queue->engine;
 	return (engine_is_atomic(engine) || engine->drops_partitions) &&
 	       item->envelope.group_count == 1 && uuid_is_nil(item->envelope.content_id) &&
-	       !item_has_pending(item) && !item_owes_report(item) && !queue_item_is_tracked(item);
+	       item_is_finished(item) && !queue_item_is_tracked(item);
 }
 
 static struct error *record(struct work *w, bool *ret_is_deleted)
@@ -388,6 +396,8 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 			apply_age(w, &w->before[i], recipient);
 		if (recipient->state != QUEUE_PENDING)
 			recipient->owes_report = wants_report(w, recipient);
+		if (is_news(w, &w->before[i], recipient))
+			recipient_add_debts(w->queue, recipient);
 		changed[count++] = *recipient;
 	}
 	mutations_init(&rows, arena);
@@ -407,9 +417,11 @@ static struct error *record(struct work *w, bool *ret_is_deleted)
 	return NULL;
 }
 
-/* The sender must hear of the failure even if the message cannot be returned, or is dangerous. */
-static struct error *hand_over_report(struct work *w)
+/* The sender must hear of the failure even if the message cannot be returned, or is dangerous.
+ * `debt` is 0 for the report. */
+static struct error *hand_over(struct work *w, unsigned debt)
 {
+	const struct queue_carrier *carrier = &w->queue->carrier;
 	struct suspect_guard guard = {SUSPECT_REPORT, w->guard.id};
 	struct error *err = NULL;
 	suspect_leave(&w->guard);
@@ -417,24 +429,56 @@ static struct error *hand_over_report(struct work *w)
 		w->item.group.crashes < SUSPECT_CRASHES_MAX - 1 && suspect_await(&guard);
 	if (is_safe && !w->content.ptr)
 		err = item_content(w->op, w->queue, &w->item, &w->content);
+	const struct slice content = is_safe && !err ? w->content : SLICE_NONE;
 	if (!err || !error_is_outage(err))
-		err = w->queue->carrier.report(w->op, w->queue->carrier.context, &w->item,
-			is_safe && !err ? w->content : SLICE_NONE);
+		err = debt ? carrier->settle(w->op, carrier->context, &w->item, debt, content)
+			   : carrier->report(w->op, carrier->context, &w->item, content);
 	suspect_leave(&guard);
 	return err;
+}
+
+static struct error *settle(struct work *w, enum queue_debt debt)
+{
+	struct queue_item *item = &w->item;
+	struct mutations rows;
+	if (!item_owes(item, debt))
+		return NULL;
+	if (!reserve_memory(w))
+		return op_fail(
+			w->op, ERR_UNAVAILABLE, "smtp.memory_budget leaves no room for a result");
+	TRY(hand_over(w, debt));
+	for (size_t i = 0; i < item->recipient_count; i++)
+		item->recipients[i].debts &= (uint8_t)~debt;
+	mutations_init(&rows, &w->op->arena);
+	item_put_group(&rows, item);
+	return write_until_done(w, rows.items, rows.count);
+}
+
+/* A failure must not delay the next attempt, after which the debt is still there. */
+static struct error *publish_results(struct work *w)
+{
+	struct error *err = settle(w, OWES_EVENT);
+	if (!err || !item_has_pending(&w->item))
+		return err;
+	log_warn(w->op, "result-event-postponed", FIELD_ID("mail", w->op, w->item.id),
+		FIELD_ERROR(w->op, err));
+	return NULL;
 }
 
 static struct error *send_report(struct work *w)
 {
 	struct queue_item *item = &w->item;
 	struct mutations rows;
+	TRY(settle(w, OWES_RULES));
+	if (!item_owes_report(item))
+		return NULL;
 	if (w->queue->carrier.is_local_only)
 		return op_fail(w->op, ERR_UNAVAILABLE,
 			"a report cannot be sent, because outbound.enabled is off");
 	if (!reserve_memory(w))
 		return op_fail(
 			w->op, ERR_UNAVAILABLE, "smtp.memory_budget leaves no room for a report");
-	TRY(hand_over_report(w));
+	TRY(hand_over(w, 0));
 	for (size_t i = 0; i < item->recipient_count; i++)
 		item->recipients[i].owes_report = false;
 	mutations_init(&rows, &w->op->arena);
@@ -630,16 +674,15 @@ static struct error *do_job(struct work *w)
 		return keep_damaged(w);
 	item_fence(item, job->lease->epoch);
 	w->guard.crashes = item->group.crashes;
-	if (item_owes_report(item))
-		TRY(send_report(w));
+	TRY(send_report(w));
 	if (item_has_pending(item))
 		TRY(advance(w, &is_deleted));
 	if (w->awaits_host)
 		return NULL;
-	if (item_owes_report(item))
-		TRY(send_report(w));
+	TRY(send_report(w));
 	if (queue_item_is_tracked(item))
 		TRY(track(w));
+	TRY(publish_results(w));
 	if (item_has_pending(item))
 		w->next_due_us = item->group.due_us;
 	return w->next_due_us || is_deleted ? NULL : delete_if_finished(w);

@@ -241,8 +241,11 @@ static struct error *apply_store(
 	struct rule_storing *storing =
 		decision->verdict == VERDICT_STORE ? &decision->stored : &decision->stored_copy;
 	TRY(name_repository(run, action->text, &storing->repository));
+	const struct rule_result *result = run->recipient->result;
+	struct slice cause =
+		result ? printable_text(&run->op->arena, result->reply, REPLY_MAX) : run->match;
 	storing->reason = slice_from_cstr(arena_printf(&run->op->arena, "rule %s%s" SLICE_FMT,
-		run->rule->name, run->match.len ? ": " : "", SLICE_ARG(run->match)));
+		run->rule->name, cause.len ? ": " : "", SLICE_ARG(cause)));
 	return NULL;
 }
 
@@ -250,19 +253,19 @@ static struct error *apply_store(
 
 /* clang-format off */
 const struct action_kind verdict_actions[] = {
-	{"log", AT_ALL, ACTION_IS_BARE, NULL, apply_verdict, VERDICT_ACCEPT},
-	{"accept", AT_ALL, BARE_AND_FINAL, NULL, apply_verdict, VERDICT_ACCEPT},
+	{"log", AT_ALL | AT_RESULT, ACTION_IS_BARE, NULL, apply_verdict, VERDICT_ACCEPT},
+	{"accept", AT_ALL | AT_RESULT, BARE_AND_FINAL, NULL, apply_verdict, VERDICT_ACCEPT},
 	{"reject", AT_ALL, BARE_AND_FINAL, parse_reply, apply_verdict, VERDICT_REJECT},
 	{"defer", AT_ALL, BARE_AND_FINAL, parse_reply, apply_verdict, VERDICT_DEFER},
 	{"bounce", AT_CONTENT, BARE_AND_FINAL | ACTION_SENDS, parse_reply, apply_verdict, VERDICT_BOUNCE},
-	{"discard", AT_CONTENT, BARE_AND_FINAL, NULL, apply_verdict, VERDICT_DISCARD},
+	{"discard", AT_CONTENT | AT_RESULT, BARE_AND_FINAL, NULL, apply_verdict, VERDICT_DISCARD},
 	{"redirect", AT(STAGE_DATA), ACTION_IS_FINAL, parse_addresses, apply_addresses, VERDICT_REDIRECT},
 	{"copy", AT(STAGE_DATA), 0, parse_addresses, apply_addresses, VERDICT_ACCEPT},
 	{"junk", AT(STAGE_DATA), ACTION_IS_BARE, NULL, apply_junk},
 	{"folder", AT(STAGE_DATA), 0, parse_folder, apply_folder},
 	{"route", AT_CONTENT, ACTION_SENDS, parse_route, apply_route},
-	{"store", AT_CONTENT, BARE_AND_FINAL | ACTION_STORES, parse_repository, apply_store, VERDICT_STORE},
-	{"store_copy", AT(STAGE_DATA), ACTION_IS_BARE, parse_repository, apply_store, VERDICT_ACCEPT},
+	{"store", AT_CONTENT | AT_RESULT, BARE_AND_FINAL | ACTION_STORES, parse_repository, apply_store, VERDICT_STORE},
+	{"store_copy", AT(STAGE_DATA) | AT_RESULT, ACTION_IS_BARE, parse_repository, apply_store, VERDICT_ACCEPT},
 	{"file_for_sender", AT(STAGE_DATA), ACTION_IS_BARE, parse_sender_folder, apply_sender_folder},
 	{0},
 };

@@ -88,10 +88,26 @@ static struct error *add_login(struct rule_run *run, json_t *facts)
 	return NULL;
 }
 
+static void add_findings(struct rule_run *run, json_t *facts)
+{
+	const struct rule_result *result = run->recipient ? run->recipient->result : NULL;
+	json_t *tags = json_array();
+	for (const struct rule_tag *tag = run->tags; tag; tag = tag->next)
+		json_array_append_new(tags, extension_string(tag->name));
+	json_object_set_new(facts, "tags", tags);
+	if (!result)
+		return;
+	json_object_set_new(facts, "result", json_string(rule_outcome_names[result->outcome]));
+	json_object_set_new(facts, "status", extension_string(result->status));
+	json_object_set_new(facts, "reply", extension_string(result->reply));
+	json_object_set_new(facts, "peer", extension_string(result->peer));
+}
+
 static struct error *call(
 	struct rule_run *run, enum extension_kind kind, const char *name, json_t **ret_result)
 {
 	json_auto_t *facts = mail_json(run);
+	add_findings(run, facts);
 	if (run->stage == STAGE_LOGIN)
 		TRY(add_login(run, facts));
 	return extension_call(run->op, kind, name, json_incref(facts), ret_result);
@@ -232,4 +248,5 @@ static struct error *apply(
 
 const struct condition_kind lua_conditions[] = {
 	{"lua", AT_ALL, CONDITION_WAITS | CONDITION_RECIPIENT, parse_condition, test}, {0}};
-const struct action_kind lua_actions[] = {{"lua", AT_ALL, ACTION_WAITS, parse_call, apply}, {0}};
+const struct action_kind lua_actions[] = {
+	{"lua", AT_ALL | AT_RESULT, ACTION_WAITS, parse_call, apply}, {0}};

@@ -7,6 +7,7 @@ sources += files(
   'conditions_lists.c',
   'conditions_logic.c',
   'conditions_rate.c',
+  'conditions_result.c',
   'decide.c',
   'edit.c',
   'edit_parts.c',

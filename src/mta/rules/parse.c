@@ -13,7 +13,7 @@
 
 static const struct condition_kind *const condition_tables[] = {logic_conditions,
 	envelope_conditions, content_conditions, dns_conditions, list_conditions, login_conditions,
-	rate_conditions, lua_conditions, mark_conditions};
+	rate_conditions, lua_conditions, mark_conditions, result_conditions};
 static const struct action_kind *const action_tables[] = {
 	verdict_actions, edit_actions, greylist_actions, lua_actions, mark_actions, notify_actions};
 
@@ -62,7 +62,7 @@ static struct error *parse_condition(struct rule_parser *p, const yaml_node_t *k
 			SLICE_ARG(node_text(key)),
 			find_action(node_text(key)) ? "; actions belong under \"then\"" : "");
 	p->key = node_text(key);
-	TRY(check_stage(p, key, kind->stages));
+	TRY(check_stage(p, key, condition_stages(kind->stages)));
 	if (kind->flags & CONDITION_WAITS)
 		p->set->waiting_stages |= AT(p->rule->stage);
 	*condition = (struct rule_condition){
@@ -187,14 +187,17 @@ static struct error *parse_rule(struct rule_parser *p, const yaml_node_t *node)
 	TRY(parse_name(p, values[NAME]));
 	p->key = SLICE("stage");
 	TRY(parse_choice(p, values[STAGE], rule_stage_names, &stage));
-	if (stage == STAGE_SEND && !p->environment->sends)
-		return parse_fail(p, values[STAGE], "the send stage requires outbound.enabled");
+	if (stage >= STAGE_SEND && !p->environment->sends)
+		return parse_fail(p, values[STAGE], "the %s stage requires outbound.enabled",
+			rule_stage_names[stage]);
 	p->rule->stage = (enum rule_stage)stage;
 	p->set->stages |= AT(stage);
 	p->key = SLICE("on_error");
 	if (values[ON_ERROR])
 		TRY(parse_choice(p, values[ON_ERROR], on_error, &choice));
-	p->rule->is_optional = choice == 1;
+	if (values[ON_ERROR] && !choice && stage == STAGE_RESULT)
+		return parse_fail(p, values[ON_ERROR], "the result stage has nothing to defer");
+	p->rule->is_optional = choice == 1 || stage == STAGE_RESULT;
 	p->key = SLICE("if");
 	if (values[IF])
 		TRY(parse_conditions(p, values[IF], &p->rule->condition));

@@ -12,14 +12,21 @@
 #include "mta/rules/patterns.h"
 #include "mta/rules/rules.h"
 
-/* Sets of stages. */
+/* Sets of stages. The ranges end before the result stage, where the mail can no longer be changed:
+ * it has the conditions of the send stage, and only the actions that name it. */
 #define AT(stage) (1U << (stage))
-#define AT_ALL (AT(STAGE_COUNT) - 1)
+#define AT_ALL (AT(STAGE_RESULT) - 1)
 #define AT_FROM(stage) (AT_ALL & ~(AT(stage) - 1))
 #define AT_SESSION_FROM(stage) (AT(STAGE_SEND) - AT(stage))
 #define AT_SESSION AT_SESSION_FROM(STAGE_CONNECT)
 #define AT_CONTENT AT_FROM(STAGE_DATA)
 #define AT_LOGIN AT(STAGE_LOGIN)
+#define AT_RESULT AT(STAGE_RESULT)
+
+static inline unsigned condition_stages(unsigned stages)
+{
+	return stages & AT(STAGE_SEND) ? stages | AT_RESULT : stages;
+}
 
 struct rule_parser;
 struct rule_condition;
@@ -61,7 +68,9 @@ extern const struct condition_kind logic_conditions[], envelope_conditions[], co
 	dns_conditions[], list_conditions[], login_conditions[], rate_conditions[],
 	lua_conditions[];
 
-extern const struct condition_kind mark_conditions[];
+extern const struct condition_kind mark_conditions[], result_conditions[];
+
+extern const char *const rule_outcome_names[]; /* ends with NULL */
 
 /* ---- Actions ---- */
 

@@ -15,7 +15,7 @@
 	"- {name: built-in-drop-lists, stage: rcpt, if: {drop_list: yes}, then: reject}"
 
 const char *const rule_stage_names[] = {
-	"login", "connect", "helo", "auth", "mail", "rcpt", "data", "send", NULL};
+	"login", "connect", "helo", "auth", "mail", "rcpt", "data", "send", "result", NULL};
 
 static struct error *load_environment(
 	struct op *op, struct rule_environment *ret_environment, const char **ret_setting)

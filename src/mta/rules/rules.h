@@ -18,6 +18,7 @@ enum rule_stage {
 	STAGE_RCPT,
 	STAGE_DATA,
 	STAGE_SEND,
+	STAGE_RESULT,
 	STAGE_COUNT,
 };
 
@@ -108,10 +109,19 @@ struct rule_facts {
 	bool is_dry_run;  /* nothing is stored, counted or logged */
 };
 
+enum rule_outcome { RESULT_RELAYED, RESULT_DELAYED, RESULT_BOUNCED };
+
+/* What has become of a queued mail for one recipient. */
+struct rule_result {
+	enum rule_outcome outcome;
+	struct slice status, reply, peer;
+};
+
 struct rule_recipient {
 	struct slice address;                 /* as given */
 	const struct delivery_target *target; /* NULL: it has several */
 	bool is_relayed;
+	const struct rule_result *result; /* at STAGE_RESULT */
 };
 
 /* ---- Decisions ---- */

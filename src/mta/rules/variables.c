@@ -16,11 +16,16 @@ enum variable {
 	SUBJECT,
 	MATCH,
 	RULE,
+	ID,
+	STATUS,
+	REPLY,
+	PEER,
 	VARIABLE_COUNT,
 };
 
 static const char *const names[VARIABLE_COUNT + 1] = {"client", "helo", "login", "sender",
-	"sender_domain", "recipient", "recipient_domain", "subject", "match", "rule"};
+	"sender_domain", "recipient", "recipient_domain", "subject", "match", "rule", "id",
+	"status", "reply", "peer"};
 
 struct error *parse_variables(struct rule_parser *p, const yaml_node_t *node, struct slice text)
 {
@@ -57,6 +62,14 @@ struct slice template_expand(struct rule_run *run, struct slice text)
 		[RECIPIENT] = {run->recipient ? run->recipient->address : SLICE_NONE},
 		[MATCH] = {run->match},
 		[RULE] = {slice_from_cstr(run->rule->name)}};
+	const struct rule_result *result = run->recipient ? run->recipient->result : NULL;
+	if (result) {
+		values[STATUS].text = result->status;
+		values[REPLY].text = result->reply;
+		values[PEER].text = result->peer;
+	}
+	if (template_mentions(text, "${id}"))
+		values[ID].text = slice_from_cstr(uuid_text(&run->op->arena, run->facts->id));
 	if (template_mentions(text, "${sender_domain}"))
 		values[SENDER_DOMAIN].text = run_address(run, run->facts->sender).domain;
 	if (run->recipient && template_mentions(text, "${recipient_domain}"))

@@ -42,7 +42,7 @@ struct error *sending_check(struct op *op, const char **ret_setting)
 	struct site_texts *texts;
 	*ret_setting = "templates.file";
 	TRY(site_texts_read(op, &texts));
-	site_texts_install(texts);
+	site_texts_free(texts);
 	return rules_check(op, ret_setting);
 }
 
@@ -84,6 +84,9 @@ static struct error *find_stranded(struct op *op, struct queue *queue)
 struct error *sending_open(struct op *op, const struct data_directory *data,
 	const struct storage *storage, const char *server_name, struct sending *sending)
 {
+	struct site_texts *texts;
+	TRY(site_texts_read(op, &texts));
+	site_texts_install(texts);
 	TRY(resolver_open(op, &sending->resolver));
 	sending->signer = dkim_signer_new(storage->engine);
 	sending->keeps_local_mail = storage->engine->has_remote_datacenters && !storage->maildrops;
@@ -103,6 +106,9 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.signer = sending->signer,
 		.rules = sending->rules,
 		.server_name = server_name,
+		.tells_relayed = storage->webhook_events & WEBHOOK_RELAYED,
+		.tells_delayed = storage->webhook_events & WEBHOOK_DELAYED,
+		.tells_bounced = storage->webhook_events & WEBHOOK_BOUNCED,
 		.is_local_only = sending->keeps_local_mail && !sending_is_enabled};
 	TRY(outbound_open(op, &options, &sending->outbound));
 	struct queue *queue = outbound_queue(sending->outbound);
@@ -210,6 +216,7 @@ void sending_close(struct sending *sending)
 	outbound_close(sending->outbound);
 	sent_counter_free(sending->delivery.sent);
 	rules_close(sending->rules);
+	site_texts_install(NULL);
 	scanners_close(sending->scanners);
 	filters_close(sending->filters);
 	if (sending->signer)

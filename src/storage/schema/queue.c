@@ -40,7 +40,8 @@ ROW(queue_recipient_row, queue_recipient,
 	COLUMN(queue_recipient, is_peer_reply, COLUMN_U8),
 	COLUMN(queue_recipient, peer_takes_dsn, COLUMN_U8),
 	COLUMN(queue_recipient, folder, COLUMN_BYTES),
-	COLUMN(queue_recipient, flags, COLUMN_BYTES));
+	COLUMN(queue_recipient, flags, COLUMN_BYTES),
+	COLUMN(queue_recipient, debts, COLUMN_U8));
 
 ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, sender, COLUMN_BYTES),

@@ -58,6 +58,9 @@ enum queue_doubt {
 	DOUBT_COUNT,
 };
 
+/* Who has yet to hear of a recipient's state, besides the sender. */
+enum queue_debt { OWES_RULES = 1, OWES_EVENT = 2 };
+
 /* Lists of these are stored in a group and in an event. */
 struct queue_recipient {
 	struct slice address;
@@ -77,6 +80,7 @@ struct queue_recipient {
 	uint8_t peer_takes_dsn;
 	struct slice folder; /* as in struct delivery_recipient */
 	struct slice flags;  /* the same; from feature level 4 */
+	uint8_t debts;       /* enum queue_debt; from feature level 4 */
 };
 
 /* Recipients that share their attempts. Only the shard's owner writes it. */
