@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
+#include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
@@ -15,6 +16,7 @@ struct world {
 	struct queue *queue;
 	unsigned sent;
 	bool defers;
+	unsigned events, failing_events;
 };
 
 static struct queue_route route(struct op *op, void *context, struct slice sender,
@@ -122,6 +124,45 @@ static void sent_mail_leaves_no_rows_once_its_slot_has_passed(void **state)
 	run_until_idle(w);
 	assert_int_equal(count_partitions(w, &queue_slot_table), 0);
 	assert_int_equal(w->sent, 1);
+}
+
+static unsigned wants_event(void *context, const struct queue_recipient *recipient)
+{
+	return OWES_EVENT;
+}
+
+static struct error *publish(struct op *op, void *context, struct queue_item *item,
+	enum queue_debt debt, struct slice content)
+{
+	struct world *w = context;
+	w->events++;
+	return w->events <= w->failing_events ? op_fail(op, ERR_UNAVAILABLE, "the home is away")
+					      : NULL;
+}
+
+static void an_event_waits_for_level_4_and_outlives_the_node(void **state)
+{
+	struct world *w = *state;
+	w->queue->carrier.debts_for = wants_event;
+	w->queue->carrier.settle = publish;
+	features_use(FEATURE_LEVEL_3);
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	assert_int_equal(w->events, 0);
+
+	features_use(FEATURE_LEVEL_4);
+	w->failing_events = 1;
+	assert_null(add(w, uuid_v7()));
+	assert_non_null(queue_work(&w->mail.op, w->queue, queue_take(w->queue, 0)));
+	assert_int_equal(count_partitions(w, &queue_mail_table), 1);
+	queue_free(w->queue);
+	start(w);
+	w->queue->carrier.settle = publish;
+	run_until_idle(w);
+	features_use(FEATURE_LEVEL_BASE);
+	assert_int_equal(w->events, 2);
+	assert_int_equal(w->sent, 2);
+	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
 }
 
 static void mail_that_was_not_acknowledged_is_not_sent(void **state)
@@ -486,6 +527,7 @@ int main(void)
 		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
 		TEST(a_node_that_has_lost_its_shard_discards_nothing),
+		TEST(an_event_waits_for_level_4_and_outlives_the_node),
 		TEST(a_lost_group_row_is_damage),
 		TEST(a_command_outlives_the_owner_that_took_it),
 		TEST(of_two_orders_at_once_the_one_that_sends_less_wins),

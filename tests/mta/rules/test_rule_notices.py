@@ -112,3 +112,10 @@ def test_the_templates_of_the_guide(tmp_path):
         templates.write_text("bounce: {default: {subject: Neu}}")
         assert " reloaded" in server.reload()
         assert report_for(german, "gone@example.net", 3)["Subject"] == "Neu"
+
+
+def test_the_guide_s_examples_load(sending):
+    guide = (pathlib.Path(__file__).parents[3] / "docs/guides/rules.md").read_text()
+    examples = re.findall("```yml(.*?)```", guide.partition("### Tags")[2].partition("## Testing")[0], re.S)
+    sending.use("".join(examples))
+    assert "keep-blocked-mail" in sending.ctl("rules", "list").stdout

@@ -41,6 +41,9 @@ def hooked(folder, events, settings=None):
     settings = {"webhook.hooks": folder / "hooks", "webhook.timeout": "1 min", **QUICK_RETRIES, **(settings or {})}
     with contextlib.closing(receiver), Remote() as remote, Ruled(folder, sending_to(remote, **settings)) as server:
         server.remote, server.changes = remote, changes
+        if "engine.kind" in settings:
+            server.write_configuration()
+            server.ctl("--config", server.config, "schema", "create")
         yield server.begin()
 
 
@@ -71,8 +74,19 @@ def test_rules_see_the_reply_and_keep_failed_mail(sending):
     assert sending.remote.recipients().count("fine@example.net") == 1
 
 
-def test_events_reach_the_submitter_or_the_operator(tmp_path):
-    with hooked(tmp_path, "relayed,delayed,bounced", {"server.operator": "root@example.org"}) as server:
+@pytest.fixture(params=["rocksdb", pytest.param("postgresql", marks=pytest.mark.full)])
+def store(request):
+    """The settings of a row store."""
+    if request.param == "rocksdb":
+        yield {}
+        return
+    postgresql = request.getfixturevalue("postgresql")
+    with postgresql.keyspace() as database:
+        yield postgresql.settings(database)
+
+
+def test_events_reach_the_submitter_or_the_operator(tmp_path, store):
+    with hooked(tmp_path, "relayed,delayed,bounced", {"server.operator": "root@example.org", **store}) as server:
         user, local = server.users(2)
         server.add_user("root@example.org")
         server.remote.replies = {"gone@example.net": "550 5.1.1 Unknown", "slow@example.net": "451 4.2.0 Later"}
