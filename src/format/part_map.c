@@ -194,7 +194,7 @@ bool part_map_read(struct arena *arena, struct slice bytes, uint64_t size, struc
 
 /* ---- Abridged messages ---- */
 
-static uint64_t whole_offset(const struct abridged *message, size_t offset)
+uint64_t abridged_offset(const struct abridged *message, size_t offset)
 {
 	for (size_t i = message->omission_count; i-- > 0;) {
 		const struct omission *omission = &message->omissions[i];
@@ -206,15 +206,15 @@ static uint64_t whole_offset(const struct abridged *message, size_t offset)
 
 uint64_t abridged_header_start(const struct abridged *message, const struct mime_part *part)
 {
-	return whole_offset(message, part->header_start);
+	return abridged_offset(message, part->header_start);
 }
 
 uint64_t abridged_decoded_size(
 	struct arena *arena, const struct abridged *message, const struct mime_part *part)
 {
 	if (part->kind != MIME_LEAF)
-		return whole_offset(message, part->body_end) -
-		       whole_offset(message, part->body_start);
+		return abridged_offset(message, part->body_end) -
+		       abridged_offset(message, part->body_start);
 	for (size_t i = 0; i < message->omission_count; i++)
 		if (message->omissions[i].at == part->body_start)
 			return message->omissions[i].part->decoded_size;

@@ -55,6 +55,9 @@ struct abridged {
 	size_t omission_count;
 };
 
+/* The offset in the whole message for one in the abridged bytes. */
+uint64_t abridged_offset(const struct abridged *message, size_t offset);
+
 /* For a part scanned from the abridged bytes, these return the values for the whole message. */
 uint64_t abridged_header_start(const struct abridged *message, const struct mime_part *part);
 uint64_t abridged_decoded_size(

@@ -203,6 +203,8 @@ static int run_call(lua_State *lua)
 	push_key(lua, call->kind, call->name);
 	lua_rawget(lua, LUA_REGISTRYINDEX);
 	value_push(lua, call->argument);
+	if (sandbox_of(lua)->message)
+		message_methods_add(lua);
 	lua_call(lua, 1, 1);
 	/* A condition may return whatever Lua takes as true, such as a match. */
 	if (call->kind == EXTENSION_CONDITION)
@@ -215,8 +217,15 @@ static int run_call(lua_State *lua)
 struct error *extension_call(struct op *op, enum extension_kind kind, const char *name,
 	json_t *argument, json_t **ret_result)
 {
+	return extension_call_about(op, kind, name, argument, NULL, ret_result);
+}
+
+struct error *extension_call_about(struct op *op, enum extension_kind kind, const char *name,
+	json_t *argument, struct extension_message *message, json_t **ret_result)
+{
 	struct call call = {kind, name, argument, NULL};
-	struct error *err = sandbox_run(&(struct sandbox){.op = op, .context = &call}, run_call);
+	struct error *err = sandbox_run(
+		&(struct sandbox){.op = op, .message = message, .context = &call}, run_call);
 	json_decref(argument);
 	metric_add(&calls, 1);
 	*ret_result = err ? NULL : call.result;

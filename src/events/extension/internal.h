@@ -5,7 +5,7 @@
 #include <lua.h>
 
 #include "base/buf.h"
-#include "events/extension/extension.h"
+#include "events/extension/message.h"
 
 struct extension_config {
 	const char *scripts;
@@ -16,8 +16,9 @@ extern struct extension_config extension_config;
 /* One Lua state. */
 struct sandbox {
 	struct op *op;
-	uint64_t bytes, instructions; /* used */
-	bool is_loading;              /* the top level of the scripts runs */
+	uint64_t bytes, instructions;      /* used */
+	bool is_loading;                   /* the top level of the scripts runs */
+	struct extension_message *message; /* may be NULL */
 	void *context;
 };
 
@@ -33,7 +34,13 @@ MUST_CHECK struct error *sandbox_run(struct sandbox *sandbox, lua_CFunction body
 /* Adds log, fail, folders and http to the table on top of the stack. */
 void services_add(lua_State *lua);
 
+/* Gives the table on top of the stack the methods of the sandbox's message. */
+void message_methods_add(lua_State *lua);
+
 /* Each may raise a Lua error. */
+struct op *service_begin(lua_State *lua, uint64_t cost); /* in instructions */
+struct slice service_text_at(lua_State *lua, int index);
+NORETURN void service_raise(lua_State *lua, struct error *err);
 void value_push(lua_State *lua, const json_t *value);
 /* *ret_value is the caller's to release even then. A sequence becomes an array, and so does {}. */
 void value_take(lua_State *lua, int index, json_t **ret_value);

@@ -30,21 +30,22 @@ void extensions_connect(struct mail_store *store, struct accounts *accounts)
 				.timeout_ms = extension_config.http_timeout_ms});
 }
 
-static struct slice text_at(lua_State *lua, int index)
+struct slice service_text_at(lua_State *lua, int index)
 {
 	struct slice text;
 	text.ptr = luaL_checklstring(lua, index, &text.len);
 	return text;
 }
 
-static int raise_error(lua_State *lua, struct error *err)
+void service_raise(lua_State *lua, struct error *err)
 {
 	lua_pushlightuserdata(lua, err);
-	return lua_error(lua);
+	lua_error(lua);
+	__builtin_unreachable();
 }
 
 /* The top level runs for every call and for --check, so it must have no effects. */
-static struct op *begin_service(lua_State *lua, uint64_t cost)
+struct op *service_begin(lua_State *lua, uint64_t cost)
 {
 	struct sandbox *sandbox = sandbox_of(lua);
 	if (sandbox->is_loading)
@@ -57,17 +58,17 @@ static struct op *begin_service(lua_State *lua, uint64_t cost)
 
 static int write_log(lua_State *lua)
 {
-	struct slice text = slice_range(text_at(lua, 1), 0, LOG_MAX);
-	struct op *op = begin_service(lua, REQUEST_INSTRUCTIONS / 100);
+	struct slice text = slice_range(service_text_at(lua, 1), 0, LOG_MAX);
+	struct op *op = service_begin(lua, REQUEST_INSTRUCTIONS / 100);
 	log_info(op, "extension-log", FIELD_SLICE("text", text));
 	return 0;
 }
 
 static int fail(lua_State *lua)
 {
-	struct slice text = slice_range(text_at(lua, 1), 0, LOG_MAX);
-	struct op *op = begin_service(lua, REQUEST_INSTRUCTIONS / 100);
-	return raise_error(lua, op_fail(op, ERR_INVALID, SLICE_FMT, SLICE_ARG(text)));
+	struct slice text = slice_range(service_text_at(lua, 1), 0, LOG_MAX);
+	struct op *op = service_begin(lua, REQUEST_INSTRUCTIONS / 100);
+	service_raise(lua, op_fail(op, ERR_INVALID, SLICE_FMT, SLICE_ARG(text)));
 }
 
 static void set_number(lua_State *lua, const char *name, uint64_t value)
@@ -78,17 +79,17 @@ static void set_number(lua_State *lua, const char *name, uint64_t value)
 
 static int list_folders(lua_State *lua)
 {
-	struct slice address = text_at(lua, 1);
-	struct op *op = begin_service(lua, REQUEST_INSTRUCTIONS);
+	struct slice address = service_text_at(lua, 1);
+	struct op *op = service_begin(lua, REQUEST_INSTRUCTIONS);
 	struct mailbox_list list = {0};
 	struct user_info user;
 	struct error *err = user_get(op, server.accounts, address, &user);
 	if (!err)
 		err = mailbox_list(op, server.store, user.account, &list);
+	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID))
+		return 0;
 	if (err)
-		return err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID
-			       ? 0
-			       : raise_error(lua, err);
+		service_raise(lua, err);
 	lua_newtable(lua);
 	for (size_t i = 0; i < list.count; i++) {
 		lua_newtable(lua);
@@ -104,7 +105,7 @@ static int list_folders(lua_State *lua)
 
 static const char *line_at(lua_State *lua, int index, struct op *op)
 {
-	struct slice text = text_at(lua, index);
+	struct slice text = service_text_at(lua, index);
 	for (size_t i = 0; i < text.len; i++)
 		if ((unsigned char)text.ptr[i] < ' ')
 			luaL_error(lua, "a URL or header must not contain control characters");
@@ -114,11 +115,11 @@ static const char *line_at(lua_State *lua, int index, struct op *op)
 static int send_http(lua_State *lua)
 {
 	static const char *const methods[] = {"GET", "POST", "PUT", "DELETE", NULL};
-	struct op *op = begin_service(lua, REQUEST_INSTRUCTIONS);
+	struct op *op = service_begin(lua, REQUEST_INSTRUCTIONS);
 	const char *headers[HEADERS_MAX];
 	struct http_request request = {.method = methods[luaL_checkoption(lua, 1, NULL, methods)],
 		.url = line_at(lua, 2, op),
-		.body = lua_isnoneornil(lua, 3) ? SLICE_NONE : text_at(lua, 3),
+		.body = lua_isnoneornil(lua, 3) ? SLICE_NONE : service_text_at(lua, 3),
 		.headers = headers,
 		.answer_max = RESPONSE_MAX};
 	size_t count = lua_istable(lua, 4) ? lua_rawlen(lua, 4) : 0;

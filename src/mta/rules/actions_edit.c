@@ -5,14 +5,6 @@
 
 #define FOOTER_MAX KIB(16)
 
-static void add_edit(struct rule_run *run, struct rule_decision *decision, struct edit edit)
-{
-	struct edits *edits = &decision->edits;
-	edits->items = arena_grow(&run->op->arena, edits->items, edits->count * sizeof(edit),
-		(edits->count + 1) * sizeof(edit));
-	edits->items[edits->count++] = edit;
-}
-
 /* action->data is `count` edits. */
 static struct error *apply_edits(
 	struct rule_run *run, const struct rule_action *action, struct rule_decision *decision)
@@ -22,7 +14,7 @@ static struct error *apply_edits(
 		struct edit edit = edits[i];
 		if (edit.kind != EDIT_FOOTER && edit.text.len)
 			edit.text = template_expand(run, edit.text);
-		add_edit(run, decision, edit);
+		edits_append(&run->op->arena, &decision->edits, &edit, 1);
 	}
 	return NULL;
 }

@@ -11,6 +11,16 @@
 #define WORD_MAX 900
 #define ENCODED_WORD_BYTES 39
 
+void edits_append(struct arena *arena, struct edits *edits, const struct edit *more, size_t count)
+{
+	if (!count)
+		return;
+	edits->items = arena_grow(arena, edits->items, edits->count * sizeof(*more),
+		(edits->count + count) * sizeof(*more));
+	memcpy(edits->items + edits->count, more, count * sizeof(*more));
+	edits->count += count;
+}
+
 int edits_compare(const struct edits *a, const struct edits *b)
 {
 	if (a->count != b->count)
@@ -19,7 +29,13 @@ int edits_compare(const struct edits *a, const struct edits *b)
 		const struct edit *left = &a->items[i], *right = &b->items[i];
 		int order = (int)left->kind - (int)right->kind;
 		order = order ? order : slice_compare(left->name, right->name);
-		order = order ? order : slice_compare(left->text, right->text);
+		/* Recipients share the copy of a replaced part, which may be large. */
+		if (!order &&
+			(left->text.ptr != right->text.ptr || left->text.len != right->text.len))
+			order = slice_compare(left->text, right->text);
+		order = order ? order : (left->part > right->part) - (left->part < right->part);
+		order = order ? order : slice_compare(left->type, right->type);
+		order = order ? order : left->is_attachment - right->is_attachment;
 		order = order ? order : slice_compare(left->html, right->html);
 		if (!order && left->filter != right->filter)
 			order = (uintptr_t)left->filter < (uintptr_t)right->filter ? -1 : 1;
@@ -161,6 +177,8 @@ static struct error *apply(struct op *op, const struct edit *edit, struct slice 
 		break;
 	case EDIT_STRIP:
 		return attachments_strip(op, *content, edit->filter, content);
+	case EDIT_REPLACE_PART:
+		break;
 	}
 	return NULL;
 }
@@ -177,6 +195,7 @@ struct error *edits_apply(
 		return NULL;
 	op_init(&steps[0], "edit");
 	op_init(&steps[1], "edit");
+	*ret_content = parts_replace(&steps[1].arena, content, edits);
 	for (size_t i = 0; i < edits->count && !err; i++) {
 		const char *before = ret_content->ptr;
 		op_done(&steps[unused]);

@@ -1,7 +1,7 @@
 #pragma once
 
-/* Changes to a message: header fields, footers and removed attachments. Whatever an edit does not
- * concern stays as it is, byte for byte. Pure. */
+/* Changes to a message: header fields, footers, and removed or replaced parts. Whatever an edit
+ * does not concern stays as it is, byte for byte. Pure. */
 
 #include "base/op.h"
 
@@ -12,6 +12,7 @@ enum edit_kind {
 	EDIT_PREFIX_SUBJECT,
 	EDIT_FOOTER,
 	EDIT_STRIP,
+	EDIT_REPLACE_PART, /* these come first, so that footers and the filters of strips apply */
 };
 
 struct attachment_filter;
@@ -22,12 +23,18 @@ struct edit {
 	struct slice text;                      /* UTF-8; a footer's lines end with LF */
 	struct slice html;                      /* of a footer; empty: made from the text */
 	const struct attachment_filter *filter; /* NULL: all attachments */
+	/* Of a replaced part, whose content is `text` and whose file name is `name`. */
+	size_t part;       /* its index in the unchanged message */
+	struct slice type; /* empty: as before */
+	bool is_attachment;
 };
 
 struct edits {
 	struct edit *items;
 	size_t count;
 };
+
+void edits_append(struct arena *arena, struct edits *edits, const struct edit *more, size_t count);
 
 /* Orders lists of edits; 0 if they give the same message. */
 int edits_compare(const struct edits *a, const struct edits *b);

@@ -43,6 +43,21 @@ static size_t count_fields(struct slice header)
 	return count;
 }
 
+/* A replaced part reads back as its new content, and the other parts stay where they were. */
+static void replace_last_part(struct op *op, struct slice input, size_t count)
+{
+	const struct slice text = SLICE("--b\r\nSoci\xc3\xa9t\xc3\xa9 ");
+	struct edit edit = {.kind = EDIT_REPLACE_PART, .text = text, .part = count - 1};
+	struct slice result = edited(op, input, edit);
+	struct message_view view = message_view_of(&op->arena, result);
+	struct view_part *parts;
+	assert(view_parts(&view, &parts) == count);
+	assert(result.ptr == input.ptr ||
+		slice_equal(view_part_content(&view, &parts[count - 1]), text));
+	edit.is_attachment = true;
+	edited(op, input, edit);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 {
 	AUTO_OP(op, "fuzz");
@@ -56,6 +71,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	}
 	count_parts(&op, edited(&op, input, (struct edit){.kind = EDIT_STRIP}), &after);
 	assert(!after);
+	replace_last_part(&op, input, count);
 	edited(&op, input, (struct edit){.kind = EDIT_PREFIX_SUBJECT, .text = SLICE("[é]")});
 	edited(&op, input, (struct edit){EDIT_SET_FIELD, SLICE("To"), SLICE("b")});
 	struct slice result = edited(&op, plain, (struct edit){EDIT_ADD_FIELD, SLICE("X"), input});

@@ -3,9 +3,33 @@
 #include "mta/rules/edit_parts.h"
 
 #include "format/text/encoding.h"
-#include "format/header.h"
+#include "format/text/quoted_printable.h"
 
 #define BASE64_LINE_BYTES 57
+
+bool is_coding_field(struct slice name)
+{
+	return slice_equal_nocase(name, SLICE("Content-Transfer-Encoding")) ||
+	       slice_equal_nocase(name, SLICE("Content-MD5")) ||
+	       slice_equal_nocase(name, SLICE("Content-Length"));
+}
+
+bool is_type_or_coding_field(struct slice name)
+{
+	return is_coding_field(name) || slice_equal_nocase(name, SLICE("Content-Type"));
+}
+
+bool is_content_field(struct slice name)
+{
+	return slice_starts_with_nocase(name, SLICE("Content-"));
+}
+
+void append_field(struct buf *out, const struct header_field *field)
+{
+	buf_append(out, field->raw);
+	if (!slice_ends_with(field->raw, SLICE("\n")))
+		buf_append(out, SLICE("\r\n"));
+}
 
 void rewrite_part(
 	struct rewrite *rewrite, const struct mime_part *part, bool (*drops)(struct slice name))
@@ -19,11 +43,8 @@ void rewrite_part(
 		buf_append(out, SLICE("\r\n"));
 	while (header_next(&header, &field)) {
 		needs_version &= !slice_equal_nocase(field.name, SLICE("MIME-Version"));
-		if (drops && drops(field.name))
-			continue;
-		buf_append(out, field.raw);
-		if (!slice_ends_with(field.raw, SLICE("\n")))
-			buf_append(out, SLICE("\r\n"));
+		if (!drops || !drops(field.name))
+			append_field(out, &field);
 	}
 	if (needs_version)
 		buf_append(out, SLICE("MIME-Version: 1.0\r\n"));
@@ -45,6 +66,21 @@ void append_base64_lines(struct buf *out, struct slice bytes)
 		base64_encode(out, slice_range(bytes, at, at + BASE64_LINE_BYTES));
 		buf_append(out, SLICE("\r\n"));
 	}
+}
+
+void append_encoded_body(struct buf *out, struct slice bytes, bool is_text, struct slice rest)
+{
+	buf_printf(out, "Content-Transfer-Encoding: %s\r\n\r\n",
+		is_text ? "quoted-printable" : "base64");
+	if (is_text)
+		append_quoted_printable(out, bytes);
+	else
+		append_base64_lines(out, bytes);
+	/* An empty part shares its last line break with the next boundary. */
+	if (slice_starts_with(rest, SLICE("-")))
+		buf_append(out, SLICE("\r\n"));
+	else if (!rest.len && !slice_ends_with(buf_as_slice(out), SLICE("\n")))
+		buf_append(out, SLICE("=\r\n"));
 }
 
 bool part_is_protected(const struct mime_part *part)

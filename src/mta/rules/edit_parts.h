@@ -3,6 +3,7 @@
 /* Within src/mta/rules: the edits that rewrite MIME parts. */
 
 #include "base/buf.h"
+#include "format/header.h"
 #include "mta/rules/edit.h"
 #include "mta/rules/patterns.h"
 
@@ -25,13 +26,30 @@ void rewrite_part(
 	struct rewrite *rewrite, const struct mime_part *part, bool (*drops)(struct slice name));
 struct slice rewrite_finish(struct rewrite *rewrite);
 
+/* For `drops`: every Content- field; those that describe the encoded bytes; those and the type. */
+bool is_content_field(struct slice name);
+bool is_coding_field(struct slice name);
+bool is_type_or_coding_field(struct slice name);
+
+void append_field(struct buf *out, const struct header_field *field);
 void append_base64_lines(struct buf *out, struct slice bytes);
+
+/* Appends Content-Transfer-Encoding, the empty line and a 7-bit body. `rest` is what follows the
+ * part in the message. */
+void append_encoded_body(struct buf *out, struct slice bytes, bool is_text, struct slice rest);
 
 /* A signed or encrypted container, or a signature. */
 bool part_is_protected(const struct mime_part *part);
 
 /* footer.c */
 struct slice footer_add(struct arena *arena, struct slice content, const struct edit *edit);
+
+/* replace.c. A part that is signed, encrypted or in an unknown encoding is never replaced. Of
+ * several replacements of one part, the last counts. */
+bool part_is_replaceable(struct message_view *view, struct view_part *part);
+bool replacement_is_text(const struct edit *edit, const struct view_part *part);
+const struct edit *replacement_find(const struct edits *edits, size_t part);
+struct slice parts_replace(struct arena *arena, struct slice content, const struct edits *edits);
 
 /* strip.c */
 MUST_CHECK struct error *attachments_strip(struct op *op, struct slice content,

@@ -135,18 +135,6 @@ static bool fits_unencoded(const struct mime_part *part, struct slice before, st
 	return fits;
 }
 
-static bool is_coding_field(struct slice name)
-{
-	return slice_equal_nocase(name, SLICE("Content-Transfer-Encoding")) ||
-	       slice_equal_nocase(name, SLICE("Content-MD5")) ||
-	       slice_equal_nocase(name, SLICE("Content-Length"));
-}
-
-static bool is_type_or_coding_field(struct slice name)
-{
-	return is_coding_field(name) || slice_equal_nocase(name, SLICE("Content-Type"));
-}
-
 static void write_part(struct footing *f, const struct mime_part *part, struct slice body,
 	enum transfer_encoding encoding, const char *new_type)
 {

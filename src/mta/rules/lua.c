@@ -1,7 +1,6 @@
 /* The condition and the action `lua`. An action's result is parsed as a rule's `then`. */
 
-#include "events/extension/extension.h"
-#include "mta/rules/rule.h"
+#include "mta/rules/lua_message.h"
 #include "users/auth/login_policy.h"
 
 #define TEXT_MAX KIB(256)
@@ -103,14 +102,20 @@ static void add_findings(struct rule_run *run, json_t *facts)
 	json_object_set_new(facts, "peer", extension_string(result->peer));
 }
 
+/* `decision` is NULL for a condition. */
 static struct error *call(
-	struct rule_run *run, enum extension_kind kind, const char *name, json_t **ret_result)
+	struct rule_run *run, struct rule_decision *decision, const char *name, json_t **ret_result)
 {
+	struct rule_message message = rule_message_of(run, decision);
 	json_auto_t *facts = mail_json(run);
 	add_findings(run, facts);
 	if (run->stage == STAGE_LOGIN)
 		TRY(add_login(run, facts));
-	return extension_call(run->op, kind, name, json_incref(facts), ret_result);
+	TRY(extension_call_about(run->op, decision ? EXTENSION_ACTION : EXTENSION_CONDITION, name,
+		json_incref(facts), run->stage >= STAGE_DATA ? &message.base : NULL, ret_result));
+	if (decision)
+		rule_message_finish(&message, decision);
+	return NULL;
 }
 
 static struct error *parse_condition(
@@ -123,7 +128,7 @@ static struct error *test(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
 	json_t *result;
-	TRY(call(run, EXTENSION_CONDITION, condition->data, &result));
+	TRY(call(run, NULL, condition->data, &result));
 	*ret_holds = json_is_true(result);
 	return NULL;
 }
@@ -225,7 +230,7 @@ static struct error *apply(
 {
 	struct rule rule = {.name = run->rule->name, .stage = run->stage};
 	json_t *result;
-	TRY(call(run, EXTENSION_ACTION, action->data, &result));
+	TRY(call(run, decision, action->data, &result));
 	bool is_empty = json_is_null(result) || (json_is_array(result) && !json_array_size(result));
 	struct error *err = is_empty ? NULL : parse_result(run, result, &rule);
 	json_decref(result);

@@ -279,8 +279,9 @@ struct rule_run {
 	struct message_view view, our_fields;
 	uint64_t steps; /* the budget for matching */
 	const struct auth_results *auth;
-	struct condition_memo **memos; /* by condition index */
-	struct buf charges;            /* struct rate_charge: what was counted */
+	struct kept_text *replacements; /* lua_message.c */
+	struct condition_memo **memos;  /* by condition index */
+	struct buf charges;             /* struct rate_charge: what was counted */
 
 	const struct rule *rule;
 	const struct rule_recipient *recipient;

@@ -7,11 +7,6 @@
 #define MATCH_STEPS UINT64_C(1000000000)
 #define NOTICE_NAME_MAX 200
 
-static bool is_content_field(struct slice name)
-{
-	return slice_starts_with_nocase(name, SLICE("Content-"));
-}
-
 static struct error *is_stripped(struct op *op, struct message_view *view,
 	const struct view_part *part, const struct attachment_filter *filter, uint64_t *steps,
 	bool *ret_is_stripped)

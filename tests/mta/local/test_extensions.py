@@ -6,6 +6,8 @@ import re
 import smtplib
 import subprocess
 import threading
+from email.message import EmailMessage
+from email.policy import SMTP
 
 import pytest
 
@@ -14,6 +16,7 @@ from support.patience import until
 from support.sending import inbox, message
 from support.server import HOLDFASTD, Server
 from support.sieve import ALICE
+from support.undoing import listing
 
 GUIDE = (pathlib.Path(__file__).parents[3] / "docs/guides/extensions.md").read_text()
 MISBEHAVING = """
@@ -89,6 +92,20 @@ def test_the_guides_listener_routes_and_command(extended):
         client.store("1", "+FLAGS", "\\Deleted")
         client.expunge()
     until(lambda: "carol@example.org expunged 1 from INBOX" in extended.log_text())
+
+
+def test_the_guides_replacement_and_filing_listener(extended):
+    extended.add_user("dave@example.org")
+    mail = EmailMessage()
+    mail["Subject"] = "Due"
+    mail.set_content("Regards from Acme Ltd\n")
+    mail.add_attachment(b"%PDF", "application", "pdf", filename="Invoice 7.pdf")
+    extended.deliver(mail.as_bytes(policy=SMTP), "dave@example.org")
+    until(lambda: "Invoices" in extended.folders("dave@example.org"))
+    [filed] = inbox(extended, "dave@example.org", folder="Invoices")
+    assert filed.get_body().get_content().strip() == "Regards from Example Ltd"
+    with extended.imap("dave@example.org") as client:
+        assert listing(client, "Invoices") == [(1, "Due", r"Invoice \Flagged")] and not listing(client, "INBOX")
 
 
 def test_text_from_clients_stays_text(extended):
