@@ -4,6 +4,7 @@ sources += files(
   'byte_cache.c',
   'clock.c',
   'clock_guard.c',
+  'confined.c',
   'digest.c',
   'disk_room.c',
   'due_queue.c',

@@ -13,6 +13,3 @@ MUST_CHECK struct error *report_parse_in_child(
 
 /* main() calls this if its argument is REPORT_CHILD_OPTION. */
 NORETURN void report_child_main(void);
-
-/* From now on, the process can only compute, read standard input and write standard output. */
-MUST_CHECK bool report_child_confine(void);

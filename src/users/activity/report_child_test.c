@@ -11,11 +11,13 @@
 
 #include <cmocka.h>
 
+#include "base/confined.h"
+
 /* Returns the number of the first step that went wrong. */
 static int try_after_confinement(int inherited, pid_t parent)
 {
 	char byte;
-	if (!report_child_confine())
+	if (!confine_process())
 		return 1;
 	if (open("/dev/zero", O_RDONLY) >= 0 || errno != EPERM)
 		return 2;

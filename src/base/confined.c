@@ -1,0 +1,148 @@
+/* The child reads standard input, and writes its output, or with EX_DATAERR the parser's error. */
+
+#include "base/confined.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+
+#define LIFETIME_S 20
+#define RESULT_MAX KIB(256)
+
+/* False unless the end comes within `max` bytes. */
+static bool read_to_end(int descriptor, size_t max, struct buf *out)
+{
+	ssize_t len = -1;
+	while (out->len <= max && (len = read(descriptor, buf_reserve(out, KIB(64)), KIB(64))) > 0)
+		out->len += (size_t)len;
+	return len == 0;
+}
+
+bool confine_process(void)
+{
+	static const int allowed[] = {SCMP_SYS(read), SCMP_SYS(write), SCMP_SYS(brk),
+		SCMP_SYS(mmap), SCMP_SYS(mremap), SCMP_SYS(munmap), SCMP_SYS(futex),
+		SCMP_SYS(getrandom), SCMP_SYS(clock_gettime), SCMP_SYS(sigaltstack),
+		SCMP_SYS(exit_group)};
+	/* An error instead of a kill, because libraries look for time zones and locales. */
+	scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
+	bool is_confined = filter != NULL;
+	closefrom(STDERR_FILENO);
+	alarm(LIFETIME_S);
+	for (size_t i = 0; is_confined && i < ARRAY_SIZE(allowed); i++)
+		is_confined = seccomp_rule_add(filter, SCMP_ACT_ALLOW, allowed[i], 0) == 0;
+	is_confined = is_confined && seccomp_load(filter) == 0;
+	seccomp_release(filter);
+	return is_confined;
+}
+
+void confined_main(size_t input_max, confined_parser parse)
+{
+	AUTO_OP(op, "confined");
+	struct buf input = buf_in(&op.arena);
+	struct slice result = SLICE_NONE;
+	if (!confine_process() || !read_to_end(STDIN_FILENO, input_max, &input))
+		_exit(EX_OSERR);
+	struct error *err = parse(&op, buf_as_slice(&input), &result);
+	if (err)
+		result = slice_from_cstr(err->message);
+	if (write(STDOUT_FILENO, result.ptr, result.len) != (ssize_t)result.len)
+		_exit(EX_IOERR);
+	_exit(err ? EX_DATAERR : EX_OK);
+}
+
+/* Returns 0 or an error number. The environment stays behind, because it may hold secrets. */
+static int spawn_child(
+	struct arena *arena, const char *option, int input, int output, pid_t *ret_child)
+{
+	char name[] = "holdfastd";
+	const char *libraries = secure_getenv("LD_LIBRARY_PATH");
+	char *environment[] = {
+		libraries ? arena_printf(arena, "LD_LIBRARY_PATH=%s", libraries) : NULL, NULL};
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attributes;
+	sigset_t none;
+	/* The server's threads block every signal, and the child needs its alarm. */
+	sigemptyset(&none);
+	posix_spawnattr_init(&attributes);
+	posix_spawnattr_setsigmask(&attributes, &none);
+	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+	posix_spawn_file_actions_init(&files);
+	int failure = posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+	if (!failure)
+		failure = posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+	if (!failure)
+		failure = posix_spawn(ret_child, "/proc/self/exe", &files, &attributes,
+			(char *[]){name, arena_cstr(arena, slice_from_cstr(option)), NULL},
+			environment);
+	posix_spawn_file_actions_destroy(&files);
+	posix_spawnattr_destroy(&attributes);
+	return failure;
+}
+
+static struct error *collect_result(
+	struct op *op, pid_t child, int output, struct confined_result *ret_result)
+{
+	struct buf result = buf_in(&op->arena);
+	int status;
+	bool is_whole = read_to_end(output, RESULT_MAX, &result);
+	if (!is_whole)
+		kill(child, SIGKILL);
+	if (waitpid(child, &status, 0) != child)
+		return op_fail(op, ERR_UNAVAILABLE, "cannot wait for its parser: %m");
+	if (!is_whole || WIFSIGNALED(status))
+		return op_fail(op, ERR_INVALID, "its parser crashed, or exceeded a limit");
+	if (WEXITSTATUS(status) != EX_OK && WEXITSTATUS(status) != EX_DATAERR)
+		return op_fail(op, ERR_UNAVAILABLE, "its parser ended with status %d",
+			WEXITSTATUS(status));
+	*ret_result =
+		(struct confined_result){buf_as_slice(&result), WEXITSTATUS(status) == EX_DATAERR};
+	return NULL;
+}
+
+static bool fill(int input, const struct slice *pieces, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		if (pieces[i].len &&
+			write(input, pieces[i].ptr, pieces[i].len) != (ssize_t)pieces[i].len)
+			return false;
+	return lseek(input, 0, SEEK_SET) == 0;
+}
+
+static struct error *run_child(
+	struct op *op, const char *option, int input, struct confined_result *ret_result)
+{
+	int output[2];
+	pid_t child = 0;
+	if (pipe2(output, O_CLOEXEC) != 0)
+		return op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
+	int failure = spawn_child(&op->arena, option, input, output[1], &child);
+	close(output[1]);
+	struct error *err = failure ? op_fail(op, ERR_UNAVAILABLE, "cannot start its parser: %s",
+					      strerror(failure))
+				    : collect_result(op, child, output[0], ret_result);
+	close(output[0]);
+	return err;
+}
+
+struct error *confined_run(struct op *op, const char *option, const struct slice *pieces,
+	size_t count, struct confined_result *ret_result)
+{
+	int input = memfd_create("confined", MFD_CLOEXEC);
+	struct error *err =
+		input >= 0 && fill(input, pieces, count)
+			? run_child(op, option, input, ret_result)
+			: op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
+	if (input >= 0)
+		close(input);
+	return err;
+}
