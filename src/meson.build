@@ -73,6 +73,7 @@ folders = [
   'mta/queue',
   'mta/repository',
   'mta/scan',
+  'mta/smime',
   'mta/rules',
   'mta/tracking',
   'mta/local',

@@ -8,6 +8,7 @@
 #include "mta/repository/repository.h"
 #include "mta/rules/rule.h"
 #include "mta/rules/settings.h"
+#include "mta/rules/smime_fields.h"
 #include "mta/scan/scan.h"
 
 static bool is_scanned(const struct rules *rules, struct slice listener)
@@ -266,7 +267,7 @@ static void add_from_filters(struct plan *plan, const struct scan_verdict *verdi
 void plan_make(struct plan *plan)
 {
 	const struct intake_request *request = plan->request;
-	const struct delivery_mail *mail = request->mail;
+	struct delivery_mail *mail = request->mail;
 	struct rule_facts *facts = &plan->facts;
 	facts->signed_content =
 		request->signed_content.len ? request->signed_content : mail->content;
@@ -276,6 +277,7 @@ void plan_make(struct plan *plan)
 	struct scan_verdict verdict = {.action = SCAN_REFUSE, .reply = plan_charge(plan)};
 	if (!verdict.reply.len)
 		verdict = scan(plan);
+	facts->smime = smime_fields_renew(plan->op, &mail->received_by_us, &mail->content);
 	facts->id = plan->op->id;
 	facts->sender = mail->sender; /* a milter may have changed it */
 	facts->recipient_count = request->recipient_count;

@@ -82,7 +82,7 @@ static void append_encoded(struct buf *out, struct slice text, size_t *column)
 }
 
 /* Only the span of words that need it is encoded, so "Jörg <j@example.org>" stays an address. */
-static struct buf field_of(struct arena *arena, struct slice name, struct slice value)
+struct buf field_of(struct arena *arena, struct slice name, struct slice value)
 {
 	struct buf field = buf_in(arena), *out = &field;
 	struct slice rest = value, word;
@@ -178,6 +178,7 @@ static struct error *apply(struct op *op, const struct edit *edit, struct slice 
 	case EDIT_STRIP:
 		return attachments_strip(op, *content, edit->filter, content);
 	case EDIT_REPLACE_PART:
+	case EDIT_SIGN:
 		break;
 	}
 	return NULL;
@@ -189,6 +190,7 @@ struct error *edits_apply(
 {
 	struct op steps[2];
 	struct error *err = NULL;
+	const struct edit *signing = NULL;
 	size_t unused = 0;
 	*ret_content = content;
 	if (!edits->count)
@@ -202,7 +204,10 @@ struct error *edits_apply(
 		op_init(&steps[unused], "edit");
 		err = apply(&steps[unused], &edits->items[i], ret_content);
 		unused ^= ret_content->ptr != before;
+		signing = edits->items[i].kind == EDIT_SIGN ? &edits->items[i] : signing;
 	}
+	if (!err && signing)
+		err = message_sign(&steps[unused], *ret_content, signing, ret_content);
 	err = err ? op_error_copy(op, err) : NULL;
 	if (ret_content->ptr != content.ptr)
 		*ret_content = arena_dup(&op->arena, *ret_content);

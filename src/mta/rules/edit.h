@@ -1,7 +1,7 @@
 #pragma once
 
-/* Changes to a message: header fields, footers, and removed or replaced parts. Whatever an edit
- * does not concern stays as it is, byte for byte. Pure. */
+/* Changes to a message: header fields, footers, removed or replaced parts, and a signature.
+ * Whatever an edit does not concern stays as it is, byte for byte. */
 
 #include "base/op.h"
 
@@ -13,6 +13,8 @@ enum edit_kind {
 	EDIT_FOOTER,
 	EDIT_STRIP,
 	EDIT_REPLACE_PART, /* these come first, so that footers and the filters of strips apply */
+	EDIT_SIGN, /* with the key in the file `name`; only the last counts, after all other edits
+		    */
 };
 
 struct attachment_filter;

@@ -38,14 +38,27 @@ void append_base64_lines(struct buf *out, struct slice bytes);
  * part in the message. */
 void append_encoded_body(struct buf *out, struct slice bytes, bool is_text, struct slice rest);
 
+/* The scanner invents such a part for a multipart without a boundary line. It cannot get fields. */
+static inline bool part_is_implicit(const struct mime_part *part)
+{
+	return part->parent && part->header_start == part->body_start;
+}
+
 /* A signed or encrypted container, or a signature. */
 bool part_is_protected(const struct mime_part *part);
+
+/* edit.c. A folded and encoded field, without its last line break. */
+struct buf field_of(struct arena *arena, struct slice name, struct slice value);
+
+/* edit_sign.c */
+MUST_CHECK struct error *message_sign(
+	struct op *op, struct slice content, const struct edit *edit, struct slice *ret_content);
 
 /* footer.c */
 struct slice footer_add(struct arena *arena, struct slice content, const struct edit *edit);
 
-/* replace.c. A part that is signed, encrypted or in an unknown encoding is never replaced. Of
- * several replacements of one part, the last counts. */
+/* replace.c. A part that is signed, encrypted, malformed or in an unknown encoding is never
+ * replaced. Of several replacements of one part, the last counts. */
 bool part_is_replaceable(struct message_view *view, struct view_part *part);
 bool replacement_is_text(const struct edit *edit, const struct view_part *part);
 const struct edit *replacement_find(const struct edits *edits, size_t part);

@@ -64,6 +64,11 @@ static json_t *mail_json(struct rule_run *run)
 		(json_int_t)facts->size, "dry_run", facts->is_dry_run);
 	if (facts->is_spam_tested)
 		json_object_set_new(mail, "spam_score", json_real(facts->spam_score));
+	if (run->stage == STAGE_DATA && smime_config.ca_file)
+		json_object_set_new(
+			mail, "smime", json_string(smime_result_names[facts->smime.result]));
+	if (facts->smime.result == SMIME_PASS)
+		json_object_set_new(mail, "smime_subject", extension_string(facts->smime.detail));
 	if (run->stage >= STAGE_DATA)
 		add_content(run, mail);
 	return mail;

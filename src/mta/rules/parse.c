@@ -13,9 +13,9 @@
 
 static const struct condition_kind *const condition_tables[] = {logic_conditions,
 	envelope_conditions, content_conditions, dns_conditions, list_conditions, login_conditions,
-	rate_conditions, lua_conditions, mark_conditions, result_conditions};
-static const struct action_kind *const action_tables[] = {
-	verdict_actions, edit_actions, greylist_actions, lua_actions, mark_actions, notify_actions};
+	rate_conditions, lua_conditions, mark_conditions, result_conditions, smime_conditions};
+static const struct action_kind *const action_tables[] = {verdict_actions, edit_actions,
+	greylist_actions, lua_actions, mark_actions, notify_actions, smime_actions};
 
 static const struct condition_kind *find_condition(struct slice name)
 {

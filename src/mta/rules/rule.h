@@ -108,6 +108,10 @@ extern const struct action_kind verdict_actions[], edit_actions[], greylist_acti
 
 extern const struct action_kind mark_actions[], notify_actions[];
 
+/* smime.c */
+extern const struct condition_kind smime_conditions[];
+extern const struct action_kind smime_actions[];
+
 /* ---- Rules ---- */
 
 struct rule {
@@ -279,6 +283,7 @@ struct rule_run {
 	struct message_view view, our_fields;
 	uint64_t steps; /* the budget for matching */
 	const struct auth_results *auth;
+	struct signing_memo *signings;  /* smime.c */
 	struct kept_text *replacements; /* lua_message.c */
 	struct condition_memo **memos;  /* by condition index */
 	struct buf charges;             /* struct rate_charge: what was counted */

@@ -7,6 +7,7 @@
 #include "users/directory/account.h"
 #include "mta/mailauth/result.h"
 #include "mta/rules/edit.h"
+#include "mta/smime/smime.h"
 #include "wire/dns/dns.h"
 
 enum rule_stage {
@@ -102,6 +103,7 @@ struct rule_facts {
 	struct slice received_by_us, content;
 	struct slice signed_content;     /* as received, for DKIM */
 	const struct auth_results *auth; /* NULL: computed if a rule asks */
+	struct smime_verdict smime;      /* at STAGE_DATA */
 	bool is_spam_tested;
 	double spam_score;
 	int priority;     /* MT-PRIORITY, from STAGE_DATA */

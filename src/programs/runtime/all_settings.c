@@ -59,6 +59,7 @@
 #include "mail/texts/texts.h"
 #include "mta/rules/rules.h"
 #include "mta/scan/scan.h"
+#include "mta/smime/smime.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
 #include "wire/http/curl_setup.h"
@@ -90,6 +91,7 @@ static const struct setting_group groups[] = {
 	{scan_settings, &scan_setting_count},
 	{rules_settings, &rules_setting_count},
 	{site_text_settings, &site_text_setting_count},
+	{smime_settings, &smime_setting_count},
 	{listener_settings, &listener_setting_count},
 	{imap_settings, &imap_setting_count},
 	{pop3_settings, &pop3_setting_count},

@@ -1,0 +1,17 @@
+#pragma once
+
+/* The header fields that report the verification of a message's S/MIME signature. */
+
+#include "mta/smime/smime.h"
+
+/* If our fields end the header, the content is all body, whatever it looks like. */
+static inline bool fields_end_header(struct slice our_fields)
+{
+	return slice_ends_with(our_fields, SLICE("\r\n\r\n"));
+}
+
+/* Without smime.ca_file, it does nothing. Otherwise it removes such fields from both texts,
+ * verifies the content, and puts the fields for a signed message before our other ones. The results
+ * are in the operation's arena. */
+struct smime_verdict smime_fields_renew(
+	struct op *op, struct slice *inout_our_fields, struct slice *inout_content);

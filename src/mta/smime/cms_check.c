@@ -1,0 +1,146 @@
+/* Checks a CMS signature, its signers' certificates, and that one of them names the author. */
+
+#include <openssl/cms.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+
+#include "mta/smime/internal.h"
+
+#define SIGNERS_MAX 8
+#define CERTIFICATES_MAX 32
+#define CHAIN_DEPTH_MAX 8
+/* 112 bits: no RSA key below 2048 bits, and no certificate that is signed with SHA-1. */
+#define SECURITY_LEVEL 2
+#define DIGEST_BYTES_MIN 28
+
+struct checking {
+	struct arena *arena;
+	const struct signed_message *message;
+	int64_t now_s;
+	CMS_ContentInfo *cms;
+	STACK_OF(X509) * carried, *trusted, *signers;
+};
+
+static struct smime_verdict verdict_of(enum smime_result result, const char *detail)
+{
+	return (struct smime_verdict){result, slice_from_cstr(detail)};
+}
+
+/* NULL, or what is wrong. */
+static const char *form_problem(const struct checking *c)
+{
+	STACK_OF(CMS_SignerInfo) *infos = CMS_get0_SignerInfos(c->cms);
+	if (sk_CMS_SignerInfo_num(infos) > SIGNERS_MAX ||
+		sk_X509_num(c->carried) > CERTIFICATES_MAX)
+		return "too many signers or certificates";
+	/* With content in both places, a mail program might show the one that was not checked. */
+	if ((CMS_is_detached(c->cms) == 1) != c->message->is_detached ||
+		OBJ_obj2nid(CMS_get0_eContentType(c->cms)) != NID_pkcs7_data)
+		return "the signature is not for this content";
+	for (int i = 0; i < sk_CMS_SignerInfo_num(infos); i++) {
+		X509_ALGOR *algorithm;
+		CMS_SignerInfo_get0_algs(
+			sk_CMS_SignerInfo_value(infos, i), NULL, NULL, &algorithm, NULL);
+		const EVP_MD *digest = EVP_get_digestbyobj(algorithm->algorithm);
+		if (!digest || EVP_MD_get_size(digest) < DIGEST_BYTES_MIN)
+			return "the digest algorithm is weak or unknown";
+	}
+	return NULL;
+}
+
+static const char *signature_problem(const struct checking *c)
+{
+	BIO *content = c->message->is_detached ? bio_of(c->message->content) : NULL;
+	int status = CMS_verify(
+		c->cms, c->trusted, NULL, content, NULL, CMS_BINARY | CMS_NO_SIGNER_CERT_VERIFY);
+	BIO_free(content);
+	return status == 1 ? NULL : openssl_reason();
+}
+
+static const char *trust_problem(const struct checking *c, X509 *signer)
+{
+	X509_STORE_CTX *context = X509_STORE_CTX_new();
+	const char *problem = "the certificate cannot be checked";
+	if (context && X509_STORE_CTX_init(context, NULL, signer, c->carried) &&
+		X509_STORE_CTX_set_default(context, "smime_sign")) {
+		X509_VERIFY_PARAM *parameters = X509_STORE_CTX_get0_param(context);
+		X509_STORE_CTX_set0_trusted_stack(context, c->trusted);
+		X509_VERIFY_PARAM_set_time(parameters, (time_t)c->now_s);
+		X509_VERIFY_PARAM_set_depth(parameters, CHAIN_DEPTH_MAX);
+		X509_VERIFY_PARAM_set_auth_level(parameters, SECURITY_LEVEL);
+		/* The file may name an intermediate authority, or a single correspondent. */
+		X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
+		problem =
+			X509_verify_cert(context) == 1
+				? NULL
+				: X509_verify_cert_error_string(X509_STORE_CTX_get_error(context));
+	}
+	X509_STORE_CTX_free(context);
+	return problem;
+}
+
+/* A subject is never cut short, because its start might match a rule that the whole does not. */
+static struct smime_verdict pass(const struct checking *c, const X509 *signer)
+{
+	struct smime_verdict verdict =
+		verdict_of(SMIME_FAIL, "the subject is malformed or too long");
+	BIO *out = BIO_new(BIO_s_mem());
+	char *text;
+	if (out && X509_NAME_print_ex(out, X509_get_subject_name(signer), 0,
+			   XN_FLAG_RFC2253 & ~(unsigned long)ASN1_STRFLGS_ESC_MSB) >= 0) {
+		size_t length = (size_t)BIO_get_mem_data(out, &text);
+		if (length <= SMIME_DETAIL_MAX)
+			verdict = (struct smime_verdict){
+				SMIME_PASS, arena_dup(c->arena, slice_of(text, length))};
+	}
+	BIO_free(out);
+	return verdict;
+}
+
+/* Every signature must be intact, and one signer must be both trusted and the author. */
+static struct smime_verdict check(struct checking *c)
+{
+	const char *problem = form_problem(c);
+	problem = problem ? problem : signature_problem(c);
+	if (problem)
+		return verdict_of(SMIME_FAIL, problem);
+	struct smime_verdict verdict = verdict_of(SMIME_FAIL, "there is no signer");
+	c->signers = CMS_get0_signers(c->cms);
+	for (int i = 0; i < sk_X509_num(c->signers); i++) {
+		X509 *signer = sk_X509_value(c->signers, i);
+		problem = trust_problem(c, signer);
+		if (!problem && certificate_has_address(signer, c->message->author))
+			return pass(c, signer);
+		if (problem)
+			verdict = verdict_of(SMIME_UNTRUSTED, problem);
+		else
+			verdict = verdict_of(SMIME_MISMATCH,
+				c->message->author.len ? "the certificate lacks the address in From"
+						       : "the message does not have one author");
+	}
+	return verdict;
+}
+
+struct smime_verdict cms_check(struct arena *arena, const struct signed_message *message,
+	struct slice authorities, int64_t now_s)
+{
+	const unsigned char *der = (const unsigned char *)message->signature.ptr;
+	struct checking c = {.arena = arena, .message = message, .now_s = now_s};
+	struct smime_verdict verdict = verdict_of(SMIME_FAIL, "the signature is malformed");
+	c.cms = der ? d2i_CMS_ContentInfo(NULL, &der, (long)message->signature.len) : NULL;
+	if (c.cms && OBJ_obj2nid(CMS_get0_type(c.cms)) == NID_pkcs7_signed) {
+		c.carried = CMS_get1_certs(c.cms);
+		c.trusted = certificates_read(authorities);
+		verdict = sk_X509_num(c.trusted) > 0
+				  ? check(&c)
+				  : verdict_of(SMIME_TEMPERROR, "smime.ca_file has no certificate");
+	} else if (c.cms && !message->is_detached) {
+		verdict = verdict_of(SMIME_NONE, ""); /* encrypted or compressed */
+	}
+	sk_X509_free(c.signers);
+	sk_X509_pop_free(c.trusted, X509_free);
+	sk_X509_pop_free(c.carried, X509_free);
+	CMS_ContentInfo_free(c.cms);
+	ERR_clear_error();
+	return verdict;
+}
