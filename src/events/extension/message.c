@@ -141,7 +141,7 @@ static int replace_content(lua_State *lua)
 	struct extension_replacement replacement = {.part = part_at(lua, &view, &part)};
 	bool is_replaced = false;
 	if (!message->replace)
-		return luaL_error(lua, "only an action can replace a part");
+		return luaL_error(lua, "only an action at data or send can replace a part");
 	luaL_argcheck(lua, part->mime->kind == MIME_LEAF, 1, "the part contains other parts");
 	replacement.content = service_text_at(lua, 2);
 	if (!lua_isnoneornil(lua, 3))

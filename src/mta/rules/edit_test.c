@@ -63,6 +63,9 @@ static void a_footer_keeps_the_coding_if_it_can(void **state)
 
 static void a_footer_changes_the_coding_if_it_must(void **state)
 {
+	/* Without a boundary line, the text has no header that could name a coding. */
+	const char *unbounded = "Content-Type: multipart/mixed; boundary=b\r\n\r\ntext\r\n";
+	footer("é", unbounded, unbounded);
 	footer("é", UTF8 "\r\na= \r\n", UTF8 VERSION QUOTED "\r\na=3D=20\r\n\r\n=C3=A9\r\n");
 	footer("é", "Content-Type: text/plain; charset=iso-8859-1\r\n\r\n\xe4\r\n",
 		VERSION UTF8 QUOTED "\r\n=C3=A4\r\n\r\n=C3=A9\r\n");

@@ -198,7 +198,8 @@ static void add_to_text(struct footing *f, const struct mime_part *part, bool is
 	if (encoding == ENCODING_IDENTITY &&
 		(new_type || !fits_unencoded(part, slice_range(body, 0, offset), footer)))
 		encoding = ENCODING_QUOTED_PRINTABLE;
-	write_part(f, part, buf_as_slice(&joined), encoding, new_type);
+	if (encoding == ENCODING_IDENTITY || !part_is_implicit(part))
+		write_part(f, part, buf_as_slice(&joined), encoding, new_type);
 }
 
 static bool is_file(struct footing *f, const struct mime_part *part)

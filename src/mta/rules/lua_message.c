@@ -117,12 +117,13 @@ static struct error *replace(struct op *op, struct extension_message *message,
 
 struct rule_message rule_message_of(struct rule_run *run, const struct rule_decision *decision)
 {
-	return (struct rule_message){.base = {.size = run->facts->content.len,
-					     .read = read_range,
-					     .examine = examine,
-					     .body_size = body_size,
-					     .decode = decode,
-					     .replace = decision ? replace : NULL},
+	return (struct rule_message){
+		.base = {.size = run->facts->content.len,
+			.read = read_range,
+			.examine = examine,
+			.body_size = body_size,
+			.decode = decode,
+			.replace = decision && run->stage != STAGE_RESULT ? replace : NULL},
 		.run = run,
 		.earlier = decision ? &decision->edits : NULL};
 }

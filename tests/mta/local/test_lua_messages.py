@@ -159,7 +159,7 @@ def test_a_signed_part_is_not_replaced(scripted):
 @pytest.mark.parametrize(
     ("condition", "action", "reason"),
     [
-        ("lua: replaces", "log", "only an action can"),
+        ("lua: replaces", "log", "only an action at"),
         ("", "{lua: bytes}", "must be UTF-8"),
         ("", "{lua: inject}", "expected a type"),
         ("", "{lua: container}", "expected a type"),
@@ -261,3 +261,13 @@ def test_late_mail(scripted):
     assert [is_late(23.9, "-0800"), is_late(24.1, "+0900"), is_late(24 * 330, "+0000")] == [False, True, True]
     assert scripted.send(user, message(fields="Date: 1 Anf 2001 10:00\r\n")).startswith("250")
     assert scripted.send(user).startswith("250")
+
+
+def test_the_sender_of_late_mail_gets_a_reply(scripted):
+    scripted.use_one("data", "lua: late", "{notify: {to: sender, subject: Sorry, text: Your mail was late.}}")
+    sender, user = Account(scripted), Account(scripted)
+    for hours in (1, 25):
+        date = email.utils.formatdate(time.time() - hours * 3600)
+        assert scripted.send(user.address, message(fields=f"Date: {date}\r\n"), sender.address).startswith("250")
+    until(lambda: len(flags_in(user, "INBOX")) == 2 and flags_in(sender, "INBOX"))
+    assert len(flags_in(sender, "INBOX")) == 1
