@@ -181,22 +181,15 @@ static void find_pending(struct arena *arena, const struct engine_rows *rows, st
 	}
 }
 
-static struct error *read_at(struct op *op, struct engine *engine, const struct table *table,
-	struct bucket_id id, enum read_level level, struct engine_rows *ret_rows,
-	struct bucket *ret_bucket)
-{
-	*ret_bucket = (struct bucket){.partition = key_shard(&op->arena, id.shard, id.number)};
-	TRY(engine_scan(engine, op, table, ret_bucket->partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
-		false, level, ret_rows));
-	find_pending(&op->arena, ret_rows, ret_bucket);
-	return NULL;
-}
-
 struct error *bucket_read(struct op *op, struct engine *engine, const struct table *table,
 	struct bucket_id id, struct bucket *ret_bucket)
 {
 	struct engine_rows rows;
-	return read_at(op, engine, table, id, READ_NORMAL, &rows, ret_bucket);
+	*ret_bucket = (struct bucket){.partition = key_shard(&op->arena, id.shard, id.number)};
+	TRY(engine_scan(engine, op, table, ret_bucket->partition, SLICE_NONE, SLICE_NONE, SIZE_MAX,
+		false, READ_NORMAL, &rows));
+	find_pending(&op->arena, &rows, ret_bucket);
+	return NULL;
 }
 
 static struct slice receipt_key(struct arena *arena, struct slice entry_key)
@@ -205,6 +198,66 @@ static struct slice receipt_key(struct arena *arena, struct slice entry_key)
 	buf_u8(&key, BUCKET_RECEIPT);
 	buf_append(&key, slice_from(entry_key, 1));
 	return buf_as_slice(&key);
+}
+
+/* A bucket that is read page by page. */
+struct paging {
+	struct engine *engine;
+	const struct table *table;
+	struct slice partition;
+	enum read_level level;
+	struct bucket_cursor *cursor;
+};
+
+/* Reads the next entries, followed by the receipts in the same range of keys. The ranges leave no
+ * gap, so receipts without an entry are read too. */
+static struct error *read_page(struct op *op, const struct paging *p, struct engine_rows *ret_rows,
+	struct bucket *ret_page)
+{
+	struct arena *arena = &op->arena;
+	const struct slice from =
+		p->cursor->len ? arena_dup(arena, slice_of(p->cursor->key, p->cursor->len))
+			       : SLICE_NONE;
+	struct engine_rows rows, receipts;
+	*ret_page = (struct bucket){.partition = p->partition};
+	/* A small bucket takes only this request. */
+	TRY(engine_scan(p->engine, op, p->table, p->partition, from, SLICE_NONE,
+		BUCKET_PAGE_ROWS + 1, false, p->level, &rows));
+	size_t entries = 0;
+	while (entries < MIN_OF(rows.count, (size_t)BUCKET_PAGE_ROWS) &&
+		!is_receipt(&rows.rows[entries]))
+		entries++;
+	const bool is_last = entries == rows.count || is_receipt(&rows.rows[entries]);
+	const struct slice next = is_last ? SLICE_NONE : rows.rows[entries].key;
+	if (next.len > sizeof(p->cursor->key))
+		return op_fail(op, ERR_CORRUPT, "a row of %s has a key of %zu bytes",
+			p->table->name, next.len);
+	if (from.len || rows.count > BUCKET_PAGE_ROWS) {
+		TRY(engine_scan(p->engine, op, p->table, p->partition,
+			from.len ? receipt_key(arena, from) : key_kind_row(arena, BUCKET_RECEIPT),
+			is_last ? SLICE_NONE : receipt_key(arena, next), SIZE_MAX, false, p->level,
+			&receipts));
+		struct engine_row *both =
+			ARENA_ARRAY(arena, struct engine_row, entries + receipts.count + 1);
+		for (size_t i = 0; i < entries + receipts.count; i++)
+			both[i] = i < entries ? rows.rows[i] : receipts.rows[i - entries];
+		rows = (struct engine_rows){both, entries + receipts.count};
+	}
+	*p->cursor = (struct bucket_cursor){.len = next.len, .is_at_end = is_last};
+	if (!is_last)
+		memcpy(p->cursor->key, next.ptr, next.len);
+	find_pending(arena, &rows, ret_page);
+	*ret_rows = rows;
+	return NULL;
+}
+
+struct error *bucket_read_page(struct op *op, struct engine *engine, const struct table *table,
+	struct bucket_id id, struct bucket_cursor *inout_cursor, struct bucket *ret_page)
+{
+	const struct paging paging = {engine, table, key_shard(&op->arena, id.shard, id.number),
+		READ_NORMAL, inout_cursor};
+	struct engine_rows rows;
+	return read_page(op, &paging, &rows, ret_page);
 }
 
 struct error *bucket_is_pending(struct op *op, struct engine *engine, const struct table *table,
@@ -226,25 +279,43 @@ void bucket_put_receipt(struct mutations *out, const struct table *table, struct
 		version);
 }
 
+/* Only up to the versions that were read, so that a later entry survives. */
+static struct error *delete_rows(
+	struct op *op, const struct paging *p, const struct engine_rows *rows)
+{
+	struct mutations out;
+	mutations_init(&out, &op->arena);
+	for (size_t i = 0; i < rows->count; i++)
+		mutations_delete(
+			&out, p->table, p->partition, rows->rows[i].key, rows->rows[i].version);
+	return out.count ? engine_write(p->engine, op, out.items, out.count, DURABLE) : NULL;
+}
+
+/* An engine that cannot drop a partition loses each finished page at once. */
 static struct error *drop_finished(struct op *op, struct engine *engine, const struct table *table,
 	struct bucket_id id, uint64_t before_us, bool *ret_is_gone)
 {
-	struct engine_rows rows;
-	struct bucket bucket;
-	struct mutations out;
-	enum read_level level = engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL;
-	TRY(read_at(op, engine, table, id, level, &rows, &bucket));
-	*ret_is_gone = !bucket.count && bucket.newest <= before_us;
-	if (!*ret_is_gone || !rows.count)
-		return NULL;
-	mutations_init(&out, &op->arena);
-	/* Only up to the versions that were read, so that a later entry survives. */
-	if (engine->drops_partitions)
-		mutations_delete(&out, table, bucket.partition, SLICE_NONE, bucket.newest);
-	for (size_t i = 0; !engine->drops_partitions && i < rows.count; i++)
-		mutations_delete(
-			&out, table, bucket.partition, rows.rows[i].key, rows.rows[i].version);
-	return engine_write(engine, op, out.items, out.count, DURABLE);
+	struct bucket_cursor cursor = {0};
+	const struct paging paging = {engine, table, key_shard(&op->arena, id.shard, id.number),
+		engine->has_remote_datacenters ? READ_EVERYWHERE : READ_NORMAL, &cursor};
+	struct arena_mark mark = arena_mark(&op->arena);
+	struct mutation drop = {.table = table, .partition = paging.partition, .is_delete = true};
+	*ret_is_gone = false;
+	while (!cursor.is_at_end) {
+		struct engine_rows rows;
+		struct bucket page;
+		TRY(read_page(op, &paging, &rows, &page));
+		if (page.count || page.newest > before_us)
+			return NULL;
+		drop.version = MAX_OF(drop.version, page.newest);
+		if (!engine->drops_partitions)
+			TRY(delete_rows(op, &paging, &rows));
+		arena_release(&op->arena, mark);
+	}
+	*ret_is_gone = true;
+	return engine->drops_partitions && drop.version
+		       ? engine_write(engine, op, &drop, 1, DURABLE)
+		       : NULL;
 }
 
 struct error *bucket_drop_finished(struct op *op, struct engine *engine, const struct table *table,

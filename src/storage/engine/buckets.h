@@ -53,6 +53,21 @@ MUST_CHECK struct error *buckets_list_later(struct op *op, struct engine *engine
 MUST_CHECK struct error *bucket_read(struct op *op, struct engine *engine,
 	const struct table *table, struct bucket_id id, struct bucket *ret_bucket);
 
+#define BUCKET_PAGE_ROWS 1000
+
+/* A position in a bucket. All zero is its beginning. */
+struct bucket_cursor {
+	char key[256]; /* of the next entry */
+	size_t len;
+	bool is_at_end;
+};
+
+/* As bucket_read(), for the next BUCKET_PAGE_ROWS entries at most. A page may have no pending entry
+ * and still not be the last. */
+MUST_CHECK struct error *bucket_read_page(struct op *op, struct engine *engine,
+	const struct table *table, struct bucket_id id, struct bucket_cursor *inout_cursor,
+	struct bucket *ret_page);
+
 /* Whether the entry exists and has no receipt. */
 MUST_CHECK struct error *bucket_is_pending(struct op *op, struct engine *engine,
 	const struct table *table, struct slice partition, struct slice key, bool *ret_is_pending);
@@ -62,7 +77,8 @@ void bucket_put_receipt(struct mutations *out, const struct table *table, struct
 	struct slice key, uint64_t version);
 
 /* Drops the bucket if nothing in it is pending in any data centre and no row is newer than
- * `before_us`. *ret_is_gone is also true if it was empty. */
+ * `before_us`. *ret_is_gone is also true if it was empty. Otherwise, some finished entries may go.
+ */
 MUST_CHECK struct error *bucket_drop_finished(struct op *op, struct engine *engine,
 	const struct table *table, struct bucket_id id, uint64_t before_us, bool *ret_is_gone);
 

@@ -48,11 +48,12 @@ static int tear_down(void **state)
 }
 
 static void write_row(
-	struct world *w, uint32_t number, uint8_t id, uint64_t version, bool is_receipt)
+	struct world *w, uint32_t number, uint16_t id, uint64_t version, bool is_receipt)
 {
 	struct arena *arena = &w->op.arena;
 	struct slice partition = key_shard(arena, 1, number);
-	struct slice key = key_id_row(arena, BUCKET_ENTRY, (struct uuid){{id}});
+	struct slice key =
+		key_id_row(arena, BUCKET_ENTRY, (struct uuid){{(uint8_t)(id >> 8), (uint8_t)id}});
 	struct mutations out;
 	mutations_init(&out, arena);
 	if (is_receipt)
@@ -63,12 +64,12 @@ static void write_row(
 	assert_null(engine_write(w->engine, &w->op, out.items, out.count, DURABLE));
 }
 
-static void add(struct world *w, uint32_t number, uint8_t id, uint64_t version)
+static void add(struct world *w, uint32_t number, uint16_t id, uint64_t version)
 {
 	write_row(w, number, id, version, false);
 }
 
-static void finish(struct world *w, uint32_t number, uint8_t id, uint64_t version)
+static void finish(struct world *w, uint32_t number, uint16_t id, uint64_t version)
 {
 	write_row(w, number, id, version, true);
 }
@@ -142,6 +143,45 @@ static void a_mark_from_a_wrong_clock_hides_nothing(void **state)
 	assert_int_equal(retire(w, 110), 100);
 }
 
+static size_t pending_by_pages(struct world *w, uint32_t number)
+{
+	size_t total = 0;
+	for (struct bucket_cursor cursor = {0}; !cursor.is_at_end;) {
+		struct bucket page;
+		assert_null(bucket_read_page(&w->op, w->engine, &dirty_table,
+			(struct bucket_id){1, number}, &cursor, &page));
+		assert_true(page.count <= BUCKET_PAGE_ROWS);
+		total += page.count;
+	}
+	return total;
+}
+
+static void a_large_bucket_is_read_and_dropped_by_pages(void **state)
+{
+	struct world *w = *state;
+	const uint16_t sizes[] = {BUCKET_PAGE_ROWS / 2 + 1, BUCKET_PAGE_ROWS, BUCKET_PAGE_ROWS + 1,
+		2 * BUCKET_PAGE_ROWS + 7};
+	for (size_t i = 0; i < ARRAY_SIZE(sizes); i++) {
+		const uint32_t number = 100 + (uint32_t)i;
+		const uint16_t last = sizes[i];
+		struct bucket left;
+		for (uint16_t id = 1; id <= last; id++)
+			add(w, number, id, 10);
+		assert_int_equal(pending_by_pages(w, number), last);
+		/* The first and the last receipt have no entry. */
+		for (uint16_t id = 0; id <= last + 1; id++)
+			finish(w, number, id, id == last ? 9 : 10);
+		assert_int_equal(pending_by_pages(w, number), 1);
+		assert_int_equal(retire(w, number + 1), number);
+		assert_int_equal(pending_by_pages(w, number), 1);
+		finish(w, number, last, 10);
+		assert_int_equal(retire(w, number + 1), number + 1);
+		assert_null(bucket_read(
+			&w->op, w->engine, &dirty_table, (struct bucket_id){1, number}, &left));
+		assert_int_equal(left.newest, 0);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -150,6 +190,7 @@ int main(void)
 		TEST(a_receipt_finishes_its_entry_up_to_its_version),
 		TEST(entries_from_before_the_first_mark_are_found),
 		TEST(a_mark_from_a_wrong_clock_hides_nothing),
+		TEST(a_large_bucket_is_read_and_dropped_by_pages),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
