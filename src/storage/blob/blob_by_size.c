@@ -47,6 +47,22 @@ static struct error *by_size_remove(struct blob_store *store, struct op *op, str
 	return blob_remove(is_file ? self(store)->files : self(store)->rows, op, id);
 }
 
+static struct error *by_size_remove_many(
+	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
+{
+	struct blob_id *in_rows = ARENA_ARRAY(&op->arena, struct blob_id, count + 1);
+	size_t row_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		bool is_file;
+		TRY(find_file(store, op, ids[i], &is_file));
+		if (is_file)
+			TRY(blob_remove(self(store)->files, op, ids[i]));
+		else
+			in_rows[row_count++] = ids[i];
+	}
+	return row_count ? blob_remove_many(self(store)->rows, op, in_rows, row_count) : NULL;
+}
+
 /* Lists the engine's blobs, then the files. If the file that ended the previous page has been
  * removed, the listing returns to the engine's blobs, so some are repeated. */
 static struct error *by_size_list(struct blob_store *store, struct op *op, struct slice after,
@@ -83,6 +99,7 @@ static const struct blob_ops by_size_ops = {
 	.put = by_size_put,
 	.read = by_size_read,
 	.remove = by_size_remove,
+	.remove_many = by_size_remove_many,
 	.list = by_size_list,
 	.clean_up = by_size_clean_up,
 	.close = by_size_close,

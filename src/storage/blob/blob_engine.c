@@ -210,40 +210,51 @@ static struct error *engine_blob_read(struct blob_store *store, struct op *op, s
 	return NULL;
 }
 
-/* Deletes the chunks without relying on the info row, which an uncertain put may not have written.
- * It deletes every number up to the last visible chunk, and always chunk 0, because an uncertain
- * put may also have left rows that no read sees yet. */
-static struct error *delete_chunks(
-	struct op *op, struct engine *engine, struct slice partition, uint64_t now_us)
+/* Does not rely on the info row, which an uncertain put may not have written. 0 if there is no
+ * chunk, because an uncertain put may also have left rows that no read sees yet. */
+static struct error *find_last_chunk(
+	struct op *op, struct engine *engine, struct slice partition, uint32_t *ret_last)
 {
-	struct arena *arena = &op->arena;
 	struct engine_rows chunks;
-	struct mutations rows;
-	/* Only the last is read: it tells how many there are. */
-	TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(arena, 0), SLICE_NONE, 1,
-		true, READ_NORMAL, &chunks));
+	TRY(engine_scan(engine, op, &blob_table, partition, key_blob_chunk(&op->arena, 0),
+		SLICE_NONE, 1, true, READ_NORMAL, &chunks));
 	struct reader key =
 		reader_of(chunks.count ? slice_from(chunks.rows[0].key, 1) : SLICE_NONE);
-	const uint32_t last = reader_u32(&key);
-	if (last > CHUNKS_MAX)
-		return op_fail(op, ERR_CORRUPT, "content has a chunk with the number %u", last);
-	mutations_init(&rows, arena);
-	for (uint32_t i = 0; i <= last; i++)
-		mutations_delete(&rows, &blob_table, partition, key_blob_chunk(arena, i), now_us);
-	return engine_write(engine, op, rows.items, rows.count, DURABLE);
+	*ret_last = reader_u32(&key);
+	if (*ret_last > CHUNKS_MAX)
+		return op_fail(
+			op, ERR_CORRUPT, "content has a chunk with the number %u", *ret_last);
+	return NULL;
+}
+
+static struct error *engine_blob_remove_many(
+	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
+{
+	struct arena *arena = &op->arena;
+	struct engine *engine = engine_of(store);
+	uint64_t now_us = clock_realtime_us();
+	struct mutations chunks, infos;
+	mutations_init(&chunks, arena);
+	mutations_init(&infos, arena);
+	for (size_t i = 0; i < count; i++) {
+		struct slice partition = key_id(arena, ids[i].uuid);
+		struct arena_mark mark = arena_mark(arena);
+		uint32_t last = 0;
+		TRY(op_release(op, mark, find_last_chunk(op, engine, partition, &last)));
+		for (uint32_t chunk = 0; chunk <= last; chunk++)
+			mutations_delete(&chunks, &blob_table, partition,
+				key_blob_chunk(arena, chunk), now_us);
+		mutations_delete(
+			&infos, &blob_table, partition, key_kind_row(arena, BLOB_INFO), now_us);
+	}
+	TRY(engine_write(engine, op, chunks.items, chunks.count, DURABLE));
+	/* The info rows go last, so that an interrupted removal can be found and repeated. */
+	return engine_write(engine, op, infos.items, infos.count, DURABLE);
 }
 
 static struct error *engine_blob_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
-	struct arena *arena = &op->arena;
-	struct slice partition = key_id(arena, id.uuid);
-	uint64_t now_us = clock_realtime_us();
-	struct mutations rows;
-	TRY(delete_chunks(op, engine_of(store), partition, now_us));
-	/* The info row goes last, so that an interrupted removal can be found and repeated. */
-	mutations_init(&rows, arena);
-	mutations_delete(&rows, &blob_table, partition, key_kind_row(arena, BLOB_INFO), now_us);
-	return engine_write(engine_of(store), op, rows.items, rows.count, DURABLE);
+	return engine_blob_remove_many(store, op, &id, 1);
 }
 
 static struct error *engine_blob_list(struct blob_store *store, struct op *op, struct slice after,
@@ -271,6 +282,7 @@ static const struct blob_ops engine_blob_ops = {
 	.read = engine_blob_read,
 	.read_many = engine_blob_read_many,
 	.remove = engine_blob_remove,
+	.remove_many = engine_blob_remove_many,
 	.list = engine_blob_list,
 	.close = engine_blob_close,
 };
