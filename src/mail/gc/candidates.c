@@ -54,28 +54,31 @@ struct error *candidates_list(struct op *op, struct mail_store *store, uint64_t 
 
 /* A candidate is a projection and is filed under the day of its commit, however late it is
  * written. So a day stays until all of its commits are applied. */
-static struct error *retire(struct op *op, struct mail_store *store, uint64_t before_us)
+static struct error *retire(
+	struct op *op, struct mail_store *store, uint64_t shards, uint64_t before_us)
 {
 	struct engine *engine = mail_store_engine(store);
 	uint64_t now_us = clock_realtime_us();
 	uint64_t applied_us;
 	TRY(commit_applied_before(op, mail_store_commit(store), &applied_us));
-	const struct bucket_range range = {
-		ALL_SHARDS, first_open_day(now_us), first_open_day(MIN_OF(before_us, applied_us))};
+	const struct bucket_range range = {shards & ALL_SHARDS, first_open_day(now_us),
+		first_open_day(MIN_OF(before_us, applied_us))};
 	if (range.end)
 		TRY(buckets_retire(op, engine, &candidate_list, &range));
 	for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++) {
 		bool is_gone;
-		TRY(bucket_drop_finished(op, engine, &blob_candidate_table,
-			(struct bucket_id){shard, CANDIDATE_DAY_PURGED},
-			now_us - MIN_OF(now_us, SETTLE_US), &is_gone));
+		if (shards >> shard & 1)
+			TRY(bucket_drop_finished(op, engine, &blob_candidate_table,
+				(struct bucket_id){shard, CANDIDATE_DAY_PURGED},
+				now_us - MIN_OF(now_us, SETTLE_US), &is_gone));
 	}
 	return NULL;
 }
 
-struct error *candidates_retire(struct op *op, struct mail_store *store, uint64_t before_us)
+struct error *candidates_retire(
+	struct op *op, struct mail_store *store, uint64_t shards, uint64_t before_us)
 {
-	struct error *err = retire(op, store, before_us);
+	struct error *err = retire(op, store, shards, before_us);
 	/* While a data centre is cut off the buckets stay, and the next round is soon enough. */
 	if (!err || !mail_store_engine(store)->has_remote_datacenters || !error_is_outage(err))
 		return err;

@@ -13,6 +13,7 @@ MUST_CHECK struct error *candidates_list(struct op *op, struct mail_store *store
 MUST_CHECK struct error *candidates_list_later(struct op *op, struct mail_store *store,
 	uint64_t until_us, struct bucket_id **ret_ids, size_t *ret_count);
 
-/* Drops the finished buckets that ended before `before_us` and can get no further candidate. */
+/* Drops the finished buckets that ended before `before_us` and can get no further candidate.
+ * `shards` is a bit mask. */
 MUST_CHECK struct error *candidates_retire(
-	struct op *op, struct mail_store *store, uint64_t before_us);
+	struct op *op, struct mail_store *store, uint64_t shards, uint64_t before_us);

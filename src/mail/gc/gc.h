@@ -54,3 +54,14 @@ MUST_CHECK struct error *audit_page(struct op *op, struct audit *audit,
  * remaining candidates are deferred. */
 MUST_CHECK struct error *mail_store_collect_garbage(struct op *op, struct mail_store *store,
 	uint64_t grace_us, bool (*goes_on)(void *context), void *context, size_t *ret_removed);
+
+struct gc_request {
+	uint64_t shards; /* bit mask */
+	uint64_t grace_us;
+	bool (*goes_on)(void *context);
+	void *context;
+};
+
+/* The same round, for the candidates of some shards. Other nodes may work on them too. */
+MUST_CHECK struct error *mail_store_collect_shards(struct op *op, struct mail_store *store,
+	const struct gc_request *request, size_t *ret_removed);

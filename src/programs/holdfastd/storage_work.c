@@ -6,6 +6,7 @@
 #include "base/clock_guard.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "storage/cluster/collectors.h"
 #include "storage/consistency/levels.h"
 #include "programs/holdfastd/site_watch.h"
 #include "mail/gc/gc.h"
@@ -28,8 +29,8 @@ METRIC_COUNTER(reclaim_failures, "reclaim_failures_total", "Garbage collection r
 #define PROBE_INTERVAL_NS (25 * NS_PER_MS)
 #define NICENESS 5 /* client requests have priority */
 
-/* Checked between removals, so that a checkpoint or a shutdown waits for one removal, not for a
- * whole round. */
+/* Checked between batches, so that a checkpoint or a shutdown waits for one batch, not for a whole
+ * round. */
 static bool may_collect(void *context)
 {
 	struct storage *storage = context;
@@ -52,6 +53,20 @@ static struct error *compact(struct op *op, struct storage *storage)
 	return err ? op_wrap(op, err, "compaction") : NULL;
 }
 
+static struct error *collect_own_shards(struct op *op, struct storage *storage, size_t *ret_removed)
+{
+	struct node_info *nodes = NULL;
+	size_t count = 0;
+	if (storage->engine->is_shared)
+		TRY(node_list(op, storage->engine, &nodes, &count));
+	const struct gc_request request = {
+		.shards = collector_shards(nodes, count, storage->node, storage_gc_interval_ms),
+		.grace_us = mail_settings.grace_ms * 1000,
+		.goes_on = may_collect,
+		.context = storage};
+	return mail_store_collect_shards(op, storage->mails, &request, ret_removed);
+}
+
 static struct error *reclaim(struct op *op, struct storage *storage)
 {
 	size_t removed = 0;
@@ -60,8 +75,8 @@ static struct error *reclaim(struct op *op, struct storage *storage)
 		return &periodic_not_due;
 	size_t unfinished = 0;
 	const uint64_t deadline_ns = op->deadline_ns;
-	struct error *err = mail_store_collect_garbage(
-		op, storage->mails, mail_settings.grace_ms * 1000, may_collect, storage, &removed);
+	struct error *err = collect_own_shards(op, storage, &removed);
+	storage_gc_is_stuck = err && !removed;
 	op->deadline_ns = clock_monotonic_ns() + CLEAN_UP_NS;
 	struct error *left =
 		may_collect(storage)

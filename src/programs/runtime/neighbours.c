@@ -5,7 +5,9 @@
 #include "base/periodic.h"
 #include "programs/runtime/agreement.h"
 #include "programs/runtime/app_settings.h"
+#include "programs/runtime/storage.h"
 #include "base/clock.h"
+#include "base/clock_guard.h"
 #include "base/hash_map.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -225,6 +227,9 @@ static void announce(struct neighbours *neighbours)
 	neighbours->node.replication_lag_us = backlog.lag_us;
 	neighbours->node.unreplicated_messages =
 		backlog.messages + unreplicated_in_queue(neighbours);
+	const bool collects =
+		app_config.role != ROLE_FRONT && !storage_gc_is_stuck && clock_is_trusted();
+	neighbours->node.collect_ms = collects ? storage_gc_interval_ms : 0;
 	struct error *err =
 		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
 	if (!err)

@@ -42,6 +42,7 @@ HEALTH_SIGNAL(waiting_for_postgresql, HEALTH_STORAGE, 1,
 	.traits = HEALTH_IS_OUTAGE);
 
 uint64_t storage_gc_interval_ms;
+atomic_bool storage_gc_is_stuck;
 
 enum engine_kind { ENGINE_ROCKSDB, ENGINE_CASSANDRA, ENGINE_POSTGRESQL };
 
@@ -93,7 +94,7 @@ const struct setting storage_settings[] = {
 	{"content.reclaim_interval", SETTING_DURATION, &storage_gc_interval_ms, "1 h", 100, 604800000, NULL, true,
 		"Interval of garbage collection for content past its grace period."},
 	{"content.watch_rate", SETTING_NUMBER, &mail_settings.watch_rate, "5000", 0, 10000000, NULL, true,
-		"Rows per second that the periodic scrub verifies; a tenth of it in a cluster. 0: the scrub skips rows, and a read that finds damage queues no repair."},
+		"Rows per second that the periodic scrub verifies; a tenth of it on each node of a cluster. 0: the scrub skips rows, and a read that finds damage queues no repair."},
 	{"health.probe_interval", SETTING_DURATION, &storage_probe_interval_ms, "10 s", 100, 3600000, NULL, false,
 		"How often the node checks the row store, the content store, OpenSearch and Tika for holdfastctl health."},
 	{"health.probe_address", SETTING_TEXT, &mail_probe_address, "", 0, 0, NULL, false,

@@ -54,6 +54,8 @@ struct storage {
 };
 
 extern uint64_t storage_gc_interval_ms;
+/* This node cannot collect garbage at present, so the others take its shards. */
+extern atomic_bool storage_gc_is_stuck;
 extern const struct setting storage_settings[];
 extern const size_t storage_setting_count;
 

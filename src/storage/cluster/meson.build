@@ -3,6 +3,7 @@ sources += files(
   'data_centres.c',
   'features.c',
   'challenges.c',
+  'collectors.c',
   'nodes.c',
   'notices.c',
   'roster.c',
@@ -10,6 +11,7 @@ sources += files(
 )
 
 unit_tests += {
+  'collectors': files('collectors_test.c'),
   'features': files('features_test.c'),
   'nodes': files('nodes_test.c'),
   'roster': files('roster_test.c'),

@@ -20,7 +20,8 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 		.shared_name = node->settings.shared_name,
 		.sts_id = node->settings.sts_id,
 		.replication = node->settings.replication,
-		.content = node->settings.content};
+		.content = node->settings.content,
+		.collect_ms = node->collect_ms};
 	struct mutations rows;
 	mutations_init(&rows, arena);
 	mutations_put(&rows, &node_table, key_shard(arena, 0, 0), key_id_row(arena, 0, node->id),
@@ -50,6 +51,7 @@ struct error *node_list(
 			.seen_us = row.seen_us,
 			.replication_lag_us = row.replication_lag_us,
 			.unreplicated_messages = row.unreplicated_messages,
+			.collect_ms = row.collect_ms,
 			.settings = {row.backup, row.shared_name, row.sts_id, row.replication,
 				row.content}};
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &nodes[count++].id))

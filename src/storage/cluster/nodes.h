@@ -1,8 +1,8 @@
 #pragma once
 
 /* The list of nodes that share a row store, in which each announces itself periodically. It is
- * shown to administrators, and used to divide the sweep. Nodes also use it to ask all others to end
- * an account's sessions. Thread-safe. */
+ * shown to administrators, and used to divide background work. Nodes also use it to ask all others
+ * to end an account's sessions. Thread-safe. */
 
 #include "storage/engine/engine.h"
 
@@ -22,6 +22,9 @@ struct node_info {
 	uint64_t replication_lag_us; /* its struct replication_backlog */
 	uint64_t unreplicated_messages;
 	struct node_settings settings;
+	/* The interval of its garbage collection. 0: others must not rely on it, because it is a
+	 * front node, is failing, or has a release that does not divide the work. */
+	uint64_t collect_ms;
 };
 
 /* A node that has not announced itself for this long drops out of the list. */

@@ -19,7 +19,8 @@ ROW(node_row, node,
 	COLUMN(node, sts_id, COLUMN_TEXT),
 	COLUMN(node, replication, COLUMN_TEXT),
 	COLUMN(node, host, COLUMN_TEXT),
-	COLUMN(node, content, COLUMN_TEXT));
+	COLUMN(node, content, COLUMN_TEXT),
+	COLUMN(node, collect_ms, COLUMN_U64));
 
 ROW(node_steps_row, node_steps,
 	COLUMN(node_steps, name, COLUMN_TEXT),

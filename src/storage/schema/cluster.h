@@ -37,6 +37,7 @@ struct node {
 	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
 	struct slice host;
 	struct slice content; /* struct node_settings */
+	uint64_t collect_ms;  /* struct node_info */
 };
 
 struct node_steps {

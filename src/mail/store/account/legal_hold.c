@@ -57,15 +57,56 @@ struct error *legal_hold_find(struct op *op, struct engine *engine, const struct
 	return NULL;
 }
 
+struct hold_reads {
+	bool exists; /* the account */
+	size_t reads[RETENTION_SCOPES];
+};
+
+/* Returns the position of the scope's read, which it adds if there is none yet. */
+static size_t ask_for_scope(
+	struct arena *arena, struct engine_read *reads, size_t *inout_count, struct slice scope)
+{
+	size_t at = 0;
+	while (at < *inout_count && !slice_equal(reads[at].partition, scope))
+		at++;
+	if (at == *inout_count)
+		reads[(*inout_count)++] = (struct engine_read){
+			&retention_table, scope, key_kind_row(arena, RETENTION_HOLD)};
+	return at;
+}
+
+struct error *accounts_are_on_hold(struct op *op, struct mail_store *store,
+	const struct account_id *accounts, size_t count, bool *ret_is_held)
+{
+	struct arena *arena = &op->arena;
+	struct engine_read *reads =
+		ARENA_ARRAY(arena, struct engine_read, count * RETENTION_SCOPES + 1);
+	struct hold_reads *asked = ARENA_ARRAY(arena, struct hold_reads, count + 1);
+	size_t read_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct account_status facts;
+		struct slice scopes[RETENTION_SCOPES];
+		struct error *err = account_status_get(op, store, accounts[i], &facts);
+		if (err && err->kind == ERR_NOT_FOUND)
+			continue;
+		TRY(err);
+		asked[i].exists = true;
+		retention_scopes(arena, accounts[i], facts.address, scopes);
+		for (size_t j = 0; j < RETENTION_SCOPES; j++)
+			asked[i].reads[j] = ask_for_scope(arena, reads, &read_count, scopes[j]);
+	}
+	TRY(engine_get_many(mail_store_engine(store), op, reads, read_count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++) {
+		ret_is_held[i] = false;
+		for (size_t j = 0; asked[i].exists && j < RETENTION_SCOPES; j++)
+			ret_is_held[i] |= reads[asked[i].reads[j]].found;
+	}
+	return NULL;
+}
+
 struct error *account_is_on_hold(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held)
 {
-	struct account_status facts;
-	struct slice scopes[RETENTION_SCOPES];
-	struct error *err = account_status_get(op, store, account, &facts);
 	*ret_is_held = false;
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	retention_scopes(&op->arena, account, facts.address, scopes);
-	return legal_hold_find(op, mail_store_engine(store), scopes, RETENTION_SCOPES, ret_is_held);
+	return accounts_are_on_hold(op, store, &account, 1, ret_is_held);
 }

@@ -23,3 +23,7 @@ MUST_CHECK struct error *legal_hold_find(struct op *op, struct engine *engine,
 /* An account that does not exist is not on hold. */
 MUST_CHECK struct error *account_is_on_hold(
 	struct op *op, struct mail_store *store, struct account_id account, bool *ret_is_held);
+
+/* The same for several accounts, whose holds are read together. */
+MUST_CHECK struct error *accounts_are_on_hold(struct op *op, struct mail_store *store,
+	const struct account_id *accounts, size_t count, bool *ret_is_held);

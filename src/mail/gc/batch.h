@@ -1,0 +1,70 @@
+#pragma once
+
+/* Private to mail/gc. A batch of candidates passes through a list of steps. Every candidate
+ * finishes one step before any begins the next, so each sees the order that README.md requires. */
+
+#include "mail/store/internal.h"
+
+#define BATCH_MAX 100
+
+enum candidate_state {
+	CANDIDATE_OPEN = 1,    /* it has passed every step so far */
+	CANDIDATE_DROPPED = 2, /* the content stays; its deletion record and the candidate end */
+	CANDIDATE_SETTLED = 4, /* only the candidate itself is left to end */
+	CANDIDATE_WAITS = 8,   /* for a later round */
+};
+
+/* A candidate, with the state of its message's rows. */
+struct candidate {
+	struct message_id message;
+	struct blob_id blob;
+	struct account_id account;
+	uint8_t shard; /* with `day`, its bucket */
+	uint32_t day;
+	uint64_t version;   /* the MODSEQ or time at which it became a candidate */
+	uint64_t before_us; /* the grace period has passed for deletions up to this time */
+	enum candidate_state state;
+	bool is_purged; /* a purge does not wait for the grace period */
+	bool has_location;
+	bool has_deletion;
+	bool account_is_unreadable; /* the reason why this candidate failed */
+	bool was_last;              /* nothing refers to the blob any more */
+	size_t home_rows;           /* when it was first asked who may decide */
+	uint64_t gone_version;
+	struct message_deletion gone;
+	uint64_t name_hash; /* from its summary; 0: none */
+};
+
+struct batch {
+	struct mail_store *store;
+	struct candidate items[BATCH_MAX];
+	size_t count;
+	size_t removed; /* blobs, also those of earlier batches */
+};
+
+/* A step has either `one` or `many`. If `many` fails, it is repeated for each candidate alone, so
+ * it must be idempotent. The candidates of a batch have different messages. */
+struct step {
+	unsigned states; /* enum candidate_state: the candidates that it is for; 0 ends a list */
+	struct error *(*one)(struct op *op, struct batch *batch, struct candidate *c);
+	struct error *(*many)(
+		struct op *op, struct batch *batch, struct candidate *const *list, size_t count);
+};
+
+#define STEPS_MAX 10
+
+/* decide.c: afterwards, the content of the open candidates may be deleted. */
+extern const struct step deciding_steps[STEPS_MAX];
+/* remove.c */
+extern const struct step removing_steps[STEPS_MAX];
+
+/* Sets ret_is_held[i] if the account of list[i] is on legal hold. */
+MUST_CHECK struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
+	struct candidate *const *list, size_t count, bool *ret_is_held);
+
+/* Does any data centre know a message that shares the content? */
+MUST_CHECK struct error *blob_is_shared_anywhere(
+	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is);
+
+/* The deadline of a request to the content store. A round has none, and must not hang with it. */
+#define CONTENT_REQUEST_NS (10 * NS_PER_S)

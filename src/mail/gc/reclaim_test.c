@@ -1,0 +1,187 @@
+/* Garbage collection of many candidates together. */
+
+#include "base/clock.h"
+#include "mail/gc/gc.h"
+#include "mail/store/account/legal_hold.h"
+#include "storage/schema/feature_level.h"
+#include "testing/engine_fault.h"
+#include "testing/engine_memory.h"
+#include "testing/mail_world.h"
+
+#define COMMON "Subject: common\r\n\r\nbody\r\n"
+#define OWN "Delivered-To: somebody\r\n"
+
+enum { ALICE, BOB, CAROL, ACCOUNTS };
+
+struct world {
+	struct mail_world mail;
+	struct account_id accounts[ACCOUNTS];
+};
+
+static void open_world(struct world *w)
+{
+	const char *const addresses[] = {"a@example.org", "b@example.org", "c@example.org"};
+	*w = (struct world){0};
+	mail_world_open(&w->mail, fault_engine_new(memory_engine_new(true), 1), NULL, 0);
+	for (size_t i = 0; i < ACCOUNTS; i++) {
+		mail_world_make_account(&w->mail, slice_from_cstr(addresses[i]));
+		w->accounts[i] = w->mail.account;
+	}
+}
+
+/* One delivery to the accounts from `first` to `last`, which share it if they are several. */
+static void deliver(struct world *w, size_t first, size_t last)
+{
+	struct shared_content shared = {0};
+	for (size_t i = first; i <= last; i++) {
+		struct append_result result;
+		struct append_request request = {.account = w->accounts[i],
+			.path = SLICE("INBOX"),
+			.content = SLICE(OWN COMMON)};
+		if (first != last) {
+			shared_content_renew(&shared);
+			request.shared = &shared;
+			request.own_length = strlen(OWN);
+		}
+		assert_null(mailbox_append(&w->mail.op, w->mail.store, &request, &result));
+	}
+}
+
+static struct mailbox_id inbox_of(struct world *w, size_t account)
+{
+	w->mail.account = w->accounts[account];
+	return mail_world_status(&w->mail, "INBOX").id;
+}
+
+static void expunge(struct world *w, size_t account)
+{
+	struct expunge_result result;
+	assert_null(mailbox_expunge(&w->mail.op, w->mail.store, w->accounts[account],
+		inbox_of(w, account), NULL, false, &result));
+	clock_sleep_ns(2 * NS_PER_MS);
+}
+
+static size_t collect(struct world *w, uint64_t shards)
+{
+	size_t removed;
+	assert_null(mail_store_collect_shards(
+		&w->mail.op, w->mail.store, &(struct gc_request){.shards = shards}, &removed));
+	return removed;
+}
+
+static struct audit_report audit(struct world *w)
+{
+	struct audit_report report;
+	assert_null(mail_store_audit(&w->mail.op, w->mail.store, &report));
+	return report;
+}
+
+static void shares_of_the_shards_remove_each_message_once(void **state)
+{
+	struct world w;
+	(void)state;
+	open_world(&w);
+	for (int i = 0; i < 250; i++)
+		deliver(&w, ALICE, ALICE);
+	expunge(&w, ALICE);
+	const size_t first = collect(&w, 0x00ff);
+	assert_in_range(first, 1, 249);
+	assert_int_equal(collect(&w, 0x00ff), 0);
+	assert_int_equal(collect(&w, 0xff00), 250 - first);
+	assert_int_equal(audit(&w).blobs, 0);
+	mail_world_close(&w.mail);
+}
+
+static void a_hold_keeps_only_its_own_candidates_of_a_batch(void **state)
+{
+	struct world w;
+	(void)state;
+	features_use(FEATURE_LEVEL_LATEST);
+	open_world(&w);
+	for (size_t i = 0; i < 30; i++)
+		deliver(&w, i % ACCOUNTS, i % ACCOUNTS);
+	for (size_t i = 0; i < ACCOUNTS; i++)
+		expunge(&w, i);
+	struct slice scope = slice_from_cstr(uuid_text(&w.mail.op.arena, w.accounts[BOB].uuid));
+	assert_null(legal_hold_set(&w.mail.op, w.mail.engine, scope, true));
+	assert_int_equal(collect(&w, UINT64_MAX), 20);
+	assert_int_equal(audit(&w).waiting, 10);
+	assert_null(legal_hold_set(&w.mail.op, w.mail.engine, scope, false));
+	clock_sleep_ns(2 * NS_PER_MS);
+	assert_int_equal(collect(&w, UINT64_MAX), 10);
+	mail_world_close(&w.mail);
+}
+
+struct crash {
+	struct engine *engine;
+	unsigned steps_left;
+};
+
+static void crash_in_time(void *context)
+{
+	struct crash *crash = context;
+	if (crash->steps_left && !--crash->steps_left)
+		fault_set_down(crash->engine, true);
+}
+
+/* Carol keeps her mail. Returns false if the round has ended before the crash. */
+static bool collect_with_a_crash(unsigned steps)
+{
+	struct world w;
+	struct message *messages;
+	struct slice content;
+	size_t count;
+	open_world(&w);
+	struct crash crash = {w.mail.engine, steps};
+	for (int i = 0; i < 2; i++) {
+		deliver(&w, ALICE, ALICE);
+		deliver(&w, ALICE, BOB);
+		deliver(&w, ALICE, CAROL);
+	}
+	expunge(&w, ALICE);
+	expunge(&w, BOB);
+	fault_on_step(w.mail.engine, crash_in_time, &crash);
+	struct error *err =
+		mail_store_collect_garbage(&w.mail.op, w.mail.store, 0, NULL, NULL, &count);
+	const bool has_crashed = !crash.steps_left;
+	assert_true(has_crashed || (!err && count == 4));
+	crash.steps_left = 0;
+	fault_set_down(w.mail.engine, false);
+	mail_world_restart(&w.mail);
+	collect(&w, UINT64_MAX);
+	const struct audit_report report = audit(&w);
+	assert_int_equal(report.blobs, 4); /* two shared ones, and Carol's own parts */
+	assert_int_equal(report.live, 4);
+	struct uid_set all = {.arena = &w.mail.op.arena};
+	uid_set_add_range(&all, 1, UINT32_MAX);
+	assert_null(mailbox_messages(&w.mail.op, w.mail.store, w.accounts[CAROL],
+		inbox_of(&w, CAROL), &all, &messages, &count));
+	assert_int_equal(count, 2);
+	for (size_t i = 0; i < count; i++) {
+		assert_null(message_content(
+			&w.mail.op, w.mail.store, &messages[i], 0, UINT64_MAX, &content));
+		assert_true(slice_equal(content, SLICE(OWN COMMON)));
+	}
+	mail_world_close(&w.mail);
+	return has_crashed;
+}
+
+/* The fault engine counts two steps for each call. */
+static void the_next_round_finishes_a_batch_that_crashed_at_any_point(void **state)
+{
+	unsigned steps = 1;
+	(void)state;
+	while (collect_with_a_crash(steps))
+		steps += 2;
+	assert_true(steps > 100);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(shares_of_the_shards_remove_each_message_once),
+		cmocka_unit_test(a_hold_keeps_only_its_own_candidates_of_a_batch),
+		cmocka_unit_test(the_next_round_finishes_a_batch_that_crashed_at_any_point),
+	};
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,272 @@
+/* Removes the messages and blobs of a batch, in the order of README.md, so that a retry after a
+ * crash at any point can finish the removal. */
+
+#include "mail/gc/batch.h"
+
+#include "base/byte_cache.h"
+#include "base/clock.h"
+#include "base/metric.h"
+#include "base/world.h"
+#include "storage/engine/buckets.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/content.h"
+
+METRIC_COUNTER(blobs_removed, "blobs_removed_total", "Blobs removed after the grace period");
+
+static bool is_sharer(const struct candidate *c)
+{
+	return !ID_EQUAL(c->message, c->blob);
+}
+
+static struct error *write_rows(struct op *op, struct batch *batch, const struct mutations *rows)
+{
+	return rows->count
+		       ? engine_write(batch->store->engine, op, rows->items, rows->count, DURABLE)
+		       : NULL;
+}
+
+static struct error *remove_in_time(
+	struct op *op, struct mail_store *store, const struct blob_id *blobs, size_t count)
+{
+	if (!count)
+		return NULL;
+	uint64_t deadline_ns = op->deadline_ns;
+	op->deadline_ns = clock_monotonic_ns() + CONTENT_REQUEST_NS;
+	/* A store may not support bulk removal. */
+	struct error *err = count == 1 ? blob_remove(store->blobs, op, *blobs)
+				       : blob_remove_many(store->blobs, op, blobs, count);
+	op->deadline_ns = deadline_ns;
+	return err;
+}
+
+static struct engine_read read_of_summary(struct arena *arena, struct uuid message)
+{
+	return (struct engine_read){.table = &message_table,
+		.partition = key_id(arena, message),
+		.key = key_kind_row(arena, MESSAGE_SUMMARY)};
+}
+
+/* A committed message keeps its blob reference for as long as it has a summary. If the reference is
+ * missing, other sharers may have lost theirs too, so sharers_doubt() protects the blob. */
+static struct error *keep_if_reference_is_lost(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct arena *arena = &op->arena;
+	const struct candidate *sharers[BATCH_MAX];
+	struct mutations references;
+	size_t asked = 0;
+	mutations_init(&references, arena);
+	for (size_t i = 0; i < count; i++) {
+		if (!is_sharer(list[i]) || !list[i]->has_deletion)
+			continue;
+		sharers[asked++] = list[i];
+		put_sharer(&references, list[i]->account, list[i]->message, list[i]->blob, 0);
+	}
+	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, references.count + 1);
+	for (size_t i = 0; i < references.count; i++)
+		reads[i] = (struct engine_read){.table = references.items[i].table,
+			.partition = references.items[i].partition,
+			.key = references.items[i].key};
+	TRY(engine_get_many(batch->store->engine, op, reads, references.count, READ_NORMAL));
+	for (size_t i = 0; i < references.count; i++) {
+		const struct candidate *c = sharers[i * asked / references.count];
+		struct engine_read summary = read_of_summary(arena, c->message.uuid);
+		/* Only now, because another collector deletes the summary first. */
+		if (!reads[i].found)
+			TRY(engine_get_many(batch->store->engine, op, &summary, 1, READ_NORMAL));
+		if (summary.found)
+			TRY(sharers_doubt(op, batch->store->engine, c->blob, c->account));
+	}
+	return NULL;
+}
+
+static void delete_summary(struct mutations *out, const struct candidate *c, uint64_t now_us)
+{
+	/* Invariants 5 and 2 of README.md. */
+	INVARIANT(!c->has_location || is_planted(BUG_FORGOTTEN_LOCATION));
+	INVARIANT(!c->is_purged || (c->has_deletion && c->gone.state == GONE_PURGED));
+	mutations_delete(out, &message_table, key_id(out->arena, c->message.uuid),
+		key_kind_row(out->arena, MESSAGE_SUMMARY), now_us);
+}
+
+/* Deletes the summaries, references and Message-ID rows. */
+static struct error *delete_messages(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct arena *arena = &op->arena;
+	struct mutations first, rest;
+	/* Before any doubt is recorded, so that tidy's candidate for the same blob leaves it. */
+	const uint64_t now_us = clock_realtime_us();
+	TRY(keep_if_reference_is_lost(op, batch, list, count));
+	mutations_init(&first, arena);
+	mutations_init(&rest, arena);
+	for (size_t i = 0; i < count; i++) {
+		const struct candidate *c = list[i];
+		/* Delete the summary before the reference. In the other order, a retry after a
+		 * crash would conclude that the reference was lost. */
+		delete_summary(is_sharer(c) ? &first : &rest, c, now_us);
+		delete_sharer(&rest, c->message, c->blob, now_us);
+		/* A release that was made in a cut has not reached every data centre. */
+		if (!c->has_deletion && batch->store->engine->has_remote_datacenters)
+			mutations_delete(&rest, &message_table, key_id(arena, c->message.uuid),
+				key_kind_row(arena, MESSAGE_HOLD), now_us);
+		if (c->name_hash)
+			mutations_delete(&rest, &message_name_table,
+				key_message_names(arena, c->name_hash),
+				key_message_name(arena, c->account, c->message), now_us);
+	}
+	TRY(write_rows(op, batch, &first));
+	for (size_t i = 0; i < count; i++)
+		byte_cache_forget(batch->store->summaries, list[i]->message.uuid);
+	return write_rows(op, batch, &rest);
+}
+
+static struct error *remove_own_parts(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct blob_id parts[BATCH_MAX];
+	size_t part_count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (is_sharer(list[i]))
+			parts[part_count++] = (struct blob_id){list[i]->message.uuid};
+	return remove_in_time(op, batch->store, parts, part_count);
+}
+
+/* Invariant 9: a blob is referenced while the message with the same id has a summary, */
+static struct error *find_summaries(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count);
+	for (size_t i = 0; i < count; i++)
+		reads[i] = read_of_summary(&op->arena, list[i]->blob.uuid);
+	TRY(engine_get_many(batch->store->engine, op, reads, count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++)
+		list[i]->was_last = !reads[i].found;
+	return NULL;
+}
+
+/* or while any sharer is recorded. */
+static struct error *find_references(struct op *op, struct batch *batch, struct candidate *c)
+{
+	struct engine *engine = batch->store->engine;
+	struct sharers sharers;
+	if (!c->was_last)
+		return NULL;
+	TRY(sharers_list(op, engine, c->blob, 1, &sharers));
+	bool is_shared = sharers.count != 0;
+	/* The delivery's other recipients may be at home elsewhere, and their references need not
+	 * have arrived here. */
+	if (!is_shared && is_sharer(c) && engine->has_remote_datacenters)
+		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
+	c->was_last = !is_shared;
+	return NULL;
+}
+
+static struct error *remove_blobs(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct blob_id blobs[BATCH_MAX];
+	size_t blob_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		bool is_wanted = list[i]->was_last;
+		/* The last sharers of a blob may be in one batch. */
+		for (size_t j = 0; j < blob_count && is_wanted; j++)
+			is_wanted = !ID_EQUAL(blobs[j], list[i]->blob);
+		if (is_wanted)
+			blobs[blob_count++] = list[i]->blob;
+	}
+	TRY(remove_in_time(op, batch->store, blobs, blob_count));
+	batch->removed += blob_count;
+	metric_add(&blobs_removed, (int64_t)blob_count);
+	return NULL;
+}
+
+/* The rows of a later deletion have a higher version, and stay. */
+static uint64_t forgetting_version(const struct candidate *c)
+{
+	return c->state == CANDIDATE_OPEN ? rows_version_above(c->gone_version) : c->version;
+}
+
+/* An account's vault list is read whole, so it must not collect a tombstone per message. Every
+ * entry up to a candidate is past its grace period, and one partition delete removes them all.
+ * An entry that a repair rewrote later is deleted by itself. So is every entry under a legal hold,
+ * which keeps the others. */
+static struct error *drop_vault_entries(struct op *op, struct mail_store *store,
+	struct candidate *const *list, size_t count, struct mutations *out)
+{
+	struct arena *arena = &op->arena;
+	struct engine_read *reads = ARENA_ARRAY(arena, struct engine_read, count + 1);
+	bool is_held[BATCH_MAX];
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){.table = &vault_table,
+			.partition = key_vault(arena, list[i]->account, list[i]->version),
+			.key = key_id_row(arena, 0, list[i]->message.uuid)};
+	TRY(candidates_are_on_hold(op, store, list, count, is_held));
+	TRY(engine_get_many(store->engine, op, reads, count, READ_NORMAL));
+	for (size_t i = 0; i < count; i++) {
+		const struct engine_read *read = &reads[i];
+		if (is_held[i] || (read->found && read->row.version > list[i]->version))
+			mutations_delete(out, &vault_table, read->partition, read->key,
+				forgetting_version(list[i]));
+		else
+			mutations_delete(
+				out, &vault_table, read->partition, SLICE_NONE, list[i]->version);
+	}
+	return NULL;
+}
+
+/* Removes the deletion records and the vault entries. */
+static struct error *forget_deletions(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct arena *arena = &op->arena;
+	struct candidate *expired[BATCH_MAX];
+	size_t expired_count = 0;
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	for (size_t i = 0; i < count; i++) {
+		const struct candidate *c = list[i];
+		if (!c->has_deletion)
+			continue;
+		const uint64_t version = forgetting_version(c);
+		struct slice key = key_id_row(arena, 0, c->message.uuid);
+		struct slice earlier = key_vault(arena, c->account, c->version);
+		struct slice latest = key_vault(arena, c->account, c->gone.modseq);
+		mutations_delete(&rows, &message_table, key_id(arena, c->message.uuid),
+			key_kind_row(arena, MESSAGE_DELETION), version);
+		/* A purge is before its time, so the entries before it must stay. */
+		if (batch->store->engine->drops_partitions && !c->is_purged)
+			expired[expired_count++] = list[i];
+		else
+			mutations_delete(&rows, &vault_table, earlier, key, version);
+		if (!slice_equal(earlier, latest))
+			mutations_delete(&rows, &vault_table, latest, key, version);
+		if (c->is_purged)
+			bucket_put_receipt(&rows, &blob_candidate_table,
+				key_candidates(arena, c->message, c->gone.modseq), key, version);
+	}
+	TRY(drop_vault_entries(op, batch->store, expired, expired_count, &rows));
+	return write_rows(op, batch, &rows);
+}
+
+static struct error *forget_candidates(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	struct mutations receipts;
+	mutations_init(&receipts, &op->arena);
+	for (size_t i = 0; i < count; i++)
+		bucket_put_receipt(&receipts, &blob_candidate_table,
+			key_shard(&op->arena, list[i]->shard, list[i]->day),
+			key_id_row(&op->arena, 0, list[i]->message.uuid), list[i]->version);
+	return write_rows(op, batch, &receipts);
+}
+
+const struct step removing_steps[STEPS_MAX] = {
+	{CANDIDATE_OPEN, .many = delete_messages},
+	{CANDIDATE_OPEN, .many = remove_own_parts},
+	{CANDIDATE_OPEN, .many = find_summaries},
+	{CANDIDATE_OPEN, .one = find_references},
+	{CANDIDATE_OPEN, .many = remove_blobs},
+	{CANDIDATE_OPEN | CANDIDATE_DROPPED, .many = forget_deletions},
+	{CANDIDATE_OPEN | CANDIDATE_DROPPED | CANDIDATE_SETTLED, .many = forget_candidates},
+};
