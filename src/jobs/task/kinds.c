@@ -117,33 +117,38 @@ static struct error *find_subject(
 struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next)
 {
-	struct account_status facts = {0};
 	if (run->task->subject.len)
 		TRY(find_subject(op, run, after, ret_next));
 	else
 		TRY(find_next(op, run, after, ret_next));
-	if (!ret_next->found)
-		return NULL;
+	return ret_next->found ? task_locate_account(op, run, ret_next) : NULL;
+}
+
+struct error *task_locate_account(
+	struct op *op, struct task_run *run, struct task_account *inout_account)
+{
+	struct account_status facts = {0};
 	const char *home = NULL;
 	struct error *err =
-		find_other_home(op, mail_store_engine(run->store), ret_next->account, &home);
+		find_other_home(op, mail_store_engine(run->store), inout_account->account, &home);
 	/* Tasks with an input act as a client does, from any data centre. */
 	if (home && run->task->subject.len && !run->kind->takes_input)
 		return op_fail(op, ERR_INVALID,
 			"the account's home is %s; run the command on a node there", home);
 	if (!err && !home)
-		err = account_status_get(op, run->store, ret_next->account, &facts);
+		err = account_status_get(op, run->store, inout_account->account, &facts);
 	/* Let the step run: it finds the same damage, reports it, and the task continues. */
 	if (err && err->kind == ERR_CORRUPT) {
-		ret_next->is_here = true;
-		ret_next->address = slice_from_cstr(uuid_text(&op->arena, ret_next->account.uuid));
+		inout_account->is_here = true;
+		inout_account->address =
+			slice_from_cstr(uuid_text(&op->arena, inout_account->account.uuid));
 		return NULL;
 	}
 	/* It was removed meanwhile. */
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	ret_next->is_here = !err && facts.is_here;
-	ret_next->address = err ? SLICE_NONE : facts.address;
+	inout_account->is_here = !err && facts.is_here;
+	inout_account->address = err ? SLICE_NONE : facts.address;
 	return NULL;
 }
 
@@ -419,7 +424,18 @@ const struct task_kind task_kinds[] = {
 		AUDITS(tidied_counts, AUDIT_COLLECTS)},
 	{.name = "scrub",
 		.help = "The periodic repair, paced by content.watch_rate and search.watch_rate.",
-		PHASES(repair_counts, task_scrub_phases)},
+		.takes_account = true,
+		.counts = repair_counts,
+		.phases = task_scrub_phases,
+		.step = task_scrub_step},
+	{.name = SCRUB_PART_KIND,
+		.help = "Scrubs a share of a cluster's accounts. It starts by itself.",
+		.takes_account = true,
+		.takes_input = true,
+		.counts = repair_counts,
+		.phases = task_scrub_part_phases,
+		.step = task_scrub_part_step,
+		.end = task_scrub_part_end},
 	{.name = "solve",
 		.help = "Verifies and repairs message rows, locations, maps and counts.",
 		REPAIRS(REPAIR_ROWS | REPAIR_MAPS | REPAIR_COUNTS | REPAIR_LOCATIONS |

@@ -211,11 +211,6 @@ static bool is_same_job(const struct task *a, const struct task *b)
 	return slice_equal(a->kind, b->kind) && slice_equal(a->subject, b->subject);
 }
 
-static bool is_full_scrub(const struct task *task)
-{
-	return slice_equal(task->kind, SLICE("scrub")) && !task->subject.len;
-}
-
 static bool is_due(const struct listing *now, const struct submitting *submitting)
 {
 	for (size_t i = 0; i < now->count && submitting->unless_since_us; i++) {
@@ -232,6 +227,22 @@ static bool is_due(const struct listing *now, const struct submitting *submittin
 	return true;
 }
 
+/* A scrub begins its samples where the last one ended, and later adds up the results of its parts.
+ */
+static bool is_needed_by_scrub(const struct listing *now, const struct task *task)
+{
+	for (size_t i = 0; i < now->count; i++) {
+		const struct task *scrub = &now->tasks[i].task;
+		if (!task_is_full_scrub(scrub) || task_has_ended(scrub))
+			continue;
+		if (task_is_full_scrub(task)
+				? !scrub->cursor.len
+				: task_is_scrub_part(task) && task->created_us >= scrub->created_us)
+			return true;
+	}
+	return false;
+}
+
 /* Keeps the latest task of each periodic kind, because its time decides when the next is due. */
 static bool may_be_forgotten(const struct listing *now, const struct task_entry *entry)
 {
@@ -240,7 +251,7 @@ static bool may_be_forgotten(const struct listing *now, const struct task_entry 
 		is_last = !is_same_job(&now->tasks[i].task, &entry->task) ||
 			  now->tasks[i].task.created_us <= entry->task.created_us ||
 			  clock_is_in_future(now->tasks[i].task.created_us);
-	return task_has_ended(&entry->task) && !is_last;
+	return task_has_ended(&entry->task) && !is_last && !is_needed_by_scrub(now, &entry->task);
 }
 
 static struct error *plan_submit(struct planning *plan, void *context)
@@ -453,6 +464,11 @@ static void take_task(struct planning *plan, struct task_entry *entry, struct ta
 	plan_put(plan, entry->id, task);
 }
 
+static bool is_for_scrubber(const struct task *task)
+{
+	return task_is_full_scrub(task) || task_is_scrub_part(task);
+}
+
 static struct error *plan_take(struct planning *plan, void *context)
 {
 	struct taking *taking = context;
@@ -477,7 +493,7 @@ static struct error *plan_take(struct planning *plan, void *context)
 		if (taking->found || !may_run || !kind ||
 			kind->is_backup != taking->holder->is_for_backups ||
 			(kind->runs_here && !kind->runs_here(&entry->task)) ||
-			is_full_scrub(&entry->task) != taking->holder->is_scrubber ||
+			is_for_scrubber(&entry->task) != taking->holder->is_scrubber ||
 			runs_elsewhere(now, entry))
 			continue;
 		take_task(plan, entry, taking);

@@ -17,6 +17,7 @@ sources += files(
   'runner.c',
   'schedule.c',
   'scrub.c',
+  'scrub_parts.c',
   'sieve_kind.c',
   'subject.c',
   'undo_kind.c',
@@ -24,6 +25,7 @@ sources += files(
 )
 
 unit_tests += {
+  'scrub': files('scrub_test.c'),
   'task': files('task_test.c'),
 }
 concurrent_tests += ['task']

@@ -196,7 +196,10 @@ static void renew(struct work *work)
 	uint64_t now_ns = clock_monotonic_ns();
 	if (now_ns < work->write_ns)
 		return;
-	work->write_ns = now_ns + write_interval_ns();
+	/* The parts of a scrub run for days, and all change the same list. */
+	work->write_ns =
+		now_ns + (task_is_scrub_part(&work->entry.task) ? config.lease_ms * NS_PER_MS / 4
+								: write_interval_ns());
 	op.deadline_ns = now_ns + WRITE_TIMEOUT_NS;
 	/* If the lease expires meanwhile, another node may take the task. Our next successful write
 	 * detects that. */

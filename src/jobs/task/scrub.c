@@ -1,12 +1,17 @@
 /* The phases of the periodic scrub: a repair of all accounts that is paced by content.watch_rate
- * and search.watch_rate, and that reports through metrics and the log. */
+ * and search.watch_rate, and that reports through metrics and the log. A part of a cluster's scrub
+ * verifies the maps of all its accounts first, and then the messages of as many as it has time for.
+ */
 
 #include "jobs/task/task_private.h"
+
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "mail/repair/repair.h"
+#include "storage/schema/homes.h"
 
 METRIC_COUNTER(rows_verified, "watched_rows_total", "Rows that the scrub verified");
 METRIC_COUNTER(accounts_verified, "watched_accounts_total", "Accounts that the scrub verified");
@@ -22,6 +27,16 @@ METRIC_GAUGE_LABELLED(sample_round, "watch_round_seconds", ROUND_HELP, "of=\"sam
 
 /* A row that is read over the network costs as much as this many local ones. */
 #define SHARED_ROW_COST 10
+/* For sizing a sample: the rows of a message, and the cost of an empty account in messages. */
+#define MESSAGE_ROWS 5
+#define ACCOUNT_MESSAGES 10
+/* Each sample is sized for this fraction of the interval, because requests take time too. */
+#define SAMPLE_FRACTION 4
+#define DEFAULT_INTERVAL_MS UINT64_C(604800000)
+/* The most accounts that a step lists in search of one of its share, and how many count as a row.
+ */
+#define LISTED_MAX 256
+#define LISTED_AS_ONE 16
 
 bool task_scrub_is_enabled(const struct search *search)
 {
@@ -48,14 +63,17 @@ static int64_t seconds_running(const struct task_run *run)
 	return (int64_t)((now_us - MIN_OF(run->task->started_us, now_us)) / US_PER_S);
 }
 
-static struct error *scrub_rows(
-	struct op *op, struct task_run *run, const struct task_account *account)
+typedef struct error *(*account_scrub)(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *pace,
+	struct account_repair_report *inout_repaired, struct fill_report *inout_filled);
+
+static struct error *scrub_and_report(struct op *op, struct task_run *run,
+	const struct task_account *account, account_scrub scrub, bool is_first_visit)
 {
 	struct account_repair_report solved = {0};
 	struct fill_report filled = {0};
 	const struct repair_scope pace = {.pace = run->pace, .pace_context = run->pace_context};
-	struct error *err =
-		mail_store_scrub(op, run->store, account->account, &pace, &solved, &filled);
+	struct error *err = scrub(op, run->store, account->account, &pace, &solved, &filled);
 	if (solved.rows.fixed || solved.maps_fixed || filled.fixed)
 		log_warn(op, "account-mended", FIELD_ID("account", op, account->account.uuid),
 			FIELD_U64("rows", solved.rows.fixed), FIELD_U64("maps", solved.maps_fixed),
@@ -67,8 +85,31 @@ static struct error *scrub_rows(
 	solved.rows.missing += filled.missing;
 	solved.rows.fixed += filled.fixed;
 	metric_add(&rows_verified, (int64_t)solved.rows.checked);
-	metric_add(&accounts_verified, !err);
+	metric_add(&accounts_verified, !err && is_first_visit);
 	return task_report_repairs(op, run, account, &solved, err);
+}
+
+static struct error *scrub_rows(
+	struct op *op, struct task_run *run, const struct task_account *account)
+{
+	return scrub_and_report(op, run, account, mail_store_scrub, !run->share);
+}
+
+/* The index phase needs the number of messages even if rows are not verified. */
+static struct error *scrub_maps(
+	struct op *op, struct task_run *run, const struct task_account *account)
+{
+	struct mailbox_list list;
+	struct error *err = mailbox_list(op, run->store, account->account, &list);
+	if (row_rate(run) && !(err && error_is_outage(err)))
+		TRY(scrub_and_report(op, run, account, mail_store_scrub_maps, true));
+	else
+		TRY(task_account_failed(op, run, account, err,
+			&run->counts[task_count_index(run->kind, "failed")]));
+	run->share->messages += ACCOUNT_MESSAGES;
+	for (size_t i = 0; !err && i < list.count; i++)
+		run->share->messages += list.items[i].messages;
+	return NULL;
 }
 
 static struct error *scrub_index(
@@ -80,13 +121,65 @@ static struct error *scrub_index(
 	return NULL;
 }
 
-static struct error *scrub_next(struct op *op, struct task_run *run, uint64_t rate,
+struct arc {
+	uint32_t start;
+	uint64_t length;
+};
+
+/* The sample that the share can verify in one round. */
+static struct arc choose_arc(const struct task_run *run, enum scrub_sample sample, uint64_t rate)
+{
+	struct scrub_share *share = run->share;
+	if (!share || !rate)
+		return (struct arc){0, SCRUB_CIRCLE};
+	const uint64_t interval_ms =
+		task_intervals.scrub_ms ? task_intervals.scrub_ms : DEFAULT_INTERVAL_MS;
+	const double affordable = (double)(run->task->rate ? run->task->rate : rate) *
+				  (double)interval_ms / 1000 / SAMPLE_FRACTION;
+	const double needed = (double)share->messages * (sample == SAMPLE_ROWS ? MESSAGE_ROWS : 1);
+	struct arc arc = {share->starts[sample], SCRUB_CIRCLE};
+	if (affordable < needed)
+		arc.length = (uint64_t)(affordable / needed * (double)SCRUB_CIRCLE);
+	share->arcs[sample] = MIN_OF(share->arcs[sample], arc.length);
+	return arc;
+}
+
+static bool is_in_share(const struct scrub_share *share, struct arc arc, struct account_id account)
+{
+	const uint64_t hash = XXH3_64bits(account.uuid.bytes, sizeof(account.uuid.bytes));
+	return (hash >> 32) % share->count == share->number &&
+	       (uint32_t)((uint32_t)hash - arc.start) < arc.length;
+}
+
+/* Lists about as many accounts as it takes to find one of the share. If none of them is, the last
+ * one is returned as not being here. */
+static struct error *next_of_share(
+	struct op *op, struct task_run *run, struct arc arc, struct task_account *ret_next)
+{
+	const uint64_t stride = run->share->count * SCRUB_CIRCLE / MAX_OF(arc.length, UINT64_C(1));
+	struct slice *keys;
+	size_t count;
+	TRY(engine_partitions(mail_store_engine(run->store), op, &account_table,
+		buf_as_slice(&run->cursor), MIN_OF(stride, (uint64_t)LISTED_MAX), &keys, &count));
+	if (run->pace)
+		(void)run->pace(run->pace_context, count / LISTED_AS_ONE);
+	for (size_t i = 0; i < count; i++) {
+		*ret_next = (struct task_account){.found = true, .key = keys[i]};
+		if (account_of_partition(keys[i], &ret_next->account) &&
+			is_in_share(run->share, arc, ret_next->account))
+			return task_locate_account(op, run, ret_next);
+	}
+	return NULL;
+}
+
+static struct error *scrub_next(struct op *op, struct task_run *run, uint64_t rate, struct arc arc,
 	struct error *(*scrub)(struct op *, struct task_run *, const struct task_account *),
 	bool *ret_more)
 {
 	struct task_account next = {0};
 	if (use_rate(run, rate))
-		TRY(task_next_account(op, run, buf_as_slice(&run->cursor), &next));
+		TRY(run->share ? next_of_share(op, run, arc, &next)
+			       : task_next_account(op, run, buf_as_slice(&run->cursor), &next));
 	*ret_more = next.found && !run->task->subject.len;
 	if (!next.found)
 		return NULL;
@@ -99,9 +192,18 @@ static struct error *scrub_next(struct op *op, struct task_run *run, uint64_t ra
 	return NULL;
 }
 
+static struct error *maps_step(struct op *op, struct task_run *run, bool *ret_more)
+{
+	uint64_t rate = row_rate(run);
+	if (!rate && run->search)
+		rate = search_scrub_rate();
+	return scrub_next(op, run, rate, (struct arc){0, SCRUB_CIRCLE}, scrub_maps, ret_more);
+}
+
 static struct error *rows_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	TRY(scrub_next(op, run, row_rate(run), scrub_rows, ret_more));
+	const uint64_t rate = row_rate(run);
+	TRY(scrub_next(op, run, rate, choose_arc(run, SAMPLE_ROWS, rate), scrub_rows, ret_more));
 	struct metric *const rounds[] = {&small_round, &large_round, &sample_round};
 	for (size_t i = 0; !*ret_more && i < ARRAY_SIZE(rounds); i++)
 		metric_set(rounds[i], seconds_running(run));
@@ -110,7 +212,8 @@ static struct error *rows_step(struct op *op, struct task_run *run, bool *ret_mo
 
 static struct error *index_step(struct op *op, struct task_run *run, bool *ret_more)
 {
-	TRY(scrub_next(op, run, search_scrub_rate(), scrub_index, ret_more));
+	const uint64_t rate = search_scrub_rate();
+	TRY(scrub_next(op, run, rate, choose_arc(run, SAMPLE_INDEX, rate), scrub_index, ret_more));
 	if (!*ret_more)
 		metric_set(&index_round, seconds_running(run));
 	return NULL;
@@ -119,6 +222,8 @@ static struct error *index_step(struct op *op, struct task_run *run, bool *ret_m
 static struct error *names_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	*ret_more = false;
+	if (run->share && run->share->number)
+		return NULL;
 	struct error *err =
 		use_rate(run, row_rate(run)) ? run->kind->step(op, run, ret_more) : NULL;
 	uint64_t missing = run->counts[task_count_index(run->kind, "missing")];
@@ -134,3 +239,5 @@ static struct error *names_step(struct op *op, struct task_run *run, bool *ret_m
 /* The index is last, so that an unavailable index server does not hold up the rest. */
 const struct task_phase task_scrub_phases[] = {{"solve", rows_step}, {"directory", names_step},
 	{"reindex-stale", index_step, .needs_index = true}, {0}};
+const struct task_phase task_scrub_part_phases[] = {{"solve", maps_step}, {"solve", rows_step},
+	{"directory", names_step}, {"reindex-stale", index_step, .needs_index = true}, {0}};

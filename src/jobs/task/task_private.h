@@ -21,7 +21,8 @@ struct task_holder {
 	struct uuid born;
 	uint64_t lease_us;
 	uint64_t keep_us;    /* how long ended tasks are kept */
-	bool is_scrubber;    /* takes only the scrub of all accounts, which no other holder takes */
+	bool is_scrubber;    /* takes only the scrub of all accounts and its parts; no other holder
+				does */
 	bool is_for_backups; /* the same for the kinds with `is_backup` */
 };
 
@@ -61,6 +62,7 @@ struct task_run {
 	bool (*pace)(void *context, size_t rows);
 	void *pace_context;
 	uint64_t *rate; /* a step may set it to replace tasks.rate; NULL if nothing paces the run */
+	struct scrub_share *share; /* of a scrub that is divided; NULL: it covers everything */
 };
 
 /* Adds a line to the report. If it does not fit, it is only counted. */
@@ -79,6 +81,10 @@ struct task_account {
  * none. */
 MUST_CHECK struct error *task_next_account(
 	struct op *op, struct task_run *run, struct slice after, struct task_account *ret_next);
+
+/* Fills in the rest of an account that was found, from its `account`. */
+MUST_CHECK struct error *task_locate_account(
+	struct op *op, struct task_run *run, struct task_account *inout_account);
 
 /* Handles the result of one account. An error that concerns only this account is counted and
  * reported, and NULL is returned so that the task continues. An account that was removed meanwhile
@@ -110,10 +116,42 @@ void task_phases_end(struct task_run *run);
 
 /* ---- scrub.c ---- */
 
-extern const struct task_phase task_scrub_phases[];
+/* The phases that verify each message, of which a divided scrub covers a sample. */
+enum scrub_sample { SAMPLE_ROWS, SAMPLE_INDEX, SAMPLE_COUNT };
+
+/* Accounts lie on a circle of this many points, by their hash. A sample is an arc of it. */
+#define SCRUB_CIRCLE (UINT64_C(1) << 32)
+
+/* The accounts of one part of a divided scrub. */
+struct scrub_share {
+	uint8_t number, count; /* this part, from 0, among all */
+	uint64_t messages; /* counted by the first phase; an account adds some for its own cost */
+	uint32_t starts[SAMPLE_COUNT];
+	uint64_t arcs[SAMPLE_COUNT]; /* the shortest that has been used in this round */
+};
+
+extern const struct task_phase task_scrub_phases[], task_scrub_part_phases[];
 
 /* False if the settings turn every part of the scrub off. */
 bool task_scrub_is_enabled(const struct search *search);
+
+/* ---- scrub_parts.c ---- */
+
+#define SCRUB_PART_KIND "scrub-part"
+
+struct error *task_scrub_step(struct op *op, struct task_run *run, bool *ret_more);
+struct error *task_scrub_part_step(struct op *op, struct task_run *run, bool *ret_more);
+void task_scrub_part_end(struct task_run *run);
+
+static inline bool task_is_full_scrub(const struct task *task)
+{
+	return slice_equal(task->kind, SLICE("scrub")) && !task->subject.len;
+}
+
+static inline bool task_is_scrub_part(const struct task *task)
+{
+	return slice_equal(task->kind, SLICE(SCRUB_PART_KIND));
+}
 
 /* ---- damage.c ---- */
 

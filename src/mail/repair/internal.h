@@ -28,6 +28,9 @@ MUST_CHECK struct error *restore_locations(struct op *op, struct mail_store *sto
 MUST_CHECK struct error *repair_mailbox(struct op *op, struct mail_store *store,
 	struct account_id account, struct slice path, const struct repair_scope *scope,
 	struct account_repair_report *inout_report);
+/* Does the mailbox's map agree with its counters? True also if the mailbox changed meanwhile. */
+MUST_CHECK struct error *map_fits_counts(struct op *op, struct mail_store *store,
+	struct account_id account, const struct mailbox_status *mailbox, bool *ret_fits);
 /* Deletions before this MODSEQ are not verified against the log. */
 uint64_t vault_verified_from(void);
 /* As repair_by_log, of the vault's rows alone and from this MODSEQ on. */

@@ -15,6 +15,9 @@
 /* The log is read once per share, so beyond this number the shares grow instead. */
 #define SHARES_MAX 32
 
+/* A map takes one request, so for pacing this many of its messages count as one row. */
+#define MAPPED_AS_ONE 256
+
 /* A margin for comparing a message id's time with a MODSEQ. The id is made before the commit, and
  * from a different clock. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
@@ -299,15 +302,40 @@ struct error *mail_store_repair(struct op *op, struct mail_store *store, struct 
 	return mail_store_repair_parts(op, store, account, &scope, ret_report);
 }
 
+static struct error *scrub(struct op *op, struct mail_store *store, struct account_id account,
+	struct repair_scope scope, struct account_repair_report *repaired,
+	struct fill_report *filled)
+{
+	scope.parts |= REPAIR_ROWS | REPAIR_MAPS | REPAIR_LOCATIONS;
+	if (!store->engine->is_shared)
+		scope.parts |= REPAIR_STRAYS;
+	scope.keeps_old = scope.leaves_pending = true;
+	TRY(mail_store_repair_parts(op, store, account, &scope, repaired));
+	return mail_store_fill_summaries(op, store, account, &scope, filled);
+}
+
 struct error *mail_store_scrub(struct op *op, struct mail_store *store, struct account_id account,
 	const struct repair_scope *pace, struct account_repair_report *inout_repaired,
 	struct fill_report *inout_filled)
 {
-	struct repair_scope scope = *pace;
-	scope.parts = REPAIR_ROWS | REPAIR_MAPS | REPAIR_LOCATIONS;
-	if (!store->engine->is_shared)
-		scope.parts |= REPAIR_STRAYS;
-	scope.keeps_old = scope.leaves_pending = true;
-	TRY(mail_store_repair_parts(op, store, account, &scope, inout_repaired));
-	return mail_store_fill_summaries(op, store, account, &scope, inout_filled);
+	const struct repair_scope scope = {.pace = pace->pace, .pace_context = pace->pace_context};
+	return scrub(op, store, account, scope, inout_repaired, inout_filled);
+}
+
+struct error *mail_store_scrub_maps(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *pace,
+	struct account_repair_report *inout_repaired, struct fill_report *inout_filled)
+{
+	const struct repair_scope scope = {
+		.parts = REPAIR_COUNTS, .pace = pace->pace, .pace_context = pace->pace_context};
+	struct mailbox_list list;
+	bool fits = true;
+	TRY(mailbox_list(op, store, account, &list));
+	struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < list.count && fits; i++) {
+		const struct mailbox_status *mailbox = &list.items[i];
+		TRY(op_release(op, mark, map_fits_counts(op, store, account, mailbox, &fits)));
+		TRY(repair_keep_pace(op, &scope, 1 + mailbox->messages / MAPPED_AS_ONE));
+	}
+	return fits ? NULL : scrub(op, store, account, scope, inout_repaired, inout_filled);
 }

@@ -67,6 +67,12 @@ MUST_CHECK struct error *mail_store_scrub(struct op *op, struct mail_store *stor
 	struct account_id account, const struct repair_scope *pace,
 	struct account_repair_report *inout_repaired, struct fill_report *inout_filled);
 
+/* The cheap part of a scrub: verifies each mailbox's map against its counters, and reads no message
+ * row. Only if they differ, it repairs as mail_store_scrub() does, and reports wrong counters. */
+MUST_CHECK struct error *mail_store_scrub_maps(struct op *op, struct mail_store *store,
+	struct account_id account, const struct repair_scope *pace,
+	struct account_repair_report *inout_repaired, struct fill_report *inout_filled);
+
 /* Remembers that the account needs a full repair. The set is bounded and not durable; the periodic
  * scrub covers what it forgets. Does nothing while content.watch_rate is 0. */
 void mail_repair_note_damage(struct mail_store *store, struct account_id account);

@@ -99,11 +99,24 @@ static bool same_messages(const struct snapshot *a, const struct snapshot *b)
 	return true;
 }
 
-static bool fits_counts(const struct mailbox_repair *s, const struct snapshot *messages)
+static bool fits_counts(const struct mailbox_status *mailbox, const struct snapshot *messages)
 {
-	return snapshot_count(messages) == s->mailbox.messages &&
-	       snapshot_count_flags(messages, 0, FLAG_SEEN) == s->mailbox.unseen &&
-	       snapshot_count_flags(messages, FLAG_DELETED, 0) == s->mailbox.deleted;
+	return snapshot_count(messages) == mailbox->messages &&
+	       snapshot_count_flags(messages, 0, FLAG_SEEN) == mailbox->unseen &&
+	       snapshot_count_flags(messages, FLAG_DELETED, 0) == mailbox->deleted;
+}
+
+struct error *map_fits_counts(struct op *op, struct mail_store *store, struct account_id account,
+	const struct mailbox_status *mailbox, bool *ret_fits)
+{
+	struct snapshot *map;
+	struct error *err = snapshot_of_map(op, store, account, mailbox->id, &map);
+	*ret_fits = err && err->kind == ERR_NOT_FOUND;
+	if (err)
+		return *ret_fits || err->kind == ERR_CORRUPT ? NULL : err;
+	*ret_fits = map->highest_modseq != mailbox->highest_modseq || fits_counts(mailbox, map);
+	snapshot_unref(map);
+	return NULL;
 }
 
 /* ---- Repairing the map from the rows ---- */
@@ -284,7 +297,7 @@ static struct error *compare_map(struct op *op, struct mailbox_repair *s, struct
 		snapshot_unref(map);
 		return NULL;
 	}
-	bool map_fits = is_readable && fits_counts(s, map);
+	bool map_fits = is_readable && fits_counts(&s->mailbox, map);
 	if (!s->writes && (map_fits || rows_fit))
 		s->writes = *ret_again = true;
 	else if (map_fits && (s->scope->parts & REPAIR_ROWS) &&
@@ -315,7 +328,7 @@ static struct error *judge(struct op *op, struct mailbox_repair *s, bool *ret_ag
 	struct account_mailbox numbers = {
 		.uidnext = s->mailbox.uidnext, .uidvalidity = s->mailbox.uidvalidity};
 	TRY(builder_finish(op, &s->rows, s->mailbox.id, &numbers, s->as_of, &rows));
-	bool rows_fit = fits_counts(s, rows) && s->bytes == s->mailbox.bytes;
+	bool rows_fit = fits_counts(&s->mailbox, rows) && s->bytes == s->mailbox.bytes;
 	if (s->scope->parts & REPAIR_MAPS)
 		err = compare_map(op, s, rows, rows_fit, ret_again);
 	if (!err && !*ret_again && s->scope->parts & REPAIR_COUNTS)

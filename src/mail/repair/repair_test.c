@@ -8,6 +8,7 @@
 #include "testing/mail_world.h"
 #include "mail/repair/internal.h"
 #include "mail/gc/gc.h"
+#include "mail/snapshot/map.h"
 
 #define MESSAGES 30
 
@@ -604,6 +605,40 @@ static void the_scrub_repairs_rows_locations_and_summaries(void **state)
 	assert_int_equal(report.rows.fixed + report.maps_fixed + report.counts_wrong, 0);
 }
 
+static struct account_repair_report scrub_maps(struct world *w)
+{
+	struct account_repair_report repaired = {0};
+	struct fill_report filled = {0};
+	assert_null(mail_store_scrub_maps(&w->mail.op, w->mail.store, w->mail.account,
+		&(struct repair_scope){0}, &repaired, &filled));
+	return repaired;
+}
+
+static void the_scrub_of_maps_reads_rows_only_for_a_map_that_is_wrong(void **state)
+{
+	struct world *w = *state;
+	struct arena *arena = &w->mail.op.arena;
+	struct snapshot_builder empty;
+	builder_begin(&empty, NULL);
+	const struct slice chunks[] = {SLICE("damage"), map_encode_chunk(&w->mail.op, &empty, 0)};
+	builder_drop(&empty);
+	for (size_t i = 0; i < ARRAY_SIZE(chunks); i++) {
+		struct mailbox_map map = {.chunk = chunks[i]};
+		struct mutations rows;
+		assert_int_equal(scrub_maps(w).rows.checked, 0);
+		append(w);
+		map.as_of = mail_world_status(&w->mail, "INBOX").highest_modseq;
+		mutations_init(&rows, arena);
+		mutations_put(&rows, &mailbox_map_table, key_id(arena, w->inbox.uuid),
+			key_u32_row(arena, 0), row_encode_in(arena, &mailbox_map_row, &map),
+			map.as_of);
+		assert_null(
+			engine_write(w->mail.engine, &w->mail.op, rows.items, rows.count, DURABLE));
+		assert_int_equal(scrub_maps(w).maps_fixed, 1);
+		assert_int_equal(solve(w).maps_fixed, 0);
+	}
+}
+
 /* A commit would advance the account's MODSEQ. */
 static void looking_at_a_sound_account_commits_nothing(void **state)
 {
@@ -1016,6 +1051,7 @@ int main(void)
 		SCENARIO(an_account_that_cannot_be_read_keeps_its_content_and_stops_no_other),
 		SCENARIO(a_read_that_finds_damage_asks_for_a_repair),
 		SCENARIO(the_scrub_repairs_rows_locations_and_summaries),
+		SCENARIO(the_scrub_of_maps_reads_rows_only_for_a_map_that_is_wrong),
 		cmocka_unit_test(the_first_repair_covers_another_nodes_latest_commit),
 		SCENARIO(looking_at_a_sound_account_commits_nothing),
 		SCENARIO(what_another_node_deletes_meanwhile_is_no_damage),
