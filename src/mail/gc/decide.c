@@ -378,7 +378,7 @@ static struct error *check_rows(struct op *op, struct batch *batch, struct candi
 struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 	struct candidate *const *list, size_t count, bool *ret_is_held)
 {
-	struct account_id accounts[BATCH_MAX];
+	struct account_id accounts[BATCH_MAX] = {0};
 	for (size_t i = 0; i < count; i++)
 		accounts[i] = list[i]->account;
 	return accounts_are_on_hold(op, store, accounts, count, ret_is_held);
@@ -388,7 +388,7 @@ struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 static struct error *postpone_held(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
-	struct candidate *deleted[BATCH_MAX];
+	struct candidate *deleted[BATCH_MAX] = {0};
 	bool is_held[BATCH_MAX];
 	struct buf detail = buf_in(&op->arena);
 	size_t asked = 0;

@@ -220,7 +220,7 @@ static struct error *forget_deletions(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct arena *arena = &op->arena;
-	struct candidate *expired[BATCH_MAX];
+	struct candidate *expired[BATCH_MAX] = {0};
 	size_t expired_count = 0;
 	struct mutations rows;
 	mutations_init(&rows, arena);
