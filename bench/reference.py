@@ -1,7 +1,8 @@
 """The IMAP and JMAP loads of Apache James's published benchmark: see bench/run reference.
 
-IMAP: each user keeps a connection with INBOX selected, and acts every 2 to 18 s; the shares are in
-reference_load/imap.go. 10,000 users make 1,010 commands a second. JMAP: the shares are in reference_load/jmap.go, and
+IMAP: each user keeps a connection with INBOX selected, and pauses between commands; the shares are in
+reference_load/imap.go. With James's pauses of 2 to 18 s, 10,000 users make 1,010 commands a second if no command takes
+time. James reached 704. JMAP: the shares are in reference_load/jmap.go, and
 few users make the rate with short pauses.
 
 The accounts are smaller than those that James's manual asks for, and have a cheap password hash. CPU time is of whole
@@ -47,8 +48,8 @@ COUNTS = {
     "commits": "commits_total",
 }
 IMPORT_BATCH = 500
-# The JVMs compile meanwhile, and accounts with several changes get their commit for `applied`.
-CLUSTER_WARM_UP_SECONDS = 35
+# On two cores, the JVMs take this long to compile what the mix needs.
+CLUSTER_WARM_UP_SECONDS = 150
 
 Reading = dict[str, float]
 Result = dict[str, Any]
@@ -314,7 +315,6 @@ class Run:
             "imap": self.options.pause,
             "jmap": self.users["jmap"] / self.options.jmap_rate,
         }
-        verdicts = []
         for protocol, count in self.users.items():
             if not count:
                 continue
@@ -324,7 +324,13 @@ class Run:
             self.print_row(f"{protocol.upper()} start of a client", spent, count)
             if self.options.each:
                 self.single_actions(protocol)
-            verdicts.append(self.mix(protocol, pauses[protocol]))
+            warm_up = (
+                CLUSTER_WARM_UP_SECONDS if self.cluster and protocol == "imap" else 10
+            )
+            self.order(f"mix {protocol} {warm_up} {pauses[protocol][0]}")
+            for pause in pauses[protocol]:
+                self.settle()
+                print(self.mix(protocol, pause), flush=True)
             self.order(f"close {protocol}")
         print(
             "",

@@ -10,17 +10,38 @@ static struct quota_limits limits_of(
 		(struct quota_limits){domain->quota_bytes, domain->quota_count});
 }
 
+/* Many users share a domain, whose row would otherwise be among the most read. It is kept briefly,
+ * because its age adds to that of the user's limits. */
+static struct error *read_domain_limits(struct op *op, struct accounts *accounts, struct slice name,
+	struct quota_limits *ret_limits)
+{
+	struct domain domain;
+	struct slice bytes;
+	bool found;
+	const struct slice key = slice_from_cstr(
+		arena_printf(&op->arena, "limits of the domain " SLICE_FMT, SLICE_ARG(name)));
+	if (recent_find_bytes(&accounts->quotas, &op->arena, key, &bytes)) {
+		memcpy(ret_limits, bytes.ptr, sizeof(*ret_limits));
+		return NULL;
+	}
+	TRY(record_read(op, accounts, &domain_table, name, &domain, &bytes, &found));
+	*ret_limits = (struct quota_limits){domain.quota_bytes, domain.quota_count};
+	recent_keep_bytes(
+		&accounts->quotas, key, slice_of(ret_limits, sizeof(*ret_limits)), NS_PER_S / 2);
+	return NULL;
+}
+
 static struct error *read_limits(struct op *op, struct accounts *accounts, struct slice address,
 	struct quota_limits *ret_limits)
 {
 	struct user user;
-	struct domain domain;
+	struct quota_limits of_domain;
 	struct slice encoded;
 	bool found;
 	TRY(record_read(op, accounts, &user_table, address, &user, &encoded, &found));
-	TRY(record_read(
-		op, accounts, &domain_table, domain_of(address), &domain, &encoded, &found));
-	*ret_limits = limits_of(accounts, &user, &domain);
+	TRY(read_domain_limits(op, accounts, domain_of(address), &of_domain));
+	*ret_limits = quota_in_force(
+		accounts, (struct quota_limits){user.quota_bytes, user.quota_count}, of_domain);
 	return NULL;
 }
 
