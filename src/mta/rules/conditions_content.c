@@ -39,19 +39,15 @@ struct error *run_match_field(
 static struct error *parse_header(
 	struct rule_parser *p, const yaml_node_t *node, struct rule_condition *condition)
 {
-	/* The match types are in the order of their enum. */
-	static const char *const keys[] = {"is", "contains", "matches", "regex", "name", NULL};
+	static const char *const keys[] = {PATTERN_KEYS, "name", NULL};
 	const yaml_node_t *values[ARRAY_SIZE(keys)];
 	if (node->type == YAML_SCALAR_NODE)
 		return parse_field_name(p, node, &condition->text);
 	TRY(parse_keys(p, node, keys, values));
-	for (int type = 0; type <= MATCH_REGEX; type++)
-		if (values[type])
-			TRY(parse_pattern_group(
-				p, values[type], (enum match_type)type, &condition->patterns));
-	if (!values[MATCH_REGEX + 1])
+	TRY(parse_pattern_groups(p, values, &condition->patterns));
+	if (!values[PATTERN_CASE + 1])
 		return parse_fail(p, node, "the key \"name\" is missing");
-	return parse_field_name(p, values[MATCH_REGEX + 1], &condition->text);
+	return parse_field_name(p, values[PATTERN_CASE + 1], &condition->text);
 }
 
 static struct error *test_header(

@@ -157,6 +157,44 @@ static struct error *test_recipient(
 	return match_address(run, &condition->patterns, recipient->target->address, ret_holds);
 }
 
+/* Only the domain is normalised, and only its case. */
+static struct error *match_spelling(
+	struct rule_run *run, const struct patterns *patterns, struct slice given, bool *ret_holds)
+{
+	char *text = arena_cstr(&run->op->arena, given.len ? given : SLICE("<>"));
+	for (char *c = strrchr(text, '@'); c && *c; c++)
+		*c = ascii_lower(*c);
+	return run_match(run, patterns, slice_from_cstr(text), ret_holds);
+}
+
+static struct error *test_given_sender(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return match_spelling(run, &condition->patterns, run->facts->sender, ret_holds);
+}
+
+static struct error *test_given_recipient(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	return match_spelling(run, &condition->patterns, run->recipient->address, ret_holds);
+}
+
+static struct error *test_final_recipient(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	const struct rule_recipient *recipient = run->recipient;
+	return match_spelling(run, &condition->patterns,
+		recipient->target ? recipient->target->address : recipient->address, ret_holds);
+}
+
+static struct error *test_forwarded(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	const struct delivery_target *target = run->recipient->target;
+	*ret_holds = !run->recipient->is_relayed && target && target->kind == TARGET_OUTSIDE;
+	return NULL;
+}
+
 struct error *run_is_local_domain(struct rule_run *run, struct slice domain, bool *ret_is)
 {
 	struct domain_info info;
@@ -241,6 +279,10 @@ const struct condition_kind envelope_conditions[] = {
 	{"size_over", AT_FROM(STAGE_MAIL), 0, parse_bytes, test_size_over},
 	{"recipient", AT_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_recipient},
 	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
+	{"given_sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_given_sender},
+	{"given_recipient", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_given_recipient},
+	{"final_recipient", AT(STAGE_DATA), CONDITION_RECIPIENT, parse_pattern_condition, test_final_recipient},
+	{"forwarded", AT(STAGE_DATA), CONDITION_RECIPIENT, parse_flag_condition, test_forwarded},
 	{"recipients_over", AT_SESSION_FROM(STAGE_RCPT), 0, parse_count, test_recipients_over},
 	{"jmap", AT_SESSION, 0, parse_flag_condition, test_jmap},
 	{"over_quota", AT_SESSION_FROM(STAGE_RCPT), CONDITION_WAITS | CONDITION_RECIPIENT, parse_flag_condition, test_over_quota},

@@ -55,7 +55,8 @@ static struct error *compile(
 	struct op *op, struct arena *arena, struct slice expression, struct patterns *ret_patterns)
 {
 	struct match_key *key = ARENA_NEW(arena, struct match_key);
-	const char *problem = match_key_prepare(arena, pattern_spec(MATCH_REGEX), expression, key);
+	const char *problem =
+		match_key_prepare(arena, pattern_spec(MATCH_REGEX, false), expression, key);
 	ret_patterns->by_type[MATCH_REGEX].keys = key;
 	ret_patterns->by_type[MATCH_REGEX].count = 1;
 	return problem ? op_fail(op, ERR_INVALID, "%s", problem) : NULL;

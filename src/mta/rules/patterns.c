@@ -16,7 +16,8 @@ struct error *patterns_match(struct op *op, const struct patterns *patterns, str
 	enum match_result result = MATCH_NO;
 	for (size_t type = 0; type < ARRAY_SIZE(patterns->by_type) && result == MATCH_NO; type++)
 		if (patterns->by_type[type].count)
-			result = match_any(pattern_spec((enum match_type)type),
+			result = match_any(
+				pattern_spec((enum match_type)type, patterns->is_case_sensitive),
 				patterns->by_type[type].keys, patterns->by_type[type].count, value,
 				steps, NULL);
 	*ret_matches = result == MATCH_YES;

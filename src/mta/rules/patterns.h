@@ -6,17 +6,19 @@
 #include "format/sieve/match.h"
 #include "format/sieve/message.h"
 
-/* A value matches if any key does. Case is ignored. */
+/* A value matches if any key does. */
 struct patterns {
 	struct {
 		struct match_key *keys;
 		size_t count;
 	} by_type[MATCH_REGEX + 1];
+	bool is_case_sensitive;
 };
 
-static inline struct match_spec pattern_spec(enum match_type type)
+static inline struct match_spec pattern_spec(enum match_type type, bool is_case_sensitive)
 {
-	return (struct match_spec){.type = type, .comparator = COMPARATOR_UNICODE_CASEMAP};
+	return (struct match_spec){.type = type,
+		.comparator = is_case_sensitive ? COMPARATOR_OCTET : COMPARATOR_UNICODE_CASEMAP};
 }
 
 bool patterns_are_empty(const struct patterns *patterns);

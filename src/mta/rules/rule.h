@@ -223,6 +223,11 @@ MUST_CHECK struct error *parse_duration(
  * first two. */
 MUST_CHECK struct error *parse_patterns(struct rule_parser *p, const yaml_node_t *node,
 	enum match_type plain, struct patterns *ret_patterns);
+/* The match types are in the order of their enum. `values` has a node or NULL for each key. */
+#define PATTERN_KEYS "is", "contains", "matches", "regex", "case_sensitive"
+#define PATTERN_CASE (MATCH_REGEX + 1)
+MUST_CHECK struct error *parse_pattern_groups(
+	struct rule_parser *p, const yaml_node_t *const *values, struct patterns *patterns);
 MUST_CHECK struct error *parse_pattern_group(struct rule_parser *p, const yaml_node_t *node,
 	enum match_type type, struct patterns *patterns);
 

@@ -198,8 +198,8 @@ struct error *parse_pattern_group(struct rule_parser *p, const yaml_node_t *node
 		const yaml_node_t *item = node_item(p, node, i);
 		struct slice text;
 		TRY(parse_line(p, item, &text));
-		const char *problem =
-			match_key_prepare(p->arena, pattern_spec(type), text, &keys[i]);
+		const char *problem = match_key_prepare(
+			p->arena, pattern_spec(type, patterns->is_case_sensitive), text, &keys[i]);
 		if (problem)
 			return parse_fail(p, item, "%s", problem);
 		TRY(parse_charge(p, item, keys[i].bytes));
@@ -209,19 +209,29 @@ struct error *parse_pattern_group(struct rule_parser *p, const yaml_node_t *node
 	return NULL;
 }
 
+struct error *parse_pattern_groups(
+	struct rule_parser *p, const yaml_node_t *const *values, struct patterns *patterns)
+{
+	if (values[PATTERN_CASE]) {
+		struct rule_condition flag = {0};
+		TRY(parse_flag_condition(p, values[PATTERN_CASE], &flag));
+		patterns->is_case_sensitive = flag.expected;
+	}
+	for (int type = 0; type <= MATCH_REGEX; type++)
+		if (values[type])
+			TRY(parse_pattern_group(p, values[type], (enum match_type)type, patterns));
+	return NULL;
+}
+
 struct error *parse_patterns(struct rule_parser *p, const yaml_node_t *node, enum match_type plain,
 	struct patterns *ret_patterns)
 {
-	/* In the order of enum match_type. */
-	static const char *const types[] = {"is", "contains", "matches", "regex", NULL};
+	static const char *const types[] = {PATTERN_KEYS, NULL};
 	const yaml_node_t *groups[ARRAY_SIZE(types)];
 	if (node->type != YAML_MAPPING_NODE)
 		return parse_pattern_group(p, node, plain, ret_patterns);
 	TRY(parse_keys(p, node, types, groups));
-	for (size_t type = 0; types[type]; type++)
-		if (groups[type])
-			TRY(parse_pattern_group(
-				p, groups[type], (enum match_type)type, ret_patterns));
+	TRY(parse_pattern_groups(p, groups, ret_patterns));
 	return patterns_are_empty(ret_patterns) ? parse_fail(p, node, "expected a pattern") : NULL;
 }
 

@@ -141,3 +141,23 @@ def test_ldap_groups_and_an_outage(tmp_path):
         with slapd.stopped(), server.smtp() as client:
             client.ehlo()
             assert client.mail(uncached)[0] == 451
+
+
+def test_exact_conditions_tell_spellings_and_aliases_apart(plain):
+    [user] = plain.users(1)
+    plain.ctl("alias", "set", f"alias-{user}", user)
+    conditions = {
+        "given": f"given_recipient: alias-{user}",
+        "final": f"final_recipient: {user}",
+        "not-given": f"given_recipient: {user}",
+        "not-final": f"final_recipient: alias-{user}",
+        "sender": "given_sender: {is: Ann+x@example.net, case_sensitive: yes}",
+        "not-sender": "given_sender: ann@example.net",
+        "subject": "header: {name: Subject, regex: '^H', case_sensitive: yes}",
+        "not-subject": "header: {name: Subject, is: hello, case_sensitive: yes}",
+        "not-forwarded": "forwarded: yes",
+    }
+    rule = "- {{name: {}, stage: data, if: {{{}}}, then: {{add_header: {{X-Fired: '${{rule}}'}}}}}}\n"
+    plain.use("".join(rule.format(*item) for item in conditions.items()))
+    assert plain.send([f"alias-{user}"], sender="Ann+x@EXAMPLE.net").startswith("250 ")
+    assert set(plain.last(user).get_all("X-Fired")) == {"given", "final", "sender", "subject"}
