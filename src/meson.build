@@ -191,6 +191,8 @@ fs = import('fs')
 replay = static_library('fuzz_replay', 'testing/fuzz_replay.c', build_by_default: false)
 # One input may take 8 MiB plus 64 times its size. These unpack or hash, and have a limit of their own.
 fuzz_base_mib = {
+  # Jumps multiply the rules, up to the converter's limit of 16 MiB of text.
+  'james_convert': 96,
   'seal': 96,
   # A valid file's header may ask for a window of up to 256 MiB, however short the mail is.
   'unpack': 264,

@@ -72,6 +72,7 @@ const struct ctl_group ctl_groups[] = {
 	{"uidvalidity", "Assign new UIDVALIDITY values after a rollback"},
 	{"clock", "Resume pruning and erasure after a jump of the clock"},
 	{"salvage", "Open a data directory with a corrupt write-ahead log"},
+	{"convert", "Convert the configuration of Apache James"},
 	{"move", "Move users from a running mail server"},
 	{"import", "Import mail from Maildir, mbox or an IMAP server", .is_common = true},
 	{"export", "Export mail to Maildir, mbox or an IMAP server"},
@@ -119,7 +120,7 @@ extern const struct ctl_command ctl_account_commands[], ctl_folder_commands[],
 	ctl_james_commands[], ctl_vault_commands[], ctl_backup_run_commands[],
 	ctl_backup_commands[], ctl_restore_account_commands[], ctl_data_centre_commands[],
 	ctl_schema_commands[], ctl_salvage_commands[], ctl_export_commands[], ctl_import_commands[],
-	ctl_imap_commands[];
+	ctl_imap_commands[], ctl_convert_commands[];
 
 static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_folder_commands,
 	ctl_address_commands, ctl_task_commands, ctl_node_commands, ctl_init_commands,
@@ -128,7 +129,7 @@ static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_fol
 	ctl_undo_commands, ctl_user_file_commands, ctl_james_commands, ctl_vault_commands,
 	ctl_backup_run_commands, ctl_backup_commands, ctl_restore_account_commands,
 	ctl_data_centre_commands, ctl_schema_commands, ctl_salvage_commands, ctl_export_commands,
-	ctl_import_commands, ctl_imap_commands, ctl_own_commands};
+	ctl_import_commands, ctl_imap_commands, ctl_convert_commands, ctl_own_commands};
 
 bool ctl_next_command(struct ctl_cursor *cursor, const char *group, const char *verb)
 {

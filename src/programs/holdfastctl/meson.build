@@ -1,4 +1,24 @@
-holdfastctl_sources = files(
+james_sources = [
+  files(
+    'james/convert.c',
+    'james/draft.c',
+    'james/equivalents.c',
+    'james/java_regex.c',
+    'james/mailets.c',
+    'james/matchers.c',
+    'james/pipeline.c',
+    'james/servers.c',
+    'james/users.c',
+    'james/xml_tree.c',
+  ),
+  custom_target(
+    input: 'james/equivalents.tsv',
+    output: 'james_equivalents.c',
+    command: [embed, 'james_equivalents', '@INPUT@', '@OUTPUT@'],
+  ),
+]
+
+holdfastctl_sources = james_sources + files(
   'completion.c',
   'ctl.c',
   'ctl_client.c',
@@ -16,6 +36,7 @@ holdfastctl_sources = files(
   'init/ctl_init_config.c',
   'init/ctl_init_host.c',
   'init/ctl_init_stores.c',
+  'james/ctl_convert.c',
   'mail/ctl_address_commands.c',
   'mail/ctl_dkim.c',
   'mail/ctl_domain_dns.c',
@@ -56,4 +77,5 @@ holdfastctl_sources = files(
 
 fuzz_targets += {
   'ctl_syntax': files('ctl_syntax_fuzz.c', 'ctl_syntax.c', 'ctl_values.c'),
+  'james_convert': [files('james/convert_fuzz.c'), james_sources],
 }

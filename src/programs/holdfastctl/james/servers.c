@@ -1,0 +1,223 @@
+/* Converts James's listeners, with their TLS and their SMTP hooks. */
+
+#include <arpa/inet.h>
+#include <unistd.h>
+
+#include "programs/holdfastctl/james/convert.h"
+
+/* These tune the JVM, or Holdfast has limits of its own for them. */
+#define TUNING                                                                                    \
+	"jmxName connectionBacklog ioWorkerCount bossWorkerCount maxExecutorCount useEpoll "      \
+	"gracefulShutdown connectiontimeout timeout inMemorySizeLimit concurrentRequests "        \
+	"maxQueueSize ignoreIDLEUponProcessing idleTimeInterval idleTimeIntervalUnit enableIdle " \
+	"compress maxLineLength addressBracketsEnforcement heloEhloEnforcement"
+#define BUILT_IN_HOOKS                                                            \
+	"CoreCmdHandlerLoader ValidRcptHandler DSNEhloHook DSNMailParameterHook " \
+	"DSNRcptParameterHook DSNMessageHook SupressDuplicateRcptHandler "        \
+	"AuthRequiredToRelayRcptHook SenderAuthIdentifyVerificationHook"
+
+/* James resolves file://NAME from its working directory. */
+static const char *path_of(struct draft *d, const char *url)
+{
+	if (!url || strncmp(url, "file://", 7) != 0)
+		return NULL;
+	const char *path =
+		url[7] == '/' ? url + 7 : draft_text(d, "%s/%s", d->james_folder, url + 7);
+	return access(path, R_OK) == 0 ? path : NULL;
+}
+
+static void convert_certificate(struct draft *d, struct element *tls)
+{
+	const char *key = path_of(d, take(d, tls, "privateKey", NULL));
+	const char *certificate = path_of(d, take(d, tls, "certificates", NULL));
+	if (element_child(tls, "keystore")) {
+		draft_note(d, FINDING_LEFT, tls,
+			"a Java keystore is not read; export it as PEM, for tls.certificate and "
+			"tls.key");
+	} else if (!key || !certificate || element_child(tls, "secret")) {
+		draft_note(d, FINDING_LEFT, tls,
+			"the PEM files cannot be read here, or the key has a password; set "
+			"tls.certificate and tls.key");
+	} else {
+		draft_set(d, tls, "tls.certificate", certificate);
+		draft_set(d, tls, "tls.key", key);
+	}
+}
+
+static void convert_hooks(struct draft *d, struct element *chain)
+{
+	take_all(chain, "@enableJmx");
+	EACH_CHILD(handler, chain, "handler")
+	{
+		const char *class = james_class(take(d, handler, "@class", ""));
+		if (is_one_of(class, BUILT_IN_HOOKS))
+			continue;
+		mark_used(handler);
+		draft_set(d, handler, "outbound.hold", "yes");
+		draft_note(d, FINDING_LEFT, handler,
+			"the hook %s is not translated, and may refuse mail, so outbound.hold is "
+			"set%s",
+			class, equivalent_hint(d, class));
+	}
+}
+
+/* One list serves all of smtp.listen, so it must not be wider than that of any listener. */
+static void convert_networks(struct draft *d, struct element *root)
+{
+	const char *common = NULL;
+	bool is_sound = true;
+	EACH_CHILD(server, root, "smtpserver")
+	{
+		if (!server->is_reached)
+			continue;
+		const char *list = james_networks(d, take(d, server, "authorizedAddresses", ""));
+		const char *problem =
+			!list ? "has an item that is no network"
+			: strstr(draft_text(d, "%s,", list), "/0,") ? "makes an open relay"
+			: common && strcmp(common, list) != 0 ? "differs between the listeners"
+							      : NULL;
+		if (problem)
+			draft_note(d, FINDING_LEFT, server,
+				"authorizedAddresses %s, so outbound.networks is empty", problem);
+		is_sound &= !problem;
+		common = list;
+	}
+	if (is_sound && common && *common)
+		draft_set(d, root, "outbound.networks", common);
+}
+
+static void convert_size(struct draft *d, struct element *server)
+{
+	const char *text = take(d, server, "maxmessagesize", "0");
+	const size_t digits = strspn(text, "0123456789");
+	const char *unit = text + digits + strspn(text + digits, " ");
+	const unsigned shift = is_one_of(unit, "M m") ? 10 : is_one_of(unit, "G g") ? 20 : 0;
+	uint32_t number;
+	if (!slice_parse_u32(slice_of(text, digits), &number) ||
+		(*unit && !is_one_of(unit, "K k M m G g")))
+		number = 1;
+	const uint64_t kib = (uint64_t)number << shift;
+	if (!kib)
+		draft_note(d, FINDING_DIFFERS, &(struct element){server->file},
+			"James has no size limit; smtp.max_message is 50 MiB by default");
+	else if (kib < 64 || kib > 2 << 20)
+		draft_note(d, FINDING_LEFT, server, "maxmessagesize is not between 64K and 2G");
+	else
+		draft_set(d, server, "smtp.max_message",
+			draft_text(d, "%llu KiB", (unsigned long long)kib));
+}
+
+static bool is_socket_address(struct draft *d, const char *text)
+{
+	const char *colon = strrchr(text, ':');
+	struct in_addr address;
+	uint32_t port;
+	return colon && slice_parse_u32(slice_from_cstr(colon + 1), &port) && port &&
+	       port < 65536 &&
+	       inet_pton(AF_INET, draft_text(d, "%.*s", (int)(colon - text), text), &address) == 1;
+}
+
+/* Any listener of James may both receive mail and take logins. Here the port decides. */
+static const char *smtp_setting(
+	struct draft *d, struct element *server, const char *address, bool is_tls, bool has_login)
+{
+	const bool is_submission = is_tls || strcmp(strrchr(address, ':'), ":587") == 0;
+	if (is_submission)
+		draft_note(d, FINDING_DIFFERS, server,
+			"%s is for submission, so it requires a login, also from "
+			"authorizedAddresses",
+			address);
+	else if (has_login)
+		draft_note(d, FINDING_LEFT, server,
+			"%s receives mail and takes no logins; users need submission.listen",
+			address);
+	return is_tls          ? "submission.listen_tls"
+	       : is_submission ? "submission.listen"
+			       : "smtp.listen";
+}
+
+static bool offers_login(struct draft *d, struct element *server)
+{
+	const char *announce = take(d, element_child(server, "auth"), "announce", NULL);
+	const char *required = take(d, server, "authRequired", "false");
+	return announce ? strcasecmp(announce, "never") != 0 : strcasecmp(required, "false") != 0;
+}
+
+static void convert_server(struct draft *d, struct element *server, const char *protocol)
+{
+	const size_t unreadable = d->unreadable;
+	const bool is_smtp = strcmp(protocol, "smtp") == 0, is_lmtp = strcmp(protocol, "lmtp") == 0;
+	struct element *tls = element_child(server, "tls"), *auth = element_child(server, "auth");
+	if (!take_flag(d, server, "@enabled", true)) {
+		mark_used(server);
+		return;
+	}
+	const bool is_tls = take_flag(d, tls, "@socketTLS", false);
+	const bool has_tls = take_flag(d, tls, "@startTLS", false) || is_tls;
+	const char *addresses = take(d, server, "bind", "");
+	/* Without its restriction, the listener would admit more clients than James does. */
+	const char *problem =
+		element_child(tls, "clientAuth") ? "see tls.client_ports for clientAuth"
+		: take_flag(d, server, "proxyRequired", false) ? "see net.proxies for proxyRequired"
+		: !take_flag(d, auth, "plainAuthEnabled", true) && !is_smtp
+			? "it takes no passwords; use a login rule"
+		: is_lmtp && is_tls                          ? "LMTP has no implicit TLS here"
+		: d->unreadable != unreadable || !*addresses ? "its address or its TLS is not known"
+							     : NULL;
+	if (problem) {
+		draft_note(d, FINDING_LEFT, server, "this listener is left out: %s", problem);
+		mark_used(server);
+		return;
+	}
+	const bool has_login = is_smtp && offers_login(d, server);
+	bool receives = false;
+	for (const char *address; (address = next_word(d, &addresses, ",;"));) {
+		if (!is_socket_address(d, address)) {
+			draft_note(d, FINDING_LEFT, server, "bind %s is not IPV4:PORT", address);
+			continue;
+		}
+		const char *setting =
+			is_smtp ? smtp_setting(d, server, address, is_tls, has_login)
+				: draft_text(d, "%s.listen%s", protocol, is_tls ? "_tls" : "");
+		receives |= strcmp(setting, "smtp.listen") == 0;
+		draft_append(d, setting, address);
+	}
+	if (has_tls)
+		convert_certificate(d, tls);
+	if (!is_lmtp && !take_flag(d, auth, "requireSSL", has_tls) && (has_login || !is_smtp))
+		draft_note(d, FINDING_DIFFERS, server, "logins require TLS, except on loopback");
+	if (is_smtp && has_login && !take_flag(d, server, "verifyIdentity", false))
+		draft_note(d, FINDING_DIFFERS, server, "users may send only as themselves");
+	if (is_smtp || is_lmtp)
+		convert_size(d, server);
+	if (is_smtp && element_child(server, "smtpGreeting"))
+		draft_note(d, FINDING_DIFFERS, &(struct element){server->file},
+			"the greeting is fixed");
+	struct element *hello = element_child(server, "helloName");
+	if (!take_flag(d, hello, "@autodetect", true))
+		draft_set(d, hello, "server.name", take(d, server, "helloName", NULL));
+	for (const char *names = "connectionLimit connectionLimitPerIP", *name;
+		(name = next_word(d, &names, " "));)
+		if (strcmp(take(d, server, name, "0"), "0") != 0)
+			draft_note(d, FINDING_LEFT, server, "%s: see the settings of net", name);
+	convert_hooks(d, element_child(server, "handlerchain"));
+	take_all(tls, "keystore keystoreType secret provider algorithm privateKey certificates");
+	take_all(server, TUNING " helloName smtpGreeting verifyIdentity plainAuthDisallowed");
+	server->is_reached = receives;
+	if (!receives)
+		take_all(server, "authorizedAddresses");
+	if (is_smtp && !take_flag(d, auth, "plainAuthEnabled", true) && !receives)
+		draft_note(d, FINDING_LEFT, server, "passwords are off in James; use a login rule");
+}
+
+void convert_servers(struct draft *d, struct element *root, const char *protocol)
+{
+	const char *name = draft_text(d, "%sserver", protocol);
+	EACH_CHILD(server, root, name)
+	{
+		server->is_used = true;
+		convert_server(d, server, protocol);
+	}
+	if (root && strcmp(protocol, "smtp") == 0)
+		convert_networks(d, root);
+}

@@ -1,0 +1,91 @@
+/* Converts James's users repository, which may be LDAP, and its list of domains. */
+
+#include "programs/holdfastctl/james/convert.h"
+
+/* James's LDAP has users only. The preset's groups, contacts and aliases would route more mail. */
+static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
+{
+	static const char *const absent[] = {"ldap.group_filter", "ldap.contact_filter",
+		"ldap.alias_attributes", "ldap.login_attributes"};
+	const size_t unreadable = d->unreadable;
+	const char *url = take(d, at, "@ldapHost", ""), *base = take(d, at, "@userBase", "");
+	const char *id = take(d, at, "@userIdAttribute", ""), *filter = take(d, at, "@filter", "");
+	const char *class = take(d, at, "@userObjectClass", "");
+	const char *principal = take(d, at, "@principal", "");
+	const char *password = take(d, at, "@credentials", "");
+	const bool is_clear = strncmp(url, "ldap://", 7) == 0;
+	const char *problem =
+		d->unreadable != unreadable || !*base || !*id || !*class ? "a value is not known"
+		: !is_clear && strncmp(url, "ldaps://", 8) != 0          ? "ldapHost is no LDAP URL"
+		: element_child(at, "restriction") ? "write the restriction into ldap.user_filter"
+		: !has_domains ? "the users have no domain; name their addresses in "
+				 "ldap.address_attribute, and their logins in ldap.login_attributes"
+			       : NULL;
+	if (problem) {
+		draft_note(d, FINDING_LEFT, at, "LDAP is left out: %s", problem);
+		mark_used(at);
+		return;
+	}
+	draft_set(d, at, "ldap.urls", url);
+	draft_set(d, at, "ldap.base", base);
+	draft_set(d, at, "ldap.address_attribute", id);
+	draft_set(d, at, "ldap.user_filter",
+		draft_text(d,
+			*filter && *filter != '(' ? "(&(objectClass=%s)(%s))"
+						  : "(&(objectClass=%s)%s)",
+			class, filter));
+	for (size_t i = 0; i < ARRAY_SIZE(absent); i++)
+		draft_set(d, at, absent[i], "none");
+	if (*principal) {
+		draft_set(d, at, "ldap.bind_dn", principal);
+		draft_set(d, at, "ldap.password_file",
+			draft_file(d, "ldap.password", draft_text(d, "%s\n", password)));
+	}
+	if (is_clear) {
+		draft_set(d, at, "ldap.start_tls", "no");
+		draft_note(d, FINDING_NEXT, at,
+			"passwords go to LDAP in the clear, as with James; set ldap.start_tls if "
+			"the server has it");
+	}
+	if (take_flag(d, at, "@trustAllCerts", false) && !is_clear)
+		draft_note(
+			d, FINDING_LEFT, at, "certificates are always verified; set ldap.ca_file");
+	draft_note(d, FINDING_NEXT, at, "for Active Directory, set ldap.preset");
+	take_all(at, "@useConnectionPool @poolSize @maxWaitTime @connectionTimeout @readTimeout "
+		     "@maxRetries @retryStartInterval @retryMaxInterval @retryIntervalScale");
+}
+
+void convert_users(struct draft *d, struct element *repository, struct element *domains)
+{
+	const char *domain = take(d, domains, "defaultDomain", NULL);
+	take_all(domains, "@class autodetect autodetectIP domainnames read.cache.enable "
+			  "read.cache.expiracy");
+	if (domains)
+		draft_note(d, FINDING_NEXT, domains,
+			"copy the domains, users and mappings with `holdfastctl user "
+			"import-james`");
+	if (!repository)
+		return;
+	struct element *at = element_child(repository, "repository");
+	at = at ? at : repository;
+	const bool is_ldap = element_child(at, "@ldapHost");
+	const bool has_domains = take_flag(d, at, "enableVirtualHosting", false) |
+				 take_flag(d, at, "supportsVirtualHosting", false) |
+				 take_flag(d, at, "@supportsVirtualHosting", false);
+	const char *administrator =
+		take(d, at, "administratorId", take(d, at, "@administratorId", ""));
+	take_all(at, "@name @class algorithm hashingMode enableForwarding destination");
+	if (!has_domains) {
+		draft_set(d, at, "auth.default_domain", domain);
+		draft_note(d, FINDING_DIFFERS, at,
+			"each user has one domain here; use domain aliases for the others");
+	}
+	if (strchr(administrator, '@'))
+		draft_set(d, at, "auth.administrators", administrator);
+	else if (*administrator)
+		draft_note(d, FINDING_LEFT, at,
+			"name the administrator's address in "
+			"auth.administrators");
+	if (is_ldap)
+		convert_ldap(d, at, has_domains);
+}
