@@ -3,6 +3,7 @@
 import json
 import pathlib
 import smtplib
+import socket
 import subprocess
 import urllib.parse
 import urllib.request
@@ -35,6 +36,7 @@ FILES = {
 <processor state="transport"><mailet match="All" class="RemoveMimeHeader"><name>bcc</name></mailet>
 <mailet match="All" class="RecipientRewriteTable"/><mailet match="RecipientIsLocal" class="LocalDelivery"/>
 <mailet match="All" class="Null"/></processor></processors></mailetcontainer>""",
+    "hosts": f"127.0.0.1 localhost {socket.gethostname()}",
     "listeners.xml": "<listeners/>",
     "lmtpserver.xml": "<lmtpservers/>",
     "recipientrewritetable.xml": "<recipientrewritetable/>",
@@ -56,7 +58,7 @@ class James(OldServer):
 
         return {f"{kind}.xml": f"<{kind}s>{''.join(map(one, names))}</{kind}s>"}
 
-    def start(self):
+    def start(self, more_files=lambda james: {}):
         subprocess.run([ROOT / "tools/install-james"], check=True)
         self.prepare("conf")
         self.url = f"http://127.0.0.1:{self.port('admin')}"
@@ -67,11 +69,14 @@ class James(OldServer):
             | self.listeners("smtpserver", ["smtp"], HANDLERS.format(RECIPIENT_CHECK, "smtpserver"))
             | self.listeners("managesieveserver", ["managesieve"])
             | {"webadmin.properties": f"enabled=true\nhost=127.0.0.1\nport={self.port('admin')}"}
+            | more_files(self)
         )
         for name, text in files.items():
             (self.folder / "conf" / name).write_text(text + "\n")
         command = ["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
         command += [f"-Dworking.directory={self.folder}", "-Dlogback.configurationFile=conf/logback.xml"]
+        # Java then never asks the system's resolver.
+        command += ["-Djdk.net.hosts.file=conf/hosts"]
         command += ["-cp", ROOT / "build-counterparts/james/lib/*", "org.apache.james.MemoryJamesServerMain"]
         log = self.folder / "log"
         with log.open("w") as output:
@@ -88,10 +93,11 @@ class James(OldServer):
             self.process.kill()
             raise
 
-    def admin(self, method, path, body=None):
+    def admin(self, method, path, body=None, accept="*/*"):
         data = body.encode() if isinstance(body, str) else body and json.dumps(body).encode()
         url = self.url + urllib.parse.quote(path, safe="/@%")
-        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+        headers = {"Content-Type": "application/json", "Accept": accept}
+        request = urllib.request.Request(url, data, headers, method=method)
         with urllib.request.urlopen(request) as response:
             return response.read()
 
