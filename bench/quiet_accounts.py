@@ -20,6 +20,7 @@ from mail_text import Text
 from reference import PASSWORD, Reading, Run
 from support.patience import until
 
+HEADER_FIELDS = "(BODY.PEEK[HEADER.FIELDS (From To Cc Subject Date)])"
 IDLE_SECONDS = 20
 # Log entries leave the head at this age.
 AGED_SECONDS = 61
@@ -29,9 +30,7 @@ PERIODIC = ["consumer.sweep_interval", "search.sweep_interval"]
 class Accounts:
     def __init__(self, run: Run) -> None:
         self.run, self.server = run, run.server
-        self.users = [
-            f"user{number}@example.org" for number in range(run.options.users)
-        ]
+        self.users = [f"user{number}@example.org" for number in range(run.options.users)]
         self.sessions: dict[str, imaplib.IMAP4] = {}
         self.idle: Reading = {}
         self.text = Text()
@@ -41,15 +40,9 @@ class Accounts:
             list(pool.map(action, self.users))
 
     def settle(self) -> None:
-        waiting = (
-            "projection_accounts_owed",
-            "consumer_accounts_waiting",
-            "index_accounts_waiting",
-        )
+        waiting = ("projection_accounts_owed", "consumer_accounts_waiting", "index_accounts_waiting")
         time.sleep(1)  # for the notifications on the bus
-        until(
-            lambda: not any(self.server.metric(name) for name in waiting), 600, every=1
-        )
+        until(lambda: not any(self.server.metric(name) for name in waiting), 600, every=1)
 
     def report(self, name: str, work: Callable[[], object], count: int) -> Reading:
         before = self.run.read()
@@ -57,9 +50,7 @@ class Accounts:
         self.settle()
         spent = {key: value - before[key] for key, value in self.run.read().items()}
         share = spent["time"] / self.idle["time"] if self.idle else 0
-        own = {
-            key: value - self.idle.get(key, 0) * share for key, value in spent.items()
-        }
+        own = {key: value - self.idle.get(key, 0) * share for key, value in spent.items()}
         self.run.print_row(name, own, count or spent["time"])
         return spent
 
@@ -67,9 +58,7 @@ class Accounts:
         self.report(name, functools.partial(self.for_each, action), len(self.users))
 
     def log_in(self, user: str) -> None:
-        session = self.sessions[user] = imaplib.IMAP4(
-            "127.0.0.1", self.server.port("imap")
-        )
+        session = self.sessions[user] = imaplib.IMAP4("127.0.0.1", self.server.port("imap"))
         session.login(user, PASSWORD)
         assert session.select("INBOX")[0] == "OK"
 
@@ -87,11 +76,7 @@ class Accounts:
         """Leaves each head with a log that has been trimmed, and the JVMs warm."""
         self.for_each(self.log_in)
         for number in range(changes):
-            self.for_each(
-                self.command(
-                    "STORE", "1", f"{'+-'[number % 2]}FLAGS.SILENT", r"(\Flagged)"
-                )
-            )
+            self.for_each(self.command("STORE", "1", f"{'+-'[number % 2]}FLAGS.SILENT", r"(\Flagged)"))
         time.sleep(AGED_SECONDS)
         for _ in range(3):
             self.for_each(self.deliver)
@@ -101,27 +86,15 @@ class Accounts:
     def wait_in_idle(self) -> None:
         with contextlib.ExitStack() as stack:
             for user in self.users:
-                client = stack.enter_context(
-                    socket.create_connection(("127.0.0.1", self.server.port("imap")))
-                )
-                client.sendall(
-                    f"a LOGIN {user} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode()
-                )
+                client = stack.enter_context(socket.create_connection(("127.0.0.1", self.server.port("imap"))))
+                client.sendall(f"a LOGIN {user} {PASSWORD}\r\nb SELECT INBOX\r\nc IDLE\r\n".encode())
                 with client.makefile("rb") as lines:
                     assert any(line.startswith(b"+") for line in lines)
-            self.idle = self.report(
-                "One second with all in IDLE",
-                functools.partial(time.sleep, IDLE_SECONDS),
-                0,
-            )
+            self.idle = self.report("One second with all in IDLE", functools.partial(time.sleep, IDLE_SECONDS), 0)
 
     def collect(self, count: int) -> None:
         with self.server.reloaded({"content.reclaim_interval": "1 s"}):
-            until(
-                lambda: self.server.metric("reclaimed_blobs_total") >= count,
-                600,
-                every=1,
-            )
+            until(lambda: self.server.metric("reclaimed_blobs_total") >= count, 600, every=1)
 
     def measure(self) -> None:
         self.run.print_titles()
@@ -131,39 +104,26 @@ class Accounts:
         for name, *words in [
             ("NOOP that reports it", "NOOP"),
             ("NOOP", "NOOP"),
-            ("FETCH five header fields of the folder", "FETCH", "1:*", "(BODY.PEEK[HEADER.FIELDS (From To Cc Subject Date)])"),
+            ("FETCH five header fields of the folder", "FETCH", "1:*", HEADER_FIELDS),
             ("FETCH a cached body", "FETCH", "*", "(BODY.PEEK[])"),
             ("SEARCH TEXT", "SEARCH", "TEXT", self.text.words[300]),
             ("STORE one flag", "STORE", "*", "+FLAGS.SILENT", r"(\Deleted)"),
             ("EXPUNGE one message", "EXPUNGE"),
-        ]:  # fmt: skip
+        ]:
             self.report_each(name, self.command(*words))
         self.for_each(lambda user: self.server.ctl("vault", "purge", user, "--all"))
         self.settle()
-        self.report(
-            "Collect one message",
-            functools.partial(self.collect, len(self.users)),
-            len(self.users),
-        )
+        self.report("Collect one message", functools.partial(self.collect, len(self.users)), len(self.users))
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--users", type=int, default=500)
     parser.add_argument("--changes", type=int, default=40, help="that age each account")
     options = parser.parse_args()
-    settings = [
-        "content.purge_after=0",
-        "usage.delay=5 s",
-        "log.level=info",
-        *(f"{name}=1 h" for name in PERIODIC),
-    ]
+    settings = ["content.purge_after=0", "usage.delay=5 s", "log.level=info", *(f"{name}=1 h" for name in PERIODIC)]
     arguments = ["cluster", f"--users={options.users}", "--folders=15", "--mails=25"]
-    with reference.started(
-        reference.parse_options(arguments + [f"--set={one}" for one in settings])
-    ) as run:
+    with reference.started(reference.parse_options(arguments + [f"--set={one}" for one in settings])) as run:
         run.provision()
         accounts = Accounts(run)
         accounts.age(options.changes)

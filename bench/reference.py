@@ -2,8 +2,8 @@
 
 IMAP: each user keeps a connection with INBOX selected, and pauses between commands; the shares are in
 reference_load/imap.go. With James's pauses of 2 to 18 s, 10,000 users make 1,010 commands a second if no command takes
-time. James reached 704. JMAP: the shares are in reference_load/jmap.go, and
-few users make the rate with short pauses.
+time. James reached 704.
+JMAP: the shares are in reference_load/jmap.go, and few users make the rate with short pauses.
 
 The accounts are smaller than those that James's manual asks for, and have a cheap password hash. CPU time is of whole
 processes, with their background work but without the JVMs' compiler threads. The rows of single actions have the idle
@@ -42,11 +42,7 @@ STORES = {
     "opensearch": "opensearch/pid",
     "rabbitmq": "rabbitmq/node1/pid",
 }
-COUNTS = {
-    "S3": "s3_requests_total",
-    "OS": "opensearch_requests_total",
-    "commits": "commits_total",
-}
+COUNTS = {"S3": "s3_requests_total", "OS": "opensearch_requests_total", "commits": "commits_total"}
 IMPORT_BATCH = 500
 # On two cores, the JVMs take this long to compile what the mix needs.
 CLUSTER_WARM_UP_SECONDS = 150
@@ -56,58 +52,31 @@ Result = dict[str, Any]
 
 
 def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kind", choices=["embedded", "cluster"])
     for name, default, text in [
         ("users", 10000, "IMAP users"),
         ("folders", 0, "folders of each; 0: those of a new account"),
         ("mails", 1, "mails in each INBOX"),
-        (
-            "jmap-users",
-            0,
-            "JMAP users: the first ones, who get 15 folders and 30 more mails",
-        ),
+        ("jmap-users", 0, "JMAP users: the first ones, who get 15 folders and 30 more mails"),
         ("jmap-rate", 1000, "JMAP requests a second"),
         ("seconds", 30, "of each mix"),
         ("bytes", 22000, "of a new mail"),
         ("each", 200, "times that each single action is measured; 0: not"),
     ]:
-        parser.add_argument(
-            f"--{name}", type=int, default=default, help=f"{text} [{default}]"
-        )
-    parser.add_argument(
-        "--pause",
-        type=float,
-        default=10,
-        help="mean seconds between a user's IMAP commands [10]",
-    )
-    parser.add_argument(
-        "--set",
-        action="append",
-        default=[],
-        metavar="SECTION.NAME=VALUE",
-        help="a server setting",
-    )
+        parser.add_argument(f"--{name}", type=int, default=default, help=f"{text} [{default}]")
+    text = "mean seconds between a user's IMAP commands, for each mix: James's rate, and what it was offered [14.2 10]"
+    parser.add_argument("--pause", type=float, nargs="+", default=[14.2, 10], help=text)
+    parser.add_argument("--set", action="append", default=[], metavar="SECTION.NAME=VALUE", help="a server setting")
     return parser.parse_args(arguments)
 
 
 def build_driver() -> pathlib.Path:
     program = TOP / "build-go/reference_load"
     subprocess.run([TOP / "tools/install-go"], check=True)
-    command = [
-        str(TOP / "build-go/toolchain/bin/go"),
-        "build",
-        "-buildvcs=false",
-        "-o",
-        str(program),
-        ".",
-    ]
+    command = [str(TOP / "build-go/toolchain/bin/go"), "build", "-buildvcs=false", "-o", str(program), "."]
     environment = os.environ | {"GOTOOLCHAIN": "local", "CGO_ENABLED": "0"}
-    subprocess.run(
-        command, cwd=TOP / "bench/reference_load", env=environment, check=True
-    )
+    subprocess.run(command, cwd=TOP / "bench/reference_load", env=environment, check=True)
     return program
 
 
@@ -133,10 +102,7 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
             return
         os.environ.setdefault("HOLDFAST_OPENSEARCH_HEAP", "1g")
         os.environ.setdefault("HOLDFAST_OPENSEARCH_JVM", "-XX:TieredStopAtLevel=4")
-        for store in (
-            OpenSearch(),
-            RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory())),
-        ):
+        for store in (OpenSearch(), RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))):
             stack.callback(store.down)
             store.up()
         settings |= PATIENT_OPENSEARCH | {
@@ -150,28 +116,17 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
 
 def store_pids() -> dict[str, int]:
     engines = pathlib.Path(os.environ.get("HOLDFAST_ENGINES", TOP / "build-engines"))
-    return {
-        name: int(next(engines.glob(pattern)).read_text().split()[0])
-        for name, pattern in STORES.items()
-    }
+    return {name: int(next(engines.glob(pattern)).read_text().split()[0]) for name, pattern in STORES.items()}
 
 
 class Run:
     """The server, the clients in reference_load, and the meters of both."""
 
-    def __init__(
-        self,
-        options: argparse.Namespace,
-        set_up: set_ups.SetUp,
-        driver: subprocess.Popen[str],
-    ) -> None:
+    def __init__(self, options: argparse.Namespace, set_up: set_ups.SetUp, driver: subprocess.Popen[str]) -> None:
         self.options, self.cluster, self.driver = options, set_up.cluster, driver
         self.server = set_up.servers[0]
         self.users = {"imap": options.users, "jmap": options.jmap_users}
-        self.pids = {
-            "holdfast": self.server.process.pid,
-            **(store_pids() if self.cluster else {}),
-        }
+        self.pids = {"holdfast": self.server.process.pid, **(store_pids() if self.cluster else {})}
         self.counts = ["CQL", *COUNTS] if self.cluster else ["commits"]
         self.compilers: dict[int, dict[str, float]] = collections.defaultdict(dict)
         self.errors = 0
@@ -182,10 +137,7 @@ class Run:
         result: Result = json.loads(self.driver.stdout.readline())
         self.errors += result["errors"]
         if result["errors"]:
-            print(
-                f"{line}: {result['errors']} errors, the first: {result['first_error']!r}",
-                file=sys.stderr,
-            )
+            print(f"{line}: {result['errors']} errors, the first: {result['first_error']!r}", file=sys.stderr)
         return result
 
     def cpu_seconds(self, pid: int) -> float:
@@ -193,9 +145,7 @@ class Run:
         for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
             with contextlib.suppress(OSError):
                 if "Compiler" in (task / "comm").read_text():
-                    self.compilers[pid][task.name] = (
-                        int((task / "schedstat").read_text().split()[0]) / 1e9
-                    )
+                    self.compilers[pid][task.name] = int((task / "schedstat").read_text().split()[0]) / 1e9
         return float(clocks_ms([pid])[pid]) / 1000 - sum(self.compilers[pid].values())
 
     def read(self) -> Reading:
@@ -203,22 +153,14 @@ class Run:
         reading |= {name: self.server.metric(metric) for name, metric in COUNTS.items()}
         if self.cluster:
             with self.cluster.session() as session:
-                clients = session.execute(
-                    "SELECT driver_name, request_count FROM system_views.clients"
-                )
-                reading["CQL"] = sum(
-                    row.request_count
-                    for row in clients
-                    if row.driver_name == "Holdfast"
-                )
+                clients = session.execute("SELECT driver_name, request_count FROM system_views.clients")
+                reading["CQL"] = sum(row.request_count for row in clients if row.driver_name == "Holdfast")
         return reading | {"time": time.monotonic()}
 
     def measure(self, work: Callable[[], Result]) -> tuple[Result, Reading]:
         before = self.read()
         result = work()
-        return result, {
-            name: value - before[name] for name, value in self.read().items()
-        }
+        return result, {name: value - before[name] for name, value in self.read().items()}
 
     def print_titles(self) -> None:
         titles = [f"{name} CPU, µs" for name in self.pids] + self.counts
@@ -226,41 +168,20 @@ class Run:
 
     def print_row(self, name: str, spent: Reading, count: float) -> None:
         each = {key: max(value, 0) / max(count, 1) for key, value in spent.items()}
-        cells = [f"{each[one] * 1e6:,.0f}" for one in self.pids] + [
-            f"{each[one]:.2f}" for one in self.counts
-        ]
+        cells = [f"{each[one] * 1e6:,.0f}" for one in self.pids] + [f"{each[one]:.2f}" for one in self.counts]
         print(f"| {name} | {' | '.join(cells)} |", flush=True)
 
     def settle(self) -> None:
-        until(
-            lambda: (
-                not self.server.metric("index_accounts_waiting")
-                and not self.server.metric("queue_due")
-            ),
-            1800,
-        )
+        until(lambda: not self.server.metric("index_accounts_waiting") and not self.server.metric("queue_due"), 1800)
 
     def provision(self) -> None:
         self.server.add_domain("example.org")
         self.server.add_user("first@example.org", PASSWORD)
-        [hashed] = re.findall(
-            r"\$argon2id\$[^:\"\s]+", self.server.ctl("user", "export").stdout
-        )
-        lines = [
-            f"user{number}@example.org:{{ARGON2ID}}{hashed}\n"
-            for number in range(max(self.users.values()))
-        ]
+        [hashed] = re.findall(r"\$argon2id\$[^:\"\s]+", self.server.ctl("user", "export").stdout)
+        lines = [f"user{number}@example.org:{{ARGON2ID}}{hashed}\n" for number in range(max(self.users.values()))]
         for first in range(0, len(lines), IMPORT_BATCH):
-            self.server.ctl(
-                "user",
-                "import",
-                "-",
-                text="".join(lines[first : first + IMPORT_BATCH]),
-                seconds=600,
-            )
-        self.order(
-            f"fill 0 {self.users['imap']} {self.options.folders} {self.options.mails}"
-        )
+            self.server.ctl("user", "import", "-", text="".join(lines[first : first + IMPORT_BATCH]), seconds=600)
+        self.order(f"fill 0 {self.users['imap']} {self.options.folders} {self.options.mails}")
         self.order(f"fill 0 {self.users['jmap']} 15 30")
         self.settle()
         if self.cluster:
@@ -278,23 +199,12 @@ class Run:
         self.print_row("An idle second", idle, idle["time"])
         count = min(self.options.each, self.users[protocol])
         for action in ACTIONS[protocol]:
-            _, spent = self.measure(
-                functools.partial(self.settled, f"only {protocol} {action} {count}")
-            )
-            own = {
-                name: value - idle[name] / idle["time"] * spent["time"]
-                for name, value in spent.items()
-            }
+            _, spent = self.measure(functools.partial(self.settled, f"only {protocol} {action} {count}"))
+            own = {name: value - idle[name] / idle["time"] * spent["time"] for name, value in spent.items()}
             self.print_row(f"{protocol.upper()} {action}", own, count)
 
     def mix(self, protocol: str, pause: float) -> str:
-        warm_up = (
-            CLUSTER_WARM_UP_SECONDS if self.cluster else min(self.options.seconds, 10)
-        )
-        self.order(f"mix {protocol} {warm_up} {pause}")
-        result, spent = self.measure(
-            lambda: self.order(f"mix {protocol} {self.options.seconds} {pause}")
-        )
+        result, spent = self.measure(lambda: self.order(f"mix {protocol} {self.options.seconds} {pause}"))
         times = result["all"]
         self.print_row(f"{protocol.upper()} mix, each", spent, times["count"])
         slowest = sorted(result["each"].items(), key=lambda item: -item[1]["p99"])[:4]
@@ -311,33 +221,21 @@ class Run:
     def run(self) -> None:
         self.provision()
         self.print_titles()
-        pauses = {
-            "imap": self.options.pause,
-            "jmap": self.users["jmap"] / self.options.jmap_rate,
-        }
+        pauses = {"imap": self.options.pause, "jmap": [self.users["jmap"] / self.options.jmap_rate]}
         for protocol, count in self.users.items():
             if not count:
                 continue
-            _, spent = self.measure(
-                functools.partial(self.order, f"open {protocol} {count}")
-            )
+            _, spent = self.measure(functools.partial(self.order, f"open {protocol} {count}"))
             self.print_row(f"{protocol.upper()} start of a client", spent, count)
             if self.options.each:
                 self.single_actions(protocol)
-            warm_up = (
-                CLUSTER_WARM_UP_SECONDS if self.cluster and protocol == "imap" else 10
-            )
+            warm_up = CLUSTER_WARM_UP_SECONDS if self.cluster and protocol == "imap" else 10
             self.order(f"mix {protocol} {warm_up} {pauses[protocol][0]}")
             for pause in pauses[protocol]:
                 self.settle()
                 print(self.mix(protocol, pause), flush=True)
             self.order(f"close {protocol}")
-        print(
-            "",
-            *verdicts,
-            f"The server logged {len(self.server.alarms())} warnings and errors.",
-            sep="\n",
-        )
+        print(f"The server logged {len(self.server.alarms())} warnings and errors.")
 
 
 @contextlib.contextmanager
@@ -347,9 +245,7 @@ def started(options: argparse.Namespace) -> Iterator[Run]:
         command = [str(program), "-pass", PASSWORD, "-bytes", str(options.bytes)]
         for protocol in ACTIONS:
             command += [f"-{protocol}", f"127.0.0.1:{set_up.servers[0].port(protocol)}"]
-        with subprocess.Popen(
-            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-        ) as driver:
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as driver:
             try:
                 yield Run(options, set_up, driver)
             finally:

@@ -64,10 +64,7 @@ def test_a_user_is_renamed_to_one_that_was_just_created(site, james, domain, ann
     james.task("POST", f"/users/{ann}?action=deleteData&force")
     james.do("DELETE", f"/users/{ann}")
     assert james.get(f"/domains/{domain}/users") == [new]
-    assert (accepts(james, new, "the new password"), accepts(james, new, PASSWORD)) == (
-        True,
-        False,
-    )
+    assert (accepts(james, new, "the new password"), accepts(james, new, PASSWORD)) == (True, False)
     for address in (ann, new, team):
         site.deliver(MAIL + address.encode() + b"\r\n", to=address)
     assert count(james, new) == 4
@@ -77,10 +74,7 @@ def test_a_rename_never_replaces_a_user_who_has_had_mail(site, james, domain, an
     bob = f"bob@{domain}"
     james.do("PUT", f"/users/{bob}", {"password": PASSWORD})
     james.do("PUT", f"/users/{ann}?force", {"password": "ann's password"})
-    assert (
-        james.status("POST", f"/users/nobody@{domain}/rename/{bob}?action=rename")
-        == 400
-    )
+    assert james.status("POST", f"/users/nobody@{domain}/rename/{bob}?action=rename") == 400
     site.deliver(MAIL, to=bob)
     james.task("DELETE", f"/users/{bob}/mailboxes/INBOX/messages")
     assert james.status("POST", f"/users/{ann}/rename/{bob}?action=rename") == 409
@@ -95,10 +89,7 @@ def test_a_users_data_is_deleted_before_or_after_the_user(site, james, domain, a
     james.do("PUT", f"/quota/users/{ann}/count", 7)
     assert james.get(f"/users/{ann}/allowedFromHeaders") == [f"a@{domain}", ann]
     assert james.status("POST", f"/users/{ann}") == 400
-    assert (
-        james.task("POST", f"/users/{ann}?action=deleteData")["type"]
-        == "DeleteUserDataTask"
-    )
+    assert james.task("POST", f"/users/{ann}?action=deleteData")["type"] == "DeleteUserDataTask"
     assert accepts(james, ann, PASSWORD)
     assert (count(james, ann), james.get(f"/quota/users/{ann}/count")) == (0, 7)
     assert james.status("GET", f"/users/{ann}/mailboxes/Work") == 404
@@ -115,18 +106,8 @@ def test_a_domains_data_is_deleted(site, james, domain, ann):
     james.do("PUT", f"/domains/o.{domain}")
     james.do("PUT", f"/users/{other}", {"password": PASSWORD})
     site.deliver(MAIL, to=other)
-    assert (
-        WebAdmin.of(site, domain=f"o.{domain}").status(
-            "POST", f"/domains/{domain}?action=deleteData"
-        )
-        == 403
-    )
-    assert (
-        WebAdmin.of(site, "operate").status(
-            "POST", f"/domains/{domain}?action=deleteData"
-        )
-        == 403
-    )
+    assert WebAdmin.of(site, domain=f"o.{domain}").status("POST", f"/domains/{domain}?action=deleteData") == 403
+    assert WebAdmin.of(site, "operate").status("POST", f"/domains/{domain}?action=deleteData") == 403
     report = james.task("POST", f"/domains/{domain}?action=deleteData")
     assert report["additionalInformation"]["successfulUsersCount"] == 1
     assert (count(james, ann), count(james, other)) == (0, 1)
@@ -134,14 +115,9 @@ def test_a_domains_data_is_deleted(site, james, domain, ann):
 
 def test_regex_mappings_come_and_go(site, james, domain, ann):
     def path(source, mapping):
-        return (
-            f"/mappings/regex/{source}/targets/{urllib.parse.quote(mapping, safe='')}"
-        )
+        return f"/mappings/regex/{source}/targets/{urllib.parse.quote(mapping, safe='')}"
 
-    mappings = [
-        path(f"*@{domain}", r"([a-z]+)\.smith@(.*):${1}@${2}"),
-        path(f"x@{domain}", f".*@{domain}:{ann}"),
-    ]
+    mappings = [path(f"*@{domain}", r"([a-z]+)\.smith@(.*):${1}@${2}"), path(f"x@{domain}", f".*@{domain}:{ann}")]
     for one in mappings:
         james.do("POST", one)
     for number, address in enumerate((f"ann.smith@{domain}", f"x@{domain}")):
@@ -149,13 +125,7 @@ def test_regex_mappings_come_and_go(site, james, domain, ann):
     assert count(james, ann) == 3
     with pytest.raises(smtplib.SMTPRecipientsRefused):
         site.deliver(MAIL, to=f"y@{domain}")
-    for mapping in (
-        "a@other.example:b@c",
-        "a|b@.*:b@c",
-        "[@]:b@c",
-        "a@.*",
-        "(a@.*:b@c",
-    ):
+    for mapping in ("a@other.example:b@c", "a|b@.*:b@c", "[@]:b@c", "a@.*", "(a@.*:b@c"):
         assert james.status("POST", path(f"*@{domain}", mapping)) == 400, mapping
     assert james.status("POST", path(ann, ".*@.*:b@example.org")) == 409
     for one in mappings:
@@ -183,12 +153,7 @@ def test_a_mail_is_sent_to_the_addresses_in_its_header(site, james, domain, ann)
     with site.imap(bob) as client:
         client.select("INBOX")
         assert b"Bcc" not in client.fetch("1", "(RFC822)")[1][0][1]
-    for bad in (
-        b"",
-        b"To: a@b.example\n\n",
-        b"From: a@b.example\nTo: c@d.example\n\n",
-        f"From: {ann}\n\n".encode(),
-    ):
+    for bad in (b"", b"To: a@b.example\n\n", b"From: a@b.example\nTo: c@d.example\n\n", f"From: {ann}\n\n".encode()):
         assert james.status("POST", "/mail-transfer-service", bad) == 400, bad
 
 
@@ -196,10 +161,7 @@ def test_periodic_requests_succeed(site, james, domain):
     for path in ("/deletedMessages?scope=expired", "/jmap/uploads?scope=expired"):
         james.task("DELETE", path)
         assert WebAdmin.of(site, domain=domain).status("DELETE", path) == 403
-    assert (
-        james.status("PUT", "/mailRepositories/var%2Fmail%2Fnew%2F?protocol=cassandra")
-        == 204
-    )
+    assert james.status("PUT", "/mailRepositories/var%2Fmail%2Fnew%2F?protocol=cassandra") == 204
     assert james.get("/mailRepositories/var%2Fmail%2Fnew%2F")["size"] == 0
     assert james.status("PUT", "/mailRepositories/no%20name?protocol=file") == 400
 
