@@ -731,6 +731,12 @@ or with *--json*, it prints all fields of the task instead.
 *salvage* DIRECTORY
 	Discards every change after the damage in the write-ahead log, including acknowledged mail. It keeps a copy of the log and assigns new UIDVALIDITY values.
 
+*convert james* CONF DRAFT [--environment]
+	Reads the conf directory of Apache James, and writes a draft of the configuration and the rules into the new directory DRAFT. It lists what it could not translate, and then exits with 1. --environment takes James's env variables from this command's environment. No server is needed.
+
+*convert mailets*
+	Lists the mailets and matchers that *convert james* translates. With --json, it also says how each of the others is done here.
+
 *move* ADDRESS|DOMAIN [--accept|--dry-run|--copy-only] [--exclude PATTERN]...
 	Copies a user, or each marked user of a domain, from the old server and switches them over. --accept tolerates the differences that the last attempt listed. --dry-run only reports what would stop the move, also before the users are marked. --copy-only leaves the switch for later. --exclude leaves folders out.
 
