@@ -102,12 +102,12 @@ static struct error *carry_out(struct op *op, const struct delivery_service *ser
 		.sender = item->envelope.sender,
 		.content = content,
 		.id = item->id,
-		.name = name_of_results(&op->arena, item)};
+		.name = name_of_results(&op->arena, item),
+		.is_about_results = true};
 	TRY(keep_all(op, service->store, item, decisions, content));
 	for (size_t i = 0; i < item->recipient_count; i++) {
 		struct queue_recipient *one = &item->recipients[i];
-		notifier_send(
-			op, &notifier, decisions[i].notices, item->envelope.flags, one->parameters);
+		notifier_send(op, &notifier, &decisions[i], item->envelope.flags, one->parameters);
 		if (decisions[i].verdict == VERDICT_STORE ||
 			decisions[i].verdict == VERDICT_DISCARD)
 			one->owes_report = false;

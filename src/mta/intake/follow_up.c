@@ -86,7 +86,7 @@ void plan_follow_up(const struct plan *plan, const struct intake_reply *replies)
 			continue;
 		if (!notifier.name.len)
 			notifier.name = name_of_mail(plan);
-		notifier_send(op, &notifier, one->decision.notices,
+		notifier_send(op, &notifier, &one->decision,
 			mail->flags | (one->decision.is_junk ? QUEUE_IS_JUNK : 0),
 			one->recipient.parameters);
 	}

@@ -70,6 +70,11 @@ void own_mail_attach(struct buf *out, struct slice message, unsigned flags, bool
 
 /* ---- Notices ---- */
 
+static bool is_suspect(unsigned flags)
+{
+	return flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags);
+}
+
 /* Why the notice must not go out (RFC 3834 2, RFC 5436 2.7); NULL if it may. Each notice is marked
  * as automatic, so none leads to another. */
 static const char *find_obstacle(const struct notifier *notifier, const struct rule_notice *notice,
@@ -87,11 +92,13 @@ static const char *find_obstacle(const struct notifier *notifier, const struct r
 			   (slice_equal_nocase(field.name, SLICE("Precedence")) &&
 				   is_listed(SLICE("bulk list junk"), word));
 	}
+	if (notice->leaves && is_suspect(flags))
+		return "the mail is junk, and the recipient is on another server";
 	if (!notice->is_for_sender)
 		return NULL;
 	if (!notifier->sender.len || is_bulk)
 		return "the mail is a report, or comes from a list";
-	if (flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags))
+	if (is_suspect(flags))
 		return "the mail is junk, or its sender is forged";
 	return slice_equal_nocase(smtp_parameter_value(parameters, SLICE("NOTIFY")), SLICE("NEVER"))
 		       ? "the recipient has NOTIFY=NEVER"
@@ -167,9 +174,12 @@ static struct error *send_notice(struct op *op, const struct notifier *notifier,
 	else
 		put_parts(&out, notifier, &notice, flags, id);
 	bool is_ascii = slice_is_ascii(from) && slice_is_ascii(notice.to);
+	/* It may quote the mail, so it must not pass a Sieve redirect that would withhold the mail.
+	 */
+	bool is_junk = notice.is_for_recipient && is_suspect(flags);
 	struct delivery_mail mail = {.content = buf_as_slice(&out),
 		.flags = QUEUE_MAY_SIGN | (is_ascii ? 0 : QUEUE_IS_UTF8) |
-			 (flags & QUEUE_REQUIRES_TLS),
+			 (flags & QUEUE_REQUIRES_TLS) | (is_junk ? QUEUE_IS_JUNK : 0),
 		.name = name,
 		.cause = notifier->id};
 	const struct intake_request request = {
@@ -187,7 +197,7 @@ static struct slice name_of(
 	buf_slice(&name, notifier->name);
 	buf_slice(&name, slice_from_cstr(notice->rule));
 	buf_slice(&name, notice->to);
-	if (!notice->is_for_sender) {
+	if (!notice->is_for_sender || notifier->is_about_results) {
 		buf_slice(&name, notice->subject);
 		buf_slice(&name, notice->text);
 	}
@@ -204,10 +214,20 @@ static bool was_sent(const struct notifier *notifier, struct slice name)
 	return false;
 }
 
-void notifier_send(struct op *op, struct notifier *notifier, const struct rule_notice *notices,
+/* A recipient must not get in a notice what the rules have taken out of the mail. */
+static struct rule_notice without_removed_parts(
+	struct rule_notice notice, const struct edits *edits)
+{
+	for (size_t i = 0; notice.is_for_recipient && i < edits->count; i++)
+		if (edits->items[i].kind == EDIT_STRIP || edits->items[i].kind == EDIT_REPLACE_PART)
+			notice.attachment = MIN_OF(notice.attachment, ATTACH_HEADER);
+	return notice;
+}
+
+void notifier_send(struct op *op, struct notifier *notifier, const struct rule_decision *decision,
 	unsigned flags, struct slice parameters)
 {
-	for (const struct rule_notice *notice = notices; notice; notice = notice->next) {
+	for (const struct rule_notice *notice = decision->notices; notice; notice = notice->next) {
 		struct slice name = name_of(&op->arena, notifier, notice);
 		if (was_sent(notifier, name))
 			continue;
@@ -219,8 +239,9 @@ void notifier_send(struct op *op, struct notifier *notifier, const struct rule_n
 		}
 		*ARENA_PUSH(&op->arena, notifier->sent, notifier->sent_count) = name;
 		struct arena_mark mark = arena_mark(&op->arena);
+		const struct rule_notice limited = without_removed_parts(*notice, &decision->edits);
 		struct error *err =
-			op_release(op, mark, send_notice(op, notifier, notice, flags, name));
+			op_release(op, mark, send_notice(op, notifier, &limited, flags, name));
 		if (err)
 			log_warn(op, "rule-notice-lost", FIELD_TEXT("rule", notice->rule),
 				FIELD_SLICE("to", notice->to), FIELD_ERROR(op, err));

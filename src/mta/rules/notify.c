@@ -74,10 +74,13 @@ static struct error *apply_notify(
 		*notice = model;
 		notice->to = notification->to[i];
 		notice->is_for_sender = slice_equal(notice->to, SLICE("sender"));
+		notice->is_for_recipient = slice_equal(notice->to, SLICE("recipient"));
 		if (notice->is_for_sender)
 			notice->to = run->facts->sender;
-		else if (slice_equal(notice->to, SLICE("recipient")))
+		else if (notice->is_for_recipient)
 			notice->to = recipient->target->address;
+		notice->leaves =
+			notice->is_for_recipient && recipient->target->kind == TARGET_OUTSIDE;
 		notice->next = decision->notices;
 		decision->notices = notice;
 	}

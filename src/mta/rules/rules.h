@@ -163,7 +163,8 @@ struct rule_notice {
 	const char *rule;
 	struct slice about; /* the recipient that the rule has fired for */
 	struct slice to;    /* an address, or "postmaster" */
-	bool is_for_sender;
+	bool is_for_sender, is_for_recipient;
+	bool leaves;       /* the recipient is on another server */
 	struct slice from; /* empty: the postmaster */
 	struct slice subject, text;
 	enum notice_attachment attachment;

@@ -1,6 +1,7 @@
 """The action notify, and the site's wording in reports and warnings."""
 
 import email
+import email.message
 import email.policy
 import pathlib
 import re
@@ -54,6 +55,23 @@ def test_no_notice_feeds_a_loop_or_precedes_a_refusal(sending):
     assert sending.send(user, message(fields="Auto-Submitted: no\r\n"), sender=author).startswith("250 ")
     drained(sending)
     assert [one.get_content().strip() for one in inbox(sending, author)] == ["Thanks"]
+
+
+def test_a_notice_carries_nothing_that_was_withheld_or_stripped(sending):
+    user, forwarder = sending.users(2)
+    sending.ctl("forward", "set", forwarder, "private@example.net")
+    notice = "{notify: {to: recipient, subject: Note, text: Note, attach: message}}"
+    sending.use_one("data", "", f"junk, {notice}")
+    assert sending.send(forwarder).startswith("250 ")
+    sending.use_one("data", "", f"{{strip_attachments: {{name: '*.exe'}}}}, {notice}")
+    mail = email.message.EmailMessage()
+    mail["From"] = "ann@example.net"
+    mail.set_content("text")
+    mail.add_attachment("the program", filename="a.exe")
+    assert sending.send(user, mail.as_bytes(policy=email.policy.SMTP)).startswith("250 ")
+    drained(sending)
+    assert not [one for one in sending.remote.mails if "private@example.net" in one.recipients and not one.sender]
+    assert ["the program" in one.as_string() for one in inbox(sending, user)] == [False, False]
 
 
 @pytest.mark.full

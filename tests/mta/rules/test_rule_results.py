@@ -47,6 +47,15 @@ def hooked(folder, events, settings=None):
         yield server.begin()
 
 
+def test_a_notice_in_place_of_the_bounce_names_every_failure(sending):
+    [user] = sending.users(1)
+    sending.remote.replies = dict.fromkeys(["one@example.net", "two@example.net"], "550 5.1.1 Unknown")
+    sending.use_one("result", "result: bounced", "{notify: {to: sender, subject: '${recipient}', text: Lost}}, discard")
+    submit(sending, user, list(sending.remote.replies))
+    assert sorted(one["Subject"] for one in inbox(sending, user, 2)) == list(sending.remote.replies)
+    sending.remote.replies = {}
+
+
 def test_rules_see_the_reply_and_keep_failed_mail(sending):
     user, watcher = sending.users(2)
     sending.remote.replies = {
