@@ -41,8 +41,8 @@ MUST_CHECK struct error *lifecycle_remove(struct op *op, const struct lifecycle 
 MUST_CHECK struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life);
 
 /* Removes a user who has never had mail, so that the user `heir` can be renamed to the address. The
- * heir gets the password; aliases and forwards keep the address. ERR_EXISTS: the user has had mail,
- * or is from LDAP. */
+ * heir gets the password and the quota; aliases and forwards keep the address. ERR_EXISTS: the user
+ * has had mail, has a forward, or is from LDAP. */
 MUST_CHECK struct error *lifecycle_make_way(
 	struct op *op, const struct lifecycle *life, struct slice heir);
 

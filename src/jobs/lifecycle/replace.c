@@ -5,6 +5,7 @@
 #include "mail/store/follow.h"
 #include "users/directory/ldap_users.h"
 #include "users/directory/rename.h"
+#include "users/directory/rewriting.h"
 
 static struct error *read_password(
 	struct op *op, const struct lifecycle *life, struct password_record *ret_password)
@@ -47,8 +48,15 @@ struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life
 static struct error *check_unused(struct op *op, const struct lifecycle *life)
 {
 	struct mailbox_list folders = {0};
+	struct alias_info forward;
+	struct error *err = forward_get(op, life->accounts, life->user.address, &forward);
+	if (!err && !life->user.is_leaving)
+		return op_fail(op, ERR_EXISTS,
+			"the user with the new address has a forward; set it after the rename");
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
 	bool is_used = is_from_ldap(&life->user);
-	struct error *err = mailbox_list(op, life->store, life->user.account, &folders);
+	err = mailbox_list(op, life->store, life->user.account, &folders);
 	if (err && (err->kind != ERR_NOT_FOUND || !life->user.is_leaving))
 		return err;
 	for (size_t i = 0; !err && i < folders.count; i++)
@@ -56,6 +64,19 @@ static struct error *check_unused(struct op *op, const struct lifecycle *life)
 	return is_used ? op_fail(op, ERR_EXISTS,
 				 "the user with the new address has had mail, or is from LDAP")
 		       : NULL;
+}
+
+/* As in James, the heir's own limits win. */
+static struct error *pass_on_quota(struct op *op, const struct lifecycle *life, struct slice heir)
+{
+	const struct quota_limits given = life->user.quota;
+	struct user_info user;
+	if (life->user.is_leaving || !(given.bytes || given.count))
+		return NULL;
+	TRY(user_get(op, life->accounts, heir, &user));
+	return user_set_quota(op, life->accounts, heir,
+		(struct quota_limits){user.quota.bytes ? user.quota.bytes : given.bytes,
+			user.quota.count ? user.quota.count : given.count});
 }
 
 struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, struct slice heir)
@@ -70,5 +91,6 @@ struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, st
 		TRY(read_password(op, life, &password));
 		TRY(user_set_password(op, life->accounts, heir, &password));
 	}
+	TRY(pass_on_quota(op, life, heir));
 	return remove_user(op, &keeping);
 }

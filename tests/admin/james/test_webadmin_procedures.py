@@ -59,6 +59,10 @@ def test_a_user_is_renamed_to_one_that_was_just_created(site, james, domain, ann
     new, team = f"anne@{domain}", f"team@{domain}"
     james.do("PUT", f"/users/{new}", {"password": "the new password"})
     james.do("PUT", f"/address/groups/{team}/{new}")
+    james.do("PUT", f"/quota/users/{new}/count", 50)
+    james.do("PUT", f"/address/forwards/{new}/targets/{ann}")
+    assert james.status("POST", f"/users/{ann}/rename/{new}?action=rename") == 409
+    james.do("DELETE", f"/address/forwards/{new}/targets/{ann}")
     assert "already exists" in site.ctl("user", "rename", ann, new, check=False).stderr
     james.task("POST", f"/users/{ann}/rename/{new}?action=rename")
     james.task("POST", f"/users/{ann}?action=deleteData&force")
@@ -67,7 +71,7 @@ def test_a_user_is_renamed_to_one_that_was_just_created(site, james, domain, ann
     assert (accepts(james, new, "the new password"), accepts(james, new, PASSWORD)) == (True, False)
     for address in (ann, new, team):
         site.deliver(MAIL + address.encode() + b"\r\n", to=address)
-    assert count(james, new) == 4
+    assert (count(james, new), james.get(f"/quota/users/{new}/count")) == (4, 50)
 
 
 def test_a_rename_never_replaces_a_user_who_has_had_mail(site, james, domain, ann):
