@@ -39,6 +39,13 @@ def rules_of(draft):
     return [line.strip() for line in lines if line.startswith(("  if", "  then"))]
 
 
+def test_the_hop_limit_may_store_the_mail(tmp_path):
+    path = "<repositoryPath>file://var/mail/relay-limit-exceeded/</repositoryPath>"
+    mailet = f'<mailet match="RelayLimit=30" class="ToRepository">{path}</mailet>'
+    draft = convert(tmp_path, mailetcontainer=container(mailet))
+    assert (draft.done.returncode, draft.settings()["smtp.max_hops"]) == (0, "29")
+
+
 def test_listeners_tls_ldap_and_the_gateway(tmp_path):
     certificates.make(tmp_path, "mail.example.org")
     tls = "<privateKey>file://key.pem</privateKey><certificates>file://certificate.pem</certificates></tls>"

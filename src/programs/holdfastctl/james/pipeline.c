@@ -194,12 +194,20 @@ static void rewrite(struct pipeline *p, const struct step *s, struct path *path)
 	p->has_mappings = path->is_rewritten = path->is_split = true;
 }
 
-/* "RelayLimit=N" with Null for all mail is smtp.max_hops. */
+static bool ends_mail(struct pipeline *p, const struct step *s, const char *match)
+{
+	if (strcmp(s->class, "ToRepository") != 0 || strncmp(match, "RelayLimit=", 11) != 0)
+		return strcmp(s->class, "Null") == 0;
+	return *take(p->d, s->mailet, "repositoryPath", "") &&
+	       strcmp(take(p->d, s->mailet, "passThrough", "false"), "false") == 0;
+}
+
+/* "RelayLimit=N" with Null or ToRepository for all mail is smtp.max_hops. */
 static bool is_hop_limit(struct pipeline *p, const struct step *s, const struct path *path)
 {
 	const char *match = james_class(take(p->d, s->mailet, "@match", ""));
 	uint32_t limit;
-	if (strcmp(s->class, "Null") != 0 || strncmp(match, "RelayLimit=", 11) != 0 ||
+	if (!ends_mail(p, s, match) || strncmp(match, "RelayLimit=", 11) != 0 ||
 		!slice_parse_u32(slice_from_cstr(match + 11), &limit) || limit < 6 ||
 		limit > 10000 || (!path->is_own && (path->guard || path->cases != ALL_CASES)))
 		return false;
@@ -207,7 +215,8 @@ static bool is_hop_limit(struct pipeline *p, const struct step *s, const struct 
 		return path->outlook || draft_get(p->d, "smtp.max_hops");
 	s->mailet->is_reached = true;
 	draft_set(p->d, s->mailet, "smtp.max_hops", draft_text(p->d, "%u", limit - 1));
-	draft_note(p->d, FINDING_DIFFERS, s->mailet, "a mail in a loop is refused, not dropped");
+	draft_note(p->d, FINDING_DIFFERS, s->mailet,
+		"a mail in a loop is refused, not dropped or stored");
 	return true;
 }
 
