@@ -38,7 +38,7 @@ const struct setting consumer_settings[] = {
 	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, "60 s", 1, 86400000, NULL, true,
 		"Maximum retry delay. This also limits a receiver's Retry-After."},
 	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 100, 86400000, NULL, true,
-		"Interval of the sweep for events whose change notification was lost."},
+		"Interval of the sweep for events whose change notification was lost. From 5 min on, the sweep may find a change up to six minutes later than that."},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */
