@@ -104,6 +104,9 @@ or with *--json*, it prints all fields of the task instead.
 *user remove* ADDRESS
 	Deletes a user, ends the user's sessions, and removes the user from groups and ACLs. The mail stays in the vault under the account id that is printed.
 
+*user delete-data* ADDRESS
+	Removes a user as *user remove* does, and adds one with the same address, password and quota.
+
 *user password* ADDRESS
 	Changes a password and ends the user's sessions. The password is prompted for, or read from standard input.
 
@@ -160,6 +163,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *user solve* ADDRESS
 	Repairs one account's derived data within this request. Prefer *repair*, which runs as a task.
+
+*user send* ADDRESS
+	Sends the message on standard input, of up to 512 KiB, as the user. To, Cc and Bcc name the recipients.
 
 *user import* FILE|- [--domain DOMAIN] [--domains] [--dry-run]
 	Creates users and aliases from CSV with a header row, or users from a Dovecot passwd-file or docker-mailserver's account file, keeping password hashes and quotas. Existing users are not changed. --domain applies to names without a domain; --domains creates missing domains. --dry-run previews a CSV file.
@@ -395,6 +401,9 @@ or with *--json*, it prints all fields of the task instead.
 *folder add* ADDRESS PATH
 	Creates a mailbox and subscribes to it.
 
+*folder subscribe-all* ADDRESS
+	Subscribes a user to all of the user's own mailboxes.
+
 *folder remove* ADDRESS PATH
 	Deletes a mailbox and its mail.
 
@@ -573,6 +582,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *certificate*
 	Lists the names that clients and other servers use for this server, whether a certificate covers each, and whether its DNS record leads here.
+
+*certificate reload*
+	Makes this node read its certificates and keys again. After an error, it keeps the old ones.
 
 *certificate challenge* RESPONSE
 	Makes every node answer an HTTP-01 challenge at acme.listen, for a day. It is the hook for an ACME client.

@@ -161,6 +161,16 @@ def test_a_mail_is_sent_to_the_addresses_in_its_header(site, james, domain, ann)
         assert james.status("POST", "/mail-transfer-service", bad) == 400, bad
 
 
+def test_the_same_work_has_commands(site, james, ann):
+    site.ctl("user", "send", ann, text=f"From: {ann}\nTo: {ann}\nSubject: note\n\ntext\n")
+    until(lambda: count(james, ann) == 2)
+    assert site.ctl("user", "send", ann, text="", check=False).returncode == 1
+    assert site.ctl_json("folder", "subscribe-all", ann) == {"subscribed": 0}
+    site.ctl("certificate", "reload")
+    site.ctl("user", "delete-data", ann)
+    assert count(james, ann) == 0
+
+
 def test_periodic_requests_succeed(site, james, domain):
     for path in ("/deletedMessages?scope=expired", "/jmap/uploads?scope=expired"):
         james.task("DELETE", path)

@@ -1,5 +1,7 @@
 /* The commands for domains, for where an address leads, and for where a mail went. */
 
+#include "base/text_file.h"
+#include "format/text/encoding.h"
 #include "programs/holdfastctl/ctl_run.h"
 
 /* The alias is shown as it is now, because it may lead to nobody yet. */
@@ -40,6 +42,19 @@ static const struct ctl_column event_columns[] = {{"TIME", "at_us", CTL_DATE},
 static const struct ctl_column step_columns[] = {{"AT", "at_us", CTL_DATE},
 	{"STEP", "step", CTL_TEXT}, {"OUTCOME", "outcome", CTL_TEXT},
 	{"DETAIL", "detail", CTL_TEXT}, {0}};
+
+static int add_message(struct ctl *ctl)
+{
+	struct buf encoded = buf_in(&ctl->op.arena);
+	struct slice message;
+	struct error *err = text_stream_read(&ctl->op, stdin, "standard input", KIB(512), &message);
+	if (err)
+		return ctl_complain(&ctl->op, err);
+	base64_encode(&encoded, message);
+	json_object_set_new(
+		ctl->body, "content", json_stringn(encoded.len ? encoded.ptr : "", encoded.len));
+	return 0;
+}
 
 /* clang-format off */
 const struct ctl_command ctl_address_commands[] = {
@@ -131,6 +146,9 @@ const struct ctl_command ctl_address_commands[] = {
 	{"address", "resolve", "ADDRESS", {"GET /v1/addresses/{address}"},
 		"Shows each step from an address to the recipients of its mail.",
 		"sales@example.org", .list = "steps", .columns = resolve_columns},
+	{"user", "send", "ADDRESS", {"POST /v1/users/{address}/send"},
+		"Sends the message on standard input, of up to 512 KiB, as the user. To, Cc and Bcc name the recipients.",
+		"alice@example.org", .prepare = add_message, .done = "Submitted the mail."},
 	{"test-mail", "", "FROM TO{to}", {"POST /v1/users/{address}/test-mail"},
 		"Sends a test mail as the user FROM, and prints an id for `trace`.",
 		"alice@example.org carol@example.net", .done = "Submitted a test mail to $2."},
