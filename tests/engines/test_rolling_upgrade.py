@@ -18,7 +18,7 @@ from support.sieve import put_script
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
-FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2}
+FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3}
 ALICE, BOB = "alice@example.org", "bob@example.org"
 
 
@@ -90,7 +90,7 @@ def test_a_cluster_is_upgraded_one_node_at_a_time(released, release, cassandra, 
     upgrade_in_turn(Nodes(tmp_path, cassandra, keyspace), released, release, PATIENT_CASSANDRA)
 
 
-@pytest.mark.parametrize("release", ["0a08e81"])
+@pytest.mark.parametrize("release", ["0a08e81", "0c58ce2"])
 def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, postgresql, tmp_path):
     with postgresql.keyspace() as name:
         upgrade_in_turn(Nodes(tmp_path, postgresql, name), released, release, {})
