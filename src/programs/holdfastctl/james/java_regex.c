@@ -24,19 +24,16 @@ static const char *copy_class(struct buf *out, const char *c)
 	for (; *c != ']'; c++) {
 		if (!*c || *c == '[' || (*c == '&' && c[1] == '&'))
 			return NULL;
-		if (*c == '-' && c[1] == ']') {
+		const bool is_escaped = *c == '\\';
+		c += is_escaped;
+		if (*c == '-' && (is_escaped ? c[1] != '-' : c[1] == ']'))
 			has_dash = true;
-		} else if (*c != '\\') {
-			buf_append_char(out, *c);
-		} else if (*++c == '-' && c[1] != '-') {
-			has_dash = true;
-		} else if (class_members(*c) && (c[1] != '-' || c[2] == ']')) {
+		else if (is_escaped && class_members(*c) && (c[1] != '-' || c[2] == ']'))
 			buf_printf(out, "%s", class_members(*c));
-		} else if (is_punctuation(*c) && !strchr("[]^\\-", *c)) {
+		else if (!is_escaped || (is_punctuation(*c) && !strchr("[]^\\-", *c)))
 			buf_append_char(out, *c);
-		} else {
+		else
 			return NULL;
-		}
 	}
 	buf_printf(out, "%s]", has_dash ? "-" : "");
 	return c;

@@ -69,9 +69,10 @@ void convert_users(struct draft *d, struct element *repository, struct element *
 	struct element *at = element_child(repository, "repository");
 	at = at ? at : repository;
 	const bool is_ldap = element_child(at, "@ldapHost");
-	const bool has_domains = take_flag(d, at, "enableVirtualHosting", false) |
-				 take_flag(d, at, "supportsVirtualHosting", false) |
-				 take_flag(d, at, "@supportsVirtualHosting", false);
+	/* All three are taken, so that none is reported as unknown. */
+	bool has_domains = take_flag(d, at, "enableVirtualHosting", false);
+	has_domains |= take_flag(d, at, "supportsVirtualHosting", false);
+	has_domains |= take_flag(d, at, "@supportsVirtualHosting", false);
 	const char *administrator =
 		take(d, at, "administratorId", take(d, at, "@administratorId", ""));
 	take_all(at, "@name @class algorithm hashingMode enableForwarding destination");
