@@ -259,11 +259,11 @@ def copies(counter):
 
 
 def wait_until_applied(counter):
-    """What came before has been copied, and the account says so: by a commit of its own."""
+    """What came before has been copied, and the consumers have dealt with what a restart made them find."""
     while True:
         with counter.counting():
             time.sleep(2)
-        if not counter.commits and not copies(counter):
+        if not counter.commits and not copies(counter) and not any(".cursor " in text for text in counter.texts()):
             return
 
 
