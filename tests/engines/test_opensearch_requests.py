@@ -73,14 +73,13 @@ def test_mail_that_trickles_in_for_many_users_shares_refreshes(counted):
     for mailbox in mailboxes:
         counted.deliver(message(), to=mailbox.address)
     until(lambda: not counted.metric("index_accounts_waiting"))
-    with counted.reloaded({"search.batch_interval": "5 s"}):
-        before = refreshes()
-        for mailbox in mailboxes:
-            counted.deliver(message("walnut"), to=mailbox.address)
-            time.sleep(0.15)
-        with counted.imap(mailboxes[-1].address) as client:
-            client.select("INBOX")
-            assert ok(client.search(None, "SUBJECT walnut")) == [b"2"]
-        for mailbox in mailboxes:
-            wait_for_index(mailbox)
-        assert refreshes() - before <= 15
+    before = refreshes()
+    for mailbox in mailboxes:
+        counted.deliver(message("walnut"), to=mailbox.address)
+        time.sleep(0.15)
+    with counted.imap(mailboxes[-1].address) as client:
+        client.select("INBOX")
+        assert ok(client.search(None, "SUBJECT walnut")) == [b"2"]
+    for mailbox in mailboxes:
+        wait_for_index(mailbox)
+    assert refreshes() - before <= 15

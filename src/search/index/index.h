@@ -200,6 +200,7 @@ struct index {
 	const struct index_ops *ops;
 	bool has_words;    /* supports index_rank() */
 	bool has_attached; /* also indexes the words of attachments */
+	uint64_t batch_ns; /* the interval at which accounts are best updated together; 0: none */
 };
 
 /* Call this before reading the state on which an update is based, because it may switch writes to

@@ -47,8 +47,6 @@ struct search_config search_config = {.threads = 32,
 	.sweep_interval_ms = 300000,
 	.text_bytes = MIB(1)};
 
-static uint64_t batch_ms;
-
 static const char *const attached_choices[] = {
 	[ATTACHED_IN_FUZZY] = "fuzzy", [ATTACHED_IN_TEXT] = "text", NULL};
 
@@ -58,8 +56,6 @@ const struct setting search_settings[] = {
 		"Maximum messages indexed per second. 0 means unlimited."},
 	{"search.threads", SETTING_NUMBER, &search_config.threads, "32", 1, SEARCH_THREADS_MAX, NULL, false,
 		"With OpenSearch, the number of accounts that a node indexes concurrently."},
-	{"search.batch_interval", SETTING_DURATION, &batch_ms, "0", 0, 60000, NULL, true,
-		"With OpenSearch, changed accounts are indexed together at this interval, so that they share refreshes. 0 indexes each soon after its change. Searches find new mail either way.", .level_4_default = "2 s"},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
 	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
@@ -148,7 +144,7 @@ struct search *search_new(struct mail_store *store, struct index *index)
  * moment the same for all nodes. */
 static uint64_t delay_ns(const struct search *search)
 {
-	const uint64_t interval_ns = search_is_shared(search) ? batch_ms * NS_PER_MS : 0;
+	const uint64_t interval_ns = search->index->batch_ns;
 	if (!interval_ns)
 		return DELAY_NS;
 	return DELAY_NS + interval_ns - (clock_realtime_us() * 1000 + DELAY_NS) % interval_ns;

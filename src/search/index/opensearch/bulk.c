@@ -1,5 +1,7 @@
 #include "search/index/opensearch/opensearch_private.h"
 
+#include "base/clock.h"
+
 /* Group commit for bulk writes. A refresh costs far more than one account's few documents, so
  * writes that arrive while a bulk is in flight share the next one. */
 
@@ -44,10 +46,18 @@ static struct error *send_group(
 	return err;
 }
 
+/* The first write after a pause begins a batch, whose other accounts are still being read. */
+static void wait_for_batch(struct opensearch_bulks *bulks, uint64_t batch_ns)
+{
+	const uint64_t now_ns = clock_monotonic_ns();
+	if (now_ns - bulks->ended_ns >= batch_ns / 2)
+		condition_wait_until(&bulks->ended, &bulks->lock, now_ns + batch_ns / 20);
+}
+
 /* Queues the share and waits. Returns the group, including this share, if the caller must send it,
  * or NULL if another thread has sent it. */
 static struct opensearch_share *join_group(
-	struct opensearch_bulks *bulks, struct opensearch_share *share)
+	struct opensearch_bulks *bulks, struct opensearch_share *share, uint64_t batch_ns)
 {
 	AUTO_LOCK(&bulks->lock);
 	struct opensearch_share **end = &bulks->waiting;
@@ -58,9 +68,10 @@ static struct opensearch_share *join_group(
 		condition_wait(&bulks->ended, &bulks->lock);
 	if (share->state != SHARE_WAITS)
 		return NULL;
+	bulks->is_under_way = true;
+	wait_for_batch(bulks, batch_ns);
 	struct opensearch_share *group = bulks->waiting;
 	bulks->waiting = NULL;
-	bulks->is_under_way = true;
 	return group;
 }
 
@@ -71,6 +82,7 @@ static void end_group(
 	for (; group; group = group->next)
 		group->state = state;
 	bulks->is_under_way = false;
+	bulks->ended_ns = clock_monotonic_ns();
 	condition_broadcast(&bulks->ended);
 }
 
@@ -81,7 +93,8 @@ struct error *opensearch_bulk(struct op *op, struct opensearch *shared, struct s
 	if (lines.len > SHARED_BYTES_MAX)
 		return send_lines(op, shared, lines);
 	struct opensearch_share share = {.lines = lines};
-	struct opensearch_share *group = join_group(&shared->bulks, &share);
+	struct opensearch_share *group =
+		join_group(&shared->bulks, &share, shared->live.index.batch_ns);
 	if (group) {
 		bool has_others = group->next;
 		struct error *err = send_group(op, shared, group);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/clock.h"
 #include "base/secret_file.h"
 
 /* The hits per request. Larger results are paged. */
@@ -460,6 +461,9 @@ static void name_indexes(
 	shared->write_alias = heap_cstr(slice_from_cstr(arena_printf(arena, "%s-write", name)));
 }
 
+/* A node holds only bus.prefetch notifications, which limits the accounts of one batch. */
+#define BATCH_MAX_NS (5 * NS_PER_S)
+
 struct error *opensearch_open(
 	struct op *op, const struct opensearch_options *options, struct index **ret_index)
 {
@@ -476,7 +480,8 @@ struct error *opensearch_open(
 	struct opensearch *shared = HEAP_NEW(struct opensearch);
 	const struct index index = {.ops = &opensearch_ops,
 		.has_words = options->has_words,
-		.has_attached = options->has_words && options->has_attached};
+		.has_attached = options->has_words && options->has_attached,
+		.batch_ns = MIN_OF(options->refresh_ms * NS_PER_MS, BATCH_MAX_NS)};
 	shared->live = (struct opensearch_view){.index = index, .shared = shared};
 	shared->beside =
 		(struct opensearch_view){.index = index, .shared = shared, .is_beside = true};

@@ -34,6 +34,7 @@ struct opensearch_bulks {
 	struct condition ended;
 	struct opensearch_share *waiting; /* for the next bulk */
 	bool is_under_way;
+	uint64_t ended_ns; /* of the last bulk */
 };
 
 struct opensearch {
