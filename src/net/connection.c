@@ -546,9 +546,20 @@ struct slice connection_input(struct connection *connection)
 	return len ? slice_of(evbuffer_pullup(input, -1), len) : SLICE_NONE;
 }
 
-bool connection_has_hung_up(const struct connection *connection)
+int connection_descriptor(const struct connection *connection)
 {
-	struct pollfd end = {.fd = connection->origin.fd, .events = POLLRDHUP};
+	return connection->origin.fd;
+}
+
+bool socket_has_input(int descriptor)
+{
+	char byte;
+	return recv(descriptor, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 1;
+}
+
+bool socket_has_hung_up(int descriptor)
+{
+	struct pollfd end = {.fd = descriptor, .events = POLLRDHUP};
 	return poll(&end, 1, 0) == 1;
 }
 

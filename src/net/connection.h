@@ -25,9 +25,14 @@ void connection_set_logged_in(struct connection *connection, bool is_logged_in);
 /* Returns the input that has not been consumed, as contiguous bytes. */
 struct slice connection_input(struct connection *connection);
 
+/* It stays open until the `closed` event has returned. */
+int connection_descriptor(const struct connection *connection);
+
+bool socket_has_input(int descriptor);
+
 /* Has the client closed its sending side, even if we have not read that far? It may still be
  * receiving, or it may be gone; only sending reveals which. */
-bool connection_has_hung_up(const struct connection *connection);
+bool socket_has_hung_up(int descriptor);
 
 void connection_take(struct connection *connection, size_t len);
 

@@ -221,3 +221,9 @@ void lane_submit(enum lane lane, struct lane_task *task)
 	if (worker)
 		give(worker, task);
 }
+
+bool lane_has_waiting_tasks(enum lane lane)
+{
+	AUTO_LOCK(&queues[lane].lock);
+	return queues[lane].first;
+}

@@ -31,3 +31,5 @@ void lanes_stop(void);
 
 /* Runs task->run on a thread of the lane. The task belongs to the lane until then. */
 void lane_submit(enum lane lane, struct lane_task *task);
+
+bool lane_has_waiting_tasks(enum lane lane);

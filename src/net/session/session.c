@@ -498,6 +498,7 @@ struct session *session_new(struct connection *connection, const struct protocol
 		.local = *connection_local(connection),
 		.references = 1,
 		.begun_us = begun_us,
+		.descriptor = connection_descriptor(connection),
 		.step.run = session_run,
 		.attention.run = session_attended};
 	mutex_init(&session->lock);
@@ -558,6 +559,18 @@ bool session_has_hung_up(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	return session->hung_up;
+}
+
+enum client_presence session_presence(struct session *session)
+{
+	AUTO_LOCK(&session->lock);
+	if (session->gone)
+		return CLIENT_CLOSED;
+	if (!socket_has_hung_up(session->descriptor))
+		return CLIENT_PRESENT;
+	return session->first || session->has_input || socket_has_input(session->descriptor)
+		       ? CLIENT_CLOSED_AFTER_MORE
+		       : CLIENT_CLOSED;
 }
 
 bool session_is_left(struct session *session)

@@ -207,6 +207,15 @@ bool session_is_gone(struct session *session);
  * Thread-safe. */
 bool session_has_hung_up(struct session *session);
 
+enum client_presence {
+	CLIENT_PRESENT,
+	CLIENT_CLOSED,            /* its sending side, after the running command */
+	CLIENT_CLOSED_AFTER_MORE, /* after further commands, as a script does */
+};
+
+/* Asks the socket, so it is current but costs a system call. Thread-safe. */
+enum client_presence session_presence(struct session *session);
+
 /* True if the client has sent its logout at least a second after its previous command. It has then
  * stopped waiting for that command. A logout that was pipelined with it still expects the response.
  * Thread-safe. */

@@ -54,6 +54,7 @@ struct session {
 	unsigned references;
 	uint64_t number;
 	uint64_t begun_us;
+	int descriptor; /* valid until `gone` is set */
 
 	/* Owned by the reactor's thread. */
 	struct connection *connection; /* NULL once closed */
@@ -100,11 +101,12 @@ struct session {
 	bool greeted;
 	bool greets_again;
 	bool woken;
-	bool closing; /* no more commands run; only the last step is left */
-	bool closed;  /* the last step has run */
-	bool gone;    /* the connection is closed */
-	bool hung_up; /* the client has closed its sending side */
-	bool is_left; /* see session_is_left */
+	bool closing;   /* no more commands run; only the last step is left */
+	bool closed;    /* the last step has run */
+	bool gone;      /* the connection is closed */
+	bool hung_up;   /* the client has closed its sending side */
+	bool is_left;   /* see session_is_left */
+	bool has_input; /* had arrived behind the last framed command */
 	bool draining;
 	bool disconnected; /* its access was revoked, so the output of its steps is discarded */
 	bool is_cut;       /* revoked in the middle of a response: reset the connection */

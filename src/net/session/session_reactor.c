@@ -75,8 +75,8 @@ static size_t weight(const struct queued *queued)
  * both responses. */
 #define LEAVES_AFTER_NS NS_PER_S
 
-static void queue_command(
-	struct session *session, const struct frame *frame, const struct framing *now)
+static void queue_command(struct session *session, const struct frame *frame,
+	const struct framing *now, bool has_input)
 {
 	struct queued *queued = framing_get(session);
 	session->framing = NULL;
@@ -103,6 +103,7 @@ static void queue_command(
 	session->queued_count++;
 	session->queued_bytes += queued->bytes;
 	session->is_left = (frame->flags & COMMAND_LEAVES) && is_late;
+	session->has_input = has_input;
 	/* The handler of an expected line chooses the mode for the next one, so framing must wait
 	 * for it. */
 	if (frame->flags & COMMAND_ENDS_PIPELINE || now->mode)
@@ -164,7 +165,7 @@ static bool frame_once(struct session *session)
 		session->framing->open_body = NULL;
 		break;
 	case FRAME_COMMAND:
-		queue_command(session, &frame, &now);
+		queue_command(session, &frame, &now, input.len > frame.taken);
 		break;
 	}
 	connection_take(session->connection, frame.taken);
@@ -450,7 +451,7 @@ static void note_hang_up(struct session *session)
 {
 	AUTO_LOCK(&session->lock);
 	if (session->current && !session->hung_up)
-		session->hung_up = connection_has_hung_up(session->connection);
+		session->hung_up = socket_has_hung_up(session->descriptor);
 }
 
 static bool take_due_wake(struct session *session, uint64_t now_ns)

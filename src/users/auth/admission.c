@@ -10,6 +10,7 @@
 #include "users/auth/old_server_login.h"
 #include "users/auth/password_login.h"
 #include "users/auth/settings.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "net/session/session.h"
 
@@ -95,8 +96,9 @@ struct error *admit_password(struct op *op, const struct sasl_terms *terms, stru
 	struct auth_identity actor;
 	enum password_verdict verdict;
 	size_t separator = name.len;
-	if (terms->may_hash && terms->session && session_has_hung_up(terms->session) &&
-		clock_monotonic_ns() - op->begun_ns >= LOGIN_ABANDONED_AFTER_NS)
+	if (terms->may_hash && terms->session &&
+		login_is_abandoned(
+			session_presence(terms->session), clock_monotonic_ns() - op->begun_ns))
 		return op_fail(op, ERR_CANCELLED, "The client disconnected");
 	if (is_same_name(op, name, other))
 		other = SLICE_NONE;

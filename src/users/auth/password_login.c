@@ -9,7 +9,20 @@
 #include "users/auth/settings.h"
 #include "users/auth/token.h"
 #include "users/auth/totp.h"
+#include "base/clock.h"
 #include "base/log.h"
+
+#define ABANDONED_AFTER_NS (2 * NS_PER_S)
+
+/* A client that has closed its sending side may be a script that still reads. That is likely if it
+ * has sent more than the login, and costs nobody anything while no other login waits. */
+bool login_is_abandoned(enum client_presence presence, uint64_t waited_ns)
+{
+	if (presence == CLIENT_PRESENT)
+		return false;
+	return waited_ns >= ABANDONED_AFTER_NS ||
+	       (presence == CLIENT_CLOSED && lane_has_waiting_tasks(LANE_AUTH));
+}
 
 struct error *password_suffices(struct op *op, const struct auth_backend *backend,
 	const struct auth_identity *identity, bool *ret_does)

@@ -3,12 +3,11 @@
 /* Checks a password for any protocol: as an app password, in the login cache, or with the backend.
  * The caller tries first without `may_hash`, and again in LANE_AUTH if that does not decide. */
 
-#include "base/clock.h"
+#include "net/session/session.h"
 #include "users/auth/backend.h"
 
-/* A login that has waited this long for its hash is dropped if the client has closed its sending
- * side. Before that, it may be a script that has sent all its commands and reads the responses. */
-#define LOGIN_ABANDONED_AFTER_NS (2 * NS_PER_S)
+/* Should a login whose turn has come be dropped instead of hashed? */
+bool login_is_abandoned(enum client_presence presence, uint64_t waited_ns);
 
 struct password_attempt {
 	const char *client_address; /* for auth/guess_limit.h */

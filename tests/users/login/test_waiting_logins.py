@@ -50,6 +50,16 @@ def test_a_script_that_closes_its_sending_side_is_logged_in(node):
         assert client.result(client.line()) == "ok"
 
 
+def test_scripts_that_close_after_their_last_command_are_logged_in_side_by_side(node):
+    users = [fresh_user(node) for _ in range(4)]
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Client(node, "imap")) for _ in users]
+        for client, user in zip(clients, users, strict=True):
+            client.send(f"a LOGIN {user} {PASSWORD}\r\nb LOGOUT\r\n")
+            client.socket.shutdown(socket.SHUT_WR)
+        assert [client.line().split()[1] for client in clients] == ["OK"] * 4
+
+
 @pytest.mark.full
 def test_no_password_is_hashed_for_a_client_that_has_given_up(node):
     # Their hashes hold the lane for as long as it took to make them.

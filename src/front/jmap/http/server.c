@@ -1,13 +1,13 @@
 /* Takes each request through its steps: the checks of its head, the login, the body and the route's
  * work. The login and the work run in lanes while the connection is suspended. */
 
-#include <poll.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/metric.h"
 #include "front/http/guard.h"
 #include "front/jmap/http/exchange.h"
+#include "net/connection.h"
 #include "net/session/session.h"
 #include "net/session/session_settings.h"
 #include "users/auth/password_login.h"
@@ -91,9 +91,10 @@ static void after_login(struct exchange *exchange, enum login_outcome outcome)
 
 static bool is_abandoned(const struct exchange *exchange)
 {
-	struct pollfd end = {.fd = http_descriptor(exchange->connection), .events = POLLRDHUP};
-	return clock_realtime_us() >= exchange->begun_us + LOGIN_ABANDONED_AFTER_NS / 1000 &&
-	       poll(&end, 1, 0) == 1;
+	const uint64_t now_us = clock_realtime_us();
+	const bool is_closed = socket_has_hung_up(http_descriptor(exchange->connection));
+	return login_is_abandoned(is_closed ? CLIENT_CLOSED : CLIENT_PRESENT,
+		(now_us - MIN_OF(now_us, exchange->begun_us)) * 1000);
 }
 
 static void hash_password(struct lane_task *task)
