@@ -77,7 +77,7 @@ class Ruled(Server):
 
     def last_bytes(self, user):
         with self.imap(user) as client:
-            client.select()
+            until(lambda: int(client.select()[1][0]))
             return client.fetch("*", "(BODY.PEEK[])")[1][0][1]
 
     def traced(self, reply):

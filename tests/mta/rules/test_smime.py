@@ -243,8 +243,9 @@ def test_a_named_key_signs_for_local_recipients_and_only_once(server, authority)
         - {name: office, stage: data, then: {smime_sign: office}}
         - {name: again, stage: send, then: {smime_sign: office}}
     """)
-    content = relayed(server, lambda: as_user(server, BOB, message(author=BOB), [ALICE, "far@example.net"]))
-    for signed in (content, server.last_bytes(ALICE)):
+    [near] = server.users(1)
+    content = relayed(server, lambda: as_user(server, BOB, message(author=BOB), [near, "far@example.net"]))
+    for signed in (content, server.last_bytes(near)):
         assert authority.verified(signed).get_content() == "How are you?\r\n"
 
 
