@@ -3,7 +3,7 @@
 name: holdfast
 
 x-holdfast: &holdfast
-  image: holdfast:0.4.0
+  image: holdfast:0.5.0
   pull_policy: never
   environment:
     HOLDFAST__SERVER__NAME: ${MAIL_HOST:-mail.example.org}

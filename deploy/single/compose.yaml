@@ -3,7 +3,7 @@ name: holdfast-single
 
 services:
   holdfast:
-    image: holdfast:0.4.0
+    image: holdfast:0.5.0
     build:
       context: ../..
       dockerfile: deploy/Containerfile
