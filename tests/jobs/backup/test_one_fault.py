@@ -72,7 +72,9 @@ def test_restore_account_names_the_run_from_before_the_loss(tmp_path):
 
 
 @pytest.mark.full
-def test_a_hung_mount_blocks_neither_health_nor_a_stop(tmp_path):
+def test_a_hung_mount_blocks_neither_health_nor_a_stop(tmp_path, monkeypatch):
+    # The leak check at exit suspends every thread, and would wait for those on the mount.
+    monkeypatch.setenv("LSAN_OPTIONS", "detect_leaks=0")
     with with_users(tmp_path / "old", backing_up(tmp_path, backup__max_age="8 s")) as server:
         back_up(server)
         with hung_mount(tmp_path / "backup"), concurrent.futures.ThreadPoolExecutor(8) as pool:
