@@ -258,6 +258,7 @@ struct rule_decision rules_decide(struct rule_run *run, const struct rule_recipi
 	if (!run)
 		return decision;
 	run->recipient = recipient;
+	/* cppcheck-suppress autoVariables ; it is reset before the function returns */
 	run->decision = &decision;
 	run->tags = NULL;
 	for (size_t i = 0; i < run->set->count && !decision.rule; i++) {

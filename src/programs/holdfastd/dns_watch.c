@@ -150,8 +150,9 @@ static struct error *check_all(struct round *round)
 	} while (part.has_more);
 	/* A customer who moves a domain away has not broken this server. */
 	const bool is_outage = round->has_lost_own_mx || !round->has_right_mx;
-	show(op, &mx_gone, is_outage ? round->mx : (struct losses){0});
-	show(op, &one_moved, is_outage ? (struct losses){0} : round->mx);
+	const struct losses none = {0};
+	show(op, &mx_gone, is_outage ? round->mx : none);
+	show(op, &one_moved, is_outage ? none : round->mx);
 	show(op, &other_gone, round->others);
 	const struct slice lines = buf_as_slice(&round->after);
 	if (slice_equal(slice_trim(lines), slice_trim(recalled)))
