@@ -51,7 +51,8 @@ class Checkout:
         self.write("build-venv/bin/pytest", f'#!/bin/sh\nexec {sys.executable} -m pytest "$@"\n')
         self.write("build-asan/tests/simulation/simulation", SIMULATION)
         self.write("tests/test_plain.py", "def test_it(): pass\n")
-        self.write("tests/test_reader.py", "def test_it(): open('docs/read.md').close()\n")
+        reader = r"def test_it(): open('docs/read.md').close(); open(b'build-\xff', 'w').close()"
+        self.write("tests/test_reader.py", reader + "\n")
         self.write("tests/engines/test_nemesis.py", NEMESIS.format(runs="[1, SEED]"))
         runs = '["True-1", "False-1", f"True-{SEED}", f"False-{SEED}"]'
         self.write("tests/storage/postgresql/test_nemesis_over_postgresql.py", NEMESIS.format(runs=runs))
