@@ -43,6 +43,7 @@ def test_each_system_call_of_a_delivery(tmp_path):
         # The indexer may still be reading an earlier mail when a fault begins, and would add a finding of its own.
         settings["search.index"] = "none"
         with running(tmp_path, names, settings, prefix) as server:
+            until((server.data / "LAST_BACKUP").exists)  # the first backup would add one too
             for step in CALLS:
                 fault.symlink_to(step)
                 assert is_turned_away(server, lambda server: receives(server, LARGE), step), f"{step} did no harm"

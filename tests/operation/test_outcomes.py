@@ -225,7 +225,8 @@ def test_a_shared_cause_is_one_mail_until_its_teller_stops(tmp_path, names, post
     with two_nodes(tmp_path, names, postgresql, settings, settings) as nodes:
 
         def told(node):
-            return [notice for notice in notices(node) if "backup.required" in notice.get_payload()]
+            # A mail about another finding repeats those that are still open.
+            return [one for one in notices(node) if "backup.required" in one.get_payload().split("still open:")[0]]
 
         for node in nodes:
             wait_for_finding(node, "backup.required")
