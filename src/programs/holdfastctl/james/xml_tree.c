@@ -23,6 +23,15 @@ struct builder {
 	size_t depth, count;
 };
 
+static unsigned long line_of(XML_Parser parser)
+{
+#if XML_MAJOR_VERSION > 2 || XML_MINOR_VERSION >= 9
+	return XML_GetCurrentLineNumber64(parser);
+#else
+	return XML_GetCurrentLineNumber(parser);
+#endif
+}
+
 static void refuse(struct builder *b, const char *problem)
 {
 	b->problem = problem;
@@ -33,8 +42,8 @@ static struct element *append(struct builder *b, const char *prefix, const char 
 {
 	struct level *level = &b->levels[b->depth];
 	struct element *element = ARENA_NEW(b->arena, struct element);
-	*element = (struct element){b->file, arena_printf(b->arena, "%s%s", prefix, name), "",
-		XML_GetCurrentLineNumber(b->parser)};
+	*element = (struct element){
+		b->file, arena_printf(b->arena, "%s%s", prefix, name), "", line_of(b->parser)};
 	*level->end = element;
 	level->end = &element->next;
 	if (++b->count > ELEMENTS_MAX)
@@ -99,8 +108,7 @@ struct error *xml_tree_parse(
 	XML_SetStartDoctypeDeclHandler(b.parser, on_doctype);
 	struct error *err = NULL;
 	if (XML_Parse(b.parser, bytes.ptr, (int)bytes.len, XML_TRUE) != XML_STATUS_OK)
-		err = op_fail(op, ERR_INVALID, "%s:%lu: %s", file,
-			XML_GetCurrentLineNumber(b.parser),
+		err = op_fail(op, ERR_INVALID, "%s:%lu: %s", file, line_of(b.parser),
 			b.problem ? b.problem : XML_ErrorString(XML_GetErrorCode(b.parser)));
 	XML_ParserFree(b.parser);
 	return err;
