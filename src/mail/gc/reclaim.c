@@ -57,6 +57,7 @@ static struct error *go_on(struct op *op, const struct round *round)
 static struct error *step_alone(struct op *op, struct round *round, const struct step *step,
 	struct candidate *c, size_t *inout_outages)
 {
+	assert(step->one || step->many);
 	struct error *err =
 		step->one ? step->one(op, &round->batch, c) : step->many(op, &round->batch, &c, 1);
 	if (!err)

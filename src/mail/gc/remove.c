@@ -52,7 +52,7 @@ static struct error *keep_if_reference_is_lost(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
 	struct arena *arena = &op->arena;
-	const struct candidate *sharers[BATCH_MAX];
+	const struct candidate **sharers = ARENA_ARRAY(arena, const struct candidate *, count + 1);
 	struct mutations references;
 	size_t asked = 0;
 	mutations_init(&references, arena);
