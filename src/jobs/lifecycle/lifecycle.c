@@ -31,10 +31,9 @@ struct error *lifecycle_end_sessions(
 {
 	struct engine *engine = mail_store_engine(store);
 	const struct ended_account ended = {account.uuid, clock_realtime_us()};
-	uint64_t until_ns = clock_monotonic_ns() + WAIT_FOR_COMMANDS_NS;
+	const uint64_t now_ns = clock_monotonic_ns(), until_ns = now_ns + WAIT_FOR_COMMANDS_NS;
 	struct error *err = engine->is_shared ? node_announce_ended(op, engine, &ended) : NULL;
-	while (session_disconnect_account(account.uuid, ended.at_us) &&
-		clock_monotonic_ns() < until_ns)
+	while (session_disconnect_account(account.uuid, now_ns) && clock_monotonic_ns() < until_ns)
 		clock_sleep_ns(5 * NS_PER_MS);
 	if (!err)
 		return NULL;

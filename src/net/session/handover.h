@@ -7,11 +7,11 @@
 
 struct connection;
 
-/* Makes a session of an open connection, on its reactor's thread. `begun_us` must precede the check
+/* Makes a session of an open connection, on its reactor's thread. `begun_ns` must precede the check
  * of the client's credentials, so that a revocation since then ends the session. The protocol's
  * `closed` step always runs, so it can free a context that belongs to this session. */
 void session_adopt(struct connection *connection, const struct protocol *protocol, void *context,
-	uint64_t begun_us);
+	uint64_t begun_ns);
 
 /* Runs the `woken` step within a second after this time of the monotonic clock. It replaces an
  * earlier time. Only from the session's own steps. */

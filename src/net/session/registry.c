@@ -13,7 +13,7 @@ static struct session *sessions;  /* under lock */
 static uint64_t last_number;      /* under lock */
 static bool stopping;             /* under lock */
 static struct hash_map accounts;  /* under lock: account -> connection count, as a pointer */
-/* Under lock: account -> time before which its sessions must end, as a pointer. */
+/* Under lock: account -> monotonic time before which its sessions must end, as a pointer. */
 static struct hash_map ended;
 
 void registry_add(struct session *session)
@@ -97,20 +97,20 @@ bool account_has_sessions(struct uuid account)
 	return hash_map_find(&accounts, uuid_as_slice(&account)) != NULL;
 }
 
-bool session_account_is_ended(struct uuid account, uint64_t begun_us)
+bool session_account_is_ended(struct uuid account, uint64_t begun_ns)
 {
 	AUTO_LOCK(&lock);
-	return begun_us < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account));
+	return begun_ns < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account));
 }
 
-bool session_disconnect_account(struct uuid account, uint64_t before_us)
+bool session_disconnect_account(struct uuid account, uint64_t before_ns)
 {
 	bool is_at_work = false;
 	AUTO_LOCK(&lock);
-	if (before_us > (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)))
-		hash_map_put(&ended, uuid_as_slice(&account), (void *)(uintptr_t)before_us);
+	if (before_ns > (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)))
+		hash_map_put(&ended, uuid_as_slice(&account), (void *)(uintptr_t)before_ns);
 	for (struct session *session = sessions; session; session = session->next) {
-		if (session->begun_us >= before_us ||
+		if (session->begun_ns >= before_ns ||
 			(!uuid_equal(session->account, account) &&
 				!uuid_equal(session->actor, account)) ||
 			!(session->is_counted || is_sending_its_rest(session)))
@@ -144,8 +144,8 @@ bool registry_sign_in(struct session *session, struct uuid account)
 	session->is_counted = true;
 	/* The credential may have been checked before the account's sessions were ended; see
 	 * README.md. */
-	if (session->begun_us < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)) ||
-		session->begun_us <
+	if (session->begun_ns < (uintptr_t)hash_map_find(&ended, uuid_as_slice(&account)) ||
+		session->begun_ns <
 			(uintptr_t)hash_map_find(&ended, uuid_as_slice(&session->actor)))
 		session_revoke(session);
 	return true;

@@ -486,7 +486,7 @@ bool session_run_short(struct session *session)
 }
 
 struct session *session_new(struct connection *connection, const struct protocol *protocol,
-	void *context, uint64_t begun_us)
+	void *context, uint64_t begun_ns)
 {
 	struct session *session = HEAP_NEW(struct session);
 	*session = (struct session){.protocol = protocol,
@@ -497,7 +497,8 @@ struct session *session_new(struct connection *connection, const struct protocol
 		.peer = *connection_peer(connection),
 		.local = *connection_local(connection),
 		.references = 1,
-		.begun_us = begun_us,
+		.begun_us = clock_realtime_us(),
+		.begun_ns = begun_ns,
 		.descriptor = connection_descriptor(connection),
 		.step.run = session_run,
 		.attention.run = session_attended};

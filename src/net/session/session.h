@@ -168,14 +168,14 @@ void session_list(struct op *op, struct session_info **ret_sessions, size_t *ret
  * say_disconnected. False: there is no such session. */
 MUST_CHECK bool session_disconnect(uint64_t number);
 
-/* The same for the account's sessions that began before `before_us` (since 1970). That includes
+/* The same for the account's sessions that began before `before_ns` (monotonic). That includes
  * connections which log in to it only later, because they may be using a credential that was
  * checked before its revocation. True: one is still running a command. */
-bool session_disconnect_account(struct uuid account, uint64_t before_us);
+bool session_disconnect_account(struct uuid account, uint64_t before_ns);
 
 /* For requests that have no session: would session_disconnect_account have ended one that began at
  * this time? */
-bool session_account_is_ended(struct uuid account, uint64_t begun_us);
+bool session_account_is_ended(struct uuid account, uint64_t begun_ns);
 
 /* ---- For handlers: call these only from the session's own steps, unless noted ---- */
 

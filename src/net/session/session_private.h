@@ -53,8 +53,9 @@ struct session {
 	struct peer_address peer, local;
 	unsigned references;
 	uint64_t number;
-	uint64_t begun_us;
-	int descriptor; /* valid until `gone` is set */
+	uint64_t begun_us; /* for display */
+	uint64_t begun_ns; /* monotonic, for revocations */
+	int descriptor;    /* valid until `gone` is set */
 
 	/* Owned by the reactor's thread. */
 	struct connection *connection; /* NULL once closed */
@@ -171,7 +172,7 @@ void session_attend(struct session *session);
 bool session_run_short(struct session *session);
 
 struct session *session_new(struct connection *connection, const struct protocol *protocol,
-	void *context, uint64_t begun_us);
+	void *context, uint64_t begun_ns);
 
 /* session_reactor.c; these run on the reactor's thread. */
 void session_attended(struct reactor_task *task);

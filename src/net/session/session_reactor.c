@@ -374,9 +374,9 @@ static void note_tls(struct session *session)
 }
 
 static void begin_session(struct connection *connection, const struct protocol *protocol,
-	void *context, uint64_t begun_us)
+	void *context, uint64_t begun_ns)
 {
-	struct session *session = session_new(connection, protocol, context, begun_us);
+	struct session *session = session_new(connection, protocol, context, begun_ns);
 	connection_set_user(connection, session);
 	session->last_active_ns = session->second_began_ns = clock_monotonic_ns();
 	AUTO_LOCK_SESSION(session);
@@ -387,7 +387,7 @@ static void begin_session(struct connection *connection, const struct protocol *
 static void on_opened(struct connection *connection, void *argument)
 {
 	const struct session_listener *listener = argument;
-	begin_session(connection, listener->protocol, listener->context, clock_realtime_us());
+	begin_session(connection, listener->protocol, listener->context, clock_monotonic_ns());
 }
 
 static void on_secured(struct connection *connection)
@@ -505,11 +505,11 @@ static const struct net_events session_events = {.opened = on_opened,
 	.closed = session_on_closed};
 
 void session_adopt(struct connection *connection, const struct protocol *protocol, void *context,
-	uint64_t begun_us)
+	uint64_t begun_ns)
 {
 	connection_read(connection, false);
 	connection_set_events(connection, &session_events);
-	begin_session(connection, protocol, context, begun_us);
+	begin_session(connection, protocol, context, begun_ns);
 }
 
 static struct session_listener *listeners;

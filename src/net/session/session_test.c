@@ -691,8 +691,8 @@ static void disconnecting_an_account_ends_logins_in_progress(void **state)
 	say(working, "slow\n");
 	while (__atomic_load_n(&begun_count, __ATOMIC_ACQUIRE) < 2)
 		clock_sleep_ns(NS_PER_MS);
-	uint64_t now_us = clock_realtime_us();
-	while (session_disconnect_account(somebody, now_us))
+	uint64_t now_ns = clock_monotonic_ns();
+	while (session_disconnect_account(somebody, now_ns))
 		clock_sleep_ns(NS_PER_MS);
 	assert_int_equal(__atomic_load_n(&slow_count, __ATOMIC_RELAXED), 1);
 	hear(working, "bye\n");

@@ -27,7 +27,7 @@ static struct error *check_user(
 	struct residence user;
 	struct auth_identity identity;
 	bool may_log_in;
-	uint64_t asked_us = clock_realtime_us();
+	uint64_t asked_ns = clock_monotonic_ns();
 	TRY(account_address(op, backend->accounts, account, &address));
 	TRY(residence_get(op, backend->accounts, address, &user));
 	if (!slice_equal(user.password, LDAP_PASSWORD_MARK) || lives_on_old_server(user.state))
@@ -36,7 +36,7 @@ static struct error *check_user(
 	if (may_log_in)
 		return NULL;
 	log_info(op, "ldap-sessions-ended", FIELD_SLICE("user", address));
-	(void)session_disconnect_account(account.uuid, asked_us);
+	(void)session_disconnect_account(account.uuid, asked_ns);
 	return NULL;
 }
 

@@ -274,7 +274,7 @@ static void end_sessions(struct neighbours *neighbours)
 	size_t count;
 	if (!engine->is_shared)
 		return;
-	uint64_t now_us = clock_realtime_us();
+	const uint64_t now_us = clock_realtime_us(), now_ns = clock_monotonic_ns();
 	/* After a long outage of the store there is more to read, so allow more time. */
 	bool is_behind = now_us > neighbours->ended_us + NODE_ENDED_PERIOD_US;
 	op.deadline_ns = clock_monotonic_ns() + (is_behind ? 10 : 1) * POLL_TIMEOUT_NS;
@@ -300,9 +300,10 @@ static void end_sessions(struct neighbours *neighbours)
 			continue;
 		}
 		hash_map_put(&neighbours->ended, key, applied);
+		const uint64_t age_ns = (now_us - MIN_OF(ended[i].at_us, now_us)) * 1000;
 		if (!ended[i].is_unlock)
 			(void)session_disconnect_account(
-				ended[i].account, MIN_OF(ended[i].at_us, now_us));
+				ended[i].account, now_ns - MIN_OF(age_ns, now_ns));
 	}
 }
 

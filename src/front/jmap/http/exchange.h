@@ -44,7 +44,7 @@ struct exchange {
 	struct MHD_Connection *connection;
 	struct lane_task task;
 	struct http_job delay;
-	uint64_t begun_us;
+	uint64_t arrived_ns;
 	uint64_t begun_ns; /* of the request, and later of its body */
 
 	/* The request */

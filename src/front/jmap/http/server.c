@@ -91,10 +91,9 @@ static void after_login(struct exchange *exchange, enum login_outcome outcome)
 
 static bool is_abandoned(const struct exchange *exchange)
 {
-	const uint64_t now_us = clock_realtime_us();
 	const bool is_closed = socket_has_hung_up(http_descriptor(exchange->connection));
 	return login_is_abandoned(is_closed ? CLIENT_CLOSED : CLIENT_PRESENT,
-		(now_us - MIN_OF(now_us, exchange->begun_us)) * 1000);
+		clock_monotonic_ns() - exchange->arrived_ns);
 }
 
 static void hash_password(struct lane_task *task)
@@ -135,7 +134,7 @@ static enum MHD_Result suspend(
 static bool is_revoked(const struct exchange *exchange)
 {
 	return exchange->is_logged_in &&
-	       session_account_is_ended(exchange->user.who.account.uuid, exchange->begun_us);
+	       session_account_is_ended(exchange->user.who.account.uuid, exchange->arrived_ns);
 }
 
 ssize_t exchange_give_content(void *context, uint64_t position, char *buffer, size_t room)
@@ -201,7 +200,7 @@ static struct exchange *new_exchange(
 	struct exchange *exchange = HEAP_NEW(struct exchange);
 	*exchange = (struct exchange){.server = server,
 		.connection = connection,
-		.begun_us = clock_realtime_us(),
+		.arrived_ns = clock_monotonic_ns(),
 		.begun_ns = clock_monotonic_ns(),
 		.is_tls = relay_is_tls(&server->http.relay, http_descriptor(connection)),
 		.is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0};

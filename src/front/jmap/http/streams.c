@@ -23,7 +23,7 @@ static void hand_over(struct exchange *exchange, struct push_stream *stream, con
 		buf_printf(
 			&head, "%s: %s\r\n", exchange->headers[i].name, exchange->headers[i].value);
 	stream->head = heap_cstr(buf_as_slice(&head));
-	stream->begun_us = exchange->begun_us;
+	stream->begun_ns = exchange->arrived_ns;
 	stream->expires_us = exchange->login_expires_us;
 	stream->mechanism = exchange->credentials.kind == CREDENTIALS_BASIC ? "Basic" : "Bearer";
 	exchange->is_handed_over = true;

@@ -113,7 +113,7 @@ static struct error *revoke_and_disconnect(
 	if (err && err->kind != ERR_UNCERTAIN)
 		return err;
 	const struct ended_account ended = {delegate.uuid, clock_realtime_us()};
-	session_disconnect_account(ended.account, ended.at_us);
+	session_disconnect_account(ended.account, clock_monotonic_ns());
 	struct error *untold = engine->is_shared ? node_announce_ended(op, engine, &ended) : NULL;
 	if (untold)
 		return op_fail(op, ERR_UNCERTAIN,

@@ -65,7 +65,7 @@ void push_stream_adopt(void *context, struct connection *connection)
 {
 	struct push_stream *stream = context;
 	if (connection)
-		session_adopt(connection, stream->protocol, stream, stream->begun_us);
+		session_adopt(connection, stream->protocol, stream, stream->begun_ns);
 	else
 		push_stream_free(stream);
 }

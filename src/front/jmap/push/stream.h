@@ -15,7 +15,7 @@ struct push_stream {
 	const struct protocol *protocol;
 	const struct jmap_service *service;
 	struct jmap_user user;
-	uint64_t begun_us;   /* before the login was checked */
+	uint64_t begun_ns;   /* before the login was checked */
 	uint64_t expires_us; /* of the login; 0: never */
 	const char *mechanism;
 	char *head; /* the HTTP response's status line and headers, without the empty line */
