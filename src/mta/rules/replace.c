@@ -9,12 +9,12 @@
 
 bool part_is_replaceable(struct message_view *view, struct view_part *part)
 {
-	for (const struct mime_part *outer = part->mime; outer; outer = outer->parent)
-		if (part_is_protected(outer))
-			return false;
 	if (part->mime->kind != MIME_LEAF || part_is_implicit(part->mime) ||
 		transfer_encoding_of(part->mime->encoding) == ENCODING_UNKNOWN)
 		return false;
+	for (const struct mime_part *outer = part->mime; outer; outer = outer->parent)
+		if (part_is_protected(outer))
+			return false;
 	struct slice text = view_part_is_text(part) ? view_part_content(view, part) : SLICE("");
 	return slice_find(text, SLICE("-----BEGIN PGP ")) == text.len;
 }
