@@ -32,7 +32,7 @@ def test_a_backup_beside_the_data_never_stops_the_mail(tmp_path):
     ):
         server.log = tmp_path / "log"
         back_up(server.restart())
-        assert control.get(server.data, "/v1/overview")["backup_on_data_disk"]
+        until(lambda: control.get(server.data, "/v1/overview")["backup_on_data_disk"])
         saved = files_of(disk)
         for number in range(6):
             server.deliver(noise(str(number), 2 * MIB))
