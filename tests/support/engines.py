@@ -18,7 +18,7 @@ from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import AddressTranslator, FallthroughRetryPolicy, WhiteListRoundRobinPolicy
 
 from support import certificates
-from support.patience import deadline
+from support.patience import deadline, until
 
 SCRIPTS = pathlib.Path(__file__).parents[1] / "engines"
 PAXOS = os.environ.get("HOLDFAST_CASSANDRA_PAXOS", "v2")
@@ -85,6 +85,7 @@ class Cassandra:
         self._cluster("up", *options, "--nodes", nodes, "--dcs", datacentres, HOLDFAST_CASSANDRA_PAXOS=paxos)
         self.nodes, self.datacentres, self.paxos, self.hints = nodes, datacentres, paxos, hints
         self.is_partitioned, self.absent, self.paused, self.kept_schema = False, set(), set(), {}
+        self._wait_for_ring()
         with self.session(timeout=60) as session:
             everywhere = self.replication(copies=self.nodes)
             session.execute(f"CREATE KEYSPACE IF NOT EXISTS whole WITH replication = {everywhere}")
@@ -188,6 +189,17 @@ class Cassandra:
         done = subprocess.run([SCRIPTS / "cassandra/cluster", "status"], capture_output=True, text=True, timeout=60)
         line = next(line for line in done.stdout.splitlines() if line.startswith(f"{node} "))
         return {int(name) for name in line.partition("sees:")[2].split()}
+
+    def _wait_for_ring(self):
+        """A node sees another as up before it has that one's tokens, and until then it may not know its data centre."""
+        for node in range(1, self.total + 1):
+            with self.session(node, timeout=60) as session:
+                until(lambda: self._count_ring(session) == self.total, every=0.5)
+
+    @staticmethod
+    def _count_ring(session):
+        peers = session.execute("SELECT data_center, tokens FROM system.peers")
+        return 1 + sum(1 for peer in peers if peer.data_center and peer.tokens)
 
     def _keep_schema(self, node):
         """Changes of the schema are not flushed by themselves here (see the script), and a node that is killed reads
