@@ -90,12 +90,17 @@ meson_suite() {
 # python_tests NAME BUILD MARKERS ARGUMENTS...
 python_tests() {
 	local name=$1 build=$2 markers=$3 passed failed
-	local report=$scratch/$name.xml
+	local report=$scratch/$name.xml recalled=$scratch/$name.recalled resume=()
 	shift 3
 	step "python packages" tools/install-python || return
-	rm -f "$report"
-	HOLDFAST_BUILD=$PWD/$build build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" --junitxml="$report"
+	rm -f "$report" "$recalled"
+	[ -z "${remembered_part:-}" ] || resume=(--resume "$scratch/snapshot" "$remembered_part" "$recalled")
+	HOLDFAST_BUILD=$PWD/$build build-venv/bin/pytest -q -m "$markers" --durations=12 "$@" "${resume[@]}" --junitxml="$report"
 	local status=$?
+	if [ -s "$recalled" ]; then
+		add "$name, files that have passed before" "$(<"$recalled")" 0
+		((status != 5)) || return 0 # no test was left to run
+	fi
 	read -r passed failed < <(tools/count-tests "$report")
 	# An interrupted run reports only the tests that it reached.
 	((status == 0 || failed > 0)) || failed=1

@@ -12,7 +12,8 @@ import pytest
 from support import claims
 
 ROOT = pathlib.Path(__file__).parents[2]
-COPIED = "test .gitignore tests/parts.sh tests/pytest.ini tests/support/runner.py tools/test-results tools/count-tests"
+COPIED = "test .gitignore tests/parts.sh tests/pytest.ini tools/test-results tools/count-tests"
+COPIED += " tests/support/runner.py tests/support/resume.py"
 # Builds and installations do nothing. The parts `server`, `simulation` and `nemesis` stay as they are.
 PARTS = """
 build_asan() { mkdir -p build-asan; }
@@ -127,6 +128,39 @@ def test_a_part_that_failed_or_whose_input_changed_meanwhile_is_not_remembered(c
     checkout.test("full", "server")
     checkout.write("src/a.c", "first")
     assert checkout.repeated("server") == ["server"]
+
+
+@pytest.mark.full
+def test_a_part_goes_on_with_the_files_that_have_not_passed(checkout):
+    def write(name, head="", last="pass"):
+        note = f"print('{name}', file=open('build-files', 'a'))"
+        checkout.write(f"tests/test_{name}.py", f"import os\n{head}\ndef test_one(): {note}\ndef test_two(): {last}\n")
+
+    def ran(code=0):
+        checkout.write("build-files", "")
+        total = checkout.test("full", "server", code=code).splitlines()[-1]
+        assert code or total == "10 passed, 0 failed"
+        return checkout.take("build-files")
+
+    write("a")
+    write("b", head="import test_a")
+    write("c", last="assert not os.path.exists('build-fails')")
+    write("d", last="os.path.exists('build-stops') and os.kill(os.getpid(), 2)")
+    failure, stop = checkout.write("build-fails", ""), checkout.write("build-stops", "")
+    assert ran(code=1) == ["a", "b", "c", "d"]
+    stop.unlink()
+    assert ran(code=1) == ["c", "d"]
+    failure.unlink()
+    assert ran() == ["c"]
+    # test_reader.py was left out of the run that passed, and still depends on its document.
+    checkout.write("docs/read.md", "second")
+    assert "1 passed, 9 deselected" in checkout.test("full", "server")
+    write("a", head="# edited")
+    assert ran() == ["a", "b"]
+    checkout.write("tests/test_empty.py", "")
+    assert ran() == []
+    checkout.write("src/a.c", "second")
+    assert ran() == ["a", "b", "c", "d"]
 
 
 @pytest.mark.full

@@ -38,14 +38,17 @@ def pytest_configure():
         sys.addaudithook(note_open)
 
 
-def pytest_unconfigure():
-    if not os.environ.get("HOLDFAST_READS"):
-        return
+def files_read():
     # A module with cached byte code is imported without opening its source.
     modules = {vars(module).get("__file__") for module in list(sys.modules.values()) if hasattr(module, "__dict__")}
     paths = {pathlib.Path(os.path.realpath(name)) for name in opened | modules if name}
-    with open(os.environ["HOLDFAST_READS"], "ab", buffering=0) as reads:
-        reads.write(b"".join(bytes(path.relative_to(ROOT)) + b"\n" for path in paths if path.is_relative_to(ROOT)))
+    return {str(path.relative_to(ROOT)) for path in paths if path.is_relative_to(ROOT)}
+
+
+def pytest_unconfigure():
+    if os.environ.get("HOLDFAST_READS"):
+        with open(os.environ["HOLDFAST_READS"], "ab", buffering=0) as reads:
+            reads.write(os.fsencode("".join(f"{name}\n" for name in files_read())))
 
 
 @pytest.hookimpl(wrapper=True)
