@@ -106,6 +106,11 @@ def flags_in(account, folder):
     return [flags for _, flags in account.state().get(folder, [])]
 
 
+def until_flagged(account, keyword):
+    """Comes before a read of the mail, or the listener's flag may arrive as an unsolicited FETCH ahead of the text."""
+    until(lambda: flags_in(account, "INBOX") == [keyword])
+
+
 def test_rules_and_listeners_read_parts_of_a_mail_that_exceeds_their_memory(scripted):
     account = Account(scripted)
     medium, large = (random.Random(1).randbytes(size) for size in (50_000, 3_000_000))
@@ -114,8 +119,8 @@ def test_rules_and_listeners_read_parts_of_a_mail_that_exceeds_their_memory(scri
     expected = f"|10|Grüße|{parts}|1:image/png:1.png:{zlib.adler32(medium)}:1"
     scripted.use_one("data", "", "{lua: describe}")
     assert scripted.send(account.address, with_files(large, medium)).startswith("250")
+    until_flagged(account, "BIG_MESSAGE")
     assert scripted.last(account.address)["X-Seen"] == "From" + expected
-    until(lambda: flags_in(account, "INBOX") == ["BIG_MESSAGE"])
     account.add("Read")
     ok(account.desk.uid("MOVE", "1", "Read"))
     until(lambda: f"read {account.address} " in scripted.log_text())
@@ -219,6 +224,7 @@ def test_the_calendar_chain(scripted):
     fields = "Content-Type: text/calendar; charset=iso-8859-1; method=REQUEST\r\nX-Meeting-Sequence: 666\r\n"
     scripted.use_one("data", "", "{lua: calendar-attachment}, {lua: calendar-headers}")
     scripted.send(account.address, message(body="", fields=fields) + INVITATION.encode("iso-8859-1"))
+    until_flagged(account, "Meeting2")
     mail = scripted.last(account.address)
     assert {name: value for name, value in mail.items() if name.upper().startswith("X-MEETING")} == {
         "X-MEETING-METHOD": "REQUEST",
@@ -229,7 +235,6 @@ def test_the_calendar_chain(scripted):
     [attached] = mail.iter_parts()
     assert mail.get_content_type() == "multipart/mixed" and attached.is_attachment()
     assert (attached.get_content(), attached.get_param("method")) == (INVITATION, "REQUEST")
-    until(lambda: flags_in(account, "INBOX") == ["Meeting2"])
 
 
 @pytest.mark.parametrize(
