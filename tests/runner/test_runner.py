@@ -78,7 +78,8 @@ class Checkout:
         return lines
 
     def test(self, *arguments, code=0, **variables):
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
+        of_outer_run = ("HOLDFAST_", "remembered_part")
+        environment = {name: value for name, value in os.environ.items() if not name.startswith(of_outer_run)}
         environment |= {"PATH": f"{os.path.dirname(sys.executable)}:{os.environ['PATH']}", **variables}
         done = subprocess.run(["./test", *arguments], cwd=self.root, env=environment, capture_output=True, text=True)
         assert done.returncode == code, done.stdout + done.stderr
