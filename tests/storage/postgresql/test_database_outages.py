@@ -104,6 +104,8 @@ def test_requests_share_the_connections_that_the_database_allows(single):
 @FULL
 def test_a_rotated_password_needs_no_restart(single):
     database, server = single
+    # The test before this one ends the bus's connection. Locked out, the bus would be a second finding.
+    until(lambda: server.metric("bus_connected"))
     database.sql("ALTER ROLE holdfast PASSWORD 'rotated'")
     until(lambda: has_one_finding(server, "mail stops when the open connections end"))
     database.sql(f"SELECT pg_terminate_backend(pid) {OURS}")
