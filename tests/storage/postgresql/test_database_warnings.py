@@ -26,6 +26,8 @@ def german(tmp_path_factory):
         patch.setenv("LOCPATH", str(locales))
         with Pair(True) as pair, pair.keyspace() as database:
             pair.primary.set("lc_messages", "de_DE.UTF-8")
+            # Only the database needs it, and with it glibc's newlocale() leaks in our programs.
+            patch.delenv("LOCPATH")
             settings = PATIENT_POSTGRESQL | {"commit.resolve_budget": "1 s"}
             with nodes_over(tmp_path_factory.mktemp("german"), pair, database, 1, **settings) as nodes:
                 yield pair, nodes
