@@ -121,7 +121,11 @@ def test_the_server_is_told_to_drop_a_node_that_has_vanished(single):
     database, server = single
     deliver(server, "connected")
     address = f"{socket.inet_aton(database.address)[::-1].hex().upper()}:{PORT:04X}"
-    with open("/proc/net/tcp") as table:
-        timers = [row[5].split(":") for row in map(str.split, table) if row[1] == address and row[3] == "01"]
-    keepalives = [int(ticks, 16) / 100 for kind, ticks in timers if kind == "02"]
-    assert keepalives and max(keepalives) <= 6
+
+    def keepalives():
+        """A socket shows its keepalive timer only while all that it has sent is acknowledged."""
+        with open("/proc/net/tcp") as table:
+            timers = [row[5].split(":") for row in map(str.split, table) if row[1] == address and row[3] == "01"]
+        return [int(ticks, 16) / 100 for kind, ticks in timers if kind == "02"]
+
+    assert max(until(keepalives)) <= 6
