@@ -37,6 +37,7 @@ class Wire:
         request.at = time.monotonic()
         request.is_probe = any(".probe " in text for text in request.statements)
         request.kind = "delete" if any(text.startswith("DELETE") for text in request.statements) else "write"
+        request.is_sweep = request.kind == "delete" and all(".queue_slot " in text for text in request.statements)
         self.requests.append(request)
         return False
 
@@ -54,10 +55,14 @@ class Wire:
     def probes(self, kind, since, until=float("inf")):
         return [request.at for request in self.at_primary(kind, since, until) if request.is_probe]
 
+    def sweeps(self, kind, since, until=float("inf")):
+        """The queue deletes each minute of its index that has passed, whatever users do."""
+        return [request.at for request in self.at_primary(kind, since, until) if request.is_sweep]
+
     def users(self, kind, since, until):
-        """Those that are no probes, as texts. The applier keeps trying to send content and the log to every data
-        centre; a delivery that did the same would show in consistency_fallbacks_total."""
-        sent = [request.statements for request in self.at_primary(kind, since, until) if not request.is_probe]
+        """Those that are neither probes nor sweeps, as texts. The applier keeps trying to send content and the log to
+        every data centre; a delivery that did the same would show in consistency_fallbacks_total."""
+        sent = [each.statements for each in self.at_primary(kind, since, until) if not (each.is_probe or each.is_sweep)]
         resent = (".blob ", ".message ", ".message_name ", ".account_log ")
         return [texts for texts in sent if not all(any(table in text for table in resent) for text in texts)]
 
@@ -221,12 +226,13 @@ def test_a_cut_link_costs_one_time_out(cluster_2x3, watched):
     home, wire = watched.home, watched.wire
     for number in range(2):
         home.deliver(MAIL.format(f"before the cut {number}"))
+    cut = time.monotonic()
     cluster_2x3.partition("dc1", "dc2")
     answer, first = timed(home.deliver, MAIL.format("cut 0"))
     assert not isinstance(answer, Exception) and first < BOUND_S, answer
     assert in_force(home, "write") == "local_quorum"
     remove_first(home)
-    assert in_force(home, "delete") == "each_quorum", "an expunge deletes rows only when the link is back"
+    assert in_force(home, "delete") == "each_quorum" or wire.sweeps("delete", cut), "the expunge has deleted rows"
     time.sleep(ATTEMPT_S)  # what the background had under way, on a second host too, is told
     fallen = time.monotonic()
     tried = {kind: metric(home, "consistency_fallbacks_total", kind) for kind in KINDS}
@@ -249,7 +255,8 @@ def test_a_cut_link_costs_one_time_out(cluster_2x3, watched):
     assert len(probes) >= 3 and len(through) >= 3
     assert metric(home, "consistency_at_fallback", "write") == 1
     for kind in KINDS:
-        assert metric(home, "consistency_fallbacks_total", kind) == tried[kind], "somebody was tried twice"
+        again = metric(home, "consistency_fallbacks_total", kind) - tried[kind]
+        assert again <= len(wire.sweeps(kind, cut)), "somebody was tried twice"
 
     with contextlib.ExitStack() as stack:
         sessions = [
@@ -262,6 +269,8 @@ def test_a_cut_link_costs_one_time_out(cluster_2x3, watched):
     whole = time.time()
     for kind in KINDS:
         assert not wire.users(kind, fallen, healed), "a user's query at the primary level"
+        sweeps = wire.sweeps(kind, cut, healed)
+        assert all(at < sweeps[0] + 2 * ATTEMPT_S for at in sweeps), "the queue has waited for more than one time-out"
         back_in_time(home, kind, whole)
     home.deliver(MAIL.format("after the cut"))
     # Nor does any commit trust its own each_quorum.
