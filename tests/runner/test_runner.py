@@ -164,6 +164,36 @@ def test_a_part_goes_on_with_the_files_that_have_not_passed(checkout):
     assert ran() == ["a", "b", "c", "d"]
 
 
+SHARED_SERVER = """
+import os, subprocess, pytest
+@pytest.fixture(scope="session")
+def shared():
+    subprocess.run(["./build-holdfastd"], check=True)
+    yield
+    assert not os.path.exists("build-leaks")
+"""
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("mishap", ["build-leaks", "build-stops"])
+def test_a_file_has_not_passed_until_the_server_that_it_shares_has_stopped_well(checkout, mishap):
+    checkout.write("build-holdfastd", "#!/bin/sh\n")
+    checkout.write("tests/shared/conftest.py", SHARED_SERVER)
+    for name, fixture in {"a": "shared", "b": "", "c": "shared"}.items():
+        note = f"print('{name}', file=open('build-files', 'a'))"
+        checkout.write(f"tests/shared/test_{name}.py", f"def test_one({fixture}): {note}\n")
+    stop = "import os\ndef test_one(): os.path.exists('build-stops') and os.kill(os.getpid(), 2)\n"
+    checkout.write("tests/test_z.py", stop)
+    cause = checkout.write(mishap, "")
+    checkout.test("full", "server", code=1)
+    assert checkout.take("build-files") == ["a", "b", "c"]
+    cause.unlink()
+    checkout.test("full", "server")
+    assert checkout.take("build-files") == ["a", "c"]
+    checkout.write("tests/test_z.py", stop + "# edited\n")
+    assert "1 passed, 5 deselected" in checkout.test("full", "server")
+
+
 @pytest.mark.full
 def test_the_seed_follows_the_code_and_not_the_documents(checkout):
     def seed():

@@ -7,6 +7,7 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import tempfile
 
 import pytest
@@ -46,6 +47,27 @@ class Resume:
         self.read_by_children = collections.defaultdict(set)
         self.passed = set()
         self.failed = set()
+        # A server's leaks and its log are checked when it stops, so a file has not passed while its fixture runs one.
+        self.starts = 0
+        self.running = set()
+        self.users = collections.defaultdict(set)  # of such fixtures
+        self.waiting = set()
+        self.has_teardown_failed = False
+        sys.addaudithook(self.count_start)
+
+    def count_start(self, event, arguments):
+        self.starts += event == "subprocess.Popen" and "holdfastd" in str(arguments[1])
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, fixturedef):
+        before = self.starts
+        result = yield
+        if self.starts > before:
+            self.running.add(fixturedef)
+        return result
+
+    def pytest_fixture_post_finalizer(self, fixturedef):
+        self.running.discard(fixturedef)
 
     def ask(self, verb, path, *arguments):
         digest = hashlib.sha256(repr(sorted(self.tests[path])).encode()).hexdigest()
@@ -66,6 +88,13 @@ class Resume:
     def pytest_runtest_logreport(self, report):
         if not report.passed:
             self.failed.add(report.nodeid)
+        self.has_teardown_failed = report.when == "teardown" and report.failed
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_teardown(self, item):
+        for fixture in self.running:
+            if fixture.argname in item.fixturenames:
+                self.users[fixture].add(item.path)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item):
@@ -75,7 +104,14 @@ class Resume:
         if item.nodeid not in self.failed:
             self.passed.add(item.nodeid)
         if self.passed.issuperset(self.tests[item.path]):
-            self.remember(item.path)
+            self.waiting.add(item.path)
+        for stopped in self.users.keys() - self.running:
+            paths = self.users.pop(stopped)
+            if self.has_teardown_failed:
+                self.waiting -= paths
+        for path in self.waiting.difference(*self.users.values()):
+            self.waiting.remove(path)
+            self.remember(path)
         return result
 
     def remember(self, path):
