@@ -9,7 +9,7 @@ import textwrap
 from support import control
 from support.name_server import counterpart, free_port
 from support.patience import until
-from support.sending import inbox, message
+from support.sending import fetch_whole, inbox, message
 from support.server import Server
 
 NUMBERS = itertools.count()
@@ -78,7 +78,7 @@ class Ruled(Server):
     def last_bytes(self, user):
         with self.imap(user) as client:
             until(lambda: int(client.select()[1][0]))
-            return client.fetch("*", "(BODY.PEEK[])")[1][0][1]
+            return fetch_whole(client, "*")
 
     def traced(self, reply):
         """What `trace` says of the rules, for the id that ends a reply."""

@@ -5,7 +5,7 @@ import json
 import smtplib
 
 from support import control
-from support.sending import inbox, transact
+from support.sending import fetch_whole, inbox, transact
 from support.server import Server
 
 SENDER = "sender@example.net"
@@ -44,7 +44,7 @@ class Scanned(Server):
     def raw(self, user):
         with self.imap(user) as client:
             client.select("INBOX")
-            return client.fetch("*", "(BODY.PEEK[])")[1][0][1]
+            return fetch_whole(client, "*")
 
     def counts(self, user):
         """Of INBOX and Junk."""

@@ -67,12 +67,18 @@ def until_attempted(server, count=1, attempts=1):
     return rows
 
 
+def fetch_whole(client, number):
+    """A flag that a listener sets meanwhile may come first, as an unsolicited FETCH."""
+    [content] = [item[1] for item in client.fetch(number, "(BODY.PEEK[])")[1] if isinstance(item, tuple)]
+    return content
+
+
 def inbox(server, user="alice@example.org", count=None, folder="INBOX"):
     """The parsed messages; with `count`, when there are at least so many."""
     with server.imap(user) as client:
         until(lambda: int(client.select(folder)[1][0]) >= (count or 0))
         numbers = client.search(None, "ALL")[1][0].split()
-        contents = [client.fetch(number, "(BODY.PEEK[])")[1][0][1] for number in numbers]
+        contents = [fetch_whole(client, number) for number in numbers]
     return [email.message_from_bytes(content, policy=email.policy.default) for content in contents]
 
 

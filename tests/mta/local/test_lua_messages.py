@@ -107,7 +107,6 @@ def flags_in(account, folder):
 
 
 def until_flagged(account, keyword):
-    """Comes before a read of the mail, or the listener's flag may arrive as an unsolicited FETCH ahead of the text."""
     until(lambda: flags_in(account, "INBOX") == [keyword])
 
 
