@@ -18,7 +18,8 @@ from support.sieve import put_script
 
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
-FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3}
+FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3, "112732c": 4}
+LATEST_LEVEL = 4
 ALICE, BOB = "alice@example.org", "bob@example.org"
 
 
@@ -64,25 +65,28 @@ def assert_has(server, texts, state, submissions):
     assert len(user.call("Email/query", filter={"inMailbox": user.mailbox("Archive")})["ids"]) == len(texts)
 
 
-def assert_release_is_refused(server, released):
+def assert_release_needs_the_latest_level(server, released, release):
     server.stop()
     with released():
+        if FEATURE_LEVELS[release] == LATEST_LEVEL:
+            server.start().ctl("check")
+            return
         server.start(wait=False)
     assert server.process.wait(120) != 0 and "the data uses feature level" in server.log_text()
 
 
 @pytest.mark.parametrize("release", FEATURE_LEVELS)
-def test_a_data_directory_gets_the_latest_level_at_the_start(released, tmp_path):
+def test_a_data_directory_gets_the_latest_level_at_the_start(released, release, tmp_path):
     with Server(tmp_path) as server:
         with released():
             state = fill(server.start())
             sent = [use(server, "old")]
         server.restart()
-        assert server.metric("feature_level_enabled") == 4
+        assert server.metric("feature_level_enabled") == LATEST_LEVEL
         sent.append(use(server, "new"))
         assert_has(server, ["old", "new"], state, sent)
         server.ctl("check")
-        assert_release_is_refused(server, released)
+        assert_release_needs_the_latest_level(server, released, release)
 
 
 @pytest.mark.parametrize("release", FEATURE_LEVELS)
@@ -90,7 +94,7 @@ def test_a_cluster_is_upgraded_one_node_at_a_time(released, release, cassandra, 
     upgrade_in_turn(Nodes(tmp_path, cassandra, keyspace), released, release, PATIENT_CASSANDRA)
 
 
-@pytest.mark.parametrize("release", ["0a08e81", "0c58ce2"])
+@pytest.mark.parametrize("release", ["0a08e81", "0c58ce2", "112732c"])
 def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, postgresql, tmp_path):
     with postgresql.keyspace() as name:
         upgrade_in_turn(Nodes(tmp_path, postgresql, name), released, release, {})
@@ -120,8 +124,8 @@ def upgrade_in_turn(nodes, released, release, settings):
         assert second.metric("rows_damaged_total") == 0
 
         second.restart()
-        until(lambda: all(server.metric("feature_level_enabled") == 4 for server in nodes.servers))
+        until(lambda: all(server.metric("feature_level_enabled") == LATEST_LEVEL for server in nodes.servers))
         sent.append(use(first, "latest level"))
         assert_has(second, [*texts, "latest level"], state, sent)
         second.ctl("check")
-        assert_release_is_refused(second, released)
+        assert_release_needs_the_latest_level(second, released, release)
