@@ -27,16 +27,17 @@ from support.tasks import end_of
 
 def test_a_backup_beside_the_data_never_stops_the_mail(tmp_path):
     with (
-        small_disk(tmp_path / "disk", 120) as disk,
+        small_disk(tmp_path / "disk", 200) as disk,
         with_users(disk / "server", backing_up(disk, backup__pack_size="256 KiB") | SMALL) as server,
     ):
         server.log = tmp_path / "log"
         back_up(server.restart())
         until(lambda: control.get(server.data, "/v1/overview")["backup_on_data_disk"])
         saved = files_of(disk)
-        for number in range(6):
+        # 64 MiB are kept for mail. The run needs 18, so it begins and cannot finish, however the free space drifts.
+        for number in range(16):
             server.deliver(noise(str(number), 2 * MIB))
-        fill_to(disk, 67 * MIB)
+        fill_to(disk, 71 * MIB)
         assert "not enough disk space" in refusal_of_run(server) and files_of(disk) == saved
         until_health(server, "the last run failed")
         assert "not enough disk space" in server.ctl("backup", disk / "checkpoint", check=False).stderr

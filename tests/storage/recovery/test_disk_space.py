@@ -53,7 +53,11 @@ def is_accepted(server, message, to=ALICE):
 
 
 def fill_to(disk, free):
-    (disk / "ballast").write_bytes(bytes(shutil.disk_usage(disk).free - free))
+    """Leave a margin of 5 MiB to any limit: the server's spool files and write-ahead log come and go."""
+    assert shutil.disk_usage(disk).free > free
+    with (disk / "ballast").open("wb", buffering=0) as ballast:
+        while (excess := shutil.disk_usage(disk).free - free) > 0:
+            ballast.write(bytes(min(excess, MIB)))
 
 
 @pytest.mark.parametrize("settings", [{}, {"content.inline_max": "16 KiB"}], ids=["blob-files", "inline"])
