@@ -47,15 +47,25 @@ def subjects(server):
     return [part[1].decode().strip() for part in found if isinstance(part, tuple)]
 
 
+SUITES = {
+    "sessions": ["front/sessions"],
+    "rules": [
+        *(f"mta/rules/test_{name}.py" for name in ("rule_marks", "rule_notices", "rule_results", "smime")),
+        "mta/local/test_lua_messages.py",
+    ],
+}
+
+
 @pytest.mark.timeout(900)  # a suite of its own
 @pytest.mark.full
-def test_one_replica_down_every_protocol_test_passes(cluster):
+@pytest.mark.parametrize("suite", SUITES)
+def test_one_replica_down_every_protocol_test_passes(cluster, suite):
     cluster.kill(3)
     time.sleep(DETECTION_S)
     root = pathlib.Path(__file__).parents[1]
     settings = cassandra_settings(cluster, "unused")
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", "--tb=short", "front/sessions"],
+        [sys.executable, "-m", "pytest", "-q", "--tb=short", *SUITES[suite]],
         cwd=root,
         env={**os.environ, "HOLDFAST_TEST_SETTINGS": json.dumps(settings)},
         capture_output=True,

@@ -16,10 +16,10 @@ end)
 
 
 @pytest.mark.full
-def test_a_listeners_change_shows_on_both_nodes_and_can_be_undone(postgresql, tmp_path):
+def test_a_listeners_change_shows_on_both_nodes_and_can_be_undone(database, tmp_path):
     (tmp_path / "file.lua").write_text(SCRIPT)
     settings = {"extensions__scripts": tmp_path / "file.lua", **PATIENT_DATABASE}
-    with postgresql.keyspace() as keyspace, nodes_over(tmp_path, postgresql, keyspace, **settings) as nodes:
+    with database.keyspace() as keyspace, nodes_over(tmp_path, database, keyspace, **settings) as nodes:
         account = Account(nodes.servers[0])
         account.mark()
         nodes.servers[1].deliver(message("Long", body="12345678\r\n" * 10_000), account.address)
