@@ -59,7 +59,7 @@ def test_a_backup_beside_the_data_never_stops_the_mail(tmp_path):
         server.reload()
         task = start_run(server)
         until(lambda: list(disk.glob("backup/runs/00000005*plan")))
-        fill_to(disk, 12 * MIB)
+        fill_to(disk, 10 * MIB)
         until(lambda: not is_accepted(server, message("full")))
         server.ctl("task", "cancel", task)
         assert end_of(server, task)["state"] == "cancelled" and files_of(disk) == saved
