@@ -23,6 +23,7 @@ struct candidate {
 	uint32_t day;
 	uint64_t version;   /* the MODSEQ or time at which it became a candidate */
 	uint64_t before_us; /* the grace period has passed for deletions up to this time */
+	uint64_t applied;   /* the projections had all commits up to here before they were read */
 	enum candidate_state state;
 	bool is_purged; /* a purge does not wait for the grace period */
 	bool has_location;

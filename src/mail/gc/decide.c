@@ -1,4 +1,4 @@
-/* Steps 2 to 8 of README.md, which decide whether a candidate's content may be deleted. */
+/* Steps 2 to 9 of README.md, which decide whether a candidate's content may be deleted. */
 
 #include "mail/gc/batch.h"
 
@@ -97,26 +97,28 @@ static bool is_due(const struct candidate *c, uint64_t before_us)
 }
 
 /* Do the projections include the commit that made this candidate? A node can stall between two rows
- * of one commit, so a MOVE may have removed the old location without adding the new one yet. For a
- * purge, the projections must reach `known_modseq`: the message had no location then, so no later
- * change can give it one. */
+ * of one commit. For a purge, the projections must reach `known_modseq`: the message had no
+ * location then, so no later change can give it one. */
 static struct error *is_applied(
 	struct op *op, struct mail_store *store, struct candidate *c, bool *ret_is)
 {
 	struct account_static state;
 	bool has_unapplied;
 	*ret_is = true;
-	if (!c->is_purged && engine_is_atomic(store->engine))
+	if (ID_IS_NIL(c->account))
 		return NULL;
+
 	struct error *err = commit_read_state(op, store->commit, c->account, &state);
-	*ret_is = err || state.applied >= (c->is_purged ? c->gone.known_modseq : c->version);
 	c->account_is_unreadable = err && err->kind != ERR_NOT_FOUND;
 	if (err)
 		return c->account_is_unreadable ? err : NULL;
-	if (*ret_is)
+	c->applied = state.applied;
+	if (state.applied >= (c->is_purged ? c->gone.known_modseq : c->version))
 		return NULL;
+
 	TRY(account_has_unapplied(op, store, c->account, &has_unapplied));
 	*ret_is = !has_unapplied;
+	c->applied = state.modseq;
 	return NULL;
 }
 
@@ -375,6 +377,56 @@ static struct error *check_rows(struct op *op, struct batch *batch, struct candi
 	return NULL;
 }
 
+/* The candidates of a batch, beginning with the first one of the account whose log is visited. */
+struct candidate_list {
+	struct candidate *const *items;
+	size_t count;
+};
+
+static struct error *wait_if_changed(
+	struct op *op, struct log_visit *visit, const struct log_row *row)
+{
+	const struct candidate_list *list = visit->context;
+	const struct arena_mark mark = arena_mark(&op->arena);
+	for (size_t i = 0; i < list->count; i++) {
+		struct candidate *c = list->items[i];
+		size_t changes = 0;
+		if (ID_EQUAL(c->account, list->items[0]->account) && row->modseq > c->applied)
+			TRY(op_release(op, mark, count_locations(op, c, row, &changes, &changes)));
+		wait_unless(c, !changes);
+	}
+	return NULL;
+}
+
+/* Step 7. The rows that step 4 read may show any part of the commits above `applied`, so they prove
+ * nothing about a message that one of those commits has added or removed somewhere. */
+static struct error *check_later_commits(
+	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
+{
+	op_require_fresh_reads(op);
+	for (size_t i = 0; i < count; i++) {
+		const struct candidate *c = list[i];
+		bool is_covered = ID_IS_NIL(c->account);
+		for (size_t n = 0; n < i; n++)
+			is_covered |= ID_EQUAL(list[n]->account, c->account) &&
+				      list[n]->applied <= c->applied;
+		if (is_covered)
+			continue;
+
+		struct candidate_list rest = {list + i, count - i};
+		struct log_visit log = {wait_if_changed, &rest};
+		struct error *err =
+			commit_log_visit(op, batch->store->commit, c->account, c->applied, &log);
+		if (err && err->kind == ERR_NOT_FOUND)
+			continue; /* the account was removed, together with all of its mail */
+		TRY(err);
+		if (log.has_damage || !log.is_complete)
+			return op_fail(op, ERR_CORRUPT,
+				"the log is incomplete, so some message locations are unknown");
+	}
+	return NULL;
+}
+
 struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 	struct candidate *const *list, size_t count, bool *ret_is_held)
 {
@@ -384,7 +436,7 @@ struct error *candidates_are_on_hold(struct op *op, struct mail_store *store,
 	return accounts_are_on_hold(op, store, accounts, count, ret_is_held);
 }
 
-/* Step 7. Held mail becomes a candidate of today, so that its old bucket can be retired. */
+/* Step 8. Held mail becomes a candidate of today, so that its old bucket can be retired. */
 static struct error *postpone_held(
 	struct op *op, struct batch *batch, struct candidate *const *list, size_t count)
 {
@@ -413,7 +465,7 @@ static struct error *postpone_held(
 	return NULL;
 }
 
-/* Step 8. A failover or a merge may have begun, or ended, while the rows were read. */
+/* Step 9. A failover or a merge may have begun, or ended, while the rows were read. */
 static struct error *check_authority_again(struct op *op, struct batch *batch, struct candidate *c)
 {
 	const struct candidate *sibling = find_sibling(batch, c);
@@ -438,6 +490,7 @@ const struct step deciding_steps[STEPS_MAX] = {
 	{CANDIDATE_OPEN, .many = read_purges},
 	{CANDIDATE_OPEN, .one = check_applied},
 	{CANDIDATE_OPEN, .one = check_rows},
+	{CANDIDATE_OPEN, .many = check_later_commits},
 	{CANDIDATE_OPEN, .many = postpone_held},
 	{CANDIDATE_OPEN, .one = check_authority_again},
 	{CANDIDATE_OPEN, .one = check_node_again},

@@ -176,12 +176,111 @@ static void the_next_round_finishes_a_batch_that_crashed_at_any_point(void **sta
 	assert_true(steps > 100);
 }
 
+/* ---- Projections that are behind the log ---- */
+
+static void apply_log(struct mail_world *w)
+{
+	assert_null(commit_apply_now(&w->op, w->store->commit, w->account));
+	mail_world_commit_nothing(w);
+}
+
+static struct uid_set all_uids(struct mail_world *w)
+{
+	struct uid_set all = {.arena = &w->op.arena};
+	uid_set_add_range(&all, 1, UINT32_MAX);
+	return all;
+}
+
+static void move_all(struct mail_world *w, const char *from, const char *to)
+{
+	const struct uid_set all = all_uids(w);
+	struct copy_result result;
+	assert_null(mailbox_move(&w->op, w->store, w->account, mail_world_status(w, from).id, &all,
+		mail_world_status(w, to).id, &result));
+}
+
+/* Files a message in Drafts by COPY and EXPUNGE, which leaves a candidate and a deletion record. */
+static struct message open_with_filed_message(struct world *w)
+{
+	struct mail_world *mail = &w->mail;
+	struct copy_result copied;
+	struct message *messages;
+	size_t count;
+	*w = (struct world){0};
+	mail_world_open(mail, fault_engine_new(memory_engine_new(false), 1), NULL, 0);
+	mail_world_make_account(mail, SLICE("a@example.org"));
+	w->accounts[ALICE] = mail->account;
+
+	const struct uid_set all = all_uids(mail);
+	const struct mailbox_id drafts = mail_world_status(mail, "Drafts").id;
+	deliver(w, ALICE, ALICE);
+	assert_null(mailbox_copy(
+		&mail->op, mail->store, mail->account, inbox_of(w, ALICE), &all, drafts, &copied));
+	expunge(w, ALICE);
+	apply_log(mail);
+	assert_null(mailbox_messages(
+		&mail->op, mail->store, mail->account, drafts, &all, &messages, &count));
+	return messages[0];
+}
+
+static void a_moved_message_has_a_location_wherever_the_applier_stops(void **state)
+{
+	struct world w;
+	const struct message filed = open_with_filed_message(&w);
+	for (int i = 0; i < 300; i++)
+		deliver(&w, ALICE, ALICE);
+	apply_log(&w.mail);
+	move_all(&w.mail, "Drafts", "INBOX");
+	move_all(&w.mail, "INBOX", "Sent");
+
+	unsigned writes = 0;
+	struct error *err;
+	do {
+		fault_on_call(w.mail.engine, FAULT_WRITES, ++writes, FAULT_REFUSED);
+		err = commit_apply_now(&w.mail.op, w.mail.store->commit, w.mail.account);
+		assert_int_equal(mail_world_locations(&w.mail, filed.id), 1);
+	} while (err);
+	assert_true(writes > 3);
+	mail_world_close(&w.mail);
+}
+
+/* A node of 0.5.0 may die when it has removed the old location, and not yet written the new one. */
+static void a_half_applied_move_keeps_the_content(void **state)
+{
+	struct world w;
+	struct slice content;
+	const struct message filed = open_with_filed_message(&w);
+	move_all(&w.mail, "Drafts", "Sent");
+	mail_world_lose_location(&w.mail, filed.id);
+	assert_int_equal(collect(&w, UINT64_MAX), 0);
+
+	apply_log(&w.mail);
+	assert_int_equal(collect(&w, UINT64_MAX), 0);
+	assert_null(message_content(&w.mail.op, w.mail.store, &filed, 0, UINT64_MAX, &content));
+	mail_world_close(&w.mail);
+}
+
+static void unapplied_changes_of_other_messages_delay_nothing(void **state)
+{
+	struct world w;
+	open_with_filed_message(&w);
+	move_all(&w.mail, "Drafts", "INBOX");
+	expunge(&w, ALICE);
+	apply_log(&w.mail);
+	deliver(&w, ALICE, ALICE);
+	assert_int_equal(collect(&w, UINT64_MAX), 1);
+	mail_world_close(&w.mail);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(shares_of_the_shards_remove_each_message_once),
 		cmocka_unit_test(a_hold_keeps_only_its_own_candidates_of_a_batch),
 		cmocka_unit_test(the_next_round_finishes_a_batch_that_crashed_at_any_point),
+		cmocka_unit_test(a_moved_message_has_a_location_wherever_the_applier_stops),
+		cmocka_unit_test(a_half_applied_move_keeps_the_content),
+		cmocka_unit_test(unapplied_changes_of_other_messages_delay_nothing),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -63,8 +63,22 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 /* A log row may describe a thousand messages, so a page also ends with the row that brings it to
  * this many changes of projection rows. */
 #define PAGE_CHANGES 2048
-/* The rows of one write, which bounds the requests in flight. */
+/* The rows of one write, which bounds the requests in flight. A write takes more to reach the end
+ * of a partition. */
 #define WRITE_ROWS ((size_t)512)
+
+static int compare_partitions(const struct mutation *a, const struct mutation *b)
+{
+	int order = a->table->id - b->table->id;
+	return order ? order : slice_compare(a->partition, b->partition);
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+	const struct mutation *a = left, *b = right;
+	int order = compare_partitions(a, b);
+	return order ? order : slice_compare(a->key, b->key);
+}
 
 /* Computes the projection rows for one page of these log rows, and lowers *inout_count to the rows
  * that it covers. *ret_editing is the number of those whose first change edits a stored row. */
@@ -84,6 +98,10 @@ static struct error *derive_rows(struct op *op, struct commit *commit, struct ac
 	TRY(projection_rows(op, commit->engine, &changes, out));
 	if (is_planted(BUG_LOST_PROJECTION) && out->count > before)
 		out->count--;
+
+	/* write_span() keeps a partition's rows together if they are adjacent. */
+	if (out->count > before)
+		qsort(out->items + before, out->count - before, sizeof(*out->items), compare_rows);
 	return NULL;
 }
 
@@ -578,14 +596,21 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 	}
 }
 
+/* A write never ends inside a partition, so that a crash cannot separate the removal of a message's
+ * old location from its new one (consistency/README.md, invariant 8). */
 static struct error *write_span(
 	struct op *op, struct commit *commit, const struct mutations *rows, struct span span)
 {
-	for (size_t done = 0; done < span.count; done += WRITE_ROWS) {
+	for (size_t done = 0, count; done < span.count; done += count) {
+		const struct mutation *first = rows->items + span.first + done;
+		const size_t left = span.count - done;
+		count = MIN_OF(left, WRITE_ROWS);
+		while (count < left && !compare_partitions(&first[count - 1], &first[count]))
+			count++;
+
 		if (done)
 			TRY(check_running(op, commit));
-		TRY(engine_write(commit->engine, op, rows->items + span.first + done,
-			MIN_OF(span.count - done, WRITE_ROWS), DURABLE_EVERYWHERE));
+		TRY(engine_write(commit->engine, op, first, count, DURABLE_EVERYWHERE));
 	}
 	return NULL;
 }
