@@ -40,7 +40,7 @@ def server(tmp_path, request):
         running.add_domain("example.org")
         running.add_user("alice@example.org")
         running.add_user("bob@example.org")
-        yield running
+        yield running.settle()
         assert running.alarms() == [] or request.node.get_closest_marker("alarms")
 
 
@@ -59,7 +59,7 @@ def shared_server(tmp_path_factory):
         running.add_domain("example.org")
         running.add_user("alice@example.org")
         running.add_user("bob@example.org")
-        yield running
+        yield running.settle()
 
 
 @pytest.fixture(scope="session")

@@ -2,11 +2,14 @@
 
 #include "base/periodic.h"
 
+#include "base/background.h"
 #include "base/buf.h"
 #include "base/clock.h"
 
 #define MINUTE_NS (60 * NS_PER_S)
 #define HOUR_NS (60 * MINUTE_NS)
+/* A job that pauses no longer than this is polling for work, and keeps no schedule. */
+#define POLLING_NS (250 * NS_PER_MS)
 
 /* One lock for all jobs, because a job may be woken before it starts and after it has stopped. */
 static struct mutex lock = MUTEX_INIT;
@@ -21,7 +24,8 @@ static bool pause_for(struct periodic *job, uint64_t pause_ns)
 	AUTO_LOCK(&lock);
 	job->round_begun_ns = 0;
 	while (!job->is_stopping && !job->is_woken &&
-		condition_wait_until(&job->changed, &lock, until_ns))
+		(pause_ns <= POLLING_NS ? background_poll : background_rest)(
+			&job->changed, &lock, until_ns))
 		continue;
 	job->is_woken = false;
 	job->round_begun_ns = clock_monotonic_ns();
@@ -72,7 +76,7 @@ void periodic_start(struct periodic *job, const char *name, uint64_t first_pause
 		job->failures.threshold = 3;
 	health_register(&job->failures);
 	condition_init(&job->changed);
-	thread_start(&job->thread, name, repeat_rounds, job);
+	background_start(&job->thread, name, repeat_rounds, job);
 }
 
 void periodic_wake(struct periodic *job)

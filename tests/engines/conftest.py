@@ -1,7 +1,6 @@
 """Fixtures for tests on real engines. Each size of Cassandra's cluster is started once in a run: the tests
 are put into that order. A test gets its cluster whole, whatever the one before did to it."""
 
-import os
 import pathlib
 
 import pytest
@@ -32,14 +31,10 @@ def pytest_collection_modifyitems(items):
 
 
 def pytest_collection_finish(session):
-    """The engines have fixed ports, so runs take turns. They wait here, where no test's time limit is running."""
+    """A run waits for its turn here, where no test's time limit is running."""
     is_needed = any(pathlib.Path(__file__).parent in item.path.parents for item in session.items)
-    if not is_needed or session.config.option.collectonly or os.environ.get("HOLDFAST_HAS_ENGINES"):
-        return
-    if not claims.claim(claims.ENGINES):
-        print("Waiting for another test run to finish with the engines", flush=True)
-        claims.claim(claims.ENGINES, wait=True)
-    os.environ["HOLDFAST_HAS_ENGINES"] = "1"  # for a pytest that a test starts
+    if is_needed and not session.config.option.collectonly:
+        claims.take_engines()
 
 
 @pytest.fixture(scope="session")

@@ -3,9 +3,6 @@
 import contextlib
 import getpass
 import json
-import mmap
-import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -13,6 +10,7 @@ import time
 
 from support import control
 from support.backups import key_file
+from support.clock import Clock
 from support.disks import small_disk
 from support.milter import Milter
 from support.name_server import NameServer
@@ -52,32 +50,6 @@ class Strangers:
         if "<typo" in line:
             return "550 5.1.1 Bad address" if len(self.seen) % 2 else "550 No such user here"
         return "450 4.7.1 Greylisted" if "<grey" in line and is_new else None
-
-
-class Clock:
-    """If it does not jump, the programs see the real time, and only the test counts what it has skipped."""
-
-    def __init__(self, folder, jumps):
-        self.jumps, self.skipped = jumps, 0
-        library, path = folder / "clock.so", folder / "clock"
-        source = pathlib.Path(__file__).with_name("clock.c")
-        subprocess.run(["cc", "-O1", "-shared", "-fPIC", "-o", library, source], check=True)
-        path.write_bytes(bytes(16))
-        with path.open("r+b") as file:
-            self.shared = memoryview(mmap.mmap(file.fileno(), 16)).cast("q")
-        options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        self.prefix = ["env", f"LD_PRELOAD={library}", f"HOLDFAST_CLOCK={path}", f"ASAN_OPTIONS={options}"]
-
-    def now(self):
-        """The true time."""
-        return time.time() + self.skipped
-
-    def skip(self, seconds):
-        self.skipped += int(seconds)
-        self.shared[0] = self.skipped * self.jumps
-
-    def set_error(self, seconds):
-        self.shared[1] = seconds
 
 
 class Node(Server):

@@ -69,3 +69,11 @@ def subnet():
         if claim(number):
             return number - SUBNETS.start
     raise RuntimeError("no free loopback subnet")
+
+
+def take_engines():
+    """The engines have fixed ports, so runs take turns."""
+    if not os.environ.get("HOLDFAST_HAS_ENGINES") and not claim(ENGINES):
+        print("Waiting for another test run to finish with the engines", flush=True)
+        claim(ENGINES, wait=True)
+    os.environ["HOLDFAST_HAS_ENGINES"] = "1"  # for a pytest that a test starts

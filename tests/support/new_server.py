@@ -25,6 +25,7 @@ class NewServer(Server):
     def __init__(self, folder, names, settings=None):
         (folder / "holdfast").mkdir()
         super().__init__(folder / "holdfast", names.settings() | (settings or {}))
+        self.settings = self.everywhere | self.settings
 
     def environment(self):
         values = {name: f"127.0.0.1:{self.port(port)}" for name, port in LISTENERS.items()}

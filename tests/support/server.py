@@ -20,6 +20,7 @@ import uuid
 import weakref
 
 from support import claims, control
+from support.clock import Clock
 from support.on_demand import BUILD, unpacked
 from support.patience import TIME_FACTOR, deadline
 
@@ -74,6 +75,8 @@ def known_to_the_release(configuration):
 
 class Server:
     address = LOOPBACK
+    clock = None
+    new_stores = None  # set by the option --engine
 
     def __init__(self, folder, settings=None):
         self.folder = pathlib.Path(folder)
@@ -85,6 +88,10 @@ class Server:
         self.everywhere = dict(EVERYWHERE)
         if self.everywhere.get("engine.kind") == "cassandra":
             self.everywhere["cassandra.keyspace"] = f"server_{uuid.uuid4().hex[:16]}"
+        self.own_stores = contextlib.ExitStack()
+        if self.new_stores and "engine.kind" not in self.settings:
+            self.folder.mkdir(parents=True, exist_ok=True)
+            self.everywhere = self.own_stores.enter_context(self.new_stores(self.folder))
         self.has_schema = False
         self.group = None  # the group id to run with
         self.process = None
@@ -99,8 +106,9 @@ class Server:
             if client.sock:
                 with contextlib.suppress(OSError):
                     client.sock.shutdown(socket.SHUT_RDWR)
-        if self.is_running():
-            self.stop()
+        with self.own_stores:
+            if self.is_running():
+                self.stop()
         if kind is None:
             self.check_log()
 
@@ -164,11 +172,11 @@ class Server:
 
     def start(self, wait=True, prefix=()):
         self.write_configuration()
-        if self.everywhere.get("engine.kind") == "cassandra" and not self.has_schema:
+        if "engine.kind" in self.everywhere and not self.has_schema:
             self.ctl("--config", self.config, "schema", "create", seconds=300)
             self.has_schema = True
         with self.log.open("ab") as log:
-            command = [*prefix, HOLDFASTD, "--config", self.config, "--data", self.data]
+            command = [*prefix, *self.clock_prefix(), HOLDFASTD, "--config", self.config, "--data", self.data]
             self.process = subprocess.Popen(command, stdout=log, stderr=log, group=self.group)
         if wait:
             self.wait_until_ready()
@@ -183,6 +191,31 @@ class Server:
                 return
             time.sleep(0.02)
         raise TimeoutError(f"holdfastd is not ready:\n{self.log_text()}")
+
+    def settle(self, seconds=60):
+        """Returns when this node has no background work that is running or due. A retry at a later time is not due."""
+        limit = round(seconds * TIME_FACTOR)
+        status, text = control.request(self.data, "GET", f"/v1/tests/idle?seconds={limit}", seconds=limit + 60)
+        assert status == 204, text
+        return self
+
+    def use_clock(self, clock=None):
+        """Gives it a clock that the test moves, or that of another node. A running server restarts for that."""
+        self.clock = clock or Clock(self.folder)
+        if self.is_running():
+            self.restart()
+        return self.clock
+
+    def clock_prefix(self):
+        return self.clock.prefix if self.clock else []
+
+    def skip_time(self, seconds):
+        """Moves the clock forward, and waits for the work that has become due."""
+        if not self.clock:
+            self.use_clock()
+        self.settle()  # the jump would end the deadline of work that is under way
+        self.clock.skip(seconds)
+        self.settle()
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -266,6 +299,7 @@ class Server:
 
     def ctl(self, *arguments, check=True, text=None, as_json=False, seconds=60):
         command = [HOLDFASTCTL, "--data", self.data, *(["--json"] if as_json else []), *arguments]
+        command = [*self.clock_prefix(), *command]
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds * TIME_FACTOR)
         assert not check or done.returncode == 0, done.stderr + done.stdout
         return done

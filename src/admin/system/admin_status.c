@@ -1,6 +1,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/background.h"
 #include "base/metric.h"
 #include "storage/bus/bus.h"
 #include "admin/admin_private.h"
@@ -239,12 +240,35 @@ static struct error *tidy(struct admin_request *request)
 	return NULL;
 }
 
+static const struct admin_field idle_query[] = {
+	{"seconds", ADMIN_NUMBER, "How long to wait; default 60", ADMIN_OPTIONAL, 1, 3600}, {0}};
+
+/* It occupies a thread and defeats batching, so it is not offered over the network. */
+static struct error *await_idle(struct admin_request *request)
+{
+	struct buf busy = buf_in(&request->op.arena);
+	uint64_t seconds;
+	if (!request->is_local)
+		return op_fail(
+			&request->op, ERR_NOT_FOUND, "only the control socket has this route");
+	if (!slice_parse_u64(admin_argument(request, "seconds"), &seconds))
+		seconds = 60;
+
+	if (background_await_idle(clock_monotonic_ns() + seconds * NS_PER_S, &busy))
+		return NULL;
+	admin_refuse(request, MHD_HTTP_SERVICE_UNAVAILABLE,
+		arena_printf(&request->op.arena, "still busy: " SLICE_FMT,
+			SLICE_ARG(buf_as_slice(&busy))));
+	return NULL;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "health", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_health, "Liveness check", NULL, NULL, alive_fields},
 	{"GET", "ready", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, get_ready, "Readiness check; 503 while mail cannot be delivered or read", NULL, NULL, ready_fields},
 	{"GET", "openapi.json", ADMIN_OPEN, ADMIN_SCOPE_IS_OWN, 200, admin_openapi, "Returns this OpenAPI description", .content_type = "application/json"},
 	{"GET", "metrics", ADMIN_READ, ADMIN_SERVER, 200, get_metrics, "Returns metrics in Prometheus text format", .content_type = "text/plain"},
+	{"GET", "v1/tests/idle", ADMIN_READ, ADMIN_SERVER, 204, await_idle, "For tests, on the control socket only: waits until no background work is running or due; 503 names what is still busy", idle_query},
 	{"GET", "v1/health", ADMIN_READ, ADMIN_SERVER, 200, get_faults, "Lists problems that need attention", NULL, NULL, health_fields},
 	{"GET", "v1/status", ADMIN_READ, ADMIN_SERVER, 200, get_status, "Shows the node's version, engine and readiness", NULL, NULL, status_fields},
 	{"GET", "v1/blobs", ADMIN_OPERATE, ADMIN_SERVER, 200, get_audit, "Audits stored content for a few seconds and returns counts", walk_query, NULL, audit_fields},

@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
@@ -208,7 +209,7 @@ static void start_followers(struct consumers *consumers)
 		struct follower *follower = &consumers->followers[i];
 		follower->threads = heap_alloc(follower->consumer.workers * sizeof(pthread_t));
 		for (unsigned n = 0; n < follower->consumer.workers; n++)
-			thread_start(&follower->threads[n], "consumer", work, follower);
+			background_start(&follower->threads[n], "consumer", work, follower);
 	}
 }
 

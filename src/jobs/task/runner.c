@@ -1,4 +1,5 @@
 #include "jobs/task/task_private.h"
+#include "base/background.h"
 #include "base/clock_guard.h"
 #include "jobs/task/reconcile_kind.h"
 #include "jobs/task/upgrade_kind.h"
@@ -448,7 +449,9 @@ static bool wait_for_turn_to_poll(
 			*look_ns = now_ns + interval_ms * NS_PER_MS;
 			return true;
 		}
-		condition_wait_until(&runner->wake, &runner->lock, *look_ns);
+		background_rest(&runner->wake, &runner->lock, *look_ns);
+		if (background_is_awaited())
+			*look_ns = 0;
 	}
 	return false;
 }
@@ -609,9 +612,9 @@ struct task_runner *task_runner_start(struct mail_store *store, struct accounts 
 	condition_init(&runner->wake);
 	runner->worker_count = (unsigned)config.workers;
 	for (unsigned i = 0; i < runner->worker_count; i++)
-		thread_start(&runner->workers[i], "task", run_worker, runner);
+		background_start(&runner->workers[i], "task", run_worker, runner);
 	if (runner->worker_count)
-		thread_start(&runner->scrubber, "task-scrub", run_scrubber, runner);
+		background_start(&runner->scrubber, "task-scrub", run_scrubber, runner);
 	/* Its rounds are short, and a failover makes many fail in a row. */
 	runner->keeper.failures = (struct health_signal){.concern = HEALTH_TASKS, .threshold = 60};
 	periodic_start(&runner->keeper, "task-keeper", 0, keep, runner);
@@ -623,7 +626,7 @@ void task_runner_take_backups(struct task_runner *runner, struct blob_store *sto
 	if (!runner->worker_count)
 		return;
 	runner->stored = stored;
-	thread_start(&runner->backup_thread, "task-backup", run_backups, runner);
+	background_start(&runner->backup_thread, "task-backup", run_backups, runner);
 }
 
 void task_runner_wake(struct task_runner *runner)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/background.h"
 #include "base/metric.h"
 #include "mta/queue/internal.h"
 
@@ -244,7 +245,7 @@ struct queue_job *queue_take(struct queue *queue, uint64_t until_ns)
 		if (job || clock_monotonic_ns() >= until_ns)
 			return job;
 		const struct due_entry *next = first_of(&queue->throttled);
-		condition_wait_until(&queue->has_work, &queue->lock,
+		background_rest(&queue->has_work, &queue->lock,
 			next ? MIN_OF(next->at, until_ns) : until_ns);
 	}
 	return NULL;

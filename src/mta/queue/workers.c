@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -48,7 +49,7 @@ static bool pause_for(struct queue_workers *workers, uint64_t duration_ns)
 	uint64_t until_ns = clock_monotonic_ns() + duration_ns;
 	AUTO_LOCK(&workers->lock);
 	while (duration_ns && !workers->is_stopping &&
-		condition_wait_until(&workers->stopping, &workers->lock, until_ns))
+		background_poll(&workers->stopping, &workers->lock, until_ns))
 		;
 	return !workers->is_stopping;
 }
@@ -115,7 +116,7 @@ static void change_idle(struct queue_workers *workers, int change)
 	if (workers->idle || workers->is_stopping || workers->count == workers->limit)
 		return;
 	workers->idle++;
-	thread_start(&workers->threads[workers->count++], "outbound", work, workers);
+	background_start(&workers->threads[workers->count++], "outbound", work, workers);
 }
 
 static void *work(void *argument)
@@ -146,10 +147,10 @@ struct queue_workers *queue_workers_start(
 	workers->threads = heap_alloc(workers->limit * sizeof(pthread_t));
 	mutex_init(&workers->lock);
 	condition_init(&workers->stopping);
-	thread_start(&workers->keeper, "queue-lease", keep_leases, workers);
-	thread_start(&workers->scanner, "queue-scan", scan, workers);
+	background_start(&workers->keeper, "queue-lease", keep_leases, workers);
+	background_start(&workers->scanner, "queue-scan", scan, workers);
 	if (queue->engine->sites)
-		thread_start(&workers->heir, "queue-takeover", inherit, workers);
+		background_start(&workers->heir, "queue-takeover", inherit, workers);
 	change_idle(workers, 0);
 	return workers;
 }

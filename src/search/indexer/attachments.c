@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -347,7 +348,7 @@ static void *run(void *argument)
 
 void attachments_start(struct search *search)
 {
-	thread_start(&search->owed_thread, "attachments", run, search);
+	background_start(&search->owed_thread, "attachments", run, search);
 }
 
 /* An account in backoff keeps its delay, although every search in it calls this again. */

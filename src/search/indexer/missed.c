@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -115,7 +116,7 @@ static void wait_until(struct missed *missed, uint64_t until_ns, bool ends_when_
 	AUTO_LOCK(&missed->lock);
 	while (!missed->is_stopping && clock_monotonic_ns() < until_ns &&
 		!(ends_when_wanted && missed->is_wanted))
-		condition_wait_until(&missed->wake, &missed->lock, until_ns);
+		background_rest(&missed->wake, &missed->lock, until_ns);
 	if (ends_when_wanted && missed->is_wanted) {
 		missed->is_wanted = false;
 		missed->cursor = (struct dirty_cursor){0};
@@ -276,7 +277,7 @@ static void *run(void *argument)
 
 void missed_start(struct search *search)
 {
-	thread_start(&search->missed.thread, "index-look", run, search);
+	background_start(&search->missed.thread, "index-look", run, search);
 }
 
 void missed_stop(struct missed *missed)

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/health.h"
 #include "base/log.h"
@@ -385,7 +386,7 @@ void search_start(struct search *search)
 	/* With a remote index, a turn mostly waits, so several threads help. */
 	search->thread_count = search_is_shared(search) ? search_config.threads : 1;
 	for (size_t i = 0; i < search->thread_count; i++)
-		thread_start(&search->threads[i], "index", run, search);
+		background_start(&search->threads[i], "index", run, search);
 	if (sweeps(search))
 		missed_start(search);
 	if (search->tika)

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "storage/bus/count.h"
 #include "storage/bus/outbox.h"
 #include "storage/bus/slots.h"
@@ -193,7 +194,7 @@ static void *run(void *argument)
 	AUTO_LOCK(&hub->lock);
 	while (!hub->is_stopping) {
 		if (!hub->is_renewed)
-			condition_wait(&hub->wake, &hub->lock);
+			background_rest(&hub->wake, &hub->lock, UINT64_MAX);
 		hub->is_renewed = false;
 		deliver(hub);
 	}
@@ -225,7 +226,7 @@ static void local_start(struct bus *bus)
 		node->groups[i] = group_get(hub, bus->workers[i].group);
 	node->is_started = true;
 	if (!hub->is_running)
-		thread_start(&hub->thread, "bus", run, hub);
+		background_start(&hub->thread, "bus", run, hub);
 	hub->is_running = true;
 	renew(hub);
 }

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
@@ -164,6 +165,7 @@ struct error *engine_write(struct engine *engine, struct op *op, const struct mu
 	uint64_t begun_ns = may_be_unsent ? clock_boottime_ns() : 0;
 	struct error *err = engine->ops->write(
 		engine, op, add_checksums(&op->arena, mutations, count), count, durability);
+	background_count_write();
 	return may_be_unsent ? unsent_follow(op, engine, mutations, count, begun_ns, err) : err;
 }
 
@@ -188,6 +190,7 @@ struct error *engine_cas(
 			&op->arena, cas->table, cas->partition, SLICE_NONE, 0, cas->expected);
 	*ret_current = SLICE_NONE;
 	struct error *err = engine->ops->cas(engine, op, &checksummed, ret_current);
+	background_count_write();
 	struct engine_row current = {.value = *ret_current};
 	if (err && err->kind == ERR_CONFLICT && ret_current->ptr) {
 		verify_checksum(cas->table, cas->partition, &current);

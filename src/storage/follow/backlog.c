@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/random.h"
 
@@ -109,7 +110,7 @@ void backlog_pause(struct backlog *backlog, uint64_t until_ns)
 {
 	AUTO_LOCK(&backlog->lock);
 	while (!backlog->is_stopping && clock_monotonic_ns() < until_ns)
-		condition_wait_until(&backlog->stopped, &backlog->lock, until_ns);
+		background_rest(&backlog->stopped, &backlog->lock, until_ns);
 }
 
 /* ---- Adding ---- */
@@ -219,18 +220,17 @@ bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint6
 			return false;
 		}
 		struct due_entry *first = backlog->due.count ? backlog->due.heap[1] : NULL;
-		if (first && first->at <= now_ns) {
-			struct waiting *waiting = (struct waiting *)first;
+		struct waiting *waiting = (struct waiting *)first;
+		/* An account that has not failed waits only so that further changes can join it. */
+		const bool is_gathering = waiting && !waiting->failures && !waiting->is_retrying;
+		if (first && (first->at <= now_ns || (is_gathering && background_is_awaited()))) {
 			begin_turn(backlog, waiting);
 			*ret_account = waiting->account;
 			return true;
 		}
 		if (first)
 			next_ns = MIN_OF(next_ns, first->at);
-		if (next_ns == UINT64_MAX)
-			condition_wait(&backlog->wake, &backlog->lock);
-		else
-			condition_wait_until(&backlog->wake, &backlog->lock, next_ns);
+		background_rest(&backlog->wake, &backlog->lock, next_ns);
 	}
 	return false;
 }

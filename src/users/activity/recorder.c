@@ -1,6 +1,7 @@
 /* Implements activity/recorder.h with one thread. */
 
 #include "storage/engine/rows.h"
+#include "base/background.h"
 #include "users/activity/recorder.h"
 
 #include <stdatomic.h>
@@ -103,10 +104,9 @@ static struct buf take_pending(void)
 {
 	AUTO_LOCK(&recorder.lock);
 	while (recorder.is_open && !recorder.pending.len)
-		condition_wait(&recorder.has_changed, &recorder.lock);
+		background_rest(&recorder.has_changed, &recorder.lock, UINT64_MAX);
 	uint64_t until_ns = clock_monotonic_ns() + GATHER_NS;
-	while (recorder.is_open &&
-		condition_wait_until(&recorder.has_changed, &recorder.lock, until_ns))
+	while (recorder.is_open && background_poll(&recorder.has_changed, &recorder.lock, until_ns))
 		continue;
 	struct buf taken = recorder.pending;
 	recorder.pending = buf_heap();
@@ -125,7 +125,7 @@ void recorder_start(struct engine *engine)
 	recorder.engine = engine;
 	condition_init(&recorder.has_changed);
 	recorder.is_open = true;
-	thread_start(&recorder.thread, "activity", run, NULL);
+	background_start(&recorder.thread, "activity", run, NULL);
 }
 
 void recorder_stop(void)

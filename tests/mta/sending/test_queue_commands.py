@@ -70,7 +70,7 @@ def test_bounce_tells_the_sender(filled, remote):
     filled.ctl("queue", "bounce", "--sender", "bob@example.org")
     [report] = inbox(filled, "bob@example.org", 1)
     assert statuses(report)["z@two.example"]["Action"] == "failed"
-    assert listed(filled) == ["x", "y"] and remote.mails == []
+    assert listed(filled.settle()) == ["x", "y"] and remote.mails == []
 
 
 def test_nothing_is_changed_without_a_selection(filled):

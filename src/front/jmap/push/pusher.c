@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "base/background.h"
 #include "base/clock.h"
 #include "base/due_queue.h"
 #include "base/hash_map.h"
@@ -91,9 +92,9 @@ static struct job *begin_job(struct jmap_pusher *pusher, struct notify_round *re
 	while (!pusher->notifier.is_stopping) {
 		struct job *job = pusher->queue.count ? (struct job *)pusher->queue.heap[1] : NULL;
 		if (!job) {
-			condition_wait(&pusher->changed, &pusher->lock);
+			background_rest(&pusher->changed, &pusher->lock, UINT64_MAX);
 		} else if (job->due.at > clock_monotonic_ns()) {
-			condition_wait_until(&pusher->changed, &pusher->lock, job->due.at);
+			background_rest(&pusher->changed, &pusher->lock, job->due.at);
 		} else {
 			due_queue_remove(&pusher->queue, &job->due);
 			if (pusher->queue.count)
@@ -172,7 +173,7 @@ struct jmap_pusher *jmap_pusher_new(
 	condition_init(&pusher->changed);
 	pusher->thread_count = pusher->follows_changes || jmap_is_served() ? THREADS : 0;
 	for (size_t i = 0; i < pusher->thread_count; i++)
-		thread_start(&pusher->threads[i], "jmap push", work, pusher);
+		background_start(&pusher->threads[i], "jmap push", work, pusher);
 	return pusher;
 }
 
