@@ -83,7 +83,7 @@ def build_driver() -> pathlib.Path:
 @contextlib.contextmanager
 def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
     settings: dict[str, object] = {
-        "compatibility_level": 4,
+        "compatibility_level": 5,
         "log.level": "warning",
         "backup.required": "no",
         "outbound.enabled": "yes",

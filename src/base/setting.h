@@ -35,6 +35,7 @@ struct setting {
 	const char *level_2_default;
 	const char *level_3_default; /* likewise, from level 3 on */
 	const char *level_4_default; /* likewise, from level 4 on */
+	const char *level_5_default; /* likewise, from level 5 on */
 };
 
 struct setting_text {

@@ -19,7 +19,7 @@ from support.sieve import put_script
 pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
 FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3, "112732c": 4}
-LATEST_LEVEL = 4
+LATEST_LEVEL = 5
 ALICE, BOB = "alice@example.org", "bob@example.org"
 
 

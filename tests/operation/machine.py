@@ -157,7 +157,7 @@ class Machine(contextlib.ExitStack):
         self.node.stop()
         self.node.build = build
         self.node.start()
-        self.node.config.write_text(self.node.config.read_text().replace("_level: 2", "_level: 4"))
+        self.node.config.write_text(self.node.config.read_text().replace("_level: 2", "_level: 5"))
         # Larger caches would still be filling at the end of the year, which looks like a leak.
         self.settings["memory.limit"] = "128 MiB"
         self.node.restart()

@@ -8,7 +8,7 @@
 
 #include "base/setting.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 4
+#define COMPATIBILITY_LEVEL_LATEST 5
 
 struct setting_group {
 	const struct setting *rows;

@@ -10,7 +10,8 @@ enum feature_level {
 	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
 	FEATURE_LEVEL_3 = 3,
 	FEATURE_LEVEL_4 = 4,
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_4,
+	FEATURE_LEVEL_5 = 5,
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_5,
 };
 
 void features_use(uint32_t level);
