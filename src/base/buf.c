@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/poison.h"
+
 void buf_done(struct buf *buf)
 {
 	if (!buf->arena)
@@ -10,16 +12,24 @@ void buf_done(struct buf *buf)
 	*buf = (struct buf){.arena = buf->arena};
 }
 
-char *buf_reserve(struct buf *buf, size_t more)
+static void grow(struct buf *buf, size_t more)
 {
-	if (buf->capacity - buf->len >= more && buf->ptr)
-		return buf->ptr + buf->len;
 	size_t wanted = MAX_OF(buf->len + more, MAX_OF(buf->capacity * 2, (size_t)64));
+	UNPOISON(buf->ptr, buf->capacity);
 	if (buf->arena)
 		buf->ptr = arena_grow(buf->arena, buf->ptr, buf->capacity, wanted);
 	else
 		buf->ptr = heap_realloc(buf->ptr, wanted);
 	buf->capacity = wanted;
+	POISON(buf->ptr + buf->len, wanted - buf->len);
+}
+
+/* Under ASan, capacity is addressable only once it has been reserved. */
+char *buf_reserve(struct buf *buf, size_t more)
+{
+	if (buf->capacity - buf->len < more || !buf->ptr)
+		grow(buf, more);
+	UNPOISON(buf->ptr + buf->len, more);
 	return buf->ptr + buf->len;
 }
 
@@ -41,7 +51,7 @@ void buf_vprintf(struct buf *buf, const char *format, va_list args)
 {
 	va_list again;
 	char *at = buf_reserve(buf, 1);
-	size_t room = buf->capacity - buf->len;
+	size_t room = HAS_ASAN ? 1 : buf->capacity - buf->len;
 	va_copy(again, args);
 	int length = vsnprintf(at, room, format, again);
 	va_end(again);

@@ -38,6 +38,7 @@ unit_tests += {
   'health': files('health_test.c'),
   'health_share': files('health_share_test.c'),
   'periodic': files('periodic_test.c'),
+  'poison': files('poison_test.c'),
   'quantity': files('quantity_test.c'),
   'text_file': files('text_file_test.c'),
 }
