@@ -1,10 +1,6 @@
 """Each fallible step of the mail path fails in turn, and health is not told which. Whenever three clients in a row
 are turned away, it must report an outage at once, as docs/guides/health.md promises."""
 
-import os
-import pathlib
-import subprocess
-
 import pytest
 
 from operation.company import LARGE
@@ -14,6 +10,7 @@ from support.milter import Milter
 from support.name_server import NameServer
 from support.patience import until
 from support.postgresql import connection_to
+from support.preload import preloading
 from support.smtp_peer import Peer
 
 # The probes would find some of the faults by themselves.
@@ -33,11 +30,9 @@ def is_turned_away(server, attempt, step):
 
 
 def test_each_system_call_of_a_delivery(tmp_path):
-    library, fault, spool = (tmp_path / "faults.so", tmp_path / "fault", tmp_path / "spool")
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("faults.c")], check=True)
+    fault, spool = tmp_path / "fault", tmp_path / "spool"
     spool.mkdir()
-    options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-    prefix = [f"LD_PRELOAD={library}", f"HOLDFAST_FAULT={fault}", f"ASAN_OPTIONS={options}"]
+    prefix = [*preloading("faults", tmp_path), f"HOLDFAST_FAULT={fault}"]
     with NameServer() as names, Milter() as milter:
         settings = UNPROBED | {"session.spool_directory": spool, "milter.servers": milter.address}
         # The indexer may still be reading an earlier mail when a fault begins, and would add a finding of its own.

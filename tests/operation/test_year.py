@@ -73,7 +73,7 @@ def test_400_days_from_the_last_release_on(tmp_path, released, mishaps_per_day):
             assert name not in measures or last <= middle + SLACK[name], name
 
 
-@pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", ["damaged_backup", "damaged_mail", "dead_relay", "wrong_clock", "wrong_key"])
 def test_it_finds_the_faults_of_0a08e81(tmp_path, released, name):

@@ -105,7 +105,9 @@ static struct error *check_format(struct op *op, const struct data_directory *di
 struct error *data_directory_open_for_repair(
 	struct op *op, const char *path, struct data_directory *ret_directory)
 {
-	if (mkdir(path, 0700) < 0 && errno != EEXIST)
+	if (mkdir(path, 0700) == 0)
+		TRY(file_sync_name(op, path));
+	else if (errno != EEXIST)
 		return op_fail(op, ERR_UNAVAILABLE, "cannot create %s: %s", path, strerror(errno));
 	struct data_directory directory = {.path = path, .lock = -1};
 	struct error *err = lock_directory(op, &directory);

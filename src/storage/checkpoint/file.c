@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -82,6 +83,13 @@ static struct error *sync_with(
 struct error *file_sync(struct op *op, const char *path)
 {
 	return sync_with(op, path, fsync, "sync");
+}
+
+struct error *file_sync_name(struct op *op, const char *path)
+{
+	/* A folder that may be entered but not listed cannot be opened. */
+	const char *parent = dirname(arena_printf(&op->arena, "%s", path));
+	return eaccess(parent, R_OK) == 0 ? file_sync(op, parent) : file_sync_all(op, path);
 }
 
 struct error *file_sync_all(struct op *op, const char *path)

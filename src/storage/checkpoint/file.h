@@ -23,6 +23,9 @@ MUST_CHECK struct error *file_copy(struct op *op, const char *from, const char *
 /* Syncs a file's bytes, or a folder's entries. */
 MUST_CHECK struct error *file_sync(struct op *op, const char *path);
 
+/* Makes the name of a new file or folder durable. */
+MUST_CHECK struct error *file_sync_name(struct op *op, const char *path);
+
 /* Syncs the whole file system that has this path. */
 MUST_CHECK struct error *file_sync_all(struct op *op, const char *path);
 

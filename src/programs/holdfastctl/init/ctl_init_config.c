@@ -96,16 +96,17 @@ struct error *init_write_file(struct op *op, const struct init_plan *plan, const
 	if (fd < 0)
 		return file_fail(op, "create", path);
 	bool is_written = dprintf(fd, "%s\n", text) > 0 && fsync(fd) == 0;
-	struct error *err = is_written ? NULL : file_fail(op, "write", path);
+	struct error *err = is_written ? file_sync_name(op, path) : file_fail(op, "write", path);
 	close(fd);
 	return err ? err : share(op, plan, path, mode);
 }
 
 static struct error *make_folder(struct op *op, const struct init_plan *plan, const char *path)
 {
-	if (mkdir(path, 0755) == 0)
-		return share(op, plan, path, 0755);
-	return errno == EEXIST ? NULL : file_fail(op, "create", path);
+	if (mkdir(path, 0755) != 0)
+		return errno == EEXIST ? NULL : file_fail(op, "create", path);
+	TRY(file_sync_name(op, path));
+	return share(op, plan, path, 0755);
 }
 
 /* A JSON string is a YAML string. */
@@ -169,7 +170,7 @@ static struct error *prepare_backup(struct op *op, struct init_plan *plan)
 		return errno == EEXIST ? NULL : file_fail(op, "create", path);
 	if (geteuid() == 0 && user && chown(path, user->pw_uid, user->pw_gid) != 0)
 		return file_fail(op, "change the owner of", path);
-	return NULL;
+	return file_sync_name(op, path);
 }
 
 static const char *backup_settings_of(struct op *op, const struct init_plan *plan)
@@ -285,6 +286,9 @@ struct error *init_write_config(struct op *op, struct init_plan *plan)
 			plan->shared_name ? plan->shared_name : arena_cstr(arena, plan->host)));
 		TRY(share(op, plan, certificate, 0644));
 		TRY(share(op, plan, key, 0640));
+		TRY(file_sync(op, certificate));
+		TRY(file_sync(op, key));
+		TRY(file_sync_name(op, key));
 		/* A certificate that the operator has put there is never replaced. */
 		if (plan->wants_acme && access(acme, F_OK) != 0)
 			TRY(write_acme_options(op, plan, acme));
