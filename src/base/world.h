@@ -23,6 +23,8 @@ enum planted_bug {
 	BUG_FORGOTTEN_LOCATION, /* content is removed although another location uses it */
 	BUG_LATE_COMMIT,        /* a commit is sent however old its content is */
 	BUG_MIXED_BATCH,        /* a trim also deletes the row that its CAS inserts */
+	/* This needs the scenarios that file mail. */
+	BUG_SPLIT_LOCATIONS, /* a move is written in parts, and the collector trusts them */
 	/* These need the scenarios with failover. */
 	BUG_KEPT_UIDVALIDITY, /* a takeover keeps the folders' UIDVALIDITYs */
 	BUG_MERGED_OPEN,      /* an old generation is merged from the copy, not from its home */
@@ -39,6 +41,8 @@ struct world_hooks {
 	void (*yield)(void);
 	/* As yield, but not before the monotonic clock has reached this. */
 	void (*sleep_until)(uint64_t monotonic_ns);
+	/* Optional; see BATCH_LIMIT. The same arguments always give the same result. */
+	size_t (*limit)(const char *file, size_t usual);
 	enum planted_bug planted;
 };
 
@@ -52,3 +56,15 @@ static inline bool is_planted(enum planted_bug bug)
 	return false;
 #endif
 }
+
+/* The size of a page, batch or cache. The simulation lowers it to as little as 1, so that its small
+ * accounts cross the limit. */
+#ifdef HOLDFAST_PLANTED_BUGS
+static inline size_t batch_limit_in(const char *file, size_t usual)
+{
+	return world_hooks && world_hooks->limit ? world_hooks->limit(file, usual) : usual;
+}
+#define BATCH_LIMIT(usual) batch_limit_in(__FILE__, usual)
+#else
+#define BATCH_LIMIT(usual) ((size_t)(usual))
+#endif

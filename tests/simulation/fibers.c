@@ -9,9 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <ucontext.h>
+#include <xxhash.h>
 
 #include "base/random.h"
 #include "base/world.h"
+#include "mail/store/snapshot_cache.h"
+#include "mail/store/store.h"
+#include "storage/commit/cache.h"
 
 #if defined(__SANITIZE_ADDRESS__)
 #define HAS_ASAN 1
@@ -144,6 +148,25 @@ static void enter(void)
 	switch_to_scheduler(true);
 }
 
+static uint64_t limits_seed;
+
+/* A quarter of the limits keep their usual value, so that large batches meet small ones. */
+static size_t tiny_limit(const char *file, size_t usual)
+{
+	const char *name = strrchr(file, '/');
+	const uint64_t hash = XXH64(name, strlen(name), limits_seed * 1000003 + usual);
+	return hash % 4 ? MIN_OF(usual, 1 + hash / 4 % 4) : usual;
+}
+
+static void shrink_limits(uint64_t seed)
+{
+	limits_seed = seed;
+	hooks.limit = tiny_limit;
+	commit_cache_bytes = BATCH_LIMIT(commit_cache_bytes);
+	snapshot_cache_bytes = BATCH_LIMIT(snapshot_cache_bytes);
+	mail_settings.summary_cache_bytes = BATCH_LIMIT(mail_settings.summary_cache_bytes);
+}
+
 void fibers_init(uint64_t seed, int planted_bug)
 {
 	random_state = seed;
@@ -155,6 +178,9 @@ void fibers_init(uint64_t seed, int planted_bug)
 		.sleep_until = virtual_sleep_until,
 		.planted = (enum planted_bug)planted_bug};
 	world_hooks = &hooks;
+	/* The other planted bugs have known seeds, which must stay valid. */
+	if (seed % 2 && (planted_bug == BUG_NONE || planted_bug == BUG_SPLIT_LOCATIONS))
+		shrink_limits(seed);
 }
 
 void fibers_done(void)

@@ -5,6 +5,7 @@
 
 #include "base/macros.h"
 
+/* An odd seed also makes most page, batch and cache limits tiny. */
 void fibers_init(uint64_t seed, int planted_bug);
 void fibers_done(void);
 

@@ -3,8 +3,9 @@
  *
  *   simulation --seed 7 --scenarios 300      300 scenarios from seed 7 on
  *   simulation --queue --scenarios 50        scenarios for the mail queue
- *   simulation --failover --scenarios 50     scenarios with failover, return and loss of a data
- * centre simulation --planted                     shows that each planted bug is found
+ *   simulation --failover --scenarios 50     with failover, return and loss of a data centre
+ *   simulation --filing --scenarios 50       whole folders are moved during garbage collection
+ *   simulation --planted                     shows that each planted bug is found
  */
 
 #include <stdio.h>
@@ -17,9 +18,11 @@
 #include "base/log.h"
 #include "base/world.h"
 #include "storage/blob/blob_inline.h"
+#include "storage/commit/commit.h"
 #include "simulation/clients.h"
 #include "simulation/failover.h"
 #include "simulation/fibers.h"
+#include "simulation/filing.h"
 #include "simulation/sending.h"
 #include "simulation/worlds.h"
 #include "mail/merge/merge.h"
@@ -27,7 +30,7 @@
 #include "mail/gc/gc.h"
 
 static struct sim_world world;
-static bool is_about_queue, is_about_failover;
+static bool is_about_queue, is_about_failover, is_about_filing;
 
 static void must(struct error *err)
 {
@@ -217,6 +220,10 @@ static void work_until_quiet(struct sim_world *w)
 			if (w->centres > 1)
 				world_work(w, i);
 			mail_store_work(&op, w->nodes[i].store);
+			/* A server takes many turns in a round's time, and tiny pages need them. */
+			for (int turn = 0; turn < 20; turn++)
+				commit_apply_pending(
+					&op, mail_store_commit(w->nodes[i].store), NULL);
 			open += ledger_length(w->nodes[i].ledger);
 		}
 		clock_sleep_ns(2 * NS_PER_S);
@@ -325,6 +332,28 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	fibers_done();
 }
 
+static void filing_scenario(struct sim_world *w, uint64_t seed, int bug)
+{
+	static struct worker workers[NODES];
+	*w = (struct sim_world){.seed = seed};
+	fibers_init(seed, bug);
+	set_up(w);
+	filing_start(w);
+	for (int i = 0; i < w->node_count; i++) {
+		workers[i] = (struct worker){.world = w, .node = i};
+		fiber_start(i, work_run, &workers[i]);
+		fiber_start(i, crash_run, &workers[i]);
+	}
+	fibers_run();
+
+	if (!w->failure[0])
+		heal(w);
+	if (!w->failure[0])
+		filing_check(w, w->nodes[0].store);
+	tear_down(w);
+	fibers_done();
+}
+
 /* Runs a scenario in a child process, so that only the seed determines it. Returns true if it
  * passed. */
 static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
@@ -344,6 +373,8 @@ static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 		}
 		if (is_about_queue)
 			sending_scenario(&world, seed);
+		else if (is_about_filing || bug == BUG_SPLIT_LOCATIONS)
+			filing_scenario(&world, seed, bug);
 		else if (is_about_failover || bug >= BUG_KEPT_UIDVALIDITY)
 			failover_scenario(&world, seed, bug);
 		else
@@ -360,16 +391,13 @@ static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 	return WIFEXITED(status) && WEXITSTATUS(status) == 0;
 }
 
-/* The scenarios that ./test runs with fixed seeds and without a planted bug. */
-#define TIER_SCENARIOS 150
+/* How many scenarios ./test ci runs. */
+#define TIER_SCENARIOS 120
 
 static const char *how_found(unsigned skipped, unsigned tried)
 {
-	if (skipped + tried > TIER_SCENARIOS)
-		return skipped ? ", from a chosen seed; the default tier's own scenarios would "
-				 "miss it"
-			       : "; the default tier's own scenarios would miss it";
-	return skipped ? ", from a chosen seed within the default tier's scenarios" : "";
+	return skipped + tried > TIER_SCENARIOS ? "; one run of ./test ci would probably miss it"
+						: "";
 }
 
 static int show_planted(uint64_t seed, unsigned scenarios)
@@ -395,6 +423,7 @@ static int show_planted(uint64_t seed, unsigned scenarios)
 		[BUG_FORGOTTEN_LOCATION] = {"shared content removed"},
 		[BUG_LATE_COMMIT] = {"commit sent after its content's grace", 1850},
 		[BUG_MIXED_BATCH] = {"row deleted and inserted in one batch"},
+		[BUG_SPLIT_LOCATIONS] = {"half of a move collected"},
 		[BUG_KEPT_UIDVALIDITY] = {"UIDVALIDITY kept across a failover"},
 		[BUG_MERGED_OPEN] = {"old generation merged from its copy"},
 		[BUG_TAKEN_TWICE] = {"mail merged twice"},
@@ -437,9 +466,11 @@ int main(int argc, char **argv)
 			is_about_queue = true;
 		else if (!strcmp(argv[i], "--failover"))
 			is_about_failover = true;
+		else if (!strcmp(argv[i], "--filing"))
+			is_about_filing = true;
 		else {
 			fprintf(stderr, "usage: simulation [--seed N] [--scenarios N] [--bug N] "
-					"[--planted] [--queue] [--failover]\n");
+					"[--planted] [--queue] [--failover] [--filing]\n");
 			return 2;
 		}
 	}

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/world.h"
 #include "storage/blob/blob_owner.h"
 #include "storage/commit/unreadable.h"
 #include "mail/store/follow.h"
@@ -21,7 +22,7 @@
  * Orphan collection (tidy) files old orphans as candidates for reclaim.c, which checks them again
  * after another grace period. README.md gives the order of the checks. */
 
-#define PAGE 512
+#define PAGE BATCH_LIMIT(512)
 #define MESSAGES_PAGE 64 /* each message costs a request to the content store */
 
 #define NOT_EXCLUSIVE \
@@ -622,8 +623,8 @@ static struct error *messages_page(
 	struct slice *messages;
 	struct probes *probes = ARENA_NEW(&op->arena, struct probes);
 	struct slice after = uuid_is_nil(*inout_last) ? SLICE_NONE : uuid_as_slice(inout_last);
-	TRY(engine_partitions(
-		a->store->engine, op, &message_table, after, MESSAGES_PAGE, &messages, ret_count));
+	TRY(engine_partitions(a->store->engine, op, &message_table, after,
+		BATCH_LIMIT(MESSAGES_PAGE), &messages, ret_count));
 	if (!*ret_count)
 		return NULL;
 	for (size_t i = 0; i < *ret_count; i++) {

@@ -393,7 +393,7 @@ static struct error *wait_if_changed(
 		size_t changes = 0;
 		if (ID_EQUAL(c->account, list->items[0]->account) && row->modseq > c->applied)
 			TRY(op_release(op, mark, count_locations(op, c, row, &changes, &changes)));
-		wait_unless(c, !changes);
+		wait_unless(c, !changes || is_planted(BUG_SPLIT_LOCATIONS));
 	}
 	return NULL;
 }

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/metric.h"
+#include "base/world.h"
 #include "mail/gc/candidates.h"
 #include "mail/gc/gc.h"
 #include "mail/store/content/download.h"
@@ -172,7 +173,7 @@ static struct error *reclaim_page(
 		op, round->batch.store->engine, &blob_candidate_table, id, cursor, &page));
 	for (size_t i = 0; i < page.count; i++) {
 		add_if_due(op, round, id, &page.pending[i]);
-		if (round->batch.count == BATCH_MAX)
+		if (round->batch.count == BATCH_LIMIT(BATCH_MAX))
 			TRY(finish_batch(op, round));
 	}
 	return NULL;

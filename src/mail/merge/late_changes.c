@@ -4,10 +4,11 @@
 #include "mail/merge/internal.h"
 
 #include "base/log.h"
+#include "base/world.h"
 #include "mail/store/documents/shelf.h"
 #include "mail/store/folders/acl.h"
 
-#define LOG_PAGE 1000
+#define LOG_PAGE BATCH_LIMIT(1000)
 
 struct grant_key {
 	struct mailbox_id folder;

@@ -17,7 +17,7 @@
 #include "mail/model/uid_gaps.h"
 #include "mail/store/folders/kept.h"
 
-#define PAGE_UIDS 500
+#define PAGE_UIDS BATCH_LIMIT(500)
 
 /* ---- The source ---- */
 

@@ -5,13 +5,14 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/world.h"
 #include "mail/repair/internal.h"
 #include "mail/model/projections.h"
 #include "storage/schema/listing.h"
 
 METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 
-#define PAGE 512
+#define PAGE BATCH_LIMIT(512)
 /* A page of the log takes one request, so for pacing this many of its rows count as one read. */
 #define SCANNED_AS_ONE 16
 
@@ -137,8 +138,8 @@ struct error *log_share_read(struct op *op, struct mail_store *store, struct acc
 		.newest = newest,
 		.share = ret_share,
 		.report = inout_report};
-	const struct log_taker taker = {MIN_OF(mail_settings.compared_changes, (size_t)PAGE),
-		take_page, &r, .needs_home = true};
+	const struct log_taker taker = {
+		MIN_OF(mail_settings.compared_changes, PAGE), take_page, &r, .needs_home = true};
 	*ret_share = (struct log_share){0};
 	arena_init(&ret_share->arena);
 	row_changes_init(&ret_share->rows, &ret_share->arena);

@@ -4,6 +4,7 @@
 #include "mail/repair/accept_loss.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "storage/commit/homes.h"
 #include "storage/commit/pins.h"
 #include "storage/engine/sites.h"
@@ -12,7 +13,7 @@
 #include "mail/store/messages/by_date.h"
 #include "mail/model/uid_gaps.h"
 
-#define LOG_PAGE 200
+#define LOG_PAGE BATCH_LIMIT(200)
 
 struct work {
 	struct rebuild *r;
@@ -77,8 +78,7 @@ static struct error *apply_log(struct op *op, struct work *w)
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t at = 0; at < log.count; at += LOG_PAGE)
 		TRY(op_release(op, mark,
-			apply_page(
-				op, w, log.rows + at, MIN_OF(log.count - at, (size_t)LOG_PAGE))));
+			apply_page(op, w, log.rows + at, MIN_OF(log.count - at, LOG_PAGE))));
 	w->r->may_have_strays |= log.count && log.rows[log.count - 1].modseq > w->state.modseq;
 	return NULL;
 }

@@ -2,10 +2,11 @@
 
 #include "mail/repair/repair_dates.h"
 
+#include "base/world.h"
 #include "mail/repair/internal.h"
 #include "mail/store/messages/by_date.h"
 
-#define PAGE 500
+#define PAGE BATCH_LIMIT(500)
 
 struct solving {
 	struct mail_store *store;
@@ -91,7 +92,7 @@ static struct error *take_rows(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
 	for (size_t at = 0; at < count; at += PAGE)
-		TRY(put_missing(op, context, messages + at, MIN_OF(count - at, (size_t)PAGE)));
+		TRY(put_missing(op, context, messages + at, MIN_OF(count - at, PAGE)));
 	return NULL;
 }
 

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "mail/repair/internal.h"
 
 /* Repairs idempotency rows. The log shows the last delivery with a key, but not whether the key was
@@ -57,7 +58,7 @@ static struct error *repair_keys(struct op *op, struct engine *engine, const str
 		page->reads[page->count++] = (struct engine_read){.table = &idempotency_table,
 			.partition = change->partition,
 			.key = change->key};
-		if (page->count < PAGE)
+		if (page->count < BATCH_LIMIT(PAGE))
 			continue;
 		TRY(bounds->go_on(op, bounds->context, page->count));
 		TRY(repair_page(op, engine, page, report));

@@ -1,11 +1,12 @@
 #include "mail/store/messages/message_rows.h"
+#include "base/world.h"
 #include "mail/repair/internal.h"
 
 /* Repairs the locations of messages that are older than the log, using the mailboxes as the source.
  * A location is written if both the message row and the map have the message, and removed if
  * neither has. */
 
-#define PAGE 500
+#define PAGE BATCH_LIMIT(500)
 
 struct location_repair {
 	struct mail_store *store;
@@ -152,7 +153,7 @@ static struct error *take_rows(
 		if (uuid_made_at_us(messages[i].id.uuid) < p->before_us)
 			old[old_count++] = messages[i];
 	for (size_t at = 0; at < old_count; at += PAGE)
-		TRY(repair_page(op, p, old + at, MIN_OF(old_count - at, (size_t)PAGE)));
+		TRY(repair_page(op, p, old + at, MIN_OF(old_count - at, PAGE)));
 	return repair_keep_pace(op, p->scope, count);
 }
 

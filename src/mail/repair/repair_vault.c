@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "storage/engine/buckets.h"
 #include "mail/repair/internal.h"
 #include "storage/schema/content.h"
@@ -282,7 +283,7 @@ static struct error *repair(struct vault_repair *r, struct repair_report *report
 	for (struct deletion *deletion = r->first; deletion; deletion = deletion->next) {
 		find_mark(r, deletion);
 		r->page[r->count++] = deletion;
-		if (r->count == PAGE)
+		if (r->count == BATCH_LIMIT(PAGE))
 			TRY(check_page(r, report));
 	}
 	TRY(check_page(r, report));

@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "mail/store/messages/message_rows.h"
 #include "mail/repair/internal.h"
 
@@ -8,7 +9,7 @@
  * whole content; one of an older format is served as it is until it is rebuilt. This also restores
  * the rows that are written with a summary: the Message-ID index row and the blob_ref row. */
 
-#define PAGE 100
+#define PAGE BATCH_LIMIT(100)
 
 struct filling {
 	struct mail_store *store;
@@ -164,8 +165,8 @@ static struct error *fill_vault(struct op *op, const struct filling *f)
 	TRY(vault_young(op, f->store, f->account, &ids, &count));
 	struct arena_mark mark = arena_mark(&op->arena);
 	for (size_t at = 0; at < count; at += PAGE)
-		TRY(op_release(op, mark,
-			fill_vault_page(op, f, ids + at, MIN_OF(count - at, (size_t)PAGE))));
+		TRY(op_release(
+			op, mark, fill_vault_page(op, f, ids + at, MIN_OF(count - at, PAGE))));
 	return NULL;
 }
 

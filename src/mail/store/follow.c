@@ -2,6 +2,7 @@
 
 #include "mail/store/follow.h"
 
+#include "base/world.h"
 #include "mail/store/internal.h"
 #include "mail/model/projections.h"
 #include "storage/commit/sweep.h"
@@ -12,7 +13,7 @@
 /* The limit on retries when a commit falls between reading the log and reading the head. */
 #define ATTEMPTS 8
 /* Limits on one page of the log. */
-#define LOG_PAGE 1000
+#define LOG_PAGE BATCH_LIMIT(1000)
 #define LOG_PAGE_BYTES MIB(4)
 
 static struct error *read_modseq(struct op *op, const struct head *head, void *context)

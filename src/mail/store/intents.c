@@ -3,6 +3,7 @@
 
 #include "mail/store/internal.h"
 
+#include "base/world.h"
 #include "storage/engine/reserve.h"
 
 #include "base/random.h"
@@ -122,7 +123,7 @@ static struct error *empty_removed(struct op *op, struct driving *d, struct remo
 	TRY(remove_map(op, d->store, removal.mailbox,
 		history.was_never_used ? 0 : history.deleted_modseq));
 	d->emptied[d->emptied_count++] = removal;
-	return d->emptied_count == FORGET_BATCH ? forget_emptied(op, d) : NULL;
+	return d->emptied_count == BATCH_LIMIT(FORGET_BATCH) ? forget_emptied(op, d) : NULL;
 }
 
 /* ---- All intents of an account ---- */
@@ -188,7 +189,7 @@ struct error *drive_intents(struct op *op, struct mail_store *store, struct acco
 	struct driving d = {.store = store, .account = account};
 	TRY(commit_read(op, store->commit, account, copy_intents, &d));
 	/* Each snapshot would otherwise read the log back to the map. */
-	if (d.count >= FORGET_BATCH)
+	if (d.count >= BATCH_LIMIT(FORGET_BATCH))
 		commit_hurry_map(store->commit, account);
 	/* From a random start, so that intents that keep failing do not block the same others. */
 	size_t first = d.count ? random_below(d.count) : 0, unanswered = 0;

@@ -8,6 +8,7 @@
 #include "base/digest.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/world.h"
 #include "format/text/charset.h"
 #include "format/date.h"
 #include "format/search/envelope_texts.h"
@@ -34,7 +35,7 @@ METRIC_COUNTER(
 /* A node whose clock is ahead may collect a message this much too early. */
 #define RECLAIM_EARLY_US (3600 * US_PER_S)
 
-#define LOG_PAGE_MAX 256
+#define LOG_PAGE_MAX BATCH_LIMIT(256)
 
 /* ---- One message ---- */
 
@@ -410,7 +411,7 @@ static struct error *list_from_log(struct op *op, struct listing *l)
 	struct log_rewind rewind = {.next = l->owed.modseq};
 	from_us = MAX_OF(from_us, l->filter->since_us);
 	for (size_t rows = 1; !l->has_more && rewind.next >= from_us;
-		rows = MIN_OF(rows * 2, (size_t)LOG_PAGE_MAX)) {
+		rows = MIN_OF(rows * 2, LOG_PAGE_MAX)) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		uint64_t oldest = 0;
 		struct error *err =

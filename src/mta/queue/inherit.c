@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/world.h"
 #include "storage/engine/sites.h"
 #include "mail/store/content/held_content.h"
 #include "mta/queue/internal.h"
@@ -14,7 +15,7 @@
 METRIC_COUNTER(taken_over, "queue_taken_over_total",
 	"Recipient groups taken over from the queue of a lost data centre");
 
-#define SLOTS_PER_STEP 50
+#define SLOTS_PER_STEP BATCH_LIMIT(50)
 #define GROUP_DEADLINE_NS (20 * NS_PER_S)
 #define CHECK_INTERVAL_NS (5 * NS_PER_S)
 #define RETRY_INTERVAL_NS (60 * NS_PER_S)

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metric.h"
+#include "base/world.h"
 #include "storage/engine/reserve.h"
 #include "mta/queue/internal.h"
 
@@ -70,9 +71,10 @@ struct error *shards_read(
 {
 	struct buf rows = buf_in(&op->arena);
 	uint32_t count = 0;
-	for (uint32_t first = 0; first == count && first < SHARDS_MAX; first += READ_BATCH) {
+	for (uint32_t first = 0; first == count && first < SHARDS_MAX;
+		first += BATCH_LIMIT(READ_BATCH)) {
 		struct engine_read reads[READ_BATCH];
-		size_t batch = engine->is_shared ? READ_BATCH : 1;
+		size_t batch = engine->is_shared ? BATCH_LIMIT(READ_BATCH) : 1;
 		for (uint32_t i = 0; i < batch; i++)
 			reads[i] = (struct engine_read){.table = &queue_shard_table,
 				.partition =

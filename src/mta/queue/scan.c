@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "storage/engine/reserve.h"
 #include "mta/queue/internal.h"
 
@@ -11,7 +12,7 @@
 #define COMMAND_JOBS_MAX 9000
 #define COMMAND_PAUSE_NS NS_PER_S
 /* A slow store must not use up the step's time before any progress is kept. */
-#define SLOTS_PER_STEP 16
+#define SLOTS_PER_STEP BATCH_LIMIT(16)
 
 enum offer { OFFER_DUE, OFFER_CHANGED, OFFER_FLUSHED };
 

@@ -2,7 +2,9 @@
 
 #include "mta/queue/internal.h"
 
-#define PAGE_ENTRIES 500
+#include "base/world.h"
+
+#define PAGE_ENTRIES BATCH_LIMIT(500)
 
 /* An entry never changes, so its version only has to be below that of its slot's delete. */
 static uint64_t slot_version(uint32_t slot, bool is_delete)

@@ -56,16 +56,16 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 #define REST_EACH_NS (4 * NS_PER_MS)
 #define REST_MAX_NS NS_PER_S
 /* Limits on the accounts and projection rows that are batched into one write. */
-#define TOGETHER_ACCOUNTS 32
-#define TOGETHER_ROWS 512
-#define COUNTED_ROWS 1000
-#define PAGE_ROWS_MIN ((size_t)16)
+#define TOGETHER_ACCOUNTS BATCH_LIMIT(32)
+#define TOGETHER_ROWS BATCH_LIMIT(512)
+#define COUNTED_ROWS BATCH_LIMIT(1000)
+#define PAGE_ROWS_MIN BATCH_LIMIT(16)
 /* A log row may describe a thousand messages, so a page also ends with the row that brings it to
  * this many changes of projection rows. */
-#define PAGE_CHANGES 2048
+#define PAGE_CHANGES BATCH_LIMIT(2048)
 /* The rows of one write, which bounds the requests in flight. A write takes more to reach the end
  * of a partition. */
-#define WRITE_ROWS ((size_t)512)
+#define WRITE_ROWS BATCH_LIMIT(512)
 
 static int compare_partitions(const struct mutation *a, const struct mutation *b)
 {
@@ -100,7 +100,7 @@ static struct error *derive_rows(struct op *op, struct commit *commit, struct ac
 		out->count--;
 
 	/* write_span() keeps a partition's rows together if they are adjacent. */
-	if (out->count > before)
+	if (out->count > before && !is_planted(BUG_SPLIT_LOCATIONS))
 		qsort(out->items + before, out->count - before, sizeof(*out->items), compare_rows);
 	return NULL;
 }

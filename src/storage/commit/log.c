@@ -1,4 +1,5 @@
 #include "storage/commit/commit_private.h"
+#include "base/world.h"
 #include "storage/commit/log_rows.h"
 
 /* Reads an account's log. The tail is in the head, and the trimmed rows are in account_log. */
@@ -305,8 +306,8 @@ static struct error *fill_page(
 }
 
 /* A row may describe one flag or a thousand messages, so the size of a page follows the last. */
-#define PAGE_ROWS_FIRST 8
-#define PAGE_BYTES MIB(1)
+#define PAGE_ROWS_FIRST BATCH_LIMIT(8)
+#define PAGE_BYTES BATCH_LIMIT(MIB(1))
 
 static size_t rows_after(const struct paging *p, const struct log_walk *page)
 {
@@ -381,7 +382,7 @@ struct error *commit_log_each(struct op *op, struct commit *commit, struct accou
 	return deliver_pages(op, commit, account, &tail, taker, &(bool){false});
 }
 
-#define VISIT_ROWS_MAX 256
+#define VISIT_ROWS_MAX BATCH_LIMIT(256)
 
 static struct error *visit_page(struct op *op, void *context, const struct log_walk *page)
 {

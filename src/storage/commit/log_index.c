@@ -9,7 +9,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define PAGE_ROWS 1000
+#include "base/world.h"
+
+#define PAGE_ROWS BATCH_LIMIT(1000)
 
 static void drop_index(struct log_index *index)
 {

@@ -9,6 +9,7 @@
  * a node may have died. */
 
 #include "storage/commit/commit_private.h"
+#include "base/world.h"
 #include "storage/commit/unreadable.h"
 
 #include <stdio.h>
@@ -341,11 +342,11 @@ static struct error *finish_bucket(struct sweep *s, struct bucket_id id)
 	struct bucket bucket;
 	TRY(check_running(s));
 	TRY(bucket_read(s->op, s->commit->engine, &dirty_table, id, &bucket));
-	for (size_t at = 0; at < bucket.count; at += BATCH) {
+	for (size_t at = 0; at < bucket.count; at += BATCH_LIMIT(BATCH)) {
 		struct arena_mark mark = arena_mark(&s->op->arena);
 		TRY(op_release(s->op, mark,
 			finish_markers(s, id, bucket.partition, bucket.pending + at,
-				MIN_OF(bucket.count - at, (size_t)BATCH))));
+				MIN_OF(bucket.count - at, BATCH_LIMIT(BATCH)))));
 	}
 	return NULL;
 }

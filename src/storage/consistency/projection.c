@@ -2,14 +2,15 @@
 
 #include "base/hash_map.h"
 #include "base/metric.h"
+#include "base/world.h"
 
 METRIC_COUNTER(repaired, "projection_repairs_total", "Derived rows repaired");
 
 /* If more rows than this are needed from one partition, they are read with one scan. The threshold
  * is higher for the embedded engine, whose scans step over the old versions of recently written
  * rows, while its point reads do not. */
-#define SCAN_FROM_ROWS 8
-#define SCAN_FROM_ROWS_EMBEDDED 32
+#define SCAN_FROM_ROWS BATCH_LIMIT(8)
+#define SCAN_FROM_ROWS_EMBEDDED BATCH_LIMIT(32)
 
 void row_changes_init(struct row_changes *changes, struct arena *arena)
 {
@@ -385,7 +386,7 @@ static struct error *repair(
 	struct op *op, const struct row_changes *changes, struct work *work, struct repairing *r)
 {
 	for (size_t i = 0; i < changes->count; i++) {
-		if (i % REPAIRED_TOGETHER == 0)
+		if (i % BATCH_LIMIT(REPAIRED_TOGETHER) == 0)
 			TRY(go_on(op, r->bounds, 0));
 		const struct row_change *change = &changes->items[i];
 		struct pending *row = pending_of(op, work, change);
@@ -403,7 +404,7 @@ static struct error *repair(
 		r->rows[r->count] = row;
 		r->reads[r->count++] = (struct engine_read){
 			.table = row->table, .partition = row->partition, .key = row->key};
-		if (r->count < REPAIRED_TOGETHER)
+		if (r->count < BATCH_LIMIT(REPAIRED_TOGETHER))
 			continue;
 		bool ends;
 		TRY(compare_rows(op, r));

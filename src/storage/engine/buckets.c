@@ -6,12 +6,13 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/world.h"
 
 #define SHARDS_MAX 64
 /* Beyond this many buckets per shard, enumerating the partitions is cheaper than trying each. */
 #define ADDRESSED_MAX 1024
 /* Small, because Cassandra counts the tombstones of a whole page against its limit. */
-#define PARTITIONS_PAGE 16
+#define PARTITIONS_PAGE BATCH_LIMIT(16)
 
 struct marks {
 	struct slice partition;
@@ -222,9 +223,9 @@ static struct error *read_page(struct op *op, const struct paging *p, struct eng
 	*ret_page = (struct bucket){.partition = p->partition};
 	/* A small bucket takes only this request. */
 	TRY(engine_scan(p->engine, op, p->table, p->partition, from, SLICE_NONE,
-		BUCKET_PAGE_ROWS + 1, false, p->level, &rows));
+		BATCH_LIMIT(BUCKET_PAGE_ROWS) + 1, false, p->level, &rows));
 	size_t entries = 0;
-	while (entries < MIN_OF(rows.count, (size_t)BUCKET_PAGE_ROWS) &&
+	while (entries < MIN_OF(rows.count, BATCH_LIMIT(BUCKET_PAGE_ROWS)) &&
 		!is_receipt(&rows.rows[entries]))
 		entries++;
 	const bool is_last = entries == rows.count || is_receipt(&rows.rows[entries]);
@@ -232,7 +233,7 @@ static struct error *read_page(struct op *op, const struct paging *p, struct eng
 	if (next.len > sizeof(p->cursor->key))
 		return op_fail(op, ERR_CORRUPT, "a row of %s has a key of %zu bytes",
 			p->table->name, next.len);
-	if (from.len || rows.count > BUCKET_PAGE_ROWS) {
+	if (from.len || rows.count > BATCH_LIMIT(BUCKET_PAGE_ROWS)) {
 		TRY(engine_scan(p->engine, op, p->table, p->partition,
 			from.len ? receipt_key(arena, from) : key_kind_row(arena, BUCKET_RECEIPT),
 			is_last ? SLICE_NONE : receipt_key(arena, next), SIZE_MAX, false, p->level,

@@ -3,8 +3,9 @@
 #include "storage/engine/rows.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 
-#define PAGE_ROWS 1000
+#define PAGE_ROWS BATCH_LIMIT(1000)
 
 struct error *rows_get(struct engine *engine, struct op *op, const struct table *table,
 	struct slice partition, struct slice key, const struct row_type *type, bool *ret_found,

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "base/world.h"
 #include "storage/engine/sites.h"
 #include "mail/model/log_entry.h"
 #include "mail/store/documents/shelf.h"
@@ -75,7 +76,7 @@ static void add_row(
 
 static struct error *make_room(struct op *op, struct batch *batch, uint64_t bytes)
 {
-	if (batch->count == BATCH_ROWS || batch->bytes + bytes > BATCH_BYTES) {
+	if (batch->count == BATCH_LIMIT(BATCH_ROWS) || batch->bytes + bytes > BATCH_BYTES) {
 		struct arena_mark mark = arena_mark(&op->arena);
 		TRY(op_release(op, mark, send_rows(op, batch)));
 		batch->count = batch->bytes = 0;
@@ -172,7 +173,7 @@ static struct error *add_entry(struct op *op, struct batch *batch, struct slice 
 	reader.wants_account_rows = true;
 	while (log_reader_next(&reader, &item)) {
 		struct shelved document;
-		if (batch->count + FIRST_ROWS_MAX > BATCH_ROWS)
+		if (batch->count + FIRST_ROWS_MAX > BATCH_LIMIT(BATCH_ROWS))
 			TRY(flush(op, batch));
 		if (is_arrival(&item))
 			add_message(arena, batch, &item.row);

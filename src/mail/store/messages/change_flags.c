@@ -1,6 +1,7 @@
 /* Changes flags and keywords, with one commit for each CHUNK_OF_MESSAGES changed messages. */
 
 #include "mail/store/messages/keywords.h"
+#include "base/world.h"
 #include "mail/store/internal.h"
 
 #include "storage/engine/reserve.h"
@@ -87,7 +88,7 @@ static void walk_wanted(struct flagging *f, const struct snapshot *snapshot,
 			uint16_t flags;
 			if (message.uid > range.last)
 				break;
-			if (f->count == CHUNK_OF_MESSAGES) {
+			if (f->count == BATCH_LIMIT(CHUNK_OF_MESSAGES)) {
 				f->next_uid = message.uid;
 				return;
 			}

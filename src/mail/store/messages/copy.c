@@ -1,6 +1,7 @@
 #include "mail/store/internal.h"
 
 #include "base/clock.h"
+#include "base/world.h"
 #include "mail/store/messages/keywords.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/folders/uidvalidity.h"
@@ -59,7 +60,7 @@ static struct error *choose(struct op *op, struct copying *c, struct commit_plan
 	/* The first chunk checks all messages. Later ones check at least their own. */
 	struct uid_set checked = c->wanted;
 	if (c->result->count)
-		checked.count = MIN_OF(checked.count, (size_t)CHUNK_OF_MESSAGES + 1);
+		checked.count = MIN_OF(checked.count, BATCH_LIMIT(CHUNK_OF_MESSAGES) + 1);
 	struct error *refusal =
 		c->needs_all ? refuse_incomplete(op, snapshot, &checked, &c->result->is_refused)
 			     : NULL;
@@ -75,7 +76,7 @@ static struct error *choose(struct op *op, struct copying *c, struct commit_plan
 			uint32_t uid = snapshot_at(snapshot, at).uid;
 			if (uid > range.last)
 				break;
-			if (count == CHUNK_OF_MESSAGES) {
+			if (count == BATCH_LIMIT(CHUNK_OF_MESSAGES)) {
 				c->pieces.is_last = false;
 				break;
 			}

@@ -4,10 +4,11 @@
 #include <xxhash.h>
 
 #include "base/random.h"
+#include "base/world.h"
 #include "mail/store/messages/by_date.h"
 #include "storage/engine/rows.h"
 
-#define LISTED_AT_ONCE 1000
+#define LISTED_AT_ONCE BATCH_LIMIT(1000)
 #define LIVE_BITS (UINT64_C(1) << 23)
 /* From one partition in one call, so that a scan stays far below Cassandra's tombstone limit. */
 #define DELETES_MAX 10000

@@ -2,6 +2,7 @@
 
 #include "mail/store/internal.h"
 
+#include "base/world.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/account/legal_hold.h"
 #include "mail/store/messages/keywords.h"
@@ -41,7 +42,7 @@ static void choose(struct op *op, struct expunging *e, const struct snapshot *sn
 		last = e->uids->ranges[e->uids->count - 1].last;
 	}
 	for (uint32_t at = snapshot_lower_bound(snapshot, first);
-		at < snapshot_count(snapshot) && count < CHUNK_OF_MESSAGES; at++) {
+		at < snapshot_count(snapshot) && count < BATCH_LIMIT(CHUNK_OF_MESSAGES); at++) {
 		struct snapshot_message message = snapshot_at(snapshot, at);
 		if (message.uid > last)
 			break;
@@ -50,7 +51,7 @@ static void choose(struct op *op, struct expunging *e, const struct snapshot *sn
 		uid_set_add(&e->gone, message.uid);
 		count++;
 	}
-	e->is_complete = count < CHUNK_OF_MESSAGES;
+	e->is_complete = count < BATCH_LIMIT(CHUNK_OF_MESSAGES);
 }
 
 static struct expunged_message expunged_of(const struct message *message)

@@ -3,13 +3,14 @@
 #include "mail/store/internal.h"
 
 #include "base/byte_cache.h"
+#include "base/world.h"
 #include "format/header.h"
 #include "mail/model/uid_gaps.h"
 
 /* UID ranges that are closer than this are read with one scan. */
 #define SCAN_GAP 32
 /* walk_messages() reads this many UIDs at a time. */
-#define PAGE 4096
+#define PAGE BATCH_LIMIT(4096)
 
 struct reading {
 	struct op *op;

@@ -2,6 +2,7 @@
 
 #include "mail/store/messages/origin.h"
 
+#include "base/world.h"
 #include "mail/store/internal.h"
 
 #define READ_BATCH 100
@@ -31,10 +32,10 @@ struct error *message_origins(struct op *op, struct mail_store *store, const str
 	size_t count, struct message_id *ret_origins)
 {
 	struct arena_mark mark = arena_mark(&op->arena);
-	for (size_t at = 0; at < count; at += READ_BATCH)
+	for (size_t at = 0; at < count; at += BATCH_LIMIT(READ_BATCH))
 		TRY(op_release(op, mark,
 			read_batch(op, store->engine, ids + at,
-				MIN_OF(count - at, (size_t)READ_BATCH), ret_origins + at)));
+				MIN_OF(count - at, BATCH_LIMIT(READ_BATCH)), ret_origins + at)));
 	return NULL;
 }
 

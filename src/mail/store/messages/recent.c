@@ -4,12 +4,13 @@
 
 #include <stdlib.h>
 
+#include "base/world.h"
 #include "mail/store/internal.h"
 #include "storage/schema/recent.h"
 
 /* Beyond this many cached markers, those that are stored already are dropped. */
-#define CACHED_MAX 100000
-#define FLUSH_BATCH 256
+#define CACHED_MAX BATCH_LIMIT(100000)
+#define FLUSH_BATCH BATCH_LIMIT(256)
 
 struct marker {
 	struct mailbox_id mailbox;
@@ -208,7 +209,7 @@ struct error *recent_markers_flush(struct op *op, struct mail_store *store)
 	struct marker *markers = NULL;
 	size_t count = copy_pending(&op->arena, store->recent, &markers);
 	for (size_t at = 0; at < count; at += FLUSH_BATCH)
-		TRY(store_batch(op, store, markers + at, MIN_OF(count - at, (size_t)FLUSH_BATCH)));
+		TRY(store_batch(op, store, markers + at, MIN_OF(count - at, FLUSH_BATCH)));
 	return NULL;
 }
 
