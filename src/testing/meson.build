@@ -14,6 +14,7 @@ testing_sources += files(
   'resolver_memory.c',
   'rocksdb_scratch.c',
   'scratch.c',
+  'session_world.c',
   'two_sites.c',
 )
 

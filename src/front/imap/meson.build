@@ -58,3 +58,4 @@ fuzz_targets += {
   'imap_framer': files('parse/imap_framer_fuzz.c'),
   'imap_parser': files('parse/imap_parser_fuzz.c'),
 }
+fuzz_targets += {'imap_session': files('session_fuzz.c')}

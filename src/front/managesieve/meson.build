@@ -8,3 +8,4 @@ sources += files(
 fuzz_targets += {
   'managesieve': files('syntax_fuzz.c'),
 }
+fuzz_targets += {'managesieve_session': files('session_fuzz.c')}

@@ -15,3 +15,4 @@ unit_tests += {
 fuzz_targets += {
   'pop3': files('pop3_fuzz.c'),
 }
+fuzz_targets += {'pop3_session': files('session_fuzz.c')}

@@ -21,3 +21,4 @@ unit_tests += {
 fuzz_targets += {
   'smtp': files('smtp_fuzz.c'),
 }
+fuzz_targets += {'smtp_session': files('session_fuzz.c')}
