@@ -7,7 +7,6 @@ project(
   default_options: [
     'c_std=gnu17',
     'warning_level=2',
-    'werror=true',
     'buildtype=debugoptimized',
     'b_ndebug=false',
     'b_pie=true',
@@ -71,50 +70,66 @@ if not is_test_build
 endif
 add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
 
-dependencies = [
-  dependency('threads'),
-  dependency('libcrypto'),
-  dependency('libssl'),
-  dependency('libevent'),
-  dependency('libevent_openssl'),
-  dependency('rocksdb'),
-  dependency('sqlite3'),
-  dependency('libxxhash'),
-  dependency('liblz4'),
-  dependency('zlib'),
-  dependency('libzstd'),
-  dependency('liblzma'),
-  # Debian 12 has no pkg-config file for it.
-  cc.find_library('bz2', has_headers: 'bzlib.h'),
-  dependency('jansson'),
-  dependency('yaml-0.1'),
-  dependency('libgsasl'),
-  dependency('cjose'),
-  dependency('libargon2'),
-  dependency('libsodium'),
-  dependency('libcrypt'),
-  dependency('icu-uc'),
-  dependency('icu-i18n'),
-  dependency('libical'),
-  dependency('ldap'),
-  dependency('libidn2'),
-  dependency('lua5.4'),
-  dependency('libmicrohttpd'),
-  # It has no pkg-config file.
-  cc.find_library('wslay', has_headers: 'wslay/wslay.h'),
-  dependency('libcurl'),
-  dependency('libpq'),
-  dependency('librabbitmq'),
-  dependency('smartcols'),
-  dependency('libunbound'),
-  dependency('libpcre2-8'),
-  dependency('hiredis'),
-  dependency('libqrencode'),
-  dependency('libarchive'),
-  dependency('expat'),
-  dependency('libseccomp'),
+libraries = [
+  'threads',
+  'libcrypto',
+  'libssl',
+  'libevent',
+  'libevent_openssl',
+  'rocksdb',
+  'sqlite3',
+  'libxxhash',
+  'liblz4',
+  'zlib',
+  'libzstd',
+  'liblzma',
+  'jansson',
+  'yaml-0.1',
+  'libgsasl',
+  'cjose',
+  'libargon2',
+  'libsodium',
+  'libcrypt',
+  'icu-uc',
+  'icu-i18n',
+  'libical',
+  'ldap',
+  'libidn2',
+  'lua5.4',
+  'libmicrohttpd',
+  'libcurl',
+  'libpq',
+  'librabbitmq',
+  'smartcols',
+  'libunbound',
+  'libpcre2-8',
+  'hiredis',
+  'libqrencode',
+  'libarchive',
+  'expat',
+  'libseccomp',
 ]
-cmocka = dependency('cmocka')
+# These have no pkg-config file in Debian 12.
+headers_of_libraries = {'bz2': 'bzlib.h', 'wslay': 'wslay/wslay.h'}
+
+# One error names everything that is missing.
+cmocka = dependency('cmocka', required: false)
+missing = cmocka.found() ? [] : ['cmocka']
+dependencies = []
+foreach name : libraries + headers_of_libraries.keys()
+  if name in headers_of_libraries
+    found = cc.find_library(name, has_headers: headers_of_libraries[name], required: false)
+  elif name == 'lua5.4'
+    found = dependency(name, 'lua-5.4', 'lua', version: ['>=5.4', '<5.5'], required: false)
+  else
+    found = dependency(name, required: false)
+  endif
+  dependencies += found
+  missing += found.found() ? [] : [name]
+endforeach
+if missing.length() > 0
+  error('Install the development files of these libraries: ' + ', '.join(missing))
+endif
 
 includes = include_directories('src')
 

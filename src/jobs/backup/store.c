@@ -236,8 +236,9 @@ struct error *backup_store_list(struct op *op, struct backup_store *store, const
 
 const struct backup_object *backup_names_find(struct backup_names names, const char *name)
 {
-	return names.count ? bsearch(&(struct backup_object){name, 0}, names.items, names.count,
-				     sizeof(*names.items), compare_names)
+	const struct backup_object wanted = {name, 0};
+	return names.count ? bsearch(&wanted, names.items, names.count, sizeof(*names.items),
+				     compare_names)
 			   : NULL;
 }
 
