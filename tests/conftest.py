@@ -7,8 +7,9 @@ from support.patience import TIME_FACTOR
 from support.postgresql import PostgreSQL
 from support.server import EVERYWHERE, Server
 
+pytest_plugins = ["support.basic_tier", "support.other_engines"]
 
-# The default tier has one Cassandra topology, three nodes, and one broker.
+# The tier ci has one Cassandra topology, three nodes, and one broker.
 FULL_FIXTURES = {"cassandra", "cassandra_v1", "cassandra_2x3", "rabbitmq_3"}
 
 
@@ -18,7 +19,7 @@ def pytest_itemcollected(item):
     item.add_marker(pytest.mark.timeout(float(seconds) * TIME_FACTOR), append=False)
     if "browser" in item.fixturenames:
         item.add_marker("browser")
-    if FULL_FIXTURES & set(item.fixturenames) or item.get_closest_marker("browser") or item.get_closest_marker("clients"):
+    if FULL_FIXTURES & set(item.fixturenames) or any(map(item.get_closest_marker, ["browser", "clients", "soak"])):
         item.add_marker("full")
 
 

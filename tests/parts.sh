@@ -18,6 +18,8 @@ check() {
 	if "${@:2}"; then add "$1" 1 0; else add "$1" 0 1; fi
 }
 
+is_deep() { [[ $tier == full || $tier == soak ]]; }
+
 # ---- Builds ----
 
 # configure DIRECTORY OPTIONS...
@@ -35,34 +37,36 @@ compile() {
 build_asan() {
 	# After ./test has built it all, a part at the lowest priority must not make the others wait for the lock.
 	[ ! -e "$scratch/is-built" ] || return 0
-	configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 && compile build-asan "$@"
+	configure build-asan -Dwerror=true -Db_sanitize=address,undefined -Doptimization=1 -Dc_args=-g1 &&
+		compile build-asan "$@"
 }
 
 # For single tests: neither optimised nor instrumented, so it compiles, links and starts fastest.
 build_debug() {
-	configure build-debug -Dbuildtype=debug -Dc_args=-g1 && compile build-debug "$@"
+	configure build-debug -Dwerror=true -Dbuildtype=debug -Dc_args=-g1 && compile build-debug "$@"
 }
 
 # build_tsan TARGET...: not optimised, so it compiles in a third of the time.
 build_tsan() {
-	configure build-tsan -Db_sanitize=thread -Dbuildtype=debug -Dc_args=-g1 -Db_lundef=false &&
+	configure build-tsan -Dwerror=true -Db_sanitize=thread -Dbuildtype=debug -Dc_args=-g1 -Db_lundef=false &&
 		compile build-tsan "$@"
 }
 
 # The same build that ./run makes.
+# shellcheck disable=SC2120
 build_release() {
-	configure build -Dbuildtype=release && compile build src/holdfastd src/holdfastctl
+	configure build -Dbuildtype=release && compile build src/holdfastd src/holdfastctl "$@"
 }
 
 build_clang() {
 	CC=clang-14 CXX=clang++-14 configure build-clang -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false \
-		-Dc_args="-fsanitize=fuzzer-no-link -g1" -Dbuildtype=debug && compile build-clang
+		-Dc_args="-fsanitize=fuzzer-no-link -g1" -Dbuildtype=debug -Dwerror=true && compile build-clang
 }
 
 # shellcheck disable=SC2120
 install_counterparts() {
 	tools/install-counterparts cyrus dovecot nsd postfix postgresql dkim sieve sieve-connect redis rspamd slapd "$@" &&
-		{ [ "$tier" != full ] || tools/install-counterparts patroni; }
+		{ ! is_deep || tools/install-counterparts patroni; }
 }
 
 install_engines() {
@@ -109,14 +113,14 @@ python_tests() {
 
 # The pytest markers of this tier. Browsers and mail programs are parts of their own.
 tier_markers() {
-	if [ "$tier" = full ]; then echo "not browser and not clients"; else echo "not full or representative"; fi
+	if is_deep; then echo "not browser and not clients and not soak"; else echo "not full or representative"; fi
 }
 
 # simulate NAME ARGUMENTS...
 simulate() {
 	local name=$1 said errors=$scratch/errors-$BASHPID
 	shift
-	said=$("build-${simulation_build:-asan}/tests/simulation/simulation" "$@" 2>"$errors")
+	said=$("${simulation_build:-build-asan}/tests/simulation/simulation" "$@" 2>"$errors")
 	local status=$?
 	# ASan warns about fibers in every scenario.
 	sed -i '/makecontext\/swapcontext/d' "$errors"
@@ -129,7 +133,7 @@ simulate() {
 		add "$name" 0 1
 	fi
 	# As a single test, it is being debugged with a seed that is known.
-	[ -n "${simulation_build:-}" ] || keep_failed_simulation "$said" "$errors" "$@"
+	[ "$name" = simulation ] || keep_failed_simulation "$said" "$errors" "$@"
 }
 
 # keep_failed_simulation OUTPUT ERROR-FILE ARGUMENTS...: the next edit changes the seed, and would hide the failure.
@@ -150,12 +154,11 @@ in_shards() {
 		return
 	fi
 	for ((index = 0; index < count; index++)); do
-		python_tests "$name-$index" "$@" --shard="$index/$count" >"$scratch/$name-$index.shard" 2>&1 &
+		python_tests "$name-$index" "$@" --shard="$index/$count" &
 		jobs+=($!)
 	done
 	for index in "${!jobs[@]}"; do
 		wait "${jobs[index]}" || add "$name-$index, which did not finish" 0 1
-		cat "$scratch/$name-$index.shard"
 	done
 }
 
@@ -166,6 +169,16 @@ ignoring() {
 }
 
 # ---- Parts ----
+
+# These server tests wait for half of their time, so two processes share a core.
+part_basic() {
+	echo "Compiling; the first time, this takes a few minutes"
+	step "release build" build_release all && step "python packages" tools/install-python || return
+	meson_suite unit build --suite unit
+	simulation_build=build simulate_each_kind "fixed seeds" 1 40
+	in_shards $((cores < 6 ? cores * 2 : 12)) basic build "not full and not ci" --basic tests \
+		--ignore=tests/{engines,release,runner,programs/deploy,storage/postgresql}
+}
 
 part_style() {
 	local name
@@ -190,22 +203,38 @@ content_seed() {
 	if [ -s "$scratch/snapshot" ]; then tools/test-results seed "$scratch/snapshot"; else echo "$SRANDOM"; fi
 }
 
-# Fixed seeds; beyond the quick tier also the content's seed; in the full tier also planted bugs, which must be found.
-part_simulation() {
-	local fresh fixed=20
-	step "ASan build" build_asan || return
-	[ "$tier" = quick ] || fixed=150
-	[ "$tier" != full ] || fixed=2000
-	simulate "simulation, fixed seeds" --seed 1 --scenarios $fixed
-	simulate "queue simulation, fixed seeds" --queue --seed 1 --scenarios $((fixed / 10))
-	simulate "failover simulation, fixed seeds" --failover --seed 1 --scenarios $((fixed / 5))
-	[ "$tier" != quick ] || return 0
-	fresh=$(content_seed)
-	simulate "simulation, seed $fresh" --seed "$fresh" --scenarios $((fixed / 3))
-	simulate "queue simulation, seed $fresh" --queue --seed "$fresh" --scenarios $((fixed / 15))
-	simulate "failover simulation, seed $fresh" --failover --seed "$fresh" --scenarios $((fixed / 10))
-	[ "$tier" != full ] || simulate "simulation, planted bugs" --planted
+# simulate_each_kind NAME SEED SCENARIOS: the costlier kinds get a share of that number.
+simulate_each_kind() {
+	simulate "simulation, $1" --seed "$2" --scenarios "$3"
+	simulate "queue simulation, $1" --queue --seed "$2" --scenarios $(($3 / 10))
+	simulate "failover simulation, $1" --failover --seed "$2" --scenarios $(($3 / 5))
+	simulate "filing simulation, $1" --filing --seed "$2" --scenarios $(($3 / 4))
 }
+
+part_simulation() {
+	local seed
+	local -A scenarios=([ci]=100 [full]=500 [soak]=5000)
+	step "ASan build" build_asan || return
+	simulate_each_kind "fixed seeds" 1 20
+	[ "$tier" != quick ] || return 0
+	if [ "$tier" = soak ]; then seed=$SRANDOM; else seed=$(content_seed); fi
+	simulate_each_kind "seed $seed" "$seed" "${scenarios[$tier]}"
+}
+
+# The tests of the checkers themselves, which must find known bugs, and the other tests that are marked `soak`.
+part_checkers() {
+	prepare_server_tests && step engines install_engines || return
+	simulate "simulation, planted bugs" --planted
+	python_tests checkers build-asan soak tests
+}
+
+# over_engine ENGINE: the server tests of the tier ci.
+over_engine() {
+	prepare_server_tests && python_tests "$1" build-asan "not full" tests --ignore=tests/engines --engine "$1"
+}
+
+part_postgresql() { over_engine postgresql; }
+part_cassandra() { step engines install_engines && over_engine cassandra; }
 
 prepare_server_tests() {
 	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples &&
@@ -239,9 +268,9 @@ part_transfer() {
 
 # In the full tier, this includes the tests of these files that need a browser or a mail program.
 part_manual() {
-	local files markers=
+	local files markers="not soak"
 	mapfile -t files < <(tools/test-results manual-tests)
-	[ "$tier" = full ] || markers=$(tier_markers)
+	is_deep || markers=$(tier_markers)
 	step "tests of the manual" test ${#files[@]} -gt 0 && prepare_server_tests &&
 		python_tests manual build-asan "$markers" "${files[@]}"
 }
@@ -268,18 +297,20 @@ part_centres() {
 part_threads() {
 	local chosen=(mailbox session periodic) targets
 	targets=("${chosen[@]/#/src/test_}")
-	[ "$tier" != full ] || chosen=(--suite concurrent) targets=(concurrent-tests)
+	! is_deep || chosen=(--suite concurrent) targets=(concurrent-tests)
 	step "TSan build" build_tsan "${targets[@]}" && meson_suite threads build-tsan "${chosen[@]}" -t 3 --wrapper "setarch -R"
 }
 
 part_lint() {
-	step "ASan build" build_asan && step "python packages" tools/install-python || return
+	step "python packages" tools/install-python || return
 	check check-scripts tools/check-scripts
 	check check-python tools/check-python
 	check check-javascript tools/check-javascript
 	check check-go tools/check-go
+
+	step "ASan build" build_asan || return
 	check check-manual tools/check-manual build-asan/docs/man/*.[58]
-	if [ "$tier" = full ]; then
+	if [ "$tier" = soak ]; then
 		check check-tidy tools/check-tidy build-asan --analyze-all
 		check check-cppcheck tools/check-cppcheck build-asan
 	else
@@ -287,8 +318,9 @@ part_lint() {
 	fi
 }
 
+# Some warnings need the optimiser. They are no errors in this build, which users make too.
 part_optimised() {
-	check "release build" build_release
+	step "release build" build_release && check "release build" awk '/warning: / { print; found = 1 } END { exit found }' build.log
 }
 
 part_release() {
@@ -298,7 +330,7 @@ part_release() {
 
 part_deploy() {
 	step "ASan build" build_asan && step counterparts tools/install-counterparts prometheus &&
-		{ [ "$tier" != full ] || step "Helm and Compose" tools/install-deploy-tools; } &&
+		{ ! is_deep || step "Helm and Compose" tools/install-deploy-tools; } &&
 		python_tests deploy build-asan "$(tier_markers)" tests/programs/deploy
 }
 
@@ -336,7 +368,7 @@ part_clang() {
 part_fuzz() {
 	local passed failed
 	step packages tools/install-packages full && step "clang build" build_clang || return
-	read -r passed failed < <(tools/fuzz build-clang "${HOLDFAST_FUZZ_SECONDS:-300}")
+	read -r passed failed < <(tools/fuzz build-clang "${HOLDFAST_FUZZ_SECONDS:-7200}")
 	add fuzz "${passed:-0}" "${failed:-1}"
 }
 
@@ -385,7 +417,7 @@ run_path() {
 	src | src/*) unit_path "$1" ;;
 	tests/simulation)
 		step build "build_$single_build" tests/simulation/simulation &&
-			simulation_build=$single_build simulate simulation "${options[@]}"
+			simulation_build=build-$single_build simulate simulation "${options[@]}"
 		;;
 	*)
 		step build "build_$single_build" src/holdfastd src/holdfastctl &&

@@ -19,8 +19,14 @@ jobs:
       image: debian:12
       # The tests create namespaces, mounts and nftables rules.
       options: --privileged --init
-    env:
-      IS_FULL: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # A change runs ci, a manual start full, and the schedule each part of soak.
+        tests: >-
+          ${{ fromJSON(github.event_name == 'schedule' && '["soak lint", "soak simulation", "soak checkers",
+          "soak postgresql", "soak cassandra", "soak arm64", "soak fuzz", "soak nemesis", "soak year"]'
+          || github.event_name == 'workflow_dispatch' && '["full"]' || '["ci"]') }}
     steps:
       - run: |
           apt-get update
@@ -35,18 +41,17 @@ jobs:
           path: |
             ~/.cache
             build-results
-          key: test-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: test-
-      - if: env.IS_FULL != 'true'
-        run: .ci/run
-      # It ends before the job does, so that a second attempt can resume it.
-      - if: env.IS_FULL == 'true'
-        run: ./test full
+          key: test-${{ matrix.tests }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: |
+            test-${{ matrix.tests }}-
+            test-
+      # It ends before the job does, so that the failures and the cache are saved.
+      - run: ./test ${{ matrix.tests }}
         timeout-minutes: 340
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
-          name: failures-${{ github.run_attempt }}
+          name: failures-${{ strategy.job-index }}-${{ github.run_attempt }}
           path: build-results/failures
           if-no-files-found: ignore
       - uses: actions/cache/save@v4

@@ -20,6 +20,9 @@ pytestmark = [pytest.mark.full, pytest.mark.timeout(2400)]
 ROOT = pathlib.Path(__file__).parents[2]
 FEATURE_LEVELS = {"17e84db": 1, "0a08e81": 2, "0c58ce2": 3, "112732c": 4}
 LATEST_LEVEL = 5
+# Each release must be compiled, so ./test full takes only the last. tests/upgrade has the stored data of all.
+*EARLIER, LAST = FEATURE_LEVELS
+RELEASES = [*(pytest.param(release, marks=pytest.mark.soak) for release in EARLIER), LAST]
 ALICE, BOB = "alice@example.org", "bob@example.org"
 
 
@@ -75,7 +78,7 @@ def assert_release_needs_the_latest_level(server, released, release):
     assert server.process.wait(120) != 0 and "the data uses feature level" in server.log_text()
 
 
-@pytest.mark.parametrize("release", FEATURE_LEVELS)
+@pytest.mark.parametrize("release", RELEASES)
 def test_a_data_directory_gets_the_latest_level_at_the_start(released, release, tmp_path):
     with Server(tmp_path) as server:
         with released():
@@ -89,12 +92,12 @@ def test_a_data_directory_gets_the_latest_level_at_the_start(released, release, 
         assert_release_needs_the_latest_level(server, released, release)
 
 
-@pytest.mark.parametrize("release", FEATURE_LEVELS)
+@pytest.mark.parametrize("release", RELEASES)
 def test_a_cluster_is_upgraded_one_node_at_a_time(released, release, cassandra, keyspace, tmp_path):
     upgrade_in_turn(Nodes(tmp_path, cassandra, keyspace), released, release, PATIENT_CASSANDRA)
 
 
-@pytest.mark.parametrize("release", ["0a08e81", "0c58ce2", "112732c"])
+@pytest.mark.parametrize("release", RELEASES[1:])
 def test_nodes_over_postgresql_are_upgraded_one_at_a_time(released, release, postgresql, tmp_path):
     with postgresql.keyspace() as name:
         upgrade_in_turn(Nodes(tmp_path, postgresql, name), released, release, {})

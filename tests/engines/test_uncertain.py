@@ -206,10 +206,12 @@ def lose_answers(server, proxy, losses):
     for client in clients:
         client.start()
     end = time.monotonic() + 120 + losses / 2
-    while sum(fault.fired for fault in faults) < losses and time.monotonic() < end:
-        time.sleep(0.2)
-        assert not any(client.problem for client in clients), [client.problem for client in clients]
-    stop.set()
+    try:
+        while sum(fault.fired for fault in faults) < losses and time.monotonic() < end:
+            time.sleep(0.2)
+            assert not any(client.problem for client in clients), [client.problem for client in clients]
+    finally:
+        stop.set()
     for client in clients:
         client.join()
     proxy.clear()

@@ -251,7 +251,24 @@ def test_more_cores_run_the_same_tests(checkout):
     assert outcome(4) == (ran, total)
     defined = re.findall(r"^part_(\w+)\(\)", (ROOT / "tests/parts.sh").read_text(), re.M)
     # The part `server` includes the transcripts.
-    assert ran == sorted(set(defined) - {"server", "simulation", "nemesis", "transcripts"})
+    checkout.test("soak")
+    assert {*ran, *checkout.take("build-ran")} == set(defined) - {"server", "simulation", "nemesis", "transcripts"}
+
+
+def test_the_linters_come_first_in_ci_and_a_newcomer_gets_one_part(checkout):
+    checkout.test("ci")
+    assert checkout.take("build-ran")[:2] == ["style", "lint"]
+    checkout.test()
+    assert checkout.take("build-ran") == ["basic"]
+
+
+def test_a_failure_is_printed_at_once_and_its_threads_do_not_hang_the_run(checkout):
+    failing = "def test_one(): threading.Thread(target=threading.Event().wait).start(); assert 1 == 2"
+    later = "def test_two(capfd):\n    with capfd.disabled(): print('the next test')"
+    checkout.write("tests/test_plain.py", f"import threading\n{failing}\n{later}\n")
+    said = checkout.test("server", code=1)
+    assert said.index("assert 1 == 2") < said.index("the next test")
+    assert said.endswith("2 passed, 1 failed\n")
 
 
 @pytest.mark.parametrize("words", ["nothing", "tests/absent.py", "unit -k word", "src/a.c -x", "-k word"])

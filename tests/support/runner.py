@@ -1,11 +1,12 @@
-"""The pytest plugin behind ./test: it divides files among processes, reports the files that a run has read, and keeps
-the evidence of a failed nemesis run."""
+"""The pytest plugin behind ./test: it divides files among processes, reports the files that a run has read, prints
+each failure at once, and keeps the evidence of a failed nemesis run."""
 
 import os
 import pathlib
 import shutil
 import sys
 import tempfile
+import threading
 import time
 
 import pytest
@@ -49,6 +50,24 @@ def pytest_unconfigure():
     if os.environ.get("HOLDFAST_READS"):
         with open(os.environ["HOLDFAST_READS"], "ab", buffering=0) as reads:
             reads.write(os.fsencode("".join(f"{name}\n" for name in files_read())))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_cmdline_main():
+    """A failed test may have left its clients running, and Python would wait for them for ever."""
+    status = yield
+    if any(not thread.daemon for thread in threading.enumerate() if thread is not threading.main_thread()):
+        last_resort = threading.Timer(5, os._exit, [status])
+        last_resort.daemon = True
+        last_resort.start()
+        sys.stdout.flush()
+    return status
+
+
+def pytest_runtest_logreport(report):
+    if report.failed:
+        reason = getattr(report.longrepr, "reprcrash", report.longrepr)
+        print(f"\nFAILED tests/{report.nodeid}, in its {report.when}: {str(reason)[:1000]}", flush=True)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -19,7 +19,7 @@ import urllib.parse
 import uuid
 import weakref
 
-from support import claims, control
+from support import basic_tier, claims, control
 from support.clock import Clock
 from support.on_demand import BUILD, unpacked
 from support.patience import TIME_FACTOR, deadline
@@ -175,9 +175,11 @@ class Server:
         if "engine.kind" in self.everywhere and not self.has_schema:
             self.ctl("--config", self.config, "schema", "create", seconds=300)
             self.has_schema = True
+        # No test reaches a public server, and parsing the system's certificates takes a tenth of a second.
+        environment = os.environ | {"SSL_CERT_FILE": os.devnull}
         with self.log.open("ab") as log:
             command = [*prefix, *self.clock_prefix(), HOLDFASTD, "--config", self.config, "--data", self.data]
-            self.process = subprocess.Popen(command, stdout=log, stderr=log, group=self.group)
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, group=self.group, env=environment)
         if wait:
             self.wait_until_ready()
         return self
@@ -382,6 +384,7 @@ class Server:
 
 def needs(program):
     """The path of a client program that ./test has installed."""
+    basic_tier.require(program)
     path = shutil.which(program)
     assert path, f"{program} is not installed: tools/install-packages full"
     return path

@@ -12,7 +12,8 @@ from command_recorder import MODES, outcome, record, response_to, rows, stand_in
 from support.server import HOLDFASTCTL
 
 
-@pytest.mark.parametrize("mode", [MODES[0], *(pytest.param(mode, marks=pytest.mark.full) for mode in MODES[1:])])
+@pytest.mark.full
+@pytest.mark.parametrize("mode", MODES)
 def test_released_command_lines_do_the_same(mode):
     differences = []
     with concurrent.futures.ThreadPoolExecutor(3) as pool:

@@ -58,7 +58,7 @@ SAFEGUARDS = {
     "NO_PAUSE": ("terms-asynchronous", "no_needless_renewal"),
 }
 
-DEFAULT_TIER = {"epochs", "replication", "NO_RESIDUES"}
+DEFAULT_TIER = {"epochs", "replication"}
 
 
 def cases(names):
@@ -93,7 +93,8 @@ def test_search_is_exhaustive_and_clean(tmp_path, configuration):
     assert float(re.search(r"(\S+) states, stored", report)[1]) > 10_000
 
 
-@pytest.mark.parametrize("flag", cases(SAFEGUARDS))
+@pytest.mark.soak
+@pytest.mark.parametrize("flag", SAFEGUARDS)
 def test_removing_a_safeguard_gives_a_counterexample(tmp_path, flag):
     configuration, violated = SAFEGUARDS[flag]
     assert f"assertion violated {violated} " in search(tmp_path, configuration, flag)
