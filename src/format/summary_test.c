@@ -205,6 +205,21 @@ static void words_are_bounded(void **state)
 	assert_true(slice_ends_with(summary.bodystructure, end));
 }
 
+/* It has the memory limit of the fuzz target, which would crawl with this as a seed. */
+static void a_digest_of_many_addresses_takes_little_memory(void **state)
+{
+	AUTO_OP(op, "test");
+	struct buf message = buf_in(&op.arena);
+	buf_append(&message, SLICE("Content-Type: multipart/digest; boundary=b\r\n"));
+	for (int i = 0; i < 20 * 500; i++)
+		buf_append(&message, i % 500 ? SLICE(",a") : SLICE("\r\n--b\r\n\r\nFrom: a"));
+
+	struct message_summary summary;
+	assert_null(mime_summarise(&op, buf_as_slice(&message), &summary));
+	assert_true(summary.bodystructure.len > message.len);
+	assert_true(arena_size(&op.arena) < MIB(8) + 64 * message.len);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -213,6 +228,7 @@ int main(void)
 		cmocka_unit_test(depth_is_bounded),
 		cmocka_unit_test(the_number_of_parts_is_bounded),
 		cmocka_unit_test(words_are_bounded),
+		cmocka_unit_test(a_digest_of_many_addresses_takes_little_memory),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
