@@ -123,17 +123,40 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 	return NULL;
 }
 
+/* The list includes mail that could not be compared with the search terms. */
+static void skip_uncompared(struct op *op, struct task_run *run, struct vault_work *own)
+{
+	size_t kept = 0;
+	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
+	for (size_t i = 0; i < own->left; i++) {
+		const struct vault_message *message = &own->messages[i];
+		if (!message->is_unreadable || !own->request.filter.term_count) {
+			own->messages[kept++] = *message;
+			continue;
+		}
+		run->counts[FAILED]++;
+		task_add_finding(run,
+			slice_from_cstr(arena_printf(&op->arena,
+				"%s cannot be searched, so it was kept; it can be purged by its id",
+				uuid_text(&op->arena, message->id.uuid))));
+	}
+	own->left = kept;
+}
+
 struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	size_t purged;
-	if (!run->own)
+	if (!run->own) {
 		TRY(begin(op, run));
+		skip_uncompared(op, run, run->own);
+	}
+
 	struct vault_work *own = run->own;
 	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
 	const size_t count = MIN_OF(own->left, (size_t)PURGED_TOGETHER);
 	*ret_more = count != 0;
 	if (!count)
-		return NULL;
+		return vault_purge_finish(op, run->store, own->request.account);
 	if (run->pace && !run->pace(run->pace_context, count))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
 	TRY(vault_purge_many(op, run->store, own->request.account,

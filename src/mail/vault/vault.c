@@ -722,18 +722,22 @@ static bool add_purge(
 	return true;
 }
 
-/* Logs the marks after they are written, as log_mark() does. `first` is for the server's log. */
-static struct error *write_purges(
-	struct op *op, struct mail_store *store, struct purging *purging, struct message_id first)
+/* The commit comes first, so that a message stays listed until its purge is in the log, from which
+ * repair can finish it. */
+static struct error *write_purges(struct op *op, struct mail_store *store, struct purging *purging)
 {
+	TRY(commit_run_several(
+		op, store->commit, purging->account, purging->logged, purging->count));
 	TRY(engine_write(store->engine, op, purging->marked.items, purging->marked.count, DURABLE));
-	struct error *err = commit_run_several(
-		op, store->commit, purging->account, purging->logged, purging->count);
-	if (err)
-		log_warn(op, "vault-mark-failed", FIELD_ID("message", op, first.uuid),
-			FIELD_ERROR(op, err));
 	metric_add(&purged, (int64_t)(purging->count - purging->repeated));
 	return NULL;
+}
+
+struct error *vault_purge_finish(struct op *op, struct mail_store *store, struct account_id account)
+{
+	USE_DISK_RESERVE(op);
+	uint64_t modseq;
+	return step_modseq(op, store, account, &modseq);
 }
 
 struct error *vault_purge(
@@ -746,7 +750,8 @@ struct error *vault_purge(
 	TRY(refuse_if_held(op, store, account));
 	if (!add_purge(op, &purging, id, &rows))
 		return not_there(op, id);
-	return write_purges(op, store, &purging, id);
+	TRY(write_purges(op, store, &purging));
+	return vault_purge_finish(op, store, account);
 }
 
 static struct error *add_purges(struct op *op, struct mail_store *store, struct purging *purging,
@@ -778,5 +783,5 @@ struct error *vault_purge_many(struct op *op, struct mail_store *store, struct a
 	op_require_fresh_reads(op);
 	TRY(refuse_if_held(op, store, account));
 	*ret_purged = purging.count;
-	return purging.count ? write_purges(op, store, &purging, messages[0].id) : NULL;
+	return purging.count ? write_purges(op, store, &purging) : NULL;
 }

@@ -1,10 +1,14 @@
 """Much deleted mail is purged by a task, with few commits."""
 
+import json
+
 import pytest
 
 from support import control
+from support.backups import largest_file, noise
 from support.jmap_mail import Both, message, ok
 from support.patience import until
+from support.tasks import end_of
 from support.vault import expunge, fetch_all, listed
 
 ALICE = "alice@example.org"
@@ -68,3 +72,18 @@ def test_no_task_is_stored_before_feature_level_4(server):
     delete_many(server, 150)
     server.ctl("vault", "purge", ALICE, "--all")
     assert listed(server) == [] and purge_tasks(server) == []
+
+
+@pytest.mark.alarms
+@pytest.mark.embedded("it removes a file of content")
+def test_a_search_purges_nothing_that_it_cannot_read(server):
+    server.deliver(noise("contract", 500_000))
+    server.deliver(noise("lottery", 100))
+    with server.imap() as client:
+        expunge(client)
+    largest_file(server.settle().data / "content").unlink()
+
+    started = control.succeed(server.restart().data, "POST", f"/v1/users/{ALICE}/purge-vault?terms=text:lottery")
+    task = end_of(server, json.loads(started)["id"])
+    assert (task["state"], task["counts"]) == ("failed", {"total": 2, "purged": 1, "failed": 1})
+    assert [one["subject"] for one in listed(server)] == ["contract"]
