@@ -192,9 +192,9 @@ static struct error *lives_by_log(
 			"the log is damaged, so some message locations are unknown");
 	/* No commit at this version removed the message, so the candidate is uncommitted content.
 	 * Its version is a clock time, which may coincide with the MODSEQ of an unrelated
-	 * commit. */
+	 * commit. But if the log has a gap there, it may have lost the commit. */
 	if (!count.taken)
-		return NULL;
+		return log.is_complete ? NULL : lives_by_rows(op, store, c, ret_lives);
 	if (!log.is_complete)
 		return op_fail(op, ERR_CORRUPT,
 			"the log has a gap, so some message locations are unknown");

@@ -3,6 +3,8 @@
 #include "base/clock.h"
 #include "mail/gc/gc.h"
 #include "mail/store/account/legal_hold.h"
+#include "mail/vault/vault.h"
+#include "storage/engine/rows.h"
 #include "storage/schema/feature_level.h"
 #include "testing/engine_fault.h"
 #include "testing/engine_memory.h"
@@ -272,6 +274,62 @@ static void unapplied_changes_of_other_messages_delay_nothing(void **state)
 	mail_world_close(&w.mail);
 }
 
+static void a_move_that_the_log_has_lost_keeps_the_content(void **state)
+{
+	struct world w;
+	struct mail_world *mail = &w.mail;
+	struct account_static head = {0};
+	struct message *moved;
+	size_t count;
+	open_world(&w);
+	deliver(&w, CAROL, CAROL);
+	move_all(mail, "INBOX", "Sent");
+	const struct mailbox_status sent = mail_world_status(mail, "Sent");
+	const struct uid_set all = all_uids(mail);
+	assert_null(mailbox_messages(
+		&mail->op, mail->store, mail->account, sent.id, &all, &moved, &count));
+	while (head.trimmed < sent.highest_modseq) {
+		mail_world_commit_nothing(mail);
+		mail_store_work(&mail->op, mail->store);
+		assert_null(
+			commit_read_state(&mail->op, mail->store->commit, mail->account, &head));
+	}
+
+	assert_null(rows_clear(mail->engine, &mail->op, &account_log_table,
+		key_log_segment(&mail->op.arena, mail->account, 0)));
+	mail_world_lose_location(mail, moved->id);
+	assert_int_equal(collect(&w, UINT64_MAX), 0);
+	assert_int_equal(mail_world_locations(mail, moved->id), 1);
+	mail_world_close(mail);
+}
+
+/* ---- Purges ---- */
+
+static void a_purge_is_unfinished_until_its_commits_stand(void **state)
+{
+	struct world w;
+	struct mail_world *mail = &w.mail;
+	struct vault_message kept;
+	mail_settings.keeps_vault = true;
+	const struct message filed = open_with_filed_message(&w);
+	move_all(mail, "Drafts", "INBOX");
+	expunge(&w, ALICE);
+	apply_log(mail);
+
+	fault_set_rates(mail->engine, &(struct fault_rates){.refused_cas = 1000});
+	assert_non_null(vault_purge(&mail->op, mail->store, mail->account, filed.id));
+	fault_set_rates(mail->engine, &(struct fault_rates){0});
+	mail_world_restart(mail);
+	assert_null(vault_get(&mail->op, mail->store, mail->account, filed.id, &kept));
+
+	/* The second is the commit that makes backups read the account again. */
+	fault_on_call(mail->engine, FAULT_CAS, 2, FAULT_REFUSED);
+	assert_non_null(vault_purge(&mail->op, mail->store, mail->account, filed.id));
+	assert_null(vault_purge(&mail->op, mail->store, mail->account, filed.id));
+	assert_non_null(vault_get(&mail->op, mail->store, mail->account, filed.id, &kept));
+	mail_world_close(mail);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -281,6 +339,8 @@ int main(void)
 		cmocka_unit_test(a_moved_message_has_a_location_wherever_the_applier_stops),
 		cmocka_unit_test(a_half_applied_move_keeps_the_content),
 		cmocka_unit_test(unapplied_changes_of_other_messages_delay_nothing),
+		cmocka_unit_test(a_move_that_the_log_has_lost_keeps_the_content),
+		cmocka_unit_test(a_purge_is_unfinished_until_its_commits_stand),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
