@@ -155,6 +155,14 @@ static void deliver(void)
 	}
 }
 
+/* Each takeover skips a million UIDs, and a scenario assigns far fewer. */
+static uint32_t choose_uid(uint32_t uidnext)
+{
+	const uint32_t jump = 1000000;
+	const uint32_t base = uidnext > jump ? sim_below(uidnext / jump + 1) * jump : 0;
+	return base + 1 + sim_below(uidnext % jump);
+}
+
 /* Looks at one message, and perhaps changes it. */
 static void use_mailbox(struct op *op, struct mail_store *store)
 {
@@ -169,7 +177,7 @@ static void use_mailbox(struct op *op, struct mail_store *store)
 	if (err && err->kind == ERR_NOT_FOUND)
 		err = mailbox_create(op, store, id, paths[path], 0, NULL);
 	else if (!err)
-		uid_set_add(&uids, 1 + sim_below(from.uidnext));
+		uid_set_add(&uids, choose_uid(from.uidnext));
 	if (!tries(op, "a folder", err) || !uids.count ||
 		!tries(op, "a read",
 			mailbox_messages(op, store, id, from.id, &uids, &messages, &count)) ||

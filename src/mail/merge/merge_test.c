@@ -381,7 +381,7 @@ static void a_drained_data_centre_gives_up_old_and_new_accounts(void **state)
 	assert_string_equal(facts_of(&w->nodes[A]).home, "dc2");
 }
 
-static void a_takeover_keeps_everything_but_the_uids(void **state)
+static void a_takeover_keeps_everything_but_uidvalidity(void **state)
 {
 	struct world *w = *state;
 	struct mail_world *a = &w->nodes[A], *b = &w->nodes[B];
@@ -418,6 +418,9 @@ static void a_takeover_keeps_everything_but_the_uids(void **state)
 	assert_int_equal(after->flags, FLAG_SEEN);
 	assert_int_equal(after->first_uidvalidity, old.uidvalidity);
 	assert_int_equal(after->first_uid, 2);
+	assert_int_equal(after->uid, 2);
+	assert_int_equal(now.uidnext, old.uidnext + 1000000);
+	assert_int_equal(status_of(b, "Trash").uidnext, 1000001);
 	assert_null(mailbox_snapshot(&b->op, b->store, w->account, now.id, &snapshot));
 	assert_true(slice_equal(
 		message_keywords(&b->op.arena, snapshot, after).names[0], SLICE("Work")));
@@ -1067,7 +1070,7 @@ int main(void)
 		TEST(the_content_of_sent_mail_is_collected),
 		TEST(mail_that_was_taken_for_an_orphan_leaves_the_list),
 		TEST(a_drained_data_centre_gives_up_old_and_new_accounts),
-		TEST(a_takeover_keeps_everything_but_the_uids),
+		TEST(a_takeover_keeps_everything_but_uidvalidity),
 		TEST(the_old_home_s_late_mail_is_merged_once),
 		TEST(mail_deleted_after_a_takeover_is_in_the_vault),
 		TEST(a_returned_data_centre_does_not_trust_its_replicas),

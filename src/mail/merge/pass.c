@@ -245,8 +245,6 @@ static struct error *plan_messages(
 	struct account_mailbox *row = plan_change_mailbox(plan, to);
 	keyword_slots_store(&op->arena, &slots, row);
 	kept_skip_reserved(&op->arena, row);
-	if (UINT32_MAX - row->uidnext < step->count)
-		return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 	log_entry_taken(&entry, step->pass->target_id, pass);
 	for (size_t i = 0; i < step->count; i++) {
 		struct message message = step->messages[i];
@@ -256,6 +254,10 @@ static struct error *plan_messages(
 			message.first_uidvalidity = uidvalidity_at_arrival(history, message.uid);
 			message.first_uid = message.uid;
 		}
+		if (step->pass->kind == PASS_FIRST)
+			kept_raise_uidnext(&op->arena, row, message.uid);
+		if (row->uidnext == UINT32_MAX)
+			return op_fail(op, ERR_LIMIT, "the mailbox has no UIDs left");
 		message.uid = row->uidnext++;
 		message.modseq = plan_modseq(plan);
 		message.keywords = keyword_set_translate(&message.keywords, &old_slots, &slots);
@@ -269,6 +271,27 @@ static struct error *plan_messages(
 	row->highest_modseq = plan_modseq(plan);
 	plan_log(plan, buf_as_slice(&entry));
 	return NULL;
+}
+
+/* Ends a takeover. New mail must get higher UIDs than any that a client has seen at the old home.
+ */
+static void plan_uid_jumps(struct op *op, struct commit_plan *plan, const struct pass *pass)
+{
+	const struct source *source = pass->source;
+	struct buf entry = log_entry_begin(&op->arena);
+	for (size_t i = 0; i < source->folder_count; i++) {
+		const struct account_mailbox *from = &source->folders[i].row;
+		struct mailbox_id id;
+		if (from->deleted_modseq || !plan_find_path(plan, from->path, &id))
+			continue;
+
+		struct account_mailbox *row = plan_change_mailbox(plan, id);
+		kept_raise_uidnext(&op->arena, row, MAX_OF(from->uidnext, from->reserved_uids));
+		uidvalidity_skip_lost_uids(&op->arena, row, 0);
+		row->highest_modseq = plan_modseq(plan);
+		log_entry_mailbox(&entry, id);
+	}
+	plan_log(plan, buf_as_slice(&entry));
 }
 
 static struct error *plan_step(struct op *op, struct commit_plan *plan, void *context)
@@ -285,6 +308,9 @@ static struct error *plan_step(struct op *op, struct commit_plan *plan, void *co
 	state->uidvalidity_last =
 		MAX_OF(state->uidvalidity_last, step->pass->source->state.uidvalidity_last);
 	plan_log(plan, SLICE(""));
+	if (!step->folder && step->pass->kind == PASS_FIRST)
+		plan_uid_jumps(op, plan, step->pass);
+
 	/* An account without an INBOX has been removed, and gets no mail back. */
 	bool is_removed =
 		step->pass->kind != PASS_FIRST && !plan_find_path(plan, SLICE("INBOX"), &inbox);

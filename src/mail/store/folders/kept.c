@@ -18,7 +18,7 @@ bool folder_keeps_uids(const struct account_mailbox *row)
 	return row->uidl_validity && !row->former_uidvalidities.len;
 }
 
-static void raise_uidnext(struct arena *arena, struct account_mailbox *row, uint32_t uidnext)
+void kept_raise_uidnext(struct arena *arena, struct account_mailbox *row, uint32_t uidnext)
 {
 	if (uidnext <= row->uidnext)
 		return;
@@ -28,7 +28,7 @@ static void raise_uidnext(struct arena *arena, struct account_mailbox *row, uint
 
 void kept_skip_reserved(struct arena *arena, struct account_mailbox *row)
 {
-	raise_uidnext(arena, row, row->reserved_uids);
+	kept_raise_uidnext(arena, row, row->reserved_uids);
 }
 
 void plan_next_uid(struct op *op, struct commit_plan *plan, struct buf *entry,
@@ -40,7 +40,7 @@ void plan_next_uid(struct op *op, struct commit_plan *plan, struct buf *entry,
 	else if (wanted < row->uidnext || wanted == UINT32_MAX)
 		plan_renew_mailbox(op, plan, entry, mailbox);
 	else
-		raise_uidnext(&op->arena, row, wanted);
+		kept_raise_uidnext(&op->arena, row, wanted);
 }
 
 /* ---- UIDVALIDITY ---- */

@@ -47,6 +47,9 @@ MUST_CHECK struct error *folder_check_path(struct op *op, struct slice *inout_pa
 
 bool folder_keeps_uids(const struct account_mailbox *row);
 
+/* Skips the UIDs below `uidnext`, unless the folder is past them. */
+void kept_raise_uidnext(struct arena *arena, struct account_mailbox *row, uint32_t uidnext);
+
 /* Sets UIDNEXT for a message that is not the source's. */
 void kept_skip_reserved(struct arena *arena, struct account_mailbox *row);
 

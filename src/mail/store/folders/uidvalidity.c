@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/random.h"
-#include "mail/model/uid_gaps.h"
+#include "mail/store/folders/kept.h"
 #include "storage/engine/reserve.h"
 #include "mail/store/follow.h"
 #include "mail/store/internal.h"
@@ -109,20 +109,20 @@ void plan_renew_mailbox(
 /* mbsync keeps its highest UID across a new UIDVALIDITY if the old messages are still there, so
  * the UIDs of lost mail must not come again. The jump grows slowly with time, which takes a second
  * restore of one backup past the first. Some clients fail on UIDs from 2^31 on. */
+void uidvalidity_skip_lost_uids(struct arena *arena, struct account_mailbox *row, uint64_t idle_us)
+{
+	const uint64_t idle_s = idle_us / US_PER_S;
+	const uint64_t wanted = UID_JUMP + MIN_OF(idle_s / 4, (uint64_t)UID_JUMP);
+	const uint64_t left = (row->uidnext <= INT32_MAX ? INT32_MAX : UINT32_MAX) - row->uidnext;
+	kept_raise_uidnext(arena, row, row->uidnext + (uint32_t)MIN_OF(wanted, left / 16));
+}
+
 static void renew_after_loss(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id)
 {
 	plan_renew_mailbox(op, plan, entry, id);
-	struct account_mailbox *row = plan_change_mailbox(plan, id);
-	const uint64_t idle_s = (plan_modseq(plan) - plan_state(plan)->modseq) / US_PER_S;
-	const uint64_t wanted = UID_JUMP + MIN_OF(idle_s / 4, (uint64_t)UID_JUMP);
-	const uint64_t left = (row->uidnext <= INT32_MAX ? INT32_MAX : UINT32_MAX) - row->uidnext;
-	const uint32_t jump = (uint32_t)MIN_OF(wanted, left / 16);
-	if (!jump)
-		return;
-	row->uid_gaps =
-		uid_gaps_add(&op->arena, row->uid_gaps, row->uidnext, row->uidnext + jump - 1);
-	row->uidnext += jump;
+	uidvalidity_skip_lost_uids(&op->arena, plan_change_mailbox(plan, id),
+		plan_modseq(plan) - plan_state(plan)->modseq);
 }
 
 /* The order is fixed, so that a later restore gives each mailbox a higher value. INBOX comes last:

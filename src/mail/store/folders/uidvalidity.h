@@ -35,6 +35,10 @@ bool uidvalidity_still_names(
 void plan_renew_mailbox(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id);
 
+/* Raises UIDNEXT past what a lost history may have assigned in the `idle_us` since the last known
+ * commit. */
+void uidvalidity_skip_lost_uids(struct arena *arena, struct account_mailbox *row, uint64_t idle_us);
+
 enum renewal_outcome {
 	RENEWAL_DONE,
 	RENEWAL_ELSEWHERE, /* its home is another data centre, where it must be renewed */
