@@ -7,6 +7,7 @@
 #include "jobs/backup/prune.h"
 #include "jobs/backup/staging.h"
 #include "jobs/task/restore_account_kind.h"
+#include "mail/store/account/known_damage.h"
 #include "mail/store/store.h"
 #include "jobs/task/backup_kind.h"
 #include "jobs/task/task.h"
@@ -178,6 +179,11 @@ static struct error *drop_staging(struct admin_request *request)
 	return file_remove_tree(&request->op, backup_staging_path(&request->op.arena, id));
 }
 
+static struct error *accept_risk(struct admin_request *request)
+{
+	return known_damage_accept_risk(&request->op, mail_store_engine(request->context->store));
+}
+
 static struct error *accept_clock(struct admin_request *request)
 {
 	clock_accept();
@@ -224,6 +230,7 @@ static const struct admin_route routes[] = {
 	{"POST", "v1/backup", ADMIN_ADMIN, ADMIN_SERVER, 201, start_backup, "Starts a task that writes a run of the backup", NULL, start_fields, admin_task_id_fields},
 	{"POST", "v1/backup/restore-account", ADMIN_ADMIN, ADMIN_SERVER, 201, restore_account, "Starts a task that restores one user's missing mail from the backup", NULL, restore_fields, admin_task_id_fields},
 	{"POST", "v1/backup/prune", ADMIN_ADMIN, ADMIN_SERVER, 201, start_prune, "Starts a task that prunes the backup without making a run", NULL, prune_fields, admin_task_id_fields},
+	{"POST", "v1/backup/accept-risk", ADMIN_ADMIN, ADMIN_SERVER, 204, accept_risk, "Stops deferring the mail that damaged rows keep out of backups"},
 	{"POST", "v1/backup/staging", ADMIN_ADMIN, ADMIN_SERVER, 201, create_staging, "Creates a folder in which holdfastctl hands over an account of a checkpoint", NULL, NULL, staging_fields},
 	{"DELETE", "v1/backup/staging/{id}", ADMIN_ADMIN, ADMIN_SERVER, 204, drop_staging, "Removes a staging folder that no task has been given"},
 	{"POST", "v1/clock/accept", ADMIN_ADMIN, ADMIN_SERVER, 204, accept_clock, "Ends this node's pause of pruning and erasure after a jump of its clock"},

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "jobs/backup/saved_account.h"
 #include "storage/blob/blob.h"
 #include "storage/schema/keys.h"
 #include "storage/schema/message.h"
@@ -380,9 +381,43 @@ static struct error *take_contents(
 	return backup_keep_pace(op, &indexer->output->source, 1);
 }
 
-struct image_sink indexer_sink(struct indexer *indexer)
+static struct error *find_in_chunk(struct op *op, struct backup_store *store,
+	const struct backup_chunk *chunk, struct slice partition, struct mutations *out)
 {
-	return (struct image_sink){take_row, take_contents, has_content, indexer};
+	AUTO_OP(read, "backup rows");
+	struct backup_record record;
+	struct slice bytes;
+	TRY(op_error_copy(op, pack_read_chunk(&read, store, chunk, &bytes)));
+
+	struct backup_records records = backup_records_of(&read, bytes);
+	while (backup_record_next(&records, &record))
+		if (backup_record_is_row_of(&record, &mailbox_message_table) &&
+			slice_equal(record.row.partition, partition))
+			mutations_put(out, &mailbox_message_table, partition,
+				arena_dup(out->arena, record.row.key),
+				arena_dup(out->arena, record.row.value), record.row.version);
+	return op_error_copy(op, records.err);
+}
+
+static struct error *get_earlier_rows(
+	struct op *op, void *context, struct slice partition, struct mutations *out)
+{
+	const struct indexer *indexer = context;
+	struct backup_store *store = indexer->output->writer.store;
+	struct chunk_list chunks = {0};
+	if (indexer->earlier)
+		TRY(chunks_of_entry(op, store, indexer->earlier, &chunks));
+	for (size_t i = 0; i < chunks.count; i++)
+		if (chunks.items[i].kind == CHUNK_ROWS)
+			TRY(find_in_chunk(op, store, &chunks.items[i], partition, out));
+	return NULL;
+}
+
+struct image_sink indexer_sink(struct indexer *indexer, const struct backup_entry *earlier)
+{
+	indexer->earlier = earlier;
+	return (struct image_sink){take_row, take_contents, has_content, indexer, get_earlier_rows,
+		earlier ? earlier->modseq : 0};
 }
 
 struct error *indexer_finish(

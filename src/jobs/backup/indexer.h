@@ -41,7 +41,8 @@ struct indexer {
 	struct buf elsewhere;     /* as `known`: the chunks that are left out */
 	struct hash_map pack_use; /* pack id -> uint64_t */
 	struct buf index, rows, partition;
-	size_t partition_start; /* in `rows` */
+	size_t partition_start;             /* in `rows` */
+	const struct backup_entry *earlier; /* of indexer_sink() */
 	const char **problems;
 	size_t problem_count;
 };
@@ -72,8 +73,8 @@ MUST_CHECK struct error *indexer_cut(struct op *op, struct indexer *indexer);
 MUST_CHECK struct error *indexer_add_contents(
 	struct op *op, struct indexer *indexer, const struct image_content *contents, size_t count);
 
-/* For account_image_read. */
-struct image_sink indexer_sink(struct indexer *indexer);
+/* For account_image_read. `earlier` is the account in the last run, or NULL. */
+struct image_sink indexer_sink(struct indexer *indexer, const struct backup_entry *earlier);
 
 void indexer_add_problem(struct indexer *indexer, const char *text);
 

@@ -11,6 +11,7 @@
 #include "jobs/backup/settings.h"
 #include "jobs/backup/tables.h"
 #include "base/clock.h"
+#include "mail/store/account/known_damage.h"
 #include "storage/commit/commit.h"
 #include "storage/schema/homes.h"
 
@@ -274,6 +275,17 @@ static void keep_earlier(struct op *op, struct backup_part *part, struct uuid id
 		add_entry(part, &entry);
 }
 
+/* A part that stages one account reads a checkpoint, which says nothing about the server. */
+static struct error *record_result(
+	struct op *op, const struct backup_part *part, struct account_id account, bool is_blocked)
+{
+	const struct backup_source *source = &part->output.source;
+	if (!ID_IS_NIL(source->only))
+		return NULL;
+	return known_damage_record_backup(
+		op, mail_store_engine(source->mails), account, is_blocked);
+}
+
 static struct error *index_tables(struct op *op, struct backup_part *part, struct indexer *indexer)
 {
 	const struct backup_entry *earlier[] = {
@@ -284,7 +296,11 @@ static struct error *index_tables(struct op *op, struct backup_part *part, struc
 			TRY(indexer_reuse(op, indexer, earlier[i]));
 		}
 	if (!part->number) {
-		TRY(tables_copy_before_accounts(op, indexer));
+		struct error *err = tables_copy_before_accounts(op, indexer);
+		/* Without an earlier copy of the tables, the run fails. */
+		if (err && err->kind == ERR_CORRUPT && part->run->number == 1)
+			TRY(record_result(op, part, DAMAGE_ALL_ACCOUNTS, true));
+		TRY(err);
 		return finish_entry(op, part, indexer, (struct backup_entry){.id = tables_before});
 	}
 	const char *name =
@@ -320,7 +336,7 @@ static struct error *index_account(struct op *op, struct backup_part *part, stru
 	struct account_id account, bool may_repeat)
 {
 	const struct backup_source *source = &part->output.source;
-	const struct image_sink sink = indexer_sink(indexer);
+	const struct image_sink sink = indexer_sink(indexer, base_entry(part, account.uuid));
 	struct account_image image;
 	TRY(account_image_read(op, source->mails, account, &sink, &image));
 	if (indexer->problem_count && may_repeat)
@@ -348,7 +364,9 @@ static struct error *try_account(
 		has_learnt = !err;
 		err = op_release(op, mark,
 			err ? err : index_account(op, part, indexer, account, may_repeat));
-		if (!err || err->kind == ERR_CANCELLED || part->output.writer.has_failed)
+		if (!err)
+			return record_result(op, part, account, false);
+		if (err->kind == ERR_CANCELLED || part->output.writer.has_failed)
 			return err;
 		if (err->kind == ERR_CONFLICT && may_repeat) {
 			may_repeat = false;
@@ -356,7 +374,8 @@ static struct error *try_account(
 			TRY(backup_keep_pace(op, &part->output.source, 0));
 		} else {
 			keep_earlier(op, part, account.uuid, "the account", err);
-			return NULL;
+			return err->kind == ERR_CORRUPT ? record_result(op, part, account, true)
+							: NULL;
 		}
 	}
 }
@@ -376,6 +395,8 @@ static bool is_unchanged(
 {
 	if (entry->modseq != modseq || !entry->has_copies || part->has_future_base ||
 		(entry->refresh_us && entry->refresh_us <= clock_realtime_us()))
+		return false;
+	if (known_damage_of((struct account_id){entry->id}) & DAMAGE_BLOCKS_BACKUP)
 		return false;
 	struct reader packs = reader_of(entry->packs);
 	for (uint64_t pack, bytes; backup_next_pack_use(&packs, &pack, &bytes);)
@@ -430,6 +451,8 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 	/* Only the embedded store lists in the order of the ids. */
 	if (err && err->kind == ERR_CORRUPT && part->base.count && !engine->is_shared)
 		return copy_known_accounts(op, part, err);
+	if (err && err->kind == ERR_CORRUPT && part->run->number == 1)
+		TRY(record_result(op, part, DAMAGE_ALL_ACCOUNTS, true));
 	TRY(err);
 	part->is_done = !listed;
 	for (size_t i = 0; i < listed; i++)

@@ -39,6 +39,13 @@ static struct error *read_state(struct op *op, struct engine *engine, struct sli
 	return NULL;
 }
 
+struct error *backup_survey_check_record(struct op *op, struct engine *engine)
+{
+	struct backup_state state;
+	uint64_t version;
+	return read_state(op, engine, destination_key(&op->arena, engine), &state, &version);
+}
+
 static struct error *write_state(struct op *op, struct engine *engine, struct slice partition,
 	const struct backup_state *state, uint64_t version)
 {

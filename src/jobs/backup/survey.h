@@ -24,6 +24,9 @@ MUST_CHECK struct error *backup_survey(struct op *op, struct backup_store *store
 MUST_CHECK struct error *backup_survey_to_write(struct op *op, struct backup_store *store,
 	struct engine *engine, bool takes_over, struct backup_survey *ret_survey);
 
+/* Reads only the installation's record, so an error is never the destination's. */
+MUST_CHECK struct error *backup_survey_check_record(struct op *op, struct engine *engine);
+
 /* Stores the state. The own runs become those of the survey and, unless it is nil, `begun`. Only
  * the backup task may call it. */
 MUST_CHECK struct error *backup_survey_save(

@@ -4,6 +4,7 @@
 
 #include "mail/repair/accept_loss.h"
 #include "jobs/task/task_private.h"
+#include "mail/store/account/known_damage.h"
 
 enum { MESSAGES, MISSING_MESSAGES, RECOVERED, WITHOUT_CONTENT, DOCUMENTS_RESET };
 const char *const task_accept_loss_counts[] = {
@@ -34,5 +35,6 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 	run->counts[RECOVERED] = report.recovered;
 	run->counts[WITHOUT_CONTENT] = report.without_content;
 	run->counts[DOCUMENTS_RESET] = report.documents_reset;
-	return NULL;
+	return known_damage_record(
+		op, mail_store_engine(run->store), next.account, DAMAGE_ROWS | DAMAGE_CONTENT, 0);
 }

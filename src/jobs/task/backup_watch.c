@@ -9,6 +9,7 @@
 #include "jobs/backup/directory.h"
 #include "jobs/backup/scrub.h"
 #include "jobs/backup/survey.h"
+#include "mail/store/account/known_damage.h"
 #include "storage/checkpoint/last_backup.h"
 #include "jobs/backup/settings.h"
 #include "base/clock.h"
@@ -37,7 +38,7 @@ struct backup_watch {
 static struct periodic job = {.failures = {.concern = HEALTH_STORAGE,
 				      .problem = "backup: the destination cannot be checked",
 				      .threshold = 2}};
-static atomic_bool is_on_data_disk, is_urgent;
+static atomic_bool is_on_data_disk, is_urgent, is_store_damaged;
 
 /* A run that is dated in the future may have any age. */
 static uint64_t age_us(struct uuid run)
@@ -125,7 +126,7 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	if (last)
 		TRY(run_verdict_get(op, store, last->number, last->id, &verdict));
 	show_read_age(MAX_OF(survey.state.read_us, verdict.at_us));
-	TRY(submit_if_due(op, watch, last, verdict.is_damaged));
+	TRY(submit_if_due(op, watch, last, verdict.is_damaged || known_damage_defers_mail()));
 	if (!last) {
 		TRY(task_backup_find_open(op, watch->engine, &open));
 		TRY(backup_survey(op, store, watch->engine, false, &survey));
@@ -138,13 +139,28 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	return complete ? last_backup_record(op, watch->data, uuid_made_at_us(complete->id)) : NULL;
 }
 
-static struct error *look_once(struct op *op, void *watch, uint64_t *ret_pause_ns)
+/* No run can be made without the list of tasks and the record of the runs. */
+static struct error *check_own_rows(struct op *op, struct engine *engine)
 {
+	struct uuid open;
+	struct error *err = task_backup_find_open(op, engine, &open);
+	if (!err)
+		err = backup_survey_check_record(op, engine);
+	if (err && err->kind == ERR_CORRUPT)
+		TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, true));
+	return err;
+}
+
+static struct error *look_once(struct op *op, void *context, uint64_t *ret_pause_ns)
+{
+	struct backup_watch *watch = context;
 	struct backup_store *store = NULL;
 	op->deadline_ns = clock_monotonic_ns() + LOOK_TIMEOUT_NS;
+	struct error *err = is_store_damaged ? check_own_rows(op, watch->engine) : NULL;
 	is_on_data_disk = backup_config.directory &&
 			  backup_directory_is_on_data_disk(op, backup_config.directory);
-	struct error *err = backup_store_open(op, &store);
+	if (!err)
+		err = backup_store_open(op, &store);
 	if (!err)
 		err = look(op, watch, store);
 	backup_store_close(store);
@@ -180,7 +196,7 @@ void backup_watch_wake(void)
 
 void backup_watch_hurry(void)
 {
-	is_urgent = true;
+	is_store_damaged = is_urgent = true;
 	periodic_wake(&job);
 }
 

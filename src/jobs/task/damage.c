@@ -1,10 +1,43 @@
-/* Keeps the health finding about damaged mail until a task on any node has dealt with it. */
+/* Keeps the health findings about damaged mail until a task on any node has dealt with it. */
 
 #include "jobs/task/task_private.h"
 
 #include <stdatomic.h>
 
+#include "mail/repair/repair.h"
+#include "mail/store/account/known_damage.h"
 #include "mail/store/content/damage.h"
+
+struct error *task_record_damage(struct op *op, struct task_run *run, struct account_id account,
+	unsigned parts, const struct account_repair_report *report, const struct error *err)
+{
+	unsigned checked = 0, found = report->content_lost ? DAMAGE_CONTENT : 0;
+	if (report->rows_lost || report->counts_wrong || (err && err->kind == ERR_CORRUPT))
+		found |= DAMAGE_ROWS;
+
+	if (!err && !report->busy && parts & REPAIR_COUNTS)
+		checked |= DAMAGE_ROWS;
+	if (!err && parts & REPAIR_CONTENT)
+		checked |= DAMAGE_CONTENT;
+	return known_damage_record(op, mail_store_engine(run->store), account, checked, found);
+}
+
+struct error *task_recheck_damage(struct op *op, struct task_run *run, struct account_id account)
+{
+	const unsigned known = known_damage_of(account);
+	const struct repair_scope scope = {
+		.parts = REPAIR_COUNTS | (known & DAMAGE_CONTENT ? REPAIR_CONTENT : 0),
+		.pace = run->pace,
+		.pace_context = run->pace_context};
+	struct account_repair_report report = {0};
+	if (!(known & (DAMAGE_ROWS | DAMAGE_CONTENT)))
+		return NULL;
+
+	struct error *err = mail_store_repair_parts(op, run->store, account, &scope, &report);
+	if (err && error_is_outage(err))
+		return err;
+	return task_record_damage(op, run, account, scope.parts, &report, err);
+}
 
 /* A read does not know its account, so any restore counts. If mail is still damaged, the next read
  * of it raises the finding again. */
@@ -14,7 +47,8 @@ static bool answers_damage(const struct task *task)
 	task_counts(task, counts);
 	if (slice_equal(task->kind, SLICE("check")) && !task->subject.len)
 		return !counts[task_count_index(task_kind_find(task->kind), "content_lost")];
-	return slice_equal(task->kind, SLICE("restore-account"));
+	return slice_equal(task->kind, SLICE("restore-account")) ||
+	       slice_equal(task->kind, SLICE("accept-loss"));
 }
 
 const char *task_find_damage(const struct task_entry *tasks, size_t count)

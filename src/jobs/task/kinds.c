@@ -234,6 +234,7 @@ static struct error *repair_account(
 		.parts = run->kind->parts, .pace = run->pace, .pace_context = run->pace_context};
 	struct error *err =
 		mail_store_repair_parts(op, run->store, account->account, &scope, &report);
+	TRY(task_record_damage(op, run, account->account, scope.parts, &report, err));
 	return task_report_repairs(op, run, account, &report, err);
 }
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "jobs/backup/staging.h"
 #include "jobs/task/task_private.h"
+#include "mail/store/account/known_damage.h"
 #include "storage/checkpoint/file.h"
 
 /* So long do other nodes leave a staged account to the node that has it. */
@@ -73,6 +74,18 @@ static void add_finding(void *context, const char *text)
 	task_add_finding(context, slice_from_cstr(text));
 }
 
+static struct error *recheck_target(struct op *op, struct task_run *run)
+{
+	struct user_info user;
+	struct error *err = user_get(op, run->accounts, run->task->subject, &user);
+	/* If the user has been renamed since the backup, the next check or scrub does this. */
+	if (err)
+		return error_is_outage(err) ? err : NULL;
+
+	TRY(known_damage_refresh(op, mail_store_engine(run->store)));
+	return task_recheck_damage(op, run, user.account);
+}
+
 struct error *task_restore_account_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	const struct backup_source server = {run->store, NULL, run->pace, run->pace_context};
@@ -97,7 +110,7 @@ struct error *task_restore_account_step(struct op *op, struct task_run *run, boo
 	struct error *err =
 		backup_restore_account(op, store, &server, run->accounts, &request, &report);
 	backup_store_close(store);
-	return err;
+	return err ? err : recheck_target(op, run);
 }
 
 void task_restore_account_end(struct task_run *run)

@@ -81,6 +81,11 @@ static struct error *scrub_and_report(struct op *op, struct task_run *run,
 	if (err && err->kind != ERR_CANCELLED && err->kind != ERR_NOT_FOUND)
 		log_info(op, "account-unwatched", FIELD_ID("account", op, account->account.uuid),
 			FIELD_ERROR(op, err));
+
+	if (!err && is_first_visit)
+		TRY(task_recheck_damage(op, run, account->account));
+	TRY(task_record_damage(op, run, account->account, 0, &solved, err));
+
 	solved.rows.checked += filled.checked;
 	solved.rows.missing += filled.missing;
 	solved.rows.fixed += filled.fixed;

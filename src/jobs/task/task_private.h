@@ -155,6 +155,16 @@ static inline bool task_is_scrub_part(const struct task *task)
 
 /* ---- damage.c ---- */
 
+/* Records the damage that a repair of these `parts` has found or ruled out. `err` is its outcome.
+ */
+MUST_CHECK struct error *task_record_damage(struct op *op, struct task_run *run,
+	struct account_id account, unsigned parts, const struct account_repair_report *report,
+	const struct error *err);
+
+/* Verifies an account again if it is known to be damaged. */
+MUST_CHECK struct error *task_recheck_damage(
+	struct op *op, struct task_run *run, struct account_id account);
+
 /* A health finding, or NULL. */
 const char *task_find_damage(const struct task_entry *tasks, size_t count);
 

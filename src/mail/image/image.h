@@ -37,6 +37,11 @@ struct image_sink {
 		struct op *op, void *context, const struct image_content *contents, size_t count);
 	bool (*has_content)(void *context, struct uuid id);
 	void *context;
+	/* Adds a partition's message rows from the image at `earlier_modseq` (0: there is none).
+	 * With the log since then, they replace a partition that cannot be read. */
+	struct error *(*get_earlier_rows)(
+		struct op *op, void *context, struct slice partition, struct mutations *out);
+	uint64_t earlier_modseq;
 };
 
 /* *ret_image is in the arena. ERR_NOT_FOUND: no such account. */

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "mail/image/spool.h"
+#include "mail/model/uid_gaps.h"
 #include "storage/commit/homes.h"
 #include "storage/commit/sweep.h"
 #include "storage/engine/rows.h"
@@ -51,7 +52,8 @@ struct reading {
 	struct account_image *image;
 	struct head_copy head;
 	bool is_on_hold;
-	const char *home; /* for op->via */
+	bool has_earlier_rows; /* from the sink, in place of unreadable ones */
+	const char *home;      /* for op->via */
 	const struct image_sink *sink;
 	struct row_spool projections, vault;
 	struct row_changes changes;
@@ -99,13 +101,26 @@ struct scanning {
 	struct row_spool *spool;
 	const struct table *table;
 	struct slice partition;
+	uint32_t last_uid; /* of message rows: how far the scan has come */
 };
+
+static bool is_damage(const struct error *err)
+{
+	return err && err->kind == ERR_CORRUPT;
+}
+
+static uint32_t uid_of(struct slice key)
+{
+	struct reader reader = reader_of(slice_from(key, 1));
+	return reader_u32(&reader);
+}
 
 /* The counts of the head reveal a damaged message row; the other rows can be made again. */
 static struct error *spool_page(struct op *op, void *context, struct engine_rows found)
 {
-	const struct scanning *s = context;
+	struct scanning *s = context;
 	struct mutations page;
+	s->last_uid = uid_of(found.rows[found.count - 1].key);
 	mutations_init(&page, &op->arena);
 	for (const struct engine_row *row = found.rows; row != found.rows + found.count; row++)
 		if (!row->is_damaged || s->table == &vault_table)
@@ -115,10 +130,48 @@ static struct error *spool_page(struct op *op, void *context, struct engine_rows
 	return NULL;
 }
 
+static struct error *spool_earlier_rows(struct reading *r, const struct scanning *s)
+{
+	struct mutations rows;
+	size_t kept = 0;
+	mutations_init(&rows, &r->op->arena);
+	struct error *err = r->sink->get_earlier_rows(r->op, r->sink->context, s->partition, &rows);
+	if (err)
+		return error_is_outage(err) ? err : error_reclassify(err, ERR_CORRUPT);
+
+	for (size_t i = 0; i < rows.count; i++)
+		if (uid_of(rows.items[i].key) > s->last_uid)
+			rows.items[kept++] = rows.items[i];
+	rows.count = kept;
+	if (kept)
+		row_spool_add(r->op, s->spool, &rows);
+	r->has_earlier_rows = true;
+	return NULL;
+}
+
+/* An unreadable block must not keep the account's new mail out of the image. No mail depends on
+ * thread keys or \Recent markers, so those are just left out. */
 static struct error *scan(struct reading *r, const struct table *table, struct slice partition)
 {
 	struct scanning s = {table == &vault_table ? &r->vault : &r->projections, table, partition};
-	return rows_each_page(r->store->engine, r->op, table, partition, spool_page, &s);
+	struct error *err =
+		rows_each_page(r->store->engine, r->op, table, partition, spool_page, &s);
+	if (!is_damage(err))
+		return err;
+
+	if (table == &vault_table)
+		ADD_PROBLEM(r, "some deleted mail cannot be listed: %s", err->message);
+	return table == &mailbox_message_table ? spool_earlier_rows(r, &s) : NULL;
+}
+
+static struct error *scan_every_bucket(struct reading *r, const struct folder *folder)
+{
+	const uint64_t mask = (1 << MAILBOX_MESSAGE_BUCKET_BITS) - 1;
+	for (uint64_t uid = 0; uid < folder->row.uidnext;
+		uid = uid_after_gaps(folder->row.uid_gaps, (uid | mask) + 1))
+		TRY(scan(r, &mailbox_message_table,
+			key_message_bucket(&r->op->arena, folder->id, (uint32_t)uid)));
+	return NULL;
 }
 
 /* UIDs may be sparse, so the snapshot tells which buckets are in use. */
@@ -129,6 +182,8 @@ static struct error *scan_folder(struct reading *r, const struct folder *folder)
 	if (!folder->row.messages && !folder->row.deleted_modseq)
 		return NULL;
 	struct error *err = mailbox_snapshot(r->op, r->store, r->account, folder->id, &snapshot);
+	if (is_damage(err))
+		return scan_every_bucket(r, folder);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	for (uint32_t at = 0; !err && at < snapshot_count(snapshot);) {
@@ -219,16 +274,19 @@ static struct error *read_log(struct reading *r, uint64_t applied)
 	struct log_row *rows;
 	size_t count;
 	bool is_complete;
+	const uint64_t from =
+		r->has_earlier_rows ? MIN_OF(applied, r->sink->earlier_modseq) : applied;
 	TRY(commit_log_since(
-		r->op, r->store->commit, r->account, applied, &rows, &count, &is_complete));
+		r->op, r->store->commit, r->account, from, &rows, &count, &is_complete));
 	if (!is_complete)
-		return op_fail(
-			r->op, ERR_CORRUPT, "the log has a gap after the last applied entry");
+		return op_fail(r->op, ERR_CORRUPT, "the log has a gap after the readable rows");
 	row_changes_init(&r->changes, &r->op->arena);
 	for (size_t i = 0; i < count && rows[i].modseq <= r->head.state.modseq; i++)
 		TRY(derive_projections(r->op, r->account, &rows[i], &r->changes));
 	for (size_t i = 0; i < r->changes.count; i++)
-		note_change(r, &r->changes.items[i]);
+		if (r->changes.items[i].modseq > applied ||
+			r->changes.items[i].table == &mailbox_message_table)
+			note_change(r, &r->changes.items[i]);
 	return NULL;
 }
 
@@ -347,6 +405,24 @@ static void add_deletion(struct reading *r, const struct engine_read *read, stru
 	add_message_content(r, id, gone.blob_id);
 }
 
+static struct error *read_deletions(struct reading *r, struct engine_read *reads, size_t count)
+{
+	struct error *err = engine_get_many(r->store->engine, r->op, reads, count, READ_NORMAL);
+	if (!is_damage(err))
+		return err;
+
+	for (size_t i = 0; i < count; i++) {
+		err = engine_get_many(r->store->engine, r->op, &reads[i], 1, READ_NORMAL);
+		if (err && !is_damage(err))
+			return err;
+		if (err) {
+			reads[i].found = false;
+			ADD_PROBLEM(r, "a deleted message cannot be read: %s", err->message);
+		}
+	}
+	return NULL;
+}
+
 /* A message that is in a folder too is not in the vault. */
 static struct error *add_vault(struct reading *r, struct mutations page)
 {
@@ -360,8 +436,7 @@ static struct error *add_vault(struct reading *r, struct mutations page)
 				&message_table, key, key_kind_row(&r->op->arena, MESSAGE_DELETION)};
 	}
 	for (size_t at = 0; at < count; at += READ_BATCH)
-		TRY(engine_get_many(r->store->engine, r->op, reads + at,
-			MIN_OF(count - at, (size_t)READ_BATCH), READ_NORMAL));
+		TRY(read_deletions(r, reads + at, MIN_OF(count - at, (size_t)READ_BATCH)));
 	for (size_t i = 0; i < count; i++) {
 		struct mutation logged =
 			absent_row(&message_table, reads[i].partition, reads[i].key);
@@ -431,8 +506,11 @@ static struct error *add_trimmed_log(struct reading *r)
 {
 	const struct account_static *state = &r->head.state;
 	for (uint32_t segment = state->segment; state->trimmed; segment--) {
-		bool is_empty;
-		TRY(add_log_segment(r, segment, &is_empty));
+		bool is_empty = false;
+		struct error *err = add_log_segment(r, segment, &is_empty);
+		/* These entries are applied, so a gap among them costs no mail. */
+		if (!is_damage(err))
+			TRY(err);
 		if (!segment || (is_empty && segment != state->segment))
 			break;
 	}
@@ -489,7 +567,12 @@ static struct error *read_image(struct reading *r)
 	TRY(commit_read(op, r->store->commit, r->account, copy_head, &r->head));
 	const struct head_copy first = r->head;
 	TRY(check_homes(r));
-	TRY(account_is_on_hold(op, r->store, r->account, &r->is_on_hold));
+	struct error *err = account_is_on_hold(op, r->store, r->account, &r->is_on_hold);
+	if (is_damage(err))
+		r->is_on_hold = true; /* which keeps more */
+	else
+		TRY(err);
+
 	ROUTE_VIA(op, r->home);
 	TRY(scan_projections(r));
 	op_require_fresh_reads(op);

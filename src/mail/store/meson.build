@@ -13,6 +13,7 @@ sources += files(
   'account/address.c',
   'account/attribution.c',
   'account/expiry_rules.c',
+  'account/known_damage.c',
   'account/legal_hold.c',
   'account/lifecycle.c',
   'account/mover.c',

@@ -7,6 +7,7 @@ sources += files(
   'rocksdb_compact.c',
   'rocksdb_files.c',
   'rocksdb_outcome.c',
+  'rocksdb_read_errors.c',
   'rocksdb_rows.c',
   'rocksdb_settings.c',
   'rocksdb_wal.c',

@@ -14,6 +14,7 @@
 #include "base/metric.h"
 #include "base/sync.h"
 #include "storage/engine/rocksdb_compact.h"
+#include "storage/engine/rocksdb_read_errors.h"
 #include "storage/engine/rocksdb_wal.h"
 
 METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",
@@ -108,12 +109,15 @@ static struct error *stop_compacting(struct rocksdb_engine *rocks, struct op *op
 static struct error *take_status(
 	struct rocksdb_engine *rocks, struct op *op, char *status, bool is_write, const char *what)
 {
-	if (rocksdb_status_is_damage(status) && !atomic_exchange(&rocks->is_damaged, true)) {
+	const bool is_unreadable = !is_write && rocksdb_read_error_persists(status);
+	if ((is_unreadable || rocksdb_status_is_damage(status)) &&
+		!atomic_exchange(&rocks->is_damaged, true)) {
 		const struct error *err = stop_compacting(rocks, op);
 		report_damage(rocks, op,
 			err ? arena_printf(&op->arena, "%s; %s", status, err->message) : status);
 	}
-	return rocksdb_status(op, status, is_write, what);
+	struct error *err = rocksdb_status(op, status, is_write, what);
+	return is_unreadable ? error_reclassify(err, ERR_CORRUPT) : err;
 }
 
 /* ---- partition locks ---- */

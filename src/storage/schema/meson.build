@@ -7,6 +7,7 @@ sources += files(
   'cluster.c',
   'consumer.c',
   'content.c',
+  'damage.c',
   'delegation.c',
   'directory.c',
   'dirty.c',

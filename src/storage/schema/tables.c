@@ -8,6 +8,7 @@
 #include "storage/schema/cluster.h"
 #include "storage/schema/consumer.h"
 #include "storage/schema/content.h"
+#include "storage/schema/damage.h"
 #include "storage/schema/delegation.h"
 #include "storage/schema/directory.h"
 #include "storage/schema/dirty.h"
@@ -111,6 +112,7 @@
 	X(totp,                USER,          COPIED) \
 	X(retention,           USER_BY_STEP,  COPIED) \
 	X(restore_mark,        SERVER,        LEFT_OUT) \
+	X(known_damage,        USER,          LEFT_OUT) \
 	X(backup_state,        SERVER,        LEFT_OUT) \
 	X(sort_block,          EXPIRY,        LEFT_OUT)
 

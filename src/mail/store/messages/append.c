@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "base/steps.h"
 #include "base/world.h"
+#include "mail/store/account/known_damage.h"
 #include "storage/blob/blob_by_size.h"
 #include "mail/model/log_journal.h"
 #include "mail/store/messages/by_date.h"
@@ -735,6 +736,10 @@ static struct error *refuse_copy(struct op *op, const struct head *head, void *c
 static struct error *append_messages(struct op *op, struct append *append)
 {
 	const struct append_request *request = append->request;
+	/* Mail that ignores the quota is being restored or recovered, and is not new. */
+	if (append->part_count && !request->ignores_quota)
+		TRY(known_damage_admit(op, request->account));
+
 	append->begun_ns = clock_boottime_ns();
 	for (size_t i = 0; i < append->part_count; i++)
 		TRY(begin_part(op, append->store, &request[i], &append->parts[i]));
