@@ -3,12 +3,12 @@
 #include "base/confined.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <seccomp.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
-#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -17,6 +17,9 @@
 
 #define LIFETIME_S 20
 #define RESULT_MAX KIB(256)
+/* Of address space, which includes the program and its libraries. */
+#define MEMORY_BASE MIB(512)
+#define MEMORY_PER_INPUT_BYTE 8
 
 /* False unless the end comes within `max` bytes. */
 static bool read_to_end(int descriptor, size_t max, struct buf *out)
@@ -24,7 +27,7 @@ static bool read_to_end(int descriptor, size_t max, struct buf *out)
 	ssize_t len = -1;
 	while (out->len <= max && (len = read(descriptor, buf_reserve(out, KIB(64)), KIB(64))) > 0)
 		out->len += (size_t)len;
-	return len == 0;
+	return len == 0 || (len < 0 && errno == ECONNRESET);
 }
 
 bool confine_process(void)
@@ -45,12 +48,27 @@ bool confine_process(void)
 	return is_confined;
 }
 
+/* Defined if a sanitizer is linked in. Those reserve terabytes. */
+extern void sanitizer_function(void) __asm__("__sanitizer_print_stack_trace") __attribute__((weak));
+
+static bool limit_memory(size_t input_bytes)
+{
+	struct rlimit limit;
+	if (getrlimit(RLIMIT_AS, &limit) != 0)
+		return false;
+	limit.rlim_cur = limit.rlim_max =
+		MIN_OF(limit.rlim_cur, (rlim_t)(MEMORY_BASE + MEMORY_PER_INPUT_BYTE * input_bytes));
+	return sanitizer_function || setrlimit(RLIMIT_AS, &limit) == 0;
+}
+
 void confined_main(size_t input_max, confined_parser parse)
 {
 	AUTO_OP(op, "confined");
 	struct buf input = buf_in(&op.arena);
 	struct slice result = SLICE_NONE;
-	if (!confine_process() || !read_to_end(STDIN_FILENO, input_max, &input))
+	alarm(LIFETIME_S);
+	if (!read_to_end(STDIN_FILENO, input_max, &input) || !limit_memory(input.len) ||
+		!confine_process())
 		_exit(EX_OSERR);
 	struct error *err = parse(&op, buf_as_slice(&input), &result);
 	if (err)
@@ -61,8 +79,7 @@ void confined_main(size_t input_max, confined_parser parse)
 }
 
 /* Returns 0 or an error number. The environment stays behind, because it may hold secrets. */
-static int spawn_child(
-	struct arena *arena, const char *option, int input, int output, pid_t *ret_child)
+static int spawn_child(struct arena *arena, const char *option, int channel, pid_t *ret_child)
 {
 	char name[] = "holdfastd";
 	const char *libraries = secure_getenv("LD_LIBRARY_PATH");
@@ -77,9 +94,9 @@ static int spawn_child(
 	posix_spawnattr_setsigmask(&attributes, &none);
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
 	posix_spawn_file_actions_init(&files);
-	int failure = posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+	int failure = posix_spawn_file_actions_adddup2(&files, channel, STDIN_FILENO);
 	if (!failure)
-		failure = posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+		failure = posix_spawn_file_actions_adddup2(&files, channel, STDOUT_FILENO);
 	if (!failure)
 		failure = posix_spawn(ret_child, "/proc/self/exe", &files, &attributes,
 			(char *[]){name, arena_cstr(arena, slice_from_cstr(option)), NULL},
@@ -109,40 +126,46 @@ static struct error *collect_result(
 	return NULL;
 }
 
-static bool fill(int input, const struct slice *pieces, size_t count)
+/* The child reads all of it before it writes anything. If it has ended, its status says why. */
+static bool send_input(int channel, const struct slice *pieces, size_t count)
 {
 	for (size_t i = 0; i < count; i++)
-		if (pieces[i].len &&
-			write(input, pieces[i].ptr, pieces[i].len) != (ssize_t)pieces[i].len)
-			return false;
-	return lseek(input, 0, SEEK_SET) == 0;
+		for (struct slice rest = pieces[i]; rest.len;) {
+			const ssize_t sent = send(channel, rest.ptr, rest.len, MSG_NOSIGNAL);
+			if (sent < 0)
+				return errno == EPIPE || errno == ECONNRESET;
+			rest = slice_from(rest, (size_t)sent);
+		}
+	return shutdown(channel, SHUT_WR) == 0;
 }
 
-static struct error *run_child(
-	struct op *op, const char *option, int input, struct confined_result *ret_result)
+static struct error *abandon_child(struct op *op, pid_t child)
 {
-	int output[2];
-	pid_t child = 0;
-	if (pipe2(output, O_CLOEXEC) != 0)
-		return op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
-	int failure = spawn_child(&op->arena, option, input, output[1], &child);
-	close(output[1]);
-	struct error *err = failure ? op_fail(op, ERR_UNAVAILABLE, "cannot start its parser: %s",
-					      strerror(failure))
-				    : collect_result(op, child, output[0], ret_result);
-	close(output[0]);
+	struct error *err = op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
+	kill(child, SIGKILL);
+	waitpid(child, NULL, 0);
 	return err;
 }
 
+/* The input goes through a socket: the unit forbids memory files, because they can be executed. */
 struct error *confined_run(struct op *op, const char *option, const struct slice *pieces,
 	size_t count, struct confined_result *ret_result)
 {
-	int input = memfd_create("confined", MFD_CLOEXEC);
-	struct error *err =
-		input >= 0 && fill(input, pieces, count)
-			? run_child(op, option, input, ret_result)
-			: op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
-	if (input >= 0)
-		close(input);
+	int ends[2];
+	pid_t child = 0;
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+		return op_fail(op, ERR_UNAVAILABLE, "cannot pass it to its parser: %m");
+	const int failure = spawn_child(&op->arena, option, ends[1], &child);
+	close(ends[1]);
+
+	struct error *err;
+	if (failure)
+		err = op_fail(
+			op, ERR_UNAVAILABLE, "cannot start its parser: %s", strerror(failure));
+	else if (!send_input(ends[0], pieces, count))
+		err = abandon_child(op, child);
+	else
+		err = collect_result(op, child, ends[0], ret_result);
+	close(ends[0]);
 	return err;
 }

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/escape.h"
 
 static _Atomic int threshold = LOG_LEVEL_INFO;
@@ -31,6 +32,7 @@ void log_set_level(enum log_level level)
 void log_set_json(bool json)
 {
 	as_json = json;
+	crash_report_set_json(json);
 }
 
 bool log_is_on(enum log_level level)

@@ -6,6 +6,7 @@ sources += files(
   'clock.c',
   'clock_guard.c',
   'confined.c',
+  'crash.c',
   'digest.c',
   'disk_room.c',
   'due_queue.c',
@@ -40,6 +41,7 @@ unit_tests += {
   'periodic': files('periodic_test.c'),
   'poison': files('poison_test.c'),
   'quantity': files('quantity_test.c'),
+  'suspects': files('suspects_test.c'),
   'text_file': files('text_file_test.c'),
 }
 concurrent_tests += ['periodic']

@@ -2,11 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #include <xxhash.h>
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/log.h"
 #include "base/sync.h"
 
@@ -28,12 +30,33 @@ struct record {
 	uint64_t is_running;
 	uint64_t last_crash_us;
 	struct suspect_slot slots[BUCKETS * BUCKET_SLOTS];
+	uint64_t version; /* a hash */
+	/* The senders of the latest mails that had their last attempt at intake. */
+	uint64_t sender_count;
+	struct named_sender {
+		struct uuid id;
+		char address[256];
+	} senders[64];
 };
+
+static const char *const step_names[] = {[SUSPECT_QUEUE] = "queue",
+	[SUSPECT_INDEX] = "index",
+	[SUSPECT_ATTACHMENTS] = "attachments",
+	[SUSPECT_REPORT] = "report",
+	[SUSPECT_INTAKE] = "intake",
+	[SUSPECT_EVENT] = "event"};
 
 static struct mutex lock = MUTEX_INIT;
 static struct condition turn_ended;
 static struct record *record;
 static uint64_t turn, turn_ends_ns;
+static _Thread_local uint64_t own_turn;
+
+static void forget_crashes(void)
+{
+	for (size_t i = 0; record && i < ARRAY_SIZE(record->slots); i++)
+		record->slots[i].crashes = 0;
+}
 
 static void note_crash(struct op *op)
 {
@@ -48,7 +71,7 @@ static void note_crash(struct op *op)
 	log_info(op, "unclean-end-found", FIELD_U64("suspects", count));
 }
 
-struct error *suspects_open(struct op *op, const char *path)
+struct error *suspects_open(struct op *op, const char *path, const char *version)
 {
 	int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	/* A write to a mapped hole on a full disk would be a crash of its own. */
@@ -69,6 +92,11 @@ struct error *suspects_open(struct op *op, const char *path)
 		memset(record, 0, sizeof(*record));
 	if (record->is_running)
 		note_crash(op);
+
+	const uint64_t version_hash = XXH3_64bits(version, strlen(version));
+	if (record->version != version_hash)
+		forget_crashes();
+	record->version = version_hash;
 	record->magic = MAGIC;
 	record->is_running = true;
 	return NULL;
@@ -127,13 +155,26 @@ void suspect_forget(enum suspect_step step, struct uuid id)
 
 static bool take_turn(struct suspect_guard *guard)
 {
+	/* Intake may be a part of another suspect's step, such as a report. */
+	if (guard->step == SUSPECT_INTAKE && own_turn == turn && turn_ends_ns)
+		return true;
+
 	const uint64_t until_ns = clock_monotonic_ns() + NS_PER_S;
 	while (clock_monotonic_ns() < turn_ends_ns)
 		if (!condition_wait_until(&turn_ended, &lock, until_ns))
 			return false;
 	turn_ends_ns = clock_monotonic_ns() + TURN_NS;
-	guard->turn = ++turn;
+	guard->turn = own_turn = ++turn;
 	return true;
+}
+
+static void note_sender(const struct suspect_guard *guard)
+{
+	struct named_sender *sender =
+		&record->senders[record->sender_count++ % ARRAY_SIZE(record->senders)];
+	sender->id = guard->id;
+	(void)snprintf(
+		sender->address, sizeof(sender->address), SLICE_FMT, SLICE_ARG(guard->sender));
 }
 
 enum suspect_verdict suspect_enter(struct suspect_guard *guard)
@@ -148,6 +189,9 @@ enum suspect_verdict suspect_enter(struct suspect_guard *guard)
 	guard->slot = find_slot(guard->step, guard->id, true);
 	if (guard->slot)
 		guard->slot->workers++;
+	if (record && guard->sender.len && guard->crashes == SUSPECT_CRASHES_MAX - 1)
+		note_sender(guard);
+	crash_context.step = step_names[guard->step];
 	return SUSPECT_RUNS;
 }
 
@@ -165,6 +209,7 @@ void suspect_leave(struct suspect_guard *guard)
 	if (guard->slot) {
 		guard->slot->workers--;
 		guard->slot->crashes = 0;
+		crash_context.step = NULL;
 	}
 	if (guard->turn && guard->turn == turn) {
 		turn_ends_ns = 0;
@@ -172,4 +217,44 @@ void suspect_leave(struct suspect_guard *guard)
 	}
 	guard->slot = NULL;
 	guard->turn = 0;
+}
+
+struct uuid suspect_id_of(struct slice owner, struct slice bytes)
+{
+	const XXH128_hash_t hash =
+		XXH3_128bits_withSeed(bytes.ptr, bytes.len, XXH3_64bits(owner.ptr, owner.len));
+	struct uuid id;
+	memcpy(&id, &hash, sizeof(id));
+	return id;
+}
+
+void suspects_release(void)
+{
+	AUTO_LOCK(&lock);
+	forget_crashes();
+}
+
+static const char *sender_of(struct uuid id)
+{
+	for (size_t i = 0; i < ARRAY_SIZE(record->senders); i++)
+		if (uuid_equal(record->senders[i].id, id))
+			return record->senders[i].address;
+	return "";
+}
+
+void suspects_find_faults(struct health_report *report)
+{
+	AUTO_LOCK(&lock);
+	for (size_t i = 0; record && i < ARRAY_SIZE(record->slots); i++) {
+		const struct suspect_slot *slot = &record->slots[i];
+		if (slot->step != SUSPECT_INTAKE || slot->crashes < SUSPECT_CRASHES_MAX)
+			continue;
+		health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL,
+			arena_printf(report->arena,
+				"a mail from <%.255s> is deferred, because the server crashed on "
+				"it %d times (id %s in the log); report the crash, and then "
+				"upgrade or run holdfastctl suspects release",
+				sender_of(slot->id), SUSPECT_CRASHES_MAX,
+				uuid_text(report->arena, slot->id)));
+	}
 }

@@ -1,10 +1,10 @@
 #pragma once
 
-/* Keeps one item of background work from ending the process at every start. What is being worked on
+/* Keeps one mail or event from ending the process at every attempt. What is being worked on
  * is noted in a mapped file, which costs no system call and outlives the process. Whatever is noted
  * there at a start is a suspect, and suspects run one at a time. Any thread. */
 
-#include "base/op.h"
+#include "base/health.h"
 
 /* The first crash, and two more as the only suspect at work. */
 #define SUSPECT_CRASHES_MAX 3
@@ -15,22 +15,26 @@ enum suspect_step {
 	SUSPECT_INDEX = 2,
 	SUSPECT_ATTACHMENTS = 3,
 	SUSPECT_REPORT = 4,
+	SUSPECT_INTAKE = 5, /* with the local deliveries that bypass the queue */
+	SUSPECT_EVENT = 6,
 };
 
-/* Without this, or after it has failed, nothing is noted. */
-MUST_CHECK struct error *suspects_open(struct op *op, const char *path);
+/* Without this, or after it has failed, nothing is noted. Another `version` than the last one
+ * releases every suspect. */
+MUST_CHECK struct error *suspects_open(struct op *op, const char *path, const char *version);
 /* Records a clean end. */
 void suspects_close(void);
 
 /* When this node last started after an unclean end, since 1970; 0: never. */
 uint64_t suspects_last_crash_us(void);
 
-/* The caller sets the first three members and zeroes the rest. */
+/* The caller sets the first four members and zeroes the rest. */
 struct suspect_guard {
 	enum suspect_step step;
 	struct uuid id;
 	unsigned crashes; /* crashes known to the caller; suspect_enter() raises it to this node's
 			     count */
+	struct slice sender; /* for SUSPECT_INTAKE, so that health can name the mail */
 	struct suspect_slot *slot;
 	uint64_t turn;
 };
@@ -51,3 +55,12 @@ void suspect_leave(struct suspect_guard *guard);
 unsigned suspect_crashes(enum suspect_step step, struct uuid id);
 /* For a caller that keeps the count itself from now on. */
 void suspect_forget(enum suspect_step step, struct uuid id);
+
+/* An id for an item that has none. */
+struct uuid suspect_id_of(struct slice owner, struct slice bytes);
+
+/* Forgets every crash, so that what was set aside runs again. */
+void suspects_release(void);
+
+/* Names the mail that is deferred at intake. The other steps report theirs themselves. */
+void suspects_find_faults(struct health_report *report);

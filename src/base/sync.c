@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "base/arena.h"
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/world.h"
 
 void mutex_init(struct mutex *mutex)
@@ -109,15 +111,33 @@ bool condition_wait_until(struct condition *condition, struct mutex *mutex, uint
 	return pthread_cond_timedwait(&condition->native, &mutex->native, &until) != ETIMEDOUT;
 }
 
+struct thread_work {
+	void *(*run)(void *);
+	void *argument;
+};
+
+static void *run_thread(void *argument)
+{
+	const struct thread_work work = *(struct thread_work *)argument;
+	free(argument);
+	return crash_run_thread(work.run, work.argument);
+}
+
 bool thread_try_start(pthread_t *ret_thread, const char *name, void *(*run)(void *), void *argument)
 {
-	/* The new thread blocks all signals, so that the main thread receives them. */
+	struct thread_work *work = HEAP_NEW(struct thread_work);
+	*work = (struct thread_work){run, argument};
+
+	/* The new thread blocks all but fatal signals, so that the main thread receives them. */
 	sigset_t all, before;
 	sigfillset(&all);
+	crash_signals_remove(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	int failed = pthread_create(ret_thread, NULL, run, argument);
+	int failed = pthread_create(ret_thread, NULL, run_thread, work);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (!failed)
+	if (failed)
+		free(work);
+	else
 		pthread_setname_np(*ret_thread, name);
 	return !failed;
 }

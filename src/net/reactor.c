@@ -1,6 +1,7 @@
 #include "net/reactor.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -18,11 +19,16 @@ struct reactor {
 	int wakeup_fd;
 	pthread_t thread;
 	char name[16];
-	struct reactor_task stop;
+	struct reactor_task stop, probe;
+	atomic_bool is_probed;
+	struct reactor *next_running;
 
 	struct mutex lock;
 	struct reactor_task *first, **last; /* under lock */
 };
+
+static struct mutex running_lock = MUTEX_INIT;
+static struct reactor *running;
 
 static void run_posted(evutil_socket_t fd, short what, void *argument)
 {
@@ -80,6 +86,38 @@ static void *reactor_run(void *argument)
 void reactor_start(struct reactor *reactor)
 {
 	thread_start(&reactor->thread, reactor->name, reactor_run, reactor);
+	AUTO_LOCK(&running_lock);
+	reactor->next_running = running;
+	running = reactor;
+}
+
+static void answer_probe(struct reactor_task *task)
+{
+	((struct reactor *)((char *)task - offsetof(struct reactor, probe)))->is_probed = false;
+}
+
+bool reactors_respond(void)
+{
+	bool all_respond = true;
+	AUTO_LOCK(&running_lock);
+	for (struct reactor *reactor = running; reactor; reactor = reactor->next_running) {
+		if (atomic_exchange(&reactor->is_probed, true)) {
+			all_respond = false;
+			continue;
+		}
+		reactor->probe.run = answer_probe;
+		reactor_post(reactor, &reactor->probe);
+	}
+	return all_respond;
+}
+
+static void remove_from_running(const struct reactor *reactor)
+{
+	AUTO_LOCK(&running_lock);
+	struct reactor **at = &running;
+	while (*at != reactor)
+		at = &(*at)->next_running;
+	*at = reactor->next_running;
 }
 
 static void reactor_break(struct reactor_task *task)
@@ -90,6 +128,7 @@ static void reactor_break(struct reactor_task *task)
 
 void reactor_stop(struct reactor *reactor)
 {
+	remove_from_running(reactor);
 	reactor->stop.run = reactor_break;
 	reactor_post(reactor, &reactor->stop);
 	thread_join(reactor->thread);

@@ -29,3 +29,6 @@ void reactor_post_later(struct reactor *reactor, struct reactor_task *task, uint
 
 /* For attaching events to the loop. Use it before reactor_start, or on the reactor's thread. */
 struct event_base *reactor_base(struct reactor *reactor);
+
+/* Posts a probe to every running reactor. False: one has not run the previous call's probe yet. */
+bool reactors_respond(void);

@@ -102,6 +102,12 @@ static struct error *get_faults(struct admin_request *request)
 	return NULL;
 }
 
+static struct error *release_suspects(struct admin_request *request)
+{
+	suspects_release();
+	return NULL;
+}
+
 /* The readiness check, for a load balancer: can the node accept and serve mail? */
 static struct error *get_ready(struct admin_request *request)
 {
@@ -270,6 +276,7 @@ static const struct admin_route routes[] = {
 	{"GET", "metrics", ADMIN_READ, ADMIN_SERVER, 200, get_metrics, "Returns metrics in Prometheus text format", .content_type = "text/plain"},
 	{"GET", "v1/tests/idle", ADMIN_READ, ADMIN_SERVER, 204, await_idle, "For tests, on the control socket only: waits until no background work is running or due; 503 names what is still busy", idle_query},
 	{"GET", "v1/health", ADMIN_READ, ADMIN_SERVER, 200, get_faults, "Lists problems that need attention", NULL, NULL, health_fields},
+	{"POST", "v1/suspects/release", ADMIN_OPERATE, ADMIN_SERVER, 204, release_suspects, "Lets this node try the mail again that it has set aside after crashes"},
 	{"GET", "v1/status", ADMIN_READ, ADMIN_SERVER, 200, get_status, "Shows the node's version, engine and readiness", NULL, NULL, status_fields},
 	{"GET", "v1/blobs", ADMIN_OPERATE, ADMIN_SERVER, 200, get_audit, "Audits stored content for a few seconds and returns counts", walk_query, NULL, audit_fields},
 	{"POST", "v1/blobs/tidy", ADMIN_OPERATE, ADMIN_SERVER, 200, tidy, "Audits stored content and schedules old orphans for removal", walk_query, NULL, tidied_fields},

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "base/random.h"
+#include "base/suspects.h"
 
 METRIC_COUNTER(events_done, "consumer_events_total", "Events processed successfully");
 METRIC_COUNTER(events_failed, "consumer_failures_total", "Failed attempts to process an event");
@@ -113,6 +114,26 @@ static struct error *record_failure(struct op *op, struct at_work *work,
 	return position_retry(op, work->follower, work->account, &failed, &work->position);
 }
 
+/* An event that keeps crashing the server is refused, and so becomes a dead letter. */
+static struct error *take_guarded(struct op *op, struct follower *follower,
+	const struct consumer_event *event, struct consumer_outcome *ret_outcome)
+{
+	struct buf name = buf_in(&op->arena);
+	buf_append(&name, ID_SLICE(event->account));
+	buf_u64(&name, event->modseq);
+	struct suspect_guard guard = {
+		SUSPECT_EVENT, suspect_id_of(follower->name, buf_as_slice(&name))};
+	if (!suspect_await(&guard)) {
+		*ret_outcome = (struct consumer_outcome){.delivery = DELIVERY_REFUSED,
+			.reason = "the server crashed on this event three times"};
+		return NULL;
+	}
+
+	struct error *err = event_take(op, follower, event, ret_outcome);
+	suspect_leave(&guard);
+	return err;
+}
+
 static struct error *pass_event(struct op *op, struct at_work *work, const struct log_row *row,
 	struct slice address, uint64_t *ret_until_us)
 {
@@ -123,7 +144,7 @@ static struct error *pass_event(struct op *op, struct at_work *work, const struc
 		.operation_id = row->row.operation_id,
 		.entry = row->row.entry};
 	*ret_until_us = 0;
-	struct error *err = event_take(op, work->follower, &event, &outcome);
+	struct error *err = take_guarded(op, work->follower, &event, &outcome);
 	if (err)
 		return err;
 	if (outcome.delivery == DELIVERY_FAILED || outcome.delivery == DELIVERY_REFUSED)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/crash.h"
 #include "users/access/sharing.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -469,6 +470,7 @@ static enum step execute(struct op *op, struct session *session, struct command 
 		refuse(imap, args, command->flags, reason);
 		return STEP_DONE;
 	}
+	crash_context.command = row->name.ptr;
 	op->name = arena_printf(&op->arena, "imap " SLICE_FMT, SLICE_ARG(row->name));
 	/* A command that deselects needs no rights, except CLOSE, which expunges. */
 	bool leaves = (row->flags & IMAP_NO_UPDATE) && row->handler != imap_close;

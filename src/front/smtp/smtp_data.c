@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "mta/intake/mail_guard.h"
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
 #include "mta/intake/admission.h"
@@ -63,6 +64,9 @@ static struct error *take_in(
 	const char *refusal;
 	if (spool)
 		TRY(spool_view(op, spool, &content));
+
+	AUTO_MAIL_GUARD(guard);
+	TRY(mail_guard_enter(op, envelope->sender, content, &guard));
 	if (has_bare_ends)
 		content = submission_fix_line_ends(&op->arena, content, true);
 	TRY(smtp_prepare_mail(op, smtp, content, &mail, &refusal));

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "mail/store/account/known_damage.h"
 #include "mta/intake/keep.h"
+#include "mta/intake/mail_guard.h"
 #include "mta/intake/plan.h"
 #include "mta/intake/sent_notice.h"
 
@@ -349,7 +351,7 @@ static bool are_all_deferred(const struct intake_reply *replies, size_t count)
 	return true;
 }
 
-struct intake_result intake(
+static struct intake_result process(
 	struct op *op, const struct delivery_service *service, const struct intake_request *request)
 {
 	struct processing p = {.plan = {.op = op, .service = service, .request = request}};
@@ -388,6 +390,31 @@ struct intake_result intake(
 	rules_end(plan->run, are_all_deferred(replies, reply_count));
 	op_done(&p.memory);
 	return (struct intake_result){outcomes, plan->count, replies};
+}
+
+static struct intake_result defer_unprocessed(struct op *op, size_t count, struct error *err)
+{
+	struct intake_outcome *outcomes = ARENA_ARRAY(&op->arena, struct intake_outcome, count + 1);
+	struct intake_reply *replies = ARENA_ARRAY(&op->arena, struct intake_reply, count + 1);
+	for (size_t i = 0; i <= count; i++) {
+		outcomes[i] =
+			(struct intake_outcome){.kind = OUTCOME_REFUSED, .given = i, .err = err};
+		replies[i].err = err;
+	}
+	return (struct intake_result){outcomes, count, replies};
+}
+
+struct intake_result intake(
+	struct op *op, const struct delivery_service *service, const struct intake_request *request)
+{
+	AUTO_MAIL_GUARD(guard);
+	/* Without any backup, the queue and the repositories are no safer than a mailbox. Mail that
+	 * the server makes must still reach the operator. */
+	struct error *err = request->rules ? known_damage_admit(op, DAMAGE_ALL_ACCOUNTS) : NULL;
+	if (!err)
+		err = mail_guard_enter(op, request->mail->sender, request->mail->content, &guard);
+	return err ? defer_unprocessed(op, request->recipient_count, err)
+		   : process(op, service, request);
 }
 
 size_t intake_first_mention(const struct intake_request *request, size_t index)

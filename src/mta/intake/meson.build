@@ -9,6 +9,7 @@ sources += files(
   'intake.c',
   'keep.c',
   'long_lines.c',
+  'mail_guard.c',
   'outbox.c',
   'own_mail.c',
   'plan.c',

@@ -8,6 +8,7 @@
 #include "mta/envelope/smtp_config.h"
 #include "mta/envelope/smtp_parameters.h"
 #include "mta/envelope/smtp_path.h"
+#include "mta/intake/mail_guard.h"
 #include "mta/intake/submission_checks.h"
 #include "format/address.h"
 #include "format/date.h"
@@ -336,6 +337,9 @@ static struct error *judge(struct submitting *s, const struct intake_reply *repl
 
 static struct error *take_in(struct submitting *s)
 {
+	AUTO_MAIL_GUARD(guard);
+	TRY(mail_guard_enter(
+		s->op, s->request->record.sender.address, s->request->content, &guard));
 	TRY(prepare_mail(s));
 	if (s->request->is_tracked)
 		TRY(begin_record(s));

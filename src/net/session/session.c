@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/crash.h"
 #include "base/log.h"
 #include "base/metric.h"
 #include "net/session/session_private.h"
@@ -262,6 +263,7 @@ static enum step run_command(struct session *session, struct queued *queued)
 	op->actor = actor_of(session);
 	op->may_not_wait = queued->may_not_wait;
 	op->has_to_wait = queued->may_not_wait = false;
+	crash_context = (struct crash_context){.protocol = session->protocol->name};
 	return queued->handler(op, session, &queued->command);
 }
 
@@ -270,6 +272,7 @@ static enum step run_plain(
 {
 	AUTO_OP(op, session->protocol->name);
 	op.deadline_ns = command_deadline_ns();
+	crash_context = (struct crash_context){.protocol = session->protocol->name};
 	return handler(&op, session);
 }
 

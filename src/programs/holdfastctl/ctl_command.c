@@ -64,6 +64,7 @@ const struct ctl_group ctl_groups[] = {
 	{"task", "Start, follow and cancel background tasks", .is_common = true},
 	{"index", "Show or rebuild one user's search index"},
 	{"blobs", "Audit stored content and collect orphans"},
+	{"suspects", "Release mail that was set aside after crashes"},
 	{"compact", "Compact the embedded database"},
 	{"backup", "Create, list, verify and delete backups", "Backup and migration", .is_common = true},
 	{"restore", "Restore a backup into an empty store", .is_common = true},

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "programs/holdfastd/advice.h"
+#include "base/crash.h"
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/listeners.h"
 #include "programs/holdfastd/notify.h"
@@ -236,6 +237,7 @@ static int serve(struct op *op, struct config *config)
 	sigset_t signals;
 	struct server *server;
 	block_signals(&signals);
+	crash_report_install(program_version);
 	raise_file_limit(op, config);
 	if (!app_config.dumps_core && !forbid_core_dumps())
 		return complain(
@@ -248,10 +250,12 @@ static int serve(struct op *op, struct config *config)
 	log_info(op, "ready", FIELD_TEXT("data", app_config.data),
 		FIELD_TEXT("listen", listeners_describe(&op->arena, config)));
 	notify_manager("READY=1");
+	notify_watchdog_start();
 	run_until_told(&signals, config, server);
 	notify_manager("STOPPING=1");
 	log_info(op, "stopping");
 	server_stop(server);
+	notify_watchdog_stop();
 	log_info(op, "stopped");
 	return has_failed ? EX_IOERR : EXIT_SUCCESS;
 }

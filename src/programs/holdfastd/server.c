@@ -12,6 +12,7 @@
 #include "jobs/backup/mount_call.h"
 #include "jobs/backup/restore.h"
 #include "jobs/backup/settings.h"
+#include "mail/store/account/known_damage.h"
 #include "programs/holdfastd/advice.h"
 #include "programs/holdfastd/blank_store.h"
 #include "programs/holdfastd/cut_off.h"
@@ -86,6 +87,7 @@ struct server {
 	struct neighbours *neighbours;
 	struct task_runner *tasks;
 	struct backup_watch *backup_watch;
+	struct periodic damage_watch;
 	struct mail_probe *mail_probe;
 	struct cut_off *cut_off;
 	struct dns_watch *dns_watch;
@@ -339,8 +341,10 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	health_report_add(report, HEALTH_SERVICE, sending_find_exposure(op));
 	health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_OUTAGE | HEALTH_IS_LOCAL,
 		spool_find_fault(&op->arena));
+	suspects_find_faults(report);
 	if (report->is_partial)
 		return;
+	known_damage_find_faults(op, server->storage.mails, report);
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
 		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
@@ -411,8 +415,8 @@ static struct error *open_storage(struct op *op, struct server *server)
 {
 	const struct rocksdb_owner owner = {
 		.engine_failed = engine_failed, .context = server, .found_damage = engine_damaged};
-	struct error *unnoted =
-		suspects_open(op, data_directory_file(&op->arena, &server->data, "WORKING"));
+	struct error *unnoted = suspects_open(
+		op, data_directory_file(&op->arena, &server->data, "WORKING"), program_version);
 	if (unnoted)
 		log_warn(op, "work-not-noted", FIELD_ERROR(op, unnoted));
 	TRY(answer_while_waiting(op, server));
@@ -512,9 +516,26 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 	return NULL;
 }
 
+static struct error *refresh_damage(struct op *op, void *engine, uint64_t *ret_pause_ns)
+{
+	*ret_pause_ns = 15 * NS_PER_S;
+	return known_damage_refresh(op, engine);
+}
+
+/* The first read precedes the first delivery. If it fails, the job repeats and reports it. */
+static void watch_damage(struct op *op, struct server *server)
+{
+	uint64_t pause_ns;
+	if (refresh_damage(op, server->storage.engine, &pause_ns))
+		pause_ns = 0;
+	periodic_start(&server->damage_watch, "damage-watch", pause_ns, refresh_damage,
+		server->storage.engine);
+}
+
 static struct error *begin_serving(struct op *op, struct server *server)
 {
 	TRY(meet_neighbours(op, server));
+	watch_damage(op, server);
 	listed_domains_create(server->storage.accounts);
 	bus_start(server->bus);
 	storage_start(&server->storage);
@@ -619,6 +640,7 @@ void server_stop(struct server *server)
 	jmap_pusher_stop(server->jmap.pusher);
 	catalogs_free(server->jmap.catalogs);
 	neighbours_count_queue(server->neighbours, NULL);
+	periodic_stop(&server->damage_watch);
 	backup_watch_stop(server->backup_watch);
 	task_runner_stop(server->tasks);
 	sending_close(&server->sending);

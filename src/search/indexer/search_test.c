@@ -455,11 +455,11 @@ static void of_a_page_that_kills_the_process_only_the_fatal_message_is_left_out(
 	w->search->index->ops = &fatal;
 	for (int i = 0, code; i < SUSPECT_CRASHES_MAX; i++) {
 		if (!fork())
-			_exit(suspects_open(&w->m.op, path) ||
+			_exit(suspects_open(&w->m.op, path, "test") ||
 				search_catch_up(&w->m.op, w->search, w->m.account));
 		assert_true(wait(&code) > 0 && WEXITSTATUS(code) == 77);
 	}
-	check(w, suspects_open(&w->m.op, path));
+	check(w, suspects_open(&w->m.op, path, "test"));
 	catch_up(w);
 	suspects_close();
 	w->search->index->ops = whole_ops;

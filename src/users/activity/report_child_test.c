@@ -1,10 +1,12 @@
 #include "users/activity/report_child.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -48,11 +50,30 @@ static void a_crash_of_the_child_costs_only_its_report(void **state)
 	assert_non_null(strstr(err->message, "crashed"));
 }
 
+static struct error *map_a_gibibyte(struct op *op, struct slice input, struct slice *ret_output)
+{
+	const void *memory = mmap(NULL, MIB(1024), PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	*ret_output = input;
+	return memory == MAP_FAILED ? op_fail(op, ERR_LIMIT, "no memory") : NULL;
+}
+
+static void the_child_has_a_memory_limit_unless_it_is_sanitised(void **state)
+{
+	AUTO_OP(op, "test");
+	struct confined_result result;
+	const struct slice input = SLICE("input");
+	assert_null(confined_run(&op, "--greedy", &input, 1, &result));
+	assert_int_equal(result.is_refusal, !dlsym(RTLD_DEFAULT, "__sanitizer_print_stack_trace"));
+}
+
 int main(int argc, char **argv)
 {
 	if (argc == 2 && strcmp(argv[1], REPORT_CHILD_OPTION) == 0)
 		raise(SIGKILL);
+	if (argc == 2 && strcmp(argv[1], "--greedy") == 0)
+		confined_main(KIB(1), map_a_gibibyte);
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_child_has_a_memory_limit_unless_it_is_sanitised),
 		cmocka_unit_test(the_child_reaches_no_file_socket_or_process),
 		cmocka_unit_test(a_crash_of_the_child_costs_only_its_report),
 	};
