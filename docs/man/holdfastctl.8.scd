@@ -678,6 +678,9 @@ or with *--json*, it prints all fields of the task instead.
 *blobs tidy*
 	Schedules orphaned content for removal after content.grace.
 
+*suspects release*
+	Lets this node try the mail again that it has set aside after crashes.
+
 *compact*
 	Rewrites the RocksDB files so that they no longer contain removed mail.
 
@@ -688,6 +691,9 @@ or with *--json*, it prints all fields of the task instead.
 
 *backup prune* [--remove N]
 	Removes the runs that the backup.keep settings do not keep, and unused objects. --remove also removes run N, even if it is unreadable or another installation's.
+
+*backup accept-risk*
+	Stops deferring the mail that damaged rows keep out of backups. A restore will lose that mail.
 
 *backup list*
 	Lists the runs at the destination in the settings.

@@ -19,7 +19,8 @@ def distant_sites():
     rules = ["add table ip sites", "add chain ip sites out { type nat hook output priority -100; }"]
     rules.append(f"add rule ip sites out meta skgid {GROUP} accept")
     rules.append("add chain ip sites direct { type filter hook output priority 0; }")
-    rules.append(f"add rule ip sites direct meta skgid != {GROUP} tcp dport 7000 ip saddr . ip daddr != {{ {own} }} reject with tcp reset")
+    direct = f"meta skgid != {GROUP} tcp dport 7000 ip saddr . ip daddr != {{ {own} }}"
+    rules.append(f"add rule ip sites direct {direct} reject with tcp reset")
     for here, there in ((a, f"127.0.0.{b}") for a in SITES for b in SITES if a != b):
         for source, port in zip((f"ip saddr 127.0.0.{here}", f"meta skgid {GROUP + here}"), PORTS, strict=True):
             rules.append(

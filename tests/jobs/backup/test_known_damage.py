@@ -7,7 +7,20 @@ import smtplib
 import pytest
 
 from support import control
-from support.backups import ALICE, BOB, back_up, backing_up, health, largest_file, new_server, noise, offline, start_run, until_health, with_users
+from support.backups import (
+    ALICE,
+    BOB,
+    back_up,
+    backing_up,
+    health,
+    largest_file,
+    new_server,
+    noise,
+    offline,
+    start_run,
+    until_health,
+    with_users,
+)
 from support.damage import PLACE, RocksRows, cut_head
 from support.patience import until
 from support.planted import Planted
@@ -64,7 +77,9 @@ def deliver_and_restore(old, folder):
 
 
 @embedded
-@pytest.mark.parametrize("percent", [pytest.param(n, marks=[] if n in (27, 84, 87) else pytest.mark.full) for n in range(0, 93, 3)])
+@pytest.mark.parametrize(
+    "percent", [pytest.param(n, marks=[] if n in (27, 84, 87) else pytest.mark.full) for n in range(0, 93, 3)]
+)
 def test_mail_that_is_accepted_after_a_flipped_bit_is_restored(old, tmp_path, percent):
     whole = bytearray(table_file(old).read_bytes())
     whole[len(whole) * percent // 100] ^= 1
