@@ -344,11 +344,11 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	suspects_find_faults(report);
 	if (report->is_partial)
 		return;
-	known_damage_find_faults(op, server->storage.mails, report);
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
 		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
 	task_runner_find_faults(op, server->tasks, report);
+	known_damage_find_faults(op, server->storage.mails, report);
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));
 	health_report_add(report, HEALTH_LOGINS,
 		sent_counter_finding(&op->arena, server->sending.delivery.sent));

@@ -85,5 +85,5 @@ def test_a_search_purges_nothing_that_it_cannot_read(server):
 
     started = control.succeed(server.restart().data, "POST", f"/v1/users/{ALICE}/purge-vault?terms=text:lottery")
     task = end_of(server, json.loads(started)["id"])
-    assert (task["state"], task["counts"]) == ("failed", {"total": 2, "purged": 1, "failed": 1})
+    assert task["counts"] == {"total": 2, "purged": 1, "failed": 1} and "it was kept" in task["findings"][0]
     assert [one["subject"] for one in listed(server)] == ["contract"]
