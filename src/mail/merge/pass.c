@@ -287,7 +287,9 @@ static void plan_uid_jumps(struct op *op, struct commit_plan *plan, const struct
 
 		struct account_mailbox *row = plan_change_mailbox(plan, id);
 		kept_raise_uidnext(&op->arena, row, MAX_OF(from->uidnext, from->reserved_uids));
-		uidvalidity_skip_lost_uids(&op->arena, row, 0);
+		/* The jump would hide that bug from a short scenario. */
+		if (!is_planted(BUG_KEPT_UIDVALIDITY))
+			uidvalidity_skip_lost_uids(&op->arena, row, 0);
 		row->highest_modseq = plan_modseq(plan);
 		log_entry_mailbox(&entry, id);
 	}
