@@ -8,6 +8,7 @@
 
 #include "base/sync.h"
 #include "net/session/session_private.h"
+#include "base/hash_map.h"
 
 #define IDLE_MAX_S 20
 
@@ -20,7 +21,14 @@ struct worker {
 	struct worker *next_idle; /* under the queue's lock */
 	struct lane_task *given;  /* handed to an idle worker; NULL: it must exit */
 	bool was_spare;           /* no other was idle when it was given its task */
+	struct uuid account;      /* of its last task, which may be freed by now */
 	sem_t wake;
+};
+
+/* What one account has in a lane. */
+struct share {
+	size_t admitted;                /* tasks that are queued or running */
+	struct lane_task *first, *last; /* each is admitted when one of those ends */
 };
 
 /* Never has both queued tasks and idle workers. */
@@ -34,6 +42,8 @@ struct lane_queue {
 	size_t running_count; /* under lock */
 	bool has_starting;    /* under lock: a new worker has not looked for a task yet */
 	const char *name;
+	struct hash_map shares; /* under lock: account -> struct share */
+	size_t share_max;       /* 0: accounts are not counted */
 };
 
 static struct lane_queue queues[LANE_COUNT];
@@ -83,6 +93,50 @@ static bool wait_for_task(struct worker *worker)
 	return true;
 }
 
+/* These three are called with the lock held. */
+static void append(struct lane_queue *queue, struct lane_task *task)
+{
+	task->next = NULL;
+	*queue->last = task;
+	queue->last = &task->next;
+}
+
+/* False: the account has its share, so the task waits for one of the account's own. */
+static bool admit(struct lane_queue *queue, struct lane_task *task)
+{
+	if (!queue->share_max || uuid_is_nil(task->account))
+		return true;
+	struct share *share = hash_map_find(&queue->shares, uuid_as_slice(&task->account));
+	if (!share) {
+		share = HEAP_NEW(struct share);
+		hash_map_put(&queue->shares, uuid_as_slice(&task->account), share);
+	}
+	if (share->admitted < queue->share_max) {
+		share->admitted++;
+		return true;
+	}
+
+	task->next = NULL;
+	*(share->first ? &share->last->next : &share->first) = task;
+	share->last = task;
+	return false;
+}
+
+/* The caller takes a task next, so none is left queued beside an idle worker. */
+static void release(struct lane_queue *queue, struct uuid account)
+{
+	struct share *share = hash_map_find(&queue->shares, uuid_as_slice(&account));
+	if (!share)
+		return;
+	struct lane_task *task = share->first;
+	if (task) {
+		share->first = task->next;
+		append(queue, task);
+	} else if (!--share->admitted) {
+		free(hash_map_remove(&queue->shares, uuid_as_slice(&account)));
+	}
+}
+
 /* Returns the worker's next task, waiting if there is none. Idle workers form a stack, because the
  * last one to run still has warm CPU caches. Each waits on its own semaphore: waiters on a shared
  * condition would contend for its lock when they wake. */
@@ -91,6 +145,8 @@ static struct lane_task *take(struct worker *worker, bool is_new)
 	struct lane_queue *queue = worker->queue;
 	{
 		AUTO_LOCK(&queue->lock);
+		if (!is_new)
+			release(queue, worker->account);
 		struct lane_task *task = queue->first;
 		queue->has_starting &= !is_new;
 		if (task) {
@@ -122,8 +178,10 @@ static void give(struct worker *worker, struct lane_task *task)
 static void *work(void *argument)
 {
 	struct worker *worker = argument;
-	for (struct lane_task *task = take(worker, true); task; task = take(worker, false))
+	for (struct lane_task *task = take(worker, true); task; task = take(worker, false)) {
+		worker->account = task->account;
 		task->run(task);
+	}
 	return NULL;
 }
 
@@ -186,6 +244,11 @@ void lanes_start(bool waits)
 		[LANE_AUTH] = "auth"};
 	for (size_t i = 0; i < LANE_COUNT; i++)
 		queue_start(&queues[i], names[i], threads_of(i, waits));
+
+	/* The other lanes run short tasks, or work for clients that have no account yet. */
+	static const enum lane shared[] = {LANE_STORE, LANE_BULK, LANE_DELIVER};
+	for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
+		queues[shared[i]].share_max = MAX_OF(queues[shared[i]].worker_count * 3 / 4, 1);
 }
 
 void lanes_stop(void)
@@ -196,6 +259,7 @@ void lanes_stop(void)
 		queue_join(&queues[i]);
 	/* Only now, because a thread of one lane may have been submitting to another. */
 	for (size_t i = 0; i < LANE_COUNT; i++) {
+		hash_map_done(&queues[i].shares);
 		mutex_done(&queues[i].lock);
 		queues[i] = (struct lane_queue){0};
 	}
@@ -208,14 +272,14 @@ void lane_submit(enum lane lane, struct lane_task *task)
 	{
 		AUTO_LOCK(&queue->lock);
 		assert(queue->last);
+		if (!admit(queue, task))
+			return;
 		worker = queue->idle;
 		if (worker) {
 			queue->idle = worker->next_idle;
 			worker->was_spare = !queue->idle;
 		} else {
-			task->next = NULL;
-			*queue->last = task;
-			queue->last = &task->next;
+			append(queue, task);
 		}
 	}
 	if (worker)

@@ -20,6 +20,9 @@ enum lane {
 struct lane_task {
 	void (*run)(struct lane_task *task);
 	struct lane_task *next;
+	/* The account that it works for; nil: none. One account gets only a part of a lane's
+	 * threads. */
+	struct uuid account;
 };
 
 /* Starts each lane with one thread; more start and end with the load. `waits`: the stores are

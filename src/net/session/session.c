@@ -148,12 +148,20 @@ void session_unlock_(struct session **held)
 	struct reactor *reactor = session->attention_waits ? session->reactor : NULL;
 	bool has_step = session->step_waits;
 	enum lane lane = session->step_lane;
+	if (has_step)
+		session->step.account =
+			session->signed_in ? session->account : session->beneficiary;
 	session->attention_waits = session->step_waits = false;
 	mutex_unlock(&session->lock);
 	if (reactor)
 		reactor_post(reactor, &session->attention);
 	if (has_step)
 		lane_submit(lane, &session->step);
+}
+
+void session_work_for(struct session *session, struct uuid account)
+{
+	session->beneficiary = account;
 }
 
 void session_wake(struct session *session)

@@ -261,3 +261,7 @@ struct uuid session_account(const struct session *session);
  * session and of its address. False: there were too many, so return STEP_CLOSE. */
 MUST_CHECK bool session_auth_failed(struct session *session, struct slice user_name);
 void session_auth_succeeded(struct session *session);
+
+/* Counts the next steps of a session without a login against this account's part of the lanes. Nil
+ * ends that. */
+void session_work_for(struct session *session, struct uuid account);

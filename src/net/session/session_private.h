@@ -87,6 +87,7 @@ struct session {
 	char *refusal;       /* heap; see proxy.h */
 	bool has_refusal;
 	struct uuid account;
+	struct uuid beneficiary;       /* see session_work_for */
 	char *login, *credential_name; /* of the actor */
 	struct uuid actor;             /* under the registry's lock; nil: none */
 

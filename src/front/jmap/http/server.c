@@ -46,6 +46,7 @@ static void end_delay(void *context, struct http_job *job)
 static void submit(struct exchange *exchange, enum lane lane, void (*run)(struct lane_task *task))
 {
 	exchange->task.run = run;
+	exchange->task.account = exchange->user.who.account.uuid;
 	lane_submit(lane, &exchange->task);
 }
 
