@@ -29,7 +29,8 @@ ROW(mail_counts_row, mail_counts,
 	COLUMN(mail_counts, spam, COLUMN_U64),
 	COLUMN(mail_counts, refused, COLUMN_U64),
 	COLUMN(mail_counts, bounced, COLUMN_U64),
-	COLUMN(mail_counts, full, COLUMN_U64));
+	COLUMN(mail_counts, full, COLUMN_U64),
+	COLUMN(mail_counts, unlogged, COLUMN_U64));
 
 ROW(last_login_row, last_login,
 	COLUMN(last_login, credential, COLUMN_UUID),

@@ -48,6 +48,7 @@ struct mail_event {
 /* The events of one process in one hour. Partition: the day; row key: the hour and the process. */
 struct mail_counts {
 	uint64_t received, sent, spam, refused, bounced, full;
+	uint64_t unlogged; /* events for which the log had no room */
 };
 
 /* Partition: the account; row key: the credential and the protocol. */

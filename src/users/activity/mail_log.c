@@ -2,6 +2,8 @@
 
 #include "users/activity/mail_log.h"
 
+#include <xxhash.h>
+
 #include "users/activity/recorder.h"
 #include "base/clock.h"
 #include "base/sync.h"
@@ -17,6 +19,8 @@
 /* For one node and one hour. They bound a partition, and what strangers can make us store. */
 #define EVENTS_MAX 100000
 #define REFUSALS_MAX 5000
+/* Senders are counted by a hash, so that their number takes no memory. */
+#define SENDER_SLOTS 16384
 
 #define SCAN_PAGE 500
 #define SEARCH_ROWS_MAX 20000
@@ -28,6 +32,7 @@ static struct tally {
 	uint64_t events, refusals;
 	struct mail_counts counts;
 } tally;
+static uint16_t events_of_sender[SENDER_SLOTS], refusals_of_sender[SENDER_SLOTS];
 static struct mutex tally_lock = MUTEX_INIT;
 
 bool mail_log_is_on(void)
@@ -57,10 +62,21 @@ void mail_event_describe(struct arena *arena, struct slice content, struct mail_
 }
 
 /* The caller holds the lock. */
+static void begin_hour(uint32_t hour)
+{
+	if (hour <= tally.hour)
+		return;
+	tally = (struct tally){hour, uuid_v7()};
+	memset(events_of_sender, 0, sizeof(events_of_sender));
+	memset(refusals_of_sender, 0, sizeof(refusals_of_sender));
+}
+
+/* The caller holds the lock. */
 static void add_counts(struct arena *arena, uint32_t hour, struct mail_counts more)
 {
-	if (hour > tally.hour)
-		tally = (struct tally){hour, uuid_v7()};
+	begin_hour(hour);
+	if (features_allow(FEATURE_LEVEL_5))
+		tally.counts.unlogged += more.unlogged;
 	tally.counts.received += more.received;
 	tally.counts.sent += more.sent;
 	tally.counts.spam += more.spam;
@@ -92,17 +108,34 @@ void mail_log_count_full(struct arena *arena)
 		(struct mail_counts){.full = 1});
 }
 
-/* False: the hour has no room for the event. */
-static bool count_event(struct arena *arena, uint32_t hour, enum mail_outcome outcome)
+/* A sender may have as many entries as there is room left, and so at most half of all. */
+static bool take_room(uint64_t *all, uint16_t *own, uint64_t most)
 {
+	const bool has_room = *own < most - *all;
+	*own += has_room;
+	*all += has_room;
+	return has_room;
+}
+static_assert(EVENTS_MAX / 2 < UINT16_MAX, "a sender's count fits");
+
+/* False: the hour has no room for the event. */
+static bool count_event(struct arena *arena, uint32_t hour, const struct mail_event *event)
+{
+	const enum mail_outcome outcome = event->outcome;
+	const struct slice sender = event->user.len ? event->user : event->sender;
+	const size_t slot = XXH64(sender.ptr, sender.len, hour) % SENDER_SLOTS;
 	AUTO_LOCK(&tally_lock);
+	begin_hour(hour);
+	const bool has_room =
+		outcome == MAIL_REFUSED || outcome == MAIL_DEFERRED
+			? take_room(&tally.refusals, &refusals_of_sender[slot], REFUSALS_MAX)
+			: take_room(&tally.events, &events_of_sender[slot], EVENTS_MAX);
 	add_counts(arena, hour,
 		(struct mail_counts){.sent = outcome == MAIL_SENT,
 			.refused = outcome == MAIL_REFUSED,
-			.bounced = outcome == MAIL_BOUNCED});
-	return outcome == MAIL_REFUSED || outcome == MAIL_DEFERRED
-		       ? ++tally.refusals <= REFUSALS_MAX
-		       : ++tally.events <= EVENTS_MAX;
+			.bounced = outcome == MAIL_BOUNCED,
+			.unlogged = !has_room});
+	return has_room;
 }
 
 void mail_log_add(struct arena *arena, struct mail_event event)
@@ -118,7 +151,7 @@ void mail_log_add(struct arena *arena, struct mail_event event)
 	uint32_t hour = (uint32_t)(uuid_made_at_us(id) / US_PER_HOUR);
 	for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
 		*texts[i] = recorder_text(arena, *texts[i], TEXT_MAX);
-	if (count_event(arena, hour, event.outcome))
+	if (count_event(arena, hour, &event))
 		recorder_put(&mail_log_table, partition_of(arena, hour), key_id_row(arena, 0, id),
 			row_encode_in(arena, &mail_event_row, &event));
 	else
@@ -198,11 +231,11 @@ struct error *mail_log_search(struct op *op, struct engine *engine, struct mail_
 	return NULL;
 }
 
-struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_counts *ret_counts)
+static struct error *count_hours(struct op *op, struct engine *engine, uint32_t first,
+	uint32_t last, struct mail_counts *ret_counts)
 {
-	uint32_t hour = (uint32_t)(clock_realtime_us() / US_PER_HOUR), first = hour - 23;
 	*ret_counts = (struct mail_counts){0};
-	for (uint32_t day = first / 24; day <= hour / 24; day++) {
+	for (uint32_t day = first / 24; day <= last / 24; day++) {
 		struct engine_rows rows;
 		TRY(engine_scan(engine, op, &mail_count_table, partition_of(&op->arena, day),
 			SLICE_NONE, SLICE_NONE, SIZE_MAX, false, READ_NORMAL, &rows));
@@ -211,8 +244,9 @@ struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_c
 			struct reader key = reader_of(slice_from(rows.rows[i].key, 1));
 			struct error *err =
 				row_decode(op, &mail_counts_row, rows.rows[i].value, &counts);
-			if (engine_skip_damaged(op, &mail_count_table, err) ||
-				reader_u32(&key) < first)
+			const uint32_t hour = reader_u32(&key);
+			if (engine_skip_damaged(op, &mail_count_table, err) || hour < first ||
+				hour > last)
 				continue;
 			TRY(err);
 			ret_counts->received += counts.received;
@@ -221,7 +255,29 @@ struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_c
 			ret_counts->refused += counts.refused;
 			ret_counts->bounced += counts.bounced;
 			ret_counts->full += counts.full;
+			ret_counts->unlogged += counts.unlogged;
 		}
 	}
+	return NULL;
+}
+
+struct error *mail_log_count(struct op *op, struct engine *engine, struct mail_counts *ret_counts)
+{
+	const uint32_t hour = (uint32_t)(clock_realtime_us() / US_PER_HOUR);
+	return count_hours(op, engine, hour - 23, hour, ret_counts);
+}
+
+struct error *mail_log_count_unlogged(
+	struct op *op, struct engine *engine, const struct mail_search *search, uint64_t *ret_count)
+{
+	const uint64_t now_us = clock_realtime_us();
+	const uint64_t since_us =
+		MAX_OF(search->since_us, now_us - US_PER_HOUR * 24 * MAIL_LOG_DAYS);
+	const uint64_t until_us = search->until_us ? MIN_OF(search->until_us, now_us) : now_us;
+	struct mail_counts counts = {0};
+	if (features_allow(FEATURE_LEVEL_5) && since_us <= until_us)
+		TRY(count_hours(op, engine, (uint32_t)(since_us / US_PER_HOUR),
+			(uint32_t)(until_us / US_PER_HOUR), &counts));
+	*ret_count = counts.unlogged;
 	return NULL;
 }

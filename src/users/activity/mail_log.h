@@ -35,3 +35,7 @@ void mail_log_count_full(struct arena *arena);
 /* Of all nodes, in this hour and the 23 before it. */
 MUST_CHECK struct error *mail_log_count(
 	struct op *op, struct engine *engine, struct mail_counts *ret_counts);
+
+/* The events in the hours of the search for which the log had no room. */
+MUST_CHECK struct error *mail_log_count_unlogged(struct op *op, struct engine *engine,
+	const struct mail_search *search, uint64_t *ret_count);
