@@ -9,7 +9,7 @@
 #include "net/net.h"
 #include "storage/cluster/challenges.h"
 
-#define DOMAINS_PAGE 100
+#define DOMAINS_PAGE 1000
 
 /* In the order of their enums. */
 const char *const admin_certificate_states[] = {"ok", "expiring", "self_signed", "missing", NULL};
@@ -84,8 +84,10 @@ static struct error *list_names(struct admin_request *request)
 	/* Every node answers challenges, so the shared name may lead to a load balancer. */
 	const bool has_shared_name = acme_is_served() && count > 1 &&
 				     slice_equal(names[1], request->context->clients->host);
-	host_names_check(&request->op, request->context->resolver, names, count,
-		has_shared_name ? 2 : 1, found);
+	const struct error *err = host_names_check(&request->op, request->context->resolver, names,
+		count, has_shared_name ? 2 : 1, found);
+	if (err)
+		request->warning = err->message;
 	json_t *list = json_array();
 	for (size_t i = 0; i < count; i++) {
 		struct certificate_info info = net_certificate_for(request->context->net, names[i]);

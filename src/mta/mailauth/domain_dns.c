@@ -13,6 +13,8 @@
 #include "mta/mailauth/reverse_name.h"
 #include "mta/mailauth/spf.h"
 #include "users/directory/account.h"
+#include "base/parallel.h"
+#include "base/random.h"
 
 #define TXT_STRING_MAX 255
 #define ADDRESSES_MAX 16
@@ -469,27 +471,55 @@ struct domain_record domain_dns_check_reverse(
 	return record;
 }
 
-void host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
+/* holdfastctl waits two minutes for a response. */
+#define ALL_NAMES_NS (90 * NS_PER_S)
+
+struct name_check {
+	struct resolver *resolver;
+	struct domain_dns own;
+	const struct slice *names;
+	enum record_status *statuses;
+	size_t count, offset;
+	uint64_t end_ns;
+};
+
+static void check_host_name(
+	struct op *op, const struct name_check *check, size_t at, struct dns_budget budget)
+{
+	struct checking c = {op, &budget.resolver, &check->own};
+	struct addresses found;
+	bool is_ours;
+	if (!find_addresses(&c, check->names[at], &found) &&
+		!leads_to_us(&c, check->names[at], &is_ours))
+		check->statuses[at] = is_ours       ? RECORD_OK
+				      : found.count ? RECORD_DIFFERENT
+						    : RECORD_MISSING;
+}
+
+/* A domain whose servers do not answer must not use up the time of all. */
+static struct error *check_further_name(struct op *op, void *context, size_t index)
+{
+	const struct name_check *check = context;
+	const uint64_t now_ns = clock_monotonic_ns();
+	if (now_ns > check->end_ns)
+		return op_fail(op, ERR_TIMEOUT, "there was no time to look up every name");
+	check_host_name(op, check, 1 + (index + check->offset) % (check->count - 1),
+		dns_budget_of(check->resolver, now_ns + NS_PER_S));
+	return NULL;
+}
+
+struct error *host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
 	size_t count, size_t own_count, enum record_status *ret_statuses)
 {
-	struct dns_budget budget = budget_of(resolver);
-	const uint64_t end_ns = clock_monotonic_ns() + mailauth_config.dns_timeout_ms * NS_PER_MS;
-	const struct domain_dns dns = {
-		.host = names[0], .nodes = names + 1, .node_count = own_count - 1};
-	struct checking c = {op, &budget.resolver, &dns};
-	for (size_t i = 0; i < count; i++) {
-		struct addresses found;
-		bool is_ours;
-		/* A domain whose servers do not answer must not use up the time of all. */
-		if (i)
-			/* NOLINTNEXTLINE(*DeadStores): `c` points into it. */
-			budget = dns_budget_of(
-				resolver, MIN_OF(clock_monotonic_ns() + NS_PER_S, end_ns));
-		if (find_addresses(&c, names[i], &found) || leads_to_us(&c, names[i], &is_ours))
-			ret_statuses[i] = RECORD_LOOKUP_FAILED;
-		else
-			ret_statuses[i] = is_ours       ? RECORD_OK
-					  : found.count ? RECORD_DIFFERENT
-							: RECORD_MISSING;
-	}
+	/* Each call starts elsewhere, so that no name is always the one left out. */
+	struct name_check check = {resolver,
+		{.host = names[0], .nodes = names + 1, .node_count = own_count - 1}, names,
+		ret_statuses, count, random_below(count), clock_monotonic_ns() + ALL_NAMES_NS};
+	for (size_t i = 0; i < count; i++)
+		ret_statuses[i] = RECORD_LOOKUP_FAILED;
+	check_host_name(op, &check, 0, budget_of(resolver));
+	/* The other names are compared with the first. */
+	return ret_statuses[0] == RECORD_LOOKUP_FAILED
+		       ? NULL
+		       : parallel_each(op, count - 1, check_further_name, &check);
 }

@@ -46,9 +46,11 @@ void domain_dns_check(struct op *op, struct resolver *resolver, struct domain_dn
 struct domain_record domain_dns_check_reverse(
 	struct op *op, struct resolver *resolver, const struct domain_dns *dns);
 
-/* Whether each name has an address, and shares one with any of the first `own_count` names. */
-void host_names_check(struct op *op, struct resolver *resolver, const struct slice *names,
-	size_t count, size_t own_count, enum record_status *ret_statuses);
+/* Whether each name has an address, and shares one with any of the first `own_count` names.
+ * ERR_TIMEOUT: some names were not looked up, and have RECORD_LOOKUP_FAILED. */
+MUST_CHECK struct error *host_names_check(struct op *op, struct resolver *resolver,
+	const struct slice *names, size_t count, size_t own_count,
+	enum record_status *ret_statuses);
 
 /* The records that a domain can do without, as lines of a zone file: those by which mail programs
  * find the server, MTA-STS and TLS reports. */
