@@ -22,6 +22,7 @@
 
 /* The limit on a request's first line and headers together. */
 #define HEAD_BYTES KIB(96)
+#define PROBE_THREADS 2
 #define CONNECTIONS_MAX 256
 #define CONNECTIONS_OF_ADDRESS_MAX 64
 
@@ -53,7 +54,7 @@ const struct setting admin_settings[] = {
 	{"admin.max_message", SETTING_BYTES, &admin_config.max_message_bytes, "50 MiB", 1024, 1073741824, NULL, true,
 		"Maximum size of a message imported by holdfastctl import."},
 	{"admin.threads", SETTING_NUMBER, &admin_config.threads, "4", 1, 64, NULL, false,
-		"Maximum concurrent admin requests. The self-service listeners have as many threads of their own."},
+		"Maximum concurrent admin requests, of which one tenant or domain gets half. The self-service listeners have as many threads of their own."},
 	{"admin.failure_delay", SETTING_DURATION, &admin_config.failure_delay_ms, "250 ms", 0, 10000, NULL, true,
 		"Delay of the response to an invalid token. It doubles with each further failure from the same address, up to 64 times this value."},
 };
@@ -133,6 +134,7 @@ struct error *admin_bind(struct op *op, struct net *net, const char *socket_path
 {
 	struct admin *admin = HEAP_NEW(struct admin);
 	*admin = (struct admin){.context = context, .listener = -1};
+	mutex_init(&admin->lock);
 	init_endpoint(&admin->local, admin);
 	init_endpoint(&admin->http, admin);
 	init_endpoint(&admin->self_service, admin);
@@ -176,6 +178,8 @@ struct error *admin_start(struct op *op, struct admin *admin)
 	admin->history = admin_history_start();
 	admin->work =
 		http_work_new("admin", (unsigned)admin_config.threads, admin_http_work, admin);
+	admin->probe_work = http_work_new("probe", PROBE_THREADS, admin_http_work, admin);
+	admin->running_max = MAX_OF(admin_config.threads / 2, 1);
 	if (has_self_service())
 		admin->self_service_work = http_work_new(
 			"self-service", (unsigned)admin_config.threads, admin_http_work, admin);
@@ -196,6 +200,8 @@ void admin_stop(struct admin *admin)
 	 * first. */
 	if (admin->work)
 		http_work_finish(admin->work);
+	if (admin->probe_work)
+		http_work_finish(admin->probe_work);
 	if (admin->self_service_work)
 		http_work_finish(admin->self_service_work);
 	uint64_t deadline_ns = session_shutdown_deadline_ns();
@@ -214,6 +220,9 @@ void admin_free(struct admin *admin)
 	if (!admin)
 		return;
 	http_work_free(admin->work);
+	http_work_free(admin->probe_work);
+	hash_map_done(&admin->running);
+	mutex_done(&admin->lock);
 	http_work_free(admin->self_service_work);
 	admin_history_stop(admin->history);
 	admin_tokens_free(admin->tokens);

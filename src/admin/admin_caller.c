@@ -13,6 +13,7 @@
 #include "admin/admin_login.h"
 #include "admin/admin_self_service.h"
 #include "users/auth/admin_token.h"
+#include "users/directory/tenants.h"
 
 METRIC_COUNTER(refused, "admin_tokens_refused_total", "HTTP requests with an invalid token");
 
@@ -36,7 +37,8 @@ static struct admin_caller caller_of(const struct admin_token_info *info)
 {
 	return (struct admin_caller){.name = info->token.name,
 		.role = (enum admin_role)MIN_OF(MAX_OF(info->token.role, ADMIN_READ), ADMIN_ADMIN),
-		.domain = info->token.domain,
+		.domains = info->token.domain,
+		.tenant = info->token.tenant,
 		.person = info->token.maker,
 		.account.uuid = info->token.maker_account};
 }
@@ -88,9 +90,15 @@ static struct error *find_by_token(
 	if (is_for_provider(request, given))
 		return find_by_provider(request, given);
 	struct error *err = admin_token_find(&request->op, request->tokens, given, &info);
+	if (!err && info.token.tenant.len) {
+		struct tenant tenant = {0};
+		err = tenant_get(
+			&request->op, request->context->accounts, info.token.tenant, &tenant);
+		info.token.domain = tenant.domains;
+	}
 	if (!err)
 		request->caller = caller_of(&info);
-	if (!err || err->kind != ERR_DENIED)
+	if (!err || (err->kind != ERR_DENIED && err->kind != ERR_NOT_FOUND))
 		return err;
 	refuse(request);
 	return NULL;
@@ -134,6 +142,8 @@ static const struct admin_field caller_fields[] = {
 		.choices = role_names},
 	{"domain", ADMIN_TEXT, "The domain that the caller is restricted to; null for all domains",
 		ADMIN_NULLABLE},
+	{"tenant", ADMIN_TEXT, "The tenant that the caller is restricted to instead",
+		ADMIN_OPTIONAL},
 	{"routes", ADMIN_TEXTS, "The routes that the caller may use, each as a method and a path"},
 	{0},
 };
@@ -144,8 +154,7 @@ static struct error *is_offered(
 	const struct admin_caller *caller = &request->caller;
 	if (request->is_self_service)
 		return self_service_offers(request, route, ret_is_offered);
-	*ret_is_offered = caller->role >= route->role &&
-			  !(caller->domain.len && route->scope == ADMIN_SERVER);
+	*ret_is_offered = caller->role >= route->role && admin_scope_admits(route->scope, caller);
 	return NULL;
 }
 
@@ -156,8 +165,12 @@ static struct error *get_caller(struct admin_request *request)
 	json_t *list = json_array();
 	request->answer = json_pack("{s:o, s:s, s:o, s:o}", "name", admin_json_text(caller->name),
 		"role", request->is_self_service ? "user" : role_names[caller->role - ADMIN_READ],
-		"domain", caller->domain.len ? admin_json_text(caller->domain) : json_null(),
+		"domain",
+		caller->domains.len && !caller->tenant.len ? admin_json_text(caller->domains)
+							   : json_null(),
 		"routes", list);
+	if (caller->tenant.len)
+		json_object_set_new(request->answer, "tenant", admin_json_text(caller->tenant));
 	for (size_t i = 0; (route = admin_route_at(i)); i++) {
 		bool may;
 		TRY(is_offered(request, route, &may));

@@ -22,6 +22,8 @@
 /* The time limit from a request's first header to its last byte. */
 #define UPLOAD_NS (60 * NS_PER_S)
 
+#define TURN_RETRY_NS (50 * NS_PER_MS)
+
 static bool peer_may_enter(struct MHD_Connection *connection)
 {
 	struct ucred peer;
@@ -193,6 +195,13 @@ static void answer_early(struct admin_request *request)
 	json_decref(findings);
 }
 
+static bool is_probe(const struct admin_request *request)
+{
+	return request->part_count == 1 && !request->is_self_service &&
+	       (slice_equal(request->parts[0], SLICE("ready")) ||
+		       slice_equal(request->parts[0], SLICE("metrics")));
+}
+
 enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection, const char *url,
 	const char *method, const char *version, const char *upload, size_t *upload_len,
 	void **state)
@@ -223,6 +232,8 @@ enum MHD_Result admin_http_take(void *context, struct MHD_Connection *connection
 	}
 	if (request->is_answered)
 		return send_answer(connection, request, false);
+	if (is_probe(request))
+		request->work = endpoint->admin->probe_work;
 	if (!http_work_begin(request->work))
 		return refuse(connection, request, MHD_HTTP_SERVICE_UNAVAILABLE,
 			"the server is stopping");
@@ -240,6 +251,39 @@ static struct error *find_caller(const struct admin *admin, struct admin_request
 	return admin_find_caller(request, slice_of(admin->token, admin->token_len));
 }
 
+/* Adds `change` to the running requests of a tenant or domain. False: it has its share. */
+static bool count_running(struct admin *admin, struct slice party, int change)
+{
+	AUTO_LOCK(&admin->lock);
+	const uintptr_t count =
+		(uintptr_t)hash_map_find(&admin->running, party) + (uintptr_t)change;
+	if (count > admin->running_max)
+		return false;
+	if (count)
+		hash_map_put(&admin->running, party, (void *)count);
+	else
+		hash_map_remove(&admin->running, party);
+	return true;
+}
+
+/* Returns when the request must run again; 0: it is answered. */
+static uint64_t answer_in_turn(struct admin *admin, struct admin_request *request)
+{
+	const struct slice party = request->caller.domains;
+	const bool is_counted = party.len && request->work == admin->work;
+	uint64_t again_ns = 0;
+	if (is_counted && !count_running(admin, party, 1))
+		return clock_monotonic_ns() + TURN_RETRY_NS;
+
+	if (james_has_path(request))
+		again_ns = james_answer(request);
+	else
+		admin_answer(request);
+	if (is_counted)
+		count_running(admin, party, -1);
+	return again_ns;
+}
+
 /* Runs on a worker's thread. After MHD_resume_connection the request may be freed at any moment, so
  * it must not be touched. */
 void admin_http_work(void *context, struct http_job *job)
@@ -254,10 +298,8 @@ void admin_http_work(void *context, struct http_job *job)
 		struct error *err = find_caller(admin, request);
 		if (err)
 			admin_answer_error(request, err);
-		else if (james_has_path(request))
-			again_ns = james_answer(request);
 		else
-			admin_answer(request);
+			again_ns = answer_in_turn(admin, request);
 		if (again_ns) {
 			/* The token is checked again each time. */
 			if (!request->is_local)

@@ -5,6 +5,8 @@
 #include <stdatomic.h>
 
 #include "admin/admin_private.h"
+#include "base/hash_map.h"
+#include "base/sync.h"
 
 /* The local socket, the admin API over HTTP, or the self-service page. */
 struct admin_endpoint {
@@ -24,7 +26,11 @@ struct admin {
 	struct admin_tokens *tokens;
 	struct http_work *work;
 	struct http_work
-		*self_service_work; /* separate, so that logins cannot starve administrators */
+		*self_service_work;   /* separate, so that logins cannot starve administrators */
+	struct http_work *probe_work; /* for /ready and /metrics */
+	struct mutex lock;
+	struct hash_map running; /* under lock: a restricted caller -> its requests, as a pointer */
+	size_t running_max;
 	struct admin_history *history;
 	struct admin_endpoint local;
 	struct admin_endpoint http;

@@ -7,6 +7,7 @@
 #include "users/auth/totp.h"
 #include "format/text/encoding.h"
 #include "net/session/handover.h"
+#include "users/directory/tenants.h"
 
 #define LOGIN_CACHE_MS 60000
 #define CREDENTIALS_MAX 2048
@@ -96,14 +97,29 @@ static bool is_listed(struct admin_request *request, enum server_right right, st
 	return server_right_is_listed(&request->op, request->context->accounts, right, address);
 }
 
+/* A tenant could otherwise remove or rename the user, and add the address again. */
+static struct error *refuse_if_locked(struct admin_request *request, struct slice address)
+{
+	struct slice tenant;
+	struct user_info user = {0};
+	TRY(tenant_of(&request->op, request->context->accounts, address, &tenant));
+	struct error *err =
+		tenant.len ? user_get(&request->op, request->context->accounts, address, &user)
+			   : NULL;
+	if (!err && user.is_locked)
+		return op_fail(&request->op, ERR_DENIED, "the provider has disabled this user");
+	return error_is_temporary(err) ? err : NULL;
+}
+
 struct error *admin_may_change_user(struct admin_request *request, struct slice name)
 {
 	struct address address;
-	if (request->is_self_service || !request->caller.domain.len ||
-		address_normalise(&request->op, request->context->accounts, name, &address) ||
-		(!is_listed(request, SERVER_RIGHT_CONSOLE, address.text) &&
-			!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text)))
+	if (request->is_self_service || !request->caller.domains.len ||
+		address_normalise(&request->op, request->context->accounts, name, &address))
 		return NULL;
+	if (!is_listed(request, SERVER_RIGHT_CONSOLE, address.text) &&
+		!is_listed(request, SERVER_RIGHT_IMPERSONATION, address.text))
+		return refuse_if_locked(request, address.text);
 	return op_fail(&request->op, ERR_DENIED,
 		"a token for one domain cannot change an administrator of the server");
 }

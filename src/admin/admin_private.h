@@ -11,6 +11,7 @@
 #include "front/http/server.h"
 #include "front/http/work.h"
 #include "net/peer.h"
+#include "base/domain_set.h"
 
 #define ADMIN_PATH_PARTS_MAX 6
 #define ADMIN_ARGUMENTS_MAX 16
@@ -23,20 +24,29 @@ enum admin_role { ADMIN_OPEN, ADMIN_READ, ADMIN_OPERATE, ADMIN_ADMIN };
 enum admin_scope {
 	ADMIN_SERVER,       /* it concerns more than one domain */
 	ADMIN_PATH_DOMAIN,  /* the third path segment is a domain or an address */
-	ADMIN_QUERY_DOMAIN, /* the query parameter "domain", which defaults to the token's */
+	ADMIN_QUERY_DOMAIN, /* the query parameter "domain"; the handler applies the token's */
 	ADMIN_BODY_DOMAIN,  /* the body's field "address" */
 	ADMIN_SCOPE_IS_OWN, /* the handler reveals nothing of other domains */
+	ADMIN_TENANT,       /* the same for a tenant's token; a domain's token is refused */
 };
 
 /* The authenticated caller. */
 struct admin_caller {
 	struct slice name; /* for the log */
 	enum admin_role role;
-	struct slice domain; /* normalised; empty: all domains */
+	struct slice domains; /* a set, as in domain_set.h; empty: all domains */
+	struct slice tenant;  /* whose domains they are, for a tenant's token */
 	/* The person responsible: for a token, its creator. Empty: unknown. */
 	struct slice person;
 	struct account_id account; /* nil: that is no user of this server */
 };
+
+/* May the caller use a route with this scope at all? */
+static inline bool admin_scope_admits(enum admin_scope scope, const struct admin_caller *caller)
+{
+	return !caller->domains.len ||
+	       (scope == ADMIN_TENANT ? caller->tenant.len > 0 : scope != ADMIN_SERVER);
+}
 
 struct admin_argument {
 	struct slice name, value;
@@ -148,6 +158,7 @@ extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_share_routes;
 extern const struct admin_routes admin_status_routes;
 extern const struct admin_routes admin_task_routes;
+extern const struct admin_routes admin_tenant_routes;
 extern const struct admin_routes admin_test_mail_routes;
 extern const struct admin_routes admin_token_routes;
 extern const struct admin_routes admin_totp_routes;
@@ -276,8 +287,12 @@ MUST_CHECK struct error *admin_domains(struct admin_request *request, struct sli
 	struct admin_page *page, struct domain_info **ret_domains, size_t *ret_count);
 
 /* Adds a domain, with a DKIM key if new domains get one. */
-MUST_CHECK struct error *admin_add_domain(
-	struct admin_request *request, struct slice name, struct domain_info *ret_domain);
+MUST_CHECK struct error *admin_add_domain(struct admin_request *request, struct slice name,
+	bool is_elsewhere, struct domain_info *ret_domain);
+
+/* Revokes the tokens for this domain and those for this tenant. Either may be empty. */
+MUST_CHECK struct error *admin_revoke_tokens(
+	struct admin_request *request, struct slice domain, struct slice tenant);
 
 /* Returns the health findings as an array of sentences, owned by the caller. */
 json_t *admin_findings_json(struct admin_request *request);

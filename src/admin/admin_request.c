@@ -132,29 +132,34 @@ struct error *admin_may_see(struct admin_request *request, struct slice name)
 {
 	struct op *op = &request->op;
 	struct address address;
-	struct slice own = request->caller.domain;
+	struct slice own = request->caller.domains;
 	if (!own.len)
 		return NULL;
 	/* Give a bare domain a local part, so that address_normalise accepts it. */
 	if (slice_find_char(name, '@') == name.len)
 		name = slice_from_cstr(arena_printf(&op->arena, "x@" SLICE_FMT, SLICE_ARG(name)));
 	struct error *err = address_normalise(op, request->context->accounts, name, &address);
-	if (!err && slice_equal(address.domain, own))
+	if (!err && domain_set_has(own, address.domain))
 		return NULL;
+	if (request->caller.tenant.len)
+		return op_fail(op, ERR_DENIED, "this token is restricted to the tenant " SLICE_FMT,
+			SLICE_ARG(request->caller.tenant));
 	return op_fail(op, ERR_DENIED, "this token is restricted to " SLICE_FMT, SLICE_ARG(own));
 }
 
 static struct error *fill_in_domain(struct admin_request *request)
 {
 	struct slice asked = admin_argument(request, "domain");
-	if (!request->caller.domain.len)
+	if (!request->caller.domains.len)
 		return NULL;
 	if (asked.len)
 		return admin_may_see(request, asked);
+	if (request->caller.tenant.len)
+		return NULL;
 	if (request->argument_count == ADMIN_ARGUMENTS_MAX)
 		return op_fail(&request->op, ERR_INVALID, "too many query parameters");
 	request->arguments[request->argument_count++] =
-		(struct admin_argument){SLICE("domain"), request->caller.domain};
+		(struct admin_argument){SLICE("domain"), request->caller.domains};
 	return NULL;
 }
 
@@ -180,12 +185,14 @@ static struct error *check_scope(struct admin_request *request)
 		return fill_in_domain(request);
 	case ADMIN_SCOPE_IS_OWN:
 		return NULL;
+	case ADMIN_TENANT:
 	case ADMIN_SERVER:
 		break;
 	}
-	if (!request->caller.domain.len)
+	if (admin_scope_admits(request->route->scope, &request->caller))
 		return NULL;
-	return op_fail(&request->op, ERR_DENIED, "this token is restricted to one domain");
+	return op_fail(&request->op, ERR_DENIED, "this token is restricted to one %s",
+		request->caller.tenant.len ? "tenant" : "domain");
 }
 
 static struct error *check_role(struct admin_request *request, const char *allow)
@@ -344,7 +351,7 @@ void admin_answer_error(struct admin_request *request, const struct error *err)
 	const char *detail = shown ? err->message : answers[err->kind].standard;
 	/* A caller that is not restricted to one domain may see the cause. */
 	if (err->kind == ERR_UNAVAILABLE && request->caller.role > ADMIN_OPEN &&
-		!request->caller.domain.len)
+		!request->caller.domains.len)
 		detail = arena_printf(
 			&request->op.arena, "%s: %s", detail, error_chain(&request->op.arena, err));
 	write_problem(request, detail);

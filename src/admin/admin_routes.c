@@ -23,7 +23,8 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_leaver_routes, &admin_share_routes, &admin_totp_routes, &admin_user_summary_routes,
 	&admin_mail_log_routes, &admin_preview_routes, &admin_report_routes,
 	&admin_certificate_routes, &admin_rename_routes, &admin_test_mail_routes,
-	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_caller_routes};
+	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_tenant_routes,
+	&admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MAX 10000
@@ -39,6 +40,7 @@ static const char *const kinds[] = {"read", "write", "delete", NULL};
 
 static const struct admin_field path_fields[] = {
 	{"domain", ADMIN_TEXT, "A domain", 0, 1, 320},
+	{"tenant", ADMIN_TEXT, "The name of a tenant", 0, 1, 64},
 	{"scope", ADMIN_TEXT, "all, a domain, an address, or the id of an account", 0, 1, 320},
 	{"target", ADMIN_TEXT, "A target address", 0, 1, 320},
 	{"address", ADMIN_TEXT, "An address", 0, 1, 320},

@@ -68,7 +68,7 @@ struct error *self_service_admit(struct admin_request *request)
 	/* The handlers treat the user as an administrator of the domain, for this one request. */
 	request->caller = (struct admin_caller){.name = address,
 		.role = ADMIN_ADMIN,
-		.domain = slice_from(address, slice_find_char(address, '@') + 1)};
+		.domains = slice_from(address, slice_find_char(address, '@') + 1)};
 	return NULL;
 }
 

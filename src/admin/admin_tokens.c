@@ -2,6 +2,7 @@
 #include "admin/admin_private.h"
 #include "users/auth/admin_token.h"
 #include "users/auth/login_name.h"
+#include "users/directory/tenants.h"
 
 /* Routes for the tokens that give access to the admin API over HTTP. */
 
@@ -15,6 +16,7 @@ static const struct admin_field token_fields[] = {
 	{"role", ADMIN_TEXT, "The token's role", .choices = roles},
 	{"domain", ADMIN_TEXT, "The domain it is restricted to; null for all domains",
 		ADMIN_NULLABLE},
+	{"tenant", ADMIN_TEXT, "The tenant it is restricted to instead", ADMIN_OPTIONAL},
 	{"made_by", ADMIN_TEXT,
 		"Who made it, or the token that it was made with; \"unknown\" for an older token"},
 	{"created_us", ADMIN_TIME, "Creation time"},
@@ -29,6 +31,8 @@ static const struct admin_field new_token_fields[] = {
 	{"name", ADMIN_TEXT, "The token's owner or purpose", 0, 1, 100},
 	{"role", ADMIN_TEXT, "The token's role", .choices = roles},
 	{"domain", ADMIN_TEXT, "Restricts the token to this domain", ADMIN_OPTIONAL, 1, 255},
+	{"tenant", ADMIN_TEXT, "Restricts the token to the domains of this tenant", ADMIN_OPTIONAL,
+		1, 64},
 	{"days", ADMIN_NUMBER, "Days until it expires; default: never", ADMIN_OPTIONAL, 1, 36500},
 	{0},
 };
@@ -48,13 +52,14 @@ static json_t *token_json(struct op *op, const struct admin_token_info *info)
 {
 	const struct admin_token *token = &info->token;
 	unsigned role = MIN_OF(MAX_OF(token->role, ADMIN_READ), ADMIN_ADMIN);
-	return json_pack("{s:s, s:o, s:s, s:o, s:I, s:o, s:o, s:o}", "id",
+	return json_pack("{s:s, s:o, s:s, s:o, s:I, s:o, s:o, s:o, s:o*}", "id",
 		uuid_text(&op->arena, info->id), "name", admin_json_text(token->name), "role",
 		roles[role - ADMIN_READ], "domain",
 		token->domain.len ? admin_json_text(token->domain) : json_null(), "created_us",
 		(json_int_t)token->created_us, "expires_us", time_or_null(token->expires_us),
 		"used_us", time_or_null(info->used_us), "made_by",
-		admin_json_text(token->maker.len ? token->maker : SLICE("unknown")));
+		admin_json_text(token->maker.len ? token->maker : SLICE("unknown")), "tenant",
+		token->tenant.len ? admin_json_text(token->tenant) : NULL);
 }
 
 static struct error *list_tokens(struct admin_request *request)
@@ -103,10 +108,15 @@ static struct error *post_token(struct admin_request *request)
 	uint64_t days = admin_number_field(request, "days");
 	struct admin_token token = {.name = admin_text_field(request, "name"),
 		.role = role_given(request),
+		.tenant = admin_text_field(request, "tenant"),
 		.maker = request->is_local ? request->caller.name : request->caller.person,
 		.expires_us = days ? clock_realtime_us() + days * US_PER_DAY : 0};
 	struct uuid id;
 	struct slice secret;
+	if (domain.len && token.tenant.len)
+		return op_fail(op, ERR_INVALID, "give a domain or a tenant, not both");
+	if (token.tenant.len)
+		TRY(tenant_read(op, request->context->accounts, token.tenant, &(struct tenant){0}));
 	if (domain.len) {
 		struct domain_info info;
 		TRY(domain_get(op, request->context->accounts, domain, &info));

@@ -18,5 +18,16 @@ struct certificate_info {
 
 struct certificate_info net_certificate_for(struct net *net, struct slice name);
 
-/* What get-certificate has left beside tls.certificate, as a finding; NULL: nothing. */
-const char *net_find_failed_renewal(struct op *op);
+struct certificate_problem {
+	struct slice domain; /* empty: it concerns the server's own names */
+	const char *text;
+};
+
+struct certificate_problems {
+	struct certificate_problem *items;
+	size_t count;
+};
+
+/* The domains' certificates that cannot be used or are about to expire, and the failed renewals
+ * that get-certificate has recorded. They are in the operation's arena. */
+struct certificate_problems net_certificate_problems(struct op *op, struct net *net);

@@ -99,15 +99,21 @@ struct error *pem_use_identity(
 	return NULL;
 }
 
-static struct error *check_certificate(struct op *op, const char *path)
+struct error *pem_read_certificate(struct op *op, const char *path, X509 **ret_certificate)
 {
 	struct slice text;
 	BIO *input = NULL;
 	TRY(open_pem(op, path, &text, &input));
-	X509 *certificate = PEM_read_bio_X509_AUX(input, NULL, NULL, NULL);
-	struct error *err = certificate ? NULL : fail(op, "the certificate in", path);
-	X509_free(certificate);
+	*ret_certificate = PEM_read_bio_X509_AUX(input, NULL, NULL, NULL);
 	BIO_free(input);
+	return *ret_certificate ? NULL : fail(op, "the certificate in", path);
+}
+
+static struct error *check_certificate(struct op *op, const char *path)
+{
+	X509 *certificate = NULL;
+	struct error *err = pem_read_certificate(op, path, &certificate);
+	X509_free(certificate);
 	return err;
 }
 

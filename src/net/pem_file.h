@@ -19,3 +19,7 @@ MUST_CHECK struct error *pem_check(struct op *op, const char *path, const char *
 
 /* Checks that the file has a private key. */
 MUST_CHECK struct error *pem_check_key(struct op *op, const char *path);
+
+/* The first certificate of the file, which the caller frees. */
+MUST_CHECK struct error *pem_read_certificate(
+	struct op *op, const char *path, X509 **ret_certificate);

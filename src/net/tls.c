@@ -22,19 +22,34 @@
 #include "net/net_private.h"
 #include "net/pem_file.h"
 #include "net/tls_policy.h"
+#include "base/hash_map.h"
+#include "base/sync.h"
 
-#define CERTIFICATES_MAX 4096
+/* A context takes milliseconds to make, so further domains get theirs when a client asks. */
+#define EAGER_DOMAINS_MAX 50
+#define ENDS_SOON_US (14 * 86400 * US_PER_S)
+#define HOST_NAME_SIZE 256
 
 /* A self-signed certificate lasts ten years; it is meant to be replaced long before. */
 #define SELF_SIGNED_SECONDS (3650L * 24 * 3600)
 
-HEALTH_SIGNAL(domain_certificates, HEALTH_SERVICE, 1,
-	"a domain's certificate cannot be used; replace or remove its folder",
-	.traits = HEALTH_IS_LOCAL);
+/* The certificate in a folder of "domains". */
+struct domain_certificate {
+	const char *path;
+	X509 *certificate; /* NULL: it cannot be read */
+	/* Under tls->lock. Both are NULL until it is first used. */
+	SSL_CTX *context;
+	const char *failure;
+};
 
 struct tls {
-	SSL_CTX *contexts[CERTIFICATES_MAX]; /* [0] is the default, for an unknown SNI name */
+	struct mutex lock;
+	struct arena arena; /* under lock */
+	SSL_CTX **contexts; /* of the settings; [0] is the default, for an unknown SNI name */
 	size_t count;
+	struct domain_certificate *domains;
+	size_t domain_count;
+	struct hash_map names; /* in lower case, perhaps with a wildcard -> one of `domains` */
 	struct tls_policy policy;
 	uint64_t files_digest;
 	unsigned references;
@@ -51,7 +66,7 @@ static struct error *tls_fail(struct op *op, const char *what, const char *path)
 		op, ERR_INVALID, "%s %s: %s", what, path, reason ? reason : "no reason given");
 }
 
-/* NULL: no certificate covers the name. */
+/* NULL: no certificate of the settings covers the name. */
 static SSL_CTX *context_for(const struct tls *tls, struct slice name)
 {
 	for (size_t i = 0; tls && name.len && i < tls->count; i++) {
@@ -62,11 +77,37 @@ static SSL_CTX *context_for(const struct tls *tls, struct slice name)
 	return NULL;
 }
 
+static struct slice fold_name(char buffer[static HOST_NAME_SIZE], struct slice name)
+{
+	name.len = MIN_OF(name.len, (size_t)HOST_NAME_SIZE);
+	for (size_t i = 0; i < name.len; i++)
+		buffer[i] = ascii_lower(name.ptr[i]);
+	return slice_of(buffer, name.len);
+}
+
+static struct domain_certificate *domain_for(const struct tls *tls, struct slice name)
+{
+	char buffer[HOST_NAME_SIZE];
+	name = fold_name(buffer, name);
+	const size_t dot = slice_find_char(name, '.');
+	if (!tls || !dot)
+		return NULL;
+	struct domain_certificate *exact = hash_map_find(&tls->names, name);
+	buffer[dot - 1] = '*';
+	return exact ? exact : hash_map_find(&tls->names, slice_from(name, dot - 1));
+}
+
+static SSL_CTX *domain_context(struct tls *tls, struct domain_certificate *domain);
+
 static int choose_certificate(SSL *ssl, int *alert, void *argument)
 {
 	(void)alert;
-	SSL_CTX *context = context_for(
-		argument, slice_from_cstr(SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name)));
+	const struct slice name =
+		slice_from_cstr(SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name));
+	SSL_CTX *context = context_for(argument, name);
+	struct domain_certificate *domain = context ? NULL : domain_for(argument, name);
+	if (domain)
+		context = domain_context(argument, domain);
 	if (!context)
 		return SSL_TLSEXT_ERR_NOACK;
 	SSL_set_SSL_CTX(ssl, context);
@@ -91,11 +132,9 @@ static SSL_CTX *context_new(struct tls *tls)
 	return context;
 }
 
-static struct error *tls_add(
-	struct op *op, struct tls *tls, const char *certificate_path, const char *key_path)
+static struct error *context_load(struct op *op, struct tls *tls, const char *certificate_path,
+	const char *key_path, SSL_CTX **ret_context)
 {
-	if (tls->count == CERTIFICATES_MAX)
-		return op_fail(op, ERR_LIMIT, "more than %d certificates", CERTIFICATES_MAX);
 	ERR_clear_error();
 	SSL_CTX *context = context_new(tls);
 	struct error *err = tls_policy_configure(op, context);
@@ -104,8 +143,17 @@ static struct error *tls_add(
 	if (err)
 		SSL_CTX_free(context);
 	else
-		tls->contexts[tls->count++] = context;
+		*ret_context = context;
 	return err;
+}
+
+static struct error *tls_add(
+	struct op *op, struct tls *tls, const char *certificate_path, const char *key_path)
+{
+	SSL_CTX *context = NULL;
+	TRY(context_load(op, tls, certificate_path, key_path, &context));
+	*ARENA_PUSH(&tls->arena, tls->contexts, tls->count) = context;
+	return NULL;
 }
 
 /* "cert.pem:key.pem, cert2.pem:key2.pem" */
@@ -141,34 +189,67 @@ static glob_t find_domain_certificates(struct arena *arena)
 	return found;
 }
 
+/* NULL: it cannot be used. */
+static SSL_CTX *domain_context(struct tls *tls, struct domain_certificate *domain)
+{
+	AUTO_LOCK(&tls->lock);
+	if (domain->context || domain->failure)
+		return domain->context;
+	AUTO_OP(op, "certificate");
+	struct error *err = context_load(&op, tls, domain->path,
+		beside(&op.arena, domain->path, "privkey.pem"), &domain->context);
+	if (err)
+		domain->failure = arena_printf(&tls->arena, "%s", error_chain(&op.arena, err));
+	/* What is left would be taken for an error of the handshake. */
+	ERR_clear_error();
+	return domain->context;
+}
+
+static void index_name(struct tls *tls, struct domain_certificate *domain, const ASN1_STRING *text)
+{
+	char buffer[HOST_NAME_SIZE];
+	const struct slice name = fold_name(
+		buffer, slice_of(ASN1_STRING_get0_data(text), (size_t)ASN1_STRING_length(text)));
+	if (!hash_map_find(&tls->names, name))
+		hash_map_put(&tls->names, name, domain);
+}
+
+static void index_names(struct tls *tls, struct domain_certificate *domain)
+{
+	GENERAL_NAMES *names =
+		X509_get_ext_d2i(domain->certificate, NID_subject_alt_name, NULL, NULL);
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+		if (name->type == GEN_DNS)
+			index_name(tls, domain, name->d.dNSName);
+	}
+
+	const X509_NAME *subject = X509_get_subject_name(domain->certificate);
+	const int at = names ? -1 : X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+	if (at >= 0)
+		index_name(tls, domain, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+	GENERAL_NAMES_free(names);
+}
+
 /* A domain's certificate serves only its web names, so a bad one must not stop the mail. */
 static void tls_add_domains(struct op *op, struct tls *tls)
 {
 	glob_t found = find_domain_certificates(&op->arena);
-	struct error *failure = NULL;
+	tls->domains = ARENA_ARRAY(&tls->arena, struct domain_certificate, found.gl_pathc + 1);
+	tls->domain_count = found.gl_pathc;
 	for (size_t i = 0; i < found.gl_pathc; i++) {
-		const char *path = found.gl_pathv[i];
-		struct error *err = tls_add(op, tls, path, beside(&op->arena, path, "privkey.pem"));
-		failure = failure ? failure : err;
+		AUTO_OP(reading, "certificate");
+		struct domain_certificate *domain = &tls->domains[i];
+		domain->path = arena_printf(&tls->arena, "%s", found.gl_pathv[i]);
+		struct error *err =
+			pem_read_certificate(&reading, domain->path, &domain->certificate);
+		if (err)
+			domain->failure =
+				arena_printf(&tls->arena, "%s", error_chain(&reading.arena, err));
+		else if (i >= EAGER_DOMAINS_MAX || domain_context(tls, domain))
+			index_names(tls, domain);
 	}
 	globfree(&found);
-	health_record(&domain_certificates, op, failure);
-}
-
-const char *net_find_failed_renewal(struct op *op)
-{
-	struct slice names;
-	if (!net_config.tls_certificate)
-		return NULL;
-	const char *path = beside(&op->arena, net_config.tls_certificate, "renewal-failed");
-	if (access(path, F_OK) != 0)
-		return NULL;
-	if (text_file_read(op, path, MIB(1), &names))
-		names = SLICE("some names");
-	return arena_printf(&op->arena,
-		"the last attempt to get a certificate for " SLICE_FMT
-		" failed (%s); run /usr/share/holdfast/get-certificate to see why",
-		SLICE_ARG(slice_range(slice_trim(names), 0, HEALTH_DETAIL_MAX)), path);
 }
 
 static struct error *tls_fill(struct op *op, struct tls *tls)
@@ -228,6 +309,8 @@ struct error *tls_open(struct op *op, struct tls **ret_tls)
 			op, net_config.tls_certificate, net_config.tls_key, net_server_name()));
 	struct tls *tls = HEAP_NEW(struct tls);
 	*tls = (struct tls){.files_digest = tls_digest_files(&op->arena), .references = 1};
+	mutex_init(&tls->lock);
+	arena_init(&tls->arena);
 	struct error *err = tls_fill(op, tls);
 	if (err) {
 		tls_unref(tls);
@@ -250,13 +333,19 @@ void tls_unref(struct tls *tls)
 		return;
 	for (size_t i = 0; i < tls->count; i++)
 		SSL_CTX_free(tls->contexts[i]);
+	for (size_t i = 0; i < tls->domain_count; i++) {
+		SSL_CTX_free(tls->domains[i].context);
+		X509_free(tls->domains[i].certificate);
+	}
+	hash_map_done(&tls->names);
+	arena_done(&tls->arena);
+	mutex_done(&tls->lock);
 	free(tls);
 }
 
-static uint64_t end_us_of(const SSL_CTX *context)
+static uint64_t end_us_of(const X509 *certificate)
 {
 	struct tm end = {0};
-	const X509 *certificate = SSL_CTX_get0_certificate(context);
 	if (!certificate || ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
 		return UINT64_MAX;
 	time_t seconds = timegm(&end);
@@ -267,7 +356,7 @@ uint64_t tls_end_us(const struct tls *tls)
 {
 	uint64_t end_us = UINT64_MAX;
 	for (size_t i = 0; tls && i < tls->count; i++)
-		end_us = MIN_OF(end_us, end_us_of(tls->contexts[i]));
+		end_us = MIN_OF(end_us, end_us_of(SSL_CTX_get0_certificate(tls->contexts[i])));
 	return end_us == UINT64_MAX ? 0 : end_us;
 }
 
@@ -284,16 +373,86 @@ static enum certificate_state state_of(X509 *certificate)
 	return is_fresh ? CERTIFICATE_OK : CERTIFICATE_EXPIRING;
 }
 
+static const char *failure_of(struct tls *tls, const struct domain_certificate *domain)
+{
+	AUTO_LOCK(&tls->lock);
+	return domain->failure;
+}
+
 struct certificate_info net_certificate_for(struct net *net, struct slice name)
 {
 	struct certificate_info info = {CERTIFICATE_MISSING};
 	struct tls *tls = net_tls(net);
 	const SSL_CTX *context = context_for(tls, name);
-	if (context)
-		info = (struct certificate_info){
-			state_of(SSL_CTX_get0_certificate(context)), end_us_of(context)};
+	const struct domain_certificate *domain = context ? NULL : domain_for(tls, name);
+	X509 *certificate = context ? SSL_CTX_get0_certificate(context) : NULL;
+	if (domain && !failure_of(tls, domain))
+		certificate = domain->certificate;
+	if (certificate)
+		info = (struct certificate_info){state_of(certificate), end_us_of(certificate)};
 	tls_unref(tls);
 	return info;
+}
+
+/* As get-certificate groups the names. Empty: it is one of the server's own. */
+static struct slice domain_of_web_name(struct slice name)
+{
+	static const char *const labels[] = {"autoconfig.", "autodiscover.", "mta-sts."};
+	for (size_t i = 0; i < ARRAY_SIZE(labels); i++)
+		if (slice_starts_with(name, slice_from_cstr(labels[i])))
+			return slice_from(name, strlen(labels[i]));
+	return SLICE_NONE;
+}
+
+static void add_failed_renewals(struct op *op, struct certificate_problems *problems)
+{
+	const char *path = beside(&op->arena, net_config.tls_certificate, "renewal-failed");
+	struct slice names;
+	if (access(path, F_OK) != 0)
+		return;
+	if (text_file_read(op, path, MIB(16), &names))
+		names = SLICE("some names");
+	names = slice_trim(names);
+	for (struct slice name; slice_split(&names, ',', &name);)
+		*ARENA_PUSH(&op->arena, problems->items,
+			problems->count) = (struct certificate_problem){domain_of_web_name(name),
+			arena_printf(&op->arena,
+				"the last attempt to get a certificate for " SLICE_FMT
+				" failed (%s); run /usr/share/holdfast/get-certificate to see why",
+				SLICE_ARG(slice_range(name, 0, HEALTH_DETAIL_MAX)), path)};
+}
+
+struct certificate_problems net_certificate_problems(struct op *op, struct net *net)
+{
+	struct certificate_problems problems = {0};
+	struct tls *tls = net_tls(net);
+	const uint64_t now_us = clock_realtime_us();
+	if (!tls)
+		return problems;
+	add_failed_renewals(op, &problems);
+
+	for (size_t i = 0; i < tls->domain_count; i++) {
+		const struct domain_certificate *one = &tls->domains[i];
+		const char *failure = failure_of(tls, one);
+		const uint64_t end_us = end_us_of(one->certificate);
+		if (!failure && end_us > now_us + ENDS_SOON_US)
+			continue;
+		const char *domain = basename(dirname(arena_printf(&op->arena, "%s", one->path)));
+		const char *text =
+			failure ? arena_printf(&op->arena,
+					  "a domain's certificate cannot be used; replace or "
+					  "remove its folder: %s",
+					  failure)
+				: arena_printf(&op->arena,
+					  "the certificate of the domain %s %s; renew it, or "
+					  "remove its folder",
+					  domain,
+					  end_us <= now_us ? "has expired" : "expires soon");
+		*ARENA_PUSH(&op->arena, problems.items, problems.count) =
+			(struct certificate_problem){slice_from_cstr(domain), text};
+	}
+	tls_unref(tls);
+	return problems;
 }
 
 struct error *net_check_tls_policy(struct op *op)

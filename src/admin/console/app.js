@@ -18,6 +18,7 @@ import { passwordForm } from "./sign_in.js";
 import { storageView } from "./storage.js";
 import { movesView } from "./moves.js";
 import { tasksView } from "./tasks.js";
+import { tenantsView } from "./tenants.js";
 import { tokensView } from "./tokens.js";
 import { traceView } from "./trace.js";
 import { usersView } from "./users.js";
@@ -31,6 +32,8 @@ const SECTIONS = [
 	{ name: "plots", title: "Activity", view: plotsView, needs: "/v1/history", refreshMs: 10000 },
 	{ group: "Directory", name: "users", title: "Users", view: usersView, needs: "/v1/users" },
 	{ group: "Directory", name: "domains", title: "Domains", view: domainsView, needs: "/v1/domains" },
+	{ group: "Directory", name: "tenants", title: "Tenants", view: tenantsView, needs: "/v1/tenants",
+		applies: () => get("/v1/tenants?limit=1").then(({ tenants }) => tenants.length > 0) },
 	{ group: "Directory", name: "aliases", title: "Aliases", view: aliasesView, needs: "/v1/aliases" },
 	{ group: "Directory", name: "quotas", title: "Quotas", view: quotasView, needs: "/v1/quota-use" },
 	{ group: "Mail", name: "find", title: "Find a mail", view: findMailView, needs: "/v1/mail-log" },
@@ -51,7 +54,7 @@ const SECTIONS = [
 /** @param {string} whenExpired */
 async function show(whenExpired) {
 	const name = caller.name === "admin.token_file" ? "Administrator" : caller.name;
-	fill(byId("caller"), name, make("small", {}, caller.domain ? `${caller.role}, ${caller.domain}` : caller.role));
+	fill(byId("caller"), name, make("small", {}, [caller.role, caller.tenant ?? caller.domain].filter(Boolean).join(", ")));
 	say("");
 	await start(SECTIONS, () => signOut(whenExpired));
 }

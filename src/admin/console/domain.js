@@ -55,7 +55,11 @@ export async function domainView(route) {
 			go("#domains");
 			return `Removed ${domain.name}.`;
 		} });
-	return [make("p", { class: "back" }, link("Domains", "domains")), heading(domain.name, null, remove), await tabs(route, [
+	const hosted = domain.elsewhere ? "here" : "elsewhere";
+	const move = action({ id: "set-hosted", label: `Mark as hosted ${hosted}`, method: "PUT", url: `${url}/hosted`, body: () => ({ hosted }),
+		warning: domain.elsewhere ? undefined : "Our users' mail to it then follows its MX records, and nobody can send as it.",
+		done: `${domain.name} is hosted ${hosted}.` });
+	return [make("p", { class: "back" }, link("Domains", "domains")), heading(domain.name, domain.elsewhere ? "Hosted elsewhere" : null, move, remove), await tabs(route, [
 		["dns", "DNS", () => dnsPanel(url)],
 		["dkim", "DKIM keys", () => dkimPanel(url)],
 		["reports", "Reports", () => reportPanels(url)],

@@ -3,8 +3,9 @@
 import { action } from "./action.js";
 import { get, query } from "./api.js";
 import { dnsSummary } from "./dns.js";
-import { badge, fill, heading, make } from "./dom.js";
+import { badge, fill, heading, make, twoLines } from "./dom.js";
 import { domainView } from "./domain.js";
+import { filterForm } from "./form.js";
 import { quota } from "./format.js";
 import { go, hashOf, link } from "./router.js";
 import { pageOf, pager, table } from "./table.js";
@@ -25,19 +26,22 @@ async function checkAll(cells) {
 export async function domainsView(route) {
 	if (route.parts[1])
 		return domainView(route);
+	const { contains } = route.filter;
 	/** @type {{domains: {name: string}[], next: ?string}} */
-	const { domains, next } = await get(query("/v1/domains", pageOf(route)));
+	const { domains, next } = await get(query("/v1/domains", { contains, ...pageOf(route) }));
 	const cells = new Map(domains.map(({ name }) => [name, make("div", {}, badge("checking…"))]));
 	checkAll(cells);
 	const add = action({ id: "add-domain", label: "Add domain", primary: true, method: "POST", url: "/v1/domains",
-		fields: [{ name: "name", label: "Domain", required: true }], done: ({ name }) => {
+		fields: [{ name: "name", label: "Domain", required: true }, { name: "elsewhere", label: "It is still hosted elsewhere", type: "checkbox" }],
+		done: ({ name }) => {
 			go(hashOf(["domains", name]));
 			return `Added ${name}.`;
 		} });
-	return [heading("Domains", null, add), table("Domains", [
-		["Domain", ({ name }) => link(name, "domains", name)],
+	const search = filterForm("domains", [{ name: "contains", label: "Name contains", type: "search" }], "Search");
+	return [heading("Domains", null, add), search, table("Domains", [
+		["Domain", ({ name, tenant, elsewhere }) => twoLines(link(name, "domains", name), [tenant, elsewhere && "hosted elsewhere"].filter(Boolean).join(", "))],
 		["DNS", ({ name }) => cells.get(name)],
 		["Quota per user", (domain) => quota(domain.quota, "default")],
 		["Users", ({ name }) => make("a", { href: hashOf(["users"], { domain: name }) }, "Show users")],
-	], domains, "There are no domains yet."), pager("domains", next)];
+	], domains, contains ? "No domain matches." : "There are no domains yet."), pager("domains", next)];
 }

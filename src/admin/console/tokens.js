@@ -16,13 +16,14 @@ export async function tokensView(route) {
 	const create = action({ id: "create-token", label: "Create token", submit: "Create", primary: true, method: "POST", url: "/v1/tokens", fields: [
 		{ name: "name", label: "Owner or purpose", required: true },
 		{ name: "role", label: "Role", choices: ROLES },
-		{ name: "domain", label: "Domain", help: "Leave it empty for the whole server." },
+		{ name: "domain", label: "Domain", help: "Leave it and the tenant empty for the whole server." },
+		{ name: "tenant", label: "Tenant" },
 		DAYS_FIELD,
 	], done: ({ token }) => showSecret("The new token", token) });
 	return [heading("API tokens", "They give access to this console and to the admin API.", create), table("API tokens", [
 		["Name", (token) => token.name],
 		["Role", (token) => badge(token.role)],
-		["Domain", (token) => token.domain ?? "all"],
+		["Domain", (token) => (token.tenant ? `those of ${token.tenant}` : token.domain ?? "all")],
 		["Last used", (token) => time(token.used_us, "never"), "time"],
 		["Expires", (token) => time(token.expires_us, "never"), "time"],
 		actionsColumn(({ id, name }) => action({ id: `revoke-${id}`, label: "Revoke", title: `Revoke ${name}?`, method: "DELETE", url: path`/v1/tokens/${id}`,

@@ -63,7 +63,7 @@ struct finding {
 	struct admin_request *request;
 	struct arena *arena;
 	struct slice sender, recipient, subject; /* folded */
-	struct slice domain;
+	struct slice domain;                     /* or a set of them */
 	size_t limit;
 	json_t *events;
 	struct arena *kept; /* outlasts a page of the log */
@@ -71,11 +71,9 @@ struct finding {
 	size_t filed_count;
 };
 
-static bool is_in(struct slice address, struct slice domain)
+static bool is_in(struct slice address, struct slice domains)
 {
-	size_t start = address.len - MIN_OF(address.len, domain.len);
-	return start && address.ptr[start - 1] == '@' &&
-	       slice_equal_nocase(slice_from(address, start), domain);
+	return slice_find_char(address, '@') < address.len && domain_set_has(domains, address);
 }
 
 /* The log does not say whose forward it was, and an alias may lead to one in another domain. */
@@ -244,10 +242,19 @@ static struct error *search(struct admin_request *request)
 		admin_number_argument(request, "until_us"), take_event, &f};
 	if (f.domain.len)
 		TRY(domain_normalise(op, f.domain, &f.domain));
+	else
+		f.domain = request->caller.domains;
 	if (page.after.len && !uuid_parse(page.after, &query.position))
 		return op_fail(op, ERR_INVALID, "\"after\" must be the \"next\" of a response");
 	TRY(mail_log_search(op, mail_store_engine(request->context->store), &query));
 	admin_add_mail_history(request, f.filed, f.filed_count);
+	uint64_t unlogged = 0;
+	if (!page.after.len)
+		TRY(mail_log_count_unlogged(
+			op, mail_store_engine(request->context->store), &query, &unlogged));
+	if (unlogged)
+		request->warning = "the mail log of this period is incomplete: the busiest senders "
+				   "exceeded their part of an hour's entries";
 	if (!activity_config.logs_mail)
 		request->warning = "activity.mail_log is off, so new mail is not recorded";
 	request->answer = json_pack("{s:O, s:s?}", "events", events, "next",

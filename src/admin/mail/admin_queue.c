@@ -133,10 +133,32 @@ static json_t *next_json(const struct queue_page *page)
 	return page->next.len ? admin_json_text(page->next) : json_null();
 }
 
+/* Leaves in a group only what the caller's tenant may see. What an address of others leads to is
+ * their affair, and so is a copy that a rule adds. */
+static void confine(const struct admin_caller *caller, struct queue_item *item)
+{
+	const bool is_own = domain_set_has(caller->domains, queue_item_owner(item));
+	if (!is_own)
+		item->recipient_count = 0;
+	if (!domain_set_has(caller->domains, item->envelope.login))
+		item->envelope.login = SLICE_NONE;
+
+	const bool is_own_forward = item->group.via.len && !queue_item_is_local(item);
+	for (size_t i = 0; i < item->recipient_count; i++) {
+		struct queue_recipient *one = &item->recipients[i];
+		if (!is_own_forward && !slice_equal(one->address, one->original) &&
+			!domain_set_has(caller->domains, one->address)) {
+			one->address = one->original;
+			one->reply = one->peer = SLICE_NONE;
+		}
+	}
+}
+
 static struct error *list(struct admin_request *request)
 {
 	const struct queue_filter filter = {.sender = admin_argument(request, "sender"),
 		.login = admin_argument(request, "login"),
+		.domains = request->caller.domains,
 		.recipient = admin_argument(request, "recipient"),
 		.phase = phase_named(admin_argument(request, "state")),
 		.older_than_ms = admin_number_argument(request, "older_than_s") * 1000};
@@ -146,6 +168,8 @@ static struct error *list(struct admin_request *request)
 	size_t count;
 	json_decref(asked.items);
 	TRY(queue_list(&request->op, request->context->queue, &filter, &page, &items, &count));
+	for (size_t i = 0; filter.domains.len && i < count; i++)
+		confine(&request->caller, &items[i]);
 	request->answer = json_pack("{s:o, s:o}", "recipients",
 		count ? items_json(&request->op, items, count, &filter) : json_array(), "next",
 		next_json(&page));
@@ -216,7 +240,7 @@ static struct error *bounce(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/queue/mails", ADMIN_READ, ADMIN_SERVER, 200, list, "Lists the recipients that queued mail has yet to reach", list_query, NULL, list_fields, NULL, true},
+	{"GET", "v1/queue/mails", ADMIN_READ, ADMIN_TENANT, 200, list, "Lists the recipients that queued mail has yet to reach", list_query, NULL, list_fields, NULL, true},
 	{"GET", "v1/queue/mails/{mail}", ADMIN_READ, ADMIN_SERVER, 200, show, "Shows one queued mail with all its recipients", NULL, NULL, mail_fields},
 	{"POST", "v1/queue/flush", ADMIN_OPERATE, ADMIN_SERVER, 200, flush, "Attempts queued mail now, unless it is held or scheduled", NULL, change_fields, changed_fields},
 	{"POST", "v1/queue/hold", ADMIN_OPERATE, ADMIN_SERVER, 200, hold, "Keeps mail in the queue until it is released", NULL, change_fields, changed_fields},

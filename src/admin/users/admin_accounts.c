@@ -20,6 +20,7 @@
 #include "storage/schema/activity.h"
 #include "mail/repair/repair.h"
 #include "mail/store/account/expiry_rules.h"
+#include "users/directory/tenants.h"
 
 /* The name in paths such as "v1/users/{address}". */
 #define NAME(request) ((request)->parts[2])
@@ -56,6 +57,7 @@ struct list_part admin_list_part(struct admin_request *request, const struct adm
 {
 	return (struct list_part){.domain = admin_argument(request, "domain"),
 		.contains = admin_argument(request, "contains"),
+		.domains = request->caller.domains,
 		.after = page->after,
 		.limit = page->limit};
 }
@@ -66,17 +68,31 @@ static const struct admin_field domain_fields[] = {
 	{"name", ADMIN_TEXT, "The domain"},
 	{"quota", ADMIN_OBJECT, "Default quota of each account in the domain",
 		.fields = admin_quota_fields},
+	{"tenant", ADMIN_TEXT, "Its tenant, if it has one", ADMIN_OPTIONAL},
+	{"elsewhere", ADMIN_BOOL, "True if it is hosted elsewhere", ADMIN_OPTIONAL},
 	{0},
 };
 static const struct admin_field domains_fields[] = {
 	{"domains", ADMIN_LIST, "Sorted by name", .fields = domain_fields}, {0}};
 static const struct admin_field new_domain_fields[] = {
-	{"name", ADMIN_TEXT, "The domain", 0, 1, 255}, {0}};
+	{"name", ADMIN_TEXT, "The domain", 0, 1, 255},
+	{"elsewhere", ADMIN_BOOL, "Marks it as hosted elsewhere", ADMIN_OPTIONAL},
+	{0},
+};
+static const struct admin_field domains_query[] = {
+	{"contains", ADMIN_TEXT, "Only domains that contain this text", ADMIN_OPTIONAL, 1, 255},
+	{0},
+};
+static const char *const hostings[] = {"here", "elsewhere", NULL};
+static const struct admin_field hosted_fields[] = {
+	{"hosted", ADMIN_TEXT, "Where the domain's mail is hosted", .choices = hostings}, {0}};
 
 static json_t *domain_json(const struct domain_info *domain)
 {
-	return json_pack("{s:o, s:o}", "name", admin_json_text(domain->name), "quota",
-		admin_quota_json(domain->quota));
+	return json_pack("{s:o, s:o, s:o*, s:o*}", "name", admin_json_text(domain->name), "quota",
+		admin_quota_json(domain->quota), "tenant",
+		domain->tenant.len ? admin_json_text(domain->tenant) : NULL, "elsewhere",
+		domain->is_elsewhere ? json_true() : NULL);
 }
 
 struct error *admin_domains(struct admin_request *request, struct slice only,
@@ -84,7 +100,7 @@ struct error *admin_domains(struct admin_request *request, struct slice only,
 {
 	struct op *op = &request->op;
 	struct accounts *accounts = request->context->accounts;
-	struct list_part part = {.after = page->after, .limit = page->limit};
+	struct list_part part = admin_list_part(request, page);
 	if (only.len) {
 		*ret_domains = ARENA_NEW(&op->arena, struct domain_info);
 		*ret_count = 1;
@@ -100,13 +116,12 @@ static struct error *list_domains(struct admin_request *request)
 	struct domain_info *domains;
 	size_t count;
 	struct admin_page page = admin_page_begin(request);
-	struct error *err = admin_domains(request, request->caller.domain, &page, &domains, &count);
-	bool has_gone = err && err->kind == ERR_NOT_FOUND; /* the token's domain was removed */
+	struct error *err = admin_domains(request, SLICE_NONE, &page, &domains, &count);
 	for (size_t i = 0; !err && i < count; i++)
 		if (admin_page_wants(&page, domains[i].name))
 			admin_page_add(&page, domains[i].name, domain_json(&domains[i]));
 	admin_page_end(request, &page, "domains");
-	return has_gone ? NULL : err;
+	return err;
 }
 
 static struct error *get_domain(struct admin_request *request)
@@ -117,14 +132,16 @@ static struct error *get_domain(struct admin_request *request)
 	return NULL;
 }
 
-static struct error *revoke_tokens(struct admin_request *request, struct slice domain)
+struct error *admin_revoke_tokens(
+	struct admin_request *request, struct slice domain, struct slice tenant)
 {
 	struct admin_token_info *infos;
 	size_t count;
 	struct admin_tokens *tokens = request->tokens;
 	TRY(admin_token_list(&request->op, tokens, &infos, &count));
 	for (size_t i = 0; i < count; i++) {
-		if (!infos[i].token.domain.len || !slice_equal(infos[i].token.domain, domain))
+		if (!(domain.len && slice_equal(infos[i].token.domain, domain)) &&
+			!(tenant.len && slice_equal(infos[i].token.tenant, tenant)))
 			continue;
 		struct error *err = admin_token_revoke(&request->op, tokens, infos[i].id);
 		if (err && err->kind != ERR_NOT_FOUND)
@@ -145,8 +162,8 @@ static void add_first_key(struct admin_request *request, struct slice domain)
 	request->warning = "the domain has no DKIM key yet; run `holdfastctl dkim generate`";
 }
 
-struct error *admin_add_domain(
-	struct admin_request *request, struct slice name, struct domain_info *ret_domain)
+struct error *admin_add_domain(struct admin_request *request, struct slice name, bool is_elsewhere,
+	struct domain_info *ret_domain)
 {
 	struct domain_info domain;
 	struct slice folded;
@@ -154,8 +171,8 @@ struct error *admin_add_domain(
 	struct error *err = domain_get(&request->op, request->context->accounts, folded, &domain);
 	/* Tokens of the domain's previous owner may have survived its removal. */
 	if (err && err->kind == ERR_NOT_FOUND)
-		TRY(revoke_tokens(request, folded));
-	TRY(domain_create(&request->op, request->context->accounts, name));
+		TRY(admin_revoke_tokens(request, folded, SLICE_NONE));
+	TRY(domain_add(&request->op, request->context->accounts, name, is_elsewhere));
 	TRY(read_back(
 		&request->op, domain_get(&request->op, request->context->accounts, name, &domain)));
 	if (dkim_new_domains_get_key)
@@ -167,7 +184,8 @@ struct error *admin_add_domain(
 static struct error *post_domain(struct admin_request *request)
 {
 	struct domain_info domain;
-	TRY(admin_add_domain(request, admin_text_field(request, "name"), &domain));
+	TRY(admin_add_domain(request, admin_text_field(request, "name"),
+		json_is_true(json_object_get(request->body, "elsewhere")), &domain));
 	admin_made(request, "/v1/domains/", domain.name);
 	request->answer = domain_json(&domain);
 	return NULL;
@@ -179,7 +197,7 @@ static struct error *delete_domain(struct admin_request *request)
 	TRY(domain_get(&request->op, request->context->accounts, NAME(request), &domain));
 	TRY(domain_delete(&request->op, request->context->accounts, domain.name));
 	struct error *err = dkim_keys_purge(&request->op, request->context->signer, domain.name);
-	TRY(revoke_tokens(request, domain.name));
+	TRY(admin_revoke_tokens(request, domain.name, SLICE_NONE));
 	TRY(recorder_forget(&request->op, mail_store_engine(request->context->store),
 		&sender_report_table, domain.name));
 	TRY(expiry_rules_remove(
@@ -196,6 +214,12 @@ static struct error *put_domain_quota(struct admin_request *request)
 {
 	return domain_set_quota(
 		&request->op, request->context->accounts, NAME(request), quota_given(request));
+}
+
+static struct error *put_domain_hosted(struct admin_request *request)
+{
+	return domain_set_elsewhere(&request->op, request->context->accounts, NAME(request),
+		slice_equal(admin_text_field(request, "hosted"), SLICE("elsewhere")));
 }
 
 /* ---- Users ---- */
@@ -403,7 +427,7 @@ static struct error *password_given(
 			"exactly one of \"password\" and \"password_hash\" is required");
 	/* A failed login in any domain also checks the last foreign hash that was used (see
 	 * auth/password.c), so an expensive hash would slow them all. */
-	if (hash.len && request->caller.domain.len)
+	if (hash.len && request->caller.domains.len)
 		return op_fail(&request->op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
 	return hash.len ? password_import_or_ldap(&request->op, hash, ret_record)
@@ -413,7 +437,7 @@ static struct error *password_given(
 static struct error *apply_cap(
 	struct admin_request *request, struct slice address, struct quota_limits *inout_quota)
 {
-	if (!request->caller.domain.len)
+	if (!request->caller.domains.len)
 		return NULL;
 	return quota_cap_apply(&request->op, request->context->accounts, address, inout_quota);
 }
@@ -656,11 +680,12 @@ static struct error *subscribe_all(struct admin_request *request)
 
 /* clang-format off */
 static const struct admin_route routes[] = {
-	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", NULL, NULL, domains_fields, NULL, true},
+	{"GET", "v1/domains", ADMIN_READ, ADMIN_SCOPE_IS_OWN, 200, list_domains, "Lists the local domains", domains_query, NULL, domains_fields, NULL, true},
 	{"POST", "v1/domains", ADMIN_ADMIN, ADMIN_SERVER, 201, post_domain, "Adds a domain", NULL, new_domain_fields, domain_fields},
 	{"GET", "v1/domains/{domain}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_domain, "Shows a domain", NULL, NULL, domain_fields},
 	{"DELETE", "v1/domains/{domain}", ADMIN_ADMIN, ADMIN_SERVER, 204, delete_domain, "Removes a domain that has no users and no aliases"},
 	{"PUT", "v1/domains/{domain}/quota", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_quota, "Sets the domain's default quota", NULL, admin_quota_fields},
+	{"PUT", "v1/domains/{domain}/hosted", ADMIN_ADMIN, ADMIN_SERVER, 204, put_domain_hosted, "Marks a domain as hosted here or elsewhere", NULL, hosted_fields},
 	{"GET", "v1/users", ADMIN_READ, ADMIN_QUERY_DOMAIN, 200, list_users, "Lists users", list_query, NULL, users_fields, NULL, true},
 	{"POST", "v1/users", ADMIN_ADMIN, ADMIN_BODY_DOMAIN, 201, post_user, "Adds a user with the standard folders", NULL, new_user_fields, user_fields},
 	{"GET", "v1/users/{address}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_user, "Shows a user and the account's storage use", NULL, NULL, whole_user_fields},

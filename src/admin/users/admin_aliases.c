@@ -2,6 +2,7 @@
 
 #include "users/directory/forward_policy.h"
 #include "users/directory/rewriting.h"
+#include "users/directory/tenants.h"
 
 /* Addresses that lead to others: aliases, forwards, domain aliases and patterns. */
 
@@ -32,7 +33,7 @@ static const struct admin_field one_fields[] = {
 	{"accounts", ADMIN_NUMBER,
 		"Number of accounts and outside addresses reached; with 0, mail is rejected; null "
 		"if the expansion is "
-		"too large",
+		"too large, or leads into another tenant",
 		ADMIN_NULLABLE},
 	{0},
 };
@@ -101,8 +102,18 @@ static struct error *get_alias(struct admin_request *request)
 	 * so that it can be corrected. */
 	bool is_known = !err || err->kind == ERR_NOT_FOUND;
 	size_t reached = 0;
-	for (size_t i = 0; !err && i < count; i++)
+	for (size_t i = 0; !err && i < count; i++) {
+		bool is_foreign = false;
+		/* How many mailboxes are behind another tenant's address is that tenant's affair.
+		 */
+		if (request->caller.domains.len && behind[i].via.len)
+			TRY(tenants_differ(&request->op, accounts, alias.address,
+				behind[i].kind == TARGET_OUTSIDE ? behind[i].via
+								 : behind[i].address,
+				&is_foreign));
+		is_known &= !is_foreign;
 		reached += behind[i].kind != TARGET_ERROR;
+	}
 	request->answer = alias_json(&alias);
 	json_object_set_new(request->answer, "accounts",
 		is_known ? json_integer((json_int_t)reached) : json_null());

@@ -40,7 +40,7 @@ struct lifecycle admin_lifecycle_of(struct admin_request *request, const struct 
 		.queue = context->queue,
 		.rule_lists = rules_lists(context->rules),
 		.admin_tokens = request->tokens,
-		.caller_domain = request->caller.domain};
+		.caller_domains = request->caller.domains};
 }
 
 struct error *admin_lifecycle(struct admin_request *request, struct lifecycle *ret_life)

@@ -176,7 +176,9 @@ static json_t *ranking_json(struct ranking *ranking, size_t limit)
 static struct error *list_use(struct admin_request *request)
 {
 	struct op *op = &request->op;
-	struct list_part part = {.domain = admin_argument(request, "domain"), .limit = PAGE};
+	struct list_part part = {.domain = admin_argument(request, "domain"),
+		.domains = request->caller.domains,
+		.limit = PAGE};
 	struct ranking ranking = {.users = buf_heap()};
 	uint64_t limit = admin_number_argument(request, "limit");
 	struct error *err;

@@ -68,7 +68,7 @@ static struct error *find_scope(
 	*ret_scope = (struct scope){WHOLE_SERVER, {RETENTION_SERVER, RETENTION_SERVER}, 1};
 	/* The route's own check takes the word for the name of a domain. */
 	if (slice_equal(name, WHOLE_SERVER))
-		return request->caller.domain.len
+		return request->caller.domains.len
 			       ? op_fail(op, ERR_DENIED, "this token is restricted to one domain")
 			       : NULL;
 	if (uuid_parse(name, &user.account.uuid))

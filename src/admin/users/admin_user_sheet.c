@@ -279,7 +279,7 @@ static struct error *plan_password(struct import *import, struct addition *add)
 	if (!import->sheet.has_hashes)
 		return op_fail(
 			op, ERR_INVALID, "a new user needs a password, and an alias needs targets");
-	if (import->request->caller.domain.len)
+	if (import->request->caller.domains.len)
 		return op_fail(op, ERR_DENIED,
 			"a token restricted to one domain may not set a password hash");
 	struct error *err =
@@ -338,7 +338,7 @@ static struct error *plan_user(struct import *import, struct addition *add, stru
 	add->user = (struct new_user){.address = address,
 		.quota.bytes = row->quota_bytes,
 		.is_disabled = row->is_disabled};
-	if (import->request->caller.domain.len)
+	if (import->request->caller.domains.len)
 		TRY(quota_cap_apply(op, import->accounts, address, &add->user.quota));
 	buf_printf(next_detail(add), "new user%s", row->is_disabled ? ", disabled" : "");
 	if (row->quota_bytes)
@@ -631,7 +631,8 @@ static struct error *store_row(struct import *import, const struct addition *add
 	struct op *op = import->op;
 	for (size_t i = 0; i < add->domain_count; i++) {
 		struct domain_info domain;
-		struct error *err = admin_add_domain(import->request, add->domains[i], &domain);
+		struct error *err =
+			admin_add_domain(import->request, add->domains[i], false, &domain);
 		if (err && err->kind != ERR_EXISTS)
 			return err;
 	}
@@ -751,7 +752,7 @@ static struct error *post_sheet(struct admin_request *request)
 	uint64_t first = 0;
 	if (after.len && !slice_parse_u64(after, &first))
 		return op_fail(op, ERR_INVALID, "\"after\" must be the \"next\" of a response");
-	if (import.makes_domains && request->caller.domain.len)
+	if (import.makes_domains && request->caller.domains.len)
 		return op_fail(
 			op, ERR_DENIED, "a token restricted to one domain may not add domains");
 	if (!base64_decode(&op->arena, admin_text_field(request, "file"), &bytes))

@@ -6,6 +6,7 @@
 #include "mta/intake/submission_checks.h"
 #include "front/smtp/smtp_private.h"
 #include "mta/mailauth/inbound.h"
+#include "users/directory/tenants.h"
 
 static struct slice joined(struct arena *arena, struct slice first, struct slice second)
 {
@@ -20,7 +21,7 @@ static struct error *is_local_domain(
 {
 	struct domain_info info;
 	struct error *err = domain_get(op, accounts, domain, &info);
-	*ret_is_local = !err;
+	*ret_is_local = !err && !info.is_elsewhere;
 	return err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID) ? NULL : err;
 }
 
@@ -33,7 +34,9 @@ static struct error *mark_forged_author(struct op *op, struct accounts *accounts
 		struct slice hosted = SLICE_NONE;
 		if (dmarc->domain.len && dmarc->alignment != AUTH_PASS && !dmarc->is_overridden)
 			TRY(hosted_domain_of(op, accounts, dmarc->domain, &hosted));
-		if (hosted.len)
+		bool is_elsewhere;
+		TRY(domain_is_elsewhere(op, accounts, hosted, &is_elsewhere));
+		if (hosted.len && !is_elsewhere)
 			mail->flags |= QUEUE_HAS_FORGED_AUTHOR;
 	}
 	return NULL;

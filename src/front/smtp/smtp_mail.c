@@ -126,6 +126,7 @@ static void add_recipient(struct envelope *envelope, const struct smtp_path *pat
 		recipient->targets[i] = targets[i];
 		recipient->targets[i].address = arena_dup(arena, targets[i].address);
 		recipient->targets[i].reply = arena_dup(arena, targets[i].reply);
+		recipient->targets[i].via = arena_dup(arena, targets[i].via);
 	}
 }
 
@@ -156,6 +157,8 @@ static struct error *rcpt_resolve(struct op *op, struct smtp *smtp, const struct
 	if (ret_refusal->len)
 		return NULL;
 	envelope->is_for_one = is_alone;
+	if (!envelope->recipient_count)
+		session_work_for(smtp->session, recipient.targets->account.uuid);
 	add_recipient(envelope, path, &recipient);
 	return NULL;
 }

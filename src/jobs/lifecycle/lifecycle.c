@@ -53,7 +53,8 @@ struct error *lifecycle_set_enabled(
 				     : NULL;
 	if (kept && kept->kind != ERR_NOT_FOUND)
 		return kept;
-	TRY(user_set_enabled(op, life->accounts, life->user.address, enabled));
+	TRY(user_set_enabled_by(
+		op, life->accounts, life->user.address, enabled, !life->caller_domains.len));
 	if (!enabled)
 		TRY(lifecycle_end_sessions(op, life->store, life->user.account));
 	if (!life->queue || (!enabled && !forward_policy.disabling_stops_mail))

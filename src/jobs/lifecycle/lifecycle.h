@@ -13,8 +13,9 @@ struct lifecycle {
 	struct queue *queue; /* may be NULL */
 	struct rule_lists *rule_lists;
 	struct admin_tokens *admin_tokens;
-	struct slice
-		caller_domain; /* not empty: results name no alias or account of another domain */
+	/* A set, as in domain_set.h. Not empty: results name no alias or account of another domain.
+	 */
+	struct slice caller_domains;
 	bool keeps_references; /* a removal leaves aliases and forwards that name the address */
 };
 

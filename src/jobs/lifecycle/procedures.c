@@ -16,6 +16,7 @@
 #include "users/directory/memberships.h"
 #include "users/directory/residence.h"
 #include "users/directory/rewriting.h"
+#include "base/domain_set.h"
 
 #define REFUSAL "550 5.1.6 The recipient has left"
 
@@ -32,7 +33,8 @@ static struct error *disable(
 		return NULL;
 	/* The queue is slow to read, so the procedures turn to it only after they have ended all
 	 * access. */
-	TRY(user_set_enabled(op, life->accounts, life->user.address, false));
+	TRY(user_set_enabled_by(
+		op, life->accounts, life->user.address, false, !life->caller_domains.len));
 	return lifecycle_end_sessions(op, life->store, life->user.account);
 }
 
@@ -41,7 +43,7 @@ static struct error *name_older_tokens(
 {
 	struct admin_token_info *tokens;
 	size_t count = 0;
-	if (!life->caller_domain.len)
+	if (!life->caller_domains.len)
 		TRY(admin_token_list(op, life->admin_tokens, &tokens, &count));
 	for (size_t i = 0; i < count; i++)
 		if (!tokens[i].token.maker.len)
@@ -318,7 +320,8 @@ static struct error *cover_delegations(
 			"You must review the journal of " SLICE_FMT
 			", or lock that account down too: this password also opened it.",
 			SLICE_ARG(other.user.address));
-		if (slice_ends_with(other.user.address, life->caller_domain))
+		if (!life->caller_domains.len ||
+			domain_set_has(life->caller_domains, other.user.address))
 			TRY(hold_queued_mail(op, &other, procedure));
 	}
 	return NULL;

@@ -9,6 +9,7 @@
 #include "users/directory/leavers.h"
 #include "users/directory/memberships.h"
 #include "users/directory/rewriting.h"
+#include "users/directory/tenants.h"
 
 #define PAGE 100
 #define SEARCH_NS (5 * NS_PER_S)
@@ -51,14 +52,14 @@ static struct error *is_wanted(
 
 static struct error *search_domain(struct op *op, const struct search *search, struct slice domain)
 {
-	const struct slice visible = search->life->caller_domain;
+	const struct slice visible = search->life->caller_domains;
 	struct domain_rewriting list;
 	TRY(domain_get_rewriting(op, search->life->accounts, domain, &list));
 	for (size_t i = 0; i < list.pattern_count; i++) {
 		bool is;
 		TRY(is_wanted(op, search, list.patterns[i].target, &is));
 		if (is)
-			add(search, visible.len && !slice_equal(visible, domain)
+			add(search, visible.len && !domain_set_has(visible, domain)
 					    ? "a pattern of another domain"
 					    : arena_printf(&op->arena,
 						      "the pattern " SLICE_FMT " of " SLICE_FMT,
@@ -135,7 +136,10 @@ static void search_pages(const struct search *search, const char *what,
 	do {
 		AUTO_OP(page, search->op->name);
 		page.deadline_ns = until_ns;
-		struct error *err = search_page(&page, search, &part);
+		struct error *err = tenant_confine(
+			&page, search->life->accounts, search->life->user.address, &part);
+		if (!err)
+			err = search_page(&page, search, &part);
 		if (err) {
 			add(search, arena_printf(&page.arena,
 					    "perhaps %s that could not be searched (%s)", what,

@@ -33,8 +33,8 @@ struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life
 {
 	struct password_record password;
 	struct account_id account;
-	const struct new_user user = {
-		life->user.address, &password, life->user.quota, !life->user.is_enabled};
+	const struct new_user user = {life->user.address, &password, life->user.quota,
+		!life->user.is_enabled, life->user.is_locked, .is_replacement = true};
 	/* LDAP adds the user again by itself. After a removal that was interrupted, the record no
 	 * longer says whether the user was disabled. */
 	const bool adds = !is_from_ldap(&life->user) && !life->user.is_leaving;

@@ -4,6 +4,7 @@
 
 #include "jobs/lifecycle/ways_private.h"
 #include "mail/store/store.h"
+#include "base/domain_set.h"
 
 /* A removal needs no step for these: they go with the user's record or mail. */
 #define ENDING_ACCESS (ON_LEAVING | ON_LOCKDOWN)
@@ -52,8 +53,7 @@ struct way *ways_add(
 
 struct slice ways_visible_name(const struct lifecycle *life, struct slice address)
 {
-	struct slice domain = slice_from(address, slice_find_char(address, '@') + 1);
-	return !life->caller_domain.len || slice_equal(domain, life->caller_domain)
+	return !life->caller_domains.len || domain_set_has(life->caller_domains, address)
 		       ? address
 		       : SLICE("an address in another domain");
 }

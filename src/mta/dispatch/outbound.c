@@ -26,6 +26,7 @@
 #include "mta/tracking/records.h"
 #include "mta/transport/transport.h"
 #include "wire/dns/resolver.h"
+#include "users/directory/tenants.h"
 
 #define STORE_DEADLINE_NS (60 * NS_PER_S)
 #define RELEASE_PAGE 1000
@@ -157,7 +158,7 @@ static struct error *make_header(struct op *op, struct outbound *outbound,
 	struct buf header = buf_in(&op->arena);
 	struct slice signatures = SLICE_NONE;
 	if (item->envelope.flags & QUEUE_MAY_SIGN &&
-		transport_route(op, outbound->transport, item->group.sender,
+		transport_route(op, outbound->transport, queue_item_origin(item),
 			batch->recipients[0]->address, batch->route)
 			.signs)
 		TRY(dkim_signer_sign(op, outbound->options.signer, batch->content, &signatures));
@@ -216,6 +217,7 @@ static struct transport_attempt attempt_of(const struct queue_item *item)
 {
 	const struct queue_envelope *envelope = &item->envelope;
 	return (struct transport_attempt){.sender = item->group.sender,
+		.origin = queue_item_origin(item),
 		.ret = smtp_parameter_value(envelope->parameters, SLICE("RET")),
 		.envid = smtp_parameter_value(envelope->parameters, SLICE("ENVID")),
 		.is_utf8 = envelope->flags & QUEUE_IS_UTF8,
@@ -223,6 +225,45 @@ static struct transport_attempt attempt_of(const struct queue_item *item)
 		.requires_tls = envelope->flags & QUEUE_REQUIRES_TLS,
 		.priority = envelope->priority - QUEUE_PRIORITY_NORMAL,
 		.is_retry = item->group.attempts > 1};
+}
+
+/* The MX of the recipient's domain has led back to this server. If the domain is ours, and so only
+ * marked as hosted elsewhere, the mail is taken in like mail from outside. */
+static struct error *take_back(struct op *op, struct outbound *outbound,
+	const struct queue_item *item, struct slice content, struct queue_recipient *recipient)
+{
+	const struct queue_envelope *envelope = &item->envelope;
+	struct delivery_recipient local = {.address = recipient->address,
+		.parameters = recipient->parameters,
+		.writer = {uuid_is_nil(envelope->submitter) ? WRITER_STRANGER : WRITER_USER,
+			{envelope->submitter}}};
+	struct error *err = delivery_resolve(op, &outbound->delivery, false, &local);
+	if (err && err->kind == ERR_NOT_FOUND)
+		queue_set_result(recipient, QUEUE_FAILED, "5.1.1", "Unknown recipient");
+	if (err)
+		return error_is_temporary(err) ? err : NULL;
+
+	struct delivery_mail mail = {.sender = envelope->sender,
+		.sender_parameters = envelope->parameters,
+		.received_by_us = item->group.header,
+		.content = content,
+		.protocol = "queue",
+		.peer = "",
+		.flags = envelope->flags,
+		.spam_level = envelope->spam_level,
+		.virus_level = envelope->virus_level,
+		.login = envelope->login,
+		.name = uuid_as_slice(&item->id),
+		.cause = item->id};
+	const struct intake_request request = {
+		.mail = &mail, .recipients = &local, .recipient_count = 1, .must_report = true};
+	const struct intake_reply *reply = intake(op, &outbound->delivery, &request).replies;
+	TRY(reply->err);
+	if (reply->refusal.len)
+		return op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(reply->refusal));
+	queue_set_result(recipient, QUEUE_DELIVERED, "2.0.0", "The domain's MX is this server");
+	recipient->peer_takes_dsn = true;
+	return NULL;
 }
 
 static void send_remote(
@@ -250,8 +291,17 @@ static void send_remote(
 	if (err)
 		return;
 	transport_send(op, outbound->transport, &sending);
-	for (size_t i = 0; i < batch->count; i++)
-		take_result(&op->arena, batch->recipients[i], &sending.recipients[i]);
+	for (size_t i = 0; i < batch->count; i++) {
+		struct queue_recipient *recipient = batch->recipients[i];
+		take_result(&op->arena, recipient, &sending.recipients[i]);
+		if (recipient->is_peer_reply || !slice_equal(recipient->status, SLICE("5.4.6")))
+			continue;
+		op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+		err = take_back(op, outbound, item, batch->content, recipient);
+		op->deadline_ns = 0;
+		if (err)
+			defer_after(op, item, recipient, err);
+	}
 	/* A route that the send stage has chosen says nothing about the group's destination. */
 	if (slice_equal(batch->route, item->group.route)) {
 		attempt->is_destination_down |= sending.is_destination_down;
@@ -396,6 +446,30 @@ static void send_group(struct op *op, void *context, struct queue_attempt *attem
 			send_remote, outbound);
 }
 
+/* A suspended tenant's mail still reaches its own mailboxes. */
+static struct error *is_held_for(struct op *op, struct accounts *accounts,
+	const struct queue_item *item, struct slice address, bool *ret_is)
+{
+	bool leaves = !queue_item_is_local(item);
+	for (size_t i = 0; address.len && !leaves && i < item->recipient_count; i++)
+		TRY(tenants_differ(op, accounts, address, item->recipients[i].address, &leaves));
+	*ret_is = false;
+	return leaves ? tenant_is_suspended(op, accounts, address, ret_is) : NULL;
+}
+
+static struct error *check_suspended(
+	struct op *op, void *context, const struct queue_item *item, bool *ret_is_suspended)
+{
+	struct accounts *accounts = ((struct outbound *)context)->options.accounts;
+	const struct slice owner = queue_item_owner(item);
+	op->deadline_ns = clock_monotonic_ns() + STORE_DEADLINE_NS;
+	struct error *err = is_held_for(op, accounts, item, owner, ret_is_suspended);
+	if (!err && !*ret_is_suspended && !slice_equal(owner, item->envelope.login))
+		err = is_held_for(op, accounts, item, item->envelope.login, ret_is_suspended);
+	op->deadline_ns = 0;
+	return err;
+}
+
 /* ---- Reports ---- */
 
 static bool wants_report(const struct queue_item *item, const struct queue_recipient *recipient)
@@ -527,12 +601,13 @@ struct error *outbound_open(
 		options->server_name, &transport));
 	struct outbound *outbound = HEAP_NEW(struct outbound);
 	const struct queue_carrier carrier = {route, send_group, wants_report, report, outbound,
-		options->is_local_only, check_cancelled, track, debts_for, settle};
+		options->is_local_only, check_cancelled, track, debts_for, settle, check_suspended};
 	*outbound = (struct outbound){.options = *options,
 		.delivery = {.accounts = options->accounts,
 			.store = options->store,
 			.filters = options->filters,
 			.server_name = options->server_name,
+			.sent = options->sent,
 			.send_outgoing = outgoing_queue,
 			.queue = queue_new(options->store, options->server_name, &carrier)},
 		.transport = transport,

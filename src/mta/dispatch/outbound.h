@@ -16,7 +16,8 @@ struct outbound_options {
 	struct filters *filters;
 	struct resolver *resolver;
 	struct dkim_signer *signer;
-	struct rules *rules; /* may be NULL */
+	struct rules *rules;       /* may be NULL */
+	struct sent_counter *sent; /* may be NULL */
 	const char *server_name;
 	/* Does a webhook or a listener subscribe to the event of this name? */
 	bool tells_relayed, tells_delayed, tells_bounced;

@@ -7,6 +7,7 @@
 #include "format/address.h"
 #include "format/encoded_name.h"
 #include "format/header.h"
+#include "users/directory/tenants.h"
 
 #define AUTHORS_MAX 16
 
@@ -96,18 +97,27 @@ struct error *submission_check_author(
 	return NULL;
 }
 
+/* All fields with this name, as a header of their own. */
+static struct slice fields_named(struct arena *arena, struct slice content, const char *name)
+{
+	struct buf fields = buf_in(arena);
+	struct slice header = slice_range(content, 0, header_length(content));
+	for (struct header_field field; header_next(&header, &field);)
+		if (slice_equal_nocase(field.name, slice_from_cstr(name)))
+			buf_append(&fields, field.raw);
+	return buf_as_slice(&fields);
+}
+
 struct error *submission_check_edited_author(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice original, struct slice edited)
 {
-	const struct author_check check = {op, accounts, account, true};
-	struct header_field field, before = {0};
-	struct slice header = slice_range(edited, 0, header_length(edited));
-	(void)header_find(
-		slice_range(original, 0, header_length(original)), SLICE("From"), &before);
-	while (header_next(&header, &field))
-		if (slice_equal_nocase(field.name, SLICE("From")) &&
-			!slice_equal(field.raw, before.raw))
-			TRY(check_field(&check, &field));
+	static const char *const names[] = {"Resent-From", "From", "Sender"};
+	for (size_t i = 0; original.ptr != edited.ptr && i < ARRAY_SIZE(names); i++) {
+		const struct slice fields = fields_named(&op->arena, edited, names[i]);
+		if (fields.len &&
+			!slice_equal(fields, fields_named(&op->arena, original, names[i])))
+			TRY(submission_check_author(op, accounts, account, fields));
+	}
 	return NULL;
 }
 
@@ -120,8 +130,17 @@ struct error *submission_check_sender(
 		err = access_may_send_as(op, accounts, account, sender, &may);
 	if (err && (err->kind == ERR_NOT_FOUND || err->kind == ERR_INVALID))
 		err = NULL;
-	if (err || may)
-		return err;
+	TRY(err);
+
+	bool is_stopped;
+	if (may) {
+		TRY(tenant_is_suspended(op, accounts, sender, &is_stopped));
+		return is_stopped ? op_fail(op, ERR_DENIED, "Your organisation is suspended")
+				  : NULL;
+	}
+	TRY(domain_is_elsewhere(op, accounts, sender, &is_stopped));
+	if (is_stopped)
+		return op_fail(op, ERR_DENIED, "The sender's domain is hosted elsewhere");
 	return op_fail(
 		op, ERR_DENIED, "The sender must be your own address or one of your aliases");
 }

@@ -14,7 +14,7 @@ MUST_CHECK struct error *submission_check_author(
 MUST_CHECK struct error *submission_check_sender(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice sender);
 
-/* For a message that the user's script has edited. ERR_DENIED: a new From field names an address in
- * our domains, or their subdomains, that is not the user's. */
+/* For a message that the user's script has edited. ERR_DENIED: a changed From, Sender or
+ * Resent-From field names an address that is not the user's. */
 MUST_CHECK struct error *submission_check_edited_author(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice original, struct slice edited);

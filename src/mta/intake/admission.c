@@ -104,6 +104,10 @@ struct error *admission_check_recipient(struct op *op, const struct delivery_ser
 	}
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_NOT_FOUND, "Unknown recipient");
+	if (err && strcmp(err->message, GROUP_TOO_LARGE) == 0) {
+		*ret_refusal = SLICE("451 4.5.3 The group is too large: " GROUP_TOO_LARGE);
+		return NULL;
+	}
 	TRY(err);
 	if (recipient->target_count == 1 && recipient->targets->is_away && service->ask_old_server)
 		return service->ask_old_server(

@@ -9,6 +9,7 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/local/same_delivery.h"
 #include "storage/schema/feature_level.h"
+#include "users/directory/tenants.h"
 
 #define LOOP_REPLY "554 5.4.6 Mail forwarding loop"
 #define ENQUEUE_MIN_NS (10 * NS_PER_S)
@@ -83,7 +84,12 @@ static struct error *prepare_forward(struct acceptance *a,
 	}
 	target->header = slice_from_cstr(arena_printf(
 		&a->op->arena, "Delivered-To: " SLICE_FMT "\r\n", SLICE_ARG(recipient->address)));
-	return rewrite_sender(a, recipient->address, target);
+	/* Where one tenant's alias leads to another's, the mail leaves in the name of the last. */
+	bool has_crossed = false;
+	if (target->via.len)
+		TRY(tenants_differ(a->op, a->service->accounts, recipient->address, target->via,
+			&has_crossed));
+	return rewrite_sender(a, has_crossed ? target->via : recipient->address, target);
 }
 
 /* The mail of a user who has just been removed still has to leave. */
@@ -98,6 +104,26 @@ static struct error *attribute(
 	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
 }
 
+/* Records who is responsible for the target, and so whose turn it takes. */
+static struct error *assign_party(
+	struct acceptance *a, struct slice via, struct queue_target *target)
+{
+	struct accounts *accounts = a->service->accounts;
+	struct slice tenant;
+	if (!via.len && !ID_IS_NIL(a->mail->script_owner)) {
+		struct error *err = account_address(a->op, accounts, a->mail->script_owner, &via);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+	target->via = via;
+	target->party = via.len ? via : a->mail->login;
+	TRY(tenant_of(a->op, accounts, target->party, &tenant));
+	if (tenant.len)
+		target->party = slice_from_cstr(arena_printf(
+			&a->op->arena, QUEUE_TENANT_PREFIX SLICE_FMT, SLICE_ARG(tenant)));
+	return NULL;
+}
+
 static struct error *add_target(struct acceptance *a, const struct delivery_recipient *recipient)
 {
 	const struct delivery_target *from = recipient->targets;
@@ -107,6 +133,8 @@ static struct error *add_target(struct acceptance *a, const struct delivery_reci
 		.recipient = {.address = from->address,
 			.original = recipient->address,
 			.parameters = recipient->parameters}};
+	if (features_allow(FEATURE_LEVEL_5))
+		TRY(assign_party(a, from->via, target));
 	switch (from->kind) {
 	case TARGET_ACCOUNT:
 		target->recipient.account = from->account.uuid;
@@ -155,6 +183,8 @@ static struct error *write_mail(struct acceptance *a, struct uuid *ret_id)
 			.release_us = mail->release_us,
 			.submitter = ID_IS_NIL(mail->submitter) ? mail->script_owner.uuid
 								: mail->submitter.uuid,
+			.is_user_priority = mail->login.len && !mail->is_rule_priority &&
+					    features_allow(FEATURE_LEVEL_5),
 			.login = mail->login},
 		.content = buf_as_slice(&content),
 		.targets = a->queued,

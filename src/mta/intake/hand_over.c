@@ -3,18 +3,24 @@
 #include "mta/intake/dsn_request.h"
 #include "mta/intake/enqueue.h"
 
+/* A client would wait too long for more members of groups, give up, and send the mail again. */
+#define DIRECT_MEMBERS_MAX 100
+
 static bool needs_queue(
 	const struct delivery_mail *mail, struct addressee *const *group, size_t count)
 {
 	if (mail->release_us || mail->name.len || mail->tracker)
 		return true;
+	size_t members = 0;
 	for (size_t i = 0; i < count; i++) {
 		const struct delivery_recipient *recipient = &group[i]->recipient;
+		members += recipient->is_partial;
 		if (recipient->targets->kind != TARGET_ACCOUNT || recipient->targets->is_away ||
+			recipient->targets->via.len ||
 			(mail->sender.len && dsn_asks_for(recipient->parameters, SLICE("SUCCESS"))))
 			return true;
 	}
-	return false;
+	return members > DIRECT_MEMBERS_MAX;
 }
 
 /* The client does not wait for a takeover: the queue's attempt does that. */

@@ -199,6 +199,7 @@ static void deliver_group(
 	}
 	struct delivery_mail variant = *mail;
 	variant.flags |= group[0]->decision.is_junk ? QUEUE_IS_JUNK : 0;
+	variant.is_rule_priority = group[0]->decision.has_priority;
 	if (group[0]->decision.has_priority)
 		variant.priority = group[0]->decision.priority;
 	/* Otherwise a script's spamtest would bring the verdict back. */

@@ -4,6 +4,7 @@
  * without changing anything, intake.c carries it out, and reply.c sums it up for the client. */
 
 #include "mta/intake/intake.h"
+#include "mta/limits/counter.h"
 
 /* One target of one recipient, so that a rule can treat the members of a group differently. */
 struct addressee {
@@ -26,6 +27,7 @@ struct plan {
 	struct addressee *addressees;
 	size_t count;
 	bool is_charged; /* to the daily limit of the user who sends it */
+	struct tenant_charge tenant_charge;
 	struct slice spam_reasons;
 	struct error *fault;       /* it turns the mail away for every recipient */
 	bool is_stopped_by_filter; /* a spam or virus filter wants it refused or discarded */

@@ -9,11 +9,29 @@
 #include "mta/limits/counter.h"
 #include "mta/repository/repository.h"
 #include "users/directory/residence.h"
+#include "users/directory/tenants.h"
 
 METRIC_COUNTER(withheld, "forwards_withheld_total",
 	"Forwards to other domains that were withheld because the mail is junk or forged");
 
 #define TEMPORARY_FAILURE SLICE("451 4.3.0 Temporary failure, try again later")
+
+/* Unlike a login's limit, that of its tenant counts what the recipients expand to. */
+static struct error *charge_tenant(struct plan *plan, struct slice *ret_refusal)
+{
+	const struct intake_request *request = plan->request;
+	struct accounts *accounts = plan->service->accounts;
+	struct slice login = request->mail->login, tenant;
+	uint64_t outside = 0;
+	if (!login.len)
+		TRY(account_address(plan->op, accounts, request->mail->submitter, &login));
+	TRY(tenant_of(plan->op, accounts, login, &tenant));
+	for (size_t i = 0; tenant.len && i < request->recipient_count; i++)
+		TRY(tenant_count_outside(plan->op, accounts, tenant, request->recipients[i].targets,
+			request->recipients[i].target_count, &outside));
+	return sent_counter_charge_tenant(
+		plan->op, plan->service->sent, tenant, outside, &plan->tenant_charge, ret_refusal);
+}
 
 struct slice plan_charge(struct plan *plan)
 {
@@ -24,11 +42,13 @@ struct slice plan_charge(struct plan *plan)
 		return refusal;
 	struct error *err = sent_counter_charge(
 		plan->op, service->sent, login, SENT_OWN, plan->request->recipient_count, &refusal);
+	plan->is_charged = !err && !refusal.len;
+	if (plan->is_charged)
+		err = charge_tenant(plan, &refusal);
 	if (err)
 		log_warn(plan->op, "mail-refused",
 			FIELD_SLICE("peer", plan->request->client.address),
 			FIELD_ERROR(plan->op, err));
-	plan->is_charged = !err && !refusal.len;
 	if (err)
 		plan->fault = err;
 	return err ? TEMPORARY_FAILURE : refusal;
@@ -36,6 +56,7 @@ struct slice plan_charge(struct plan *plan)
 
 void plan_refund(const struct plan *plan)
 {
+	sent_counter_refund_tenant(plan->op, plan->service->sent, plan->tenant_charge);
 	if (plan->is_charged)
 		sent_counter_refund(plan->op, plan->service->sent, plan->request->mail->submitter,
 			SENT_OWN, plan->request->recipient_count);

@@ -14,6 +14,7 @@
 #include "users/directory/accounts.h"
 #include "mta/limits/limits.h"
 #include "storage/schema/sending.h"
+#include "users/directory/tenants.h"
 
 METRIC_COUNTER(refusals, "sending_limit_refusals_total",
 	"Recipients and messages deferred because a login had reached its daily limit");
@@ -33,8 +34,8 @@ struct reading {
 struct tally {
 	struct reading reading;
 	uint64_t own[SENT_KIND_COUNT], version;
-	uint64_t refused_ns; /* 0: not since the limit was last changed */
-	char *login;
+	uint64_t refused_ns;  /* 0: not since the limit was last changed */
+	char *login, *tenant; /* the tally of a tenant has neither */
 };
 
 struct sent_counter {
@@ -62,6 +63,7 @@ static void forget_tallies(struct sent_counter *counter)
 	struct hash_cursor cursor = {0};
 	for (void *tally; hash_map_next(&counter->tallies, &cursor, NULL, &tally);) {
 		free(((struct tally *)tally)->login);
+		free(((struct tally *)tally)->tenant);
 		free(tally);
 	}
 	hash_map_done(&counter->tallies);
@@ -140,10 +142,11 @@ static struct error *refresh(struct op *op, struct sent_counter *counter, struct
 {
 	struct reading reading = {
 		.at_ns = clock_monotonic_ns(), .changes = sending_limit_changes()};
-	struct slice login;
+	struct slice login, tenant;
 	if (is_fresh(counter, account))
 		return NULL;
 	TRY(account_address(op, counter->accounts, account, &login));
+	TRY(tenant_of(op, counter->accounts, login, &tenant));
 	const struct limit_owner owner = {
 		account, slice_from(login, slice_find_char(login, '@') + 1)};
 	TRY(sending_limit_in_force(op, counter->accounts, owner, &reading.limit));
@@ -156,6 +159,8 @@ static struct error *refresh(struct op *op, struct sent_counter *counter, struct
 	tally->reading = reading;
 	free(tally->login);
 	tally->login = heap_cstr(login);
+	free(tally->tenant);
+	tally->tenant = tenant.len ? heap_cstr(tenant) : NULL;
 	return NULL;
 }
 
@@ -263,7 +268,61 @@ struct error *sent_counter_read(struct op *op, struct sent_counter *counter,
 	return NULL;
 }
 
-const char *sent_counter_finding(struct arena *arena, struct sent_counter *counter)
+struct error *sent_counter_charge_tenant(struct op *op, struct sent_counter *counter,
+	struct slice tenant, uint64_t recipients, struct tenant_charge *inout_charge,
+	struct slice *ret_refusal)
+{
+	struct tenant terms;
+	uint64_t others[SENT_KIND_COUNT] = {0};
+	struct mutation row = {0};
+	*ret_refusal = SLICE_NONE;
+	if (!recipients)
+		return NULL;
+	TRY(tenant_read(op, counter->accounts, tenant, &terms));
+	const struct account_id id = {terms.id};
+	const uint64_t limit = terms.daily_recipients;
+	if (limit)
+		TRY(count_others(op, counter, id, others));
+
+	mutex_lock(&counter->lock);
+	struct tally *tally = tally_of(counter, id);
+	const bool fits = !limit || others[SENT_OWN] + tally->own[SENT_OWN] + recipients <= limit;
+	if (fits) {
+		tally->own[SENT_OWN] += recipients;
+		row = row_of(op, counter, id, tally);
+		*inout_charge = (struct tenant_charge){id, inout_charge->recipients + recipients};
+	}
+	mutex_unlock(&counter->lock);
+	store(op, counter, &row);
+
+	if (!fits)
+		*ret_refusal = slice_from_cstr(arena_printf(&op->arena,
+			"451 4.7.1 This would exceed your organisation's limit of %llu outside "
+			"recipients a day; try again after midnight UTC",
+			(unsigned long long)limit));
+	return NULL;
+}
+
+void sent_counter_refund_tenant(
+	struct op *op, struct sent_counter *counter, struct tenant_charge charge)
+{
+	if (charge.recipients)
+		sent_counter_refund(op, counter, charge.id, SENT_OWN, charge.recipients);
+}
+
+struct error *sent_counter_read_tenant(
+	struct op *op, struct sent_counter *counter, struct uuid id, uint64_t *ret_recipients)
+{
+	uint64_t others[SENT_KIND_COUNT];
+	TRY(count_others(op, counter, (struct account_id){id}, others));
+	AUTO_LOCK(&counter->lock);
+	*ret_recipients =
+		others[SENT_OWN] + tally_of(counter, (struct account_id){id})->own[SENT_OWN];
+	return NULL;
+}
+
+const char *sent_counter_finding(
+	struct arena *arena, struct sent_counter *counter, struct slice tenant)
 {
 	struct buf names = buf_in(arena);
 	struct hash_cursor cursor = {0};
@@ -271,7 +330,8 @@ const char *sent_counter_finding(struct arena *arena, struct sent_counter *count
 	AUTO_LOCK(&counter->lock);
 	for (void *value; hash_map_next(&counter->tallies, &cursor, NULL, &value);) {
 		const struct tally *tally = value;
-		if (was_refused_lately(tally) && ++count <= NAMED_MAX)
+		if (was_refused_lately(tally) &&
+			slice_equal(slice_from_cstr(tally->tenant), tenant) && ++count <= NAMED_MAX)
 			buf_printf(&names, "%s%s", names.len ? ", " : "", tally->login);
 	}
 	if (count > NAMED_MAX)

@@ -30,9 +30,26 @@ MUST_CHECK struct error *sent_counter_charge(struct op *op, struct sent_counter 
 void sent_counter_refund(struct op *op, struct sent_counter *counter, struct account_id account,
 	enum sent_kind kind, uint64_t recipients);
 
+/* What a mail has taken from a tenant's daily limit of outside recipients. */
+struct tenant_charge {
+	struct account_id id;
+	uint64_t recipients;
+};
+
+/* Like sent_counter_charge, and adds to *inout_charge. */
+MUST_CHECK struct error *sent_counter_charge_tenant(struct op *op, struct sent_counter *counter,
+	struct slice tenant, uint64_t recipients, struct tenant_charge *inout_charge,
+	struct slice *ret_refusal);
+void sent_counter_refund_tenant(
+	struct op *op, struct sent_counter *counter, struct tenant_charge charge);
+MUST_CHECK struct error *sent_counter_read_tenant(
+	struct op *op, struct sent_counter *counter, struct uuid id, uint64_t *ret_recipients);
+
 /* Today's recipients on all nodes. */
 MUST_CHECK struct error *sent_counter_read(struct op *op, struct sent_counter *counter,
 	struct account_id account, uint64_t ret_recipients[static SENT_KIND_COUNT]);
 
-/* Names the logins that this node has refused within the last hour; NULL if there are none. */
-const char *sent_counter_finding(struct arena *arena, struct sent_counter *counter);
+/* Names the tenant's logins that this node has refused within the last hour; NULL if there are
+ * none. The operator is the tenant with the empty name. */
+const char *sent_counter_finding(
+	struct arena *arena, struct sent_counter *counter, struct slice tenant);

@@ -14,6 +14,8 @@
 #include "users/activity/mail_log.h"
 #include "users/directory/operator.h"
 #include "users/directory/residence.h"
+#include "users/directory/tenants.h"
+#include "users/directory/srs.h"
 
 METRIC_COUNTER(delivered, "deliveries_total", "Messages delivered to a mailbox");
 METRIC_COUNTER(delivered_before, "deliveries_repeated_total", "Duplicate deliveries suppressed");
@@ -108,9 +110,13 @@ struct error *delivery_resolve(struct op *op, const struct delivery_service *ser
 		is_for_machine(service, recipient->address, may_relay))
 		return operator_resolve(op, service->accounts, &recipient->address,
 			&recipient->targets, &recipient->target_count);
-	if (!err && service->ask_old_server)
+	bool is_elsewhere = false;
+	if (may_relay && service->queue && (!err || err->kind == ERR_NOT_FOUND) &&
+		!srs_is_address(recipient->address))
+		TRY(domain_is_elsewhere(op, service->accounts, recipient->address, &is_elsewhere));
+	if (!is_elsewhere && !err && service->ask_old_server)
 		return pass_over_old_server(op, service, recipient);
-	if (!err || err->kind != ERR_DENIED || !may_relay || !service->queue)
+	if (!is_elsewhere && (!err || err->kind != ERR_DENIED || !may_relay || !service->queue))
 		return err;
 	recipient->targets = ARENA_NEW(&op->arena, struct delivery_target);
 	*recipient->targets =

@@ -59,6 +59,7 @@ struct delivery_mail {
 
 	/* For the queue. */
 	int priority;
+	bool is_rule_priority; /* a rule has set it */
 	uint64_t release_us;
 	struct slice name;      /* of mail that the server makes: equal names are one mail */
 	struct uuid cause;      /* as in struct queue_request */

@@ -10,6 +10,7 @@
 #include "mta/envelope/sender_check.h"
 #include "users/scripts/memory.h"
 #include "format/header.h"
+#include "users/directory/tenants.h"
 
 #define REASON_MAX 400
 
@@ -84,7 +85,23 @@ static struct error *plan_redirect(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
-/* A script can name any author. We vouch, by DKIM and SPF, only for the user's own addresses. */
+static struct slice with_author(struct arena *arena, struct slice content, struct slice author)
+{
+	struct buf out = buf_in(arena);
+	struct slice header = slice_range(content, 0, header_length(content));
+	size_t end = 0;
+	buf_printf(&out, "From: <" SLICE_FMT ">\r\n", SLICE_ARG(author));
+	for (struct header_field field; header_next(&header, &field); end += field.raw.len)
+		if (!slice_equal_nocase(field.name, SLICE("From")) &&
+			!slice_equal_nocase(field.name, SLICE("Sender")) &&
+			!slice_equal_nocase(field.name, SLICE("Resent-From")))
+			buf_append(&out, field.raw);
+	buf_append(&out, slice_from(content, end));
+	return buf_as_slice(&out);
+}
+
+/* An author whom the user could not name at submission is replaced by the user. Such mail is not
+ * signed, because the user may be disabled. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
 {
@@ -112,15 +129,25 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 						  account, action->content);
 	if (error_is_temporary(foreign))
 		return foreign;
+	bool is_elsewhere = false;
+	if (foreign)
+		TRY(domain_is_elsewhere(
+			op, filing->service->accounts, filing->target->address, &is_elsewhere));
+	if (is_elsewhere) {
+		note_skipped(op, filing, "the domain is hosted elsewhere");
+		return NULL;
+	}
 	struct outgoing outgoing = {.sender = foreign ? SLICE_NONE : action->sender,
 		.recipients = action->recipients,
 		.recipient_count = action->recipient_count,
-		.content = action->content,
+		.content =
+			foreign ? with_author(&op->arena, action->content, filing->target->address)
+				: action->content,
 		.flags = foreign ? 0 : QUEUE_MAY_SIGN,
 		.cause = op->id,
 		.memory_key = is_vacation ? action->key : SLICE_NONE,
 		.memory_seconds = action->seconds};
-	if (!slice_is_ascii(slice_range(action->content, 0, header_length(action->content))))
+	if (!slice_is_ascii(slice_range(outgoing.content, 0, header_length(outgoing.content))))
 		outgoing.flags |= QUEUE_IS_UTF8;
 	if (outgoing.recipient_count)
 		add(list, &outgoing);
@@ -167,11 +194,7 @@ static struct error *find_obstacle(struct op *op, const struct filing *filing,
 	*ret_obstacle = is_suspended ? "the user is disabled" : NULL;
 	if (is_suspended || action->kind != SIEVE_REDIRECT || !safeguards.withholds_junk)
 		return NULL;
-	struct error *err = submission_check_edited_author(
-		op, accounts, user->account, filing->request.content, action->content);
-	if (error_is_temporary(err))
-		return err;
-	if (err || !mail_may_be_forwarded(filing->mail->flags))
+	if (!mail_may_be_forwarded(filing->mail->flags))
 		*ret_obstacle = "the message is junk, or its author is forged";
 	return NULL;
 }
@@ -204,9 +227,33 @@ static struct error *charge(struct op *op, const struct filing *filing,
 	return NULL;
 }
 
+/* A script must not multiply what a login of its own tenant has submitted. */
+static struct error *charge_tenant(struct op *op, const struct filing *filing,
+	const struct delivery_recipient *recipient, struct sieve_admission *admission,
+	const char **ret_obstacle)
+{
+	struct accounts *accounts = filing->service->accounts;
+	struct slice tenant, own, refusal;
+	uint64_t outside = 0;
+	TRY(tenant_of(op, accounts, filing->mail->login, &tenant));
+	TRY(tenant_of(op, accounts, filing->target->address, &own));
+	if (!tenant.len || !slice_equal(tenant, own))
+		return NULL;
+
+	TRY(tenant_count_outside(
+		op, accounts, tenant, recipient->targets, recipient->target_count, &outside));
+	TRY(sent_counter_charge_tenant(
+		op, filing->service->sent, tenant, outside, &admission->tenant_charge, &refusal));
+	admission->is_over_limit |= refusal.len > 0;
+	*ret_obstacle = refusal.len ? "the tenant has reached the daily limit" : NULL;
+	return NULL;
+}
+
 void sieve_sending_refund(
 	struct op *op, const struct filing *filing, struct sieve_admission *admission)
 {
+	sent_counter_refund_tenant(op, filing->service->sent, admission->tenant_charge);
+	admission->tenant_charge.recipients = 0;
 	for (enum sent_kind kind = 0; kind < SENT_KIND_COUNT; kind++) {
 		if (admission->charged[kind])
 			sent_counter_refund(op, filing->service->sent, filing->target->account,
@@ -220,13 +267,26 @@ static struct error *admit_recipients(struct op *op, const struct filing *filing
 {
 	const char *for_all;
 	TRY(find_obstacle(op, filing, action, &for_all));
+	struct error *forged = action->kind != SIEVE_REDIRECT
+				       ? NULL
+				       : submission_check_edited_author(op,
+						 filing->service->accounts, filing->target->account,
+						 filing->request.content, action->content);
+	if (error_is_temporary(forged))
+		return forged;
+	if (forged)
+		note_skipped(op, filing, forged->message);
+
 	struct slice *left = NULL;
 	size_t count = 0;
-	for (size_t i = 0; i < action->recipient_count; i++) {
+	for (size_t i = 0; !forged && i < action->recipient_count; i++) {
 		struct delivery_recipient recipient = {.address = action->recipients[i]};
-		bool is_gone;
-		TRY(address_is_of_former_user(
-			op, filing->service->accounts, recipient.address, &is_gone));
+		bool is_gone = false, is_foreign;
+		TRY(tenants_differ(op, filing->service->accounts, filing->target->address,
+			recipient.address, &is_foreign));
+		if (!is_foreign)
+			TRY(address_is_of_former_user(
+				op, filing->service->accounts, recipient.address, &is_gone));
 		if (is_gone) {
 			note_skipped(op, filing, "the recipient has left");
 			continue;
@@ -235,9 +295,13 @@ static struct error *admit_recipients(struct op *op, const struct filing *filing
 		if (error_is_temporary(err))
 			return err;
 		const char *obstacle =
-			recipient.is_relayed || srs_is_address(recipient.address) ? for_all : NULL;
+			is_foreign || recipient.is_relayed || srs_is_address(recipient.address)
+				? for_all
+				: NULL;
 		if (!obstacle && filing->service->sent && leaves_the_server(&recipient))
 			TRY(charge(op, filing, action, admission, &obstacle));
+		if (!obstacle && filing->service->sent)
+			TRY(charge_tenant(op, filing, &recipient, admission, &obstacle));
 		if (obstacle)
 			note_skipped(op, filing, obstacle);
 		else

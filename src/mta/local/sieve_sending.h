@@ -20,6 +20,7 @@ struct sieve_admission {
 	bool is_withheld; /* a redirect to another domain */
 	bool is_over_limit;
 	uint64_t charged[SENT_KIND_COUNT];
+	struct tenant_charge tenant_charge;
 };
 
 /* Charges redirects and notifications to the user's daily limits. Recipients in other domains are

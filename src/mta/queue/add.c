@@ -53,6 +53,7 @@ static int compare_groups(const struct queue_target *a, const struct queue_targe
 	order = order ? order : slice_compare(a->sender, b->sender);
 	order = order ? order : slice_compare(a->route, b->route);
 	order = order ? order : uuid_compare(a->forwarder, b->forwarder);
+	order = order ? order : slice_compare(a->via, b->via);
 	return order ? order : slice_compare(a->header, b->header);
 }
 
@@ -81,6 +82,8 @@ static void form_groups(struct op *op, struct addition *add)
 				.group = {.sender = target->sender,
 					.header = target->header,
 					.route = target->route,
+					.via = target->via,
+					.party = target->party,
 					.forwarder = target->forwarder,
 					.forwarder_address = target->forwarder_address},
 				.group_version = uuid_made_at_us(request->id),
@@ -121,10 +124,9 @@ static struct error *reserve_jobs(struct op *op, struct addition *add)
 	struct queue_route *routes = ARENA_ARRAY(&op->arena, struct queue_route, add->count);
 	add->jobs = ARENA_ARRAY(&op->arena, struct queue_job *, add->count);
 	for (uint32_t i = 0; i < add->count; i++) {
-		const struct queue_item *item = &add->items[i];
-		routes[i] = schedule_route(op, queue, item->group.sender,
-			queue_item_is_local(item) ? SLICE_NONE : item->recipients[0].address,
-			item->group.route);
+		add->items[i].envelope = *envelope;
+		const struct queue_entry entry = entry_of(&add->items[i]);
+		routes[i] = schedule_route(op, queue, entry.sender, entry.recipient, entry.route);
 	}
 	uint64_t until_ns = clock_monotonic_ns() + LEASE_WAIT_NS;
 	AUTO_LOCK(&queue->lock);
@@ -136,12 +138,12 @@ static struct error *reserve_jobs(struct op *op, struct addition *add)
 	envelope->shard = add->lease->shard;
 	uint64_t due_us = lease_now_us(add->lease);
 	for (uint32_t i = 0; i < add->count; i++) {
-		add->items[i].envelope = *envelope;
+		const struct queue_entry entry = entry_of(&add->items[i]);
+		add->items[i].envelope.shard = envelope->shard;
 		add->items[i].group.due_us = due_us;
 		add->items[i].group.epoch = add->lease->epoch;
-		add->jobs[i] =
-			job_new(queue, add->lease, (struct position){due_us, add->request->id, i},
-				&routes[i], envelope->priority);
+		add->jobs[i] = job_new(queue, add->lease,
+			(struct position){due_us, add->request->id, i}, &routes[i], &entry);
 		add->jobs[i]->is_fresh = true;
 	}
 	return NULL;

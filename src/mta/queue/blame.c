@@ -25,7 +25,7 @@ static struct slice relay_of(struct op *op, struct queue *queue, const struct qu
 	const struct queue_recipient *one)
 {
 	const struct slice destination =
-		schedule_route(op, queue, item->group.sender, one->address, item->group.route)
+		schedule_route(op, queue, queue_item_origin(item), one->address, item->group.route)
 			.destination;
 	return slice_starts_with(destination, RELAY_PREFIX)
 		       ? slice_from(destination, RELAY_PREFIX.len)
@@ -68,6 +68,17 @@ static bool is_refused_for_sender(struct op *op, const struct queue_recipient *o
 	if (has_status(one, "5.0."))
 		return !has_peer_reply(one, "552") && !speaks_of_recipient(op, one->reply);
 	return has_status(one, "5.7.") || has_status(one, "5.1.7") || has_status(one, "5.1.8");
+}
+
+bool blame_is_block(struct op *op, const struct queue_recipient *one, bool is_down)
+{
+	if (is_down)
+		return has_peer_reply(one, "5");
+	if (!is_refused_for_sender(op, one))
+		return false;
+	const char *text = arena_cstr(&op->arena, one->reply);
+	return strcasestr(text, "block") || strcasestr(text, "listed") ||
+	       strcasestr(text, "blacklist");
 }
 
 static bool is_deferred_for_sender(struct op *op, const struct queue_recipient *one)
@@ -127,7 +138,13 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		health_share_record(
 			&stuck, op, op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
 	} else if (counts_against_us(op, item, one, is_down)) {
-		health_share_record_for(&refused, op, domain_of(one->address),
+		/* However many domains dislike one tenant's mail, that is no fault of the server.
+		 */
+		const bool is_tenants =
+			slice_starts_with(item->group.party, SLICE(QUEUE_TENANT_PREFIX)) &&
+			!is_down && !blame_is_block(op, one, false);
+		health_share_record_for(&refused, op,
+			is_tenants ? item->group.party : domain_of(one->address),
 			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));
 	}
 }

@@ -13,3 +13,6 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 
 /* Does the group wait only because its recipients' own servers do not take it? */
 bool blame_is_remote(struct queue *queue, const struct queue_item *item);
+
+/* Has the other server refused our source address, rather than this mail? */
+bool blame_is_block(struct op *op, const struct queue_recipient *one, bool is_down);

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "mta/queue/internal.h"
+#include "base/domain_set.h"
 
 const char *const queue_phase_names[] = {"new", "deferred", "held", "scheduled", "damaged", NULL};
 
@@ -26,7 +27,7 @@ enum queue_phase queue_recipient_phase(
 {
 	if (item->is_damaged)
 		return PHASE_DAMAGED;
-	if (recipient_order(item, recipient) == ORDER_HOLD ||
+	if (recipient_order(item, recipient) == ORDER_HOLD || item->group.is_suspended ||
 		(queue_config.holds_outbound && !queue_item_is_local(item)))
 		return PHASE_HELD;
 	if (item->envelope.release_us > clock_realtime_us())
@@ -70,6 +71,9 @@ bool filter_matches(const struct queue_filter *filter, const struct queue_item *
 		!uuid_equal(filter->submitter, item->envelope.submitter) &&
 		!uuid_equal(filter->submitter, item->group.forwarder))
 		return false;
+	if (filter->domains.len && !domain_set_has(filter->domains, queue_item_owner(item)) &&
+		!domain_set_has(filter->domains, item->envelope.login))
+		return false;
 	if (item->is_damaged)
 		return !filter->sender.len && !filter->recipient.len && !filter->older_than_ms &&
 		       !filter->login.len && (!filter->phase || filter->phase == PHASE_DAMAGED);
@@ -97,7 +101,8 @@ static const struct column command_columns[] = {
 	COLUMN(command_request, filter.phase, COLUMN_U8),
 	COLUMN(command_request, filter.older_than_ms, COLUMN_U64),
 	COLUMN(command_request, filter.login, COLUMN_BYTES),
-	COLUMN(command_request, filter.submitter, COLUMN_UUID)};
+	COLUMN(command_request, filter.submitter, COLUMN_UUID),
+	COLUMN(command_request, filter.domains, COLUMN_BYTES)};
 /* clang-format on */
 static const struct row_type command_row = ROW_TYPE(command_request, command_columns);
 

@@ -84,6 +84,8 @@ static struct error *add_copy(struct op *op, struct queue *queue, const struct q
 				.sender = item->group.sender,
 				.header = item->group.header,
 				.route = item->group.route,
+				.via = item->group.via,
+				.party = item->group.party,
 				.forwarder = item->group.forwarder,
 				.forwarder_address = item->group.forwarder_address};
 	}

@@ -7,6 +7,7 @@
 #include "base/sync.h"
 #include "mta/queue/manage.h"
 #include "mta/queue/steps.h"
+#include "mta/queue/turns.h"
 
 /* No entry is further ahead than this, so readers know which slots to look at. Mail that must wait
  * longer is rescheduled. */
@@ -69,7 +70,7 @@ enum job_place { JOB_WAITING, JOB_ACTIVE, JOB_PAUSED };
 
 /* A group that is due. While it exists, its shard's `low` stays at or below `slot`. */
 struct queue_job {
-	struct due_entry rank; /* first, for casts */
+	struct ticket ticket; /* first, for casts */
 	struct lease *lease;
 	struct destination *destination;
 	struct destination
@@ -83,7 +84,6 @@ struct queue_job {
 	uint32_t slot;
 	uint64_t since_ns;
 	enum job_place place;
-	uint8_t priority;
 	bool is_fresh;
 	bool is_forced;    /* attempt it even if it is not due */
 	bool runs_again;   /* a command arrived while it was active */
@@ -199,6 +199,9 @@ void cut_watch(struct op *op, struct queue *queue);
 
 /* ---- slots.c ---- */
 
+/* What the scheduler needs to know of a group. */
+struct queue_entry entry_of(const struct queue_item *item);
+
 void entry_put(struct mutations *out, struct engine *engine, const struct queue_item *item,
 	uint64_t started_in, uint64_t written_us);
 
@@ -300,7 +303,7 @@ void schedule_done(struct queue *queue);
 
 /* The new job is active: its creator passes it to schedule_admit. */
 struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
-	const struct queue_route *route, uint8_t priority);
+	const struct queue_route *route, const struct queue_entry *entry);
 void schedule_admit(struct queue *queue, struct queue_job *job);
 void job_free(struct queue *queue, struct queue_job *job);
 
@@ -310,6 +313,12 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 
 /* Tells the destination how an attempt went. `failure` is empty if a server answered. */
 void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttled);
+
+/* Records that the destination has refused our address with this reply; empty: it has taken mail.
+ */
+void schedule_note_block(struct queue_job *job, struct slice reply);
+/* A finding about the routes that a receiver blocks; NULL: there are none. */
+const char *schedule_find_blocks(struct arena *arena, const struct queue *queue);
 
 /* Takes one of the MX host's connections for the active job. False: there is none. */
 bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slice name);

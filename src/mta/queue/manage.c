@@ -10,6 +10,7 @@
 #include "storage/schema/feature_level.h"
 
 #define PAGE_NS (2 * NS_PER_S)
+#define COMMAND_DOMAINS_MAX KIB(16)
 #define PROBED_SLOTS_MIN ((size_t)8)
 #define PROBED_SLOTS_MAX ((size_t)128)
 
@@ -442,6 +443,14 @@ struct error *queue_hold_for_login(struct op *op, struct queue *queue, struct ac
 	} while (page.next.len);
 	*ret_recipients = walk.recipients;
 	return walk.recipients ? wake_owners(op, queue, walk.action, &filter) : NULL;
+}
+
+struct error *queue_reconsider(struct op *op, struct queue *queue, struct slice domains)
+{
+	/* A command must fit into the shard's row, and to flush more mail does no harm. */
+	const struct queue_filter filter = {
+		.domains = domains.len <= COMMAND_DOMAINS_MAX ? domains : SLICE_NONE};
+	return wake_owners(op, queue, QUEUE_FLUSH, &filter);
 }
 
 struct error *queue_hold_restored(struct op *op, struct queue *queue, uint64_t *ret_recipients)

@@ -28,6 +28,7 @@ struct queue_filter {
 	uint64_t older_than_ms;
 	struct slice login; /* an address or a domain */
 	struct uuid submitter;
+	struct slice domains; /* a set that has the domain of the owner or of the login */
 };
 
 /* Does the filter select this recipient? `item` must have been listed with the same filter. */
@@ -62,6 +63,9 @@ MUST_CHECK struct error *queue_change(struct op *op, struct queue *queue, enum q
  * administrator has held stays held. */
 MUST_CHECK struct error *queue_hold_for_login(struct op *op, struct queue *queue,
 	struct account_id account, bool holds, uint64_t *ret_recipients);
+
+/* Flushes the mail of a set of domains, also if a suspension holds it. It does not wait. */
+MUST_CHECK struct error *queue_reconsider(struct op *op, struct queue *queue, struct slice domains);
 
 /* Puts everything on hold and marks it as possibly delivered. Call it before any work starts. */
 MUST_CHECK struct error *queue_hold_restored(

@@ -14,6 +14,7 @@ sources += files(
   'scan.c',
   'schedule.c',
   'slots.c',
+  'turns.c',
   'work.c',
   'workers.c',
 )

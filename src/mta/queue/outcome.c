@@ -203,7 +203,10 @@ struct error *queue_find_faults(struct op *op, struct queue *queue, struct buf *
 	size_t overdue = count_overdue(queue, blame_reports_remote_delays);
 	size_t left = queue->inheritance.reported_left;
 	size_t set_aside = queue->set_aside.count;
+	const char *blocks = schedule_find_blocks(&op->arena, queue);
 	mutex_unlock(&queue->lock);
+	if (blocks)
+		add_finding(findings, blocks);
 	if (set_aside)
 		add_finding(
 			findings, arena_printf(&op->arena,

@@ -20,6 +20,7 @@ struct queue_config {
 	uint64_t destination_concurrency, host_concurrency;
 	uint64_t destination_rate; /* mails per minute; 0: no limit */
 	bool holds_outbound;
+	bool confines_user_priority;
 };
 
 extern struct queue_config queue_config;
@@ -45,6 +46,25 @@ static inline bool queue_item_is_local(const struct queue_item *item)
 {
 	return item->recipient_count && !uuid_is_nil(item->recipients[0].account);
 }
+
+/* The local address that is responsible for the group; empty if none is. */
+static inline struct slice queue_item_owner(const struct queue_item *item)
+{
+	if (item->group.via.len)
+		return item->group.via;
+	return item->group.forwarder_address.len ? item->group.forwarder_address
+						 : item->envelope.login;
+}
+
+/* The address that chooses the route. Mail without a sender, such as a vacation reply, takes its
+ * owner's. */
+static inline struct slice queue_item_origin(const struct queue_item *item)
+{
+	return item->group.sender.len ? item->group.sender : queue_item_owner(item);
+}
+
+/* Begins the party of a tenant's mail. */
+#define QUEUE_TENANT_PREFIX "tenant:"
 
 static inline bool queue_item_is_tracked(const struct queue_item *item)
 {
@@ -120,6 +140,9 @@ struct queue_carrier {
 	 * there. */
 	struct error *(*settle)(struct op *op, void *context, struct queue_item *item,
 		enum queue_debt debt, struct slice content);
+	/* Must the group wait, because its tenant is suspended? NULL: none ever must. */
+	struct error *(*check_suspended)(struct op *op, void *context,
+		const struct queue_item *item, bool *ret_is_suspended);
 };
 
 /* Borrows the store. Nothing runs until the steps of mta/queue/steps.h are called. */
@@ -136,6 +159,7 @@ struct queue_target {
 	struct slice sender, header, route;
 	struct uuid forwarder;
 	struct slice forwarder_address;
+	struct slice via, party;
 };
 
 struct queue_request {

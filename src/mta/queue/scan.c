@@ -32,7 +32,7 @@ static void offer(struct op *op, struct queue *queue, struct lease *lease,
 	}
 	/* The job may write an entry into a slot that check_drained has passed. */
 	lease->empty_before_us = 0;
-	job = job_new(queue, lease, entry->at, &route, entry->row.priority);
+	job = job_new(queue, lease, entry->at, &route, &entry->row);
 	job->is_forced = why == OFFER_FLUSHED;
 	schedule_admit(queue, job);
 }
@@ -83,11 +83,9 @@ static struct error *wake_group(struct op *op, struct queue *queue, struct lease
 	/* What needs no connection does not wait for the destination. */
 	bool is_remote = !item.is_damaged && !queue_item_is_local(&item) &&
 			 (item.control.order == ORDER_NONE || item.control.exceptions.len);
-	const struct entry entry = {.at = {UINT64_MAX, at.mail, at.group},
-		.row = {.sender = item.group.sender,
-			.recipient = is_remote ? item.recipients[0].address : SLICE_NONE,
-			.priority = item.envelope.priority,
-			.route = item.group.route}};
+	struct entry entry = {.at = {UINT64_MAX, at.mail, at.group}, .row = entry_of(&item)};
+	if (!is_remote)
+		entry.row.recipient = SLICE_NONE;
 	offer(op, queue, lease, &entry, command->is_flush ? OFFER_FLUSHED : OFFER_CHANGED);
 	return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/clock.h"
 #include "base/background.h"
@@ -26,16 +27,13 @@ METRIC_GAUGE(active_jobs, "queue_active", "Delivery attempts in progress");
 #define THROTTLE_FIRST_PART 300
 #define THROTTLE_LAST_PART 60
 #define DEFERRING_CONCURRENCY 16
-
-/* A rank sorts fresh mail first, then by priority, then by turn. */
-#define RANK_RETRY (UINT64_C(1) << 63)
-#define RANK_PRIORITY_SHIFT 56
-#define RANK_TURN_MASK ((UINT64_C(1) << RANK_PRIORITY_SHIFT) - 1)
+#define REFUSALS_UNTIL_BLOCKED 3
+#define BLOCK_LASTS_NS (3600 * NS_PER_S)
 
 struct destination {
 	struct due_entry turn;   /* first, for casts */
 	struct due_queue *among; /* the queue's `ready` or `throttled`; NULL: neither */
-	struct due_queue waiting;
+	struct turns waiting;
 	size_t users, active;
 	uint64_t limit, window, mails_per_minute;
 	uint64_t allowed_ns, used_ns, down_until_ns;
@@ -43,6 +41,10 @@ struct destination {
 	unsigned failures;
 	unsigned throttles; /* in a row */
 	char *failure;
+	uint64_t paused_party, paused_until_ns; /* who was last asked for less mail */
+	unsigned refusals;                      /* of our address, in a row */
+	uint64_t refused_ns;
+	char *refusal;
 };
 
 struct queue_route schedule_route(struct op *op, struct queue *queue, struct slice sender,
@@ -68,7 +70,8 @@ static struct destination *destination_new(uint64_t window)
 
 static void destination_free(struct destination *destination)
 {
-	due_queue_done(&destination->waiting);
+	turns_done(&destination->waiting);
+	free(destination->refusal);
 	free(destination->failure);
 	free(destination);
 }
@@ -102,21 +105,38 @@ static bool is_down(const struct destination *destination)
 	return destination->down_until_ns && clock_monotonic_ns() < destination->down_until_ns;
 }
 
+/* The job to run next, which is the paused party's only if no other waits. */
+static struct queue_job *next_job(const struct destination *line)
+{
+	struct ticket *other = line->paused_until_ns > clock_monotonic_ns()
+				       ? turns_next(&line->waiting, line->paused_party)
+				       : NULL;
+	return (struct queue_job *)(other ? other : turns_next(&line->waiting, 0));
+}
+
+static uint64_t allowed_ns_for(const struct destination *line, const struct queue_job *job)
+{
+	return job->ticket.party == line->paused_party
+		       ? MAX_OF(line->allowed_ns, line->paused_until_ns)
+		       : line->allowed_ns;
+}
+
 /* Puts the destination where its state says. Ready ones of equal rank take turns. */
 static void place(struct queue *queue, struct destination *destination)
 {
-	const struct due_entry *best = first_of(&destination->waiting);
+	const struct queue_job *best = next_job(destination);
 	bool only_defers = is_down(destination);
 	uint64_t window = only_defers ? DEFERRING_CONCURRENCY
 				      : MIN_OF(destination->window, destination->limit);
 	struct due_queue *among = NULL;
-	uint64_t at = destination->allowed_ns;
+	uint64_t at = best ? allowed_ns_for(destination, best) : 0;
 	if (best && destination->active < window)
 		among = !only_defers && at > clock_monotonic_ns() ? &queue->throttled
 								  : &queue->ready;
 	if (among == &queue->ready) {
 		bool keeps_turn = destination->among == among;
-		at = (best->at & ~RANK_TURN_MASK) |
+		at = (destination->waiting.fresh_count ? 0 : RANK_RETRY) |
+		     (uint64_t)best->ticket.urgency << RANK_PRIORITY_SHIFT |
 		     (keeps_turn ? destination->turn.at & RANK_TURN_MASK : ++queue->turns);
 	}
 	if (destination->among && destination->among != among)
@@ -128,14 +148,29 @@ static void place(struct queue *queue, struct destination *destination)
 	}
 }
 
+static struct ticket ticket_of(const struct queue_entry *entry)
+{
+	const struct slice party = entry->party.len ? entry->party : entry->sender;
+	const uint8_t urgency = (uint8_t)(2 * QUEUE_PRIORITY_NORMAL -
+					  MIN_OF(entry->priority, 2 * QUEUE_PRIORITY_NORMAL));
+	const bool is_confined = entry->is_user_priority && queue_config.confines_user_priority;
+	return (struct ticket){.party = XXH64(party.ptr, party.len, 0) | 1,
+		.own_urgency = urgency,
+		.urgency = is_confined ? QUEUE_PRIORITY_NORMAL : urgency};
+}
+
 struct queue_job *job_new(struct queue *queue, struct lease *lease, struct position at,
-	const struct queue_route *route, uint8_t priority)
+	const struct queue_route *route, const struct queue_entry *entry)
 {
 	struct group_key key;
 	struct destination *destination = hash_map_find(&queue->destinations, route->destination);
 	if (!destination) {
-		destination = destination_new(FIRST_WINDOW);
+		destination =
+			destination_new(route->destination.len ? FIRST_WINDOW : LOCAL_CONCURRENCY);
 		destination->is_local = !route->destination.len;
+		/* A local group can take long, so workers are kept for the other parties. */
+		if (destination->is_local)
+			destination->waiting.running_max = LOCAL_CONCURRENCY * 3 / 4;
 		hash_map_put(&queue->destinations, route->destination, destination);
 	}
 	destination->limit = route->concurrency;
@@ -150,7 +185,7 @@ struct queue_job *job_new(struct queue *queue, struct lease *lease, struct posit
 		 */
 		.slot = MAX_OF(slot_of(MIN_OF(at.due_us, lease->cursor.due_us)), lease->low),
 		.place = JOB_ACTIVE,
-		.priority = MIN_OF(priority, 2 * QUEUE_PRIORITY_NORMAL)};
+		.ticket = ticket_of(entry)};
 	hash_map_put(&lease->jobs, group_key(&key, at.mail, at.group), job);
 	metric_set(&due_jobs, (int64_t)++queue->job_count);
 	return job;
@@ -169,12 +204,10 @@ void job_free(struct queue *queue, struct queue_job *job)
 
 static void wait_in(struct queue *queue, struct queue_job *job, struct destination *line)
 {
-	uint64_t urgency = 2 * QUEUE_PRIORITY_NORMAL - job->priority;
 	job->place = JOB_WAITING;
 	job->line = line;
 	job->since_ns = clock_monotonic_ns();
-	due_queue_set(&line->waiting, &job->rank,
-		(job->is_fresh ? 0 : RANK_RETRY) | urgency << RANK_PRIORITY_SHIFT | ++queue->turns);
+	turns_add(&line->waiting, &job->ticket, job->is_fresh);
 	place(queue, line);
 }
 
@@ -185,7 +218,8 @@ void schedule_admit(struct queue *queue, struct queue_job *job)
 	size_t room = queue->job_count > JOBS_MAX ? destination->limit : DESTINATION_JOBS_MAX;
 	if (job->is_fresh)
 		room *= 4;
-	bool overflows = destination->waiting.count >= room && !is_down(destination);
+	bool overflows = turns_are_full_for(&destination->waiting, job->ticket.party, room) &&
+			 !is_down(destination);
 	wait_in(queue, job, overflows ? queue->overflow : job->destination);
 }
 
@@ -220,9 +254,9 @@ static struct queue_job *take_ready(struct queue *queue)
 	struct destination *line = next_line(queue);
 	if (!line)
 		return NULL;
-	struct queue_job *job = (struct queue_job *)first_of(&line->waiting);
+	struct queue_job *job = next_job(line);
 	INVARIANT(job->place == JOB_WAITING); /* invariant 8 of README.md */
-	due_queue_remove(&line->waiting, &job->rank);
+	turns_remove(&line->waiting, &job->ticket, true);
 	due_queue_remove(&queue->ready, &line->turn);
 	line->among = NULL;
 	line->active++;
@@ -263,8 +297,9 @@ const char *schedule_excuse(struct arena *arena, const struct queue *queue,
 		       : NULL;
 }
 
-/* Halves the connections and pauses, or else grants one more connection. */
-static void adjust_pace(struct destination *destination, bool is_throttled)
+/* Halves the connections and pauses, or else grants one more connection. The pause is only that of
+ * `party`, unless this is 0 or the server has just said the same to another party. */
+static void adjust_pace(struct destination *destination, bool is_throttled, uint64_t party)
 {
 	if (!is_throttled) {
 		destination->throttles = 0;
@@ -275,18 +310,24 @@ static void adjust_pace(struct destination *destination, bool is_throttled)
 	uint64_t pause_ns = backoff(retry_ns / THROTTLE_FIRST_PART, retry_ns / THROTTLE_LAST_PART,
 		++destination->throttles);
 	destination->window = MAX_OF(destination->window / 2, 1);
-	destination->allowed_ns = MAX_OF(destination->allowed_ns, clock_monotonic_ns() + pause_ns);
+	const bool is_for_all =
+		!party || (destination->throttles > 1 && party != destination->paused_party);
+	destination->paused_party = party;
+	destination->paused_until_ns = clock_monotonic_ns() + pause_ns;
+	if (is_for_all)
+		destination->allowed_ns =
+			MAX_OF(destination->allowed_ns, destination->paused_until_ns);
 }
 
 void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttled)
 {
 	struct destination *destination = job->destination;
 	if (job->is_at_host && (is_throttled || !failure.len))
-		adjust_pace(job->host, is_throttled);
+		adjust_pace(job->host, is_throttled, failure.len ? 0 : job->ticket.party);
 	if (!failure.len || destination->is_local) {
 		destination->failures = 0;
 		destination->down_until_ns = 0;
-		adjust_pace(destination, is_throttled);
+		adjust_pace(destination, is_throttled, job->ticket.party);
 		return;
 	}
 	destination->window = MAX_OF(destination->window / 2, FIRST_WINDOW);
@@ -296,6 +337,41 @@ void schedule_learn(struct queue_job *job, struct slice failure, bool is_throttl
 	destination->failure = heap_cstr(failure);
 	destination->down_until_ns =
 		clock_monotonic_ns() + MIN_OF(queue_config.retry_min_ms, DOWN_MAX_MS) * NS_PER_MS;
+}
+
+void schedule_note_block(struct queue_job *job, struct slice reply)
+{
+	struct destination *destination = job->destination;
+	free(destination->refusal);
+	destination->refusal = reply.len ? heap_cstr(reply) : NULL;
+	destination->refusals = reply.len ? destination->refusals + 1 : 0;
+	destination->refused_ns = clock_monotonic_ns();
+}
+
+static bool was_refused_lately(const struct destination *destination)
+{
+	return destination->refusals &&
+	       clock_monotonic_ns() < destination->refused_ns + BLOCK_LASTS_NS;
+}
+
+/* blame.c judges relays and the default route, by the share of all mail that fails. */
+const char *schedule_find_blocks(struct arena *arena, const struct queue *queue)
+{
+	struct hash_cursor cursor = {0};
+	struct slice name;
+	for (void *value; hash_map_next(&queue->destinations, &cursor, &name, &value);) {
+		const struct destination *destination = value;
+		const size_t space = slice_find_char(name, ' ');
+		if (space < name.len && destination->refusals >= REFUSALS_UNTIL_BLOCKED &&
+			was_refused_lately(destination))
+			return arena_printf(arena,
+				SLICE_FMT " blocks the route " SLICE_FMT
+					  "; have its source address delisted, or change it in "
+					  "outbound.routes_file: %s",
+				SLICE_ARG(slice_range(name, 0, space)),
+				SLICE_ARG(slice_from(name, space + 1)), destination->refusal);
+	}
+	return NULL;
 }
 
 void schedule_forget_failures(struct queue *queue)
@@ -312,7 +388,7 @@ void schedule_forget_failures(struct queue *queue)
 
 bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slice name)
 {
-	char text[80];
+	char text[320];
 	if (job->host)
 		return job->is_at_host;
 	(void)snprintf(text, sizeof(text), "host:" SLICE_FMT, SLICE_ARG(name));
@@ -326,7 +402,7 @@ bool schedule_enter_host(struct queue *queue, struct queue_job *job, struct slic
 	host->users++;
 	job->host = host;
 	job->is_at_host = !host->waiting.count && host->active < MIN_OF(host->window, limit) &&
-			  host->allowed_ns <= clock_monotonic_ns();
+			  allowed_ns_for(host, job) <= clock_monotonic_ns();
 	host->active += job->is_at_host;
 	return job->is_at_host;
 }
@@ -343,6 +419,7 @@ static void release_places(struct queue *queue, struct queue_job *job)
 	struct destination *host = job->host;
 	struct destination *line = job->line == host ? job->destination : job->line;
 	line->active--;
+	turns_finish(&line->waiting, &job->ticket);
 	place(queue, line);
 	if (!host)
 		return;
@@ -399,7 +476,7 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 			schedule_admit(queue, job);
 		} else if (job->place == JOB_WAITING && job->line != queue->overflow &&
 			   (lease->is_lost || now_ns > job->since_ns + WAIT_MAX_NS)) {
-			due_queue_remove(&job->line->waiting, &job->rank);
+			turns_remove(&job->line->waiting, &job->ticket, false);
 			if (job->host)
 				release_places(queue, job);
 			else
@@ -419,7 +496,8 @@ static void forget_idle_destinations(struct queue *queue, uint64_t now_ns)
 	struct buf idle = buf_in(&arena);
 	while (hash_map_next(&queue->destinations, &cursor, &name, &value)) {
 		const struct destination *destination = value;
-		if (!destination->users && now_ns > destination->used_ns + IDLE_NS)
+		if (!destination->users && now_ns > destination->used_ns + IDLE_NS &&
+			!was_refused_lately(destination))
 			buf_slice(&idle, name);
 	}
 	for (struct reader names = reader_of(buf_as_slice(&idle)); names.rest.len;)

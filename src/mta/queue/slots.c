@@ -12,17 +12,24 @@ static uint64_t slot_version(uint32_t slot, bool is_delete)
 	return slot * QUEUE_SLOT_US + is_delete;
 }
 
+struct queue_entry entry_of(const struct queue_item *item)
+{
+	bool is_remote = item->recipient_count && !queue_item_is_local(item);
+	return (struct queue_entry){.sender = queue_item_origin(item),
+		.recipient = is_remote ? item->recipients[0].address : SLICE_NONE,
+		.priority = item->envelope.priority,
+		.route = item->group.route,
+		.party = item->group.party,
+		.is_user_priority = item->envelope.is_user_priority};
+}
+
 void entry_put(struct mutations *out, struct engine *engine, const struct queue_item *item,
 	uint64_t started_in, uint64_t written_us)
 {
 	struct arena *arena = out->arena;
-	bool is_remote = item->recipient_count && !queue_item_is_local(item);
-	const struct queue_entry entry = {.sender = item->group.sender,
-		.recipient = is_remote ? item->recipients[0].address : SLICE_NONE,
-		.priority = item->envelope.priority,
-		.started_in = started_in,
-		.written_us = written_us,
-		.route = item->group.route};
+	struct queue_entry entry = entry_of(item);
+	entry.started_in = started_in;
+	entry.written_us = written_us;
 	uint32_t slot = slot_of(item->group.due_us);
 	mutations_put(out, &queue_slot_table,
 		key_queue_slot(arena, item->envelope.shard, slot, engine->datacenter),

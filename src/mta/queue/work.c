@@ -298,8 +298,12 @@ static void attempt(struct work *w)
 	for (size_t i = 0; attempt.is_destination_down && i < item->recipient_count; i++)
 		if (is_sendable(item, &item->recipients[i]))
 			failure = item->recipients[i].reply;
+	const struct queue_recipient *first = item->recipients;
+	const bool is_blocked = blame_is_block(w->op, first, w->is_down);
 	AUTO_LOCK(&w->queue->lock);
 	schedule_learn(w->job, failure, attempt.is_throttled);
+	if (w->before->state == QUEUE_PENDING && (is_blocked || first->state == QUEUE_DELIVERED))
+		schedule_note_block(w->job, is_blocked ? first->reply : SLICE_NONE);
 }
 
 /* ---- The result ---- */
@@ -505,6 +509,8 @@ static uint64_t wait_ms(const struct queue *queue, const struct queue_item *item
 	bool has_sendable = false;
 	for (size_t i = 0; i < item->recipient_count; i++)
 		has_sendable |= is_sendable(item, &item->recipients[i]);
+	if (item->group.is_suspended)
+		return queue_config.retry_max_ms;
 	/* Each visit renews the finding, which a restart forgets. */
 	if (!has_sendable && is_on_hold(item))
 		return queue_config.retry_max_ms;
@@ -524,6 +530,18 @@ static struct error *check_cancelled(struct work *w, bool is_due, bool *ret_is_c
 		return NULL;
 	return carrier->check_cancelled(
 		w->op, carrier->context, &w->item, is_due, ret_is_cancelled);
+}
+
+static struct error *check_suspended(struct work *w)
+{
+	const struct queue_carrier *carrier = &w->queue->carrier;
+	bool is_suspended = false;
+	struct error *err =
+		carrier->check_suspended
+			? carrier->check_suspended(w->op, carrier->context, &w->item, &is_suspended)
+			: NULL;
+	w->item.group.is_suspended = !err && is_suspended;
+	return err;
 }
 
 /* Returns whether any recipient was deleted, cancelled or bounced. */
@@ -595,8 +613,10 @@ static struct error *advance(struct work *w, bool *ret_is_deleted)
 	note_doubts(item);
 	w->before = ARENA_ARRAY(&w->op->arena, struct queue_recipient, item->recipient_count);
 	memcpy(w->before, item->recipients, item->recipient_count * sizeof(*w->before));
-	bool is_cancelled;
-	struct error *unchecked = check_cancelled(w, !wait_ms(w->queue, item), &is_cancelled);
+	bool is_cancelled = false;
+	struct error *unchecked = check_suspended(w);
+	if (!unchecked)
+		unchecked = check_cancelled(w, !wait_ms(w->queue, item), &is_cancelled);
 	if (unchecked)
 		log_warn(w->op, "submission-not-updated", FIELD_ID("mail", w->op, item->id),
 			FIELD_ERROR(w->op, unchecked));

@@ -136,6 +136,9 @@ struct transport_route transport_route(struct op *op, struct transport *transpor
 		return (struct transport_route){.destination = SLICE("invalid")};
 	if (route->relay_count)
 		domain = slice_from_cstr(arena_printf(&op->arena, "relay:%s", route->name));
+	else if (domain.len && route != &transport->routes.fallback)
+		domain = slice_from_cstr(
+			arena_printf(&op->arena, SLICE_FMT " %s", SLICE_ARG(domain), route->name));
 	return (struct transport_route){.destination = domain.len ? domain : SLICE("invalid"),
 		.signs = route->signs,
 		.concurrency = route->concurrency,
@@ -295,6 +298,9 @@ static bool is_admitted(struct walk *walk, const struct host_addresses *addresse
 		if (!lowest || strcmp(text, lowest) < 0)
 			lowest = text;
 	}
+	/* What a host says to one source address does not apply to another. */
+	if (job->route != &walk->transport->routes.fallback)
+		lowest = arena_printf(&job->op->arena, "%s %s", lowest, job->route->name);
 	walk->was_admitted =
 		job->attempt->may_connect(job->attempt->context, slice_from_cstr(lowest));
 	return walk->was_admitted;
@@ -432,7 +438,8 @@ void transport_send(struct op *op, struct transport *transport, struct transport
 	}
 	/* Recipients normally share a destination, but the routes may have changed since they were
 	 * grouped. Each run of recipients with one destination is a job. */
-	struct slice sender_domain = job_domain_of(&op->arena, attempt->sender);
+	struct slice sender_domain =
+		job_domain_of(&op->arena, attempt->sender.len ? attempt->sender : attempt->origin);
 	struct job job = {0};
 	for (size_t i = 0; i < count; i++) {
 		struct slice domain = job_domain_of(&op->arena, attempt->recipients[i].address);

@@ -13,7 +13,8 @@ struct transport;
 /* Where mail from one sender to one recipient goes. */
 struct transport_route {
 	/* Recipients with equal destinations can share an attempt, and share the concurrency and
-	 * rate limits. It is the recipient's domain in lower-case ASCII, or names a relay. */
+	 * rate limits. It is the recipient's domain in lower-case ASCII, followed by a space and
+	 * the route unless that is the default; or it names a relay. */
 	struct slice destination;
 	bool signs;                /* with DKIM */
 	uint64_t concurrency;      /* 0: the default */
@@ -52,6 +53,7 @@ struct transport_attempt {
 	bool is_probe;             /* ends after RCPT; accepted recipients count as delivered */
 	int priority;              /* MT-PRIORITY, -9 to 9 */
 	struct slice route;        /* the name of one; empty: chosen by the domains */
+	struct slice origin;       /* chooses the route if `sender` is empty */
 	struct slice added_header; /* whole fields, sent before the content; may be empty */
 	struct slice content;
 	struct transport_recipient *recipients; /* all with the same destination */

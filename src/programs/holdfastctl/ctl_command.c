@@ -10,6 +10,7 @@
 const struct ctl_group ctl_groups[] = {
 	{"init", "Set up a new server", "Users and mail", .is_common = true},
 	{"domain", "Manage the domains that receive mail", .is_common = true},
+	{"tenant", "Manage the customers of a provider"},
 	{"user", "Manage users, passwords and quotas", .is_common = true},
 	{"user-token", "Manage the tokens with which users log in to JMAP"},
 	{"app-password", "Manage the passwords of users' devices"},
@@ -121,7 +122,7 @@ extern const struct ctl_command ctl_account_commands[], ctl_folder_commands[],
 	ctl_james_commands[], ctl_vault_commands[], ctl_backup_run_commands[],
 	ctl_backup_commands[], ctl_restore_account_commands[], ctl_data_centre_commands[],
 	ctl_schema_commands[], ctl_salvage_commands[], ctl_export_commands[], ctl_import_commands[],
-	ctl_imap_commands[], ctl_convert_commands[];
+	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[];
 
 static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_folder_commands,
 	ctl_address_commands, ctl_task_commands, ctl_node_commands, ctl_init_commands,
@@ -130,7 +131,8 @@ static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_fol
 	ctl_undo_commands, ctl_user_file_commands, ctl_james_commands, ctl_vault_commands,
 	ctl_backup_run_commands, ctl_backup_commands, ctl_restore_account_commands,
 	ctl_data_centre_commands, ctl_schema_commands, ctl_salvage_commands, ctl_export_commands,
-	ctl_import_commands, ctl_imap_commands, ctl_convert_commands, ctl_own_commands};
+	ctl_import_commands, ctl_imap_commands, ctl_tenant_commands, ctl_convert_commands,
+	ctl_own_commands};
 
 bool ctl_next_command(struct ctl_cursor *cursor, const char *group, const char *verb)
 {

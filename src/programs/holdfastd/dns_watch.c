@@ -12,6 +12,7 @@
 #include "programs/runtime/storage_monitor.h"
 #include "storage/cluster/nodes.h"
 #include "users/directory/account.h"
+#include "users/directory/tenants.h"
 
 /* In the data directory: the records that have been right, one on each line. */
 #define SEEN_FILE "DNS_SEEN"
@@ -121,6 +122,24 @@ static struct error *check_domain(struct round *round, struct slice name)
 	return NULL;
 }
 
+/* What a tenant's domain has lost is shown with the tenant, and is no finding of the server. */
+static struct error *check_for_owner(struct round *round, const struct domain_info *domain)
+{
+	const struct losses mx = round->mx, others = round->others;
+	if (domain->tenant.len)
+		round->mx = round->others = (struct losses){0};
+	if (!domain->is_elsewhere)
+		TRY(check_domain(round, domain->name));
+	if (!domain->tenant.len)
+		return NULL;
+
+	tenant_note_dns_problem(round->watch->options.accounts, domain->name,
+		slice_from_cstr(round->mx.count ? round->mx.first : round->others.first));
+	round->mx = mx;
+	round->others = others;
+	return NULL;
+}
+
 static void show(struct op *op, struct health_signal *signal, struct losses losses)
 {
 	if (!losses.count)
@@ -146,7 +165,7 @@ static struct error *check_all(struct round *round)
 		part.after = part.last;
 		TRY(domain_list(op, options->accounts, &part, &domains, &count));
 		for (size_t i = 0; i < count; i++)
-			TRY(check_domain(round, domains[i].name));
+			TRY(check_for_owner(round, &domains[i]));
 	} while (part.has_more);
 	/* A customer who moves a domain away has not broken this server. */
 	const bool is_outage = round->has_lost_own_mx || !round->has_right_mx;

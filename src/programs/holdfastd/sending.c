@@ -99,7 +99,9 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.resolver = sending->resolver,
 		.server_name = server_name};
 	TRY(rules_open(op, &rules, &sending->rules));
+	sending->delivery.sent = sent_counter_new(storage->accounts);
 	const struct outbound_options options = {.store = storage->mails,
+		.sent = sending->delivery.sent,
 		.filters = sending->filters,
 		.accounts = storage->accounts,
 		.resolver = sending->resolver,
@@ -122,7 +124,7 @@ struct error *sending_open(struct op *op, const struct data_directory *data,
 		.confirm_refusal = blank_store_confirm_refusal,
 		.ask_old_server = prober_ask,
 		.old_server_context = outbound_prober(sending->outbound),
-		.sent = sent_counter_new(storage->accounts),
+		.sent = options.sent,
 		.records_sent = storage->webhook_events & WEBHOOK_SENT};
 	task_move_set_relay_check(prober_check, outbound_prober(sending->outbound));
 	if (sending_is_enabled)

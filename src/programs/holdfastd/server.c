@@ -67,6 +67,7 @@
 #include "programs/holdfastd/storage_work.h"
 #include "base/suspects.h"
 #include "base/log.h"
+#include "users/directory/tenants.h"
 
 struct server {
 	void (*fail)(const char *reason);
@@ -311,6 +312,26 @@ static const char *find_uncovered_name(struct op *op, const struct server *serve
 		SLICE_ARG(host));
 }
 
+/* Those of a tenant's domain are shown with the tenant. If the store cannot say whose a domain is,
+ * they count as the server's. */
+static void find_domain_certificate_faults(
+	struct op *op, const struct server *server, struct health_report *report)
+{
+	enum { SHOWN_MAX = 5 };
+	const struct certificate_problems problems = net_certificate_problems(op, server->net);
+	bool can_read = !report->is_partial;
+	for (size_t i = 0, shown = 0; i < problems.count && shown < SHOWN_MAX; i++) {
+		struct slice tenant = SLICE_NONE;
+		can_read = can_read && !tenant_of(op, server->storage.accounts,
+					       problems.items[i].domain, &tenant);
+		if (tenant.len)
+			continue;
+		health_report_add_as(
+			report, HEALTH_SERVICE, HEALTH_IS_LOCAL, problems.items[i].text);
+		shown++;
+	}
+}
+
 static void find_certificate_faults(
 	struct op *op, const struct server *server, struct health_report *report)
 {
@@ -326,7 +347,7 @@ static void find_certificate_faults(
 				end));
 	health_report_add_as(
 		report, HEALTH_SERVICE, HEALTH_IS_LOCAL, find_uncovered_name(op, server));
-	health_report_add_as(report, HEALTH_SERVICE, HEALTH_IS_LOCAL, net_find_failed_renewal(op));
+	find_domain_certificate_faults(op, server, report);
 }
 
 static void find_causes(struct op *op, struct server *server, struct health_report *report)
@@ -351,7 +372,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	known_damage_find_faults(op, server->storage.mails, report);
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));
 	health_report_add(report, HEALTH_LOGINS,
-		sent_counter_finding(&op->arena, server->sending.delivery.sent));
+		sent_counter_finding(&op->arena, server->sending.delivery.sent, SLICE_NONE));
 	struct buf queue = buf_in(&op->arena), repositories = buf_in(&op->arena);
 	sending_find_faults(op, &server->sending, &queue);
 	add_texts(report, HEALTH_QUEUE, &queue);

@@ -13,7 +13,8 @@ ROW(admin_token_row, admin_token,
 	COLUMN(admin_token, created_us, COLUMN_U64),
 	COLUMN(admin_token, expires_us, COLUMN_U64),
 	COLUMN(admin_token, maker, COLUMN_TEXT),
-	COLUMN(admin_token, maker_account, COLUMN_UUID));
+	COLUMN(admin_token, maker_account, COLUMN_UUID),
+	COLUMN(admin_token, tenant, COLUMN_TEXT));
 
 ROW(admin_token_use_row, admin_token_use,
 	COLUMN(admin_token_use, used_us, COLUMN_U64));

@@ -16,6 +16,7 @@ struct admin_token {
 	uint64_t expires_us;       /* 0: never */
 	struct slice maker;        /* empty: unknown */
 	struct uuid maker_account; /* nil: no user made it */
+	struct slice tenant;       /* not empty: it covers the domains of this tenant */
 };
 
 struct admin_token_use {

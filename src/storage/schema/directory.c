@@ -25,7 +25,8 @@ ROW(user_row, user,
 	COLUMN(user, successor_since_us, COLUMN_U64),
 	COLUMN(user, has_confirmed_rights, COLUMN_U8),
 	COLUMN(user, was_renamed, COLUMN_U8),
-	COLUMN(user, has_left, COLUMN_U8));
+	COLUMN(user, has_left, COLUMN_U8),
+	COLUMN(user, is_locked, COLUMN_U8));
 
 ROW(domain_row, domain,
 	COLUMN(domain, revision, COLUMN_U32),
@@ -38,7 +39,9 @@ ROW(domain_row, domain,
 	COLUMN(domain, alias_of, COLUMN_BYTES),
 	COLUMN(domain, patterns, COLUMN_BYTES),
 	COLUMN(domain, may_have_aliases, COLUMN_U8),
-	COLUMN(domain, is_on_old_server, COLUMN_U8));
+	COLUMN(domain, is_on_old_server, COLUMN_U8),
+	COLUMN(domain, tenant, COLUMN_TEXT),
+	COLUMN(domain, is_elsewhere, COLUMN_U8));
 
 ROW(alias_row, alias,
 	COLUMN(alias, revision, COLUMN_U32),
@@ -47,6 +50,15 @@ ROW(alias_row, alias,
 	COLUMN(alias, is_group, COLUMN_U8),
 	COLUMN(alias, writers, COLUMN_U8),
 	COLUMN(alias, forbids_send_as, COLUMN_U8));
+
+ROW(tenant_row, tenant,
+	COLUMN(tenant, revision, COLUMN_U32),
+	COLUMN(tenant, state, COLUMN_U8),
+	COLUMN(tenant, id, COLUMN_UUID),
+	COLUMN(tenant, domains, COLUMN_TEXT),
+	COLUMN(tenant, max_users, COLUMN_U64),
+	COLUMN(tenant, daily_recipients, COLUMN_U64),
+	COLUMN(tenant, is_suspended, COLUMN_U8));
 
 ROW(directory_row, directory,
 	COLUMN(directory, account_id, COLUMN_UUID));
@@ -87,6 +99,16 @@ const struct table alias_table = {
 	.kind = TABLE_CAS,
 	.partition = {{"address", KEY_BYTES}},
 	.static_row = &alias_row,
+	.condition_columns = 1,
+	.is_global = true,
+};
+
+const struct table tenant_table = {
+	.name = "tenant",
+	.id = 170,
+	.kind = TABLE_CAS,
+	.partition = {{"name", KEY_BYTES}},
+	.static_row = &tenant_row,
 	.condition_columns = 1,
 	.is_global = true,
 };

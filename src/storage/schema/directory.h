@@ -30,6 +30,7 @@ struct user {
 				       */
 	uint8_t was_renamed; /* of a deleted user: a rename has made the address an alias */
 	uint8_t has_left;    /* disabled by the procedure for a leaver */
+	uint8_t is_locked;   /* disabled by the operator; from feature level 5 on */
 };
 
 extern const struct table user_table;
@@ -54,6 +55,9 @@ struct domain {
 	struct slice patterns;    /* length-prefixed pairs of a regular expression and a target */
 	uint8_t may_have_aliases; /* another domain has been made an alias of it */
 	uint8_t is_on_old_server; /* so are its new users and its unknown addresses */
+	/* From feature level 5 on. */
+	struct slice tenant;  /* empty: it is the operator's. A deleted domain keeps it. */
+	uint8_t is_elsewhere; /* our own mail to it follows its MX records */
 };
 
 extern const struct table domain_table;
@@ -72,13 +76,28 @@ struct alias {
 extern const struct table alias_table;
 extern const struct row_type alias_row;
 
-/* Names for listing: a projection of the three above. Partition: kind, shard; key: the name. */
+/* From feature level 5 on. */
+struct tenant {
+	uint32_t revision;
+	uint8_t state;
+	struct uuid id; /* stands for an account in sent_count */
+	/* Each after a space. A domain belongs to the tenant only if its own row says so too. */
+	struct slice domains;
+	uint64_t max_users, daily_recipients; /* 0: unlimited */
+	uint8_t is_suspended;
+};
+
+extern const struct table tenant_table;
+extern const struct row_type tenant_row;
+
+/* Names for listing: a projection of the four above. Partition: kind, shard; key: the name. */
 enum directory_kind {
 	DIRECTORY_DOMAIN = 1,
 	DIRECTORY_USER = 2,
 	DIRECTORY_ALIAS = 3,
 	DIRECTORY_MEMBER = 4,  /* not a list of names: the index of directory/groups.c */
 	DIRECTORY_RELAYED = 5, /* no projection: addresses that only the old server knows */
+	DIRECTORY_TENANT = 6,
 };
 #define DIRECTORY_SHARDS 16
 

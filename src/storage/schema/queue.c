@@ -19,7 +19,8 @@ ROW(queue_envelope_row, queue_envelope,
 	COLUMN(queue_envelope, virus_level, COLUMN_U8),
 	COLUMN(queue_envelope, submission, COLUMN_UUID),
 	COLUMN(queue_envelope, submitter, COLUMN_UUID),
-	COLUMN(queue_envelope, login, COLUMN_BYTES));
+	COLUMN(queue_envelope, login, COLUMN_BYTES),
+	COLUMN(queue_envelope, is_user_priority, COLUMN_U8));
 
 ROW(queue_content_row, queue_content,
 	COLUMN(queue_content, bytes, COLUMN_BYTES));
@@ -57,7 +58,10 @@ ROW(queue_group_row, queue_group,
 	COLUMN(queue_group, epoch, COLUMN_U64),
 	COLUMN(queue_group, crashes, COLUMN_U8),
 	COLUMN(queue_group, forwarder, COLUMN_UUID),
-	COLUMN(queue_group, forwarder_address, COLUMN_BYTES));
+	COLUMN(queue_group, forwarder_address, COLUMN_BYTES),
+	COLUMN(queue_group, via, COLUMN_BYTES),
+	COLUMN(queue_group, party, COLUMN_BYTES),
+	COLUMN(queue_group, is_suspended, COLUMN_U8));
 
 ROW(queue_control_row, queue_control,
 	COLUMN(queue_control, order, COLUMN_U8),
@@ -71,7 +75,9 @@ ROW(queue_entry_row, queue_entry,
 	COLUMN(queue_entry, priority, COLUMN_U8),
 	COLUMN(queue_entry, started_in, COLUMN_U64),
 	COLUMN(queue_entry, written_us, COLUMN_U64),
-	COLUMN(queue_entry, route, COLUMN_BYTES));
+	COLUMN(queue_entry, route, COLUMN_BYTES),
+	COLUMN(queue_entry, party, COLUMN_BYTES),
+	COLUMN(queue_entry, is_user_priority, COLUMN_U8));
 
 ROW(queue_shard_row, queue_shard,
 	COLUMN(queue_shard, revision, COLUMN_U64),

@@ -38,6 +38,7 @@ struct queue_envelope {
 	struct uuid submission; /* the record that follows it (mta/tracking/records.h); nil: none */
 	struct uuid submitter;  /* who submitted it, or whose script sent it; nil: nobody */
 	struct slice login;     /* the address of the user who submitted it; from feature level 2 */
+	uint8_t is_user_priority; /* that user chose `priority`; from feature level 5 */
 };
 
 #define QUEUE_PRIORITY_NORMAL 9
@@ -100,6 +101,10 @@ struct queue_group {
 	/* The user whose forward or script sends the mail to other domains; nil: none. */
 	struct uuid forwarder;
 	struct slice forwarder_address;
+	/* From feature level 5 on. */
+	struct slice via; /* the alias, forward or script's owner that passes the mail on, if any */
+	struct slice party;   /* who takes turns with others; empty: the sender */
+	uint8_t is_suspended; /* it is held, because its tenant is suspended */
 };
 
 enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };
@@ -130,6 +135,8 @@ struct queue_entry {
 	uint64_t started_in; /* the epoch whose owner started it from memory; 0: none */
 	uint64_t written_us; /* shard time of the rescheduling that wrote it; 0: none */
 	struct slice route;  /* of the group */
+	struct slice party;
+	uint8_t is_user_priority;
 };
 
 extern const struct table queue_slot_table;

@@ -54,6 +54,7 @@
 	X(dirty,               SERVER,        LEFT_OUT) \
 	X(user,                TOMBSTONE,     COPIED) \
 	X(domain,              DOMAIN,        COPIED) \
+	X(tenant,              SERVER,        COPIED) \
 	X(alias,               USER_BY_STEP,  COPIED) \
 	X(directory,           USER_BY_STEP,  COPIED) \
 	X(probe,               SERVER,        LEFT_OUT) \

@@ -104,11 +104,9 @@ struct error *access_acl_user(
 	*ret_user = (struct acl_user){.account = who.account};
 	if (principal_owns(who, owner))
 		return NULL;
-	if (sharing_config.is_within_domain) {
-		struct slice address;
-		TRY(account_address(op, who.accounts, who.account, &address));
-		TRY(access_is_barred(op, who, owner, address, &ret_user->is_barred));
-	}
+	struct slice address;
+	TRY(account_address(op, who.accounts, who.account, &address));
+	TRY(access_is_barred(op, who, owner, address, &ret_user->is_barred));
 	return groups_of(op, who.accounts, who.account, &ret_user->groups);
 }
 

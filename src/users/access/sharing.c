@@ -3,6 +3,7 @@
 #include "users/access/sharing.h"
 
 #include "users/directory/groups.h"
+#include "users/directory/tenants.h"
 
 /* Sharing needs no consent, so the work that others can cause for one user is limited. */
 #define SHARERS_MAX 1000
@@ -24,14 +25,15 @@ struct error *access_is_barred(struct op *op, struct principal who, struct accou
 	struct slice address, bool *ret_is_barred)
 {
 	struct slice own, domain = slice_from(address, slice_find_char(address, '@'));
-	*ret_is_barred = sharing_config.is_within_domain && domain.len;
+	*ret_is_barred = domain.len > 0;
 	if (!*ret_is_barred)
 		return NULL;
 	struct error *err = account_address(op, who.accounts, owner, &own);
 	if (err)
 		return err->kind == ERR_NOT_FOUND || err->kind == ERR_CORRUPT ? NULL : err;
-	*ret_is_barred = !slice_ends_with(own, domain) &&
-			 !slice_equal_nocase(own, slice_from_cstr(sharing_config.shared_account));
+	TRY(tenants_differ(op, who.accounts, own, address, ret_is_barred));
+	*ret_is_barred |= sharing_config.is_within_domain && !slice_ends_with(own, domain) &&
+			  !slice_equal_nocase(own, slice_from_cstr(sharing_config.shared_account));
 	return NULL;
 }
 
@@ -180,7 +182,10 @@ static struct error *resolve_allowed(struct op *op, struct principal who, struct
 	/* The reply does not tell whether the other domain has such a user. */
 	bool is_barred;
 	TRY(access_is_barred(op, who, owner, ret_entry->name, &is_barred));
-	return is_barred && !is_removal ? unknown(op, grantee.name) : NULL;
+	bool is_listed = false;
+	if (is_barred && is_removal)
+		TRY(has_entry(op, status, ret_entry->account, &is_listed));
+	return is_barred && !is_listed ? unknown(op, grantee.name) : NULL;
 }
 
 struct error *access_check_grantee(
@@ -235,15 +240,17 @@ struct error *access_grantable(struct op *op, struct principal who,
 		return grantee.is_negative
 			       ? NULL
 			       : may_name_anyone(op, who, mailbox->owner, ret_is_possible);
-	struct group group;
+	struct group group = {0};
+	bool is_barred = false;
 	struct error *err = find_group(op, who, mailbox->owner, grantee.name, &group);
+	if (!err)
+		TRY(access_is_barred(op, who, mailbox->owner, group.name, &is_barred));
 	if (!err || err->kind != ERR_NOT_FOUND)
-		return err;
+		return is_barred ? unknown(op, grantee.name) : err;
 	err = access_find_user(op, who, grantee.name, &user);
 	if (err && err->kind == ERR_NOT_FOUND)
 		return unknown(op, grantee.name);
 	TRY(err);
-	bool is_barred;
 	TRY(access_is_barred(op, who, mailbox->owner, user.address, &is_barred));
 	if (is_barred)
 		return unknown(op, grantee.name);

@@ -9,6 +9,7 @@
 #include "users/directory/accounts.h"
 #include "users/directory/groups.h"
 #include "users/directory/own_address.h"
+#include "users/directory/tenants.h"
 
 #define RIGHTS_TO_SEE (RIGHT_LOOKUP | RIGHT_READ)
 
@@ -175,5 +176,9 @@ struct error *access_may_send_as(struct op *op, struct accounts *accounts,
 		return NULL;
 	/* A disabled user sends for nobody. */
 	TRY(account_address(op, accounts, account, &own));
+	bool is_foreign;
+	TRY(tenants_differ(op, accounts, own, address, &is_foreign));
+	if (is_foreign)
+		return NULL;
 	return account_may_send_as(op, accounts, account, own, ret_may);
 }

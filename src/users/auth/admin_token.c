@@ -11,8 +11,8 @@
 #include "base/log.h"
 #include "base/random.h"
 #include "base/sync.h"
+#include "base/hash_map.h"
 
-#define TOKENS_MAX 1000
 #define SECRET_BYTES 32
 
 /* How long the cached tokens are used without reading them again. */
@@ -24,6 +24,10 @@
 
 enum token_row { TOKEN_ROW, USE_ROW };
 
+struct use {
+	uint64_t used_us, noted_us;
+};
+
 struct admin_tokens {
 	struct engine *engine;
 	struct mutex lock;
@@ -31,13 +35,9 @@ struct admin_tokens {
 	struct arena arena; /* holds `infos` */
 	struct admin_token_info *infos;
 	size_t count;
-	uint64_t read_ns; /* 0: never */
-	uint64_t changes; /* counts this node's changes */
-	struct {
-		struct uuid id;
-		uint64_t used_us, noted_us;
-	} uses[TOKENS_MAX];
-	size_t use_count;
+	uint64_t read_ns;     /* 0: never */
+	uint64_t changes;     /* counts this node's changes */
+	struct hash_map uses; /* id -> struct use */
 };
 
 struct admin_tokens *admin_tokens_new(struct engine *engine)
@@ -45,6 +45,7 @@ struct admin_tokens *admin_tokens_new(struct engine *engine)
 	struct admin_tokens *tokens = HEAP_NEW(struct admin_tokens);
 	*tokens = (struct admin_tokens){.engine = engine};
 	mutex_init(&tokens->lock);
+	hash_map_init(&tokens->uses);
 	arena_init(&tokens->arena);
 	return tokens;
 }
@@ -54,6 +55,10 @@ void admin_tokens_free(struct admin_tokens *tokens)
 	if (!tokens)
 		return;
 	arena_done(&tokens->arena);
+	struct hash_cursor cursor = {0};
+	for (void *use; hash_map_next(&tokens->uses, &cursor, NULL, &use);)
+		free(use);
+	hash_map_done(&tokens->uses);
 	mutex_done(&tokens->lock);
 	free(tokens);
 }
@@ -64,6 +69,11 @@ static struct slice partition(struct arena *arena)
 }
 
 /* ---- Reading ---- */
+
+static int compare_id(const void *id, const void *info)
+{
+	return uuid_compare(*(const struct uuid *)id, ((const struct admin_token_info *)info)->id);
+}
 
 static struct error *read_row(struct op *op, const struct engine_row *row,
 	struct admin_token_info *infos, size_t *inout_count)
@@ -82,9 +92,10 @@ static struct error *read_row(struct op *op, const struct engine_row *row,
 	}
 	TRY(row_decode(op, &admin_token_use_row, row->value, &use));
 	/* The use row of a revoked token may be left over; it matches nothing. */
-	for (size_t i = 0; i < *inout_count; i++)
-		if (uuid_equal(infos[i].id, id))
-			infos[i].used_us = use.used_us;
+	struct admin_token_info *used =
+		bsearch(&id, infos, *inout_count, sizeof(*infos), compare_id);
+	if (used)
+		used->used_us = use.used_us;
 	return NULL;
 }
 
@@ -112,6 +123,7 @@ static struct admin_token_info copy(struct arena *arena, const struct admin_toke
 	copied.token.name = arena_dup(arena, info->token.name);
 	copied.token.domain = arena_dup(arena, info->token.domain);
 	copied.token.maker = arena_dup(arena, info->token.maker);
+	copied.token.tenant = arena_dup(arena, info->token.tenant);
 	return copied;
 }
 
@@ -180,21 +192,16 @@ static void forget(struct admin_tokens *tokens)
 static bool record_use(
 	struct admin_tokens *tokens, struct uuid id, uint64_t stored_us, uint64_t now_us)
 {
-	size_t at = 0;
-	while (at < tokens->use_count && !uuid_equal(tokens->uses[at].id, id))
-		at++;
-	/* The table is full, so it has entries of deleted tokens. Start over; live tokens return at
-	 * their next use. */
-	if (at == TOKENS_MAX)
-		tokens->use_count = at = 0;
-	if (at == tokens->use_count) {
-		tokens->uses[tokens->use_count++].id = id;
-		tokens->uses[at].noted_us = stored_us;
+	struct use *use = hash_map_find(&tokens->uses, uuid_as_slice(&id));
+	if (!use) {
+		use = HEAP_NEW(struct use);
+		use->noted_us = stored_us;
+		hash_map_put(&tokens->uses, uuid_as_slice(&id), use);
 	}
-	tokens->uses[at].used_us = now_us;
-	if (now_us < tokens->uses[at].noted_us + USE_NOTED_EVERY_US)
+	use->used_us = now_us;
+	if (now_us < use->noted_us + USE_NOTED_EVERY_US)
 		return false;
-	tokens->uses[at].noted_us = now_us;
+	use->noted_us = now_us;
 	return true;
 }
 
@@ -215,10 +222,8 @@ static void write_use(struct op *op, struct admin_tokens *tokens, struct uuid id
 static uint64_t last_use(struct admin_tokens *tokens, const struct admin_token_info *info)
 {
 	AUTO_LOCK(&tokens->lock);
-	for (size_t i = 0; i < tokens->use_count; i++)
-		if (uuid_equal(tokens->uses[i].id, info->id))
-			return MAX_OF(tokens->uses[i].used_us, info->used_us);
-	return info->used_us;
+	const struct use *use = hash_map_find(&tokens->uses, uuid_as_slice(&info->id));
+	return use ? MAX_OF(use->used_us, info->used_us) : info->used_us;
 }
 
 /* ---- Public functions ---- */
@@ -283,15 +288,9 @@ static struct slice make_secret(struct arena *arena)
 struct error *admin_token_create(struct op *op, struct admin_tokens *tokens,
 	struct admin_token *token, struct uuid *ret_id, struct slice *ret_secret)
 {
-	struct admin_token_info *infos;
-	size_t count;
 	struct mutations rows;
 	uint8_t *hash = arena_alloc(&op->arena, SHA256_SIZE);
 	struct slice secret = make_secret(&op->arena);
-	TRY(read_all(op, tokens, &infos, &count));
-	if (count >= TOKENS_MAX)
-		return op_fail(op, ERR_LIMIT, "the limit of %d tokens is reached; revoke one first",
-			TOKENS_MAX);
 	sha256_of(secret, hash);
 	token->hash = slice_of(hash, SHA256_SIZE);
 	token->created_us = clock_realtime_us();

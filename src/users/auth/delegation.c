@@ -14,6 +14,7 @@
 #include "users/directory/accounts.h"
 #include "storage/engine/engine.h"
 #include "storage/schema/delegation.h"
+#include "users/directory/tenants.h"
 
 #define DELEGATES_MAX 1000
 
@@ -104,6 +105,10 @@ struct error *delegation_grant(struct op *op, struct accounts *accounts, struct 
 	bool exists;
 	if (ID_EQUAL(owner, delegate))
 		return op_fail(op, ERR_INVALID, "the delegate must be another user");
+	bool is_foreign;
+	TRY(tenants_of_accounts_differ(op, accounts, owner, delegate, &is_foreign));
+	if (is_foreign)
+		return op_fail(op, ERR_NOT_FOUND, "the tenant has no such user");
 	TRY(read_row(op, accounts, owner, delegate, &row, &exists));
 	if (exists)
 		return delegation_index_set(op, accounts, owner, delegate, true);
@@ -159,7 +164,11 @@ struct error *delegation_authorize(struct op *op, const struct auth_backend *bac
 	} else {
 		TRY(read_row(op, backend->accounts, ret_identity->account, actor->account, &row,
 			&found));
-		*ret_right = found ? ACTS_AS_DELEGATE : ACTS_NOT;
+		bool is_foreign = false;
+		if (found)
+			TRY(tenants_differ(op, backend->accounts, actor->address,
+				ret_identity->address, &is_foreign));
+		*ret_right = found && !is_foreign ? ACTS_AS_DELEGATE : ACTS_NOT;
 	}
 	return NULL;
 }

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "net/session/session.h"
+#include "users/directory/tenants.h"
 
 #define MAIL_PROTOCOLS "imap", "pop3", "smtp", "managesieve", "jmap"
 
@@ -23,6 +24,20 @@ struct login_facts login_facts_of(const struct session *session, const struct au
 	return facts;
 }
 
+static struct error *check_tenant(struct op *op, const struct auth_backend *backend,
+	const struct login_facts *facts, bool *ret_allows)
+{
+	const struct slice login = facts->actor->address;
+	bool is_suspended = false;
+	if (backend->accounts)
+		TRY(tenant_is_suspended(op, backend->accounts, login, &is_suspended));
+	if (is_suspended)
+		log_info(op, "login-suspended", FIELD_SLICE("user", login),
+			FIELD_TEXT("peer", facts->client));
+	*ret_allows = !is_suspended;
+	return NULL;
+}
+
 struct error *login_policy_allows(struct op *op, const struct auth_backend *backend,
 	struct login_facts facts, bool *ret_allows)
 {
@@ -35,7 +50,10 @@ struct error *login_policy_allows(struct op *op, const struct auth_backend *back
 			FIELD_TEXT("peer", facts.client));
 		return NULL;
 	}
-	if (!backend->ask_rules)
+	/* The console is the operator's, and must work while the store does not. */
+	if (facts.protocol != LOGIN_BY_CONSOLE)
+		TRY(check_tenant(op, backend, &facts, ret_allows));
+	if (!*ret_allows || !backend->ask_rules)
 		return NULL;
 	facts.user = actor;
 	TRY(backend->ask_rules(op, backend->rules, &facts, ret_allows));

@@ -58,6 +58,8 @@ struct delivery_target {
 	enum target_kind kind;
 	struct slice reply; /* TARGET_ERROR: an SMTP reply, such as "550 5.1.6 Ann has left" */
 	bool is_away;       /* TARGET_ACCOUNT: its mail is on the old server (residence.h) */
+	/* The last address that led out of its tenant or of this server; empty: none did. */
+	struct slice via;
 };
 
 /* Resolves a recipient through any levels of aliases, to each account once. The result may include
@@ -74,6 +76,8 @@ struct writer {
 	struct account_id account; /* nil for a user on a trusted network */
 };
 
+/* The message of the error for too many targets. */
+#define GROUP_TOO_LARGE "the alias expands to more than 10000 addresses"
 #define CLOSED_GROUP_REPLY SLICE("550 5.7.2 You are not allowed to write to this group")
 
 /* The same, but a group that is closed to the writer becomes a target with that reply. */
@@ -109,6 +113,8 @@ struct domain_info {
 	struct slice name;
 	struct quota_limits quota;
 	uint64_t created_us;
+	struct slice tenant; /* empty: none */
+	bool is_elsewhere;
 };
 
 struct user_info {
@@ -121,7 +127,8 @@ struct user_info {
 	struct slice password;       /* the hash, as in struct login */
 	uint64_t successor_since_us; /* not 0: until then, the address was another account's */
 	bool has_confirmed_rights;
-	bool has_left; /* user_mark_as_left */
+	bool has_left;  /* user_mark_as_left */
+	bool is_locked; /* disabled by the operator */
 };
 
 /* Stored. */
@@ -144,6 +151,9 @@ struct list_part {
 	size_t limit;
 	bool has_more;     /* result: more names follow */
 	struct slice last; /* result: the `after` of the next page */
+	/* Further filters; see tenants.h. */
+	struct slice domains; /* only this set of domains; empty: all */
+	bool skips_tenants;   /* only the operator's domains */
 };
 
 /* What a user's password becomes: made by auth/password.h. */
@@ -156,6 +166,8 @@ struct password_record {
 };
 
 MUST_CHECK struct error *domain_create(struct op *op, struct accounts *accounts, struct slice name);
+MUST_CHECK struct error *domain_add(
+	struct op *op, struct accounts *accounts, struct slice name, bool is_elsewhere);
 /* ERR_INVALID while it has users or aliases. */
 MUST_CHECK struct error *domain_delete(struct op *op, struct accounts *accounts, struct slice name);
 MUST_CHECK struct error *domain_get(struct op *op, struct accounts *accounts, struct slice name,
@@ -176,6 +188,8 @@ struct new_user {
 	const struct password_record *password;
 	struct quota_limits quota;
 	bool is_disabled;
+	bool is_locked;
+	bool is_replacement; /* of a user who was just removed, so no limit applies */
 };
 
 /* Creates the account too, with INBOX, Drafts, Sent, Junk, Trash and Archive. */
@@ -223,6 +237,10 @@ MUST_CHECK struct error *user_set_quota(
 	struct op *op, struct accounts *accounts, struct slice address, struct quota_limits quota);
 MUST_CHECK struct error *user_set_enabled(
 	struct op *op, struct accounts *accounts, struct slice address, bool enabled);
+/* The same for an administrator. ERR_DENIED: the operator has disabled this user of a tenant, and
+ * only the operator can undo that. */
+MUST_CHECK struct error *user_set_enabled_by(struct op *op, struct accounts *accounts,
+	struct slice address, bool enabled, bool is_operator);
 /* Marks a disabled user as a leaver (leavers.h) until enabled again. Succeeds without marking if
  * the user is not disabled, or below feature level 3. */
 MUST_CHECK struct error *user_mark_as_left(

@@ -14,7 +14,8 @@ struct accounts {
 	struct mail_store *store;
 	struct engine *engine;
 	struct recent quotas;        /* account_id -> struct quota_limits */
-	struct recent domains;       /* name -> struct domain, for live domains */
+	struct recent domains;       /* name -> encoded struct domain, for live domains */
+	struct recent problems;      /* tenants.c */
 	struct recent recipients;    /* address -> account_id, for users who receive mail */
 	struct recent groups;        /* groups.c */
 	struct ldap_directory *ldap; /* NULL: LDAP is off */
@@ -85,6 +86,11 @@ typedef struct error *(*directory_visitor)(struct op *op, struct accounts *accou
 MUST_CHECK struct error *directory_each(struct op *op, struct accounts *accounts,
 	enum directory_kind kind, struct list_part *part, directory_visitor visit, void *context);
 
+/* One page of names, without reading their records. */
+MUST_CHECK struct error *directory_names(struct op *op, struct accounts *accounts,
+	enum directory_kind kind, struct list_part *part, struct slice **ret_names,
+	size_t *ret_count);
+
 /* Takes one target out of an alias, and removes the alias if it was the last. Both names are
  * normalised. ERR_NOT_FOUND: the alias does not have it. */
 MUST_CHECK struct error *alias_remove_target(struct op *op, struct accounts *accounts,
@@ -102,6 +108,9 @@ MUST_CHECK struct error *domain_must_exist(
  * It is cached, and so comes without alias_of and patterns.
  */
 MUST_CHECK struct error *domain_of_recipient(
+	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
+/* The same, but a domain that is not ours has the state RECORD_DELETED. */
+MUST_CHECK struct error *domain_read_cached(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain);
 MUST_CHECK struct error *domain_is_ours(
 	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);

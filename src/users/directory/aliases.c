@@ -22,6 +22,15 @@ static struct error *decode_targets(
 	return NULL;
 }
 
+static struct error *describe(
+	struct op *op, const struct alias *alias, struct alias_info *ret_alias)
+{
+	ret_alias->is_group = alias->is_group;
+	ret_alias->writers = (enum group_writers)MIN_OF(alias->writers, WRITERS_MEMBERS);
+	ret_alias->forbids_send_as = alias->forbids_send_as;
+	return decode_targets(op, alias->targets, &ret_alias->targets, &ret_alias->target_count);
+}
+
 struct error *alias_read(struct op *op, struct accounts *accounts, struct slice name,
 	struct alias_info *ret_alias, bool *ret_found)
 {
@@ -29,12 +38,7 @@ struct error *alias_read(struct op *op, struct accounts *accounts, struct slice 
 	struct slice encoded;
 	TRY(record_read(op, accounts, &alias_table, name, &alias, &encoded, ret_found));
 	*ret_found = *ret_found && alias.state == RECORD_LIVE;
-	if (!*ret_found)
-		return NULL;
-	ret_alias->is_group = alias.is_group;
-	ret_alias->writers = (enum group_writers)MIN_OF(alias.writers, WRITERS_MEMBERS);
-	ret_alias->forbids_send_as = alias.forbids_send_as;
-	return decode_targets(op, alias.targets, &ret_alias->targets, &ret_alias->target_count);
+	return *ret_found ? describe(op, &alias, ret_alias) : NULL;
 }
 
 struct error *alias_find(struct op *op, struct accounts *accounts, struct slice name,
@@ -431,10 +435,42 @@ struct error *alias_list(struct op *op, struct accounts *accounts, struct list_p
 	return list(op, accounts, part, false, ret_aliases, ret_count);
 }
 
+/* Reads the page's records with one request. */
+static struct error *list_at_once(struct op *op, struct accounts *accounts, struct list_part *part,
+	struct alias_info **ret_aliases, size_t *ret_count)
+{
+	struct slice *names;
+	size_t count;
+	TRY(directory_names(op, accounts, DIRECTORY_ALIAS, part, &names, &count));
+	struct engine_read *reads = ARENA_ARRAY(&op->arena, struct engine_read, count + 1);
+	for (size_t i = 0; i < count; i++)
+		reads[i] = (struct engine_read){&alias_table, names[i]};
+	if (count)
+		TRY(engine_get_many(accounts->engine, op, reads, count, READ_NORMAL));
+
+	*ret_aliases = ARENA_ARRAY(&op->arena, struct alias_info, count + 1);
+	*ret_count = 0;
+	for (size_t i = 0; i < count; i++) {
+		struct alias alias = {.state = RECORD_DELETED};
+		if (reads[i].found)
+			TRY(row_decode(op, &alias_row, reads[i].row.value, &alias));
+		if (alias.state != RECORD_LIVE)
+			continue;
+		struct alias_info *info = &(*ret_aliases)[(*ret_count)++];
+		info->address = names[i];
+		TRY(describe(op, &alias, info));
+	}
+	return NULL;
+}
+
 struct error *alias_list_stored(struct op *op, struct accounts *accounts, struct list_part *part,
 	struct alias_info **ret_aliases, size_t *ret_count)
 {
-	return list(op, accounts, part, true, ret_aliases, ret_count);
+	struct error *err = list_at_once(op, accounts, part, ret_aliases, ret_count);
+	/* Single reads can skip a damaged record. */
+	return err && err->kind == ERR_CORRUPT
+		       ? list(op, accounts, part, true, ret_aliases, ret_count)
+		       : err;
 }
 
 static struct error *list_forward(

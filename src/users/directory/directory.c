@@ -15,6 +15,8 @@ static const struct table *table_of(enum directory_kind kind)
 		return &domain_table;
 	case DIRECTORY_USER:
 		return &user_table;
+	case DIRECTORY_TENANT:
+		return &tenant_table;
 	case DIRECTORY_ALIAS:
 	case DIRECTORY_MEMBER:
 	case DIRECTORY_RELAYED:
@@ -35,6 +37,7 @@ static struct error *read_record(struct op *op, struct accounts *accounts, enum 
 		struct domain domain;
 		struct user user;
 		struct alias alias;
+		struct tenant tenant;
 	} row;
 	struct slice encoded;
 	bool found;
@@ -52,6 +55,9 @@ static struct error *read_record(struct op *op, struct accounts *accounts, enum 
 		break;
 	case DIRECTORY_ALIAS:
 		ret_listed->is_live = row.alias.state != RECORD_DELETED;
+		break;
+	case DIRECTORY_TENANT:
+		ret_listed->is_live = row.tenant.state != RECORD_DELETED;
 		break;
 	case DIRECTORY_MEMBER:
 	case DIRECTORY_RELAYED:

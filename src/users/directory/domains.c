@@ -2,6 +2,8 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "storage/schema/feature_level.h"
+#include "users/directory/tenants.h"
 
 struct error *domain_must_exist(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)
@@ -14,14 +16,29 @@ struct error *domain_must_exist(
 	return NULL;
 }
 
+struct error *domain_read_cached(
+	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)
+{
+	struct slice encoded;
+	bool found;
+	if (recent_find_bytes(&accounts->domains, &op->arena, name, &encoded))
+		return row_decode(op, &domain_row, encoded, ret_domain);
+	TRY(record_read(op, accounts, &domain_table, name, ret_domain, &encoded, &found));
+	if (!found)
+		ret_domain->state = RECORD_DELETED;
+	ret_domain->alias_of = ret_domain->patterns = SLICE_NONE;
+	if (ret_domain->state == RECORD_LIVE)
+		recent_keep_bytes(&accounts->domains, name,
+			row_encode_in(&op->arena, &domain_row, ret_domain), RECENT_NS);
+	return NULL;
+}
+
 struct error *domain_of_recipient(
 	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_domain)
 {
-	if (recent_find(&accounts->domains, name, ret_domain))
-		return NULL;
-	TRY(domain_must_exist(op, accounts, name, ret_domain));
-	ret_domain->alias_of = ret_domain->patterns = SLICE_NONE;
-	recent_keep(&accounts->domains, name, ret_domain);
+	TRY(domain_read_cached(op, accounts, name, ret_domain));
+	if (ret_domain->state != RECORD_LIVE)
+		return op_fail(op, ERR_NOT_FOUND, "no domain " SLICE_FMT, SLICE_ARG(name));
 	return NULL;
 }
 
@@ -62,27 +79,61 @@ struct error *domain_salt_key(
 
 static struct error *make_domain(struct op *op, void *row, bool found, void *context)
 {
-	(void)context;
 	struct domain *domain = row;
 	if (found && domain->state == RECORD_LIVE)
 		return op_fail(op, ERR_EXISTS, "the domain already exists");
 	uint32_t revision = domain->revision;
 	*domain = (struct domain){.revision = revision,
 		.created_us = clock_realtime_us(),
+		.is_elsewhere = *(bool *)context,
 		.salt_key = random_u64() | 1};
 	return NULL;
 }
 
+static struct error *check_level(struct op *op, bool is_elsewhere)
+{
+	if (!is_elsewhere || features_allow(FEATURE_LEVEL_5))
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"a domain that is hosted elsewhere requires feature level 5; upgrade every node");
+}
+
+static struct error *locate_domain(struct op *op, void *row, bool found, void *context)
+{
+	struct domain *domain = row;
+	if (!found || domain->state != RECORD_LIVE)
+		return op_fail(op, ERR_NOT_FOUND, "no such domain");
+	domain->is_elsewhere = *(bool *)context;
+	return NULL;
+}
+
+struct error *domain_set_elsewhere(
+	struct op *op, struct accounts *accounts, struct slice domain, bool is_elsewhere)
+{
+	TRY(check_level(op, is_elsewhere));
+	TRY(domain_normalise(op, domain, &domain));
+	return domain_change(
+		op, accounts, domain, locate_domain, &is_elsewhere, &(struct domain){0});
+}
+
 struct error *domain_create(struct op *op, struct accounts *accounts, struct slice name)
+{
+	return domain_add(op, accounts, name, false);
+}
+
+struct error *domain_add(
+	struct op *op, struct accounts *accounts, struct slice name, bool is_elsewhere)
 {
 	struct domain row;
 	struct slice domain;
+	TRY(check_level(op, is_elsewhere));
 	TRY(domain_normalise(op, name, &domain));
 	struct record_change change = {.table = &domain_table,
 		.name = domain,
 		.row = &row,
 		.revision = &row.revision,
-		.change = make_domain};
+		.change = make_domain,
+		.context = &is_elsewhere};
 	/* List the name first: a surplus name is skipped, but a missing one would hide the
 	 * domain. */
 	TRY(directory_list_name(
@@ -145,6 +196,8 @@ struct error *domain_delete(struct op *op, struct accounts *accounts, struct sli
 		TRY(record_change(op, accounts, &change));
 		return err;
 	}
+	if (row.tenant.len)
+		TRY(tenant_release_domain(op, accounts, row.tenant, domain));
 	if (row.is_on_old_server)
 		TRY(residence_forget_relayed(op, accounts, domain));
 	return directory_list_name(
@@ -160,6 +213,8 @@ struct error *domain_get(
 	TRY(domain_must_exist(op, accounts, domain, &row));
 	*ret_domain = (struct domain_info){.name = domain,
 		.created_us = row.created_us,
+		.tenant = row.tenant,
+		.is_elsewhere = row.is_elsewhere,
 		.quota = {.bytes = row.quota_bytes, .count = row.quota_count}};
 	return NULL;
 }
@@ -184,6 +239,8 @@ static struct error *list_domain(
 	if (*ret_taken)
 		domains->items[domains->count++] = (struct domain_info){.name = name,
 			.created_us = row.created_us,
+			.tenant = row.tenant,
+			.is_elsewhere = row.is_elsewhere,
 			.quota = {.bytes = row.quota_bytes, .count = row.quota_count}};
 	return NULL;
 }

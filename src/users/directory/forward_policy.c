@@ -48,7 +48,7 @@ struct error *forwarding_is_suspended(struct op *op, struct accounts *accounts,
 {
 	bool may_send = true;
 	if (forward_policy.disabling_stops_mail)
-		TRY(account_may_send_as(op, accounts, account, address, &may_send));
+		TRY(resolve_has_member(op, accounts, address, account, &may_send));
 	*ret_is = !may_send;
 	return NULL;
 }

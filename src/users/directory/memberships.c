@@ -7,8 +7,9 @@
 #include "users/directory/own_address.h"
 #include "users/directory/rewriting.h"
 #include "users/directory/targets.h"
+#include "users/directory/tenants.h"
 
-#define PAGE 200
+#define PAGE 1000
 
 struct finding {
 	struct arena *kept;
@@ -70,6 +71,7 @@ static struct error *examine_all(struct op *op, struct finding *f)
 {
 	struct list_part part = {.limit = PAGE};
 	f->shared = (struct memberships){0};
+	TRY(tenant_confine(op, f->accounts, f->user->address, &part));
 	do {
 		AUTO_OP(page, op->name);
 		struct alias_info *aliases;

@@ -29,6 +29,8 @@ sources += files(
   'resolve.c',
   'srs.c',
   'targets.c',
+  'tenant_records.c',
+  'tenants.c',
   'unknown.c',
   'users.c',
 )

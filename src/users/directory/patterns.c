@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "users/directory/targets.h"
+#include "users/directory/tenants.h"
 
 #define PATTERNS_MAX 100
 #define EXPRESSION_MAX 255
@@ -307,5 +308,6 @@ struct error *domain_must_have_no_alias(
 struct error *patterns_remove_target(struct op *op, struct accounts *accounts, struct slice address)
 {
 	struct list_part all = {.limit = 1};
+	TRY(tenant_confine(op, accounts, address, &all));
 	return directory_each(op, accounts, DIRECTORY_DOMAIN, &all, drop_patterns, &address);
 }

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "users/directory/overrides.h"
+#include "users/directory/tenants.h"
 
 /* Domains, users and aliases are single rows, each changed by a CAS on its revision. */
 
@@ -217,7 +218,16 @@ static struct error *visit_page(
 		struct slice name = page->names[i];
 		bool is_taken = false;
 		if ((listing->domain.len && !name_is_in_domain(name, listing->domain)) ||
+			(part->domains.len && !domain_set_has(part->domains, name)) ||
 			!contains(name, listing->contains))
+			continue;
+		struct slice tenant = SLICE_NONE;
+		struct error *err = part->skips_tenants
+					    ? tenant_of(op, listing->accounts, name, &tenant)
+					    : NULL;
+		if (!engine_skip_damaged(op, &domain_table, err))
+			TRY(err);
+		if (tenant.len)
 			continue;
 		part->has_more = *ret_is_full = listing->taken == part->limit;
 		if (*ret_is_full)
@@ -241,7 +251,7 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		.contains = lower_ascii(op, part->contains),
 		.visit = visit,
 		.context = context,
-		.page_names = PAGE_NAMES};
+		.page_names = part->domains.len ? PAGE_NAMES_MAX / 2 : PAGE_NAMES};
 	struct page page = {.end = part->after};
 	bool is_full = false;
 	char end[ADDRESS_MAX];
@@ -264,6 +274,24 @@ struct error *directory_each(struct op *op, struct accounts *accounts, enum dire
 		page.end = arena_dup(&op->arena, slice_of(end, len));
 		part->last = last;
 	} while (!is_full && page.end.len);
+	return NULL;
+}
+
+static struct error *take_name(
+	struct op *op, struct accounts *accounts, struct slice name, void *context, bool *ret_taken)
+{
+	struct slice **next = context;
+	*(*next)++ = name;
+	*ret_taken = true;
+	return NULL;
+}
+
+struct error *directory_names(struct op *op, struct accounts *accounts, enum directory_kind kind,
+	struct list_part *part, struct slice **ret_names, size_t *ret_count)
+{
+	struct slice *next = *ret_names = ARENA_ARRAY(&op->arena, struct slice, part->limit + 1);
+	TRY(directory_each(op, accounts, kind, part, take_name, &next));
+	*ret_count = (size_t)(next - *ret_names);
 	return NULL;
 }
 
@@ -337,7 +365,8 @@ struct accounts *accounts_new(struct mail_store *store)
 	accounts->store = store;
 	accounts->engine = mail_store_engine(store);
 	recent_init(&accounts->quotas, sizeof(struct quota_limits));
-	recent_init(&accounts->domains, sizeof(struct domain));
+	recent_init(&accounts->domains, 0);
+	recent_init(&accounts->problems, 0);
 	recent_init(&accounts->recipients, sizeof(struct account_id));
 	recent_init(&accounts->groups, sizeof(bool));
 	mail_store_set_quota(store, quota_limits_of, accounts);
@@ -350,6 +379,7 @@ void accounts_free(struct accounts *accounts)
 		return;
 	recent_done(&accounts->quotas);
 	recent_done(&accounts->domains);
+	recent_done(&accounts->problems);
 	recent_done(&accounts->recipients);
 	recent_done(&accounts->groups);
 	ldap_directory_free(accounts->ldap);

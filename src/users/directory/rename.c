@@ -12,6 +12,7 @@
 #include "users/directory/targets.h"
 #include "mail/store/folders/acl.h"
 #include "mail/store/account/address.h"
+#include "users/directory/tenants.h"
 
 #define PAGE 200
 
@@ -195,10 +196,12 @@ static struct error *update_patterns(struct op *op, struct accounts *accounts, s
 	return unless_missing(err);
 }
 
-/* There is no index from targets to aliases, so this reads them all. */
+/* There is no index from targets to aliases, so this reads all of the tenant's. */
 static struct error *update_targets(struct op *op, struct renaming *r)
 {
 	struct list_part part = {.limit = PAGE};
+	TRY(tenant_confine(op, r->accounts, r->from, &part));
+	struct list_part domains = part;
 	do {
 		struct alias_info *aliases;
 		size_t count;
@@ -207,8 +210,7 @@ static struct error *update_targets(struct op *op, struct renaming *r)
 			TRY(update_alias(op, r, &aliases[i]));
 		part.after = part.last;
 	} while (part.has_more);
-	return directory_each(op, r->accounts, DIRECTORY_DOMAIN, &(struct list_part){.limit = 1},
-		update_patterns, r);
+	return directory_each(op, r->accounts, DIRECTORY_DOMAIN, &domains, update_patterns, r);
 }
 
 /* ACL entries name the account's id. Only the name that they show is changed. */

@@ -7,10 +7,17 @@
 #include "users/directory/srs.h"
 #include "users/directory/targets.h"
 #include "users/directory/unknown.h"
+#include "users/directory/tenants.h"
 
-#define RESOLVED_MAX 10000
+#define RESOLVED_MAX 10000 /* as in GROUP_TOO_LARGE */
 
 enum purpose { FOR_MAIL, FOR_SENDER, FOR_EXPLAINING, FOR_LOOPS };
+
+/* How the walk came to a name. */
+struct arrival {
+	struct slice via; /* as in struct delivery_target */
+	bool must_exist;  /* another tenant has named it, so its absence is reported */
+};
 
 struct walk {
 	struct op *op;
@@ -33,7 +40,10 @@ struct walk {
 	struct hash_map seen;
 	struct account_id *forwarder; /* while a forward is followed */
 	struct slice *names;
+	struct arrival *arrivals; /* of each name */
 	size_t name_count;
+	struct arrival at; /* of the name that is being followed */
+	bool has_dead_end;
 	struct delivery_target *targets;
 	size_t count;
 	struct resolve_step *steps;
@@ -58,20 +68,62 @@ static void add_step(struct walk *walk, struct slice address, const char *rule, 
 static void add_target(struct walk *walk, struct delivery_target target)
 {
 	walk->targets = room_for(walk->op, walk->targets, walk->count, sizeof(target));
+	target.via = walk->at.via;
 	walk->targets[walk->count++] = target;
 }
 
-static struct error *add_name(struct walk *walk, struct slice name)
+static struct error *add_name(struct walk *walk, struct slice name, struct arrival arrival)
 {
 	if (hash_map_find(&walk->seen, name))
 		return NULL;
 	/* Delivering to a part of them would be reported to the sender as delivery to all. */
 	if (walk->name_count == RESOLVED_MAX)
-		return op_fail(walk->op, ERR_UNAVAILABLE,
-			"the alias expands to more than %d addresses", RESOLVED_MAX);
+		return op_fail(walk->op, ERR_UNAVAILABLE, GROUP_TOO_LARGE);
 	hash_map_put(&walk->seen, name, walk->forwarder ? (void *)walk->forwarder : walk);
 	walk->names = room_for(walk->op, walk->names, walk->name_count, sizeof(name));
+	walk->arrivals = room_for(walk->op, walk->arrivals, walk->name_count, sizeof(arrival));
+	walk->arrivals[walk->name_count] = arrival;
 	walk->names[walk->name_count++] = name;
+	return NULL;
+}
+
+/* Sets *ret_leaves if a stored target is outside the server or the tenant of `from`. This is
+ * decided for each mail, because domains come, go and change hands after a target is stored. A
+ * target that is on another server by now gets OUTSIDE_PREFIX. */
+static struct error *classify(
+	struct walk *walk, struct slice from, struct slice *inout_to, bool *ret_leaves)
+{
+	struct slice tenant;
+	struct domain domain;
+	*ret_leaves = slice_starts_with(*inout_to, OUTSIDE_PREFIX);
+	if (*ret_leaves || slice_starts_with(*inout_to, ERROR_PREFIX) ||
+		slice_equal(domain_of_name(from), domain_of(*inout_to)))
+		return NULL;
+
+	TRY(tenant_of(walk->op, walk->accounts, from, &tenant));
+	TRY(domain_read_cached(walk->op, walk->accounts, domain_of(*inout_to), &domain));
+	const bool is_elsewhere = domain.is_elsewhere && sending_is_enabled;
+	*ret_leaves = is_elsewhere || !slice_equal(tenant, domain.tenant);
+	if (*ret_leaves && (is_elsewhere || domain.state != RECORD_LIVE))
+		*inout_to = join_texts(walk->op, OUTSIDE_PREFIX, *inout_to);
+	return NULL;
+}
+
+/* An outside target whose domain is hosted here by now becomes a local name. */
+static struct error *find_local_name(struct walk *walk, struct slice *inout_target)
+{
+	struct address parsed;
+	struct domain domain;
+	const struct slice address = target_text(*inout_target);
+	/* What we cannot parse, such as a long SRS address, is no local address. */
+	if (address.len == inout_target->len ||
+		address_normalise(walk->op, walk->accounts, address, &parsed))
+		return NULL;
+	TRY(domain_read_cached(walk->op, walk->accounts, parsed.domain, &domain));
+	if (domain.state != RECORD_LIVE || (domain.is_elsewhere && sending_is_enabled))
+		return NULL;
+	add_step(walk, address, "local domain", parsed.text);
+	*inout_target = parsed.text;
 	return NULL;
 }
 
@@ -86,8 +138,14 @@ static struct error *lead(struct walk *walk, struct slice from, const char *rule
 		return NULL;
 	}
 	add_step(walk, from, rule, target_text(to));
+	bool leaves;
+	TRY(find_local_name(walk, &to));
 	walk->has_looped |= walk->check && slice_equal(to, walk->check->name);
-	return add_name(walk, to);
+	TRY(classify(walk, from, &to, &leaves));
+	/* To be the target of another tenant's alias gives no right. */
+	if (leaves && walk->purpose == FOR_SENDER && !slice_starts_with(to, OUTSIDE_PREFIX))
+		to = join_texts(walk->op, OUTSIDE_PREFIX, to);
+	return add_name(walk, to, leaves ? (struct arrival){from, true} : walk->at);
 }
 
 static struct error *follow_outside(struct walk *walk, struct slice name)
@@ -95,13 +153,6 @@ static struct error *follow_outside(struct walk *walk, struct slice name)
 	struct slice address = target_text(name);
 	const void *origin = hash_map_find(&walk->seen, name);
 	struct op *op = walk->op;
-	struct address parsed;
-	bool is_ours = false;
-	/* What we cannot parse, such as a long SRS address, is no local address. */
-	if (!address_normalise(op, walk->accounts, address, &parsed))
-		TRY(domain_is_ours(op, walk->accounts, parsed.domain, &is_ours));
-	if (is_ours)
-		return lead(walk, address, "local domain", parsed.text);
 	if (!sending_is_enabled && walk->purpose == FOR_MAIL)
 		return op_fail(op, ERR_UNAVAILABLE,
 			"the address is forwarded to another server, but outbound.enabled is off");
@@ -124,8 +175,10 @@ static struct error *skip_leavers(struct walk *walk, struct slice from, bool fol
 	if (follows_all && *inout_count < 2)
 		return NULL;
 	for (size_t i = 0; i < *inout_count; i++) {
-		bool has_left = false;
-		if (!slice_equal(targets[i], from))
+		bool has_left = false, leaves;
+		struct slice target = targets[i];
+		TRY(classify(walk, from, &target, &leaves));
+		if (!leaves && !slice_equal(target, from))
 			TRY(address_names_leaver(walk->op, walk->accounts, targets[i], &has_left));
 		name_list_add(walk->op, has_left ? &gone : &staying, targets[i]);
 	}
@@ -139,6 +192,17 @@ static struct error *skip_leavers(struct walk *walk, struct slice from, bool fol
 	return NULL;
 }
 
+static void end_nowhere(struct walk *walk, struct slice name, struct slice why)
+{
+	add_step(walk, name, "unknown", why);
+	if (!walk->at.must_exist)
+		return;
+	walk->has_dead_end = true;
+	add_target(walk, (struct delivery_target){.kind = TARGET_ERROR,
+				 .address = name,
+				 .reply = SLICE("550 5.1.1 Unknown recipient")});
+}
+
 static struct error *follow_user(struct walk *walk, struct slice name, const struct user *user)
 {
 	struct op *op = walk->op;
@@ -147,12 +211,13 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 	if (user->state == USER_LEAVING ||
 		(user->state == USER_DISABLED && walk->purpose == FOR_SENDER &&
 			!walk->counts_disabled)) {
-		add_step(walk, name, "unknown", SLICE("the user is being removed"));
+		end_nowhere(walk, name, SLICE("the user is being removed"));
 		return NULL;
 	}
 	struct slice *targets = NULL;
 	size_t count = 0;
 	bool forwards = false;
+	walk->at.must_exist = false;
 	if (user->may_forward && walk->purpose != FOR_SENDER)
 		TRY(alias_find(op, accounts, join_texts(op, FORWARD_PREFIX, name), &targets, &count,
 			&forwards));
@@ -170,15 +235,20 @@ static struct error *follow_user(struct walk *walk, struct slice name, const str
 		walk->forwarder = ARENA_NEW(&op->arena, struct account_id);
 		walk->forwarder->uuid = user->account_id;
 	}
-	for (size_t i = 0; forwards && i < count; i++)
+	for (size_t i = 0; forwards && i < count; i++) {
+		struct slice target = targets[i];
+		bool is_stopped = false;
+		if (is_suspended)
+			TRY(classify(walk, name, &target, &is_stopped));
 		if (slice_equal(targets[i], name)) {
 			keeps_copy = true;
-		} else if (is_suspended && slice_starts_with(targets[i], OUTSIDE_PREFIX)) {
+		} else if (is_stopped) {
 			add_step(walk, name, "suspended forward", target_text(targets[i]));
 			keeps_copy = true;
 		} else {
 			TRY(lead(walk, name, "forward", targets[i]));
 		}
+	}
 	walk->forwarder = NULL;
 	if (!keeps_copy)
 		return NULL;
@@ -229,7 +299,7 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 	struct slice local = slice_range(name, 0, at);
 	struct slice target;
 	if (slice_equal(local, SLICE("*"))) {
-		add_step(walk, name, "unknown", SLICE(""));
+		end_nowhere(walk, name, SLICE(""));
 		return NULL;
 	}
 	TRY(read_rules(walk, domain_of(name)));
@@ -276,7 +346,7 @@ static struct error *follow_unknown(struct walk *walk, struct slice name)
 			(!is_root || slice_equal(to.domain, domain_of(name))))
 			return lead(walk, name, "operator", to.text);
 	}
-	add_step(walk, name, "unknown", SLICE(""));
+	end_nowhere(walk, name, SLICE(""));
 	return NULL;
 }
 
@@ -314,6 +384,7 @@ static struct error *follow_ldap(struct walk *walk, struct slice name, struct us
 	if (!is_alias && !is_group && walk->purpose != FOR_SENDER)
 		TRY(ldap_contact_targets(walk->op, walk->accounts, name, &match.owners));
 	const char *rule = is_alias ? "ldap alias" : is_group ? "ldap group" : "ldap contact";
+	walk->at.must_exist &= match.owners.count < 2;
 	if (is_group)
 		TRY(skip_leavers(walk, name, true, match.owners.items, &match.owners.count));
 	for (size_t i = 0; i < match.owners.count; i++)
@@ -347,8 +418,16 @@ static struct error *may_write(
 	const struct walk *walk, struct slice group, enum group_writers writers, bool *ret_may)
 {
 	const struct writer *writer = &walk->writer;
-	*ret_may = writers == WRITERS_ANYONE || writer->kind == WRITER_SERVER ||
-		   (writers == WRITERS_USERS && writer->kind == WRITER_USER);
+	*ret_may = writers == WRITERS_ANYONE || writer->kind == WRITER_SERVER;
+	if (writers == WRITERS_USERS && writer->kind == WRITER_USER) {
+		/* A trusted network has no address, and so is the operator's. */
+		struct slice address = SLICE_NONE;
+		bool is_foreign;
+		if (!ID_IS_NIL(writer->account))
+			TRY(account_address(walk->op, walk->accounts, writer->account, &address));
+		TRY(tenants_differ(walk->op, walk->accounts, group, address, &is_foreign));
+		*ret_may = !is_foreign;
+	}
 	if (*ret_may || ID_IS_NIL(writer->account))
 		return NULL;
 	return resolve_has_member(walk->op, walk->accounts, group, writer->account, ret_may);
@@ -369,6 +448,7 @@ static struct error *follow_alias(struct walk *walk, struct slice name, struct a
 							: SLICE("only members may write"));
 	if (leavers_are_skipped())
 		TRY(skip_leavers(walk, name, true, alias->targets, &alias->target_count));
+	walk->at.must_exist &= alias->target_count < 2;
 	for (size_t i = 0; i < alias->target_count; i++)
 		TRY(lead(walk, name, "alias", alias->targets[i]));
 	return NULL;
@@ -402,8 +482,10 @@ static struct error *follow(struct walk *walk, struct slice name)
 
 static struct error *follow_all(struct walk *walk, size_t first)
 {
-	for (size_t i = first; i < walk->name_count && !walk->has_looped; i++)
+	for (size_t i = first; i < walk->name_count && !walk->has_looped; i++) {
+		walk->at = walk->arrivals[i];
 		TRY(follow(walk, walk->names[i]));
+	}
 	return NULL;
 }
 
@@ -421,10 +503,12 @@ static struct error *start(struct walk *walk, struct slice recipient)
 	if (err && err->kind == ERR_NOT_FOUND)
 		return op_fail(op, ERR_DENIED, "the domain is not local; add it first");
 	TRY(err);
+	if (walk->is_for_send_as && walk->domain.is_elsewhere)
+		return op_fail(op, ERR_DENIED, "the domain is hosted elsewhere");
 	walk->domain_name = parsed.domain;
 	if (parsed.detail.len)
 		add_step(walk, recipient, "detail", parsed.text);
-	return add_name(walk, parsed.text);
+	return add_name(walk, parsed.text, walk->at);
 }
 
 static struct error *resolve(struct walk *walk, struct slice recipient)
@@ -451,7 +535,8 @@ struct error *account_resolve_from(struct op *op, struct accounts *accounts, str
 		.op = op, .accounts = accounts, .purpose = FOR_MAIL, .writer = writer};
 	struct walk walk = fresh;
 	TRY(resolve(&walk, recipient));
-	if (!walk.count && walk.domain_name.len && directory_may_lag(accounts)) {
+	if ((!walk.count || walk.has_dead_end) && walk.domain_name.len &&
+		directory_may_lag(accounts)) {
 		TRY(directory_confirm_unknown(
 			op, accounts, walk.domain_name, walk.names, walk.name_count));
 		/* A record may have arrived since the walk read it. */
@@ -546,7 +631,7 @@ struct error *resolve_check_loop(
 {
 	struct walk walk = {.op = op, .accounts = accounts, .purpose = FOR_LOOPS, .check = check};
 	hash_map_init(&walk.seen);
-	struct error *err = add_name(&walk, check->name);
+	struct error *err = add_name(&walk, check->name, walk.at);
 	struct name_list targets = {0};
 	for (size_t i = 0; i < check->count; i++)
 		name_list_add(op, &targets, check->targets[i]);

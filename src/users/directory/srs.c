@@ -9,6 +9,7 @@
 
 #include "base/random.h"
 #include "users/directory/account_private.h"
+#include "users/directory/tenants.h"
 
 #define HASH_LENGTH 8
 #define PREFIX_LENGTH 5
@@ -103,9 +104,13 @@ struct error *srs_forward(struct op *op, struct accounts *accounts, struct slice
 	if (!split(op, sender, &local, &domain))
 		return NULL;
 	if (!domain_normalise(op, domain, &name)) { /* else an address literal */
-		bool is_ours;
+		bool is_ours, is_elsewhere = false, is_foreign = false;
 		TRY(domain_is_ours(op, accounts, name, &is_ours));
-		if (is_ours)
+		if (is_ours) {
+			TRY(domain_is_elsewhere(op, accounts, name, &is_elsewhere));
+			TRY(tenants_differ(op, accounts, name, our_domain, &is_foreign));
+		}
+		if (is_ours && !is_elsewhere && !is_foreign)
 			return NULL;
 		domain = name;
 	}

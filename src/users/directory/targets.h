@@ -35,7 +35,7 @@ MUST_CHECK struct error *patterns_apply(
 /* ERR_INVALID while another domain is an alias of this one. */
 MUST_CHECK struct error *domain_must_have_no_alias(
 	struct op *op, struct accounts *accounts, struct slice domain);
-/* Removes the patterns of all domains that lead to this address. */
+/* Removes the patterns of its tenant's domains that lead to this address. */
 MUST_CHECK struct error *patterns_remove_target(
 	struct op *op, struct accounts *accounts, struct slice address);
 

@@ -11,6 +11,7 @@
 #include "mail/maildrop/maildrop.h"
 #include "mail/store/account/mover.h"
 #include "users/directory/targets.h"
+#include "users/directory/tenants.h"
 
 struct error *user_read(
 	struct op *op, struct accounts *accounts, struct slice name, struct user *ret_user)
@@ -130,6 +131,7 @@ static struct error *make_user(struct op *op, void *row, bool found, void *conte
 	const struct user before = *user;
 	*user = (struct user){.account_id = making->account.uuid,
 		.state = making->user->is_disabled ? USER_DISABLED : RECORD_LIVE,
+		.is_locked = making->user->is_locked,
 		.quota_bytes = making->user->quota.bytes,
 		.quota_count = making->user->quota.count,
 		.move_state = making->is_away ? LIVES_AWAY : LIVES_HERE,
@@ -197,6 +199,11 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	TRY(record_read(op, accounts, &user_table, parsed.text, &row, &encoded, &found));
 	if (found && row.state != RECORD_DELETED)
 		return op_fail(op, ERR_EXISTS, "the user already exists");
+	/* Who is in LDAP is the operator's decision, and their mail must not bounce. */
+	const bool is_limited =
+		!user->is_replacement && !slice_equal(user->password->password, LDAP_PASSWORD_MARK);
+	if (is_limited)
+		TRY(tenant_check_room(op, accounts, domain.tenant, 1));
 	/* Create the account first: after a crash, an account without a user is harmless, but a
 	 * user without an account is not. */
 	struct maildrops *drops = mail_store_maildrops(accounts->store);
@@ -217,9 +224,12 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	if (ret_account)
 		*ret_account = making.account;
 	/* The domain may have been removed meanwhile. We write the user and then read the domain,
-	 * and domain_delete does the reverse, so at least one of us sees the other. */
+	 * and domain_delete does the reverse, so at least one of us sees the other. The same holds
+	 * for two users who take a tenant's last place. */
 	struct error *err = domain_must_exist(op, accounts, parsed.domain, &domain);
-	if (!err || err->kind != ERR_NOT_FOUND)
+	if (!err && is_limited)
+		err = tenant_check_room(op, accounts, domain.tenant, 0);
+	if (!err || (err->kind != ERR_NOT_FOUND && err->kind != ERR_LIMIT))
 		return NULL;
 	TRY(user_delete(op, accounts, parsed.text, making.account));
 	return err;
@@ -236,6 +246,7 @@ struct editing {
 	const struct password_record *password;
 	const struct quota_limits *quota;
 	const bool *enabled;
+	bool locks, is_by_tenant;
 	bool marks_as_left, confirms_rights;
 	bool leave;
 	bool remove;
@@ -260,8 +271,12 @@ static struct error *edit_user(struct op *op, void *row, bool found, void *conte
 	}
 	if (editing->enabled && user->state == USER_LEAVING)
 		return op_fail(op, ERR_INVALID, "the user is being removed");
-	if (editing->enabled)
+	if (editing->is_by_tenant && user->is_locked)
+		return op_fail(op, ERR_DENIED, "the provider has disabled this user");
+	if (editing->enabled) {
 		user->state = *editing->enabled ? RECORD_LIVE : USER_DISABLED;
+		user->is_locked = !*editing->enabled && (user->is_locked || editing->locks);
+	}
 	if (editing->leave || editing->remove)
 		user->state = USER_LEAVING;
 	if (editing->is_last_step)
@@ -432,6 +447,18 @@ struct error *user_set_enabled(
 	return change_user(op, accounts, address, &editing);
 }
 
+struct error *user_set_enabled_by(struct op *op, struct accounts *accounts, struct slice address,
+	bool enabled, bool is_operator)
+{
+	struct slice tenant = SLICE_NONE;
+	if (!is_operator)
+		TRY(tenant_of(op, accounts, address, &tenant));
+	struct editing editing = {.enabled = &enabled,
+		.locks = is_operator && features_allow(FEATURE_LEVEL_5),
+		.is_by_tenant = tenant.len > 0};
+	return change_user(op, accounts, address, &editing);
+}
+
 struct error *user_mark_as_left(struct op *op, struct accounts *accounts, struct slice address)
 {
 	struct editing editing = {.marks_as_left = true};
@@ -474,6 +501,7 @@ static void fill_info(struct slice name, const struct user *user, struct user_in
 		.password = user->password,
 		.successor_since_us = user->successor_since_us,
 		.has_confirmed_rights = user->has_confirmed_rights,
+		.is_locked = user->is_locked,
 		.has_left = user->has_left};
 }
 

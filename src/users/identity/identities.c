@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "storage/schema/feature_level.h"
+#include "users/directory/tenants.h"
 
 /* The directory has no index from a user to the aliases, so finding them takes a read for each. */
 #define ALIASES_READ_MAX 1000
@@ -146,6 +147,7 @@ static struct error *add_aliases(
 	struct slice own = defaults->addresses[0];
 	struct alias_info *aliases;
 	size_t count;
+	TRY(tenant_confine(op, owner.accounts, own, &part));
 	TRY(alias_list(op, owner.accounts, &part, &aliases, &count));
 	if (part.has_more) {
 		part = (struct list_part){.domain = slice_from(own, slice_find_char(own, '@') + 1),

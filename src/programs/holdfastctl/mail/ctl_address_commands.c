@@ -24,7 +24,9 @@ static int set_policy(struct ctl *ctl)
 }
 
 static const struct ctl_column domain_columns[] = {{"DOMAIN", "name", CTL_TEXT},
-	{"QUOTA", "quota.bytes", CTL_SIZE_LIMIT}, {"MAX MESSAGES", "quota.count", CTL_LIMIT}, {0}};
+	{"QUOTA", "quota.bytes", CTL_SIZE_LIMIT}, {"MAX MESSAGES", "quota.count", CTL_LIMIT},
+	{"TENANT", "tenant", CTL_TEXT, .is_for_terminal = true},
+	{"ELSEWHERE", "elsewhere", CTL_TEXT, .is_for_terminal = true}, {0}};
 static const struct ctl_column source_columns[] = {{"KIND", "kind", CTL_TEXT},
 	{"SOURCE", "source", CTL_TEXT}, {"PASSED", "passed", CTL_NUMBER},
 	{"FAILED", "failed", CTL_NUMBER}, {"DETAIL", "detail", CTL_TEXT}, {0}};
@@ -64,9 +66,12 @@ const struct ctl_command ctl_address_commands[] = {
 	{"domain", "show", "DOMAIN", {"GET /v1/domains/{domain}"},
 		"Shows one domain.",
 		"example.org"},
-	{"domain", "add", "DOMAIN{name}", {"POST /v1/domains"},
-		"Starts accepting mail for a domain. With dkim.key_for_new_domains, it also gets a DKIM key.",
+	{"domain", "add", "DOMAIN{name} [--elsewhere{elsewhere}]", {"POST /v1/domains"},
+		"Starts accepting mail for a domain. With dkim.key_for_new_domains, it also gets a DKIM key. --elsewhere marks it as hosted elsewhere.",
 		"example.org", .done = "Added the domain $1."},
+	{"domain", "hosted", "DOMAIN here|elsewhere{hosted}", {"PUT /v1/domains/{domain}/hosted"},
+		"Says where a domain is hosted. If elsewhere, our users' mail to it follows its MX records, and nobody sends as it.",
+		"example.org here", .done = "The domain $1 is hosted $2."},
 	{"domain", "remove", "DOMAIN", {"DELETE /v1/domains/{domain}"},
 		"Stops accepting mail for a domain.",
 		"example.org", .done = "Removed the domain $1."},

@@ -90,7 +90,8 @@ static const struct ctl_column token_columns[] = {{"TOKEN", "id", CTL_TEXT},
 	{"NAME", "name", CTL_TEXT}, {"ROLE", "role", CTL_TEXT}, {"DOMAIN", "domain", CTL_TEXT},
 	{"SINCE", "created_us", CTL_DATE}, {"UNTIL", "expires_us", CTL_DATE},
 	{"LAST USED", "used_us", CTL_DATE},
-	{"MADE BY", "made_by", CTL_TEXT, .is_for_terminal = true}, {0}};
+	{"MADE BY", "made_by", CTL_TEXT, .is_for_terminal = true},
+	{"TENANT", "tenant", CTL_TEXT, .is_for_terminal = true}, {0}};
 
 /* clang-format off */
 const struct ctl_command ctl_account_commands[] = {
@@ -263,8 +264,8 @@ const struct ctl_command ctl_account_commands[] = {
 	{"token", "self", "", {"GET /v1/caller"},
 		"Shows the caller's role, its domain and the routes that it may use.",
 		""},
-	{"token", "create", "NAME{name} read|operate|admin{role} [DAYS{days} [DOMAIN{domain}]]", {"POST /v1/tokens"},
-		"Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain.",
+	{"token", "create", "NAME{name} read|operate|admin{role} [DAYS{days} [DOMAIN{domain}]] [--tenant TENANT{tenant}]", {"POST /v1/tokens"},
+		"Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.",
 		"monitoring read 365", .prepare = omit_zero_days},
 	{"token", "revoke", "TOKEN", {"DELETE /v1/tokens/{token}"},
 		"Revokes the token with the id that `token list` shows.",

@@ -1,0 +1,42 @@
+#pragma once
+
+/* The order within one line of the queue. Each party, which is a tenant or else a sender, has its
+ * own order: fresh mail first, then by priority, then by arrival. The parties take turns. Not
+ * thread-safe. */
+
+#include "base/due_queue.h"
+#include "base/hash_map.h"
+
+/* A rank sorts fresh mail first, then by priority, then by turn. */
+#define RANK_RETRY (UINT64_C(1) << 63)
+#define RANK_PRIORITY_SHIFT 56
+#define RANK_TURN_MASK ((UINT64_C(1) << RANK_PRIORITY_SHIFT) - 1)
+
+/* Embed it in what waits. */
+struct ticket {
+	struct due_entry rank; /* first, for casts */
+	uint64_t party;        /* a hash; never 0 */
+	/* Lower goes first: within the party, and among the parties. */
+	uint8_t own_urgency, urgency;
+};
+
+/* A zeroed one is empty. */
+struct turns {
+	struct hash_map parties;
+	struct due_queue order; /* of the parties that wait and may run */
+	size_t count, fresh_count;
+	size_t running_max; /* for one party; 0: no limit, and turns_finish does nothing */
+	uint64_t clock;
+};
+
+void turns_done(struct turns *turns);
+void turns_add(struct turns *turns, struct ticket *ticket, bool is_fresh);
+/* `runs`: its party has had its turn, and turns_finish follows. */
+void turns_remove(struct turns *turns, struct ticket *ticket, bool runs);
+void turns_finish(struct turns *turns, const struct ticket *ticket);
+
+/* The next ticket that is not of the party `except`; NULL if there is none. */
+struct ticket *turns_next(const struct turns *turns, uint64_t except);
+
+/* Is the line `room` long, with this party holding an equal part of that or more? */
+bool turns_are_full_for(const struct turns *turns, uint64_t party, size_t room);

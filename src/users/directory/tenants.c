@@ -1,0 +1,159 @@
+/* Finds out which tenant a name belongs to, and what follows from that. */
+
+#include "users/directory/tenants.h"
+
+#include "users/directory/account_private.h"
+
+/* The next check replaces the note long before. */
+#define PROBLEM_LASTS_NS (7 * 86400 * NS_PER_S)
+
+/* The row is zeroed for a name that is not ours, which includes a malformed one. */
+static struct error *read_domain(
+	struct op *op, struct accounts *accounts, struct slice name, struct domain *ret_row)
+{
+	struct slice domain;
+	struct domain row;
+	*ret_row = (struct domain){0};
+	if (!name.len || domain_normalise(op, domain_of_name(name), &domain))
+		return NULL;
+	TRY(domain_read_cached(op, accounts, domain, &row));
+	if (row.state == RECORD_LIVE)
+		*ret_row = row;
+	return NULL;
+}
+
+struct error *tenant_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_tenant)
+{
+	struct domain row;
+	TRY(read_domain(op, accounts, name, &row));
+	*ret_tenant = row.tenant;
+	return NULL;
+}
+
+struct error *domain_is_elsewhere(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is)
+{
+	struct domain row;
+	TRY(read_domain(op, accounts, name, &row));
+	*ret_is = row.is_elsewhere;
+	return NULL;
+}
+
+struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice other, bool *ret_differ)
+{
+	struct slice first = SLICE_NONE, second = SLICE_NONE;
+	if (!slice_equal(domain_of_name(name), domain_of_name(other))) {
+		TRY(tenant_of(op, accounts, name, &first));
+		TRY(tenant_of(op, accounts, other, &second));
+	}
+	*ret_differ = !slice_equal(first, second);
+	return NULL;
+}
+
+struct error *tenants_of_accounts_differ(struct op *op, struct accounts *accounts,
+	struct account_id account, struct account_id other, bool *ret_differ)
+{
+	struct slice first, second;
+	*ret_differ = true;
+	struct error *err = account_address(op, accounts, account, &first);
+	if (!err)
+		err = account_address(op, accounts, other, &second);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	return tenants_differ(op, accounts, first, second, ret_differ);
+}
+
+struct error *tenant_is_suspended(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is)
+{
+	struct slice tenant = SLICE_NONE;
+	struct tenant row = {0};
+	TRY(tenant_of(op, accounts, name, &tenant));
+	struct error *err = tenant.len ? tenant_read(op, accounts, tenant, &row) : NULL;
+	*ret_is = !err && row.is_suspended;
+	/* The cache may still name a tenant that another node has removed. */
+	return err && err->kind != ERR_NOT_FOUND ? err : NULL;
+}
+
+struct error *tenant_confine(
+	struct op *op, struct accounts *accounts, struct slice name, struct list_part *part)
+{
+	struct slice tenant = SLICE_NONE;
+	struct tenant row = {0};
+	TRY(tenant_of(op, accounts, name, &tenant));
+	if (tenant.len)
+		TRY(tenant_get(op, accounts, tenant, &row));
+	part->domains = row.domains;
+	part->skips_tenants = !tenant.len;
+	return NULL;
+}
+
+struct error *tenant_count_outside(struct op *op, struct accounts *accounts, struct slice tenant,
+	const struct delivery_target *targets, size_t count, uint64_t *inout_count)
+{
+	for (size_t i = 0; i < count; i++) {
+		struct slice other = tenant;
+		if (targets[i].kind == TARGET_ACCOUNT)
+			TRY(tenant_of(op, accounts, targets[i].address, &other));
+		*inout_count += targets[i].kind == TARGET_OUTSIDE || !slice_equal(other, tenant);
+	}
+	return NULL;
+}
+
+static struct error *count_name(struct op *op, struct accounts *accounts, struct slice name,
+	void *counters, bool *ret_taken)
+{
+	uint64_t *counter = hash_map_find(counters, domain_of(name));
+	if (counter)
+		++*counter;
+	return NULL;
+}
+
+struct error *tenant_count_users(struct op *op, struct accounts *accounts, const struct slice *sets,
+	size_t count, uint64_t *ret_users)
+{
+	struct hash_map counters;
+	hash_map_init(&counters);
+	for (size_t i = 0; i < count; i++) {
+		ret_users[i] = 0;
+		for (struct slice rest = sets[i], domain; domain_set_next(&rest, &domain);)
+			hash_map_put(&counters, domain, &ret_users[i]);
+	}
+	struct error *err =
+		counters.count ? directory_each(op, accounts, DIRECTORY_USER,
+					 &(struct list_part){.limit = 1}, count_name, &counters)
+			       : NULL;
+	hash_map_done(&counters);
+	return err;
+}
+
+struct error *tenant_check_room(
+	struct op *op, struct accounts *accounts, struct slice tenant, uint64_t more)
+{
+	struct tenant row = {0};
+	uint64_t users;
+	if (tenant.len)
+		TRY(tenant_get(op, accounts, tenant, &row));
+	if (!row.max_users)
+		return NULL;
+	TRY(tenant_count_users(op, accounts, &row.domains, 1, &users));
+	if (users + more <= row.max_users)
+		return NULL;
+	return op_fail(op, ERR_LIMIT,
+		"the tenant " SLICE_FMT " has reached its limit of %llu users", SLICE_ARG(tenant),
+		(unsigned long long)row.max_users);
+}
+
+void tenant_note_dns_problem(struct accounts *accounts, struct slice domain, struct slice text)
+{
+	recent_keep_bytes(&accounts->problems, domain, text, PROBLEM_LASTS_NS);
+}
+
+struct slice tenant_dns_problem(struct op *op, struct accounts *accounts, struct slice domain)
+{
+	struct slice text;
+	return recent_find_bytes(&accounts->problems, &op->arena, domain, &text) ? text
+										 : SLICE_NONE;
+}

@@ -1,0 +1,78 @@
+#pragma once
+
+/* Tenants: named sets of domains whose owners do not know each other. The domains without a tenant
+ * are the operator's, who counts as the tenant with the empty name. Any thread.
+ *
+ * A `name` is an address or a domain. Its tenant is cached for RECENT_NS; a tenant's own record is
+ * never cached, so a suspension applies at once on every node. */
+
+#include "base/domain_set.h"
+#include "storage/schema/directory.h"
+#include "users/directory/account.h"
+
+/* ---- Who belongs to whom ---- */
+
+/* Empty also for a name that is not ours. */
+MUST_CHECK struct error *tenant_of(
+	struct op *op, struct accounts *accounts, struct slice name, struct slice *ret_tenant);
+MUST_CHECK struct error *tenants_differ(struct op *op, struct accounts *accounts, struct slice name,
+	struct slice other, bool *ret_differ);
+/* An account that is gone belongs with nobody. */
+MUST_CHECK struct error *tenants_of_accounts_differ(struct op *op, struct accounts *accounts,
+	struct account_id account, struct account_id other, bool *ret_differ);
+MUST_CHECK struct error *tenant_is_suspended(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);
+/* Restricts a listing to the tenant of `name`. */
+MUST_CHECK struct error *tenant_confine(
+	struct op *op, struct accounts *accounts, struct slice name, struct list_part *part);
+/* Adds the targets that are on other servers or belong to other tenants to *inout_count. */
+MUST_CHECK struct error *tenant_count_outside(struct op *op, struct accounts *accounts,
+	struct slice tenant, const struct delivery_target *targets, size_t count,
+	uint64_t *inout_count);
+/* ERR_LIMIT if the tenant has no room for so many more users. */
+MUST_CHECK struct error *tenant_check_room(
+	struct op *op, struct accounts *accounts, struct slice tenant, uint64_t more);
+
+MUST_CHECK struct error *domain_is_elsewhere(
+	struct op *op, struct accounts *accounts, struct slice name, bool *ret_is);
+
+/* ---- Administration. Changes fail with ERR_INVALID below feature level 5. ---- */
+
+/* The record as it is stored, which may list too many domains. ERR_NOT_FOUND. */
+MUST_CHECK struct error *tenant_read(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
+/* The same with exactly its domains, as a set that is never the empty text. */
+MUST_CHECK struct error *tenant_get(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant *ret_row);
+MUST_CHECK struct error *tenant_list(struct op *op, struct accounts *accounts,
+	struct list_part *part, struct slice **ret_tenants, size_t *ret_count);
+/* Counts the listed users of each of these sets of domains, in one pass. */
+MUST_CHECK struct error *tenant_count_users(struct op *op, struct accounts *accounts,
+	const struct slice *sets, size_t count, uint64_t *ret_users);
+
+/* Succeeds also if the tenant exists. */
+MUST_CHECK struct error *tenant_create(
+	struct op *op, struct accounts *accounts, struct slice tenant);
+/* ERR_INVALID while it has domains. */
+MUST_CHECK struct error *tenant_delete(
+	struct op *op, struct accounts *accounts, struct slice tenant);
+/* The domain is normalised. ERR_EXISTS: it is another tenant's. */
+MUST_CHECK struct error *tenant_add_domain(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain);
+MUST_CHECK struct error *tenant_release_domain(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain);
+
+/* NULL leaves a value as it is. */
+struct tenant_terms {
+	const uint64_t *max_users, *daily_recipients;
+	const bool *is_suspended;
+};
+MUST_CHECK struct error *tenant_set_terms(
+	struct op *op, struct accounts *accounts, struct slice tenant, struct tenant_terms terms);
+
+MUST_CHECK struct error *domain_set_elsewhere(
+	struct op *op, struct accounts *accounts, struct slice domain, bool is_elsewhere);
+
+/* What this node's last DNS check has found wrong with a tenant's domain; empty: nothing. */
+void tenant_note_dns_problem(struct accounts *accounts, struct slice domain, struct slice text);
+struct slice tenant_dns_problem(struct op *op, struct accounts *accounts, struct slice domain);
