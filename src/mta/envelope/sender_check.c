@@ -8,6 +8,7 @@
 #include "format/encoded_name.h"
 #include "format/header.h"
 #include "users/directory/tenants.h"
+#include "users/directory/own_address.h"
 
 #define AUTHORS_MAX 16
 
@@ -16,6 +17,7 @@ struct author_check {
 	struct accounts *accounts;
 	struct account_id account;
 	bool is_resent;
+	bool may_be_disabled;
 };
 
 static struct error *is_allowed(
@@ -26,6 +28,8 @@ static struct error *is_allowed(
 	struct slice address = slice_from_cstr(arena_printf(&op->arena, SLICE_FMT "@" SLICE_FMT,
 		SLICE_ARG(author->local), SLICE_ARG(author->host)));
 	TRY(access_may_send_as(op, check->accounts, check->account, address, ret_is));
+	if (!*ret_is && check->may_be_disabled)
+		TRY(account_could_send_as(op, check->accounts, check->account, address, ret_is));
 	if (*ret_is || !check->is_resent)
 		return NULL;
 	struct error *err = hosted_domain_of(op, check->accounts, author->host, &hosted);
@@ -75,10 +79,9 @@ static struct error *check_field(const struct author_check *check, const struct 
 		SLICE_ARG(field->name));
 }
 
-struct error *submission_check_author(
-	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
+static struct error *check_header(struct author_check check, struct slice content)
 {
-	struct author_check check = {op, accounts, account, false};
+	struct op *op = check.op;
 	struct header_field field;
 	struct slice header = slice_range(content, 0, header_length(content));
 	size_t from_fields = 0;
@@ -95,6 +98,19 @@ struct error *submission_check_author(
 			TRY(check_field(&check, &field));
 	}
 	return NULL;
+}
+
+struct error *submission_check_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
+{
+	return check_header((struct author_check){op, accounts, account}, content);
+}
+
+struct error *submission_check_reply_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content)
+{
+	return check_header(
+		(struct author_check){op, accounts, account, .may_be_disabled = true}, content);
 }
 
 /* All fields with this name, as a header of their own. */

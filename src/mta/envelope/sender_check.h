@@ -9,6 +9,10 @@
 MUST_CHECK struct error *submission_check_author(
 	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
 
+/* The same for an automatic reply, which a disabled user sends too. */
+MUST_CHECK struct error *submission_check_reply_author(
+	struct op *op, struct accounts *accounts, struct account_id account, struct slice content);
+
 /* ERR_DENIED unless the account may use this envelope sender. An account that may send as itself
  * may also use the empty one, as read receipts do (RFC 8098 3). */
 MUST_CHECK struct error *submission_check_sender(

@@ -100,8 +100,25 @@ static struct slice with_author(struct arena *arena, struct slice content, struc
 	return buf_as_slice(&out);
 }
 
-/* An author whom the user could not name at submission is replaced by the user. Such mail is not
- * signed, because the user may be disabled. */
+/* Replaces an author who is not the user's to name. The content becomes empty if the user cannot be
+ * the author either. */
+static struct error *correct_author(
+	struct op *op, const struct filing *filing, struct slice *inout_content)
+{
+	struct accounts *accounts = filing->service->accounts;
+	const struct delivery_target *user = filing->target;
+	bool is_elsewhere;
+	struct error *err =
+		submission_check_reply_author(op, accounts, user->account, *inout_content);
+	if (!err || error_is_temporary(err))
+		return err;
+	TRY(domain_is_elsewhere(op, accounts, user->address, &is_elsewhere));
+	*inout_content =
+		is_elsewhere ? SLICE_NONE : with_author(&op->arena, *inout_content, user->address);
+	return NULL;
+}
+
+/* We vouch, by DKIM and SPF, only for a message that the user could submit as it is. */
 static struct error *plan_message(struct op *op, const struct filing *filing,
 	const struct sieve_action *action, struct buf *list)
 {
@@ -129,20 +146,17 @@ static struct error *plan_message(struct op *op, const struct filing *filing,
 						  account, action->content);
 	if (error_is_temporary(foreign))
 		return foreign;
-	bool is_elsewhere = false;
+	struct slice content = action->content;
 	if (foreign)
-		TRY(domain_is_elsewhere(
-			op, filing->service->accounts, filing->target->address, &is_elsewhere));
-	if (is_elsewhere) {
+		TRY(correct_author(op, filing, &content));
+	if (!content.len) {
 		note_skipped(op, filing, "the domain is hosted elsewhere");
 		return NULL;
 	}
 	struct outgoing outgoing = {.sender = foreign ? SLICE_NONE : action->sender,
 		.recipients = action->recipients,
 		.recipient_count = action->recipient_count,
-		.content =
-			foreign ? with_author(&op->arena, action->content, filing->target->address)
-				: action->content,
+		.content = content,
 		.flags = foreign ? 0 : QUEUE_MAY_SIGN,
 		.cause = op->id,
 		.memory_key = is_vacation ? action->key : SLICE_NONE,

@@ -11,6 +11,7 @@ sources += files(
 )
 
 unit_tests += {
+  'lane': files('lane_test.c'),
   'session': files('session_test.c'),
 }
 concurrent_tests += ['session']

@@ -6,6 +6,7 @@
 #include "users/auth/delegation_index.h"
 #include "users/directory/account.h"
 #include "front/jmap/core/request_private.h"
+#include "users/directory/tenants.h"
 
 struct session_account {
 	struct account_id id;
@@ -136,7 +137,11 @@ static struct error *add_delegated(struct op *op, const struct jmap_user *user, 
 			account_address(op, user->who.accounts, owners[i], &account.name);
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
+		bool is_foreign = true;
 		if (!err)
+			TRY(tenants_differ(
+				op, user->who.accounts, user->address, account.name, &is_foreign));
+		if (!is_foreign)
 			jmap_put(described, jmap_id_of(JMAP_ACCOUNT, owners[i].uuid).text,
 				describe_account(user, &account));
 	}
