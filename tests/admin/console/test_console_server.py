@@ -193,3 +193,25 @@ def test_read_and_operate_tokens_are_offered_only_what_they_may_do(page, site, u
         "Repair",
         "Start a task",
     }
+
+
+def test_tenants_and_the_search_for_domains(console, site):
+    console.open("tenants")
+    console.do("add-tenant", name="bakery", domains="bread.example, cake.example")
+    console.do("limits-bakery", max_users="5")
+    console.shows("0 of 5")
+    console.do("suspend-bakery")
+    console.shows("suspended")
+    console.look("tenants")
+    console.open("domains?contains=cake")
+    console.shows("cake.example")
+    console.lacks("bread.example")
+    console.open("domains/cake.example")
+    console.do("set-hosted")
+    assert admin(site, "GET", "/v1/domains/cake.example")["elsewhere"]
+
+    for domain in "bread.example", "cake.example":
+        admin(site, "DELETE", f"/v1/domains/{domain}")
+    console.open("tenants")
+    console.do("remove-bakery")
+    console.shows("There are no tenants")

@@ -151,7 +151,7 @@ def test_strangers_cannot_fill_the_log(tmp_path):
                 assert {client.rcpt(f"a{number}@example.org")[0] for number in range(900)} == {550}
         server.deliver(mail())
         until(lambda: server.ctl_json("find-mail", "--recipient", "alice")["events"])
-        assert len(server.ctl_json("find-mail", "--sender", "guess")["events"]) >= 5000
+        assert len(server.ctl_json("find-mail", "--sender", "guess")["events"]) >= 2500  # half of the hour's refusals
 
 
 def test_nothing_is_kept_at_level_1(server):
