@@ -71,8 +71,11 @@ or with *--json*, it prints all fields of the task instead.
 *domain show* DOMAIN
 	Shows one domain.
 
-*domain add* DOMAIN
-	Starts accepting mail for a domain. With dkim.key\_for\_new\_domains, it also gets a DKIM key.
+*domain add* DOMAIN [--elsewhere]
+	Starts accepting mail for a domain. With dkim.key\_for\_new\_domains, it also gets a DKIM key. --elsewhere marks it as hosted elsewhere.
+
+*domain hosted* DOMAIN here|elsewhere
+	Says where a domain is hosted. If elsewhere, our users' mail to it follows its MX records, and nobody sends as it.
 
 *domain remove* DOMAIN
 	Stops accepting mail for a domain.
@@ -91,6 +94,30 @@ or with *--json*, it prints all fields of the task instead.
 
 *domain dns* DOMAIN [--check]
 	Prints the MX, SPF, DKIM and DMARC records to publish, and the optional ones, in zone file syntax. With --check, compares the former and the PTR record with DNS, explains each difference, and exits with 1 if there is one.
+
+*tenant list*
+	Lists the tenants with their use, limits and problems.
+
+*tenant show* NAME
+	Shows one tenant.
+
+*tenant add* NAME DOMAIN... [--elsewhere]
+	Creates a tenant, or gives further domains to one. Missing domains are added. --elsewhere marks them as hosted elsewhere.
+
+*tenant limit* NAME [--users N] [--recipients RECIPIENTS]
+	Limits a tenant's users, and its outside recipients a day. 0 means unlimited.
+
+*tenant suspend* NAME
+	Stops a tenant's logins, and holds its queued and forwarded mail. Its incoming mail still arrives.
+
+*tenant resume* NAME
+	Ends a suspension, and sends the mail that it has held.
+
+*tenant release* NAME DOMAIN
+	Gives a domain, with its users, back to the operator, and revokes the domain's tokens.
+
+*tenant remove* NAME
+	Removes a tenant that has no domains, and revokes its tokens.
 
 *user list* [DOMAIN]
 	Lists users and their own quotas.
@@ -566,8 +593,8 @@ or with *--json*, it prints all fields of the task instead.
 *token self*
 	Shows the caller's role, its domain and the routes that it may use.
 
-*token create* NAME read|operate|admin [DAYS [DOMAIN]]
-	Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain.
+*token create* NAME read|operate|admin [DAYS [DOMAIN]] [--tenant TENANT]
+	Creates an API token and prints it once. With 0 days it never expires; DOMAIN restricts it to one domain, and --tenant to a tenant's domains.
 
 *token revoke* TOKEN
 	Revokes the token with the id that *token list* shows.
