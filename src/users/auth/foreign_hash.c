@@ -7,7 +7,9 @@
 #include <openssl/evp.h>
 
 #include "format/text/encoding.h"
+#include "storage/schema/feature_level.h"
 #include "users/auth/argon.h"
+#include "users/auth/james_hash.h"
 
 /* These limits keep one check below about a second and 256 MiB. */
 #define ROUNDS_MAX 2000000
@@ -342,6 +344,17 @@ static struct error *pbkdf2_check(struct op *op, const struct scheme *scheme, st
 	return NULL;
 }
 
+static const char *james_fault(struct op *op, const struct scheme *scheme, struct slice text)
+{
+	return james_hash_fault(op, text);
+}
+
+static struct error *james_check(struct op *op, const struct scheme *scheme, struct slice text,
+	struct slice password, bool *ret_matches)
+{
+	return james_hash_check(op, text, password, ret_matches);
+}
+
 /* ---- Schemes ---- */
 
 /* clang-format off */
@@ -357,6 +370,7 @@ static const struct scheme schemes[] = {
 	{SLICE_INIT("PBKDF2"), SLICE_INIT("$1$"), pbkdf2_fault, pbkdf2_check, EVP_sha1},
 	/* Dovecot has no such scheme; it is for James's hashes. */
 	{SLICE_INIT("PBKDF2-SHA512"), SLICE_INIT("$1$"), pbkdf2_fault, pbkdf2_check, EVP_sha512},
+	{SLICE_INIT("JAMES"), SLICE_INIT(""), james_fault, james_check},
 	{SLICE_INIT("SSHA512"), SLICE_INIT(""), digest_fault, digest_check, EVP_sha512, true},
 	{SLICE_INIT("SSHA256"), SLICE_INIT(""), digest_fault, digest_check, EVP_sha256, true},
 	{SLICE_INIT("SSHA"), SLICE_INIT(""), digest_fault, digest_check, EVP_sha1, true},
@@ -449,6 +463,13 @@ struct error *foreign_hash_parse(
 		fault = malformed;
 	return fault ? op_fail(op, ERR_INVALID, "the password hash cannot be used: %s", fault)
 		     : NULL;
+}
+
+struct error *foreign_hash_may_store(struct op *op, struct slice hash)
+{
+	if (slice_starts_with_nocase(hash, SLICE("{JAMES}")) && !features_allow(FEATURE_LEVEL_5))
+		return op_fail(op, ERR_INVALID, "{JAMES} requires that every node is upgraded");
+	return NULL;
 }
 
 struct error *foreign_hash_check(

@@ -7,6 +7,7 @@ sources += files(
   'delegation_index.c',
   'foreign_hash.c',
   'guess_limit.c',
+  'james_hash.c',
   'jwt.c',
   'known_clients.c',
   'ldap_backend.c',
