@@ -25,6 +25,7 @@ enum sheet_column {
 	ENABLED,
 	DISABLED,
 	ALIASES,
+	PROXIES,
 	TARGETS,
 	STATUS,
 	HASH_FUNCTION,
@@ -43,6 +44,7 @@ static const char *const titles[COLUMN_COUNT] = {
 	[ENABLED] = "enabled active",
 	[DISABLED] = "disabled blockcredential",
 	[ALIASES] = "aliases alias",
+	[PROXIES] = "proxyaddresses",
 	[TARGETS] = "targets target members goto destination",
 	[STATUS] = "statusreadonly",
 	[HASH_FUNCTION] = "passwordhashfunction",
@@ -232,6 +234,7 @@ static struct error *read_row(struct op *op, const struct layout *layout,
 		.password = cells[PASSWORD],
 		.hash = cells[HASH],
 		.aliases = cells[ALIASES],
+		.proxies = cells[PROXIES],
 		.targets = cells[TARGETS]};
 	if (!row->address.len)
 		return op_fail(op, ERR_INVALID, "the address is missing");
@@ -327,4 +330,29 @@ bool user_sheet_next_address(struct slice *rest, struct slice *ret_address)
 			return true;
 	}
 	return false;
+}
+
+bool user_sheet_next_proxy(struct slice *rest, struct slice *ret_address)
+{
+	const struct slice type = SLICE("smtp:");
+	while (rest->len && !slice_starts_with_nocase(*rest, type))
+		*rest = slice_from(*rest, 1);
+	if (!rest->len)
+		return false;
+	*rest = slice_from(*rest, type.len);
+
+	/* Whatever separates the entries, it is no part of a domain. */
+	size_t end = 0;
+	for (bool is_in_domain = false; end < rest->len; end++) {
+		const char c = rest->ptr[end];
+		const bool fits_domain =
+			ascii_is_alpha(c) || ascii_is_digit(c) || c == '.' || c == '-' || c & 0x80;
+		if ((is_in_domain && !fits_domain) ||
+			slice_starts_with_nocase(slice_from(*rest, end), type))
+			break;
+		is_in_domain |= c == '@';
+	}
+	*ret_address = csv_trim(slice_range(*rest, 0, end));
+	*rest = slice_from(*rest, end);
+	return true;
 }

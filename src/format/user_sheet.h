@@ -15,6 +15,7 @@ struct sheet_row {
 	struct slice password, hash;
 	struct slice aliases; /* of a user, for user_sheet_next_address */
 	struct slice targets; /* the same; not empty: the row is an alias */
+	struct slice proxies; /* for user_sheet_next_proxy */
 	struct slice dropped; /* targets that are no addresses, for a warning */
 	uint64_t quota_bytes;
 	bool is_disabled;
@@ -40,3 +41,7 @@ MUST_CHECK struct error *user_sheet_decode(
 bool user_sheet_is_recognised(struct op *op, struct slice text);
 /* Takes the first address off a cell that lists several. */
 bool user_sheet_next_address(struct slice *rest, struct slice *ret_address);
+
+/* Takes the next mail address from Microsoft's "Proxy addresses", where each entry begins with its
+ * type, as in "SMTP:a@example.org+X500:/o=Example". */
+bool user_sheet_next_proxy(struct slice *rest, struct slice *ret_address);

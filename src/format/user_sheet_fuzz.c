@@ -18,6 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert(row.err || (row.address.len && utf8_is_valid(row.address)));
 		for (struct slice target; user_sheet_next_address(&row.targets, &target);)
 			assert(utf8_is_valid(target));
+		for (struct slice proxy; user_sheet_next_proxy(&row.proxies, &proxy);)
+			assert(utf8_is_valid(proxy));
 	}
 	return 0;
 }

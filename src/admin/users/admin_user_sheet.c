@@ -286,7 +286,8 @@ static struct error *plan_password(struct import *import, struct addition *add)
 		row->hash.len ? foreign_hash_parse(op, row->hash, &add->secret, &add->is_clear)
 			      : op_fail(op, ERR_INVALID, "the hash is missing");
 	if (!err)
-		return add->is_clear ? password_check_length(op, add->secret) : NULL;
+		return add->is_clear ? password_check_length(op, add->secret)
+				     : foreign_hash_may_store(op, add->secret);
 	/* The user's mail must arrive all the same. */
 	warn(import, arena_printf(&op->arena,
 			     "line %zu: " SLICE_FMT " cannot log in until you set a password: %s",
@@ -557,6 +558,35 @@ static struct error *refuse_detail(
 		SLICE_ARG(buf_as_slice(&targets)));
 }
 
+/* Microsoft also lists the user's own address, and one in a domain of Microsoft's. */
+static struct error *plan_proxy(
+	struct import *import, struct addition *add, struct slice name, struct slice user)
+{
+	struct address proxy;
+	struct domain_info domain;
+	TRY(read_address(import, name, &proxy));
+	if (slice_equal(proxy.text, user))
+		return NULL;
+
+	struct error *err = domain_get(import->op, import->accounts, proxy.domain, &domain);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+	const bool is_local =
+		!err || (import->makes_domains && hash_map_find(&import->domains, proxy.domain));
+	if (!is_local || proxy.detail.len) {
+		if (!slice_ends_with(proxy.domain, SLICE(".onmicrosoft.com")))
+			warn(import, arena_printf(&import->op->arena,
+					     "line %zu: " SLICE_FMT " is skipped, because %s",
+					     add->row->line, SLICE_ARG(name),
+					     is_local ? "an alias cannot have a +detail"
+						      : "its domain does not exist here"));
+		return NULL;
+	}
+
+	TRY(check_address(import, add, name, &proxy.text));
+	return plan_link(import, add, (struct link){proxy.text, user});
+}
+
 /* ---- A row ---- */
 
 static struct error *plan_row(struct import *import, struct addition *add)
@@ -589,6 +619,8 @@ static struct error *plan_row(struct import *import, struct addition *add)
 		TRY(check_address(import, add, name, &alias));
 		TRY(plan_link(import, add, (struct link){alias, address}));
 	}
+	for (struct slice rest = row->proxies; user_sheet_next_proxy(&rest, &name);)
+		TRY(plan_proxy(import, add, name, address));
 	return NULL;
 }
 
@@ -712,6 +744,13 @@ static void index_names(struct import *import)
 			row->address, row);
 		for (struct slice rest = row->aliases, name; user_sheet_next_address(&rest, &name);)
 			index_name(import, &import->aliases, name, row);
+
+		/* A proxy address creates no domain. */
+		struct address proxy;
+		for (struct slice rest = row->proxies, name; user_sheet_next_proxy(&rest, &name);)
+			if (!read_address(import, name, &proxy) &&
+				!hash_map_find(&import->aliases, proxy.text))
+				hash_map_put(&import->aliases, proxy.text, row);
 	}
 }
 

@@ -66,6 +66,9 @@ static struct error *call_listener(
 	json_t *result;
 	if (!item)
 		return extension_call(op, EXTENSION_LISTENER, name, json_incref(change), &result);
+	/* Imports, moves and restores run as tasks, or add mail through the admin API. */
+	json_object_set_new(change, "imported",
+		json_boolean(p->actor.kind == ACTOR_TASK || p->actor.kind == ACTOR_ADMIN));
 	TRY(stored_message_open(op, p->store, item, &stored));
 	struct error *err = extension_call_about(
 		op, EXTENSION_LISTENER, name, json_incref(change), &stored.base, &result);

@@ -35,7 +35,8 @@ struct imap_client {
 	bool was_refused; /* the last command got NO or BAD */
 	bool was_put_off; /* the last command got a temporary NO */
 	bool is_writing;  /* the last command was an APPEND */
-	bool says_later;  /* the server refused the login temporarily */
+	bool avoids_kerberos;
+	bool says_later; /* the server refused the login temporarily */
 	/* The wait that the server suggested after the last command; 0: none. */
 	uint64_t backoff_ms;
 	struct buf input; /* heap; the bytes from `used` on are unparsed */
@@ -59,6 +60,17 @@ static bool is_throttled(struct slice text)
 	return slice_find(text, SLICE("Request is throttled")) < text.len;
 }
 
+/* libcurl prefers Kerberos, and when that fails it does not try the password. */
+static bool would_choose_kerberos(const struct imap_client *client, struct slice line)
+{
+	const struct slice words = slice_trim(line);
+	return !client->avoids_kerberos && !client->config->is_oauth && !client->config->act_as &&
+	       slice_starts_with_nocase(line, SLICE("* CAPABILITY ")) &&
+	       imap_has_word(words, SLICE("AUTH=GSSAPI")) &&
+	       (imap_has_word(words, SLICE("AUTH=PLAIN")) ||
+		       imap_has_word(words, SLICE("AUTH=LOGIN")));
+}
+
 /* Inspects the server's lines during login. libcurl does not distinguish a temporary refusal (BYE,
  * RFC 9051 7.1.5; UNAVAILABLE, RFC 5530) from a protocol error or a wrong password. */
 static size_t take_line(char *bytes, size_t size, size_t count, void *context)
@@ -66,6 +78,11 @@ static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 	struct imap_client *client = context;
 	struct slice line = slice_of(bytes, size * count);
 	struct slice answer = slice_from(line, slice_find_char(line, ' ') + 1);
+	if (would_choose_kerberos(client, line)) {
+		client->avoids_kerberos = true;
+		return 0;
+	}
+
 	client->says_later |= slice_starts_with_nocase(line, SLICE("* BYE")) ||
 			      is_throttled(answer) ||
 			      slice_starts_with_nocase(answer, SLICE("NO [UNAVAILABLE]"));
@@ -174,6 +191,11 @@ struct error *imap_client_open(
 	client->refusal = buf_heap();
 	set_options(op, client);
 	CURLcode result = curl_easy_perform(client->easy);
+	/* Not from the start, because naming mechanisms rules out the LOGIN command. */
+	if (result != CURLE_OK && client->avoids_kerberos) {
+		curl_easy_setopt(client->easy, CURLOPT_LOGIN_OPTIONS, "AUTH=PLAIN;AUTH=LOGIN");
+		result = curl_easy_perform(client->easy);
+	}
 	if (result != CURLE_OK)
 		err = sign_in_failed(op, client, result);
 	else if (curl_easy_getinfo(client->easy, CURLINFO_ACTIVESOCKET, &client->socket) !=

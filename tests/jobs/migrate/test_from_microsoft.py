@@ -1,0 +1,61 @@
+"""Microsoft's list of users, and an IMAP server that offers Kerberos as Exchange does."""
+
+import contextlib
+import socket
+import socketserver
+import threading
+
+import pytest
+
+from support import importing
+from support.slapd import rcpt
+
+ALICE, BOB = "alice@example.org", "bob@example.org"
+LISTENER = """holdfast.listener("delivered", function(event)
+  if not event.imported then event:flag("\\\\Seen") end
+end)"""
+
+
+@pytest.mark.parametrize("separator", ["+", ";", ", ", "|"])
+def test_each_local_proxy_address_takes_mail(server, separator):
+    proxies = ["X500:/o=Labs/cn=Tom", "smtp:orders@example.org", "SIP:sip@example.org", "SMTP:Tom.Roth@example.org"]
+    proxies += ["smtp:tom@example.org", "smtp:tom@a.onmicrosoft.com", "smtp:tom@other.test", "smtp:a+b@example.org"]
+    text = f'User principal name,Proxy addresses,password_hash\ntom@example.org,"{separator.join(proxies)}",\n'
+    for _ in range(2):
+        done = server.ctl("user", "import", "-", "--domains", text=text)
+        assert "tom@other.test is skipped" in done.stdout + done.stderr
+    assert [rcpt(server, f"{name}@example.org") for name in ("orders", "tom.roth", "sip")] == [250, 250, 550]
+    assert [domain["name"] for domain in server.ctl_json("domain", "list")["domains"]] == ["example.org"]
+
+
+@contextlib.contextmanager
+def offering_kerberos(port):
+    def pass_on(source, target):
+        with contextlib.suppress(OSError):
+            for line in source.makefile("rb"):
+                target.sendall(line.replace(b"AUTH=PLAIN", b"AUTH=PLAIN AUTH=NTLM AUTH=GSSAPI"))
+            target.shutdown(socket.SHUT_WR)
+
+    def serve(client, *_):
+        with socket.create_connection(("127.0.0.1", port)) as server:
+            threading.Thread(target=pass_on, args=(client, server), daemon=True).start()
+            pass_on(server, client)
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), serve) as proxy:
+        proxy.daemon_threads = True
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        yield proxy.server_address[1]
+        proxy.shutdown()
+
+
+def test_an_import_uses_the_password_and_a_listener_can_leave_its_mail_alone(server, tmp_path):
+    server.deliver(b"Subject: Old\r\n\r\n", to=BOB)
+    (tmp_path / "read.lua").write_text(LISTENER.replace("if not", f'if event.account == "{ALICE}" and not'))
+    server.settings["extensions.scripts"] = tmp_path / "read.lua"
+    with offering_kerberos(server.restart().port("imap")) as port:
+        assert importing.run(server, ALICE, port, "--clear", name=BOB)["state"] == "done"
+    (tmp_path / "INBOX").write_text("From a@example.net Thu Jan  1 00:00:00 2026\nSubject: Saved\n\n")
+    server.ctl("import", "mbox", tmp_path / "INBOX", ALICE, "--manifest", tmp_path / "manifest")
+    server.deliver(b"Subject: New\r\n\r\n")
+    folder = server.settle().folders(ALICE)["INBOX"]
+    assert (folder["messages"], folder["unseen"]) == (3, 2)
