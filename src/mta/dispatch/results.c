@@ -1,5 +1,6 @@
 #include "mta/dispatch/results.h"
 
+#include "base/health.h"
 #include "base/log.h"
 #include "format/header.h"
 #include "format/sieve/compose.h"
@@ -180,6 +181,10 @@ static struct error *commit_notices(
 	return NULL;
 }
 
+HEALTH_SIGNAL(operator_health, HEALTH_EVENTS, 1,
+	"the results of mail without a login reach no webhook or listener; let server.operator, or "
+	"else postmaster, also lead to a local mailbox");
+
 static struct error *commit_for_operator(
 	struct op *op, const struct delivery_service *service, struct notices all)
 {
@@ -212,8 +217,11 @@ struct error *results_publish(struct op *op, const struct delivery_service *serv
 	op->deadline_ns = clock_monotonic_ns() + RULES_DEADLINE_NS;
 	struct error *err =
 		ID_IS_NIL(submitter) ? NULL : commit_notices(op, service->store, submitter, all);
-	if (ID_IS_NIL(submitter) || (err && err->kind == ERR_NOT_FOUND))
+	if (ID_IS_NIL(submitter) || (err && err->kind == ERR_NOT_FOUND)) {
 		err = commit_for_operator(op, service, all);
+		if (!err || !error_is_temporary(err))
+			health_record(&operator_health, op, err);
+	}
 	op->deadline_ns = 0;
 	if (!err || error_is_temporary(err))
 		return err;

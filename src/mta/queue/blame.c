@@ -2,6 +2,8 @@
 
 #include "mta/queue/blame.h"
 
+#include <xxhash.h>
+
 #include "base/health_share.h"
 #include "mta/queue/internal.h"
 
@@ -12,6 +14,10 @@ HEALTH_SHARE(refused, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
 	.problem = "many domains refuse our mail or cannot be reached",
 	.advice = "check that the address is on no block list, that port 25 is open outwards, and "
 		  "holdfastctl domain dns DOMAIN --check");
+
+HEALTH_SHARE(shunned, .concern = HEALTH_QUEUE, .subjects = 5, .percent = 50,
+	.problem = "one provider refuses all our mail to several domains",
+	.advice = "follow its reply, and check holdfastctl domain dns DOMAIN --check");
 
 bool blame_reports_remote_delays;
 
@@ -114,6 +120,50 @@ static bool counts_against_us(struct op *op, const struct queue_item *item,
 		       (is_down && item->group.attempts <= 1 && !has_peer_reply(one, "4")));
 }
 
+#define PROVIDERS 256
+#define REFUSALS_IN_A_ROW 10
+
+/* A provider has many MX hosts, whose names end in the same two labels. */
+static uint64_t provider_of(struct slice peer)
+{
+	const size_t end = slice_find_char(peer, '[');
+	size_t start = end;
+	for (unsigned dots = 0; start && dots < 2;)
+		dots += peer.ptr[--start] == '.';
+	return XXH3_64bits(peer.ptr + start, end - start);
+}
+
+/* A large provider hosts few of the domains, but may get much of the mail. */
+static void count_for_provider(struct op *op, const struct queue_recipient *one)
+{
+	static struct mutex lock = MUTEX_INIT;
+	static struct refusals {
+		uint64_t provider, first_domain, count;
+		bool has_several_domains;
+	} all[PROVIDERS];
+	if (!one->peer.len)
+		return;
+	const struct slice name = domain_of(one->address);
+	const uint64_t provider = provider_of(one->peer), domain = XXH3_64bits(name.ptr, name.len);
+	struct refusals *its = &all[provider % PROVIDERS];
+
+	AUTO_LOCK(&lock);
+	if (one->state == QUEUE_DELIVERED) {
+		if (its->provider == provider && its->has_several_domains)
+			health_share_record(&shunned, op, NULL);
+		its->count = its->provider == provider ? 0 : its->count;
+		return;
+	}
+
+	if (its->provider != provider || !its->count)
+		*its = (struct refusals){provider, domain};
+	its->has_several_domains |= domain != its->first_domain;
+	if (++its->count > REFUSALS_IN_A_ROW && its->has_several_domains)
+		health_share_record(&shunned, op,
+			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT ": " SLICE_FMT, SLICE_ARG(one->peer),
+				SLICE_ARG(one->reply)));
+}
+
 void blame_count(struct op *op, struct queue *queue, const struct queue_item *item,
 	const struct queue_recipient *changed, size_t count, bool is_down)
 {
@@ -129,6 +179,7 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 	if (one->state == QUEUE_DELIVERED) {
 		health_share_record(&stuck, op, NULL);
 		health_share_record(&refused, op, NULL);
+		count_for_provider(op, one);
 	} else if (relay.len) {
 		/* A relay that answers may dislike just one mail, however often that is tried. */
 		health_share_record_for(&stuck, op, is_down ? SLICE_NONE : uuid_as_slice(&item->id),
@@ -143,6 +194,8 @@ void blame_count(struct op *op, struct queue *queue, const struct queue_item *it
 		const bool is_tenants =
 			slice_starts_with(item->group.party, SLICE(QUEUE_TENANT_PREFIX)) &&
 			!is_down && !blame_is_block(op, one, false);
+		if (!is_tenants && has_peer_reply(one, "5"))
+			count_for_provider(op, one);
 		health_share_record_for(&refused, op,
 			is_tenants ? item->group.party : domain_of(one->address),
 			op_fail(op, ERR_UNAVAILABLE, SLICE_FMT, SLICE_ARG(one->reply)));

@@ -30,9 +30,26 @@ struct setback setback_of_reply(struct op *op, const struct smtp_response *respo
 	return setback;
 }
 
+/* IPv4 and IPv6 have different source addresses, and a receiver may refuse only one of them, for
+ * example for its lack of a PTR record. Refusals of the recipient (RFC 3463) hold for both. */
+static bool may_pass_otherwise(
+	const struct job *job, const struct job_recipient *recipient, const struct setback *result)
+{
+	return result->is_peer_reply && recipient->was_deferred[!job->is_ipv6] &&
+	       result->status[0] == '5' && !strchr("123", result->status[2]);
+}
+
 void job_record(struct job *job, struct job_recipient *recipient, const struct setback *result)
 {
 	struct transport_recipient *to = recipient->result;
+	if (may_pass_otherwise(job, recipient, result)) {
+		recipient->state = RECIPIENT_POSTPONED;
+		return;
+	}
+
+	/* Many machines can never connect over IPv6, so there only a reply counts. */
+	if (result->status[0] == '4' && (result->is_peer_reply || !job->is_ipv6))
+		recipient->was_deferred[job->is_ipv6] = true;
 	to->outcome = result->status[0] == '2'   ? TRANSPORT_DELIVERED
 		      : result->status[0] == '5' ? TRANSPORT_FAILED
 						 : TRANSPORT_DEFERRED;

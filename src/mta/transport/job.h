@@ -25,6 +25,7 @@ struct job_recipient {
 	struct transport_recipient *result;
 	struct slice path; /* quoted as needed, with the domain in ASCII */
 	enum recipient_state state;
+	bool was_deferred[2]; /* over IPv4, and over IPv6 */
 };
 
 struct job {
@@ -42,6 +43,7 @@ struct job {
 	bool waives_tls;   /* TLS-Required: No */
 
 	struct slice peer; /* the one being tried */
+	bool is_ipv6;      /* of that peer */
 	bool is_abandoned; /* no further host is tried */
 };
 

@@ -184,6 +184,7 @@ static struct slice select_peer(struct walk *walk, const struct tls_policy *poli
 	struct arena *arena = &job->op->arena;
 	job->peer = slice_from_cstr(arena_printf(arena, SLICE_FMT "[%s]:%u",
 		SLICE_ARG(walk->host->name), ip_text(arena, address), walk->host->port));
+	job->is_ipv6 = address->any.sa_family == AF_INET6;
 	struct buf key = buf_in(arena);
 	buf_slice(&key, job->peer);
 	buf_slice(&key, slice_from_cstr(job->route->name));
@@ -208,6 +209,8 @@ static bool use_session(struct walk *walk, struct slice key, struct smtp_peer *p
 	}
 	walk->was_greeted |= is_done;
 	walk->has_lost_tls = is_done && peer->is_lost && strcmp(peer->tls, "none") != 0;
+	/* The next mail would take this session first, and never learn what IPv4 replies. */
+	peer->is_lost |= job->is_ipv6 && job_count(job, RECIPIENT_POSTPONED);
 	pool_give(&walk->transport->pool, key, peer);
 	return is_done;
 }
