@@ -188,7 +188,7 @@ bool net_has_certificate(struct net *net)
 uint64_t net_certificate_end_us(struct net *net)
 {
 	AUTO_LOCK(&net->lock);
-	return tls_end_us(net->tls);
+	return tls_near_end_us(net->tls);
 }
 
 struct error *net_reload_certificates(struct op *op, struct net *net)
@@ -453,7 +453,7 @@ struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us)
 {
 	struct tls *tls;
 	TRY(tls_open(op, &tls));
-	*ret_end_us = tls_end_us(tls);
+	*ret_end_us = tls_near_end_us(tls);
 	tls_unref(tls);
 	return NULL;
 }

@@ -35,7 +35,7 @@ const char *net_server_name(void);
 MUST_CHECK struct error *net_new(struct op *op, struct net **ret_net);
 
 /* Checks that the configured certificates can be served, without creating any, and otherwise fails
- * with ERR_INVALID. *ret_end_us is the earliest expiry. */
+ * with ERR_INVALID. *ret_end_us is as from net_certificate_end_us(). */
 MUST_CHECK struct error *net_check_certificates(struct op *op, uint64_t *ret_end_us);
 
 /* Checks the cipher and client certificate settings. The message begins with "setting: ". */
@@ -77,8 +77,8 @@ void net_start(struct net *net);
 MUST_CHECK struct error *net_reload_certificates(struct op *op, struct net *net);
 bool net_has_certificate(struct net *net);
 
-/* Returns the earliest expiry of a certificate, in microseconds since 1970, or 0 without one.
- * Thread-safe. */
+/* Returns the earliest expiry among the certificates that should have been renewed by now, in
+ * microseconds since 1970, or 0 without one. Thread-safe. */
 uint64_t net_certificate_end_us(struct net *net);
 
 /* Closes the listeners, and returns once no further connection can open. */

@@ -352,6 +352,30 @@ static uint64_t end_us_of(const X509 *certificate)
 	return seconds > 0 ? (uint64_t)seconds * US_PER_S : 1;
 }
 
+/* ACME clients renew when a third of the lifetime is left, so by now that has failed or is manual.
+ */
+static bool ends_soon(const X509 *certificate)
+{
+	int days, seconds;
+	if (!certificate || !ASN1_TIME_diff(&days, &seconds, X509_get0_notBefore(certificate),
+				    X509_get0_notAfter(certificate)))
+		return false;
+	const uint64_t lifetime_us =
+		(uint64_t)MAX_OF((int64_t)days * 86400 + seconds, 0) * US_PER_S;
+	return end_us_of(certificate) <=
+	       clock_realtime_us() + MIN_OF(lifetime_us / 6, ENDS_SOON_US);
+}
+
+uint64_t tls_near_end_us(const struct tls *tls)
+{
+	uint64_t end_us = UINT64_MAX;
+	for (size_t i = 0; tls && i < tls->count; i++)
+		if (ends_soon(SSL_CTX_get0_certificate(tls->contexts[i])))
+			end_us = MIN_OF(
+				end_us, end_us_of(SSL_CTX_get0_certificate(tls->contexts[i])));
+	return end_us == UINT64_MAX ? 0 : end_us;
+}
+
 uint64_t tls_end_us(const struct tls *tls)
 {
 	uint64_t end_us = UINT64_MAX;
@@ -435,7 +459,7 @@ struct certificate_problems net_certificate_problems(struct op *op, struct net *
 		const struct domain_certificate *one = &tls->domains[i];
 		const char *failure = failure_of(tls, one);
 		const uint64_t end_us = end_us_of(one->certificate);
-		if (!failure && end_us > now_us + ENDS_SOON_US)
+		if (!failure && !ends_soon(one->certificate))
 			continue;
 		const char *domain = basename(dirname(arena_printf(&op->arena, "%s", one->path)));
 		const char *text =

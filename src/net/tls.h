@@ -21,6 +21,8 @@ uint64_t tls_files_digest(const struct tls *tls);
 
 /* Returns the earliest expiry of the certificates, in microseconds since 1970, or 0 for NULL. */
 uint64_t tls_end_us(const struct tls *tls);
+/* The same among those with less than 14 days and less than a sixth of their lifetime left. */
+uint64_t tls_near_end_us(const struct tls *tls);
 
 /* Returns a server-side SSL object that chooses its certificate by SNI, or NULL if memory is short.
  * The caller must keep its reference to `tls` until it has freed the SSL. */

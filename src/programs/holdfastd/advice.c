@@ -7,14 +7,10 @@
 #include "storage/consistency/levels.h"
 #include "net/net.h"
 
-/* ACME clients renew about a month ahead, so two weeks means that renewal has failed or is
- * manual. */
-#define ENDS_SOON_US (14 * 24 * 3600 * US_PER_S)
-
 const char *advice_on_end(struct arena *arena, uint64_t end_us)
 {
 	uint64_t now_us = clock_realtime_us();
-	if (!end_us || end_us > now_us + ENDS_SOON_US)
+	if (!end_us)
 		return NULL;
 	time_t seconds = (time_t)(end_us / US_PER_S);
 	struct tm end;

@@ -10,6 +10,5 @@
 /* Returns the number of warnings. Each is a sentence in the operation's arena. */
 size_t advice_on(struct op *op, const struct config *config, const char *ret_lines[ADVICE_MAX]);
 
-/* Returns "expires on 2026-12-01" or "expired on …" for a certificate with at most two weeks left,
- * and otherwise NULL. */
+/* Returns "expires on 2026-12-01" or "expired on …", or NULL for 0. */
 const char *advice_on_end(struct arena *arena, uint64_t end_us);

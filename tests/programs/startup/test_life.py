@@ -14,6 +14,7 @@ import subprocess
 import pytest
 
 from support import certificates
+from support.clock import Clock
 from support.patience import until
 from support.server import HOLDFASTD, Server
 
@@ -98,9 +99,12 @@ def certificate(server):
             return secure.getpeercert(binary_form=True)
 
 
-def renew(server, days):
+def renew(server, days, days_ago=0):
+    clock = Clock(server.folder)
+    clock.set_error(-days_ago * 86400)
     subprocess.run(
-        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
+        clock.prefix
+        + ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
         + ["-subj", "/CN=new", "-days", str(days), "-keyout", server.folder / "key.pem"]
         + ["-addext", "subjectAltName=DNS:mail.example.org", "-out", server.folder / "certificate.pem"],
         check=True,
@@ -115,7 +119,10 @@ def findings(server):
 def test_a_reload_takes_up_a_new_certificate_and_tells_when_it_ends(server):
     before = certificate(server)
     assert findings(server) == []
-    renew(server, 2)
+    renew(server, 6)
+    server.reload()
+    assert findings(server) == []
+    renew(server, 90, days_ago=88)
     server.reload()
     assert certificate(server) != before
     assert any(finding.startswith("a certificate expires on ") for finding in findings(server))
@@ -127,7 +134,7 @@ def test_a_reload_takes_up_a_new_certificate_and_tells_when_it_ends(server):
 
 @pytest.mark.alarms
 def test_a_reload_without_a_certificate_leaves_the_old_one_and_is_a_finding(server):
-    renew(server, 2)
+    renew(server, 90, days_ago=88)
     server.reload()
     before = certificate(server)
     server.settings = {"tls.certificate": "", "tls.key": "", "log.level": "debug"}
