@@ -1,8 +1,11 @@
 """`holdfastctl init --stores` refuses a file with which the node would not work."""
 
+import http.server
 import subprocess
+import threading
 
 import pytest
+import yaml
 
 from support.engines import S3
 from support.findings import wait_for_finding
@@ -43,3 +46,39 @@ def test_it_takes_an_untidy_file_but_no_relative_path_or_other_content_store(tmp
             two.settings |= bucket
             two.start()
             wait_for_finding(one, "keep content in different stores")
+
+
+class ReadOnlyBucket(http.server.BaseHTTPRequestHandler):
+    def reply(self, status, body):
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        if "list-type" in self.path:
+            self.reply(200, b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>")
+        else:
+            self.reply(404, b"<Error><Code>NoSuchKey</Code></Error>")
+
+    def do_PUT(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.reply(403, b"<Error><Code>AccessDenied</Code></Error>")
+
+
+def test_a_key_that_cannot_write_backups_is_refused(postgresql, tmp_path, capfd):
+    bucket = http.server.HTTPServer(("127.0.0.1", 0), ReadOnlyBucket)
+    threading.Thread(target=bucket.serve_forever, daemon=True).start()
+    with bucket, postgresql.keyspace() as database, NameServer() as names:
+        secret = str(postgresql.password_file)
+        backup = {"s3_endpoint": f"http://127.0.0.1:{bucket.server_port}", "s3_bucket": "backups"}
+        stores = {
+            "engine": {"kind": "postgresql"},
+            "postgresql": {"connection": connection_to(database, postgresql), "password_file": secret},
+            "backup": backup | {"s3_access_key": "reader", "s3_secret_file": secret},
+        }
+        (tmp_path / "stores.yaml").write_text(yaml.dump(stores))
+        with pytest.raises(subprocess.CalledProcessError):
+            NewServer(tmp_path, names).init("--stores", tmp_path / "stores.yaml")
+        bucket.shutdown()
+    assert "AccessDenied" in capfd.readouterr().err

@@ -169,6 +169,13 @@ static struct error *try_backup_bucket(struct op *op)
 		return NULL;
 	TRY(backup_store_open(op, &store));
 	struct error *err = backup_store_list(op, store, "runs/", &names);
+
+	const char *probe =
+		arena_printf(&op->arena, "probe-%s", uuid_text(&op->arena, uuid_random()));
+	if (!err && backup_is_writable())
+		err = backup_store_put(op, store, probe, SLICE("holdfastctl init"));
+	if (!err && backup_is_writable())
+		err = backup_store_remove(op, store, probe);
 	backup_store_close(store);
 	return err;
 }
