@@ -75,23 +75,41 @@ static bool is_suspect(unsigned flags)
 	return flags & QUEUE_IS_JUNK || !mail_may_be_answered(flags);
 }
 
+/* An operator must hear of held mail even if a program wrote it. A notice that stays here starts no
+ * loop, and one that a script sends on keeps its empty sender. */
+static bool may_report_automatic(
+	struct op *op, const struct notifier *notifier, const struct rule_notice *notice)
+{
+	struct delivery_recipient recipient = {.address = notice->to};
+	if (notice->is_for_sender || notice->is_for_recipient || !notifier->sender.len)
+		return false;
+	if (intake_resolve_own(op, notifier->service, &recipient))
+		return true; /* sending fails in the same way, and logs the reason */
+
+	for (size_t i = 0; i < recipient.target_count; i++)
+		if (recipient.targets[i].kind != TARGET_ACCOUNT)
+			return false;
+	return true;
+}
+
 /* Why the notice must not go out (RFC 3834 2, RFC 5436 2.7); NULL if it may. Each notice is marked
  * as automatic, so none leads to another. */
-static const char *find_obstacle(const struct notifier *notifier, const struct rule_notice *notice,
-	unsigned flags, struct slice parameters)
+static const char *find_obstacle(struct op *op, const struct notifier *notifier,
+	const struct rule_notice *notice, unsigned flags, struct slice parameters)
 {
 	struct slice header = header_of(notifier->content);
 	struct header_field field;
-	bool is_bulk = false;
+	bool is_bulk = false, is_automatic = false;
 	while (header_next(&header, &field)) {
 		struct slice word = mime_token(&field.value);
-		if (slice_equal_nocase(field.name, SLICE("Auto-Submitted")) &&
-			!slice_equal_nocase(word, SLICE("no")))
-			return "the mail is automatic";
+		is_automatic |= slice_equal_nocase(field.name, SLICE("Auto-Submitted")) &&
+				!slice_equal_nocase(word, SLICE("no"));
 		is_bulk |= slice_equal_nocase(field.name, SLICE("List-Id")) ||
 			   (slice_equal_nocase(field.name, SLICE("Precedence")) &&
 				   is_listed(SLICE("bulk list junk"), word));
 	}
+	if (is_automatic && !may_report_automatic(op, notifier, notice))
+		return "the mail is automatic";
 	if (notice->leaves && is_suspect(flags))
 		return "the mail is junk, and the recipient is on another server";
 	if (!notice->is_for_sender)
@@ -231,7 +249,7 @@ void notifier_send(struct op *op, struct notifier *notifier, const struct rule_d
 		struct slice name = name_of(&op->arena, notifier, notice);
 		if (was_sent(notifier, name))
 			continue;
-		const char *obstacle = find_obstacle(notifier, notice, flags, parameters);
+		const char *obstacle = find_obstacle(op, notifier, notice, flags, parameters);
 		if (obstacle) {
 			log_info(op, "rule-notice-withheld", FIELD_TEXT("rule", notice->rule),
 				FIELD_SLICE("to", notice->to), FIELD_TEXT("reason", obstacle));

@@ -4,6 +4,7 @@
 #include "net/networks.h"
 #include "mta/rules/rule.h"
 #include "mta/transport/names.h"
+#include "users/directory/own_address.h"
 #include "users/directory/leavers.h"
 
 static const char *const listeners[] = {"smtp", "submission", "lmtp", NULL};
@@ -179,6 +180,39 @@ static struct error *test_given_recipient(
 	return match_spelling(run, &condition->patterns, run->recipient->address, ret_holds);
 }
 
+/* Only this server's own spellings of an address are known to be the same. */
+static struct error *test_addressed_to(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	TRY(test_given_recipient(run, condition, ret_holds));
+	if (*ret_holds || run->recipient->is_relayed)
+		return NULL;
+	return run_match(run, &condition->patterns, run_address(run, run->recipient->address).text,
+		ret_holds);
+}
+
+static struct error *test_sender_is_own(
+	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
+{
+	struct accounts *accounts = run->rules->options.accounts;
+	const struct slice sender = run->facts->sender, login = run->facts->client.login;
+	struct account_id owner, user;
+	struct alias_info alias;
+	*ret_holds = login.len && slice_equal_nocase(sender, login);
+	if (*ret_holds || !login.len || !sender.len ||
+		!slice_equal_nocase(sender, run_address(run, sender).text))
+		return NULL;
+
+	TRY(address_find_owner(run->op, accounts, sender, &owner));
+	TRY(address_find_owner(run->op, accounts, login, &user));
+	if (ID_IS_NIL(owner) || !ID_EQUAL(owner, user))
+		return NULL;
+
+	struct error *err = alias_get(run->op, accounts, sender, &alias);
+	*ret_holds = err || !alias.is_group;
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+}
+
 static struct error *test_final_recipient(
 	struct rule_run *run, const struct rule_condition *condition, bool *ret_holds)
 {
@@ -281,6 +315,8 @@ const struct condition_kind envelope_conditions[] = {
 	{"recipient_local", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_flag_condition, test_recipient_local},
 	{"given_sender", AT_FROM(STAGE_MAIL), 0, parse_pattern_condition, test_given_sender},
 	{"given_recipient", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_given_recipient},
+	{"addressed_to", AT_SESSION_FROM(STAGE_RCPT), CONDITION_RECIPIENT, parse_pattern_condition, test_addressed_to},
+	{"sender_is_own", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_flag_condition, test_sender_is_own},
 	{"final_recipient", AT(STAGE_DATA), CONDITION_RECIPIENT, parse_pattern_condition, test_final_recipient},
 	{"forwarded", AT(STAGE_DATA), CONDITION_RECIPIENT, parse_flag_condition, test_forwarded},
 	{"recipients_over", AT_SESSION_FROM(STAGE_RCPT), 0, parse_count, test_recipients_over},

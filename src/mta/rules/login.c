@@ -32,12 +32,22 @@ static struct error *test_credential(
 	return NULL;
 }
 
+static bool is_among(const struct slice *names, size_t count, struct slice name)
+{
+	while (count && !slice_equal(names[count - 1], name))
+		count--;
+	return count != 0;
+}
+
 static struct error *note_group(struct rule_parser *p, const yaml_node_t *node, struct slice name)
 {
 	struct rule_set *set = p->set;
-	for (size_t i = 0; i < set->group_count; i++)
-		if (slice_equal(set->groups[i], name))
-			return NULL;
+	if (set->tested_group_count < GROUPS_MAX &&
+		!is_among(set->tested_groups, set->tested_group_count, name))
+		*ARENA_PUSH(p->arena, set->tested_groups, set->tested_group_count) = name;
+
+	if (p->rule->stage != STAGE_LOGIN || is_among(set->groups, set->group_count, name))
+		return NULL;
 	if (set->group_count == GROUPS_MAX)
 		return parse_fail(p, node, "the rules can name at most %d groups", GROUPS_MAX);
 	*ARENA_PUSH(p->arena, set->groups, set->group_count) = name;
@@ -54,8 +64,7 @@ static struct error *parse_groups(
 	struct slice *names = ARENA_ARRAY(p->arena, struct slice, count);
 	for (size_t i = 0; i < count; i++) {
 		TRY(parse_line(p, node_item(p, node, i), &names[i]));
-		if (p->rule->stage == STAGE_LOGIN)
-			TRY(note_group(p, node, names[i]));
+		TRY(note_group(p, node, names[i]));
 	}
 	condition->data = names;
 	condition->number = count;

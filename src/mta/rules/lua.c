@@ -16,12 +16,12 @@ static struct error *parse_function(struct rule_parser *p, const yaml_node_t *no
 				   SLICE_ARG(node_text(node)));
 }
 
-static json_t *headers_json(struct rule_run *run)
+static json_t *headers_json(struct rule_run *run, struct arena *scratch)
 {
 	const struct view_header *header = view_header(&run->view);
 	json_t *all = json_object();
 	for (size_t i = 0; i < MIN_OF(header->count, FIELDS_MAX); i++) {
-		char *name = arena_cstr(&run->op->arena, header->fields[i].name);
+		char *name = arena_cstr(scratch, header->fields[i].name);
 		for (char *at = name; *at; at++)
 			*at = ascii_lower(*at);
 		if (!json_object_get(all, name))
@@ -32,21 +32,26 @@ static json_t *headers_json(struct rule_run *run)
 	return all;
 }
 
+/* This runs for every recipient, so only what the view caches may stay in the run's arena. */
 static void add_content(struct rule_run *run, json_t *mail)
 {
-	struct buf text = buf_in(&run->op->arena);
+	AUTO_OP(scratch, "lua");
+	struct buf text = buf_in(&scratch.arena);
 	json_t *attachments = json_array();
 	struct view_part *parts;
 	size_t count = view_parts(&run->view, &parts);
 	for (struct view_part *part = parts; part < parts + count; part++) {
-		struct slice name = view_part_file_name(&run->view, part);
+		const struct arena_mark mark = arena_mark(run->view.arena);
+		const struct slice name = view_part_file_name(&run->view, part);
 		if (name.len)
 			json_array_append_new(attachments, extension_string(name));
-		else if (text.len < TEXT_MAX)
+		arena_release(run->view.arena, mark);
+
+		if (!name.len && text.len < TEXT_MAX)
 			buf_append(&text, slice_range(view_part_text(&run->view, part), 0,
 						  TEXT_MAX - text.len));
 	}
-	json_object_set_new(mail, "headers", headers_json(run));
+	json_object_set_new(mail, "headers", headers_json(run, &scratch.arena));
 	json_object_set_new(mail, "text", extension_string(buf_as_slice(&text)));
 	json_object_set_new(mail, "attachments", attachments);
 }

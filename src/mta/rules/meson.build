@@ -13,6 +13,7 @@ sources += files(
   'edit_parts.c',
   'edit_sign.c',
   'file_names.c',
+  'findings.c',
   'footer.c',
   'greylist.c',
   'limiter.c',

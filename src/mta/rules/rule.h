@@ -133,8 +133,9 @@ struct rule_set {
 	size_t count, condition_count;
 	unsigned stages, waiting_stages;
 	bool tests_drop_lists;
-	struct slice *groups; /* the groups that its conditions name */
-	size_t group_count;
+	struct slice *groups;        /* the groups that its login rules name */
+	struct slice *tested_groups; /* those of all stages */
+	size_t group_count, tested_group_count;
 };
 
 /* What a file is checked against. */

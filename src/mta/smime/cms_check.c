@@ -37,15 +37,27 @@ static const char *form_problem(const struct checking *c)
 	if ((CMS_is_detached(c->cms) == 1) != c->message->is_detached ||
 		OBJ_obj2nid(CMS_get0_eContentType(c->cms)) != NID_pkcs7_data)
 		return "the signature is not for this content";
-	for (int i = 0; i < sk_CMS_SignerInfo_num(infos); i++) {
-		X509_ALGOR *algorithm;
-		CMS_SignerInfo_get0_algs(
-			sk_CMS_SignerInfo_value(infos, i), NULL, NULL, &algorithm, NULL);
-		const EVP_MD *digest = EVP_get_digestbyobj(algorithm->algorithm);
-		if (!digest || EVP_MD_get_size(digest) < DIGEST_BYTES_MIN)
-			return "the digest algorithm is weak or unknown";
-	}
 	return NULL;
+}
+
+enum strength { STRONG, WEAK, UNSUPPORTED };
+
+static enum strength weakest_algorithm(const struct checking *c)
+{
+	STACK_OF(CMS_SignerInfo) *infos = CMS_get0_SignerInfos(c->cms);
+	enum strength weakest = STRONG;
+	for (int i = 0; i < sk_CMS_SignerInfo_num(infos); i++) {
+		X509_ALGOR *hashing, *signing;
+		CMS_SignerInfo_get0_algs(
+			sk_CMS_SignerInfo_value(infos, i), NULL, NULL, &hashing, &signing);
+		const EVP_MD *digest = EVP_get_digestbyobj(hashing->algorithm);
+		const int kind = OBJ_obj2nid(signing->algorithm);
+		if (!digest || kind == NID_undef || kind == NID_ED25519 || kind == NID_ED448)
+			return UNSUPPORTED;
+		if (EVP_MD_get_size(digest) < DIGEST_BYTES_MIN)
+			weakest = WEAK;
+	}
+	return weakest;
 }
 
 static const char *signature_problem(const struct checking *c)
@@ -101,9 +113,14 @@ static struct smime_verdict pass(const struct checking *c, const X509 *signer)
 static struct smime_verdict check(struct checking *c)
 {
 	const char *problem = form_problem(c);
-	problem = problem ? problem : signature_problem(c);
+	const enum strength strength = weakest_algorithm(c);
+	if (!problem && strength != UNSUPPORTED)
+		problem = signature_problem(c);
 	if (problem)
 		return verdict_of(SMIME_FAIL, problem);
+	if (strength != STRONG)
+		return verdict_of(SMIME_UNTRUSTED, "the algorithm is weak or not supported");
+
 	struct smime_verdict verdict = verdict_of(SMIME_FAIL, "there is no signer");
 	c->signers = CMS_get0_signers(c->cms);
 	for (int i = 0; i < sk_X509_num(c->signers); i++) {

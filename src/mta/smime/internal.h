@@ -15,7 +15,7 @@ struct signed_message {
 	struct slice author; /* may be empty */
 };
 
-/* verify.c. SMIME_PASS: there is a signature to check. */
+/* verify.c. SMIME_UNCHECKED: there is a signature to check. */
 struct smime_verdict signed_message_find(
 	struct arena *arena, struct slice message, struct signed_message *ret_signed);
 

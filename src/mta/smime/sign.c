@@ -8,9 +8,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/buf.h"
+#include "base/file_list.h"
+#include "base/sync.h"
 #include "base/text_file.h"
 #include "mta/smime/internal.h"
 
+#define ENDS_SOON_S ((time_t)14 * 86400)
+#define NAMED_KEYS_MAX 5
 #define KEY_NAME_MAX 250
 #define KEY_FILE_MAX KIB(256)
 
@@ -46,7 +51,7 @@ static const char *problem_of(const struct signer *signer)
 	if (!EVP_PKEY_is_a(signer->key, "RSA") && !EVP_PKEY_is_a(signer->key, "EC"))
 		return "the key must be for RSA or ECDSA";
 	if (X509_check_private_key(signer->certificate, signer->key) != 1)
-		return "the first certificate is not that of the key";
+		return "no certificate is that of the key";
 	if (X509_check_purpose(signer->certificate, X509_PURPOSE_SMIME_SIGN, 0) <= 0)
 		return "the certificate is not for signing mail";
 	if (X509_cmp_time(X509_get0_notAfter(signer->certificate), &now) <= 0)
@@ -54,6 +59,23 @@ static const char *problem_of(const struct signer *signer)
 	if (X509_cmp_time(X509_get0_notBefore(signer->certificate), &now) >= 0)
 		return "the certificate is not valid yet";
 	return NULL;
+}
+
+/* PKCS #12 has no order, and after a renewal it may have several certificates of one key. */
+static X509 *take_own_certificate(struct signer *signer)
+{
+	const X509 *best = NULL;
+	int index = 0;
+	for (int i = 0; signer->key && i < sk_X509_num(signer->chain); i++) {
+		const X509 *one = sk_X509_value(signer->chain, i);
+		if (X509_check_private_key(one, signer->key) != 1 ||
+			(best && ASN1_TIME_compare(
+					 X509_get0_notAfter(one), X509_get0_notAfter(best)) <= 0))
+			continue;
+		best = one;
+		index = i;
+	}
+	return sk_X509_delete(signer->chain, index);
 }
 
 /* The caller calls signer_done(), also after a failure. */
@@ -72,7 +94,7 @@ static struct error *signer_read(struct op *op, const char *path, struct signer 
 	ret_signer->key = bio ? PEM_read_bio_PrivateKey(bio, NULL, NULL, no_password) : NULL;
 	BIO_free(bio);
 	ret_signer->chain = certificates_read(pem);
-	ret_signer->certificate = sk_X509_shift(ret_signer->chain);
+	ret_signer->certificate = take_own_certificate(ret_signer);
 	text_wipe(pem);
 	const char *problem = problem_of(ret_signer);
 	return problem ? op_fail(op, ERR_UNAVAILABLE, "%s: %s", path, problem) : NULL;
@@ -88,10 +110,67 @@ struct error *smime_key_check(
 	return err;
 }
 
+static struct error *check_key_lasts(struct op *op, const char *path)
+{
+	struct signer signer;
+	time_t soon = (time_t)(clock_realtime_us() / US_PER_S) + ENDS_SOON_S;
+	struct error *err = signer_read(op, path, &signer);
+	if (!err && X509_cmp_time(X509_get0_notAfter(signer.certificate), &soon) <= 0)
+		err = op_fail(op, ERR_INVALID, "%s: the certificate expires within 14 days", path);
+	signer_done(&signer);
+	return err;
+}
+
+static void list_bad_keys(struct buf *out)
+{
+	AUTO_OP(op, "smime");
+	const char **paths;
+	size_t count, bad = 0;
+	const struct error *err =
+		file_list(&op, smime_config.key_directory, ".pem", &paths, &count);
+	if (err) {
+		buf_printf(out, "; %s", err->message);
+		return;
+	}
+
+	const struct arena_mark mark = arena_mark(&op.arena);
+	for (size_t i = 0; i < count; i++) {
+		err = check_key_lasts(&op, paths[i]);
+		if (err && ++bad <= NAMED_KEYS_MAX)
+			buf_printf(out, "; %s", err->message);
+		arena_release(&op.arena, mark);
+	}
+	if (bad > NAMED_KEYS_MAX)
+		buf_printf(out, "; and %zu more", bad - NAMED_KEYS_MAX);
+}
+
+const char *smime_key_finding(struct arena *arena)
+{
+	static struct mutex lock = MUTEX_INIT;
+	static struct buf bad;
+	static uint64_t fresh_until_ns;
+	if (!smime_config.key_directory)
+		return NULL;
+
+	/* However many keys there are, reading them takes at most a fiftieth of the time. */
+	AUTO_LOCK(&lock);
+	const uint64_t begun_ns = clock_monotonic_ns();
+	if (begun_ns >= fresh_until_ns) {
+		bad.len = 0;
+		list_bad_keys(&bad);
+		fresh_until_ns = begun_ns + 50 * (clock_monotonic_ns() - begun_ns);
+	}
+	return bad.len ? arena_printf(arena,
+				 "mail is deferred while its S/MIME key cannot sign, so replace or "
+				 "remove these files" SLICE_FMT,
+				 SLICE_ARG(buf_as_slice(&bad)))
+		       : NULL;
+}
+
 static struct error *sign(struct op *op, const struct signer *signer, struct slice entity,
 	struct slice *ret_signature)
 {
-	const unsigned flags = CMS_DETACHED | CMS_BINARY | CMS_PARTIAL;
+	const unsigned flags = CMS_DETACHED | CMS_BINARY | CMS_PARTIAL | CMS_NOSMIMECAP;
 	BIO *content = bio_of(entity);
 	CMS_ContentInfo *cms = CMS_sign(NULL, NULL, signer->chain, NULL, flags);
 	unsigned char *der = NULL;

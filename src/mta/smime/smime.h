@@ -19,10 +19,11 @@ extern const size_t smime_setting_count;
 enum smime_result {
 	SMIME_NONE, /* the message as a whole is not signed */
 	SMIME_PASS,
-	SMIME_FAIL,      /* the signature is malformed or weak, or the content has changed */
-	SMIME_UNTRUSTED, /* the certificate */
+	SMIME_FAIL,      /* the signature is malformed, or the content has changed */
+	SMIME_UNTRUSTED, /* the certificate, or the algorithm */
 	SMIME_MISMATCH,  /* the certificate does not name the author */
 	SMIME_TEMPERROR, /* our own fault */
+	SMIME_UNCHECKED, /* only within mta/smime: there is a signature to check */
 };
 extern const char *const smime_result_names[]; /* ends with NULL */
 
@@ -57,3 +58,6 @@ MUST_CHECK struct error *smime_key_check(
 /* A detached signature with SHA-256, in DER. Fails as smime_key_check(). */
 MUST_CHECK struct error *smime_sign(
 	struct op *op, const char *path, struct slice entity, struct slice *ret_signature);
+
+/* NULL, or a health finding that names the keys which cannot sign or soon expire. */
+const char *smime_key_finding(struct arena *arena);

@@ -112,7 +112,7 @@ struct smime_verdict signed_message_find(
 	*ret_signed = (struct signed_message){.author = smime_author(arena, header)};
 	if (has_type(root, "application", "pkcs7-mime")) {
 		ret_signed->signature = decoded(arena, root, message);
-		return (struct smime_verdict){SMIME_PASS};
+		return (struct smime_verdict){SMIME_UNCHECKED};
 	}
 	if (root->child_count != 2 || !has_type(last, "application", "pkcs7-signature"))
 		return failure("the message is not one part and its signature");
@@ -121,7 +121,7 @@ struct smime_verdict signed_message_find(
 	ret_signed->is_detached = true;
 	ret_signed->signature = decoded(arena, last, message);
 	ret_signed->content = signed_bytes(arena, root, message);
-	return (struct smime_verdict){SMIME_PASS};
+	return (struct smime_verdict){SMIME_UNCHECKED};
 }
 
 /* ---- The child ---- */
@@ -229,7 +229,7 @@ struct smime_verdict smime_verify(struct op *op, struct slice message)
 	work.deadline_ns = op->deadline_ns;
 	struct smime_verdict verdict = signed_message_find(&work.arena, message, &found);
 	struct error *err =
-		verdict.result == SMIME_PASS ? ask_child(&work, &found, &verdict) : NULL;
+		verdict.result == SMIME_UNCHECKED ? ask_child(&work, &found, &verdict) : NULL;
 	if (!err)
 		return (struct smime_verdict){
 			verdict.result, arena_dup(&op->arena, verdict.detail)};

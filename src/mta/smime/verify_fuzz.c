@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	AUTO_OP(op, "fuzz");
 	const struct slice input = slice_of(bytes, size);
 	struct signed_message message;
-	if (signed_message_find(&op.arena, input, &message).result != SMIME_PASS)
+	if (signed_message_find(&op.arena, input, &message).result != SMIME_UNCHECKED)
 		message = (struct signed_message){.signature = input};
 	struct smime_verdict verdict = cms_check(&op.arena, &message, input, NOW_S);
 	assert(verdict.detail.len <= SMIME_DETAIL_MAX);

@@ -57,6 +57,7 @@
 #include "mail/catalog/catalog.h"
 #include "net/net.h"
 #include "mta/repository/manage.h"
+#include "mta/rules/findings.h"
 #include "net/session/lane.h"
 #include "net/session/session.h"
 #include "jobs/migrate/import.h"
@@ -368,6 +369,7 @@ static void find_causes(struct op *op, struct server *server, struct health_repo
 	health_report_add_as(report, HEALTH_STORAGE, HEALTH_IS_OUTAGE,
 		blank_store_finding(op, server->storage.engine));
 	periodic_find_stuck(report);
+	rules_find_faults(op, server->sending.rules, report);
 	task_runner_find_faults(op, server->tasks, report);
 	known_damage_find_faults(op, server->storage.mails, report);
 	health_report_add(report, HEALTH_NODES, event_bus_fault(server->bus, &op->arena));

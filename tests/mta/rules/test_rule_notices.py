@@ -137,3 +137,15 @@ def test_the_guide_s_examples_load(sending):
     examples = re.findall("```yml(.*?)```", guide.partition("### Tags")[2].partition("## Testing")[0], re.S)
     sending.use("".join(examples))
     assert "keep-blocked-mail" in sending.ctl("rules", "list").stdout
+
+
+def test_only_a_local_mailbox_hears_of_automatic_mail(sending):
+    user, operator, forwarder = sending.users(3)
+    sending.ctl("forward", "set", forwarder, "private@example.net")
+    notice = f"{{notify: {{to: [recipient, {operator}, {forwarder}], subject: Held, text: Held}}}}"
+    sending.use_one("data", "", f"{notice}, store")
+    before = sending.settle().log_text().count("rule-notice-withheld")
+    for sender in ("cron@example.net", ""):
+        assert sending.send(user, message(fields="Auto-Submitted: auto-generated\r\n"), sender=sender).startswith("250")
+    assert list(sending.settle().counts(user, operator)) == [0, 1]
+    assert sending.log_text().count("rule-notice-withheld") == before + 5

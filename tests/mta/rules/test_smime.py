@@ -13,6 +13,7 @@ import pytest
 from support.dkim_counterparts import Dkimpy
 from support.jmap import Jmap
 from support.jmap_sending import draft, send
+from support.on_demand import ROOT
 from support.patience import until
 from support.remote import Remote
 from support.ruled import Ruled
@@ -21,6 +22,7 @@ from support.sending import message, sending_to, submit
 ANN, ALICE, BOB = "ann@example.net", "alice@example.org", "bob@example.org"
 ENTITY = b"Content-Type: text/plain\r\n\r\nPay 100 euros.\r\n"
 NESTED = b"Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nPay 100 euros.\r\n--b--\r\n"
+FOR_MAIL = "extendedKeyUsage=emailProtection"
 SUBJECT = "CN=Zoë ann,O=Example Ltd"
 SCRIPT = 'holdfast.action("who", function(mail) return {set_header = {Who = mail.smime .. mail.smime_subject}} end)'
 
@@ -36,10 +38,10 @@ class Authority:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    def issue(self, name, address=ANN, issuer="middle", extension="extendedKeyUsage=emailProtection", days=2, rsa=0):
+    def issue(self, name, address=ANN, issuer="middle", extension=FOR_MAIL, days=2, rsa=0, subject=None):
         """Writes NAME.pem, with the key, the certificate and the intermediate one."""
         key = [f"rsa:{rsa}"] if rsa else ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"]
-        subject = ["-utf8", "-subj", f"/O=Example Ltd/CN=Zoë {name}"]
+        subject = ["-utf8", "-subj", subject or f"/O=Example Ltd/CN=Zoë {name}"]
         request = self.openssl("req", "-new", "-newkey", *key, "-noenc", "-keyout", f"{name}.key", *subject)
         (self.folder / "extensions").write_text(f"{extension}\nsubjectAltName=email:{address}\n")
         signer = ["-CA", f"{issuer}.pem"] if issuer else ["-key", f"{name}.key"]
@@ -134,7 +136,7 @@ def test_what_must_not_pass(server, authority):
         ("fail", good[: end - 200] + good[end:]),
         ("fail", good[: good.index(b"\r\nMII")] + b"\r\n" + opaque + good[end:]),
         ("fail", good.replace(b"\r\n\r\n", b"\r\nContent-Type: text/html\r\n\r\n", 1)),
-        ("fail", authority.sign("-md", "sha1")),
+        ("untrusted", authority.sign("-md", "sha1")),
         *(("untrusted", authority.sign(name=name)) for name in ("stranger", "expired", "web", "weak")),
         ("mismatch", authority.sign(fields="From: boss@example.net\r\n")),
         ("mismatch", authority.sign(fields=f'From: "{ANN}" <boss@example.net>\r\n')),
@@ -266,3 +268,25 @@ def test_an_unusable_key_defers_the_mail_and_a_missing_one_is_a_fault_of_the_rul
     for name in ("nobody", "../keys/office"):
         server.rules_file.write_text(f"- {{name: sign, stage: data, then: {{smime_sign: {name}}}}}")
         assert f"cannot read {name}.pem" in server.reload()
+
+
+def test_the_certificates_of_a_key_may_come_in_any_order(server, authority):
+    parts = [(authority.folder / name).read_text() for name in ("root.crt", "middle.crt", "office.key", "office.crt")]
+    (server.folder / "keys/exported.pem").write_text("".join(parts))
+    server.use_one("send", "", "{smime_sign: exported}")
+    content = relayed(server, lambda: submit(server, "far@example.net"))
+    assert authority.verified(content).get_content() == "How are you?\r\n"
+    assert b"Capabilities" not in authority.openssl("cms", "-cmsout", "-print", given=content)
+
+
+def test_health_names_the_keys_that_cannot_sign_or_soon_expire(server):
+    said = " ".join(server.ctl_json("health")["findings"])
+    assert "expired.pem: the certificate has expired" in said and f"{ALICE}.pem: the certificate expires" in said
+
+
+def test_the_rules_of_the_guide(server, authority):
+    guide = (ROOT / "docs/guides/smime.md").read_text()
+    server.use(guide[guide.index("- name: orders-must") :].partition("```")[0].replace("orders@example.org", BOB))
+    for subject, code in {"/C=GB/O=Example Ltd/CN=Rita": "250", "/CN=Eve,O=Example Ltd": "550"}.items():
+        authority.issue("signer", subject=subject)
+        assert server.send(BOB, authority.sign(name="signer")).startswith(code)
