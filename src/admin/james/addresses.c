@@ -144,6 +144,13 @@ static struct error *change_forward(struct james_call *call)
 	bool adds = strcmp(call->route->method, "PUT") == 0;
 	json_t *forward;
 	TRY(read_entry(call, "users/*/forward", &forward));
+	/* A rename leaves a forward in James, and an alias here. */
+	if (!adds && !forward) {
+		json_t *alias;
+		TRY(read_entry(call, "aliases/*", &alias));
+		return alias && !is_group(alias) ? remove_member(call) : NULL;
+	}
+
 	json_t *targets =
 		forward ? json_object_get(forward, "targets") : james_keep(call, json_array());
 	size_t at = find_target(targets, call->names[1]);

@@ -38,6 +38,7 @@ struct james_route {
 };
 
 extern const struct james_route james_address_routes[];
+extern const struct james_route james_connection_routes[];
 extern const struct james_route james_dead_letter_routes[];
 extern const struct james_route james_domain_routes[];
 extern const struct james_route james_health_routes[];

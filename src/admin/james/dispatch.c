@@ -5,10 +5,11 @@
 #include "format/text/charset.h"
 #include "admin/james/call.h"
 
-static const struct james_route *const tables[] = {james_address_routes, james_dead_letter_routes,
-	james_domain_routes, james_health_routes, james_mailbox_routes, james_maintenance_routes,
-	james_queue_routes, james_quota_routes, james_repository_routes, james_rule_list_routes,
-	james_task_routes, james_user_routes, james_user_setting_routes, james_vault_routes};
+static const struct james_route *const tables[] = {james_address_routes, james_connection_routes,
+	james_dead_letter_routes, james_domain_routes, james_health_routes, james_mailbox_routes,
+	james_maintenance_routes, james_queue_routes, james_quota_routes, james_repository_routes,
+	james_rule_list_routes, james_task_routes, james_user_routes, james_user_setting_routes,
+	james_vault_routes};
 
 static struct mutex exclusive = MUTEX_INIT;
 

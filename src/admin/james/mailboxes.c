@@ -2,6 +2,8 @@
 
 #include "admin/james/call.h"
 
+#include "format/text/base64url.h"
+
 #define USER(call) ((call)->names[0])
 
 /* Our path of the mailbox that the request names; empty if it names none. */
@@ -28,10 +30,16 @@ static struct error *list_mailboxes(struct james_call *call)
 	TRY(read_folders(call, &folders));
 	call->answer = json_array();
 	for (size_t i = 0; i < json_array_size(folders); i++) {
-		struct slice name = james_swap_separators(
-			&call->op->arena, james_text(json_array_get(folders, i), "path"));
-		json_array_append_new(
-			call->answer, json_pack("{s:o}", "mailboxName", admin_json_text(name)));
+		const struct slice path = james_text(json_array_get(folders, i), "path");
+		/* No table leads from a mailbox's own id to its account, so this one spells both.
+		 */
+		const char *id = base64url_encode(&call->op->arena,
+			slice_from_cstr(arena_printf(&call->op->arena, SLICE_FMT "/" SLICE_FMT,
+				SLICE_ARG(call->names[0]), SLICE_ARG(path))));
+		json_array_append_new(call->answer,
+			json_pack("{s:o, s:s}", "mailboxName",
+				admin_json_text(james_swap_separators(&call->op->arena, path)),
+				"mailboxId", id));
 	}
 	return NULL;
 }

@@ -2,6 +2,13 @@
 
 #include "admin/james/call.h"
 
+#include "format/text/base64url.h"
+#include "mail/store/store.h"
+#include "storage/engine/engine.h"
+#include "storage/schema/keys.h"
+#include "storage/schema/message.h"
+#include "users/directory/account.h"
+
 #define DAY_MS (UINT64_C(86400) * 1000)
 /* Only messagesPerSecond has an effect; the others tune James's own algorithms. */
 #define TUNING "task action messagesPerSecond usersPerSecond"
@@ -39,6 +46,44 @@ static struct error *reindex(struct james_call *call)
 	if (james_parameter(call, "mode").ptr && !james_parameter_is(call, "mode", "rebuildAll"))
 		return james_fail(call, 400, "\"mode\" must be rebuildAll or fixOutdated");
 	return submit(call, "reindex");
+}
+
+static struct error *reindex_mailbox(struct james_call *call)
+{
+	TRY(james_require(call, "task", "reIndex"));
+	if (!base64url_decode(&call->op->arena, call->names[0], &call->names[0]) ||
+		!call->names[0].len)
+		return james_fail(call, 400, "that is no mailboxId of /users/{user}/mailboxes");
+	return reindex(call);
+}
+
+/* The index has no work for a single message, so this covers its account. */
+static struct error *reindex_message(struct james_call *call)
+{
+	const struct admin_context *context = call->request->context;
+	struct op *op = call->op;
+	const struct slice text = call->names[0];
+	struct uuid id;
+	TRY(james_require(call, "task", "reIndex"));
+	/* It refuses a token for one domain, which must not learn of other domains' messages. */
+	TRY(james_v1(call, V1("GET", "status"), NULL));
+	if (!uuid_parse(slice_from(text, slice_starts_with(text, SLICE("M"))), &id))
+		return james_fail(call, 400, "that is no id of a message");
+
+	struct engine_row row;
+	struct message_summary_columns summary;
+	bool found;
+	call->failure = 503;
+	TRY(engine_get(mail_store_engine(context->store), op, &message_table,
+		key_id(&op->arena, id), key_kind_row(&op->arena, MESSAGE_SUMMARY), READ_NORMAL,
+		&found, &row));
+	if (!found)
+		return james_fail(call, 404, "no such message");
+	TRY(row_decode(op, &message_summary_row, row.value, &summary));
+	TRY(account_address(
+		op, context->accounts, (struct account_id){summary.account_id}, &call->names[0]));
+	return call->names[0].len ? submit(call, "reindex")
+				  : james_fail(call, 404, "no such message");
 }
 
 static struct error *subscribe_all(struct james_call *call)
@@ -116,6 +161,8 @@ const struct james_route james_maintenance_routes[] = {
 	{"POST", "mailboxes", 201, start_equivalent, TUNING " mode reIndexFailedMessagesOf trustMessageProjection maxIterations"},
 	{"POST", "users/*/mailboxes", 201, start_equivalent, TUNING " mode"},
 	{"POST", "messages", 201, start_equivalent, TUNING},
+	{"POST", "mailboxes/*", 201, reindex_mailbox, TUNING " mode"},
+	{"POST", "messages/*", 201, reindex_message, TUNING},
 	{"POST", "quota/users", 201, start_equivalent, TUNING " quotaComponent"},
 	{"POST", "cassandra/mappings", 201, start_equivalent, TUNING},
 	{"DELETE", "blobs", 201, collect_blobs, "scope associatedProbability expectedBlobCount"},

@@ -1,5 +1,6 @@
 sources += files(
   'addresses.c',
+  'connections.c',
   'dead_letters.c',
   'dispatch.c',
   'domains.c',

@@ -1,12 +1,14 @@
 /* James's routes for mail repositories. */
 
 #include "admin/james/call.h"
+#include "base/clock.h"
+#include "format/james_repository.h"
 #include "mta/repository/repository.h"
 
 /* /v1/repositories stops counting here. */
 #define COUNTED_MAX 1000
 
-#define NAME(call) james_repository_name((call)->names[0])
+#define NAME(call) james_repository_name(&(call)->op->arena, (call)->names[0])
 #define MAIL(call) ((call)->names[1])
 
 static json_t *repository_json(struct slice name)
@@ -42,9 +44,18 @@ static struct error *read_ids(struct james_call *call, uint64_t count, json_t **
 			{{"sender", address_filter(call, "sender")},
 				{"recipient", address_filter(call, "recipient")}}),
 		"mails"};
+	uint64_t older_ms = 0, younger_ms = UINT64_MAX;
 	*ret_ids = james_keep(call, json_array());
-	while (json_array_size(*ret_ids) < count && james_next(call, &list))
-		json_array_append(*ret_ids, json_object_get(list.item, "id"));
+	TRY(james_duration(call, "updatedBefore", 1, &older_ms));
+	TRY(james_duration(call, "updatedAfter", 1, &younger_ms));
+
+	const uint64_t now_us = clock_realtime_us();
+	while (json_array_size(*ret_ids) < count && james_next(call, &list)) {
+		const uint64_t age_ms =
+			(now_us - MIN_OF(now_us, james_integer(list.item, "stored_us"))) / 1000;
+		if (age_ms >= older_ms && age_ms < younger_ms)
+			json_array_append(*ret_ids, json_object_get(list.item, "id"));
+	}
 	return list.err;
 }
 
@@ -165,7 +176,7 @@ const struct james_route james_repository_routes[] = {
 	{"GET", "mailRepositories", 200, list_repositories},
 	{"GET", "mailRepositories/*", 200, show_repository},
 	{"PUT", "mailRepositories/*", 204, create_repository, "protocol"},
-	{"GET", "mailRepositories/*/mails", 200, list_mails, "offset limit sender recipient"},
+	{"GET", "mailRepositories/*/mails", 200, list_mails, "offset limit sender recipient updatedBefore updatedAfter"},
 	{"DELETE", "mailRepositories/*/mails", 201, clear},
 	{"PATCH", "mailRepositories/*/mails", 201, reprocess, "action queue processor consume limit"},
 	{"GET", "mailRepositories/*/mails/*", 200, show_mail},

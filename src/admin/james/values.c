@@ -65,15 +65,6 @@ struct slice james_swap_separators(struct arena *arena, struct slice mailbox)
 	return slice_of(swapped, mailbox.len);
 }
 
-struct slice james_repository_name(struct slice path)
-{
-	struct slice part, name = SLICE_NONE;
-	while (slice_split(&path, '/', &part))
-		if (part.len)
-			name = part;
-	return slice_equal(name, SLICE("error")) ? SLICE("errors") : name;
-}
-
 json_t *james_addresses(struct slice field)
 {
 	json_t *list = json_array();

@@ -25,9 +25,6 @@ json_t *james_sorted_keys(struct arena *arena, json_t *object);
 /* Swaps "." and "/", so it converts in both directions. */
 struct slice james_swap_separators(struct arena *arena, struct slice mailbox);
 
-/* The last part of a path such as var/mail/error/. */
-struct slice james_repository_name(struct slice path);
-
 /* The addresses in the text of an address field. */
 json_t *james_addresses(struct slice field);
 

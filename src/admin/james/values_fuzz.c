@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "admin/james/regex_mapping.h"
+#include "format/james_repository.h"
 #include "admin/james/values.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size);
@@ -15,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t size)
 	uint64_t number;
 	struct slice swapped = james_swap_separators(&op.arena, text);
 	assert(slice_equal(text, james_swap_separators(&op.arena, swapped)));
-	struct slice name = james_repository_name(text);
+	struct slice name = james_repository_name(&op.arena, text);
 	assert(slice_find_char(name, '/') == name.len);
 	json_decref(james_addresses(text));
 	if (!james_parse_time(&op, text, &number))

@@ -1,5 +1,6 @@
 /* The route that renames a user. */
 
+#include "users/directory/ldap_users.h"
 #include "users/directory/rename.h"
 #include "admin/admin_login.h"
 #include "admin/users/admin_lifecycle.h"
@@ -15,15 +16,32 @@ static const struct admin_field rename_fields[] = {{"to", ADMIN_TEXT, "The new a
 static struct error *replace_unused(
 	struct admin_request *request, const struct user_info *heir, struct slice address)
 {
+	struct op *op = &request->op;
+	struct accounts *accounts = request->context->accounts;
 	struct user_info user;
-	struct error *err = user_get(&request->op, request->context->accounts, address, &user);
+	struct error *err = user_get(op, accounts, address, &user);
 	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	/* An unfinished rename has left the heir's own account there. */
-	if (ID_EQUAL(user.account, heir->account))
-		return NULL;
+		return err->kind == ERR_NOT_FOUND
+			       ? user_rename(op, accounts, heir->address, address)
+			       : err;
+	const bool is_from_ldap = slice_equal(user.password, LDAP_PASSWORD_MARK);
+
+	/* The heir's own account is there after an unfinished rename, or because it has just
+	 * followed its LDAP entry. The latter leaves no alias. */
+	if (ID_EQUAL(user.account, heir->account)) {
+		err = user_rename(op, accounts, heir->address, address);
+		return err && err->kind == ERR_NOT_FOUND && is_from_ldap
+			       ? alias_set(op, accounts, heir->address, &address, 1)
+			       : err;
+	}
+
 	const struct lifecycle life = admin_lifecycle_of(request, &user);
-	return lifecycle_make_way(&request->op, &life, heir->address);
+	TRY(lifecycle_make_way(op, &life, heir->address));
+	TRY(user_rename(op, accounts, heir->address, address));
+	/* Setting the mark binds the account to the entry that has the address now. */
+	return is_from_ldap ? user_set_password(op, accounts, address,
+				      &(struct password_record){LDAP_PASSWORD_MARK})
+			    : NULL;
 }
 
 static struct error *rename_user(struct admin_request *request)
@@ -40,7 +58,8 @@ static struct error *rename_user(struct admin_request *request)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");
 	if (json_is_true(json_object_get(request->body, "replace_unused")))
 		TRY(replace_unused(request, &user, to.text));
-	TRY(user_rename(op, request->context->accounts, user.address, to.text));
+	else
+		TRY(user_rename(op, request->context->accounts, user.address, to.text));
 	admin_made(request, "/v1/users/", to.text);
 	return admin_end_sessions(request, user.account);
 }

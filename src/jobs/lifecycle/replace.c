@@ -2,7 +2,10 @@
 
 #include "jobs/lifecycle/lifecycle.h"
 #include "jobs/lifecycle/queued.h"
+#include "mail/store/account/legal_hold.h"
 #include "mail/store/follow.h"
+#include "mta/limits/limits.h"
+#include "users/auth/totp.h"
 #include "users/directory/ldap_users.h"
 #include "users/directory/rename.h"
 #include "users/directory/rewriting.h"
@@ -29,23 +32,64 @@ static bool is_from_ldap(const struct user_info *user)
 	return slice_equal(user->password, LDAP_PASSWORD_MARK);
 }
 
+/* Copies what protects an account, except for what is in the user's record. */
+static struct error *copy_protections(
+	struct op *op, const struct lifecycle *life, struct account_id from, struct account_id to)
+{
+	struct engine *engine = mail_store_engine(life->store);
+	const struct slice scope = slice_from_cstr(uuid_text(&op->arena, from.uuid));
+	bool is_held;
+	TRY(legal_hold_find(op, engine, &scope, 1, &is_held));
+	if (is_held)
+		TRY(legal_hold_set(
+			op, engine, slice_from_cstr(uuid_text(&op->arena, to.uuid)), true));
+
+	uint64_t limit;
+	TRY(sending_limit_get(op, life->accounts, (struct limit_owner){from}, &limit));
+	if (limit)
+		TRY(sending_limit_set(op, life->accounts, (struct limit_owner){to}, limit));
+	return totp_copy(op, life->accounts, from, to);
+}
+
+/* A login or a mail makes LDAP add the user too, without protections. That account then goes, and
+ * its mail into the vault, as if it had come before the request. */
+static struct error *add_again(
+	struct op *op, const struct lifecycle *life, const struct new_user *user)
+{
+	struct lifecycle rival = *life;
+	struct error *err = user_add(op, life->accounts, user, NULL);
+	for (int tries = 0;
+		tries < 10 && err && err->kind == ERR_EXISTS && is_from_ldap(&life->user);
+		tries++) {
+		TRY(user_get(op, life->accounts, user->address, &rival.user));
+		TRY(remove_user(op, &rival));
+		err = user_add(op, life->accounts, user, NULL);
+	}
+	return err || !life->user.has_left ? err
+					   : user_mark_as_left(op, life->accounts, user->address);
+}
+
 struct error *lifecycle_start_afresh(struct op *op, const struct lifecycle *life)
 {
-	struct password_record password;
-	struct account_id account;
+	/* After a removal that was interrupted, the protections are no longer known. LDAP would add
+	 * the user again without them, so that user comes back disabled. */
+	struct password_record password = {LDAP_PASSWORD_MARK};
 	const struct new_user user = {life->user.address, &password, life->user.quota,
-		!life->user.is_enabled, life->user.is_locked, .is_replacement = true};
-	/* LDAP adds the user again by itself. After a removal that was interrupted, the record no
-	 * longer says whether the user was disabled. */
-	const bool adds = !is_from_ldap(&life->user) && !life->user.is_leaving;
-	if (adds)
+		!life->user.is_enabled || life->user.is_leaving, life->user.is_locked,
+		.is_replacement = true, .account.uuid = uuid_v7()};
+	if (!is_from_ldap(&life->user) && life->user.is_leaving)
+		return remove_user(op, life);
+	if (!is_from_ldap(&life->user))
 		TRY(read_password(op, life, &password));
+
+	/* First, so that the new account is never without them. */
+	TRY(copy_protections(op, life, life->user.account, user.account));
 	TRY(remove_user(op, life));
-	struct error *err = adds ? user_add(op, life->accounts, &user, &account) : NULL;
+	struct error *err = add_again(op, life, &user);
 	return err ? op_wrap(op, err, "the user is removed, and could not be added again") : NULL;
 }
 
-static struct error *check_unused(struct op *op, const struct lifecycle *life)
+static struct error *check_unused(struct op *op, const struct lifecycle *life, struct slice heir)
 {
 	struct mailbox_list folders = {0};
 	struct alias_info forward;
@@ -55,14 +99,17 @@ static struct error *check_unused(struct op *op, const struct lifecycle *life)
 			"the user with the new address has a forward; set it after the rename");
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
-	bool is_used = is_from_ldap(&life->user);
+	struct user_info user;
+	TRY(user_get(op, life->accounts, heir, &user));
+	bool is_used = is_from_ldap(&life->user) && !is_from_ldap(&user);
 	err = mailbox_list(op, life->store, life->user.account, &folders);
 	if (err && (err->kind != ERR_NOT_FOUND || !life->user.is_leaving))
 		return err;
 	for (size_t i = 0; !err && i < folders.count; i++)
 		is_used |= folders.items[i].uidnext > 1;
 	return is_used ? op_fail(op, ERR_EXISTS,
-				 "the user with the new address has had mail, or is from LDAP")
+				 "the user with the new address has had mail, or alone is from "
+				 "LDAP")
 		       : NULL;
 }
 
@@ -85,9 +132,9 @@ struct error *lifecycle_make_way(struct op *op, const struct lifecycle *life, st
 	struct password_record password;
 	keeping.keeps_references = true;
 	TRY(user_check_rename(op, life->accounts, heir, life->user.address));
-	TRY(check_unused(op, life));
+	TRY(check_unused(op, life, heir));
 	/* First, because a repeated call no longer finds the password. */
-	if (!life->user.is_leaving && life->user.password.len) {
+	if (!life->user.is_leaving && life->user.password.len && !is_from_ldap(&life->user)) {
 		TRY(read_password(op, life, &password));
 		TRY(user_set_password(op, life->accounts, heir, &password));
 	}

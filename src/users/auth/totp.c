@@ -296,3 +296,16 @@ struct error *totp_verify(struct op *op, struct accounts *accounts, struct accou
 	}
 	return NULL;
 }
+
+struct error *totp_copy(
+	struct op *op, struct accounts *accounts, struct account_id from, struct account_id to)
+{
+	struct stored stored = {0};
+	const void *const rows[] = {&stored.key, &stored.use, &stored.recovery};
+	for (unsigned kind = 0; kind < ARRAY_SIZE(rows); kind++) {
+		TRY(read_row(op, accounts, from, kind, &stored));
+		if (stored.versions[kind])
+			TRY(write_row(op, accounts, to, kind, &stored, rows[kind]));
+	}
+	return NULL;
+}

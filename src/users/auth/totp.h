@@ -38,3 +38,7 @@ enum totp_verdict { TOTP_NOT_ENABLED, TOTP_RIGHT, TOTP_WRONG, TOTP_LIMITED };
 MUST_CHECK struct error *totp_verify(struct op *op, struct accounts *accounts,
 	struct account_id account, struct slice given, enum totp_verdict *ret_verdict,
 	const char **ret_pass);
+
+/* Gives the account `to` the key and the recovery codes of `from`, if that has a key. */
+MUST_CHECK struct error *totp_copy(
+	struct op *op, struct accounts *accounts, struct account_id from, struct account_id to);

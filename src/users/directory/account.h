@@ -189,7 +189,8 @@ struct new_user {
 	struct quota_limits quota;
 	bool is_disabled;
 	bool is_locked;
-	bool is_replacement; /* of a user who was just removed, so no limit applies */
+	bool is_replacement;       /* of a user who was just removed, so no limit applies */
+	struct account_id account; /* the id of the new account; nil: any */
 };
 
 /* Creates the account too, with INBOX, Drafts, Sent, Junk, Trash and Archive. */

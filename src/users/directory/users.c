@@ -188,7 +188,9 @@ struct error *user_add(struct op *op, struct accounts *accounts, const struct ne
 	struct address parsed;
 	struct domain domain;
 	struct user row;
-	struct making making = {.account.uuid = uuid_v7(), .user = user};
+	struct making making = {
+		.account.uuid = ID_IS_NIL(user->account) ? uuid_v7() : user->account.uuid,
+		.user = user};
 	TRY(address_normalise(op, accounts, user->address, &parsed));
 	if (parsed.detail.len)
 		return op_fail(op, ERR_INVALID, "a user's address must not contain +detail");

@@ -25,6 +25,7 @@ def test_the_recorded_replies_of_james(bare_server):
         assert status == case["status"], (case, reply)
         task = reply["taskId"] if status == 201 else task
         if case["path"].endswith("/mailboxes"):
+            assert all(mailbox.pop("mailboxId") for mailbox in reply)
             reply = [mailbox for mailbox in reply if mailbox not in STANDARD]
         if isinstance(case.get("json"), dict):
             reply = {name: reply[name] for name in case["json"]}

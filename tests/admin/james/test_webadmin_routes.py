@@ -186,7 +186,7 @@ def test_mailboxes(site, james, user):
     for name in ("inbox.a", "A.b.c", "A.b.c", "A b", "Ab", "v1%2F2"):
         james.do("PUT", f"{base}/{name.replace(' ', '%20')}")
     assert {"INBOX/a", "A/b/c", "v1.2"} <= set(site.folders(user))
-    assert {"mailboxName": "v1/2"} in james.get(f"{base}/")
+    assert "v1/2" in [mailbox["mailboxName"] for mailbox in james.get(f"{base}/")]
     james.do("DELETE", f"{base}/A")
     assert [path for path in site.folders(user) if path.startswith("A")] == ["A b", "Ab", "Archive"]
     site.deliver(mail("one"), to=user)
