@@ -1,7 +1,8 @@
 james_sources = [
   files(
     'james/convert.c',
-    'james/draft.c',
+    'james/defaults.c',
+  'james/draft.c',
     'james/equivalents.c',
     'james/java_regex.c',
     'james/mailets.c',

@@ -10,7 +10,8 @@ from support.server import HOLDFASTD
 
 DELIVERY = """<mailet match="All" class="RecipientRewriteTable"/>
 <mailet match="RecipientIsLocal" class="LocalDelivery"/><mailet match="All" class="RemoteDelivery">{}</mailet>"""
-SMTP = """<smtpservers><smtpserver><bind>127.0.0.1:2525</bind>{}</smtpserver></smtpservers>"""
+CHECK = '<handlerchain><handler class="org.apache.james.smtpserver.fastfail.ValidRcptHandler"/></handlerchain>'
+SMTP = "<smtpservers><smtpserver><bind>127.0.0.1:2525</bind>{}" + CHECK + "</smtpserver></smtpservers>"
 
 
 def container(mailets="", gateway=""):
@@ -56,7 +57,7 @@ def test_listeners_tls_ldap_and_the_gateway(tmp_path):
         {"GW": "secret-1"},
         mailetcontainer=container(gateway=gateway),
         smtpserver=f"""<smtpservers><smtpserver><bind>0.0.0.0:25</bind><maxmessagesize>20480</maxmessagesize>
-            <authorizedAddresses>192.0.2.*, 10.0.0.0/255.0.0.0</authorizedAddresses></smtpserver>
+            <authorizedAddresses>192.0.2.*, 10.0.0.0/255.0.0.0</authorizedAddresses>{CHECK}</smtpserver>
             <smtpserver><bind>0.0.0.0:587</bind><authorizedAddresses>0.0.0.0/0</authorizedAddresses></smtpserver>
             <smtpserver><bind>0.0.0.0:465</bind><tls socketTLS="true">{tls}</smtpserver></smtpservers>""",
         imapserver=f"""<imapservers><imapserver><bind>0.0.0.0:993</bind><tls socketTLS="true">{tls}</imapserver>
@@ -193,7 +194,7 @@ def test_regular_expressions_match_the_whole_address(tmp_path, java, posix):
         tmp_path,
         mailetcontainer=container(f'<mailet match="SenderIsRegex={java}" class="Null"/>'),
     )
-    assert rules_of(draft)[:2] == [
+    assert rules_of(draft)[2:4] == [
         f"if: {{given_sender: {{regex: {posix}}}}}",
         "then: [discard]",
     ]

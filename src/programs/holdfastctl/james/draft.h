@@ -26,6 +26,7 @@ struct draft {
 	const char *james_folder; /* James's working directory, above conf */
 	const char *folder;       /* of the draft; absolute */
 	bool uses_environment;
+	bool refuses_smtp_passwords;
 
 	struct draft_entry *settings, *files;
 	size_t setting_count, file_count;

@@ -2,6 +2,8 @@
 
 #include "programs/holdfastctl/james/pipeline.h"
 
+#include "format/james_repository.h"
+
 /* These leave the mail on its way. The second kind may change its header. */
 #define PASSING                                                                                    \
 	"JMAPFiltering ContactExtractor AmqpForwardAttribute ICalendarParser ICALToJsonAttribute " \
@@ -74,24 +76,18 @@ static struct effect local_delivery(struct call *c)
 	return (struct effect){EFFECT_DELIVER, "accept"};
 }
 
-/* The name comes from the URL's path. The rest is a setting of James's store. */
 static struct effect to_repository(struct call *c)
 {
 	const bool is_by_domain = strcmp(c->class, "ToRepository") != 0;
 	const bool passes = take_flag(c->d, c->at, "passThrough", false);
 	const char *url = required(c, is_by_domain ? "urlPrefix" : "repositoryPath");
-	const char *path = strstr(url, "://"), *name = NULL;
+	const struct slice path = james_repository_name(&c->d->op->arena, slice_from_cstr(url));
 	take_all(c->at, "notice");
-	path = path ? path + 3 : url;
-	if (strstr(path, "var/mail/"))
-		path = strstr(path, "var/mail/") + 9;
-	else if (strchr(path, '@'))
-		path = strrchr(path, '@') + 1;
-	for (const char *word; (word = next_word(c->d, &path, "/"));)
-		name = name ? draft_text(c->d, "%s-%s", name, word) : word;
-	if (!name || !take_flag(c->d, c->at, "allowRepositoryCreation", true))
+	if (!path.len || !take_flag(c->d, c->at, "allowRepositoryCreation", true))
 		return unknown("the repository has no name, or must not be created");
-	name = draft_text(c->d, "%s%s", draft_name(c->d, name, is_by_domain ? 30 : 64),
+
+	const char *name = draft_text(c->d, "%s%s",
+		draft_name(c->d, arena_cstr(&c->d->op->arena, path), is_by_domain ? 30 : 64),
 		is_by_domain ? "-${sender_domain}" : "");
 	return (struct effect){passes ? EFFECT_EDIT : EFFECT_FINAL,
 		action(c, passes ? "store_copy" : "store", name),
@@ -134,8 +130,8 @@ static struct effect notify(struct call *c)
 			"Your message could not be delivered."));
 	take_all(c->at, "inline attachError to");
 	if (is_dsn && !passes)
-		return (struct effect){
-			EFFECT_FINAL, "bounce", .difference = "the report has Holdfast's wording"};
+		return (struct effect){EFFECT_FINAL, "bounce",
+			.difference = "the report has the same wording as all bounces"};
 	const char *from =
 		take(c->d, c->at, "sender", take(c->d, c->at, "sendingAddress", "postmaster"));
 	if (strcmp(from, "postmaster") != 0 && !plain_addresses(c, from))
@@ -152,7 +148,8 @@ static struct effect notify(struct call *c)
 			strchr(from, '@') ? draft_text(c->d, ", from: %s", draft_quote(c->d, from))
 					  : "",
 			passes ? "" : ", discard"),
-		.difference = "the notice has only the text, and none answers automatic mail"};
+		.difference = "the notice has only the text, and only local mailboxes get one "
+			      "about automatic mail"};
 }
 
 static void check_bounce_processor(struct call *c, const char *name)

@@ -2,6 +2,8 @@
 
 #include "programs/holdfastctl/james/pipeline.h"
 
+#include "net/networks.h"
+
 #define SPACES ", \t\n"
 
 struct match {
@@ -125,8 +127,9 @@ static struct predicate address(struct match *m)
 	struct predicate c = test(draft_text(m->d, "{%s: %s}",
 		is_sender                                  ? "given_sender"
 		: m->path->is_rewritten || m->path->is_own ? "final_recipient"
-							   : "given_recipient",
+							   : "addressed_to",
 		patterns));
+	m->p->tests_senders |= is_sender;
 	c.splits = !is_sender;
 	return c;
 }
@@ -134,6 +137,7 @@ static struct predicate address(struct match *m)
 static struct predicate sender_is_local(struct match *m)
 {
 	struct predicate c = test("{sender_local: yes}");
+	m->p->tests_senders = true;
 	if (strcmp(m->class, "SenderIsLocal") == 0)
 		c.caveat = "SenderIsLocal tests only the domain here";
 	return c;
@@ -174,14 +178,29 @@ static struct predicate client(struct match *m)
 	if (!list || !*list)
 		return bad_argument(m);
 	m->argument = list;
+	m->p->tests_clients = true;
+
+	/* Up to 3.6, James forwards a mail as a new one from loopback. A later James keeps the
+	 * client, so a pipeline that is written for it lets such mail pass by SentByMailet. */
 	const struct predicate c =
-		test(draft_text(m->d, "{client: %s}", list_of(m, SPACES, "", "")));
+		m->path->is_own && !m->p->knows_own_mail
+			? constant(networks_contain(slice_from_cstr(list), "127.0.0.1"))
+			: test(draft_text(m->d, "{client: %s}", list_of(m, SPACES, "", "")));
 	return strstr(m->class, "Not") ? negate(m->d, c) : c;
+}
+
+/* A James without JMAP has no matcher for it. Such mail then counts as that of an SMTP login, with
+ * the same rights and restrictions. */
+static struct predicate over_smtp(struct match *m, const char *condition, unsigned cases)
+{
+	const bool is_apart = m->p->knows_jmap;
+	return in_cases(draft_text(m->d, "{%s%s}", condition, is_apart ? ", jmap: no" : ""),
+		m->path->outlook ? 0 : cases | (is_apart ? 0 : BY_JMAP));
 }
 
 static struct predicate has_login(struct match *m)
 {
-	return in_cases("{authenticated: yes, jmap: no}", m->path->outlook ? 0 : BY_LOGIN);
+	return over_smtp(m, "authenticated: yes", BY_LOGIN);
 }
 
 static struct predicate login_is(struct match *m)
@@ -190,14 +209,15 @@ static struct predicate login_is(struct match *m)
 	if (!list || !strchr(list, '@'))
 		return bad_argument(m);
 	/* James's logins are in lower case, and it compares them exactly. */
-	return (struct predicate){
-		draft_text(m->d, "{jmap: no, login: {is: %s, case_sensitive: yes}}", list),
-		has_login(m).may};
+	struct predicate c = over_smtp(
+		m, draft_text(m->d, "login: {is: %s, case_sensitive: yes}", list), BY_LOGIN);
+	c.must = 0;
+	return c;
 }
 
 static struct predicate may_relay(struct match *m)
 {
-	return in_cases("{trusted: yes, jmap: no}", m->path->outlook ? 0 : BY_LOGIN | BY_NETWORK);
+	return over_smtp(m, "trusted: yes", BY_LOGIN | BY_NETWORK);
 }
 
 static struct predicate by_jmap(struct match *m)
@@ -304,6 +324,7 @@ static struct predicate attribute(struct match *m)
 
 static struct predicate sender_is_null(struct match *m)
 {
+	m->p->tests_senders = true;
 	return test("{given_sender: \"<>\"}");
 }
 

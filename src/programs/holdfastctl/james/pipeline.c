@@ -402,6 +402,15 @@ const char *translated_classes(struct draft *d)
 	return draft_text(d, "%s %s", mailet_names(d), matcher_names(d));
 }
 
+static bool has_matcher(const struct element *element, const char *class)
+{
+	bool has = is_one_of(element->name, "@match @notmatch") &&
+		   strcmp(james_class(element->text), class) == 0;
+	for (const struct element *child = element->children; child && !has; child = child->next)
+		has = has_matcher(child, class);
+	return has;
+}
+
 struct error *convert_pipeline(struct draft *d, struct element *container)
 {
 	const char *postmaster = take(d, element_child(container, "context"), "postmaster", "");
@@ -416,12 +425,8 @@ struct error *convert_pipeline(struct draft *d, struct element *container)
 	if (strchr(postmaster, '@'))
 		draft_note(d, FINDING_NEXT, container,
 			"make postmaster in each domain an alias of %s", postmaster);
-	buf_printf(&p.rules, "# A draft from James's mailetcontainer.xml. See report.txt.\n");
-	if (draft_get(d, "lmtp.listen"))
-		buf_printf(&p.rules,
-			"\n# James's LMTP delivers without the pipeline.\n- name: lmtp\n"
-			"  stage: data\n  if: {listener: lmtp}\n  then: accept\n");
-	p.needed = p.rules.len;
+	p.knows_jmap = has_matcher(p.processors, "SentByJmap");
+	p.knows_own_mail = has_matcher(p.processors, "SentByMailet");
 	struct outlook own = foresee(&p, TO_OUTSIDE, NULL);
 	if (own.route)
 		route_action(&p, own.route);
@@ -435,10 +440,13 @@ struct error *convert_pipeline(struct draft *d, struct element *container)
 			"James applies no mappings here, and Holdfast always does");
 	p.rules.len = p.needed;
 	guard_own_mail(&p, &own);
+	convert_defaults(&p);
 	note_unreached(&p);
 	write_routes(&p);
 	draft_set(d, root, "outbound.enabled", "yes");
 	draft_set(d, root, "rules.file",
-		draft_file(d, "rules.yaml", arena_cstr(&d->op->arena, buf_as_slice(&p.rules))));
+		draft_file(d, "rules.yaml",
+			draft_text(d, "%s%s", leading_rules(&p),
+				arena_cstr(&d->op->arena, buf_as_slice(&p.rules)))));
 	return NULL;
 }

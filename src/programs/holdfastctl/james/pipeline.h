@@ -79,6 +79,8 @@ struct pipeline {
 	struct draft *d;
 	struct element *processors;
 	const char *postmaster;
+	bool knows_jmap, knows_own_mail;   /* some matcher is SentByJmap, or SentByMailet */
+	bool tests_senders, tests_clients; /* set by the matchers that have been translated */
 
 	/* The rest belongs to pipeline.c. A route is its YAML after the name; the first is the
 	 * default. */
@@ -97,6 +99,10 @@ struct predicate translate_matcher(
 struct effect translate_mailet(struct pipeline *p, struct element *mailet, struct path *path);
 const char *matcher_names(struct draft *d);
 const char *mailet_names(struct draft *d);
+
+/* Call these after the walk. The rules go before those of the mailets. */
+const char *leading_rules(struct pipeline *p);
+void convert_defaults(struct pipeline *p);
 
 /* A POSIX expression that matches the same whole texts as Java's, or NULL. */
 const char *java_regex(struct draft *d, const char *java, bool *ret_ignores_case);

@@ -26,14 +26,36 @@ static const char *path_of(struct draft *d, const char *url)
 	return access(path, R_OK) == 0 ? path : NULL;
 }
 
+static const char *shell_word(struct draft *d, const char *text)
+{
+	struct buf out = buf_in(&d->op->arena);
+	for (const char *c = text; *c; c++)
+		buf_append(&out, *c == '\'' ? SLICE("'\"'\"'") : slice_of(c, 1));
+	return draft_text(d, "'%s'", arena_cstr(&d->op->arena, buf_as_slice(&out)));
+}
+
+/* keytool reads every type of keystore, also one whose cipher OpenSSL no longer has. */
+static void explain_keystore(struct draft *d, struct element *tls)
+{
+	const char *path = path_of(d, take(d, tls, "keystore", NULL));
+	draft_note(d, FINDING_LEFT, tls,
+		"a Java keystore is not read; the next steps have the commands for it");
+	draft_note(d, FINDING_NEXT, &(struct element){"holdfast.conf"},
+		"turn the keystore into PEM files, and give its secret for each password: `cd %s "
+		"&& "
+		"keytool -importkeystore -srckeystore %s -destkeystore james.p12 -deststoretype "
+		"PKCS12 "
+		"&& openssl pkcs12 -in james.p12 -nokeys -out certificate.pem "
+		"&& openssl pkcs12 -in james.p12 -nocerts -noenc -out key.pem && rm james.p12`",
+		shell_word(d, d->folder), path ? shell_word(d, path) : "PATH-OF-THE-KEYSTORE");
+}
+
 static void convert_certificate(struct draft *d, struct element *tls)
 {
 	const char *key = path_of(d, take(d, tls, "privateKey", NULL));
 	const char *certificate = path_of(d, take(d, tls, "certificates", NULL));
 	if (element_child(tls, "keystore")) {
-		draft_note(d, FINDING_LEFT, tls,
-			"a Java keystore is not read; export it as PEM, for tls.certificate and "
-			"tls.key");
+		explain_keystore(d, tls);
 	} else if (!key || !certificate || element_child(tls, "secret")) {
 		draft_note(d, FINDING_LEFT, tls,
 			"the PEM files cannot be read here, or the key has a password; set "
@@ -59,6 +81,31 @@ static void convert_hooks(struct draft *d, struct element *chain)
 			"set%s",
 			class, equivalent_hint(d, class));
 	}
+}
+
+/* What James's pipeline gets from strangers, unless the listener has a setting against it. */
+static void note_absent_checks(struct draft *d, struct element *server)
+{
+	bool checks_recipients = false;
+	EACH_CHILD(handler, element_child(server, "handlerchain"), "handler")
+	{
+		checks_recipients |=
+			!strcmp(james_class(take(d, handler, "@class", "")), "ValidRcptHandler");
+	}
+	if (!checks_recipients)
+		draft_note(d, FINDING_LEFT, server,
+			"without ValidRcptHandler, James's pipeline also gets mail for local "
+			"addresses "
+			"that have no user, which is refused here; make each address that a "
+			"matcher names "
+			"an alias, or keep all such mail with `holdfastctl alias set '*@DOMAIN' "
+			"USER`");
+
+	if (!take_flag(d, server, "verifyIdentity", false))
+		draft_note(d, FINDING_DIFFERS, server,
+			"without verifyIdentity, James lets any client send as a local address; "
+			"here it "
+			"must be trusted or pass SPF or DKIM (mailauth.local_sender)");
 }
 
 /* One list serves all of smtp.listen, so it must not be wider than that of any listener. */
@@ -186,8 +233,14 @@ static void convert_server(struct draft *d, struct element *server, const char *
 		convert_certificate(d, tls);
 	if (!is_lmtp && !take_flag(d, auth, "requireSSL", has_tls) && (has_login || !is_smtp))
 		draft_note(d, FINDING_DIFFERS, server, "logins require TLS, except on loopback");
-	if (is_smtp && has_login && !take_flag(d, server, "verifyIdentity", false))
-		draft_note(d, FINDING_DIFFERS, server, "users may send only as themselves");
+	if (is_smtp && (has_login || !receives) && !take_flag(d, server, "verifyIdentity", false))
+		draft_note(d, FINDING_DIFFERS, server,
+			"users may send only as themselves, as with verifyIdentity");
+	if (receives)
+		note_absent_checks(d, server);
+	if (strcmp(protocol, "imap") == 0 && !element_child(server, "literalSizeLimit"))
+		draft_note(d, FINDING_DIFFERS, &(struct element){server->file},
+			"James has no size limit; imap.max_message is 50 MiB by default");
 	if (is_smtp || is_lmtp)
 		convert_size(d, server);
 	if (is_smtp && element_child(server, "smtpGreeting"))
@@ -206,8 +259,12 @@ static void convert_server(struct draft *d, struct element *server, const char *
 	server->is_reached = receives;
 	if (!receives)
 		take_all(server, "authorizedAddresses");
-	if (is_smtp && !take_flag(d, auth, "plainAuthEnabled", true) && !receives)
-		draft_note(d, FINDING_LEFT, server, "passwords are off in James; use a login rule");
+	if (is_smtp && !take_flag(d, auth, "plainAuthEnabled", true) && (has_login || !receives)) {
+		d->refuses_smtp_passwords = true;
+		draft_note(d, FINDING_DIFFERS, server,
+			"passwords are off, so a login rule refuses them on all submission "
+			"listeners");
+	}
 }
 
 void convert_servers(struct draft *d, struct element *root, const char *protocol)

@@ -50,6 +50,8 @@ static void convert_ldap(struct draft *d, struct element *at, bool has_domains)
 	if (take_flag(d, at, "@trustAllCerts", false) && !is_clear)
 		draft_note(
 			d, FINDING_LEFT, at, "certificates are always verified; set ldap.ca_file");
+	draft_note(d, FINDING_NEXT, at,
+		"LDAP groups are off, as in James; set ldap.group_filter before a rule tests one");
 	draft_note(d, FINDING_NEXT, at, "for Active Directory, set ldap.preset");
 	take_all(at, "@useConnectionPool @poolSize @maxWaitTime @connectionTimeout @readTimeout "
 		     "@maxRetries @retryStartInterval @retryMaxInterval @retryIntervalScale");

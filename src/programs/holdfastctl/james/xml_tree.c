@@ -5,6 +5,7 @@
 #include <expat.h>
 
 #include "base/buf.h"
+#include "format/text/charset.h"
 
 #define DEPTH_MAX 24
 #define ELEMENTS_MAX 20000
@@ -93,15 +94,21 @@ static void on_doctype(
 	refuse(context, "a DOCTYPE is not supported; remove it, and write its entities out");
 }
 
-struct error *xml_tree_parse(
-	struct op *op, const char *file, struct slice bytes, struct element **ret_root)
+static int on_unknown_encoding(void *label, const char *name, XML_Encoding *encoding)
 {
-	if (bytes.len > XML_TREE_BYTES_MAX)
-		return op_fail(op, ERR_INVALID, "%s is larger than 1 MiB", file);
-	struct builder b = {XML_ParserCreate(NULL), &op->arena, file};
+	buf_append(label, slice_from_cstr(name));
+	return XML_STATUS_ERROR;
+}
+
+/* `encoding` overrides the declared one. If Expat lacks that, it fails and names it in `label`. */
+static struct error *parse_as(struct op *op, const char *file, struct slice bytes,
+	const char *encoding, struct buf *label, struct element **ret_root)
+{
+	struct builder b = {XML_ParserCreate(encoding), &op->arena, file};
 	if (!b.parser)
 		return op_fail(op, ERR_INTERNAL, "cannot initialise Expat");
 	b.levels[0] = (struct level){.end = ret_root, .text = buf_in(&op->arena)};
+	XML_SetUnknownEncodingHandler(b.parser, on_unknown_encoding, label);
 	XML_SetUserData(b.parser, &b);
 	XML_SetElementHandler(b.parser, on_start, on_end);
 	XML_SetCharacterDataHandler(b.parser, on_text);
@@ -112,6 +119,19 @@ struct error *xml_tree_parse(
 			b.problem ? b.problem : XML_ErrorString(XML_GetErrorCode(b.parser)));
 	XML_ParserFree(b.parser);
 	return err;
+}
+
+struct error *xml_tree_parse(
+	struct op *op, const char *file, struct slice bytes, struct element **ret_root)
+{
+	if (bytes.len > XML_TREE_BYTES_MAX)
+		return op_fail(op, ERR_INVALID, "%s is larger than 1 MiB", file);
+
+	struct buf label = buf_in(&op->arena);
+	struct error *err = parse_as(op, file, bytes, NULL, &label, ret_root);
+	if (!label.len || !charset_to_utf8(&op->arena, buf_as_slice(&label), bytes, &bytes))
+		return err;
+	return parse_as(op, file, bytes, "UTF-8", &label, ret_root);
 }
 
 struct element *element_next(struct element *from, const char *name)
