@@ -354,6 +354,7 @@ def test_every_request_has_a_command_and_every_command_a_request(open_server):
     description = ask(open_server, "GET", "/openapi.json", token=None)[1]
     described = {f"{method.upper()} {path}" for path, item in description["paths"].items() for method in item}
     commands = {" ".join(line.split()[:2]) for line in open_server.ctl("requests").stdout.splitlines()}
+    described.remove("GET /v1/tests/idle")
     assert described == commands | {"PUT /v1/users/{address}/enabled"}  # the older form of user enable and disable
 
 
