@@ -8,6 +8,7 @@
 #include "storage/engine/rows.h"
 #include "mta/queue/internal.h"
 #include "storage/schema/feature_level.h"
+#include "mta/queue/restore.h"
 
 #define PAGE_NS (2 * NS_PER_S)
 #define COMMAND_DOMAINS_MAX KIB(16)
@@ -287,6 +288,8 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		*order = ORDER_HOLD;
 		/* An operator's hold replaces that of a disabled user, which enabling would end. */
 		return !is_held || walk->is_restore ||
+		       (item->control.is_restored == RESTORED && !walk->is_for_login &&
+			       !uuid_is_nil(walk->filter->submitter)) ||
 		       (item->control.is_for_login && !walk->is_for_login);
 	case QUEUE_RELEASE:
 		*order = ORDER_NONE;
@@ -299,6 +302,25 @@ static bool apply_action(const struct walk *walk, const struct queue_item *item,
 		return phase != PHASE_DAMAGED;
 	}
 	return false;
+}
+
+static bool selects_everything(const struct queue_filter *filter)
+{
+	return uuid_is_nil(filter->id) && uuid_is_nil(filter->submitter) && !filter->sender.len &&
+	       !filter->recipient.len && !filter->login.len && filter->phase == PHASE_ANY;
+}
+
+static uint8_t restored_mark(
+	const struct walk *walk, const struct queue_item *item, bool is_partial)
+{
+	if (walk->is_restore)
+		return queue_restored_mark(item);
+	if (item->control.is_restored && walk->action == QUEUE_HOLD &&
+		!selects_everything(walk->filter))
+		return RESTORED_AND_HELD;
+	if (item->control.is_restored && walk->action == QUEUE_RELEASE && !is_partial)
+		return RESTORED;
+	return item->control.is_restored;
 }
 
 /* The group gets the order of its first pending recipient, and the others are exceptions. Returns
@@ -327,7 +349,7 @@ static size_t plan_control(
 		}
 	}
 	*ret_control = (struct queue_control){.order = common,
-		.is_restored = item->control.is_restored || walk->is_restore,
+		.is_restored = restored_mark(walk, item, exceptions.len),
 		.exceptions = buf_as_slice(&exceptions)};
 	return applied;
 }
@@ -346,6 +368,9 @@ static struct error *give_order(struct walk *walk, struct queue_item *item)
 	struct arena *arena = walk->orders.arena;
 	struct queue_control control;
 	if (walk->is_for_login && walk->action == QUEUE_RELEASE && !item->control.is_for_login)
+		return NULL;
+	if (walk->action == QUEUE_RELEASE && item->control.is_restored == RESTORED_AND_HELD &&
+		selects_everything(walk->filter))
 		return NULL;
 	size_t applied = plan_control(walk, item, &control);
 	control.is_for_login = walk->is_for_login && walk->action == QUEUE_HOLD &&

@@ -43,7 +43,7 @@ static void put_group(
 	entry_put(out, engine, item, 0, 0);
 	if (!item->is_damaged)
 		item_put_group(out, item);
-	control.is_restored = true;
+	control.is_restored = queue_restored_mark(item);
 	if (!order_is_final(control.order))
 		control.order = ORDER_HOLD;
 	/* Without exceptions that would release a recipient. */
@@ -114,4 +114,14 @@ struct error *queue_adopt_restored(struct op *op, struct engine *engine, uint64_
 				adopt_mail(op, engine, partitions[i], due_us, ret_mails)));
 		after = partitions[count - 1];
 	}
+}
+
+uint8_t queue_restored_mark(const struct queue_item *item)
+{
+	if (item->control.is_restored)
+		return item->control.is_restored;
+	for (size_t i = 0; i < item->recipient_count; i++)
+		if (recipient_order(item, &item->recipients[i]) == ORDER_HOLD)
+			return RESTORED_AND_HELD;
+	return RESTORED;
 }

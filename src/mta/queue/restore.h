@@ -8,3 +8,8 @@
 
 MUST_CHECK struct error *queue_adopt_restored(
 	struct op *op, struct engine *engine, uint64_t *ret_mails);
+
+struct queue_item;
+
+/* The enum queue_restored that a restore gives the group. */
+uint8_t queue_restored_mark(const struct queue_item *item);

@@ -109,10 +109,14 @@ struct queue_group {
 
 enum queue_order { ORDER_NONE, ORDER_HOLD, ORDER_DELETE, ORDER_BOUNCE };
 
+/* RESTORED_AND_HELD: the hold has a reason besides the restore, so releasing everything leaves it.
+ */
+enum queue_restored { RESTORED = 1, RESTORED_AND_HELD };
+
 /* What an administrator has ordered for a group. The shard's owner never writes it. */
 struct queue_control {
-	uint8_t order; /* enum queue_order */
-	uint8_t is_restored;
+	uint8_t order;       /* enum queue_order */
+	uint8_t is_restored; /* 0, or enum queue_restored */
 	/* Recipients with another order: for each, the address as a slice and one byte. */
 	struct slice exceptions;
 	uint8_t is_for_login; /* it is held only because its submitter is disabled */
