@@ -4,6 +4,9 @@
 
 #include "mta/mailauth/crypto.h"
 #include "mta/mailauth/keys.h"
+#include "storage/engine/rows.h"
+#include "storage/schema/dkim.h"
+#include "mail/store/store.h"
 
 #define SELECTOR(request) ((request)->parts[4])
 
@@ -129,11 +132,36 @@ static struct error *remove_key(struct admin_request *request)
 	return dkim_keys_remove(&request->op, request->context->signer, domain, SELECTOR(request));
 }
 
+static const struct admin_field private_key_fields[] = {
+	{"private_key", ADMIN_TEXT, "PKCS #8, PEM"},
+	{0},
+};
+
+/* No token may read a private key. Whoever may use the socket can read the store anyway. */
+static struct error *export_key(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	struct dkim_key key;
+	struct slice domain;
+	bool found;
+	if (!request->is_local)
+		return op_fail(op, ERR_NOT_FOUND, "only the control socket has this route");
+
+	TRY(find_domain(request, &domain));
+	TRY(rows_get(mail_store_engine(request->context->store), op, &dkim_key_table, domain,
+		key_text_row(&op->arena, SELECTOR(request)), &dkim_key_row, &found, &key));
+	if (!found)
+		return op_fail(op, ERR_NOT_FOUND, "no such DKIM key; see holdfastctl dkim list");
+	request->answer = json_pack("{s:o}", "private_key", admin_json_text(key.private_key));
+	return NULL;
+}
+
 /* clang-format off */
 static const struct admin_route routes[] = {
 	{"GET", "v1/domains/{domain}/dkim", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, list_keys, "Lists a domain's DKIM keys", NULL, NULL, keys_fields},
 	{"POST", "v1/domains/{domain}/dkim", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 201, add_key, "Generates or imports a DKIM key; a domain's first key is active, later ones are pending", NULL, new_key_fields, key_fields},
 	{"GET", "v1/domains/{domain}/dkim/{selector}", ADMIN_READ, ADMIN_PATH_DOMAIN, 200, get_key, "Shows one DKIM key", NULL, NULL, key_fields},
+	{"POST", "v1/domains/{domain}/dkim/{selector}/export", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 200, export_key, "On the control socket only: returns the private key", NULL, NULL, private_key_fields},
 	{"POST", "v1/domains/{domain}/dkim/{selector}/activate", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, activate_key, "Signs with this key, and retires the active key of the same algorithm"},
 	{"POST", "v1/domains/{domain}/dkim/{selector}/retire", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, retire_key, "Stops signing with this key"},
 	{"DELETE", "v1/domains/{domain}/dkim/{selector}", ADMIN_ADMIN, ADMIN_PATH_DOMAIN, 204, remove_key, "Deletes a DKIM key that is not active"},

@@ -131,6 +131,11 @@ static int import_keys(struct ctl *ctl)
 static const struct ctl_column file_columns[] = {
 	{"FILE", "file", CTL_TEXT}, {"RESULT", "result", CTL_TEXT}, {0}};
 
+static void print_private_key(json_t *answer)
+{
+	fputs(ctl_text_of(answer, "private_key"), stdout);
+}
+
 /* clang-format off */
 const struct ctl_command ctl_dkim_commands[] = {
 	{"dkim", "list", "DOMAIN", {"GET /v1/domains/{domain}/dkim"},
@@ -149,6 +154,9 @@ const struct ctl_command ctl_dkim_commands[] = {
 	{"dkim", "import-all", "FOLDER", {"POST /v1/domains/{domain}/dkim", "POST /v1/domains/{domain}/dkim/{selector}/activate"},
 		"Imports every key FOLDER/DOMAIN/SELECTOR.private, as OpenDKIM keeps them. A domain's only key in the folder signs at once.",
 		"/etc/opendkim/keys", .run = import_keys, .list = "keys", .columns = file_columns},
+	{"dkim", "export", "DOMAIN SELECTOR", {"POST /v1/domains/{domain}/dkim/{selector}/export"},
+		"Prints a private key as unencrypted PEM, for another server.",
+		"example.org mail2027", .run = ctl_run_once, .print = print_private_key},
 	{"dkim", "activate", "DOMAIN SELECTOR", {"POST /v1/domains/{domain}/dkim/{selector}/activate"},
 		"Signs with this key, and retires the active key of the same algorithm. Publish the key's DNS record first.",
 		"example.org mail2027", .run = ctl_run_once, .done = "$1 now signs with $2."},
