@@ -22,3 +22,4 @@ def test_from_a_single_server_to_a_cluster(request, database, crashes, tmp_path)
             prepare(old, nodes.servers[0], USER)
             with devices_running(tmp_path, nodes.servers, USER, old.box("Work/2024"), may_duplicate=crashes):
                 move(nodes.servers[0], USER, crashes)
+            assert "two-step login" in nodes.servers[0].ctl("move", "show", USER).stdout

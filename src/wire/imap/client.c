@@ -31,6 +31,7 @@ struct imap_client {
 	curl_socket_t socket;
 	unsigned tag;
 	bool is_broken;
+	bool is_holdfast;
 	bool was_ended;   /* by the server */
 	bool was_refused; /* the last command got NO or BAD */
 	bool was_put_off; /* the last command got a temporary NO */
@@ -83,6 +84,7 @@ static size_t take_line(char *bytes, size_t size, size_t count, void *context)
 		return 0;
 	}
 
+	client->is_holdfast |= slice_ends_with(line, SLICE("] Holdfast ready\r\n"));
 	client->says_later |= slice_starts_with_nocase(line, SLICE("* BYE")) ||
 			      is_throttled(answer) ||
 			      slice_starts_with_nocase(answer, SLICE("NO [UNAVAILABLE]"));
@@ -598,4 +600,9 @@ struct error *imap_client_pipeline(struct op *op, struct imap_client *client,
 		err = read_all_ends(op, &exchange, first_tag, count, ret_are_ok);
 	client->is_broken = err != NULL;
 	return err;
+}
+
+bool imap_client_is_at_holdfast(const struct imap_client *client)
+{
+	return client && client->is_holdfast;
 }

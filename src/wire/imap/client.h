@@ -74,3 +74,6 @@ bool imap_client_was_ended(const struct imap_client *client);
 MUST_CHECK struct error *imap_client_pipeline(struct op *op, struct imap_client *client,
 	const struct slice *commands, size_t count, imap_visitor visit, void *context,
 	bool *ret_are_ok);
+
+/* Was the greeting that of a Holdfast server? Accepts NULL. */
+bool imap_client_is_at_holdfast(const struct imap_client *client);

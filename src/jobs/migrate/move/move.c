@@ -152,6 +152,10 @@ struct error *move_open_source(struct op *op, struct mover *mover)
 	struct error *err = source_open(op, &mover->source);
 	if (!err || err->kind == ERR_UNAVAILABLE)
 		old_server_note_login(err);
+	if (!err && !mover->notes.len && imap_client_is_at_holdfast(mover->source.client))
+		move_note(op, mover,
+			"the old server is a Holdfast: two-step login, legal holds and forwards "
+			"stay behind; holdfastctl store copy takes everything");
 	return err;
 }
 
