@@ -5,7 +5,8 @@
 #include "base/sync.h"
 #include "base/world.h"
 
-#define THREADS_MAX ((size_t)16)
+#define THREADS ((size_t)16)
+#define THREADS_MAX ((size_t)48)
 
 struct shared_work {
 	parallel_work work;
@@ -37,13 +38,14 @@ static void *work_until_done(void *argument)
 	return NULL;
 }
 
-struct error *parallel_each(struct op *op, size_t count, parallel_work work, void *context)
+static struct error *run(
+	struct op *op, size_t threads, size_t count, parallel_work work, void *context)
 {
 	struct shared_work all = {.work = work, .context = context, .count = count};
 	struct worker workers[THREADS_MAX];
 	struct error *err = NULL;
 	/* The simulation has one thread. */
-	size_t width = world_hooks || op->may_not_wait ? 1 : MIN_OF(count, THREADS_MAX);
+	size_t width = world_hooks || op->may_not_wait ? 1 : MIN_OF(count, threads);
 	for (size_t i = 0; i < width; i++) {
 		struct worker *worker = &workers[i];
 		*worker = (struct worker){.all = &all, .op = *op};
@@ -67,4 +69,14 @@ struct error *parallel_each(struct op *op, size_t count, parallel_work work, voi
 		op_done(&worker->op);
 	}
 	return err;
+}
+
+struct error *parallel_each(struct op *op, size_t count, parallel_work work, void *context)
+{
+	return run(op, THREADS, count, work, context);
+}
+
+struct error *parallel_each_wide(struct op *op, size_t count, parallel_work work, void *context)
+{
+	return run(op, THREADS_MAX, count, work, context);
 }

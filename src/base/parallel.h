@@ -11,3 +11,7 @@ typedef struct error *(*parallel_work)(struct op *op, void *context, size_t inde
  * modes. After an error no further call begins, and one of the errors is returned. */
 MUST_CHECK struct error *parallel_each(
 	struct op *op, size_t count, parallel_work work, void *context);
+
+/* The same on up to 48 threads, for a restore, which has the stores to itself. */
+MUST_CHECK struct error *parallel_each_wide(
+	struct op *op, size_t count, parallel_work work, void *context);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "mail/repair/internal.h"
+#include "base/parallel.h"
 
 /* Verifies one mailbox's message rows, map and counters against each other. The counters are in the
  * head, and are authoritative. Of the rows and the map, the one that matches the counters is right;
@@ -56,16 +57,36 @@ static struct error *check_content(
 		return err;
 	if (!err)
 		return NULL;
-	s->report->content_lost++;
+	__atomic_fetch_add(&s->report->content_lost, 1, __ATOMIC_RELAXED);
 	log_error(op, "content-lost", FIELD_ID("message", op, message->id.uuid),
 		FIELD_ERROR(op, err));
 	return NULL;
+}
+
+/* Work that nothing paces, such as a restore, reads small messages from a remote store in parallel.
+ */
+static bool is_read_in_parallel(const struct mailbox_repair *s, const struct message *message)
+{
+	return !s->scope->pace && s->store->blobs->is_apart && message->size <= MIB(1);
+}
+
+struct content_page {
+	struct mailbox_repair *repair;
+	const struct message **messages;
+	size_t count;
+};
+
+static struct error *check_content_at(struct op *op, void *context, size_t index)
+{
+	const struct content_page *page = context;
+	return check_content(op, page->repair, page->messages[index]);
 }
 
 static struct error *take_rows(
 	struct op *op, void *context, const struct message *messages, size_t count)
 {
 	struct mailbox_repair *s = context;
+	struct content_page page = {s};
 	TRY(repair_keep_pace(op, s->scope, count));
 	for (size_t i = 0; i < count; i++) {
 		builder_put(&s->rows, messages[i].uid, messages[i].flags, &messages[i].keywords,
@@ -73,12 +94,16 @@ static struct error *take_rows(
 		s->bytes += messages[i].size;
 		s->count++;
 		if (s->scope->parts & REPAIR_CONTENT && !s->content_is_seen) {
+			if (is_read_in_parallel(s, &messages[i])) {
+				*ARENA_PUSH(&op->arena, page.messages, page.count) = &messages[i];
+				continue;
+			}
 			struct arena_mark mark = arena_mark(&op->arena);
 			TRY(check_content(op, s, &messages[i]));
 			arena_release(&op->arena, mark);
 		}
 	}
-	return NULL;
+	return parallel_each_wide(op, page.count, check_content_at, &page);
 }
 
 static bool same_message(const struct snapshot *a, const struct snapshot *b, uint32_t position)
