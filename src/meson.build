@@ -81,6 +81,7 @@ folders = [
   'mta/dispatch',
   'jobs/migrate',
   'jobs/backup',
+  'jobs/copy',
   'jobs/lifecycle',
   'jobs/task',
   'front/imap',

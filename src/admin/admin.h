@@ -28,7 +28,8 @@ struct admin_context {
 	const struct auth_backend *auth;
 	struct mail_store *store;
 	struct ledger *ledger;
-	struct search *search; /* NULL: there is no index */
+	struct blob_store *raw_content; /* for jobs/copy */
+	struct search *search;          /* NULL: there is no index */
 	struct consumers *consumers;
 	struct checkpoints *checkpoints;
 	struct task_runner *tasks;

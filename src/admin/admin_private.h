@@ -157,6 +157,7 @@ extern const struct admin_routes admin_sending_limit_routes;
 extern const struct admin_routes admin_session_routes;
 extern const struct admin_routes admin_share_routes;
 extern const struct admin_routes admin_status_routes;
+extern const struct admin_routes admin_store_routes;
 extern const struct admin_routes admin_task_routes;
 extern const struct admin_routes admin_tenant_routes;
 extern const struct admin_routes admin_test_mail_routes;

@@ -24,7 +24,7 @@ static const struct admin_routes *const tables[] = {&admin_status_routes, &admin
 	&admin_mail_log_routes, &admin_preview_routes, &admin_report_routes,
 	&admin_certificate_routes, &admin_rename_routes, &admin_test_mail_routes,
 	&admin_login_lock_routes, &admin_user_sheet_routes, &admin_tenant_routes,
-	&admin_caller_routes};
+	&admin_store_routes, &admin_caller_routes};
 
 #define PAGE_DEFAULT 1000
 #define PAGE_MAX 10000

@@ -41,6 +41,7 @@ sources += files(
   'system/admin_overview.c',
   'system/admin_pop3_profile.c',
   'system/admin_status.c',
+  'system/admin_store.c',
   'system/admin_tasks.c',
   'users/admin_accounts.c',
   'users/admin_acls.c',

@@ -18,8 +18,11 @@
 #include "storage/schema/account.h"
 #include "storage/schema/message.h"
 #include "storage/schema/restore_mark.h"
+#include "base/parallel.h"
+#include "storage/blob/blob_fallback.h"
+#include "storage/blob/store_record.h"
 
-#define MARK_KEY SLICE("\0")
+#define ENTRIES_AT_ONCE 10000
 #define MARK_TIMEOUT_NS (3 * NS_PER_S)
 #define PATIENCE_NS (300 * NS_PER_S)
 
@@ -42,23 +45,20 @@ bool restore_tries_again(
 
 /* ---- The mark ---- */
 
-static struct error *read_mark(
-	struct op *op, struct engine *engine, bool *ret_found, struct engine_row *ret_row)
-{
-	return engine_get(engine, op, &restore_mark_table, MARK_KEY, MARK_KEY, READ_NORMAL,
-		ret_found, ret_row);
-}
-
 /* A node also starts while its cluster has no quorum; it cannot tell then. */
 struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *engine)
 {
 	AUTO_OP(read, "restore mark");
-	struct engine_row row;
+	struct restore_mark mark;
 	bool found;
 	read.deadline_ns = clock_monotonic_ns() + MARK_TIMEOUT_NS;
-	struct error *err = read_mark(&read, engine, &found, &row);
+	struct error *err = restore_mark_get(&read, engine, &found, &mark);
 	if (err)
 		return error_is_outage(err) ? NULL : op_error_copy(op, err);
+	if (found && !mark.run_number)
+		return op_fail(op, ERR_INVALID,
+			"a copy into this store is incomplete; finish it with `holdfastctl store "
+			"switch`, or repeat `holdfastctl schema import`");
 	return found ? op_fail(op, ERR_INVALID,
 			       "a restore into this store is incomplete; run holdfastctl restore "
 			       "again")
@@ -66,21 +66,19 @@ struct error *backup_refuse_incomplete_restore(struct op *op, struct engine *eng
 }
 
 static struct error *begin_restore(
-	struct op *op, struct mail_store *mails, const struct run_reading *reading)
+	struct op *op, const struct restore_target *target, const struct run_reading *reading)
 {
 	const struct backup_run *run = &reading->manifest->run;
-	struct engine *engine = mail_store_engine(mails);
-	struct restore_mark mark = {run->id, run->number};
-	struct engine_row row;
+	struct engine *engine = mail_store_engine(target->mails);
+	struct restore_mark mark;
 	bool found;
 	if ((run->has_sealed_content && !blob_sealed_is_wanted(&blob_sealed_config)) ||
 		(run->has_content_key && !blob_sealed_config.key_file))
 		return op_fail(op, ERR_INVALID,
 			"the backup's content is compressed or encrypted; set content.compression "
 			"and content.key_file as on the server that it is from");
-	TRY(read_mark(op, engine, &found, &row));
-	if (found) {
-		TRY(row_decode(op, &restore_mark_row, row.value, &mark));
+	TRY(restore_mark_get(op, engine, &found, &mark));
+	if (found && mark.run_number && !uuid_is_nil(mark.run_id)) {
 		return uuid_equal(mark.run_id, run->id)
 			       ? NULL
 			       : op_fail(op, ERR_EXISTS,
@@ -88,22 +86,19 @@ static struct error *begin_restore(
 					 "with --run %u, or empty the store",
 					 mark.run_number, mark.run_number);
 	}
-	TRY(unused_store_clear(op, mails, reading));
-	const struct mutation put = {&restore_mark_table, MARK_KEY, MARK_KEY,
-		row_encode_in(&op->arena, &restore_mark_row, &mark), clock_realtime_us(), false};
-	return engine_write(engine, op, &put, 1, DURABLE_EVERYWHERE);
+
+	struct discarded_notices notices = {0};
+	if (!found)
+		TRY(unused_store_require(op, target->mails, reading, &notices));
+	TRY(target->empty(op, reading->context));
+	if (notices.count)
+		TRY(blob_remove_many(target->stored, op, notices.ids, notices.count));
+	return restore_mark_set(op, engine, &(struct restore_mark){run->id, run->number});
 }
 
 struct error *backup_restore_end(struct op *op, struct engine *engine)
 {
-	struct engine_row row;
-	bool found;
-	TRY(read_mark(op, engine, &found, &row));
-	if (!found)
-		return NULL;
-	const struct mutation removal = {
-		&restore_mark_table, MARK_KEY, MARK_KEY, SLICE_NONE, row.version, true};
-	return engine_write(engine, op, &removal, 1, DURABLE_EVERYWHERE);
+	return restore_mark_set(op, engine, NULL);
 }
 
 /* ---- One entry ---- */
@@ -113,8 +108,10 @@ struct unpacking {
 	const struct restore_target *target; /* NULL: the run is only verified */
 	struct restore_counts *counts;
 	const struct backup_entry *entry;
-	struct image_writer *account; /* NULL: the entry has the tables */
-	struct mutations rows;        /* in the operation's arena, until the next flush */
+	struct image_writer *account;   /* NULL: the entry has the tables */
+	struct mutations rows;          /* in the operation's arena, until the next flush */
+	struct backup_content *objects; /* likewise, for an object store */
+	size_t object_count;
 	struct arena arena;
 	struct mutations partition; /* of a CAS table, in `arena` */
 	struct hash_map damaged;    /* the keys of chunks */
@@ -173,15 +170,23 @@ static struct error *take_content(
 {
 	struct arena *arena = &op->arena;
 	const struct blob_id id = {content->id};
-	uint8_t *digest = arena_alloc(arena, SHA256_SIZE);
-	sha256_of(content->bytes, digest);
 	if (content->is_held)
 		mutations_put(&u->rows, &message_table, key_id(arena, id.uuid),
 			key_kind_row(arena, MESSAGE_HOLD),
 			row_encode_in(arena, &content_hold_row, &(struct content_hold){0}),
 			blob_put_us(id));
-	return blob_put(
-		u->target->stored, op, id, content->bytes, slice_of(digest, SHA256_SIZE), &u->rows);
+	if (!blob_is_apart(u->target->stored, id))
+		return blob_put_copy(u->target->stored, op, id, content->bytes, &u->rows);
+	*ARENA_PUSH(arena, u->objects, u->object_count) = *content;
+	return NULL;
+}
+
+static struct error *put_object(struct op *op, void *context, size_t index)
+{
+	const struct unpacking *u = context;
+	const struct backup_content *content = &u->objects[index];
+	return blob_put_copy(
+		u->target->stored, op, (struct blob_id){content->id}, content->bytes, NULL);
 }
 
 /* The bytes are restored in any case, so the right key still opens them later. */
@@ -255,6 +260,10 @@ static struct error *take_chunk(struct op *op, void *context, const struct backu
 static struct error *flush(struct op *op, void *context)
 {
 	struct unpacking *u = context;
+	RESTORE_PATIENTLY(u->reading, parallel_each_wide(op, u->object_count, put_object, u));
+	u->objects = NULL;
+	u->object_count = 0;
+
 	if (u->target)
 		RESTORE_PATIENTLY(u->reading,
 			image_write_rows(op, mail_store_engine(u->target->mails), &u->rows));
@@ -369,35 +378,25 @@ static void *read_entries(void *argument)
 
 static struct error *read_catalog(struct op *op, struct segment_work *work, struct slice name)
 {
-	RESTORE_PATIENTLY(
-		work->reading, segment_entries(op, work->reading->store, name, &work->entries));
+	struct entry_list more;
+	RESTORE_PATIENTLY(work->reading, segment_entries(op, work->reading->store, name, &more));
+	for (size_t i = 0; i < more.count; i++)
+		*ARENA_PUSH(&op->arena, work->entries.items, work->entries.count) = more.items[i];
 	return NULL;
 }
 
-static struct error *read_segment(struct op *op, const struct run_reading *reading,
-	const struct restore_target *target, struct restore_counts *counts,
-	const struct hash_map *copied, const struct backup_segment *segment)
+static struct error *read_gathered(struct segment_work *work)
 {
-	struct segment_work work = {.reading = reading,
-		.target = target,
-		.counts = counts,
-		.copied = copied,
-		.has_accounts = segment->has_accounts,
-		.op = op};
 	pthread_t threads[RESTORE_JOBS_MAX];
-	struct error *err = read_catalog(op, &work, segment->name);
-	if (backup_error_is_damage(err))
-		note_damage(op, reading, counts, "the catalog", err);
-	if (err)
-		return backup_error_is_damage(err) ? NULL : err;
-	size_t count = MIN_OF(work.entries.count, (size_t)reading->jobs);
-	mutex_init(&work.lock);
+	const size_t count = MIN_OF(work->entries.count, (size_t)work->reading->jobs);
 	for (size_t i = 0; i < count; i++)
-		thread_start(&threads[i], "restore", read_entries, &work);
+		thread_start(&threads[i], "restore", read_entries, work);
 	for (size_t i = 0; i < count; i++)
 		thread_join(threads[i]);
-	mutex_done(&work.lock);
-	return work.failure;
+
+	work->entries = (struct entry_list){0};
+	work->next = 0;
+	return work->failure;
 }
 
 static struct error *check_both_copies(struct op *op, const struct run_reading *reading,
@@ -422,6 +421,7 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 	const struct hash_map *copied)
 {
 	const struct run_manifest *manifest = reading->manifest;
+	struct segment_work work = {reading, target, counts, copied, .lock = MUTEX_INIT, .op = op};
 	struct arena_mark mark = arena_mark(&op->arena);
 	RESTORE_PATIENTLY(reading, check_both_copies(op, reading, counts,
 					   run_manifest_name(&op->arena, &manifest->run)));
@@ -429,8 +429,17 @@ static struct error *read_segments(struct op *op, const struct run_reading *read
 		const struct backup_segment *segment = &manifest->segments[i];
 		RESTORE_PATIENTLY(reading, check_both_copies(op, reading, counts,
 						   arena_cstr(&op->arena, segment->name)));
-		TRY(op_release(
-			op, mark, read_segment(op, reading, target, counts, copied, segment)));
+		struct error *err = read_catalog(op, &work, segment->name);
+		if (backup_error_is_damage(err))
+			note_damage(op, reading, counts, "the catalog", err);
+		else
+			TRY(err);
+
+		/* A large account has a segment to itself, so the jobs share many segments. */
+		work.has_accounts = segment->has_accounts;
+		if (!work.has_accounts || i + 1 == manifest->segment_count ||
+			!segment[1].has_accounts || work.entries.count >= ENTRIES_AT_ONCE)
+			TRY(op_release(op, mark, read_gathered(&work)));
 	}
 	return NULL;
 }
@@ -460,7 +469,7 @@ struct error *backup_restore_run(struct op *op, const struct run_reading *readin
 	const struct restore_target *target, struct restore_counts *counts)
 {
 	struct engine *engine = mail_store_engine(target->mails);
-	RESTORE_PATIENTLY(reading, begin_restore(op, target->mails, reading));
+	RESTORE_PATIENTLY(reading, begin_restore(op, target, reading));
 	RESTORE_PATIENTLY(reading, backup_record_restored(op, engine, reading->manifest->run.id));
 	return read_run(op, reading, target, counts);
 }

@@ -28,6 +28,8 @@ struct run_reading {
 struct restore_target {
 	struct mail_store *mails;
 	struct blob_store *stored; /* content below compression and encryption */
+				   /* Removes what the store has, which is no mail. */
+	struct error *(*empty)(struct op *op, void *context);
 	/* Called for each account when it exists, also if an interrupted restore has created it.
 	 * `has_keys`: its content can be decrypted. */
 	struct error *(*finish_account)(

@@ -6,12 +6,14 @@
 #include "storage/schema/directory.h"
 #include "storage/schema/homes.h"
 #include "storage/schema/table_policy.h"
+#include "storage/blob/blob.h"
 
 #define PAGE 256
 
 struct clearing {
 	struct mail_store *mails;
 	const struct run_reading *reading;
+	struct discarded_notices *notices;
 };
 
 typedef struct error *(*partition_visitor)(
@@ -52,12 +54,31 @@ static struct error *skip_row(struct op *op, void *context, const struct mutatio
 	return NULL;
 }
 
+/* Mail from anywhere else has a Received field after Delivered-To. */
+static bool is_own_notice(struct slice start)
+{
+	struct slice line;
+	return slice_starts_with(start, SLICE("Return-Path: <>\r\nDelivered-To: ")) &&
+	       slice_split(&start, '\n', &line) && slice_split(&start, '\n', &line) &&
+	       slice_starts_with(start, SLICE("From: Holdfast <postmaster@"));
+}
+
 static struct error *refuse_mail(
 	struct op *op, void *context, const struct image_content *contents, size_t count)
 {
-	for (size_t i = 0; i < count; i++)
-		if (contents[i].kind != IMAGE_DOCUMENT)
-			return in_use(op);
+	const struct clearing *c = context;
+	struct blob_store *blobs = mail_store_blobs(c->mails);
+	for (size_t i = 0; i < count; i++) {
+		struct slice start;
+		if (contents[i].kind == IMAGE_DOCUMENT)
+			continue;
+		struct error *err = blob_read(blobs, op, contents[i].id, 0, KIB(1), &start);
+		if (err || contents[i].kind == IMAGE_HELD || !is_own_notice(start))
+			return err && error_is_outage(err) ? err : in_use(op);
+		if (blob_is_apart(blobs, contents[i].id) && contents[i].kind == IMAGE_MESSAGE &&
+			c->notices->count < ARRAY_SIZE(c->notices->ids))
+			c->notices->ids[c->notices->count++] = contents[i].id;
+	}
 	return NULL;
 }
 
@@ -66,68 +87,32 @@ static bool has_no_content(void *context, struct uuid id)
 	return false;
 }
 
-/* The tombstones of an account that the run has too, or of a removed user, would hide restored
- * rows.
- */
+/* A store that has an account of the run is its source, or has been restored already. */
 static struct error *require_unused(
 	struct op *op, const struct clearing *c, const struct table *table, struct slice partition)
 {
-	const struct image_sink sink = {skip_row, refuse_mail, has_no_content, NULL};
-	const struct run_manifest *manifest = c->reading->manifest;
+	const struct image_sink sink = {skip_row, refuse_mail, has_no_content, (void *)c};
+	const struct run_manifest *manifest = c->reading ? c->reading->manifest : NULL;
 	struct backup_entry saved = {0};
 	struct account_image image;
 	struct account_id account;
 	if (!account_of_partition(partition, &account))
 		return in_use(op);
 	TRY(account_image_read(op, c->mails, account, &sink, &image));
-	if (uuid_made_at_us(account.uuid) <= manifest->run.ended_us)
+	if (manifest && uuid_made_at_us(account.uuid) <= manifest->run.ended_us)
 		TRY(run_find_account(
 			op, c->reading->store, manifest, account.uuid, SLICE_NONE, &saved));
 	return image.problem_count || image.is_removed || saved.index_length ? in_use(op) : NULL;
 }
 
-static struct error *remove_partition(
-	struct op *op, const struct clearing *c, const struct table *table, struct slice partition)
+struct error *unused_store_require(struct op *op, struct mail_store *mails,
+	const struct run_reading *reading, struct discarded_notices *inout_notices)
 {
-	struct engine *engine = mail_store_engine(c->mails);
-	struct cas cas = {.table = table, .partition = partition};
-	struct engine_rows found;
-	struct mutations deletes;
-	struct slice current;
-	TRY(engine_scan(engine, op, table, partition, SLICE_NONE, SLICE_NONE, SIZE_MAX, false,
-		READ_SERIAL, &found));
-	mutations_init(&deletes, &op->arena);
-	for (size_t i = 0; i < found.count; i++) {
-		if (!found.rows[i].key.len)
-			cas.expected = found.rows[i].value;
-		mutations_delete(&deletes, table, partition, found.rows[i].key, 0);
-	}
-	cas.mutations = deletes.items;
-	cas.mutation_count = deletes.count;
-	return deletes.count ? engine_cas(engine, op, &cas, &current) : NULL;
-}
-
-/* A restore would skip the partitions of a CAS table that exist. Plain rows stay, because their
- * tombstones would hide the older rows of the run. */
-struct error *unused_store_clear(
-	struct op *op, struct mail_store *mails, const struct run_reading *reading)
-{
-	const struct clearing c = {mails, reading};
+	const struct clearing c = {mails, reading, inout_notices};
 	size_t count;
 	const struct table *const *tables = table_all(&count);
-	/* A CAS would clear only one data centre. */
-	if (mail_store_engine(mails)->has_remote_datacenters) {
-		TRY(each_partition(op, &c, &account_table, refuse));
-		TRY(each_partition(op, &c, &user_table, refuse));
-		return each_partition(op, &c, &domain_table, refuse);
-	}
 	for (size_t i = 0; i < count; i++)
 		if (table_policy_of(tables[i]).backup == BACKUP_WITH_CONTENT)
 			TRY(each_partition(op, &c, tables[i], refuse));
-	TRY(each_partition(op, &c, &account_table, require_unused));
-	for (size_t i = 0; i < count; i++)
-		if (tables[i]->kind == TABLE_CAS &&
-			table_policy_of(tables[i]).backup == BACKUP_COPIED)
-			TRY(each_partition(op, &c, tables[i], remove_partition));
-	return each_partition(op, &c, &account_table, remove_partition);
+	return each_partition(op, &c, &account_table, require_unused);
 }

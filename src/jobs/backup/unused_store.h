@@ -1,10 +1,17 @@
 #pragma once
 
-/* Makes way for a restore in a store that holds no mail, such as one that `init` has set up. */
+/* Recognises a store that holds no mail, such as one that `init` has set up. */
 
 #include "jobs/backup/restore.h"
+#include "storage/blob/blob.h"
 
-/* Removes its domains, users, aliases, keys and empty accounts. It can be repeated. ERR_EXISTS: the
- * store is in use, and nothing was changed. */
-MUST_CHECK struct error *unused_store_clear(
-	struct op *op, struct mail_store *mails, const struct run_reading *reading);
+/* Their objects, which the caller removes after the rows. Orphan collection finds any others. */
+struct discarded_notices {
+	struct blob_id ids[100];
+	size_t count;
+};
+
+/* ERR_EXISTS: it has mail other than the server's own notices, or an account of the run, which may
+ * be NULL. */
+MUST_CHECK struct error *unused_store_require(struct op *op, struct mail_store *mails,
+	const struct run_reading *reading, struct discarded_notices *inout_notices);

@@ -20,6 +20,7 @@
 #include "jobs/task/undo_kind.h"
 #include "jobs/task/upgrade_kind.h"
 #include "storage/schema/feature_level.h"
+#include "jobs/task/move_content_kind.h"
 
 /* ---- Reports ---- */
 
@@ -423,6 +424,17 @@ const struct task_kind task_kinds[] = {
 		.takes_account = true,
 		.counts = task_accept_loss_counts,
 		.step = task_accept_loss_step},
+	{.name = "move-content",
+		.help = "Copies the content of content.fallback_store to content.store, and "
+			"verifies it.",
+		.counts = task_move_content_counts,
+		.step = task_move_content_step},
+	{.name = "empty-fallback",
+		.help = "Does the same as move-content, and removes the verified content from the "
+			"fallback.",
+		.counts = task_move_content_counts,
+		.parts = MOVE_CONTENT_REMOVES,
+		.step = task_move_content_step},
 	{.name = "gc",
 		.help = "Finds orphaned content, which is then removed after content.grace.",
 		AUDITS(tidied_counts, AUDIT_COLLECTS)},

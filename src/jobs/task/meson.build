@@ -9,6 +9,7 @@ sources += files(
   'index_kinds.c',
   'kinds.c',
   'list.c',
+  'move_content_kind.c',
   'move_kind.c',
   'phases.c',
   'reconcile_kind.c',

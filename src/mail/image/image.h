@@ -67,3 +67,6 @@ MUST_CHECK struct error *image_writer_finish(struct op *op, struct image_writer 
 /* Writes plain rows of a restore, which are durable at the latest with the next CAS. */
 MUST_CHECK struct error *image_write_rows(
 	struct op *op, struct engine *engine, const struct mutations *rows);
+
+/* Makes the sweep finish the account's intents, and the consumers read its log. */
+void image_put_dirty_marker(struct op *op, struct account_id account, struct mutations *out);

@@ -263,8 +263,7 @@ static struct error *finish_folder(struct op *op, const struct image_writer *wri
 	return put_grants(op, writer->account, id, row.acl, state->modseq, out);
 }
 
-/* So that the sweep finishes the account's intents. */
-static void put_dirty_marker(struct op *op, struct account_id account, struct mutations *out)
+void image_put_dirty_marker(struct op *op, struct account_id account, struct mutations *out)
 {
 	uint64_t now_us = clock_realtime_us();
 	mutations_put(out, &dirty_table,
@@ -304,7 +303,7 @@ struct error *image_writer_finish(struct op *op, struct image_writer *writer)
 		if (kind == ACCOUNT_MAILBOX)
 			TRY(finish_folder(op, writer, &head[i], &state, &rows));
 		if (kind == ACCOUNT_INTENT)
-			put_dirty_marker(op, writer->account, &rows);
+			image_put_dirty_marker(op, writer->account, &rows);
 	}
 	head->value = row_encode_in(&op->arena, &account_static_row, &state);
 	TRY(image_write_rows(op, engine, &rows));

@@ -79,6 +79,7 @@ const struct ctl_group ctl_groups[] = {
 	{"import", "Import mail from Maildir, mbox or an IMAP server", .is_common = true},
 	{"export", "Export mail to Maildir, mbox or an IMAP server"},
 	{"schema", "Create, check and upgrade the tables in Cassandra or PostgreSQL", "Clusters"},
+	{"store", "Move the rows or the content to other stores"},
 	{"consistency", "Show and pin consistency levels"},
 	{"dc", "Show, drain and fail over data centres"},
 	{"uncertain", "Inspect writes whose outcome is unknown"},
@@ -122,7 +123,7 @@ extern const struct ctl_command ctl_account_commands[], ctl_folder_commands[],
 	ctl_james_commands[], ctl_vault_commands[], ctl_backup_run_commands[],
 	ctl_backup_commands[], ctl_restore_account_commands[], ctl_data_centre_commands[],
 	ctl_schema_commands[], ctl_salvage_commands[], ctl_export_commands[], ctl_import_commands[],
-	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[];
+	ctl_imap_commands[], ctl_convert_commands[], ctl_tenant_commands[], ctl_store_commands[];
 
 static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_folder_commands,
 	ctl_address_commands, ctl_task_commands, ctl_node_commands, ctl_init_commands,
@@ -132,7 +133,7 @@ static const struct ctl_command *const tables[] = {ctl_account_commands, ctl_fol
 	ctl_backup_run_commands, ctl_backup_commands, ctl_restore_account_commands,
 	ctl_data_centre_commands, ctl_schema_commands, ctl_salvage_commands, ctl_export_commands,
 	ctl_import_commands, ctl_imap_commands, ctl_tenant_commands, ctl_convert_commands,
-	ctl_own_commands};
+	ctl_store_commands, ctl_own_commands};
 
 bool ctl_next_command(struct ctl_cursor *cursor, const char *group, const char *verb)
 {

@@ -10,7 +10,6 @@
 #include "base/clock_guard.h"
 #include "base/disk_room.h"
 #include "jobs/backup/mount_call.h"
-#include "jobs/backup/restore.h"
 #include "jobs/backup/settings.h"
 #include "mail/store/account/known_damage.h"
 #include "programs/holdfastd/advice.h"
@@ -69,6 +68,7 @@
 #include "base/suspects.h"
 #include "base/log.h"
 #include "users/directory/tenants.h"
+#include "jobs/task/move_content_kind.h"
 
 struct server {
 	void (*fail)(const char *reason);
@@ -450,7 +450,6 @@ static struct error *open_storage(struct op *op, struct server *server)
 		log_warn(op, "doubtful-setting", FIELD_TEXT("what", unusable));
 	TRY(storage_open(op, &server->data, owner, is_told_to_stop, &server->storage));
 	TRY(event_bus_open(op, server->storage.engine, &server->bus));
-	TRY(backup_refuse_incomplete_restore(op, server->storage.engine));
 	struct error *blank = blank_store_check(op, server->storage.engine);
 	if (blank) {
 		storage_disown_postgresql(&server->storage);
@@ -479,6 +478,7 @@ static struct error *open_storage(struct op *op, struct server *server)
 		.store = mails,
 		.auth = auth,
 		.ledger = server->storage.ledger,
+		.raw_content = server->storage.content.primary,
 		.search = server->storage.search,
 		.checkpoints = server->storage.checkpoints,
 		.consumers = server->storage.consumers,
@@ -529,6 +529,9 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 	neighbours_count_queue(server->neighbours, outbound_queue(server->sending.outbound));
 	if (app_config.role == ROLE_FRONT)
 		task_runner_abstain();
+	task_move_content_set_stores(&(struct content_move){server->storage.content.fallback,
+		server->storage.content.primary, content_fallback_name(&server->lifetime.arena),
+		node.settings.content});
 	server->tasks = task_runner_start(
 		server->storage.mails, server->storage.accounts, server->storage.search, &node);
 	server->admin_context.tasks = server->tasks;

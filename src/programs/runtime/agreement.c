@@ -8,6 +8,7 @@
 #include "programs/runtime/app_settings.h"
 #include "programs/runtime/discovery.h"
 #include "programs/runtime/storage.h"
+#include "storage/cluster/running.h"
 
 #define SILENT_US (60 * US_PER_S)
 #define NONE "none"
@@ -116,7 +117,8 @@ void agreement_check(
 		if (!slice_equal(other->datacenter, self->datacenter))
 			continue;
 		compare(op, other, own->replication, theirs->replication, &mode);
-		compare(op, other, own->content, theirs->content, &content);
+		if (!node_contents_agree(own->content, theirs->content))
+			compare(op, other, own->content, theirs->content, &content);
 		compare(op, other, own->backup, theirs->backup, &backup);
 		compare(op, other, own->shared_name, theirs->shared_name, &name);
 	}

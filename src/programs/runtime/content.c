@@ -17,6 +17,9 @@
 #include "storage/blob/blob_verified.h"
 #include "storage/engine/rocksdb.h"
 #include "storage/blob/seal.h"
+#include "storage/blob/blob_fallback.h"
+#include "storage/blob/store_record.h"
+#include "storage/schema/feature_level.h"
 
 HEALTH_SIGNAL(s3_fails, HEALTH_STORAGE, 2,
 	"the object store is unavailable or refuses access, so message content cannot be stored or "
@@ -29,6 +32,11 @@ HEALTH_SIGNAL(folder_fails, HEALTH_STORAGE, 2,
 	"data directory",
 	.traits = HEALTH_IS_OUTAGE | HEALTH_IS_LOCAL);
 
+HEALTH_SIGNAL(fallback_fails, HEALTH_STORAGE, 2,
+	"the fallback bucket is unavailable, so older mail cannot be read or removed; check the "
+	"section fallback_s3",
+	.traits = HEALTH_IS_OUTAGE);
+
 #define KEY_SAMPLES 4
 #define PROBES_PER_VERSIONING_CHECK 60
 
@@ -39,6 +47,65 @@ uint64_t content_cache_bytes;
 uint64_t content_inline_max;
 
 const char *const content_compressions[] = {[BLOB_PLAIN] = "none", [BLOB_ZSTD] = "zstd", NULL};
+
+const char *const content_fallbacks[] = {
+	[FALLBACK_NONE] = "none", [FALLBACK_DATABASE] = "database", [FALLBACK_S3] = "s3", NULL};
+int content_fallback;
+
+static const char *bucket_name(struct arena *arena, const struct blob_s3_config *config)
+{
+	return arena_printf(arena, NEED_BUCKET "%s/%s", config->client.bucket,
+		config->prefix ? config->prefix : "");
+}
+
+const char *content_name(struct arena *arena, enum content_store store)
+{
+	return store == CONTENT_S3 ? bucket_name(arena, &blob_s3_config) : NEED_ROWS;
+}
+
+const char *content_fallback_name(struct arena *arena)
+{
+	if (content_fallback == FALLBACK_S3)
+		return bucket_name(arena, &blob_fallback_s3_config);
+	return content_fallback ? NEED_ROWS : NULL;
+}
+
+/* It shares the timeouts and limits of the section s3. */
+static struct error *open_fallback_s3(
+	struct op *op, struct engine *engine, struct blob_store **ret_blobs)
+{
+	struct blob_s3_config config = blob_fallback_s3_config;
+	struct s3_config *s3 = &config.client;
+	if (!s3->endpoint || !s3->bucket ||
+		!((s3->access_key && s3->secret_file) || s3->credentials_file || s3->token_file))
+		return op_fail(op, ERR_INVALID,
+			"s3 requires an endpoint, a bucket and credentials in the section "
+			"fallback_s3");
+
+	s3->connect_ms = blob_s3_config.client.connect_ms;
+	s3->stall_ms = blob_s3_config.client.stall_ms;
+	s3->tries = blob_s3_config.client.tries;
+	s3->parallel = blob_s3_config.client.parallel;
+	s3->part_bytes = blob_s3_config.client.part_bytes;
+	config.rows = engine;
+	return blob_s3_open(op, &config, ret_blobs);
+}
+
+/* Two endpoints may lead to one bucket, which emptying the fallback would then destroy. */
+static struct error *check_fallback(struct op *op, enum content_store store)
+{
+	struct blob_store *blobs = NULL;
+	if (content_fallback == FALLBACK_S3)
+		TRY(open_fallback_s3(op, NULL, &blobs));
+	blob_store_close(blobs);
+
+	const char *name = content_fallback_name(&op->arena);
+	if (name && strcmp(name, content_name(&op->arena, store)) == 0)
+		return op_fail(op, ERR_INVALID,
+			"names the same store as content.store; two buckets must differ in name or "
+			"prefix");
+	return NULL;
+}
 
 static struct error *check_s3(struct op *op, const char **ret_setting)
 {
@@ -70,6 +137,8 @@ struct error *content_check(struct op *op, enum content_store store, const char 
 {
 	if (store == CONTENT_S3)
 		TRY(check_s3(op, ret_setting));
+	*ret_setting = "content.fallback_store";
+	TRY(check_fallback(op, store));
 	*ret_setting = "content.key_file";
 	return blob_sealed_check(op, &blob_sealed_config);
 }
@@ -132,6 +201,21 @@ static struct error *open_store(struct op *op, enum content_store store,
 	return NULL;
 }
 
+static struct error *add_fallback(struct op *op, const struct data_directory *data,
+	struct engine *engine, struct content_source *source, struct blob_store **inout_blobs)
+{
+	if (content_fallback == FALLBACK_S3) {
+		TRY(open_fallback_s3(op, engine, &source->fallback));
+		source->fallback->owner = source->fallback_owner =
+			blob_owner_new(source->fallback, engine);
+	} else if (content_fallback == FALLBACK_DATABASE && source->s3) {
+		TRY(open_store(op, CONTENT_ENGINE, data, engine, source, &source->fallback));
+	}
+	if (source->fallback)
+		*inout_blobs = blob_fallback_new(*inout_blobs, source->fallback);
+	return NULL;
+}
+
 /* A node that joins an encrypted store without keys could read nothing, and the other nodes would
  * refuse what it writes. A store that cannot be asked now is reported by the probe. */
 static struct error *require_keys(struct op *op, struct blob_store *blobs)
@@ -165,9 +249,12 @@ struct error *content_open(struct op *op, enum content_store store,
 	if (content_inline_max)
 		TRY(data_directory_need_format(op, data, DATA_FORMAT_INLINE));
 	TRY(open_store(op, store, data, engine, source, &blobs));
-	bool may_lack_keys =
-		engine->is_shared && !blob_sealed_config.key_file && !source->was_unavailable;
+	source->primary = blobs;
+	/* From feature level 5 on, the store's record names the keys. */
+	bool may_lack_keys = !features_allow(FEATURE_LEVEL_5) && engine->is_shared &&
+			     !blob_sealed_config.key_file && !source->was_unavailable;
 	struct error *err = may_lack_keys ? require_keys(op, blobs) : NULL;
+	err = err ? err : add_fallback(op, data, engine, source, &blobs);
 	blobs = blob_verified_new(blobs, engine);
 	/* This layer is below compression and encryption, so those apply to inline content too. It
 	 * is always present, to read content that was stored under another limit. */
@@ -190,6 +277,7 @@ struct error *content_open(struct op *op, enum content_store store,
 void content_source_done(struct content_source *source)
 {
 	blob_owner_free(source->owner);
+	blob_owner_free(source->fallback_owner);
 	free(source->folder);
 }
 
@@ -262,6 +350,10 @@ static bool probe_s3(struct op *op, struct content_source *source, const _Atomic
 bool content_probe(struct content_source *source, const _Atomic bool *is_stopping)
 {
 	AUTO_OP(op, "content probe");
+	if (source->fallback_owner) {
+		op.deadline_ns = clock_monotonic_ns() + CHECK_NS;
+		health_record(&fallback_fails, &op, blob_s3_check(&op, source->fallback));
+	}
 	if (source->s3)
 		return probe_s3(&op, source, is_stopping);
 	return !source->folder || probe_folder(&op, source->folder);

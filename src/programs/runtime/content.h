@@ -23,6 +23,15 @@ enum content_store {
 	CONTENT_POSTGRESQL
 };
 
+/* content.fallback_store */
+enum content_fallback { FALLBACK_NONE, FALLBACK_DATABASE, FALLBACK_S3 };
+extern const char *const content_fallbacks[];
+extern int content_fallback;
+
+/* The stores' names, as in storage/blob/store_record.h. NULL: there is no fallback. */
+const char *content_name(struct arena *arena, enum content_store store);
+const char *content_fallback_name(struct arena *arena);
+
 /* Validates the store's settings. On ERR_INVALID, *ret_setting names the faulty one. */
 MUST_CHECK struct error *content_check(
 	struct op *op, enum content_store store, const char **ret_setting);
@@ -35,6 +44,9 @@ struct content_source {
 	struct blob_store *stored; /* borrowed: the layer below compression and encryption */
 	bool was_unavailable;      /* when it was opened */
 	unsigned probes;
+	/* Borrowed: the stores below all layers. `fallback` may be NULL. */
+	struct blob_store *primary, *fallback;
+	struct blob_owner *fallback_owner;
 };
 
 /* An unreachable object store is opened with a warning, because only operations on content need it.

@@ -19,6 +19,7 @@ sources += files(
   'storage_cassandra.c',
   'storage_monitor.c',
   'storage_postgresql.c',
+  'store_check.c',
 )
 
 unit_tests += {

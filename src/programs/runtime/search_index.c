@@ -3,6 +3,7 @@
 #include "storage/blob/blob_sealed.h"
 #include "search/index/fts5/fts5.h"
 #include "search/index/opensearch/opensearch.h"
+#include "storage/checkpoint/file.h"
 
 enum index_kind { INDEX_AUTO, INDEX_FTS5, INDEX_OPENSEARCH, INDEX_NONE };
 
@@ -73,6 +74,9 @@ struct error *search_index_open(struct op *op, const struct data_directory *data
 		.has_words = config.has_words,
 		.has_attached = search_wants_attachments()};
 	*ret_search = NULL;
+	/* An index from before the encryption has the mail's text in the clear. */
+	if (kind != INDEX_FTS5 && blob_sealed_config.key_file)
+		TRY(file_remove_tree(op, fts5.folder));
 	if (kind == INDEX_NONE)
 		return NULL;
 	if (kind == INDEX_OPENSEARCH)

@@ -30,6 +30,9 @@
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
 #include "users/directory/rename.h"
+#include "programs/runtime/store_check.h"
+#include "storage/cluster/running.h"
+#include "jobs/backup/restore.h"
 
 /* The reason for waiting is logged again this often. */
 #define LOG_AGAIN_NS (30 * NS_PER_S)
@@ -69,6 +72,8 @@ const struct setting storage_settings[] = {
 		"Row store: embedded RocksDB, or PostgreSQL or Cassandra, which several nodes share."},
 	{"content.store", SETTING_CHOICE, &config.content_store, "rocksdb", 0, 0, content_stores, false,
 		"Where new message content is stored: in the row store (with RocksDB, in files from 256 KiB), in one file per message, or in S3. rocksdb means the row store with any engine, and so does the engine's own name."},
+	{"content.fallback_store", SETTING_CHOICE, &content_fallback, "none", 0, 0, content_fallbacks, false,
+		"A second store from which content is read while it moves: database (the row store and, with RocksDB, its files), or s3 (the section fallback_s3)."},
 	{"content.compression", SETTING_CHOICE, &blob_sealed_config.compression, "none", 0, 0, content_compressions, false,
 		"Compression of new content. Compressed content is read with either value."},
 	{"content.key_file", SETTING_FILE, &blob_sealed_config.key_file, "", 0, 0, NULL, false,
@@ -275,28 +280,39 @@ static struct error *open_checkpoints(
 		.data = data->path,
 		.rows = DATA_ROWS,
 		.files = files,
-		.content = config.content_store == CONTENT_S3 ? NULL : DATA_CONTENT,
+		.content = config.content_store == CONTENT_S3 && !storage->content.folder
+				   ? NULL
+				   : DATA_CONTENT,
 		.content_store = content_stores[config.content_store]};
 	return checkpoints_open(op, &options, &storage->checkpoints);
+}
+
+struct error *storage_open_unchecked(struct op *op, const struct data_directory *data,
+	bool (*is_told_to_stop)(void), struct storage *storage)
+{
+	storage->folder = data->path;
+	if (config.engine_kind == ENGINE_ROCKSDB)
+		TRY(open_rows(op, data, storage->owner, storage));
+	else
+		TRY(wait_for_database(op, data, storage, is_told_to_stop));
+	TRY(data_directory_node_id(op, data, &storage->node));
+	TRY(feature_gate_pass(op, storage->engine, storage->node));
+	return open_mail(op, data, storage);
 }
 
 struct error *storage_open(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, bool (*is_told_to_stop)(void), struct storage *storage)
 {
-	storage->folder = data->path;
 	storage->owner = owner;
-	if (config.engine_kind == ENGINE_ROCKSDB)
-		TRY(open_rows(op, data, owner, storage));
-	else
-		TRY(wait_for_database(op, data, storage, is_told_to_stop));
-	TRY(data_directory_node_id(op, data, &storage->node));
-	TRY(feature_gate_pass(op, storage->engine, storage->node));
-	TRY(open_mail(op, data, storage));
+	TRY(storage_open_unchecked(op, data, is_told_to_stop, storage));
+	/* Only a server has an owner. It must not claim a bucket for half of the rows. */
+	if (owner.engine_failed)
+		TRY(backup_refuse_incomplete_restore(op, storage->engine));
+	TRY(store_check(op, storage));
 	if (storage->postgresql)
 		TRY(storage_renew_after_failover(op, storage, is_told_to_stop));
 	if (levels_are_pop3_only())
 		storage->maildrops = maildrops_new(storage->mails, usage_is_wanted());
-	TRY(content_claim(op, &storage->content));
 	TRY(open_checkpoints(op, data, storage));
 	TRY(open_consumers(op, storage));
 	TRY(search_index_open(op, data, storage->mails, !storage->cluster, &storage->search));
@@ -326,12 +342,16 @@ const char *storage_engine_name(void)
 	return engine_kinds[config.engine_kind];
 }
 
+const char *storage_content_name(struct arena *arena)
+{
+	return content_name(arena, (enum content_store)config.content_store);
+}
+
 const char *storage_describe_content(struct arena *arena)
 {
-	if (config.content_store != CONTENT_S3)
-		return "the database";
-	return arena_printf(arena, "bucket %s/%s", blob_s3_config.client.bucket,
-		blob_s3_config.prefix ? blob_s3_config.prefix : "");
+	const char *name = storage_content_name(arena), *fallback = content_fallback_name(arena);
+	return fallback ? arena_printf(arena, "%s" CONTENT_FALLBACK_SEPARATOR "%s", name, fallback)
+			: name;
 }
 
 const char *storage_datacenter(const struct storage *storage)

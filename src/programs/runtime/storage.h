@@ -33,6 +33,7 @@ struct storage {
 	struct ledger *ledger;
 	struct blob_store *blobs;
 	struct content_source content;
+	bool is_checked; /* against its record: store_check.h */
 	struct storage_monitor *monitor;
 	struct mail_store *mails;
 	struct maildrops *maildrops; /* NULL unless the preset is pop3-multi-dc */
@@ -67,6 +68,11 @@ MUST_CHECK struct error *storage_check(struct op *op, const char **ret_setting);
 MUST_CHECK struct error *storage_open(struct op *op, const struct data_directory *data,
 	struct rocksdb_owner owner, bool (*is_told_to_stop)(void), struct storage *storage);
 
+/* Opens only the rows, the content and the mail store, whatever the store's record says. It neither
+ * claims the content store nor starts any work. */
+MUST_CHECK struct error *storage_open_unchecked(struct op *op, const struct data_directory *data,
+	bool (*is_told_to_stop)(void), struct storage *storage);
+
 /* Opens a restored directory for inspection, with the embedded engine. `content_store` is a value
  * of content.store. No background work, index or consumer is started. */
 MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_directory *data,
@@ -76,6 +82,9 @@ MUST_CHECK struct error *storage_open_copy(struct op *op, const struct data_dire
 const char *storage_engine_name(void);
 
 /* Where content is kept: "the database", or a bucket and prefix without the endpoint. */
+const char *storage_content_name(struct arena *arena);
+
+/* The same, followed by the fallback store if there is one. */
 const char *storage_describe_content(struct arena *arena);
 
 /* Does the database take connections? True for the embedded engine. */

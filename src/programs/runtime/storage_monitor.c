@@ -12,6 +12,7 @@
 #include "base/metric.h"
 #include "users/directory/quota_policy.h"
 #include "mail/gc/orphan_guard.h"
+#include "programs/runtime/store_check.h"
 
 METRIC_GAUGE_OPTIONAL(disk_free, "disk_free_bytes", "Free space for the data directory");
 METRIC_GAUGE_OPTIONAL(disk_size, "disk_size_bytes", "Size of the data directory's file system");
@@ -83,11 +84,24 @@ static bool probe_rows(struct storage *storage)
 	return !err && (!storage->postgresql || storage_probe_postgresql(storage));
 }
 
+/* The other probes report a store that does not answer. */
+static bool may_serve(struct storage *storage)
+{
+	AUTO_OP(op, "store check");
+	struct error *err = storage->owner.engine_failed ? store_check_again(&op, storage) : NULL;
+	if (!err || err->kind != ERR_INVALID)
+		return true;
+	log_error(&op, "store-unusable", FIELD_ERROR(&op, err));
+	storage->owner.engine_failed(storage->owner.context, err->message);
+	return false;
+}
+
 static bool probe(struct prober *prober)
 {
 	struct storage *storage = prober->storage;
 	if (prober->kind == PROBE_CONTENT)
-		return content_probe(&storage->content, &prober->job.is_stopping);
+		return may_serve(storage) &&
+		       content_probe(&storage->content, &prober->job.is_stopping);
 	return prober->kind == PROBE_SEARCH ? search_probe(storage->search) : probe_rows(storage);
 }
 

@@ -94,6 +94,14 @@ struct error *blob_is_exclusive(struct blob_store *store, struct op *op, bool *r
 	return NULL;
 }
 
+struct error *blob_owner_has_marker(struct op *op, struct blob_owner *owner, bool *ret_has)
+{
+	struct markers markers;
+	TRY(read_markers(op, owner, &markers));
+	*ret_has = markers.has_ours;
+	return NULL;
+}
+
 /* ---- Objects and rows ---- */
 
 static void renew_deadline(struct op *op)
@@ -102,19 +110,24 @@ static void renew_deadline(struct op *op)
 }
 
 /* A message's own content has its summary under the same id; shared content has its references. */
-static struct error *is_known(
-	struct op *op, struct blob_owner *owner, struct blob_id blob, bool *ret_is)
+struct error *blob_has_rows(struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is)
 {
 	const struct table *const tables[] = {&message_table, &blob_ref_table};
 	*ret_is = false;
-	renew_deadline(op);
 	for (size_t i = 0; i < ARRAY_SIZE(tables) && !*ret_is; i++) {
 		struct engine_rows rows;
-		TRY(engine_scan(owner->engine, op, tables[i], key_id(&op->arena, blob.uuid),
-			SLICE_NONE, SLICE_NONE, 1, false, READ_NORMAL, &rows));
+		TRY(engine_scan(engine, op, tables[i], key_id(&op->arena, blob.uuid), SLICE_NONE,
+			SLICE_NONE, 1, false, READ_NORMAL, &rows));
 		*ret_is = rows.count != 0;
 	}
 	return NULL;
+}
+
+static struct error *is_known(
+	struct op *op, struct blob_owner *owner, struct blob_id blob, bool *ret_is)
+{
+	renew_deadline(op);
+	return blob_has_rows(op, owner->engine, blob, ret_is);
 }
 
 static struct error *list_after(struct op *op, struct blob_owner *owner, const struct uuid *last,

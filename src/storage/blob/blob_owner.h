@@ -24,3 +24,11 @@ MUST_CHECK struct error *blob_owner_verify(struct op *op, struct blob_owner *own
 /* The operator states that an adopted store holds no other installation's objects. NULL is
  * allowed. Any thread. */
 MUST_CHECK struct error *blob_owner_trust(struct op *op, struct blob_owner *owner);
+
+/* Has this installation claimed the store? Any thread. */
+MUST_CHECK struct error *blob_owner_has_marker(
+	struct op *op, struct blob_owner *owner, bool *ret_has);
+
+/* Does any row refer to the content? Any thread. */
+MUST_CHECK struct error *blob_has_rows(
+	struct op *op, struct engine *engine, struct blob_id blob, bool *ret_is);

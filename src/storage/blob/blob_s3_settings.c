@@ -2,7 +2,7 @@
 
 #include "wire/s3/settings.h"
 
-struct blob_s3_config blob_s3_config;
+struct blob_s3_config blob_s3_config, blob_fallback_s3_config;
 
 /* clang-format off */
 const struct setting blob_s3_settings[] = {
@@ -23,6 +23,11 @@ const struct setting blob_s3_settings[] = {
 		"Maximum concurrent requests per command.", "50"},
 	{"s3.part_size", SETTING_BYTES, &blob_s3_config.client.part_bytes, "16 MiB", 5242880, 1073741824, NULL, false,
 		"Part size for multipart uploads. Parts are sent in parallel."},
+	{"fallback_s3.bucket", SETTING_TEXT, &blob_fallback_s3_config.client.bucket, "", 0, 0, NULL, false,
+		"Bucket of content.fallback_store. It has the timeouts and limits of the section s3."},
+	{"fallback_s3.prefix", SETTING_TEXT, &blob_fallback_s3_config.prefix, "content/", 0, 0, NULL, false,
+		"Prefix of every object name."},
+	S3_BUCKET_SETTINGS("fallback_s3.", blob_fallback_s3_config.client),
 };
 const size_t blob_s3_setting_count = ARRAY_SIZE(blob_s3_settings);
 /* clang-format on */

@@ -323,3 +323,17 @@ struct error *blob_sealed_open(struct op *op, const struct blob_sealed_config *c
 	*ret_store = &sealed->store;
 	return NULL;
 }
+
+const char *blob_sealed_describe_key(struct arena *arena, struct blob_store *store, size_t index)
+{
+	uint8_t digest[SHA256_SIZE];
+	char hex[SHA256_HEX_SIZE + 1];
+	if (!store->encrypter || index >= self(store->encrypter)->keys.count)
+		return NULL;
+
+	const struct seal_key *key = &self(store->encrypter)->keys.items[index];
+	sha256_of(slice_of(key, sizeof(*key)), digest);
+	sha256_hex(digest, hex);
+	return arena_printf(
+		arena, "%.*s (fingerprint %.12s)", SEAL_KEY_ID_BYTES, (const char *)key->id, hex);
+}

@@ -33,3 +33,6 @@ MUST_CHECK struct error *blob_encrypt_value(struct blob_store *store, struct op 
  * content.accept_plain. */
 MUST_CHECK struct error *blob_decrypt_value(struct blob_store *store, struct op *op,
 	struct blob_id id, struct slice stored, struct slice *ret_value);
+
+/* Returns the name and the fingerprint of one of the store's keys, or NULL after the last. */
+const char *blob_sealed_describe_key(struct arena *arena, struct blob_store *store, size_t index);

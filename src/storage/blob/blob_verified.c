@@ -8,6 +8,7 @@
 #include "base/metric.h"
 #include "storage/schema/message.h"
 #include "base/byte_cache.h"
+#include "storage/engine/change_log.h"
 
 METRIC_COUNTER(read_whole, "content_read_whole_total",
 	"Partial reads that had to read the whole content to verify it");
@@ -73,7 +74,7 @@ static struct error *verified_put(struct blob_store *store, struct op *op, struc
 	TRY(blob_put(self(store)->below, op, id, content, sha256,
 		content.len < BLOB_BLOCKS_FROM ? staged : NULL));
 	write_sums(store, op, id, content, clock_realtime_us());
-	return NULL;
+	return change_log_add_content(op, change_log_of(self(store)->engine), id.uuid);
 }
 
 static bool is_whole(const struct blob_part *part)
@@ -194,10 +195,13 @@ static struct error *verified_read(struct blob_store *store, struct op *op, stru
 	return NULL;
 }
 
-static struct error *remove_sums(
+static struct error *finish_removal(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
 	struct mutations rows;
+	for (size_t i = 0; i < count; i++)
+		TRY(change_log_add_content(op, change_log_of(self(store)->engine), ids[i].uuid));
+
 	mutations_init(&rows, &op->arena);
 	for (size_t i = 0; i < count; i++)
 		mutations_delete(&rows, &message_table, key_id(&op->arena, ids[i].uuid),
@@ -208,14 +212,14 @@ static struct error *remove_sums(
 static struct error *verified_remove(struct blob_store *store, struct op *op, struct blob_id id)
 {
 	TRY(blob_remove(self(store)->below, op, id));
-	return remove_sums(store, op, &id, 1);
+	return finish_removal(store, op, &id, 1);
 }
 
 static struct error *verified_remove_many(
 	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
 {
 	TRY(blob_remove_many(self(store)->below, op, ids, count));
-	return remove_sums(store, op, ids, count);
+	return finish_removal(store, op, ids, count);
 }
 
 static struct error *verified_list(struct blob_store *store, struct op *op, struct slice after,

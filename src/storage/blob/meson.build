@@ -2,6 +2,7 @@ sources += files(
   'blob_by_size.c',
   'blob_cache.c',
   'blob_engine.c',
+  'blob_fallback.c',
   'blob_file.c',
   'blob_inline.c',
   'blob_owner.c',
@@ -12,6 +13,7 @@ sources += files(
   'installation.c',
   'row_checksum.c',
   'seal.c',
+  'store_record.c',
 )
 
 unit_tests += {

@@ -7,6 +7,7 @@ sources += files(
   'nodes.c',
   'notices.c',
   'roster.c',
+  'running.c',
   'trail.c',
 )
 

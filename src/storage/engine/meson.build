@@ -4,6 +4,7 @@ sources += files(
   'failure.c',
   'level.c',
   'rocksdb.c',
+  'rocksdb_changes.c',
   'rocksdb_compact.c',
   'rocksdb_files.c',
   'rocksdb_outcome.c',

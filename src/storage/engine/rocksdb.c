@@ -16,6 +16,7 @@
 #include "storage/engine/rocksdb_compact.h"
 #include "storage/engine/rocksdb_read_errors.h"
 #include "storage/engine/rocksdb_wal.h"
+#include "storage/engine/rocksdb_changes.h"
 
 METRIC_COUNTER(conflicts, "engine_cas_conflicts_total",
 	"Compare-and-set requests whose condition was false");
@@ -58,6 +59,7 @@ struct rocksdb_engine {
 	_Atomic uint64_t room_checked_ns;
 	_Atomic uint64_t free_bytes;
 	struct rocksdb_compactor compactor;
+	struct change_log *changes;
 	struct mutex locks[LOCK_COUNT];
 };
 
@@ -511,6 +513,9 @@ static struct error *add_mutations(struct rocksdb_engine *rocks, struct op *op,
 	qsort(sorted, count, sizeof(*sorted), compare_keys);
 	for (size_t i = 0; i < count; i++)
 		TRY(add_mutation(rocks, op, batch, sorted[i].mutation, sorted[i].key));
+	/* One entry stands for a whole CAS partition. */
+	change_log_add(op, rocks->changes, batch, mutations,
+		count && mutations->table->kind == TABLE_CAS ? 1 : count);
 	return NULL;
 }
 
@@ -538,11 +543,13 @@ static struct error *rocks_write(struct engine *engine, struct op *op,
 		.rocks = rocks, .stripes = ARENA_ARRAY(&op->arena, size_t, count)};
 	locks_add(&op->arena, &locks, mutations, count);
 	rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+	change_log_enter(rocks->changes);
 	locks_take(&locks);
 	struct error *err = add_mutations(rocks, op, batch, mutations, count);
 	if (!err)
 		err = write_batch(rocks, op, batch, durability);
 	locks_release(&locks);
+	change_log_leave(op, rocks->changes, rocks->free_bytes < 2 * rocks->min_free_bytes);
 	rocksdb_writebatch_destroy(batch);
 	return err;
 }
@@ -574,6 +581,7 @@ static struct error *rocks_cas(
 	locks.stripes[0] = stripe_of(&op->arena, cas->table, cas->partition);
 	locks_add(&op->arena, &locks, cas->also, cas->also_count);
 	rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+	change_log_enter(rocks->changes);
 	locks_take(&locks);
 	struct error *err = check_condition(rocks, op, cas, ret_current);
 	if (!err)
@@ -583,6 +591,7 @@ static struct error *rocks_cas(
 	if (!err)
 		err = write_batch(rocks, op, batch, DURABLE);
 	locks_release(&locks);
+	change_log_leave(op, rocks->changes, rocks->free_bytes < 2 * rocks->min_free_bytes);
 	rocksdb_writebatch_destroy(batch);
 	return err;
 }
@@ -635,6 +644,7 @@ static void rocks_close(struct engine *engine)
 			rocksdb_column_family_handle_destroy(rocks->families[i]);
 	if (rocks->db)
 		rocksdb_close(rocks->db);
+	change_log_close(rocks->changes);
 	rocksdb_readoptions_destroy(rocks->read);
 	rocksdb_writeoptions_destroy(rocks->durable);
 	rocksdb_writeoptions_destroy(rocks->relaxed);
@@ -657,6 +667,22 @@ static const struct engine_ops rocksdb_ops = {
 	.compact = rocks_compact,
 	.close = rocks_close,
 };
+
+struct change_log *change_log_of(struct engine *engine)
+{
+	return engine->ops == &rocksdb_ops ? self(engine)->changes : NULL;
+}
+
+struct error *rocksdb_truncate(struct op *op, struct engine *engine, const struct table *table)
+{
+	const struct slice end = rocksdb_table_end(&op->arena, table);
+	rocksdb_writebatch_t *batch = rocksdb_writebatch_create();
+	rocksdb_writebatch_delete_range_cf(batch, family_of(self(engine), table),
+		(const char *)&table->id, 1, end.ptr, end.len);
+	struct error *err = write_batch(self(engine), op, batch, RELAXED);
+	rocksdb_writebatch_destroy(batch);
+	return err;
+}
 
 /* Few shards, because a shard cannot cache a block larger than itself, and files from older
  * releases have blocks of several MiB. */
@@ -821,6 +847,7 @@ struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	rocksdb_writeoptions_set_sync(rocks->durable, 1);
 	rocks->relaxed = rocksdb_writeoptions_create();
 	struct error *err = open_database(rocks, op, limits);
+	err = err ? err : change_log_open(op, rocks->db, &rocks->changes);
 	if (err) {
 		rocks_close(&rocks->engine);
 		return err;

@@ -37,3 +37,7 @@ struct rocksdb_owner {
 MUST_CHECK struct error *rocksdb_engine_open(struct op *op, const char *directory,
 	const struct rocksdb_limits *limits, struct rocksdb_owner owner,
 	struct engine **ret_engine);
+
+/* Removes all rows and tombstones of the table. No node may be running. */
+MUST_CHECK struct error *rocksdb_truncate(
+	struct op *op, struct engine *engine, const struct table *table);

@@ -1,4 +1,5 @@
 #include "storage/engine/rocksdb.h"
+#include "storage/engine/change_log.h"
 
 struct rocksdb_limits rocksdb_limits;
 
@@ -39,6 +40,16 @@ const struct setting rocksdb_settings[] = {
 		.max = MIB(1024) * 1024,
 		.help = "Minimum free disk space. Below it, new mail gets a temporary failure, "
 			"which leaves room for compaction.",
+	},
+	{
+		.name = "rocksdb.change_log_max",
+		.type = SETTING_NUMBER,
+		.target = &change_log_max,
+		.default_value = "10000000",
+		.min = 100,
+		.max = 1000000000,
+		.help = "Maximum changed rows, of about 100 bytes each, that are logged for "
+			"holdfastctl store copy. Beyond it, the copy must begin again.",
 	},
 };
 const size_t rocksdb_setting_count = ARRAY_SIZE(rocksdb_settings);

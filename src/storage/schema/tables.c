@@ -39,7 +39,8 @@
 #include "storage/schema/upload.h"
 #include "storage/schema/user_token.h"
 
-/* Each table with its owner and its backup policy: see table_policy.h. */
+/* Each table with its owner and its backup policy: see table_policy.h. The id 160 belongs to the
+ * embedded engine's change log. */
 /* clang-format off */
 #define TABLES(X) \
 	X(account,             TOMBSTONE,     IN_IMAGE) \

@@ -117,12 +117,44 @@ void uidvalidity_skip_lost_uids(struct arena *arena, struct account_mailbox *row
 	kept_raise_uidnext(arena, row, row->uidnext + (uint32_t)MIN_OF(wanted, left / 16));
 }
 
+static void skip_uids(struct op *op, struct commit_plan *plan, struct mailbox_id id)
+{
+	uidvalidity_skip_lost_uids(&op->arena, plan_change_mailbox(plan, id),
+		plan_modseq(plan) - plan_state(plan)->modseq);
+}
+
 static void renew_after_loss(
 	struct op *op, struct commit_plan *plan, struct buf *entry, struct mailbox_id id)
 {
 	plan_renew_mailbox(op, plan, entry, id);
-	uidvalidity_skip_lost_uids(&op->arena, plan_change_mailbox(plan, id),
-		plan_modseq(plan) - plan_state(plan)->modseq);
+	skip_uids(op, plan, id);
+}
+
+static struct error *plan_skip(struct op *op, struct commit_plan *plan, void *context)
+{
+	struct mailbox_id *ids, inbox;
+	const struct account_mailbox **rows;
+	size_t count;
+	if (!plan_find_path(plan, SLICE("INBOX"), &inbox))
+		return NULL;
+
+	plan_all_mailboxes(op, plan, &ids, &rows, &count);
+	struct buf entry = log_entry_begin(&op->arena);
+	for (size_t i = 0; i < count; i++) {
+		if (plan_mailbox(plan, ids[i])->deleted_modseq)
+			continue;
+		skip_uids(op, plan, ids[i]);
+		plan_change_mailbox(plan, ids[i])->highest_modseq = plan_modseq(plan);
+		log_entry_mailbox(&entry, ids[i]);
+	}
+	plan_log(plan, buf_as_slice(&entry));
+	return NULL;
+}
+
+struct error *uidvalidity_skip_uids(
+	struct op *op, struct mail_store *store, struct account_id account)
+{
+	return commit_run(op, store->commit, account, &(struct commit_change){.plan = plan_skip});
 }
 
 /* The order is fixed, so that a later restore gives each mailbox a higher value. INBOX comes last:

@@ -58,3 +58,7 @@ MUST_CHECK struct error *uidvalidity_renew(struct op *op, struct mail_store *sto
 /* Renews the account that follows `after` (nil: the first). *ret_found false: there is none. */
 MUST_CHECK struct error *uidvalidity_renew_next(struct op *op, struct mail_store *store,
 	struct account_id after, bool *ret_found, struct renewal *ret_renewal);
+
+/* Keeps UIDVALIDITY, and skips the UIDs that lost mail may have had. */
+MUST_CHECK struct error *uidvalidity_skip_uids(
+	struct op *op, struct mail_store *store, struct account_id account);

@@ -16,6 +16,7 @@
 #include "storage/blob/blob_owner.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/cluster/nodes.h"
+#include "storage/cluster/running.h"
 
 #define FILE_MAX MIB(1)
 #define TIMEOUT_NS (30 * NS_PER_S)
@@ -111,7 +112,7 @@ static struct error *compare_content(struct op *op, struct storage *storage)
 		if (other->settings.content.len && !uuid_equal(other->id, storage->node) &&
 			slice_equal(
 				other->datacenter, slice_from_cstr(storage_datacenter(storage))) &&
-			!slice_equal(other->settings.content, slice_from_cstr(own)))
+			!node_contents_agree(other->settings.content, slice_from_cstr(own)))
 			return op_fail(op, ERR_INVALID,
 				"this node would keep content in %s, but " SLICE_FMT
 				" keeps it in " SLICE_FMT

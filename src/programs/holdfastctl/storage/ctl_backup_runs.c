@@ -10,6 +10,7 @@
 #include "programs/holdfastctl/storage/ctl_restore_run.h"
 #include "programs/runtime/all_settings.h"
 #include "programs/runtime/app_settings.h"
+#include "programs/holdfastctl/storage/ctl_retire.h"
 
 #define DEFAULT_JOBS 8
 
@@ -155,6 +156,9 @@ const struct ctl_command ctl_backup_run_commands[] = {
 		"Writes a run to the destination in the settings (backup.directory or backup.s3_bucket), and prunes old runs. --full copies everything again. --take-over continues the backup of another installation, such as the one that this was restored from, or one whose runs have gone.",
 		"",
 		.defaults = CTL_JSON({"full": false, "take_over": false}), .prepare = check_destination, .run = ctl_run_once, .starts_task = true},
+	{"backup", "final", "", {"POST /v1/backup", "POST /v1/store/stop"},
+		"Stops every node, writes a last run, and retires the store if that run is complete. Restore it with --keep-uidvalidity.",
+		"", .defaults = "{}", .run = ctl_final_run},
 	{"backup", "prune", "[--remove N{remove}]", {"POST /v1/backup/prune", "GET /v1/backup"},
 		"Removes the runs that the backup.keep settings do not keep, and unused objects. --remove also removes run N, even if it is unreadable or another installation's.",
 		"--remove 12", .defaults = "{}", .prepare = check_destination, .run = ctl_run_once, .starts_task = true},
@@ -168,7 +172,7 @@ const struct ctl_command ctl_backup_run_commands[] = {
 		"Reads a run (by default the newest), and verifies every checksum and the content key. Exits with 1 if anything is damaged or missing.",
 		"", .prepare = check_numbers, .run = verify_command, .done = "The run is intact."},
 	{"restore", "", "[--run N] [--jobs N] [--keep-uidvalidity]", {0},
-		"Restores a run (by default the newest) into the empty stores that the settings name, and verifies every message. Mailboxes get a new UIDVALIDITY; use --keep-uidvalidity only if the server accepted no change after the backup.",
+		"Restores a run (by default the newest) into the empty stores that the settings name, and verifies every message. Mailboxes get a new UIDVALIDITY; --keep-uidvalidity is for the run of `backup final`. With any other run it skips UIDs, and clients delete the mail that came later.",
 		"--run 12", .prepare = check_numbers, .run = restore_command, .done = "Restored the run."},
 	{"restore-account", "", "ADDRESS{account} [--run N{run}] [--folder PATH{mailbox}] [--to ADDRESS{to}] [--into PATH{into}] [--scripts{scripts}]",
 		{"POST /v1/backup/restore-account"},

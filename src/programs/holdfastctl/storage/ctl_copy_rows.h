@@ -1,9 +1,12 @@
 #pragma once
 
-/* Copies the rows and content of a stopped embedded server into PostgreSQL. */
+/* Drives a copy to another engine (jobs/copy). The process has the target's settings, and reads a
+ * running source through its control socket. */
 
-#include "storage/engine/postgresql/postgresql.h"
+#include "programs/holdfastctl/ctl_command.h"
 
-/* The source is not changed. No node can open the database until the copy is complete. */
-MUST_CHECK struct error *copy_embedded_store(
-	struct op *op, const char *directory, const struct postgresql_options *options);
+/* store copy and store switch */
+int ctl_copy_store(struct ctl *ctl);
+
+/* schema import, which leaves its source as it is. */
+MUST_CHECK struct error *ctl_import_store(struct ctl *ctl);

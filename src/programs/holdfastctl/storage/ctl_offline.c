@@ -10,6 +10,13 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "mail/store/folders/uidvalidity.h"
+#include "jobs/copy/copy.h"
+#include "programs/holdfastctl/storage/ctl_schema.h"
+#include "storage/blob/store_record.h"
+#include "storage/cluster/running.h"
+#include "storage/engine/change_log.h"
+#include "storage/engine/postgresql/postgresql.h"
+#include "storage/schema/admin.h"
 
 struct error *offline_open(
 	struct op *op, const char *config_path, const char *directory, struct offline *ret_offline)
@@ -39,6 +46,60 @@ struct error *offline_open_storage(
 		return storage_open_copy(op, &offline->data, content_store, &offline->storage);
 	return storage_open(
 		op, &offline->data, (struct rocksdb_owner){0}, does_not_wait, &offline->storage);
+}
+
+struct error *offline_open_unchecked(struct op *op, const char *config_path, const char *directory,
+	bool creates_schema, struct offline *ret_offline)
+{
+	const char *setting;
+	*ret_offline = (struct offline){.config = server_config_new(), .data.lock = -1};
+	log_set_level(LOG_LEVEL_WARNING);
+	TRY(config_load(op, ret_offline->config, config_find(config_path)));
+	struct error *err = storage_check(op, &setting);
+	if (err)
+		return config_fault(op, ret_offline->config, setting, err->message);
+
+	directory =
+		arena_cstr(&op->arena, slice_from_cstr(directory ? directory : app_config.data));
+	if (!creates_schema &&
+		access(arena_printf(&op->arena, "%s/" DATA_FORMAT_FILE, directory), F_OK) != 0)
+		return op_fail(op, ERR_NOT_FOUND, "%s is not a data directory: %m", directory);
+	ret_offline->owner = privileges_owner(directory);
+	TRY(data_directory_open(op, directory, &ret_offline->data));
+	if (creates_schema)
+		TRY(schema_create_for_copy(op));
+	op->deadline_ns = 0;
+	ret_offline->has_storage = true;
+	return storage_open_unchecked(op, &ret_offline->data, does_not_wait, &ret_offline->storage);
+}
+
+/* Deleting would leave tombstones, which hide the older rows that are to come. */
+struct error *offline_empty(struct op *op, struct storage *storage, uint32_t run_number)
+{
+	struct engine *engine = storage->engine;
+	const struct node_info *node;
+	TRY(node_find_running(op, engine, storage->node, NULL, NULL, &node));
+	if (node)
+		return op_fail(op, ERR_EXISTS,
+			"the node " SLICE_FMT " is running on the target store; stop it first",
+			SLICE_ARG(node->name));
+	TRY(restore_mark_set(op, engine, &(struct restore_mark){.run_number = run_number}));
+	if (change_log_of(engine))
+		TRY(change_log_reset(op, change_log_of(engine), (struct uuid){0}));
+
+	/* The task table has the installation's id and the feature level. */
+	size_t count, chosen = 0;
+	const struct table *const *all = table_all(&count);
+	const struct table *tables[UINT8_MAX];
+	for (size_t i = 0; i < count; i++)
+		if (!copy_leaves_table(all[i]) && all[i] != &task_table)
+			tables[chosen++] = all[i];
+	if (storage->cluster)
+		return schema_truncate(op, tables, chosen);
+	for (size_t i = 0; i < chosen; i++)
+		TRY((storage->postgresql ? postgresql_truncate : rocksdb_truncate)(
+			op, engine, tables[i]));
+	return NULL;
 }
 
 void offline_wait_for_next_second(void)

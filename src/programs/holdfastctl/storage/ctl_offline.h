@@ -32,3 +32,12 @@ MUST_CHECK struct error *offline_renew(struct op *op, struct offline *offline);
 
 /* Closes everything and gives the files that root has written to the server's user. */
 MUST_CHECK struct error *offline_close(struct op *op, struct offline *offline);
+
+/* As offline_open, but it creates the directory, validates the settings and calls
+ * storage_open_unchecked. `directory` NULL: the one that the settings name. */
+MUST_CHECK struct error *offline_open_unchecked(struct op *op, const char *config_path,
+	const char *directory, bool creates_schema, struct offline *ret_offline);
+
+/* Marks the store as incomplete, and removes all that a restore or a copy replaces. ERR_EXISTS: a
+ * node is running. */
+MUST_CHECK struct error *offline_empty(struct op *op, struct storage *storage, uint32_t run_number);

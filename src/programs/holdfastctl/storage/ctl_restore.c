@@ -128,6 +128,11 @@ static struct error *finish(struct op *op, const struct restore_request *request
 	TRY(offline_open_storage(op, offline, manifest->content_store));
 	if (!request->keeps_uidvalidity)
 		TRY(renew_in_turn(op, request->folder, offline));
+	else
+		fputs("holdfastctl: warning: if mail came after this checkpoint, "
+		      "--keep-uidvalidity reuses its UIDs; run `holdfastctl uidvalidity renew` "
+		      "then\n",
+			stderr);
 	return check_accounts(op, &offline->storage, check);
 }
 

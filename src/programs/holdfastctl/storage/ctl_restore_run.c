@@ -18,6 +18,10 @@
 #include "mail/store/follow.h"
 #include "mta/queue/restore.h"
 #include "storage/blob/blob_sealed.h"
+#include "programs/holdfastctl/storage/ctl_retire.h"
+#include "programs/runtime/store_check.h"
+#include "programs/runtime/storage_monitor.h"
+#include "storage/schema/feature_level.h"
 
 #define USER_PAGE 1000
 /* Each search reads whole catalogs. */
@@ -28,7 +32,7 @@ struct job {
 	struct run_manifest manifest;
 	struct restore_counts counts;
 	struct run_reading reading;
-	bool is_newest;
+	bool is_newest, is_final;
 	struct storage *storage;
 	struct mutex lock; /* guards the members below */
 	struct ctl_progress line;
@@ -144,6 +148,8 @@ static struct error *finish_account(
 	op_require_fresh_reads(op);
 	if (!job->request->keeps_uidvalidity)
 		TRY(uidvalidity_renew(op, job->storage->mails, account, &renewal));
+	else if (!job->is_final)
+		TRY(uidvalidity_skip_uids(op, job->storage->mails, account));
 	if (renewal.outcome != RENEWAL_DONE)
 		return op_fail(op, ERR_CORRUPT, "its UIDVALIDITY cannot be renewed");
 	TRY(mail_store_repair_parts(op, job->storage->mails, account, &scope, &report));
@@ -223,6 +229,25 @@ static bool has_losses(const struct job *job)
 	       job->checked.content_lost || job->checked.rows_lost || job->checked.counts_wrong;
 }
 
+static struct error *empty_store(struct op *op, void *context)
+{
+	struct job *job = context;
+	return offline_empty(op, job->storage, job->manifest.run.number);
+}
+
+/* After a loss the settings may be wrong, so the first start derives the record from the mail. */
+static struct error *record_needs(struct op *op, struct job *job)
+{
+	storage_monitor_stop(job->storage->monitor);
+	job->storage->monitor = NULL;
+	if (!features_allow(FEATURE_LEVEL_5))
+		return NULL;
+	return job->counts.undecryptable || (job->checked.content_lost && !job->counts.damaged &&
+						    !job->manifest.run.totals.problems)
+		       ? store_needs_forget(op, job->storage->engine)
+		       : store_check_accept(op, job->storage);
+}
+
 static struct error *restore_into(struct op *op, struct job *job, struct offline *offline)
 {
 	struct run_reading *reading = &job->reading;
@@ -234,6 +259,7 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 	job->storage = &offline->storage;
 	const struct restore_target target = {.mails = job->storage->mails,
 		.stored = job->storage->content.stored,
+		.empty = empty_store,
 		.finish_account = finish_account};
 	TRY(backup_restore_run(op, reading, &target, &job->counts));
 	RESTORE_PATIENTLY(reading, ensure_accounts(op, job));
@@ -243,6 +269,7 @@ static struct error *restore_into(struct op *op, struct job *job, struct offline
 	if (has_losses(job))
 		RESTORE_PATIENTLY(reading,
 			backup_record_restored(op, job->storage->engine, (struct uuid){0}));
+	RESTORE_PATIENTLY(reading, record_needs(op, job));
 	offline_wait_for_next_second();
 	RESTORE_PATIENTLY(reading, backup_restore_end(op, job->storage->engine));
 	return NULL;
@@ -260,6 +287,12 @@ static struct error *open_and_restore(struct op *op, struct job *job)
 {
 	const struct run_request *request = job->request;
 	struct offline offline;
+	if (request->keeps_uidvalidity)
+		TRY(ctl_run_is_final(op, request->store, &job->manifest.run, &job->is_final));
+	if (request->keeps_uidvalidity && !job->is_final)
+		report_damage("warning: this run is not from `holdfastctl backup final`. Mail that "
+			      "came after it is missing, and with --keep-uidvalidity clients will "
+			      "delete their copies of it. Its UIDs are skipped");
 	TRY(make_directory(op, request->directory));
 	struct error *err = offline_open(op, request->config_path, request->directory, &offline);
 	if (!err)

@@ -13,6 +13,7 @@
 #include "programs/holdfastctl/ctl_run.h"
 #include "programs/holdfastctl/storage/ctl_copy_rows.h"
 #include "programs/runtime/storage.h"
+#include "storage/engine/postgresql/postgresql.h"
 
 #define CONNECT_TIMEOUT_MS 60000
 /* Creating one table takes seconds in a large or busy cluster. */
@@ -65,6 +66,36 @@ struct verb {
 	const char *done;
 };
 
+static struct error *connect_cassandra(
+	struct op *op, struct cassandra_options *ret_options, struct cql_cluster **ret_cluster)
+{
+	TRY(cassandra_read_settings(op, levels_data_centre(), ret_options));
+	ret_options->is_pop3_only = levels_are_pop3_only();
+	ret_options->cql.request_timeout_ms = SCHEMA_TIMEOUT_MS;
+	op->deadline_ns = clock_monotonic_ns() + CONNECT_TIMEOUT_MS * NS_PER_MS;
+	TRY(cql_cluster_open(op, &ret_options->cql, ret_cluster));
+	op->deadline_ns = clock_monotonic_ns() + SCHEMA_TIMEOUT_MS * NS_PER_MS;
+	return NULL;
+}
+
+struct error *schema_truncate(struct op *op, const struct table *const *tables, size_t count)
+{
+	AUTO_OP(work, "truncate");
+	struct cassandra_options options;
+	struct cql_cluster *cluster;
+	struct error *err = connect_cassandra(&work, &options, &cluster);
+	if (err)
+		return op_error_copy(op, err);
+
+	work.deadline_ns = 0;
+	for (size_t i = 0; i < count && !err; i++)
+		err = cassandra_truncate(&work, cluster, &options, tables[i]);
+	cql_cluster_close(cluster);
+	return err ? op_wrap(op, op_error_copy(op, err),
+			     "empty the keyspace, for which every Cassandra host must be up")
+		   : NULL;
+}
+
 static struct error *run_on_cassandra(struct op *op, const struct verb *verb)
 {
 	struct cassandra_options options;
@@ -72,19 +103,13 @@ static struct error *run_on_cassandra(struct op *op, const struct verb *verb)
 	if (!verb->on_cassandra)
 		return op_fail(
 			op, ERR_INVALID, "schema %s requires engine.kind: postgresql", verb->name);
-	TRY(cassandra_read_settings(op, levels_data_centre(), &options));
-	options.is_pop3_only = levels_are_pop3_only();
-	options.cql.request_timeout_ms = SCHEMA_TIMEOUT_MS;
-	op->deadline_ns = clock_monotonic_ns() + CONNECT_TIMEOUT_MS * NS_PER_MS;
-	TRY(cql_cluster_open(op, &options.cql, &cluster));
-	op->deadline_ns = clock_monotonic_ns() + SCHEMA_TIMEOUT_MS * NS_PER_MS;
+	TRY(connect_cassandra(op, &options, &cluster));
 	struct error *err = verb->on_cassandra(op, cluster, &options);
 	cql_cluster_close(cluster);
 	return err;
 }
 
-static struct error *run_on_postgresql(
-	struct op *op, const struct verb *verb, const char *directory)
+static struct error *run_on_postgresql(struct op *op, const struct verb *verb)
 {
 	struct postgresql_options options;
 	const char *setting;
@@ -92,23 +117,21 @@ static struct error *run_on_postgresql(
 	if (err)
 		return op_wrap(op, err, "%s", setting);
 	options.request_timeout_ms = SCHEMA_TIMEOUT_MS;
-	if (directory)
-		return copy_embedded_store(op, directory, &options);
 	if (verb->on_postgresql == POSTGRESQL_SWITCHOVER &&
 		options.replication != POSTGRESQL_ASYNCHRONOUS) {
 		puts("nothing to prepare: a switchover to the synchronous standby loses nothing");
 		return NULL;
 	}
 	TRY(postgresql_schema_run(op, &options, verb->on_postgresql));
-	puts(verb->done ? verb->done : "the schema holdfast is up to date");
+	if (verb->on_postgresql != POSTGRESQL_BEGIN_IMPORT)
+		puts(verb->done ? verb->done : "the schema holdfast is up to date");
 	return NULL;
 }
 
-static struct error *run_on_engine(struct op *op, const struct verb *verb, const char *directory)
+static struct error *run_on_engine(struct op *op, const struct verb *verb)
 {
-	return strcmp(storage_engine_name(), "postgresql") == 0
-		       ? run_on_postgresql(op, verb, directory)
-		       : run_on_cassandra(op, verb);
+	return strcmp(storage_engine_name(), "postgresql") == 0 ? run_on_postgresql(op, verb)
+								: run_on_cassandra(op, verb);
 }
 
 static struct error *create_or_join(
@@ -121,17 +144,21 @@ static struct error *create_or_join(
 
 struct error *schema_create_or_join(struct op *op)
 {
-	return run_on_engine(
-		op, &(const struct verb){"create", create_or_join, POSTGRESQL_CREATE}, NULL);
+	return run_on_engine(op, &(const struct verb){"create", create_or_join, POSTGRESQL_CREATE});
 }
 
-static struct error *run(
-	struct op *op, const char *config_path, const struct verb *verb, const char *directory)
+struct error *schema_create_for_copy(struct op *op)
+{
+	return run_on_engine(
+		op, &(const struct verb){"create", create_or_join, POSTGRESQL_BEGIN_IMPORT});
+}
+
+static struct error *run(struct op *op, const char *config_path, const struct verb *verb)
 {
 	struct config *config = server_config_new();
 	struct error *err = config_load(op, config, config_path);
 	if (!err)
-		err = run_on_engine(op, verb, directory);
+		err = run_on_engine(op, verb);
 	config_free(config);
 	return err;
 }
@@ -144,7 +171,9 @@ static int run_verb(struct ctl *ctl)
 	if (verb->on_postgresql == POSTGRESQL_ADOPT && ctl_has(ctl, "--keep-uidvalidity"))
 		verb = &adopt_copy;
 	log_set_level(LOG_LEVEL_WARNING);
-	struct error *err = run(&ctl->op, config_find(ctl->config_path), verb, ctl->arguments[0]);
+	struct error *err = verb->on_postgresql == POSTGRESQL_BEGIN_IMPORT
+				    ? ctl_import_store(ctl)
+				    : run(&ctl->op, config_find(ctl->config_path), verb);
 	if (!err)
 		return EXIT_SUCCESS;
 	ctl_complain(&ctl->op, err);
@@ -172,7 +201,7 @@ const struct ctl_command ctl_schema_commands[] = {
 		"", .run = run_verb, .context = &(const struct verb){"switchover", NULL, POSTGRESQL_SWITCHOVER,
 			"writes are paused; switch over within 90 s to keep UIDVALIDITY"}},
 	{"schema", "import", "DIR", {0},
-		"Copies everything from the data directory of a stopped embedded server into an empty PostgreSQL database, keeping UIDs and ids. If it is interrupted, repeat it.",
+		"Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. If it is interrupted, repeat it.",
 		"/var/lib/holdfast", .run = run_verb, .context = &(const struct verb){"import", NULL, POSTGRESQL_BEGIN_IMPORT}},
 	{0},
 };

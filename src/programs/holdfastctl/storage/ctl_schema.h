@@ -1,6 +1,14 @@
 #pragma once
 
 #include "base/op.h"
+#include "storage/schema/table.h"
 
 /* Creates the schema that the loaded settings name. If it exists, no privilege is needed. */
 MUST_CHECK struct error *schema_create_or_join(struct op *op);
+
+/* The same for the target of a copy. */
+MUST_CHECK struct error *schema_create_for_copy(struct op *op);
+
+/* Truncates tables in Cassandra, which takes longer than a node's requests may. */
+MUST_CHECK struct error *schema_truncate(
+	struct op *op, const struct table *const *tables, size_t count);

@@ -63,6 +63,10 @@ MUST_CHECK struct error *cassandra_schema_create(
 MUST_CHECK struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluster,
 	const struct cassandra_options *options, bool *ret_needs_repair);
 
+/* Removes all rows and tombstones of the table. No node may be running. */
+MUST_CHECK struct error *cassandra_truncate(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, const struct table *table);
+
 /* ---- the state of the cluster (holdfastctl health) ---- */
 
 /* Lists problems for the operator, one sentence each: unreachable hosts, a Paxos variant other than

@@ -620,3 +620,11 @@ struct error *cassandra_schema_upgrade(struct op *op, struct cql_cluster *cluste
 		TRY(alter_table(op, &schema, &stored, tables[i]));
 	return create_tables(op, &schema, &stored);
 }
+
+struct error *cassandra_truncate(struct op *op, struct cql_cluster *cluster,
+	const struct cassandra_options *options, const struct table *table)
+{
+	const struct schema schema = schema_begin(op, cluster, options);
+	return execute(op, &schema,
+		arena_printf(&op->arena, "TRUNCATE %s.%s", options->keyspace, table->name));
+}

@@ -43,7 +43,6 @@ struct postgresql_owner {
 	 * further request, and the process must restart. Called once. */
 	void (*must_restart)(void *context, const char *reason);
 	void *context;
-	bool is_importer; /* it may open a database whose import is unfinished */
 };
 
 /* The options are borrowed until the engine is closed. It asks every host, and takes the one with
@@ -93,11 +92,14 @@ enum postgresql_command {
 	POSTGRESQL_ADOPT,        /* accepts a restored database, and asks for both duties */
 	POSTGRESQL_ADOPT_COPY,   /* accepts one that has lost nothing */
 	POSTGRESQL_SWITCHOVER,   /* pauses writes, so that a promotion provably loses nothing */
-	POSTGRESQL_BEGIN_IMPORT, /* into an empty database, or over an unfinished import */
-	POSTGRESQL_END_IMPORT,
+	POSTGRESQL_BEGIN_IMPORT, /* creates, and discards an earlier release's unfinished import */
 };
 
 /* Runs it on the primary with the highest timeline, and checks the schema. ERR_NOT_FOUND: a part
  * of the schema is missing. */
 MUST_CHECK struct error *postgresql_schema_run(
 	struct op *op, const struct postgresql_options *options, enum postgresql_command command);
+
+/* Removes all rows and tombstones of the table. No node may be running. */
+MUST_CHECK struct error *postgresql_truncate(
+	struct op *op, struct engine *engine, const struct table *table);

@@ -350,3 +350,21 @@ struct error *postgresql_engine_open(struct op *op, const struct postgresql_opti
 	*ret_engine = &pool->engine;
 	return NULL;
 }
+
+/* In steps, so that no statement reaches its timeout. */
+struct error *postgresql_truncate(struct op *op, struct engine *engine, const struct table *table)
+{
+	for (struct slice from = slice_of(&table->id, 1);;) {
+		struct pool_request request = {
+			"WITH gone AS (DELETE FROM holdfast.records WHERE key = ANY (ARRAY("
+			"SELECT key FROM holdfast.records WHERE key >= $3 AND key < $4 "
+			"ORDER BY key LIMIT 2000)) RETURNING key) "
+			"SELECT key FROM gone, holdfast.begin_write($1, $2) ORDER BY key DESC "
+			"LIMIT 1",
+			{[2] = from, stored_key_after_table(&op->arena, table)}, 4, POOL_WRITE};
+		TRY(pool_run(op, pool_of(engine), &request));
+		if (!request.row_count)
+			return NULL;
+		from = request.cells[0];
+	}
+}

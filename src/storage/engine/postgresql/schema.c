@@ -35,19 +35,12 @@ static const char switchover[] =
 static const char find_restore[] =
 	"SELECT true FROM holdfast.state WHERE restored = term OR xmin <> written_by";
 
-static const char begin_import[] =
-	"DO $$ BEGIN"
-	"  IF NOT (SELECT is_importing FROM holdfast.state FOR UPDATE) AND"
-	"      EXISTS (SELECT FROM holdfast.records) THEN"
-	"    RAISE 'the database is in use; import into one that no node has opened'"
-	"      USING ERRCODE = 'HF003';"
-	"  END IF;"
-	"  TRUNCATE holdfast.records;"
-	"  UPDATE holdfast.state SET is_importing = true;"
-	"END $$";
-
-static const char end_import[] =
-	"ANALYZE holdfast.records; UPDATE holdfast.state SET is_importing = false";
+static const char begin_import[] = "DO $$ BEGIN"
+				   "  IF (SELECT is_importing FROM holdfast.state) THEN"
+				   "    TRUNCATE holdfast.records;"
+				   "    UPDATE holdfast.state SET is_importing = false;"
+				   "  END IF;"
+				   "END $$";
 
 static const char find_missing[] =
 	"SELECT name FROM unnest(ARRAY['state', 'records', 'records_expires']) name"
@@ -179,8 +172,7 @@ static struct error *run(struct op *op, const struct postgresql_options *options
 		[POSTGRESQL_ADOPT] = adopt,
 		[POSTGRESQL_ADOPT_COPY] = adopt_copy,
 		[POSTGRESQL_SWITCHOVER] = switchover,
-		[POSTGRESQL_BEGIN_IMPORT] = begin_import,
-		[POSTGRESQL_END_IMPORT] = end_import};
+		[POSTGRESQL_BEGIN_IMPORT] = begin_import};
 	const bool may_create = command == POSTGRESQL_CREATE || command == POSTGRESQL_BEGIN_IMPORT;
 	const struct slice mode = pg_boolean(options->replication == POSTGRESQL_SYNCHRONOUS);
 	struct pg_request restore = {find_restore};

@@ -34,6 +34,8 @@ DO $$ BEGIN
     is_importing boolean NOT NULL DEFAULT false
   );
   INSERT INTO holdfast.state (format, timeline, term) VALUES (1, holdfast.timeline(), holdfast.term_after(0));
+  -- What a node remembers from before this term is about another database, and needs no renewal here.
+  UPDATE holdfast.state SET rolled_back = term, renewed = term;
 
   CREATE TABLE holdfast.records (
     key bytea PRIMARY KEY,  -- table, partition and row
@@ -78,7 +80,8 @@ DO $$ BEGIN
     ADD holds_queue boolean NOT NULL DEFAULT false, -- the next node to start puts the queue on hold
     ADD written_by xid;
   CREATE TRIGGER stamp BEFORE UPDATE ON holdfast.state FOR EACH ROW EXECUTE FUNCTION holdfast.stamp();
-  UPDATE holdfast.state SET promoted = term, unplanned = term, promoted_xid = holdfast.next_xid();
+  UPDATE holdfast.state SET promoted = term, promoted_xid = holdfast.next_xid(),
+    unplanned = CASE WHEN renewed = term THEN 0 ELSE term END;
 END $$;
 
 -- ---- Checks ----

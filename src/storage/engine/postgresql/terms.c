@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "storage/engine/postgresql/pool.h"
 
-enum state_cell { FORMAT, TERM, TIMELINE, ROLLED_BACK, IS_ALONE, NEXT_XID };
+enum state_cell { FORMAT, TERM, TIMELINE, ROLLED_BACK, IS_ALONE, NEXT_XID, IS_NEW };
 
 struct error *term_outdated(struct op *op)
 {
@@ -55,7 +55,8 @@ static struct error *take_state(
 		return op_fail(op, ERR_UNAVAILABLE, "PostgreSQL at %s is a former primary", name);
 	if (term == pool->term && pool->is_open)
 		return NULL;
-	if (pool->term && term > pool->term && (has_lost || timeline != pool->timeline))
+	if (pool->term && term > pool->term && !pg_read_boolean(cells[IS_NEW]) &&
+		(has_lost || timeline != pool->timeline))
 		log_warn(op, "database-failed-over", FIELD_TEXT("host", name),
 			FIELD_TEXT("commits", has_lost ? "may be lost" : "kept"));
 	if (pool->is_open && has_lost) {
@@ -87,12 +88,12 @@ static struct error *ask_state(struct op *op, struct pool *pool, struct pg_link 
 	const struct slice parameters[] = {pg_bigint(arena, pool->term),
 		pg_bigint(arena, pool->timeline), pg_bigint(arena, pool->xid),
 		pg_boolean(!pool->stored.was_synchronous),
-		pg_boolean(pool->options->replication == POSTGRESQL_MANAGED),
-		pg_boolean(pool->owner.is_importer)};
+		pg_boolean(pool->options->replication == POSTGRESQL_MANAGED)};
 	mutex_unlock(&pool->term_lock);
 	struct pg_request request = {
-		"SELECT format, term, timeline, rolled_back, is_alone, holdfast.next_xid() "
-		"FROM holdfast.enter($1, $2, $3, $4, $5, $6)",
+		"SELECT format, term, timeline, rolled_back, is_alone, holdfast.next_xid(), "
+		"unplanned = 0 AND renewed = promoted "
+		"FROM holdfast.enter($1, $2, $3, $4, $5, false)",
 		parameters, ARRAY_SIZE(parameters)};
 	struct error *err = pg_run(op, link, &request, until_ns);
 	*ret_cells = request.row_count ? request.cells : NULL;

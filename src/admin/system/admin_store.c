@@ -1,0 +1,107 @@
+/* The store's record, and the server's side of a copy to another engine. */
+
+#include <signal.h>
+#include <unistd.h>
+
+#include "admin/admin_private.h"
+#include "format/text/encoding.h"
+#include "jobs/copy/copy.h"
+#include "storage/blob/store_record.h"
+#include "storage/engine/change_log.h"
+#include "storage/schema/feature_level.h"
+#include "base/disk_room.h"
+#include "storage/checkpoint/file.h"
+#include "mail/store/store.h"
+
+static const struct admin_field store_fields[] = {
+	{"content", ADMIN_TEXTS, "The stores that may hold content"},
+	{"keys", ADMIN_TEXTS, "The keys that content may be encrypted with"},
+	{"copying", ADMIN_BOOL, "Whether changes are logged for a copy to another engine"},
+	{"pending_changes", ADMIN_NUMBER, "Changes that the copy lacks"},
+	{0},
+};
+
+static const struct admin_field copy_fields[] = {
+	{"request", ADMIN_BASE64, "In a format that is private to each release"},
+	{0},
+};
+
+static struct error *get_store(struct admin_request *request)
+{
+	struct engine *engine = mail_store_engine(request->context->store);
+	struct change_log *log = change_log_of(engine);
+	const struct change_log_state copy =
+		log ? change_log_state(log) : (struct change_log_state){0};
+	struct store_needs needs;
+	TRY(store_needs_get(&request->op, engine, &needs));
+
+	json_t *content = json_array(), *keys = json_array();
+	for (size_t i = 0; i < needs.count; i++)
+		json_array_append_new(store_need_is_place(needs.items[i]) ? content : keys,
+			admin_json_text(needs.items[i]));
+	request->answer = json_pack("{s:o, s:o, s:b, s:I}", "content", content, "keys", keys,
+		"copying", !uuid_is_nil(copy.id), "pending_changes", (json_int_t)copy.length);
+	return NULL;
+}
+
+/* Whoever may use the socket can also read the data directory and signal the process. */
+static struct error *require_socket(struct admin_request *request)
+{
+	return request->is_local ? NULL
+				 : op_fail(&request->op, ERR_NOT_FOUND,
+					   "only the control socket has this route");
+}
+
+static struct error *answer_copy(struct admin_request *request)
+{
+	struct op *op = &request->op;
+	const struct copy_end source = {
+		mail_store_engine(request->context->store), request->context->raw_content};
+	struct copy_message message;
+	struct slice encoded;
+	TRY(require_socket(request));
+	if (!base64_decode(&op->arena, admin_text_field(request, "request"), &encoded) ||
+		row_decode(op, &copy_message_row, encoded, &message) ||
+		message.step > COPY_CHANGES || message.position.len > UINT16_MAX)
+		return op_fail(op, ERR_INVALID, "the request cannot be decoded");
+
+	/* The operator needs the reason, which the response to other kinds of error leaves out. */
+	struct error *err = copy_source_answer(op, &source, &message);
+	if (err)
+		return error_is_outage(err)
+			       ? err
+			       : op_fail(op, ERR_INVALID, "%s", error_chain(&op->arena, err));
+	request->content_type = "application/octet-stream";
+	row_encode(&copy_message_row, &message, &request->text);
+	return NULL;
+}
+
+static struct error *cancel_copy(struct admin_request *request)
+{
+	struct change_log *log = change_log_of(mail_store_engine(request->context->store));
+	if (log)
+		TRY(change_log_reset(&request->op, log, (struct uuid){0}));
+	return file_remove_tree(&request->op,
+		arena_printf(&request->op.arena, "%s/" COPY_FOLDER, disk_data_directory()));
+}
+
+static struct error *stop_node(struct admin_request *request)
+{
+	TRY(require_socket(request));
+	if (!features_allow(FEATURE_LEVEL_5))
+		return op_fail(
+			&request->op, ERR_INVALID, "this requires that every node is upgraded");
+	kill(getpid(), SIGTERM);
+	return NULL;
+}
+
+/* clang-format off */
+static const struct admin_route routes[] = {
+	{"GET", "v1/store", ADMIN_READ, ADMIN_SERVER, 200, get_store, "Shows what the stored mail needs, and the backlog of a copy", NULL, NULL, store_fields},
+	{"POST", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 200, answer_copy, "For holdfastctl, on the control socket only: returns a page of a copy", NULL, copy_fields, .content_type = "application/octet-stream"},
+	{"DELETE", "v1/store/copy", ADMIN_ADMIN, ADMIN_SERVER, 204, cancel_copy, "Gives up a copy to another engine"},
+	{"POST", "v1/store/stop", ADMIN_ADMIN, ADMIN_SERVER, 204, stop_node, "For holdfastctl, on the control socket only: stops the node before its store is retired"},
+};
+/* clang-format on */
+
+const struct admin_routes admin_store_routes = ADMIN_ROUTES(routes);

@@ -1,0 +1,54 @@
+#pragma once
+
+/* The two ends of a copy between engines. A page always has the source's current state, so applying
+ * pages in the order in which they were read is correct, whatever is repeated. */
+
+#include "storage/blob/blob.h"
+
+/* In the data directory: what the copier remembers about the target. */
+#define COPY_FOLDER "copy"
+
+struct copy_end {
+	struct engine *engine;
+	struct blob_store *content; /* below every layer that writes rows or changes bytes */
+};
+
+enum copy_step {
+	COPY_DESCRIBE, /* returns the change log's id and round, and the store's needs as lines */
+	COPY_BEGIN,    /* begins the change log */
+	COPY_SCAN,     /* returns the page at `position`; an empty one is the start, and the end */
+	COPY_CHANGES,  /* `position` confirms the previous page; none is returned without changes */
+};
+
+/* A request, and then its reply. */
+struct copy_message {
+	uint8_t step;
+	struct uuid id; /* nil: the source cannot change, and keeps no log */
+	uint64_t round;
+	struct slice position;
+	/* Backup records: rows, whole CAS partitions, content and problems. A row without a value
+	 * is deleted; one of the blob table stands for removed content. */
+	struct slice page;
+	uint8_t is_full; /* more changes were waiting */
+};
+
+extern const struct row_type copy_message_row;
+
+MUST_CHECK struct error *copy_source_answer(
+	struct op *op, const struct copy_end *source, struct copy_message *inout_message);
+
+/* Verifying writes only what differs, and reads that again. */
+enum copy_mode { COPY_WRITES = 1, COPY_VERIFIES = 2 };
+
+struct copy_counts {
+	uint64_t rows, contents;
+};
+
+/* It can be repeated. `report` gets the problems in a page that is verified. */
+MUST_CHECK struct error *copy_target_apply(struct op *op, const struct copy_end *target,
+	struct slice page, unsigned mode, void (*report)(const char *text),
+	struct copy_counts *inout_counts);
+
+/* Do its rows describe the nodes and the store itself, so that they are neither copied nor
+ * replaced? */
+bool copy_leaves_table(const struct table *table);

@@ -1,0 +1,66 @@
+/* holdfastctl store: moves the rows or the content, and changes the store's record. */
+
+#include <stdlib.h>
+
+#include "programs/holdfastctl/ctl_run.h"
+#include "programs/holdfastctl/storage/ctl_copy_rows.h"
+#include "programs/holdfastctl/storage/ctl_offline.h"
+#include "programs/holdfastctl/storage/ctl_retire.h"
+#include "programs/runtime/store_check.h"
+
+static struct error *give_up_needs(struct ctl *ctl, struct storage *storage)
+{
+	struct op *op = &ctl->op;
+	const struct store_needs provided = store_check_provided(op, storage);
+	struct store_needs recorded;
+	TRY(store_needs_get(op, storage->engine, &recorded));
+	TRY(store_check_accept(op, storage));
+
+	json_t *lost = json_array();
+	for (size_t i = 0; i < recorded.count; i++)
+		if (!store_needs_have(provided, recorded.items[i]))
+			json_array_append_new(
+				lost, json_stringn(recorded.items[i].ptr, recorded.items[i].len));
+	json_auto_t *result = json_pack("{s:o}", "given_up", lost);
+	ctl_print(ctl, result);
+	return NULL;
+}
+
+static int accept_loss(struct ctl *ctl)
+{
+	struct offline offline;
+	struct error *err =
+		offline_open_unchecked(&ctl->op, ctl->config_path, ctl->data, false, &offline);
+	err = err ? err : give_up_needs(ctl, &offline.storage);
+	struct error *closing = offline_close(&ctl->op, &offline);
+	return err || closing ? ctl_complain(&ctl->op, err ? err : closing) : EXIT_SUCCESS;
+}
+
+/* clang-format off */
+const struct ctl_command ctl_store_commands[] = {
+	{"store", "status", "", {"GET /v1/store"},
+		"Shows which content stores and keys the mail needs, and how many changes a copy lacks.", ""},
+	{"store", "copy", "FILE", {"POST /v1/store/copy"},
+		"Copies a running embedded server into the stores that the configuration FILE names, verifies the copy, and catches up with the changes. Repeat it to resume, or to catch up again.",
+		"/etc/holdfast/cluster.conf", .run = ctl_copy_store, .done = "The copy is verified. Finish with: holdfastctl store switch $1"},
+	{"store", "switch", "FILE", {"POST /v1/store/copy", "POST /v1/store/stop"},
+		"Completes the copy: it stops the server, copies the last changes, retires the old store and opens the new one. From PostgreSQL to Cassandra, it stops every node and then copies everything. If it is interrupted, repeat it.",
+		"/etc/holdfast/cluster.conf", .run = ctl_copy_store, .done = "The old store is retired. Start the server with the settings of $1 now."},
+	{"store", "cancel", "", {"DELETE /v1/store/copy"},
+		"Gives up a copy, so that the server stops logging changes for it.",
+		"", .done = "Cancelled the copy."},
+	{"store", "revive", "", {0},
+		"Lets a retired or frozen store serve again. The store that replaced it must never have served.",
+		"", .run = ctl_revive_store, .done = "The store may serve again."},
+	{"store", "move-content", "", {"POST /v1/tasks"},
+		"Copies the content of content.fallback_store to content.store, verifies it, and says when the fallback can go.",
+		"", .defaults = CTL_JSON({"kind": "move-content"}), .starts_task = true},
+	{"store", "empty-fallback", "", {"POST /v1/tasks"},
+		"Does the same as move-content, and removes the verified content from the fallback.",
+		"", .defaults = CTL_JSON({"kind": "empty-fallback"}), .starts_task = true},
+	{"store", "accept-loss", "", {0},
+		"Lets the server start without a key or a content store that is lost. It deletes nothing, but the mail that needs them stays unreadable.",
+		"", .run = accept_loss},
+	{0},
+};
+/* clang-format on */

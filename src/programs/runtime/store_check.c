@@ -1,0 +1,300 @@
+#include "programs/runtime/store_check.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/parallel.h"
+#include "jobs/backup/restore.h"
+#include "storage/blob/blob_owner.h"
+#include "storage/blob/blob_sealed.h"
+#include "storage/cluster/running.h"
+#include "storage/engine/change_log.h"
+#include "storage/schema/feature_level.h"
+#include "storage/schema/message.h"
+#include "storage/schema/queue.h"
+#include "storage/blob/blob_s3.h"
+
+#define RECORD_TIMEOUT_NS (3 * NS_PER_S)
+#define SAMPLE_TIMEOUT_NS (60 * NS_PER_S)
+/* Messages that are read without a record, and when the settings contradict it. */
+#define SMALL_SAMPLE 64
+#define LARGE_SAMPLE 1000
+#define WRITTEN_NEEDS 2
+
+#define PLACE_SETTINGS "content.store, s3.endpoint, s3.bucket and s3.prefix"
+
+static void add(struct op *op, struct store_needs *needs, const char *need)
+{
+	*ARENA_PUSH(&op->arena, needs->items, needs->count) = slice_from_cstr(need);
+}
+
+struct store_needs store_check_provided(struct op *op, const struct storage *storage)
+{
+	struct store_needs needs = {0};
+	const char *key;
+	add(op, &needs, storage_content_name(&op->arena));
+	for (size_t i = 0; (key = blob_sealed_describe_key(&op->arena, storage->blobs, i)); i++)
+		add(op, &needs, arena_printf(&op->arena, NEED_KEY "%s", key));
+	if (!storage->blobs->encrypter || blob_sealed_config.accept_plain)
+		add(op, &needs, NEED_PLAIN);
+	if (storage->content.fallback)
+		add(op, &needs, content_fallback_name(&op->arena));
+	return needs;
+}
+
+struct error *store_check_explain(struct op *op, struct slice need)
+{
+	if (store_need_is_place(need))
+		return op_fail(op, ERR_INVALID,
+			"the store keeps content in " SLICE_FMT "; correct " PLACE_SETTINGS
+			", or name it in content.fallback_store until `holdfastctl store "
+			"move-content` has finished",
+			SLICE_ARG(need));
+	if (slice_equal(need, SLICE(NEED_PLAIN)))
+		return op_fail(op, ERR_INVALID,
+			"the store has unencrypted content; set content.accept_plain");
+	return op_fail(op, ERR_INVALID,
+		"the store has encrypted content; set content.key_file to a file with "
+		"the " SLICE_FMT,
+		SLICE_ARG(need));
+}
+
+static struct error *refuse(struct op *op, const char *reason)
+{
+	return op_fail(op, ERR_INVALID,
+		"%s. To give that mail up, run `holdfastctl store accept-loss`", reason);
+}
+
+/* ---- Evidence from the mail itself ---- */
+
+struct sample {
+	const struct storage *storage;
+	struct slice *ids;
+	bool is_everything, has_queue;
+	atomic_uint found, missing; /* in the content store */
+	atomic_uint opened, unopened, lacking_key;
+};
+
+static struct error *try_message(struct op *op, void *context, size_t index)
+{
+	struct sample *sample = context;
+	struct engine_rows rows;
+	struct slice bytes;
+	struct blob_id id;
+	bool is_wanted = false;
+	TRY(engine_scan(sample->storage->engine, op, &message_table, sample->ids[index], SLICE_NONE,
+		SLICE_NONE, 2, false, READ_NORMAL, &rows));
+	/* The other kinds of row are also left by a delivery that has failed. */
+	for (size_t i = 0; i < rows.count; i++) {
+		struct reader key = reader_of(rows.rows[i].key);
+		const uint8_t kind = reader_u8(&key);
+		is_wanted |= kind == MESSAGE_HOLD || kind == MESSAGE_LOCATION ||
+			     kind == MESSAGE_DELETION || kind == MESSAGE_SHARER;
+	}
+	if (!is_wanted || !uuid_from_slice(sample->ids[index], &id.uuid))
+		return NULL;
+
+	struct error *err =
+		blob_read(sample->storage->content.stored, op, id, 0, UINT64_MAX, &bytes);
+	if (err && err->kind != ERR_NOT_FOUND)
+		return err->kind == ERR_CORRUPT ? NULL : err;
+	if (!blob_is_inline(id))
+		++*(err ? &sample->missing : &sample->found);
+	if (err)
+		return NULL;
+
+	err = blob_decrypt_value(sample->storage->blobs, op, id, bytes, &bytes);
+	++*(err ? &sample->unopened : &sample->opened);
+	sample->lacking_key += err && err->kind == ERR_UNAVAILABLE;
+	return NULL;
+}
+
+static struct error *take_sample(
+	struct op *op, const struct storage *storage, size_t limit, struct sample *sample)
+{
+	size_t count;
+	op->deadline_ns = clock_monotonic_ns() + SAMPLE_TIMEOUT_NS;
+	sample->storage = storage;
+	TRY(engine_partitions(
+		storage->engine, op, &queue_mail_table, SLICE_NONE, 1, &sample->ids, &count));
+	sample->has_queue = count != 0;
+	TRY(engine_partitions(
+		storage->engine, op, &message_table, SLICE_NONE, limit, &sample->ids, &count));
+	sample->is_everything = count < limit;
+	return parallel_each(op, count, try_message, sample);
+}
+
+/* Without a record to go by, some damaged mail must not look like a wrong setting. A new data
+ * centre may not have the content yet. */
+static struct error *require_readable(struct op *op, const struct storage *storage)
+{
+	struct sample sample = {0};
+	if (storage->content.was_unavailable)
+		return op_fail(op, ERR_UNAVAILABLE, "the object store does not answer");
+	TRY(take_sample(op, storage, SMALL_SAMPLE, &sample));
+	if (sample.missing && !sample.found && !storage->engine->has_remote_datacenters)
+		return refuse(op, arena_printf(&op->arena,
+					  "the content of the stored mail is not in %s; "
+					  "correct " PLACE_SETTINGS,
+					  storage_content_name(&op->arena)));
+	if (sample.lacking_key || (sample.unopened && !sample.opened))
+		return refuse(op, "the stored mail cannot be decrypted; correct content.key_file "
+				  "or content.accept_plain");
+	return NULL;
+}
+
+/* A need ends if all mail is readable without it. A sample is enough only for a bucket that was
+ * copied by other means, since that replaces the recorded store instead of joining it. */
+static struct error *require_unneeded(
+	struct op *op, const struct storage *storage, struct slice need, bool is_new_place)
+{
+	struct sample sample = {0};
+	const char *reason = store_check_explain(op, need)->message;
+	struct error *err = take_sample(op, storage, LARGE_SAMPLE, &sample);
+	if (err)
+		return op_fail(op, ERR_INVALID,
+			"%s. Whether mail still needs that cannot be checked: %s", reason,
+			error_chain(&op->arena, err));
+
+	const bool is_copy = is_new_place && sample.found && storage->content.s3 &&
+			     slice_starts_with(need, SLICE(NEED_BUCKET));
+	const bool is_unneeded =
+		store_need_is_place(need)
+			? !sample.missing && (sample.is_everything || is_copy)
+			: !sample.unopened && sample.is_everything && !sample.has_queue;
+	return is_unneeded ? NULL : refuse(op, reason);
+}
+
+/* ---- The record ---- */
+
+static struct error *record(
+	struct op *op, struct engine *engine, struct store_needs recorded, struct store_needs needs)
+{
+	struct change_log *log = change_log_of(engine);
+	for (size_t i = needs.count; i-- > 0;) {
+		if (store_needs_have(recorded, needs.items[i]))
+			continue;
+		/* A copy to another engine relies on the content staying where it is. */
+		if (log && store_need_is_place(needs.items[i]) &&
+			!uuid_is_nil(change_log_state(log).id))
+			TRY(change_log_reset(op, log, (struct uuid){0}));
+		TRY(store_need_set(op, engine, needs.items[i], true));
+	}
+	return NULL;
+}
+
+/* Records the first `count` of the provided needs, and drops those that are not provided. */
+static struct error *update(struct op *op, struct engine *engine, struct store_needs recorded,
+	struct store_needs provided, size_t count)
+{
+	TRY(record(op, engine, recorded, (struct store_needs){provided.items, count}));
+	for (size_t i = 0; i < recorded.count; i++)
+		if (!store_needs_have(provided, recorded.items[i]))
+			TRY(store_need_set(op, engine, recorded.items[i], false));
+	return NULL;
+}
+
+struct own_content {
+	struct slice datacenter, stores;
+};
+
+static bool disagrees(const struct node_info *node, const void *context)
+{
+	const struct own_content *own = context;
+	return slice_equal(node->datacenter, own->datacenter) &&
+	       !node_contents_agree(own->stores, node->settings.content);
+}
+
+static struct error *require_readers(struct op *op, const struct storage *storage)
+{
+	const struct own_content own = {
+		storage->engine->datacenter, slice_from_cstr(storage_describe_content(&op->arena))};
+	const struct node_info *other;
+	op->deadline_ns = clock_monotonic_ns() + SAMPLE_TIMEOUT_NS;
+	TRY(node_find_running(op, storage->engine, storage->node, disagrees, &own, &other));
+	return other ? op_fail(op, ERR_INVALID,
+			       "content.store: the node " SLICE_FMT " reads only " SLICE_FMT
+			       "; first give every node the new store as content.fallback_store",
+			       SLICE_ARG(other->name), SLICE_ARG(other->settings.content))
+		     : NULL;
+}
+
+/* *ret_count: how many of the provided needs are to be recorded. */
+static struct error *compare(struct op *op, struct storage *storage, struct store_needs recorded,
+	struct store_needs provided, size_t *ret_count)
+{
+	const bool is_new_place = !store_needs_have(recorded, provided.items[0]);
+	bool has_marker = true;
+	*ret_count = recorded.count ? WRITTEN_NEEDS : provided.count;
+	for (size_t i = 0; i < recorded.count; i++) {
+		if (store_needs_have(provided, recorded.items[i]))
+			continue;
+		TRY(require_unneeded(op, storage, recorded.items[i], is_new_place));
+		*ret_count = provided.count;
+	}
+	if (storage->content.fallback)
+		TRY(require_readers(op, storage));
+
+	/* Without our marker, it may be a bucket of the same name at another endpoint. */
+	if (storage->content.owner && !is_new_place)
+		TRY(storage->content.was_unavailable
+				? op_fail(op, ERR_UNAVAILABLE, "the object store does not answer")
+				: blob_owner_has_marker(op, storage->content.owner, &has_marker));
+	return recorded.count && has_marker ? NULL : require_readable(op, storage);
+}
+
+static struct error *check(struct op *op, struct storage *storage, bool is_starting)
+{
+	const struct store_needs provided = store_check_provided(op, storage);
+	struct store_needs recorded;
+	struct store_state state;
+	size_t count;
+	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
+	TRY(store_state_get(op, storage->engine, &state));
+	TRY(store_require_live(op, &state));
+	if (!features_allow(FEATURE_LEVEL_5))
+		return NULL;
+
+	/* Another node may have dropped a need of this one while no mail had it. */
+	TRY(store_needs_get(op, storage->engine, &recorded));
+	if (storage->is_checked)
+		return record(op, storage->engine, recorded,
+			(struct store_needs){provided.items, WRITTEN_NEEDS});
+
+	TRY(compare(op, storage, recorded, provided, &count));
+	/* In a running node, content_probe does the claiming. */
+	if (is_starting)
+		TRY(content_claim(op, &storage->content));
+	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
+	TRY(update(op, storage->engine, recorded, provided, count));
+	storage->is_checked = true;
+	return NULL;
+}
+
+struct error *store_check(struct op *op, struct storage *storage)
+{
+	AUTO_OP(checking, "store check");
+	struct error *err = check(&checking, storage, true);
+	if (err && err->kind == ERR_INVALID)
+		return op_error_copy(op, err);
+	if (err)
+		log_info(op, "store-unchecked", FIELD_ERROR(op, err));
+	return storage->is_checked ? NULL : content_claim(op, &storage->content);
+}
+
+struct error *store_check_again(struct op *op, struct storage *storage)
+{
+	TRY(backup_refuse_incomplete_restore(op, storage->engine));
+	op->deadline_ns = clock_monotonic_ns() + RECORD_TIMEOUT_NS;
+	if (storage->content.was_unavailable && !blob_s3_check(op, storage->content.s3))
+		storage->content.was_unavailable = false;
+	return check(op, storage, false);
+}
+
+struct error *store_check_accept(struct op *op, struct storage *storage)
+{
+	const struct store_needs provided = store_check_provided(op, storage);
+	struct store_needs recorded;
+	TRY(store_needs_get(op, storage->engine, &recorded));
+	TRY(content_claim(op, &storage->content));
+	return update(op, storage->engine, recorded, provided, provided.count);
+}

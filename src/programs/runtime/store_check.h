@@ -1,0 +1,25 @@
+#pragma once
+
+/* Compares the settings with the store's record (storage/blob/store_record.h). */
+
+#include "programs/runtime/storage.h"
+#include "storage/blob/store_record.h"
+
+/* What the settings can read. The first two are the content store and the key that they write with.
+ */
+struct store_needs store_check_provided(struct op *op, const struct storage *storage);
+
+/* Returns ERR_INVALID, which names the setting that would provide the need. */
+struct error *store_check_explain(struct op *op, struct slice need);
+
+/* ERR_INVALID: the store is retired, or the settings would make mail unreadable. Otherwise it
+ * claims the content store and updates the record. A database that does not answer is no error,
+ * because store_check_again catches up. */
+MUST_CHECK struct error *store_check(struct op *op, struct storage *storage);
+
+/* For a running node, which must stop after ERR_INVALID. Call it from the thread of content_probe.
+ */
+MUST_CHECK struct error *store_check_again(struct op *op, struct storage *storage);
+
+/* Replaces the record by what the settings provide, whatever mail that leaves unreadable. */
+MUST_CHECK struct error *store_check_accept(struct op *op, struct storage *storage);

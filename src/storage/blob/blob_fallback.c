@@ -1,0 +1,145 @@
+#include "storage/blob/blob_fallback.h"
+
+#include <stdlib.h>
+
+#include "base/digest.h"
+
+struct blob_fallback {
+	struct blob_store store;
+	struct blob_store *primary, *fallback;
+};
+
+static struct blob_fallback *self(struct blob_store *store)
+{
+	return (struct blob_fallback *)store;
+}
+
+static struct error *fallback_put(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice content, struct slice sha256, struct mutations *staged)
+{
+	return blob_put(self(store)->primary, op, id, content, sha256, staged);
+}
+
+static bool is_missing(const struct blob_part *part)
+{
+	return part->err && part->err->kind == ERR_NOT_FOUND;
+}
+
+static void read_missing(
+	struct blob_store *from, struct op *op, struct blob_part *parts, size_t count)
+{
+	struct blob_part *missing = NULL;
+	size_t missing_count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (is_missing(&parts[i]))
+			*ARENA_PUSH(&op->arena, missing, missing_count) = parts[i];
+	if (!missing_count)
+		return;
+
+	blob_read_many(from, op, missing, missing_count);
+	for (size_t i = 0; i < count; i++)
+		if (is_missing(&parts[i]))
+			parts[i] = *missing++;
+}
+
+/* Only "not found" leads to the fallback; otherwise an outage would look like lost mail. */
+static void fallback_read_many(
+	struct blob_store *store, struct op *op, struct blob_part *parts, size_t count)
+{
+	blob_read_many(self(store)->primary, op, parts, count);
+	read_missing(self(store)->fallback, op, parts, count);
+	/* The content may have moved between those two reads. */
+	read_missing(self(store)->primary, op, parts, count);
+}
+
+static struct error *fallback_read(struct blob_store *store, struct op *op, struct blob_id id,
+	uint64_t offset, uint64_t length, struct slice *ret_bytes)
+{
+	struct blob_part part = {.id = id, .offset = offset, .length = length};
+	fallback_read_many(store, op, &part, 1);
+	TRY(part.err);
+	*ret_bytes = part.bytes;
+	return NULL;
+}
+
+/* The fallback goes first, so that the move cannot copy removed content back unnoticed. */
+static struct error *fallback_remove_many(
+	struct blob_store *store, struct op *op, const struct blob_id *ids, size_t count)
+{
+	TRY(blob_remove_many(self(store)->fallback, op, ids, count));
+	return blob_remove_many(self(store)->primary, op, ids, count);
+}
+
+static struct error *fallback_remove(struct blob_store *store, struct op *op, struct blob_id id)
+{
+	return fallback_remove_many(store, op, &id, 1);
+}
+
+static struct error *fallback_list(struct blob_store *store, struct op *op, struct slice after,
+	size_t limit, struct blob_id **ret_ids, size_t *ret_count)
+{
+	return blob_list(self(store)->primary, op, after, limit, ret_ids, ret_count);
+}
+
+static struct error *fallback_clean_up(
+	struct blob_store *store, struct op *op, uint64_t before_us, size_t *ret_removed)
+{
+	return blob_clean_up(self(store)->primary, op, before_us, ret_removed);
+}
+
+static void fallback_close(struct blob_store *store)
+{
+	blob_store_close(self(store)->primary);
+	blob_store_close(self(store)->fallback);
+	free(store);
+}
+
+static const struct blob_ops fallback_ops = {
+	.name = "fallback",
+	.put = fallback_put,
+	.read = fallback_read,
+	.read_many = fallback_read_many,
+	.remove = fallback_remove,
+	.remove_many = fallback_remove_many,
+	.list = fallback_list,
+	.clean_up = fallback_clean_up,
+	.close = fallback_close,
+};
+
+struct blob_store *blob_fallback_new(struct blob_store *primary, struct blob_store *fallback)
+{
+	struct blob_fallback *blobs = HEAP_NEW(struct blob_fallback);
+	*blobs = (struct blob_fallback){
+		{.ops = &fallback_ops, .is_apart = primary->is_apart}, primary, fallback};
+	return &blobs->store;
+}
+
+struct error *blob_put_copy(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice bytes, struct mutations *staged)
+{
+	uint8_t *digest = arena_alloc(&op->arena, SHA256_SIZE);
+	sha256_of(bytes, digest);
+	return blob_put(store, op, id, bytes, slice_of(digest, SHA256_SIZE), staged);
+}
+
+struct error *blob_ensure_copy(struct blob_store *store, struct op *op, struct blob_id id,
+	struct slice bytes, bool *ret_was_written)
+{
+	struct slice stored;
+	struct error *err = blob_read(store, op, id, 0, UINT64_MAX, &stored);
+	*ret_was_written = err != NULL;
+	if (err && err->kind == ERR_CORRUPT)
+		TRY(blob_remove(store, op, id));
+	else if (err && err->kind != ERR_NOT_FOUND)
+		return err;
+
+	if (err) {
+		TRY(blob_put_copy(store, op, id, bytes, NULL));
+		TRY(blob_read(store, op, id, 0, UINT64_MAX, &stored));
+	}
+	return slice_equal(stored, bytes)
+		       ? NULL
+		       : op_fail(op, ERR_CORRUPT,
+				 "the two stores have different content under the id %s",
+				 uuid_text(&op->arena, id.uuid));
+}

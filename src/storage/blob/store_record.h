@@ -1,0 +1,42 @@
+#pragma once
+
+/* The store's record of itself: what is needed to read its mail, and whether it may serve. It is
+ * neither backed up nor copied, and requires feature level 5. Any thread. */
+
+#include "storage/engine/engine.h"
+#include "storage/schema/restore_mark.h"
+
+/* A need is a content store or a key that mail may have been written with, as text. */
+#define NEED_ROWS "the database" /* with the embedded engine, also the files beside it */
+#define NEED_BUCKET "bucket "    /* followed by its name and the prefix */
+#define NEED_KEY "key "          /* followed by its name and fingerprint */
+#define NEED_PLAIN "no key"
+
+struct store_needs {
+	struct slice *items;
+	size_t count;
+};
+
+bool store_need_is_place(struct slice need);
+bool store_needs_have(struct store_needs needs, struct slice need);
+
+/* Each data centre has its own needs. None: they have not been recorded yet. */
+MUST_CHECK struct error *store_needs_get(
+	struct op *op, struct engine *engine, struct store_needs *ret_needs);
+MUST_CHECK struct error *store_need_set(
+	struct op *op, struct engine *engine, struct slice need, bool is_needed);
+MUST_CHECK struct error *store_needs_forget(struct op *op, struct engine *engine);
+
+MUST_CHECK struct error *store_state_get(
+	struct op *op, struct engine *engine, struct store_state *ret_state);
+MUST_CHECK struct error *store_state_set(
+	struct op *op, struct engine *engine, const struct store_state *state);
+
+/* ERR_INVALID says why a store in this state does not serve. */
+MUST_CHECK struct error *store_require_live(struct op *op, const struct store_state *state);
+
+/* The mark of an incomplete restore or copy. NULL removes it. */
+MUST_CHECK struct error *restore_mark_get(
+	struct op *op, struct engine *engine, bool *ret_found, struct restore_mark *ret_mark);
+MUST_CHECK struct error *restore_mark_set(
+	struct op *op, struct engine *engine, const struct restore_mark *mark);

@@ -1,0 +1,19 @@
+#pragma once
+
+/* Finds the nodes that would be harmed by a change of the stores. */
+
+#include "storage/cluster/nodes.h"
+
+/* In node_settings.content, between the store that a node writes to and its fallback. */
+#define CONTENT_FALLBACK_SEPARATOR ", then "
+
+/* Does each of two nodes with these node_settings.content read what the other writes? */
+bool node_contents_agree(struct slice ours, struct slice theirs);
+
+typedef bool (*node_filter)(const struct node_info *node, const void *context);
+
+/* Finds a running node other than `self` that `matches`, which may be NULL. To tell it from one
+ * that has just stopped, this waits up to 15 s for its next announcement. *ret_node is NULL without
+ * one. */
+MUST_CHECK struct error *node_find_running(struct op *op, struct engine *engine, struct uuid self,
+	node_filter matches, const void *context, const struct node_info **ret_node);
