@@ -491,3 +491,9 @@ def test_requests_that_could_be_read_in_two_ways_are_refused(open_server, head):
 
 def test_the_local_socket_is_for_the_server_and_root_only(shared_server):
     assert (shared_server.data / "control").stat().st_mode & 0o777 == 0o600
+
+
+@pytest.mark.parametrize("path", ["store/copy", "store/stop", "domains/example.org/dkim/any/export"])
+def test_no_token_reads_the_raw_store_or_stops_the_node(open_server, path):
+    status, problem = ask(open_server, "POST", f"/v1/{path}", {"request": "AA=="} if "copy" in path else None)[:2]
+    assert status == 404 and "control socket" in str(problem)

@@ -70,6 +70,8 @@ def test_mail_goes_from_the_embedded_store_to_postgresql_and_back(postgresql, tm
         shown = everything(one, ALICE, known)
         assert back_up(one, take_over=True)["messages"] == 24
         assert any(task["kind"] == "backup-part" for task in one.ctl_json("task", "list")["tasks"])
+        other.stop()
+        offline(one, "backup", "final")
     with restored(tmp_path / "last", settings, "--keep-uidvalidity") as last:
         then_same(everything(last, ALICE, known), shown)
         assert len(fetch_all(last.imap(BOB))) == 1

@@ -122,3 +122,20 @@ def test_nodes_that_start_together_write_one_marker(cassandra_3, keyspace, s3, p
         until(lambda: markers(s3, prefix))
         assert len(markers(s3, prefix)) == 1
         assert not [finding for server in servers for finding in findings(server) if "installation" in finding]
+
+
+def test_a_copied_bucket_is_adopted_and_an_empty_one_is_not(s3, prefix, install):
+    server = with_mail(s3, install("first"))
+    server.settle().stop()
+    server.settings["s3.prefix"] = f"copy-{prefix}"
+    assert "s3.prefix" in refusal_to_start(server)
+    for key in set(s3.keys(prefix)) - set(markers(s3, prefix)):
+        s3.put(f"copy-{key}", s3.get(key))
+    assert server.start().ctl_json("store", "status")["content"] == [f"bucket holdfast/copy-{prefix}"]
+
+    server.stop()
+    for key in s3.keys(f"copy-{prefix}"):  # as at another endpoint
+        s3.remove(key)
+    assert "is not in bucket" in refusal_to_start(server)
+    server.ctl("--config", server.config, "store", "accept-loss")
+    server.start()

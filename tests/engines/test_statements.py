@@ -19,7 +19,7 @@ VIA = {"127.0.0.1": "127.0.1.1"}
 VIA_APART = {"127.0.0.1": "127.0.1.2"}
 # Work of the background, whenever it comes: projections and their `applied`, notes, probes, the list of nodes.
 BACKGROUND = (".node ", ".dirty ", ".bucket_mark ", ".probe ", ".directory ", ".task ", ".upgrade ", ".blob_candidate WHERE")
-BACKGROUND += (".repository_day WHERE", ".known_damage")  # the periodic health check
+BACKGROUND += (".repository_day WHERE", ".known_damage", ".restore_mark WHERE")  # the periodic health check
 # Consumers read the account's head, which cannot be told from a command's read.
 NO_CONSUMERS = {"usage__delay": "1 h", "consumer__sweep_interval": "1 h"}
 

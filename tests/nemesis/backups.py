@@ -90,5 +90,13 @@ def check_restored(world, run, server):
     ]
     assert all(read.is_ok for read in reads) and any(read.do == "fetch" for read in reads)
     before = [dataclasses.replace(o, arguments=o.arguments | {"final": False}) for o in history.load(world.path)]
+
+    # The restore has skipped every UID that the source went on to assign, in a commit of its own.
+    highest = max(operation.result.get("uidnext", 0) for operation in before)
+    reads = [read for read in reads if read.do != "status"]
+    for read in reads:
+        if "uidnext" in read.result:
+            assert read.result.pop("uidnext") > highest
+            del read.result["modseq"]
     facts = checker.Facts(before + reads)
     return [checker.Violation(name, *found) for name in ABOUT_READS for found in checker.INVARIANTS[name](facts)]

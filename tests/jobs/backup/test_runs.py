@@ -82,6 +82,7 @@ def test_everything_comes_back_without_the_old_server(tmp_path):
     assert [run["state"] for run in json.loads(offline(old, "backup", "list").stdout)["runs"]] == ["complete"] * 2
     assert "is not empty" in offline(old, "restore", check=False).stderr
 
+    offline(old, "backup", "final")
     with restored(tmp_path / "same", settings, "--keep-uidvalidity") as new:
         then_same(everything(new, ALICE, known), shown)
         then_same(settings_of(new), kept)
@@ -100,7 +101,7 @@ def test_everything_comes_back_without_the_old_server(tmp_path):
         assert len(fetch_all(new.imap())) == 50
         refused = end_of(new, start_run(new))
         assert refused["state"] == "failed" and "--take-over" in refused["error"], refused
-        assert back_up(new, take_over=True)["run"] == 3
+        assert back_up(new, take_over=True)["run"] == 4
 
 
 def test_the_queue_and_the_repositories_come_back(tmp_path):

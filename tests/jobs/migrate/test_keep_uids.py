@@ -7,7 +7,7 @@ import time
 import pytest
 
 from support import old_servers
-from support.backups import back_up, backing_up, restored
+from support.backups import backing_up, offline, restored
 from support.importing import submit
 from support.jmap import Jmap
 from support.old_servers import MASTER, MASTER_PASSWORD
@@ -167,7 +167,7 @@ def test_sparse_uids_and_shared_high_uidvalidities(old, new, user, tmp_path):
     assert ok(here.uid("SEARCH", "BODY text")) == [b"1 4294960000 4294960001"]
 
     known = uidls(new.pop3(user))
-    back_up(new)
+    offline(new, "backup", "final")
     with restored(tmp_path / "restored", new.settings, "--keep-uidvalidity") as other:
         assert (account(other.imap(user), names(there)), uidls(other.pop3(user))) == (account(there), known)
         other.deliver(mail("later"), user)
@@ -177,6 +177,8 @@ def test_sparse_uids_and_shared_high_uidvalidities(old, new, user, tmp_path):
         ok(client.uid("STORE", "1:*", "+FLAGS", "(\\Deleted)"))
         ok(client.close())
         assert other.ctl_json("undo", user, "--since", f"@{since}")["counts"]["restored"] == 4
+    offline(new, "store", "revive")
+    here = new.start().imap(user)
     for box in ("INBOX.A", "INBOX.B"):
         ok(here.select(box))
         ok(here.uid("MOVE", "1", "INBOX"))

@@ -157,7 +157,7 @@ def test_an_embedded_store_is_imported_with_its_uids_and_ids(postgresql, server,
         node = nodes.new()
         assert schema(node, "import", server.data).returncode != 0, "the embedded server is still running"
         server.stop()
-        assert "1 content files" in schema(node, "import", server.data).stdout
+        assert "4 content objects" in schema(node, "import", server.data).stdout
         assert inbox(node.start()) == before and Jmap(node, ALICE).call("Email/query")["ids"] == ids
         deliver(node, "filed")
         assert node.folders(ALICE)["Archive"]["messages"] == 1

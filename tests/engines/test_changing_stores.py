@@ -1,0 +1,191 @@
+"""The steps of the guide "From one server to a cluster", and moves of content."""
+
+import contextlib
+import json
+import time
+import uuid
+
+import pytest
+
+from engines.test_init_stores import write
+from nemesis import growing
+from support import control
+from support.backups import (
+    ALICE,
+    BOB,
+    assert_sound,
+    back_up,
+    backing_up,
+    flip_bit,
+    largest_file,
+    noise,
+    offline,
+    with_users,
+)
+from support.everything import change, everything, fill, modseqs, then_same
+from support.growing import as_fallback, refusal, start_store, store, successor
+from support.name_server import NameServer
+from support.new_server import NewServer
+from support.nodes import PATIENT_DATABASE, cassandra_settings, engine_settings, nodes_over
+from support.patience import until
+from support.receiver import Receiver
+from support.remote import Remote
+from support.sending import inbox, message, sending_to, submit, until_attempted
+from support.tasks import end_of, show
+
+pytestmark = pytest.mark.timeout(900)
+
+
+@pytest.fixture(params=["postgresql", pytest.param("cassandra", marks=pytest.mark.full)])
+def database(request):
+    return request.getfixturevalue(request.param)
+
+
+@pytest.fixture
+def stores(database):
+    with database.keyspace() as name:
+        yield engine_settings(database, name) | PATIENT_DATABASE
+
+
+@pytest.fixture
+def bucket(s3, tmp_path):
+    return s3.settings(tmp_path, f"{uuid.uuid4().hex}/")
+
+
+def test_everything_comes_along(tmp_path, stores, bucket):
+    with Remote() as remote, contextlib.closing(Receiver(b"k" * 32)) as receiver:
+        (tmp_path / "key").write_bytes(receiver.key)
+        (tmp_path / "hooks").write_text(f"crm {receiver.url}/crm {tmp_path}/key delivered\n")
+        hook = {"webhook.hooks": tmp_path / "hooks", "activity.mail_log": "yes"}
+        with with_users(tmp_path / "site", backing_up(tmp_path) | sending_to(remote) | hook) as old:
+            fill(old, ALICE, 50)
+            known = modseqs(old, ALICE)
+            back_up(old)
+            new = successor(old, stores | bucket, in_place=True)
+            store(old, "copy", new.config)
+
+            change(old, ALICE)
+            with old.smtp() as client:
+                client.sendmail("sender@example.net", [ALICE, BOB], noise("a shared file", 300_000))
+            remote.replies["*"] = "450 4.2.0 Later"
+            submit(old, "far@example.net", noise("queued", 300_000))
+            until_attempted(old)
+            old.settle()
+            receiver.behave["/crm"] = [503] * 100
+            old.deliver(message("pending event"), BOB)
+            shown = everything(old, ALICE, known)
+            store(old, "switch", new.config)
+            assert old.process.wait() == 0 and "retired" in refusal(old)
+
+        remote.replies, receiver.behave["/crm"] = {}, []
+        taken = len(receiver.of("/crm", BOB))
+        with new.start():
+            then_same(everything(new, ALICE, known), shown)
+            assert "far@example.net" in new.ctl("find-mail", "--sender", ALICE).stdout
+            new.ctl("queue", "flush", "--all")
+            until(lambda: remote.mails and len(receiver.of("/crm", BOB)) > taken, 120)
+            assert len(inbox(new, BOB)) == back_up(new)["run"] == 2
+            assert_sound(new)
+
+
+@pytest.mark.parametrize("way", ["restore", pytest.param("import", marks=pytest.mark.full)])
+def test_a_node_that_init_has_set_up_and_that_has_run_takes_the_mail(tmp_path, stores, bucket, way):
+    backup = {"backup.directory": tmp_path / "backup"}
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as old, NameServer() as names:
+        old.deliver(noise("kept", 300_000))
+        offline(old, "backup", "final")
+        words = ("restore", "--keep-uidvalidity") if way == "restore" else ("schema", "import", old.data)
+        with NewServer(tmp_path, names, {"health.notify_after": "1 ms", "health.mail_interval": "100 ms"}) as new:
+            new.init("--no-acme", "--stores", write(tmp_path / "stores.yaml", stores | bucket | backup))
+            new.start()
+            until(lambda: "health-notice-sent" in new.log_text())
+            new.stop()
+            offline(new, *words)
+            new.settings["health.notify_after"] = "1 h"
+            assert [user["address"] for user in new.start().ctl_json("user", "list")["users"]] == [ALICE, BOB]
+            with new.imap(tls=True) as client:
+                client.select("INBOX")
+                assert client.uid("FETCH", "1", "(BODY.PEEK[])")[1][0][1].endswith(noise("kept", 300_000))
+            assert_sound(new)
+            new.stop()
+            assert offline(new, *words, check=False).returncode
+
+
+def test_from_postgresql_to_cassandra_the_content_stays_in_its_bucket(
+    tmp_path, postgresql, cassandra, keyspace, bucket
+):
+    with postgresql.keyspace() as name, nodes_over(tmp_path, postgresql, name, **bucket, **PATIENT_DATABASE) as nodes:
+        old, other = nodes.servers
+        growing.fill(old, 1000)
+        before = growing.listing(old, ALICE)
+        with successor(old, cassandra_settings(cassandra, keyspace)) as new:
+            assert "store switch" in store(old, "copy", new.config, check=False).stderr
+            with start_store(old, "switch", new.config) as command:
+                said = {" ".join(line.split()): time.monotonic() for line in command.stdout}
+            assert command.returncode == 0 and not other.is_running(), said
+            print(f"1000 messages took {said['Opening the new store.'] - said['Copying.']:.1f} s:", *said)
+            assert "retired" in refusal(other)
+            assert growing.listing(new.start(), ALICE) == before
+            assert_sound(new)
+
+
+def test_content_moves_to_s3_despite_kills_and_then_the_rows_follow(tmp_path, s3, bucket, postgresql):
+    with with_users(tmp_path / "site", {"search.index": "none"}) as server, postgresql.keyspace() as name:
+        growing.fill(server, 300)
+        before, local = [mail.as_bytes() for mail in inbox(server)], server.settings
+        server.stop()
+        server.settings = local | bucket
+        assert "content.store" in refusal(server) and not s3.keys(bucket["s3.prefix"])
+        server.settings |= {"content.fallback_store": "database"}
+        server.start().deliver(message("new"), BOB)
+        assert [mail.as_bytes() for mail in inbox(server)] == before
+        new = successor(server, postgresql.settings(name) | PATIENT_DATABASE | {"content.fallback_store": "none"})
+        assert "move-content" in store(server, "copy", new.config, check=False).stderr
+
+        damaged = largest_file(server.data / "content")
+        flip_bit(damaged)
+        task = json.loads(control.succeed(server.data, "POST", "/v1/tasks", {"kind": "move-content", "rate": 100}))[
+            "id"
+        ]
+        until(lambda: len(s3.keys(bucket["s3.prefix"])) > 10)
+        s3.kill()
+        server.kill()
+        server.start()
+        s3.start()
+        assert end_of(server, task)["counts"]["failed"] == 1, show(server, task)
+        server.stop()
+        for settings in local, local | bucket:
+            server.settings = settings
+            assert "content.fallback_store" in refusal(server)
+
+        flip_bit(damaged)
+        server.settings |= {"content.fallback_store": "database"}
+        assert "you can remove" in store(server.start(), "empty-fallback").stdout and not damaged.exists()
+        assert "s3.prefix" in store(server, "copy", successor(new, {"s3.prefix": "x/"}, "x").config, check=False).stderr
+        store(server, "switch", new.config)
+        with new.start():
+            assert [mail.as_bytes() for mail in inbox(new)] == before and len(inbox(new, BOB)) == 1
+
+
+@pytest.mark.full
+def test_a_cluster_changes_its_bucket_one_node_at_a_time(tmp_path, s3, bucket, database):
+    second = s3.settings(tmp_path, f"{uuid.uuid4().hex}/")
+    with database.keyspace() as name, nodes_over(tmp_path, database, name, **bucket, **PATIENT_DATABASE) as nodes:
+        one, other = nodes.servers
+        one.deliver(message("before"))
+        one.stop()
+        one.settings |= second | as_fallback(bucket)
+        assert "first give every node" in refusal(one)
+
+        other.settings |= as_fallback(second)
+        other.restart().deliver(message("to the old bucket"))
+        one.start().deliver(message("to the new bucket"))
+        assert len(inbox(one)) == len(inbox(other)) == 3
+        assert "every node the same" in store(one, "move-content", check=False).stdout
+
+        other.settings = dict(one.settings)
+        assert "you can remove" in store(other.restart(), "move-content").stdout
+        store(one, "empty-fallback")
+        assert all("/installation/" in key for key in s3.keys(bucket["s3.prefix"]))
+        one.settings["content.fallback_store"] = "none"
+        assert len(inbox(one.restart())) == 3

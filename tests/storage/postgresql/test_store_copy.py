@@ -1,0 +1,112 @@
+"""What can go wrong between `store copy` and `store switch`."""
+
+import shutil
+
+import pytest
+
+from support.backups import ALICE, back_up, backing_up, key_file, offline, with_users
+from support.growing import refusal, store, successor
+from support.nodes import Nodes, nodes_over
+from support.postgresql import PATIENT_POSTGRESQL
+from support.sending import inbox, message
+
+# Refuses the removal of the mark, which is the last step of a switch.
+KEEP_MARK = r"ALTER TABLE holdfast.records ADD CONSTRAINT keep CHECK (NOT (is_deleted AND key = '\x7900010000'))"
+
+
+@pytest.fixture
+def database(postgresql):
+    with postgresql.keyspace() as name:
+        yield name
+
+
+@pytest.fixture
+def old(tmp_path):
+    settings = backing_up(tmp_path, rocksdb__change_log_max=300, content__key_file=key_file(tmp_path / "key"))
+    with with_users(tmp_path / "site", settings) as server:
+        server.deliver(message("first"))
+        yield server
+
+
+@pytest.fixture
+def new(old, postgresql, database):
+    with successor(old, postgresql.settings(database) | PATIENT_POSTGRESQL) as server:
+        yield server
+
+
+def subjects(server):
+    return [mail["Subject"] for mail in inbox(server)]
+
+
+def test_wrong_settings_are_refused_while_the_server_goes_on(old, new):
+    for mistake in {"content.key_file": ""}, {"engine.kind": "rocksdb"}:
+        wrong = successor(new, mistake, "wrong")
+        assert next(iter(mistake)) in store(old, "switch", wrong.config, check=False).stderr
+    assert not old.ctl_json("store", "status")["copying"]
+
+
+def test_a_copy_that_has_missed_changes_begins_again(old, new):
+    store(old, "copy", new.config)
+    store(old, "cancel")
+    old.deliver(message("unlogged"))
+    assert "begins again" in store(old, "copy", new.config).stderr
+    for number in range(60):
+        old.deliver(message(f"flood {number}"))
+    assert "store-copy-ended" in old.log_text() and not old.ctl_json("store", "status")["pending_changes"]
+    assert "begins again" in store(old, "switch", new.config).stderr
+    assert len(inbox(new.start())) == 62
+
+
+@pytest.mark.full
+def test_a_copy_that_is_ahead_of_a_rolled_back_source_begins_again(old, new, tmp_path):
+    store(old, "copy", new.config)
+    old.stop()
+    assert "incomplete" in refusal(new)
+    shutil.copytree(old.data / "rows", tmp_path / "snapshot")
+    old.start().deliver(message("rolled back"))
+    store(old, "copy", new.config)
+    old.stop()
+    shutil.rmtree(old.data / "rows")
+    shutil.move(tmp_path / "snapshot", old.data / "rows")
+    old.start().deliver(message("second"))
+    assert "begins again" in store(old, "switch", new.config).stderr
+    assert subjects(new.start()) == ["first", "second"]
+
+
+def test_neither_store_serves_until_an_interrupted_switch_is_repeated(old, new, postgresql, database):
+    store(old, "copy", new.config)
+    postgresql.sql(KEEP_MARK, database)
+    assert "repeat this command" in store(old, "switch", new.config, check=False).stderr
+    assert "retired" in refusal(old) and "incomplete" in refusal(new)
+    postgresql.sql("ALTER TABLE holdfast.records DROP CONSTRAINT keep", database)
+    store(old, "switch", new.config)
+    assert "retired" in store(old, "switch", new.config, check=False).stderr
+    store(old, "revive")
+    assert "in use" in store(old, "switch", new.config, check=False).stderr
+    assert subjects(new.start()) == ["first"]
+
+
+@pytest.mark.full
+def test_a_restore_refuses_a_running_node_and_a_final_run_stops_it(old, postgresql, database, tmp_path):
+    back_up(old)
+    with nodes_over(tmp_path, postgresql, database, **old.settings, health__probe_interval="200 ms") as nodes:
+        one, other = nodes.servers
+        one.stop()
+        assert "is running" in offline(one, "restore", check=False).stderr
+        other.stop()
+        offline(one, "restore")
+        back_up(one.start(), take_over=True)
+        other.start()
+        offline(one, "backup", "final")
+        assert not other.is_running() and "retired" in refusal(other)
+
+
+def test_a_recreated_database_is_no_failover(old, new, postgresql, tmp_path):
+    uidvalidity = old.folders(ALICE)["INBOX"]["uidvalidity"]
+    with postgresql.keyspace() as rehearsal, Nodes(tmp_path, postgresql, rehearsal) as nodes:
+        second = nodes.start(**old.settings)
+        second.stop()
+        store(old, "switch", new.config)
+        second.settings |= {"postgresql.connection": new.settings["postgresql.connection"]}
+        assert second.start().folders(ALICE)["INBOX"]["uidvalidity"] == uidvalidity
+        assert "failed-over" not in second.log_text()
