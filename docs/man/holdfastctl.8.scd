@@ -299,6 +299,9 @@ or with *--json*, it prints all fields of the task instead.
 *dkim import-all* FOLDER
 	Imports every key FOLDER/DOMAIN/SELECTOR.private, as OpenDKIM keeps them. A domain's only key in the folder signs at once.
 
+*dkim export* DOMAIN SELECTOR
+	Prints a private key as unencrypted PEM, for another server.
+
 *dkim activate* DOMAIN SELECTOR
 	Signs with this key, and retires the active key of the same algorithm. Publish the key's DNS record first.
 
@@ -716,6 +719,9 @@ or with *--json*, it prints all fields of the task instead.
 *backup run* [--full] [--take-over]
 	Writes a run to the destination in the settings (backup.directory or backup.s3\_bucket), and prunes old runs. --full copies everything again. --take-over continues the backup of another installation, such as the one that this was restored from, or one whose runs have gone.
 
+*backup final*
+	Stops every node, writes a last run, and retires the store if that run is complete. Restore it with --keep-uidvalidity.
+
 *backup prune* [--remove N]
 	Removes the runs that the backup.keep settings do not keep, and unused objects. --remove also removes run N, even if it is unreadable or another installation's.
 
@@ -741,7 +747,7 @@ or with *--json*, it prints all fields of the task instead.
 	Deletes a backup and the files that no other backup needs.
 
 *restore* [--run N] [--jobs N] [--keep-uidvalidity]
-	Restores a run (by default the newest) into the empty stores that the settings name, and verifies every message. Mailboxes get a new UIDVALIDITY; use --keep-uidvalidity only if the server accepted no change after the backup.
+	Restores a run (by default the newest) into the empty stores that the settings name, and verifies every message. Mailboxes get a new UIDVALIDITY; --keep-uidvalidity is for the run of *backup final*. With any other run it skips UIDs, and clients delete the mail that came later.
 
 *restore* FOLDER DIRECTORY [BACKUP] [--keep-uidvalidity]
 	Does the same with a checkpoint backup from FOLDER, into an empty DIRECTORY.
@@ -845,7 +851,31 @@ or with *--json*, it prints all fields of the task instead.
 	Prepares a planned switchover of asynchronous PostgreSQL. It defers mail for two minutes, or until the standby is promoted, and fails unless a standby in postgresql.connection has caught up. With a single host there, check that yourself. A promotion within 90 seconds keeps UIDVALIDITY.
 
 *schema import* DIR
-	Copies everything from the data directory of a stopped embedded server into an empty PostgreSQL database, keeping UIDs and ids. If it is interrupted, repeat it.
+	Copies everything from the data directory of a stopped embedded server into a PostgreSQL database or Cassandra keyspace without mail, keeping UIDs and ids. If it is interrupted, repeat it.
+
+*store status*
+	Shows which content stores and keys the mail needs, and how many changes a copy lacks.
+
+*store copy* FILE
+	Copies a running embedded server into the stores that the configuration FILE names, verifies the copy, and catches up with the changes. Repeat it to resume, or to catch up again.
+
+*store switch* FILE
+	Completes the copy: it stops the server, copies the last changes, retires the old store and opens the new one. From PostgreSQL to Cassandra, it stops every node and then copies everything. If it is interrupted, repeat it.
+
+*store cancel*
+	Gives up a copy, so that the server stops logging changes for it.
+
+*store revive*
+	Lets a retired or frozen store serve again. The store that replaced it must never have served.
+
+*store move-content*
+	Copies the content of content.fallback\_store to content.store, verifies it, and says when the fallback can go.
+
+*store empty-fallback*
+	Does the same as move-content, and removes the verified content from the fallback.
+
+*store accept-loss*
+	Lets the server start without a key or a content store that is lost. It deletes nothing, but the mail that needs them stays unreadable.
 
 *consistency status*
 	Shows the consistency levels in use for reads, writes and deletes.
