@@ -274,11 +274,11 @@ static struct error *release_domain(struct admin_request *request)
 	struct slice domain;
 	TRY(domain_normalise(op, request->parts[4], &domain));
 	TRY(tenant_get(op, request->context->accounts, NAME(request), &tenant));
+	TRY(domain_may_leave_tenant(op, request->context->accounts, domain));
 	/* The tokens go first, because a repeated request no longer finds the domain. */
 	if (domain_set_has(tenant.domains, domain))
 		TRY(admin_revoke_tokens(request, domain, SLICE_NONE));
-	TRY(tenant_release_domain(op, request->context->accounts, NAME(request), domain));
-	return tenant.is_suspended ? follow_suspension(request, domain, false) : NULL;
+	return tenant_release_domain(op, request->context->accounts, NAME(request), domain);
 }
 
 static struct error *delete_tenant(struct admin_request *request)

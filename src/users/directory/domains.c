@@ -182,6 +182,7 @@ struct error *domain_delete(struct op *op, struct accounts *accounts, struct sli
 	TRY(domain_normalise(op, name, &domain));
 	TRY(nobody_may_be_in_it(op, accounts, domain));
 	TRY(domain_must_have_no_alias(op, accounts, domain));
+	TRY(domain_may_leave_tenant(op, accounts, domain));
 	struct record_change change = {.table = &domain_table,
 		.name = domain,
 		.row = &row,

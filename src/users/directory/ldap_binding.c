@@ -2,6 +2,7 @@
  * address, and another entry with the same address does not get its mail. */
 
 #include "base/health.h"
+#include "users/directory/tenants.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/ldap_binding.h"
 
@@ -233,6 +234,19 @@ struct error *ldap_binding_follow(struct op *op, struct accounts *accounts, stru
 		account_address(op, accounts, (struct account_id){indexed.account_id}, &address);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
+
+	/* The other tenant's administrators would get the account's mail. */
+	bool changes_tenant;
+	TRY(tenants_differ(op, accounts, address, name, &changes_tenant));
+	if (changes_tenant) {
+		health_raise(&changed_entry, arena_cstr(&op->arena, address));
+		log_warn(op, "ldap-entry-changed", FIELD_SLICE("user", address),
+			FIELD_SLICE("dn", record.dn));
+		return op_fail(op, ERR_UNAVAILABLE,
+			"the LDAP entry has an account in another tenant; the operator must rename "
+			"or "
+			"remove that user");
+	}
 	TRY(move(op, accounts, address, name, record, indexed.account_id));
 	return user_read(op, accounts, name, ret_user);
 }

@@ -172,6 +172,19 @@ struct error *tenant_add_domain(
 	return domain_change(op, accounts, domain, assign_domain, &edit, &(struct domain){0});
 }
 
+struct error *domain_may_leave_tenant(struct op *op, struct accounts *accounts, struct slice domain)
+{
+	bool is_suspended;
+	TRY(tenant_is_suspended(op, accounts, domain, &is_suspended));
+	if (!is_suspended)
+		return NULL;
+	return op_fail(op, ERR_INVALID,
+		"the tenant of " SLICE_FMT
+		" is suspended, and this would send its held mail; decide "
+		"on that mail, and resume the tenant first",
+		SLICE_ARG(domain));
+}
+
 struct error *tenant_release_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain)
 {

@@ -59,6 +59,9 @@ MUST_CHECK struct error *tenant_delete(
 /* The domain is normalised. ERR_EXISTS: it is another tenant's. */
 MUST_CHECK struct error *tenant_add_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain);
+/* ERR_INVALID during a suspension, because the domain's held mail would then be sent. */
+MUST_CHECK struct error *domain_may_leave_tenant(
+	struct op *op, struct accounts *accounts, struct slice domain);
 MUST_CHECK struct error *tenant_release_domain(
 	struct op *op, struct accounts *accounts, struct slice tenant, struct slice domain);
 

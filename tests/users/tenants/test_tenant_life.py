@@ -6,7 +6,7 @@ import ssl
 
 import pytest
 
-from support import certificates, control
+from support import certificates, control, slapd
 from support.backups import assert_sound, back_up, backing_up, restored, with_users
 from support.jmap import basic, fetch
 from support.patience import until
@@ -135,10 +135,35 @@ def test_a_suspended_tenant_receives_but_its_mail_is_held(provider, shop, firm):
     assert [count(provider, user) for user in (shop.boss, shop.clerk, firm.boss, firm.clerk)] == [1, 1, 0, 0]
     assert not held.keys() & received(provider)
 
+    # The manual's selection of spam leaves out the mail of strangers.
+    own = provider.ctl("queue", "list", "--login", shop.domain, "--sender", shop.domain).stdout
+    assert {address for address in held if address in own} == {waiting, kept}
+
     provider.ctl("tenant", "resume", shop.name)
     until_received(provider, waiting, forwarded, redirected, listed)
     assert inbox(provider, firm.boss, 1) and inbox(provider, firm.clerk, 1) and inbox(provider, shop.boss)
     until(lambda: [row["recipient"] for row in shop.queued()] == [kept])
+
+
+def test_a_domain_cannot_leave_a_suspension(provider, shop):
+    provider.ctl("tenant", "add", shop.name, spare := f"spare.{shop.domain}")
+    provider.ctl("tenant", "suspend", shop.name)
+    for command in ("tenant", "release", shop.name, spare), ("domain", "remove", spare):
+        assert "resume the tenant first" in provider.ctl(*command, check=False).stderr
+    provider.ctl("tenant", "resume", shop.name)
+    provider.ctl("domain", "remove", spare)
+
+
+def test_only_the_operator_moves_an_ldap_account_to_another_tenant(tmp_path):
+    with slapd.Slapd(tmp_path / "slapd") as ldap, slapd.serving(tmp_path, ldap, {"compatibility_level": 5}) as server:
+        old, dn = ldap.user()
+        server.deliver(b"Subject: Private\r\n\r\nHello\r\n", to=old)
+        server.ctl("tenant", "add", "shop", "shop.example")
+        ldap.replace(dn, mail=(new := "heir@shop.example"))
+        assert slapd.rcpt(server, new) == 451 and slapd.login(server, new) != "OK"
+
+        server.ctl("user", "rename", old, new)
+        assert slapd.login(server, new) == "OK" and slapd.count(server, new) == 1
 
 
 @pytest.mark.parametrize("measure", ["disable", "lockdown"])
