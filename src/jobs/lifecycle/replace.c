@@ -99,6 +99,10 @@ static struct error *check_unused(struct op *op, const struct lifecycle *life, s
 			"the user with the new address has a forward; set it after the rename");
 	if (err && err->kind != ERR_NOT_FOUND)
 		return err;
+	if (!life->user.is_enabled && !life->user.is_leaving)
+		return op_fail(op, ERR_EXISTS,
+			"the user with the new address is disabled, and the rename would let that "
+			"user's password log in again");
 	struct user_info user;
 	TRY(user_get(op, life->accounts, heir, &user));
 	bool is_used = is_from_ldap(&life->user) && !is_from_ldap(&user);

@@ -78,6 +78,15 @@ def test_renaming_a_user_of_ldap(site, entry):
     assert login(site, new) == "OK" and count(site, new) == 3
 
 
+def test_a_rename_does_not_end_the_lockdown_of_the_new_address(site):
+    (old, _), (new, _) = site.slapd.user(), site.slapd.user()
+    site.deliver(MAIL, to=old)
+    site.ctl("user", "lockdown", new)
+    with pytest.raises(AssertionError, match="is disabled"):
+        site.james.task("POST", f"/users/{old}/rename/{new}?action=rename")
+    assert login(site, new) != "OK" and count(site, old) == 1
+
+
 def test_the_old_address_ends_with_its_forward(site):
     old, new = "old@example.org", "new@example.org"
     for address in old, new:

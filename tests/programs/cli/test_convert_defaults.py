@@ -175,6 +175,7 @@ def test_absent_settings_are_reported(tmp_path):
     assert draft.done.returncode == 1
     assert all(word in str(draft.findings("left")) for word in ("ValidRcptHandler", "outbound.networks"))
     assert "verifyIdentity" in draft.done.stdout
+    assert "also stop users who log in" in " ".join(draft.done.stdout.split())
 
 
 def test_passwords_stay_off_for_submission_alone(tmp_path):

@@ -59,8 +59,13 @@ static void note_clients(struct pipeline *p)
 	draft_note(p->d, draft_get(p->d, "outbound.networks") ? FINDING_DIFFERS : FINDING_LEFT,
 		p->processors,
 		"a matcher on the client's network grants no relaying here; a client without a "
-		"login "
-		"must be in outbound.networks");
+		"login must be in outbound.networks");
+	if (!p->knows_logins)
+		draft_note(p->d, FINDING_NEXT, p->processors,
+			"no matcher is SMTPAuthSuccessful, so the rules on the client's network "
+			"also "
+			"stop users who log in; before you offer submission or JMAP, add "
+			"\"authenticated: no\" to those that deny relaying");
 	if (!p->knows_own_mail)
 		draft_note(p->d, FINDING_DIFFERS, p->processors,
 			"forwarded mail counts as coming from 127.0.0.1, as up to James 3.6");
@@ -79,13 +84,11 @@ void convert_defaults(struct pipeline *p)
 	draft_set(d, p->processors, "repository.retention", "0");
 	draft_note(d, FINDING_NEXT, p->processors,
 		"keep repository.retention at 0 when you merge the draft: James's repositories "
-		"never "
-		"expire, and by default ours do after 30 days");
+		"never expire, and by default ours do after 30 days");
 	draft_note(d, FINDING_DIFFERS, p->processors,
 		"without any setting, Holdfast also checks SPF, DKIM and DMARC, limits each user's "
 		"recipients a day and each address's connections, locks out guessed logins, "
-		"accepts "
-		"+detail, and runs Sieve scripts and vacation replies");
+		"accepts +detail, and runs Sieve scripts and vacation replies");
 
 	if (!p->knows_jmap)
 		draft_note(d, FINDING_DIFFERS, p->processors,
@@ -93,8 +96,7 @@ void convert_defaults(struct pipeline *p)
 	if (p->tests_senders)
 		draft_note(d, FINDING_DIFFERS, p->processors,
 			"matchers test the sender, so a login cannot send with a +detail, as a "
-			"group or "
-			"with the empty sender, as with verifyIdentity");
+			"group or with the empty sender, as with verifyIdentity");
 	if (p->tests_clients)
 		note_clients(p);
 }

@@ -425,6 +425,7 @@ struct error *convert_pipeline(struct draft *d, struct element *container)
 	if (strchr(postmaster, '@'))
 		draft_note(d, FINDING_NEXT, container,
 			"make postmaster in each domain an alias of %s", postmaster);
+	p.knows_logins = has_matcher(p.processors, "SMTPAuthSuccessful");
 	p.knows_jmap = has_matcher(p.processors, "SentByJmap");
 	p.knows_own_mail = has_matcher(p.processors, "SentByMailet");
 	struct outlook own = foresee(&p, TO_OUTSIDE, NULL);

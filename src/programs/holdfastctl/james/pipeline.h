@@ -80,6 +80,7 @@ struct pipeline {
 	struct element *processors;
 	const char *postmaster;
 	bool knows_jmap, knows_own_mail;   /* some matcher is SentByJmap, or SentByMailet */
+	bool knows_logins;                 /* some matcher is SMTPAuthSuccessful */
 	bool tests_senders, tests_clients; /* set by the matchers that have been translated */
 
 	/* The rest belongs to pipeline.c. A route is its YAML after the name; the first is the
