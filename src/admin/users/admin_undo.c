@@ -10,7 +10,7 @@ static const struct admin_field undo_fields[] = {
 	{"grant_code", ADMIN_TEXT, "That of the preview; without it, nobody is given access again",
 		ADMIN_OPTIONAL, 1, 64},
 	{"since_us", ADMIN_TIME, "Take back the changes from this time on"},
-	{"until_us", ADMIN_TIME, "Up to and including this time; default: now", ADMIN_OPTIONAL},
+	{"until_us", ADMIN_TIME, "Up to and including this time; default: now", ADMIN_OPTIONAL, 1},
 	{"by", ADMIN_TEXT, "Only the changes of this actor, named as for the journal",
 		ADMIN_OPTIONAL, 1, 320},
 	{"mailbox", ADMIN_TEXT, "Only the changes in this folder and below it", ADMIN_OPTIONAL, 1,

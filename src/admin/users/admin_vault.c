@@ -21,7 +21,7 @@ static const struct admin_field list_query[] = {
 		"To page through all: `start`, and then the `next` of the previous response",
 		ADMIN_OPTIONAL, 1, 60},
 	{"since_us", ADMIN_TIME, "Deleted at or after this time", ADMIN_OPTIONAL},
-	{"until_us", ADMIN_TIME, "Deleted before this time", ADMIN_OPTIONAL},
+	{"until_us", ADMIN_TIME, "Deleted before this time", ADMIN_OPTIONAL, 1},
 	{"mailbox", ADMIN_TEXT, "From this mailbox", ADMIN_OPTIONAL, 1, 1000},
 	{"terms", ADMIN_TEXT,
 		"Search terms that must all match, one per line: subject:, from:, to:, date: or "
@@ -117,6 +117,17 @@ static struct error *read_filter(struct admin_request *request, struct vault_fil
 		.path = admin_argument(request, "mailbox"),
 		.limit = limit ? (size_t)limit : SIZE_MAX};
 	return terms_argument(request, filter);
+}
+
+/* A term without words, as from an unset variable, would make a task take everything. */
+static struct error *read_task_filter(struct admin_request *request, struct vault_filter *filter)
+{
+	TRY(read_filter(request, filter));
+
+	bool is_blank = admin_argument(request, "terms").len && !filter->term_count;
+	for (size_t i = 0; i < filter->term_count; i++)
+		is_blank |= !slice_trim(filter->terms[i].folded).len;
+	return is_blank ? op_fail(&request->op, ERR_INVALID, "a search term is empty") : NULL;
 }
 
 static json_t *message_json(struct op *op, const struct vault_message *message)
@@ -234,7 +245,7 @@ static struct error *restore_all(struct admin_request *request)
 {
 	struct vault_order all;
 	struct user_info target;
-	TRY(read_filter(request, &all.filter));
+	TRY(read_task_filter(request, &all.filter));
 	TRY(find_account(request, &all.account));
 	TRY(find_target(request, &target, &all.destination));
 	all.target = target.account;
@@ -263,7 +274,7 @@ static struct error *purge_all(struct admin_request *request)
 	bool is_on_hold;
 	if (!features_allow(FEATURE_LEVEL_4))
 		return op_fail(op, ERR_DENIED, "this requires feature level 4; upgrade every node");
-	TRY(read_filter(request, &all.filter));
+	TRY(read_task_filter(request, &all.filter));
 	TRY(find_account(request, &all.account));
 	TRY(account_is_on_hold(op, request->context->store, all.account, &is_on_hold));
 	if (is_on_hold)

@@ -164,6 +164,10 @@ struct error *repository_list(struct op *op, struct mail_store *store, struct sl
 	size_t count;
 	if (filter->contains.len)
 		l.filter.contains = utf8_fold(&op->arena, filter->contains);
+	/* Mail is deleted and released by this listing, and a blank would match nearly all. */
+	if (filter->contains.len && !slice_trim(l.filter.contains).len)
+		return op_fail(op, ERR_INVALID, "the text to search for is empty");
+
 	page->mails = ARENA_ARRAY(&op->arena, struct repository_mail, page->limit);
 	page->count = 0;
 	page->next = (struct uuid){0};

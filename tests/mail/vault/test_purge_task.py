@@ -87,3 +87,16 @@ def test_a_search_purges_nothing_that_it_cannot_read(server):
     task = end_of(server, json.loads(started)["id"])
     assert task["counts"] == {"total": 2, "purged": 1, "failed": 1} and "it was kept" in task["findings"][0]
     assert [one["subject"] for one in listed(server)] == ["contract"]
+
+
+def test_an_empty_filter_takes_nothing(server):
+    delete_many(server, 2)
+    user = f"/v1/users/{ALICE}"
+    blank_terms = ("", "subject:", "subject:%20", "%0A", "%20", "text:%0D%0A", "e%0Afrom:")
+    for query in ("until_us=0", "mailbox=", *(f"terms={terms}" for terms in blank_terms)):
+        assert control.request(server.data, "POST", f"{user}/purge-vault?{query}")[0] in (400, 422), query
+        assert control.request(server.data, "POST", f"{user}/restore-vault?{query}", {})[0] in (400, 422), query
+    assert control.request(server.data, "POST", f"{user}/undo", {"since_us": 0, "until_us": 0})[0] == 400
+    for end in ("1970-01-01", "1969-12-31", "30000d"):
+        server.ctl("vault", "purge", ALICE, "--all", "--until", end, check=False)
+        assert len(listed(server.settle())) == 2, end

@@ -31,6 +31,7 @@ def test_list_show_and_download(holding):
     for arguments in ("list", "review", "--contains", "GRÜ"), ("show", "review", name):
         text = holding.ctl("repository", *arguments).stdout
         assert name in text and user in text and "\x1b" not in text
+    assert "is empty" in holding.ctl("repository", "delete", "review", "--contains", " ", check=False).stderr
     saved = download(holding, "review", name)
     assert saved.endswith(content) and b"Received: from client" in saved and len(saved) == shown["bytes"]
     assert "has no mail" in holding.ctl("repository", "show", "quarantine", name, check=False).stderr
