@@ -3,6 +3,7 @@
 #include "mta/intake/deferrals.h"
 
 #include "base/health_share.h"
+#include "mta/intake/mail_guard.h"
 
 HEALTH_SHARE(deferred, .concern = HEALTH_SERVICE, .subjects = 3, .percent = 10,
 	.problem = "incoming mail is deferred through our own fault",
@@ -10,7 +11,9 @@ HEALTH_SHARE(deferred, .concern = HEALTH_SERVICE, .subjects = 3, .percent = 10,
 
 bool deferrals_is_our_fault(const struct error *fault)
 {
-	return fault && fault->kind != ERR_LIMIT && fault->kind != ERR_NOT_FOUND;
+	/* A mail that is set aside has its own finding, and says nothing about other mail. */
+	return fault && fault->kind != ERR_LIMIT && fault->kind != ERR_NOT_FOUND &&
+	       !mail_guard_has_refused(fault);
 }
 
 void deferrals_count(struct op *op, const struct error *fault)

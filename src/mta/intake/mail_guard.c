@@ -3,6 +3,8 @@
 #include "base/log.h"
 #include "format/header.h"
 
+#define SET_ASIDE "this mail has crashed the server; see holdfastctl health"
+
 static _Thread_local const struct suspect_guard *outermost;
 
 struct error *mail_guard_enter(
@@ -21,8 +23,7 @@ struct error *mail_guard_enter(
 
 	log_error(op, "step-set-aside", FIELD_TEXT("step", "intake"), FIELD_ID("id", op, guard->id),
 		FIELD_SLICE("sender", sender));
-	return op_fail(
-		op, ERR_UNAVAILABLE, "this mail has crashed the server; see holdfastctl health");
+	return op_fail(op, ERR_UNAVAILABLE, SET_ASIDE);
 }
 
 void mail_guard_leave(struct suspect_guard *guard)
@@ -31,4 +32,11 @@ void mail_guard_leave(struct suspect_guard *guard)
 		return;
 	suspect_leave(guard);
 	outermost = NULL;
+}
+
+bool mail_guard_has_refused(const struct error *err)
+{
+	while (err->cause)
+		err = err->cause;
+	return strcmp(err->message, SET_ASIDE) == 0;
 }

@@ -11,5 +11,8 @@ MUST_CHECK struct error *mail_guard_enter(
 	struct op *op, struct slice sender, struct slice content, struct suspect_guard *guard);
 void mail_guard_leave(struct suspect_guard *guard);
 
+/* Did this error come from mail_guard_enter()? */
+bool mail_guard_has_refused(const struct error *err);
+
 #define AUTO_MAIL_GUARD(name) \
 	__attribute__((cleanup(mail_guard_leave))) struct suspect_guard name = {0}

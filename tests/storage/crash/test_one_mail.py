@@ -38,8 +38,10 @@ def test_a_mail_is_deferred_after_three_crashes_until_it_is_released(tmp_path):
 
         server.start(prefix=fault.prefix)
         assert "a mail from <mallory@example.net> is deferred" in health(server)
-        with pytest.raises(smtplib.SMTPDataError, match="451"):
-            server.deliver(POISON.format(4), sender="mallory@example.net")
+        for _ in range(4):
+            with pytest.raises(smtplib.SMTPDataError, match="451"):
+                server.deliver(POISON.format(4), sender="mallory@example.net")
+        assert "outages" not in server.ctl_json("health")
         server.deliver(SOUND, sender="mallory@example.net")
         fault.clear()
         server.deliver(POISON.format(5), sender="other@example.net")
