@@ -427,7 +427,8 @@ static struct error *search_run(struct op *op, struct restoring *r, const struct
 		if (!err && !hash_map_find(&r->sound, ID_SLICE(message.origin)))
 			*ret_advice = arena_printf(&r->arena,
 				"run %u has mail that the user still lacks, such as " SLICE_FMT
-				", UID %u; repeat the command with --run %u",
+				", UID %u; repeat the command with --run %u, but that also "
+				"brings back mail that was deleted or purged since",
 				run->number, SLICE_ARG(saved->folder->path), saved->message.uid,
 				run->number);
 		TRY(op_release(op, mark, backup_error_is_damage(err) ? NULL : err));
