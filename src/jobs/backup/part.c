@@ -21,6 +21,9 @@
 #define SEGMENT_PACKS 32
 #define SEGMENT_NS (300 * NS_PER_S)
 #define PROBLEMS_PER_ENTRY 10
+/* How the problems begin that backup_parts_cover_server() looks for. */
+#define TABLES_UNREAD "this part"
+#define ACCOUNTS_UNLISTED "the accounts cannot be listed"
 
 static const struct uuid tables_before = {{0}}, tables_after = {{[15] = 1}};
 
@@ -286,6 +289,30 @@ static struct error *record_result(
 		op, mail_store_engine(source->mails), account, is_blocked);
 }
 
+/* Without the tables or the list of accounts, a restore lacks new users and queued mail. Returns
+ * `err`, the result of reading them. */
+static struct error *defer_all_if_damaged(
+	struct op *op, const struct backup_part *part, struct error *err)
+{
+	if (err && err->kind == ERR_CORRUPT && !part->output.writer.has_failed)
+		TRY(record_result(op, part, DAMAGE_ALL_ACCOUNTS, true));
+	return err;
+}
+
+bool backup_parts_cover_server(struct arena *arena, const struct run_manifest *manifest)
+{
+	const char *title = entry_title(arena, &(struct backup_entry){.id = tables_before});
+	const char *unread = arena_printf(arena, "%s: " TABLES_UNREAD, title);
+	const char *unlisted = arena_printf(arena, "%s: " ACCOUNTS_UNLISTED, title);
+	for (size_t i = 0; i < manifest->problem_count; i++)
+		if (slice_starts_with(manifest->problems[i], slice_from_cstr(unread)) ||
+			slice_starts_with(manifest->problems[i], slice_from_cstr(unlisted)))
+			return false;
+
+	/* A list that was cut short proves nothing. */
+	return manifest->problem_count >= manifest->run.totals.problems;
+}
+
 static struct error *index_tables(struct op *op, struct backup_part *part, struct indexer *indexer)
 {
 	const struct backup_entry *earlier[] = {
@@ -296,11 +323,7 @@ static struct error *index_tables(struct op *op, struct backup_part *part, struc
 			TRY(indexer_reuse(op, indexer, earlier[i]));
 		}
 	if (!part->number) {
-		struct error *err = tables_copy_before_accounts(op, indexer);
-		/* Without an earlier copy of the tables, the run fails. */
-		if (err && err->kind == ERR_CORRUPT && part->run->number == 1)
-			TRY(record_result(op, part, DAMAGE_ALL_ACCOUNTS, true));
-		TRY(err);
+		TRY(defer_all_if_damaged(op, part, tables_copy_before_accounts(op, indexer)));
 		return finish_entry(op, part, indexer, (struct backup_entry){.id = tables_before});
 	}
 	const char *name =
@@ -309,7 +332,7 @@ static struct error *index_tables(struct op *op, struct backup_part *part, struc
 	TRY(segment_entries(op, part->output.writer.store, slice_from_cstr(name), &first));
 	for (size_t i = 0; i < first.count; i++)
 		TRY(indexer_leave_out(op, indexer, &first.items[i]));
-	TRY(tables_copy_after_accounts(op, indexer));
+	TRY(defer_all_if_damaged(op, part, tables_copy_after_accounts(op, indexer)));
 	return finish_entry(op, part, indexer, (struct backup_entry){.id = tables_after});
 }
 
@@ -325,7 +348,7 @@ static struct error *copy_tables(struct op *op, struct backup_part *part)
 	if (!err || err->kind != ERR_CORRUPT || part->output.writer.has_failed ||
 		!base_entry(part, id))
 		return err;
-	keep_earlier(op, part, id, "this part", err);
+	keep_earlier(op, part, id, TABLES_UNREAD, err);
 	return NULL;
 }
 
@@ -426,8 +449,7 @@ static struct error *copy_known_accounts(
 	struct hash_cursor at = {0};
 	struct account_id account;
 	add_problem(op, part, &(struct backup_entry){.id = tables_before},
-		arena_printf(&op->arena,
-			"the accounts cannot be listed, so this run may lack new ones: %s",
+		arena_printf(&op->arena, ACCOUNTS_UNLISTED ", so this run may lack new ones: %s",
 			error_chain(&op->arena, damage)));
 	for (void *entry; hash_map_next(&part->base, &at, NULL, &entry);) {
 		account.uuid = ((const struct backup_entry *)entry)->id;
@@ -448,11 +470,10 @@ static struct error *copy_page(struct op *op, struct backup_part *part)
 	struct engine *engine = mail_store_engine(mails);
 	struct error *err = engine_partitions(engine, op, &account_table,
 		buf_as_slice(&part->cursor), PAGE, &partitions, &listed);
+	err = defer_all_if_damaged(op, part, err);
 	/* Only the embedded store lists in the order of the ids. */
 	if (err && err->kind == ERR_CORRUPT && part->base.count && !engine->is_shared)
 		return copy_known_accounts(op, part, err);
-	if (err && err->kind == ERR_CORRUPT && part->run->number == 1)
-		TRY(record_result(op, part, DAMAGE_ALL_ACCOUNTS, true));
 	TRY(err);
 	part->is_done = !listed;
 	for (size_t i = 0; i < listed; i++)

@@ -10,6 +10,7 @@
 #include "jobs/backup/indexer.h"
 
 struct backup_part;
+struct run_manifest;
 
 /* Borrows the store and the run. */
 struct backup_part *backup_part_new(const struct backup_source *source, struct backup_store *store,
@@ -31,3 +32,6 @@ MUST_CHECK struct error *backup_part_segments(struct op *op, struct backup_store
 MUST_CHECK struct error *backup_part_progress(struct op *op, struct backup_store *store,
 	const struct backup_run *run, uint32_t number, struct backup_progress *ret_progress,
 	size_t *ret_count);
+
+/* Did the run copy the tables and list all accounts? */
+bool backup_parts_cover_server(struct arena *arena, const struct run_manifest *manifest);

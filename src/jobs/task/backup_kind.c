@@ -320,7 +320,8 @@ static struct error *report_and_prune(struct op *op, struct backup_work *work)
 	TRY(backup_store_copy(op, work->store, name->object));
 	TRY(run_manifest_read(op, work->store, name->object, &manifest));
 	set_counts(task, manifest.run.number, manifest.run.totals);
-	TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, false));
+	if (backup_parts_cover_server(&op->arena, &manifest))
+		TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, false));
 	survey.state.failure = SLICE_NONE;
 	survey.state.read_us = scrub_read_in_full_us(&manifest);
 	TRY(backup_survey_save(op, engine, &survey, (struct uuid){0}));

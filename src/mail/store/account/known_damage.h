@@ -15,7 +15,7 @@ enum damage_kind {
 	DAMAGE_RISK_ACCEPTED = 8, /* the operator wants that mail all the same */
 };
 
-/* Stands for every account when no backup can be made at all. */
+/* Stands for every account when backups fail, or lack the tables or the list of accounts. */
 #define DAMAGE_ALL_ACCOUNTS ((struct account_id){0})
 
 /* Adds the kinds in `found`, and removes the others in `checked`. */
