@@ -35,6 +35,8 @@ struct error *task_accept_loss_step(struct op *op, struct task_run *run, bool *r
 	run->counts[RECOVERED] = report.recovered;
 	run->counts[WITHOUT_CONTENT] = report.without_content;
 	run->counts[DOCUMENTS_RESET] = report.documents_reset;
-	return known_damage_record(
-		op, mail_store_engine(run->store), next.account, DAMAGE_ROWS | DAMAGE_CONTENT, 0);
+
+	/* Messages without content stay listed, and keep backups incomplete. */
+	return known_damage_record(op, mail_store_engine(run->store), next.account,
+		DAMAGE_ROWS | DAMAGE_CONTENT, report.without_content ? DAMAGE_CONTENT : 0);
 }

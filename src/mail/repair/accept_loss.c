@@ -171,7 +171,8 @@ static struct error *accept_loss(struct op *op, struct rebuild *r)
 	report->without_content -= MIN_OF(report->without_content, report->documents_reset);
 	if (report->without_content)
 		ADD_FINDING(op, report,
-			"%llu messages have no content; content-lost in the log names them",
+			"%llu messages have no content; content-lost in the log names them; "
+			"health reports them until they are restored, or deleted and purged",
 			(unsigned long long)report->without_content);
 	log_warn(op, "loss-accepted", FIELD_ID("account", op, r->account.uuid),
 		FIELD_U64("missing", report->missing), FIELD_U64("recovered", report->recovered),

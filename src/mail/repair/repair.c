@@ -7,6 +7,8 @@
 #include "mail/repair/log_share.h"
 #include "mail/repair/internal.h"
 #include "mail/repair/repair_dates.h"
+#include "mail/store/messages/message_rows.h"
+#include "mail/vault/vault.h"
 
 /* Repair compares derived data with its source. Message rows, locations and vault rows are verified
  * against the log, as far back as it is kept. For older messages, the message rows are
@@ -17,6 +19,9 @@
 
 /* A map takes one request, so for pacing this many of its messages count as one row. */
 #define MAPPED_AS_ONE 256
+
+/* Each page of the vault scans all of its keys, so the pages are large. */
+#define VAULT_PAGE 10000
 
 /* A margin for comparing a message id's time with a MODSEQ. The id is made before the commit, and
  * from a different clock. */
@@ -256,6 +261,52 @@ static struct error *verify_documents(struct op *op, struct mail_store *store,
 	return NULL;
 }
 
+static struct error *verify_deleted(
+	struct op *op, const struct repairing *r, const struct vault_message *message)
+{
+	OP_MODE(op, bypasses_cache, true);
+	struct message_rows rows;
+	struct slice bytes;
+	TRY(repair_keep_pace(op, r->only.scope, 1));
+	struct error *err =
+		read_content(op, r->store, message->id, message->blob, 0, UINT64_MAX, &bytes);
+	if (!vault_content_is_lost(message, err))
+		return err && err->kind == ERR_NOT_FOUND ? NULL : err;
+
+	/* It may have been purged since it was listed. */
+	TRY(message_rows_now(op, r->store, r->account, message->id, &rows));
+	if (!rows.has_gone || rows.gone.state != GONE_KEPT)
+		return NULL;
+
+	r->report->content_lost++;
+	log_error(op, "content-lost", FIELD_ID("message", op, message->id.uuid),
+		FIELD_ERROR(op, err));
+	return NULL;
+}
+
+static struct error *verify_vault_content(struct op *op, const struct repairing *r)
+{
+	/* With a cursor, the listing repairs nothing. */
+	struct vault_filter filter = {.limit = VAULT_PAGE,
+		.is_paged = true,
+		.after_us = UINT64_MAX,
+		.drops_envelopes = true};
+	const struct arena_mark before = arena_mark(&op->arena);
+	for (bool has_more = true; has_more; arena_release(&op->arena, before)) {
+		struct vault_message *page;
+		size_t count;
+		TRY(vault_list(op, r->store, r->account, &filter, &page, &count, &has_more));
+
+		const struct arena_mark mark = arena_mark(&op->arena);
+		for (size_t i = 0; i < count; i++) {
+			TRY(op_release(op, mark, verify_deleted(op, r, &page[i])));
+			filter.after_us = page[i].deleted_us;
+			filter.after = page[i].id;
+		}
+	}
+	return NULL;
+}
+
 struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 	struct account_id account, const struct repair_scope *scope,
 	struct account_repair_report *inout_report)
@@ -286,6 +337,8 @@ struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,
 		if (err && err->kind != ERR_NOT_FOUND)
 			return err;
 	}
+	if (scope->parts & REPAIR_CONTENT)
+		TRY(verify_vault_content(op, &all));
 	return scope->parts & REPAIR_LOCATIONS
 		       ? repair_dates(op, store, account, scope, &inout_report->rows)
 		       : NULL;

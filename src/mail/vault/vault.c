@@ -15,6 +15,7 @@
 #include "format/search/find_text.h"
 #include "format/header.h"
 #include "mail/store/account/legal_hold.h"
+#include "mail/store/content/damage.h"
 #include "mail/store/folders/namespaces.h"
 #include "mail/store/folders/uidvalidity.h"
 #include "mail/store/messages/message_rows.h"
@@ -124,10 +125,22 @@ struct error *vault_find(struct op *op, struct mail_store *store, struct account
 	return describe(op, store, id, &rows, ret_message);
 }
 
+bool vault_content_is_lost(const struct vault_message *message, const struct error *err)
+{
+	const bool may_be_collected = message->deleted_us + deleted_mail_kept_ms() * 1000 <=
+				      clock_realtime_us() + RECLAIM_EARLY_US;
+	return err &&
+	       (err->kind == ERR_CORRUPT || (err->kind == ERR_NOT_FOUND && !may_be_collected));
+}
+
 struct error *vault_content(struct op *op, struct mail_store *store,
 	const struct vault_message *message, struct slice *ret_bytes)
 {
-	return read_content(op, store, message->id, message->blob, 0, UINT64_MAX, ret_bytes);
+	struct error *err =
+		read_content(op, store, message->id, message->blob, 0, UINT64_MAX, ret_bytes);
+	if (vault_content_is_lost(message, err))
+		content_damage_found_us = clock_realtime_us();
+	return err;
 }
 
 /* ---- Searching ---- */

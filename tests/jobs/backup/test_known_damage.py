@@ -1,8 +1,10 @@
 """Damage stays a finding until it is gone, and its remedy loses no mail that was accepted meanwhile."""
 
 import contextlib
+import random
 import shutil
 import smtplib
+import socket
 
 import pytest
 
@@ -21,11 +23,11 @@ from support.backups import (
     until_health,
     with_users,
 )
-from support.damage import PLACE, RocksRows, cut_head
+from support.damage import PLACE, RocksRows, Row, cut_head
 from support.patience import until
 from support.planted import Planted
 from support.tasks import end_of, run_task
-from support.vault import expunge, fetch_all
+from support.vault import expunge, fetch_all, listed
 
 DAMAGED = "a file of the embedded store is damaged"
 embedded = pytest.mark.embedded("it damages the store's files")
@@ -54,8 +56,22 @@ def old(sound):
         yield server
 
 
+@pytest.fixture
+def relaying(old, monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as relay:
+        monkeypatch.setitem(old.settings, "outbound.enabled", "yes")
+        monkeypatch.setitem(old.settings, "outbound.relay", f"127.0.0.1:{relay.getsockname()[1]}")
+        yield
+
+
 def table_file(server):
     return max((server.data / "rows").glob("*.sst"), key=lambda path: path.stat().st_size)
+
+
+def flip_bit(path, percent):
+    whole = bytearray(path.read_bytes())
+    whole[len(whole) * percent // 100] ^= 1
+    path.write_bytes(whole)
 
 
 def deliver_and_restore(old, folder):
@@ -81,9 +97,7 @@ def deliver_and_restore(old, folder):
     "percent", [pytest.param(n, marks=[] if n in (27, 84, 87) else pytest.mark.full) for n in range(0, 93, 3)]
 )
 def test_mail_that_is_accepted_after_a_flipped_bit_is_restored(old, tmp_path, percent):
-    whole = bytearray(table_file(old).read_bytes())
-    whole[len(whole) * percent // 100] ^= 1
-    table_file(old).write_bytes(whole)
+    flip_bit(table_file(old), percent)
     old.start().ctl("check", check=False)
     accepted = deliver_and_restore(old.settle(), tmp_path)
     # The file begins with the head, and ends with the users and tasks. In between are message rows and content.
@@ -182,3 +196,66 @@ def test_collected_mail_is_found_and_restored_as_the_upgrade_guide_says(tmp_path
             assert list(fetch_all(client, "Archive").values()) == [content]
         assert "damaged or missing" not in health(server)
         server.ctl("check", ALICE)
+
+
+@embedded
+@pytest.mark.parametrize("is_accepted", [False, True])
+def test_damaged_content_is_a_finding_until_it_is_purged(tmp_path, is_accepted):
+    with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
+        server.deliver(noise("damaged", 500_000))
+        server.settle().stop()
+        flip_bit(largest_file(server.data / "content"), 50)
+        server.start()
+        if is_accepted:
+            assert "deleted and purged" in server.ctl("repair", ALICE, "--accept-loss", check=False).stdout
+            assert f"damaged or missing for {ALICE}" in health(server)
+        with server.imap() as client:
+            expunge(client)
+
+        server.settle().restart().ctl("vault", "restore", ALICE, "--all", check=False)
+        until_health(server, "stored mail is damaged or missing;")
+        assert f"{ALICE}: content lost 1" in server.ctl("check", check=False).stdout
+        assert "vault purge ADDRESS ID" in health(server)
+
+        [message] = listed(server)
+        assert any("content-lost" in line and message["id"] in line for line in server.log_text().splitlines())
+        server.ctl("vault", "purge", ALICE, message["id"])
+        server.ctl("check")
+        back_up(server)
+        until(lambda: "damaged or missing" not in health(server))
+
+
+@embedded
+@pytest.mark.usefixtures("relaying")
+@pytest.mark.parametrize("table", ["account", "user", "queue_mail"])
+def test_all_mail_is_deferred_while_a_run_cannot_read_a_table(old, table):
+    # Incompressible rows give the table a block that can be found, and that only a listing reads.
+    rows = RocksRows(old)
+    padding = [Row(b"\xee" * 15 + bytes([n]), b"\x7f", 1, random.Random(n).randbytes(1000)) for n in range(200)]
+    rows.put(table, padding)
+    old.start().ctl("compact")
+    old.stop()
+    mark = padding[100].value[500:532]
+    [path] = [path for path in (old.data / "rows").glob("*.sst") if mark in path.read_bytes()]
+    whole = path.read_bytes()
+    path.write_bytes(whole.replace(mark, bytes(len(mark))))
+
+    old.start().ctl("backup", "run", check=False)
+    assert "deferred for all accounts" in health(old.settle())
+    old.add_user("carol@example.org")
+    with pytest.raises(smtplib.SMTPDataError, match="451"):
+        old.deliver(noise("deferred", 100), to="carol@example.org")
+    with pytest.raises(smtplib.SMTPDataError, match="451"), old.submission() as client:
+        client.sendmail(ALICE, "far@example.net", f"From: {ALICE}\r\n\r\nout\r\n")
+
+    old.ctl("backup", "accept-risk")
+    old.ctl("backup", "run", check=False)
+    old.deliver(noise("at risk", 100))
+    assert "a restore will lose" in health(old)
+
+    old.stop()
+    path.write_bytes(whole)
+    (old.data / "rows" / "DAMAGED").unlink()
+    rows.remove(table, padding)
+    back_up(old.start())
+    assert "damaged rows" not in health(old)

@@ -220,13 +220,14 @@ static const struct finding {
 		"restore the backup, or repair and run holdfastctl backup run; holdfastctl backup "
 		"accept-risk lets the mail in meanwhile"},
 	{BACKUP_KINDS, BACKUP_KINDS, 0, "damaged rows keep new mail out of backups for",
-		"a restore will lose that mail, so copy it over IMAP first"},
+		"a restore will lose that mail, so copy it over IMAP first if it can be read"},
 	{DAMAGE_ROWS, DAMAGE_ROWS, 0, "rows are lost or damaged for",
 		"run holdfastctl repair ADDRESS; if that does not help, add --accept-loss, and "
 		"then run holdfastctl restore-account ADDRESS"},
 	{DAMAGE_CONTENT, DAMAGE_CONTENT, 0, "stored mail is damaged or missing for",
-		"run holdfastctl restore-account ADDRESS or, without a backup, delete that mail "
-		"and run holdfastctl check ADDRESS"},
+		"run holdfastctl restore-account ADDRESS; to give that mail up, delete it, run "
+		"holdfastctl vault purge ADDRESS ID with the ids of content-lost in the log, and "
+		"then holdfastctl check"},
 };
 
 /* Its id if the head cannot be read. */
