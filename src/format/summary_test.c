@@ -1,6 +1,7 @@
 #include "testing/test.h"
 
 #include "base/buf.h"
+#include "base/memory.h"
 #include "format/summary.h"
 
 /* The ENVELOPE and BODYSTRUCTURE of valid and malformed mails. */
