@@ -865,8 +865,8 @@ or with *--json*, it prints all fields of the task instead.
 *store cancel*
 	Gives up a copy, so that the server stops logging changes for it.
 
-*store revive*
-	Lets a retired or frozen store serve again. The store that replaced it must never have served.
+*store revive* [--never-served]
+	Lets a retired or frozen store serve again. For a retired one, --never-served confirms that the store that replaced it has never served.
 
 *store move-content*
 	Copies the content of content.fallback\_store to content.store, verifies it, and says when the fallback can go.

@@ -114,7 +114,9 @@ struct error *store_require_live(struct op *op, const struct store_state *state)
 			"interrupted, repeat it, or run `holdfastctl store revive`");
 	return op_fail(op, ERR_INVALID,
 		"the store is retired, because its mail has moved; use the new store's settings. "
-		"Only if that has never served, `holdfastctl store revive` brings this one back");
+		"Only if that has never served, `holdfastctl store revive` brings this one back. "
+		"A restore needs an empty store: a new database, or a data directory without the "
+		"folders rows and content");
 }
 
 struct error *restore_mark_get(

@@ -177,7 +177,7 @@ def test_sparse_uids_and_shared_high_uidvalidities(old, new, user, tmp_path):
         ok(client.uid("STORE", "1:*", "+FLAGS", "(\\Deleted)"))
         ok(client.close())
         assert other.ctl_json("undo", user, "--since", f"@{since}")["counts"]["restored"] == 4
-    offline(new, "store", "revive")
+    offline(new, "store", "revive", "--never-served")
     here = new.start().imap(user)
     for box in ("INBOX.A", "INBOX.B"):
         ok(here.select(box))

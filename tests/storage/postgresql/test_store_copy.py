@@ -45,6 +45,17 @@ def test_wrong_settings_are_refused_while_the_server_goes_on(old, new):
     assert not old.ctl_json("store", "status")["copying"]
 
 
+def test_another_site_is_not_erased_although_it_has_no_mail(old, new, postgresql, database, tmp_path):
+    with Nodes(tmp_path, postgresql, database) as nodes:
+        other = nodes.start(**PATIENT_POSTGRESQL)
+        other.ctl("domain", "add", "other.example")
+        for name in "one", "two":
+            other.add_user(f"{name}@other.example")
+        other.stop()
+        assert "at most one user" in store(old, "copy", new.config, check=False).stderr
+        assert "two@other.example" in other.start().ctl("user", "list").stdout
+
+
 def test_a_copy_that_has_missed_changes_begins_again(old, new):
     store(old, "copy", new.config)
     store(old, "cancel")
@@ -81,7 +92,7 @@ def test_neither_store_serves_until_an_interrupted_switch_is_repeated(old, new, 
     postgresql.sql("ALTER TABLE holdfast.records DROP CONSTRAINT keep", database)
     store(old, "switch", new.config)
     assert "retired" in store(old, "switch", new.config, check=False).stderr
-    store(old, "revive")
+    store(old, "revive", "--never-served")
     assert "in use" in store(old, "switch", new.config, check=False).stderr
     assert subjects(new.start()) == ["first"]
 

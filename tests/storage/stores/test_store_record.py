@@ -63,7 +63,8 @@ def test_only_a_final_run_keeps_the_next_uid(tmp_path):
         assert old.process.wait() == 0 and "retired" in refusal(old)
         assert restore("final") == (False, False)
 
-        assert "never have served" in store(old, "revive").stderr
+        assert "never have served" in store(old, "revive", check=False).stderr and "retired" in refusal(old)
+        store(old, "revive", "--never-served")
         old.start().deliver(message("late"))
         assert restore("revived") == (True, True)
         assert back_up(old)["messages"] == 2

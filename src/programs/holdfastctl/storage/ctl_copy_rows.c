@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "storage/schema/account.h"
 #include "format/text/encoding.h"
 #include "jobs/backup/unused_store.h"
 #include "jobs/copy/copy.h"
@@ -209,19 +210,36 @@ static struct error *open_target(
 	return store_require_live(op, &state);
 }
 
+/* The copy erases the target, so it may have no more than `init` makes: one user, and no mail. */
+static struct error *require_unused(
+	struct op *op, struct storage *target, struct discarded_notices *inout_notices)
+{
+	struct slice *accounts, after = SLICE_NONE;
+	size_t count, total = 0;
+	do {
+		TRY(engine_partitions(
+			target->engine, op, &account_table, after, 2, &accounts, &count));
+		total += count;
+		after = count ? accounts[count - 1] : after;
+	} while (count && total < 2);
+
+	struct error *err =
+		total > 1 ? NULL : unused_store_require(op, target->mails, NULL, inout_notices);
+	if (total > 1 || (err && err->kind == ERR_EXISTS))
+		return op_fail(op, ERR_INVALID,
+			"the target is in use; copy into a store that has no mail, and at most one "
+			"user");
+	return err;
+}
+
 static struct error *begin_afresh(struct op *op, struct copy *copy, bool is_marked)
 {
 	struct storage *target = &copy->offline.storage;
 	if (!copy->is_import && copy->state.stage == STORE_RETIRED)
 		return store_require_live(op, &copy->state);
 	struct discarded_notices notices = {0};
-	struct error *err =
-		is_marked ? NULL : unused_store_require(op, target->mails, NULL, &notices);
-	if (err)
-		return err->kind == ERR_EXISTS
-			       ? op_fail(op, ERR_INVALID,
-					 "the target is in use; copy into a store that has no mail")
-			       : err;
+	if (!is_marked)
+		TRY(require_unused(op, target, &notices));
 	if (copy->has_record && !copy->shares_bucket)
 		TRY(content_claim(op, &target->content));
 

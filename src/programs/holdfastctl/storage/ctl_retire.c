@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/config/config.h"
 #include "base/disk_room.h"
+#include "programs/holdfastctl/ctl_syntax.h"
 #include "jobs/backup/part.h"
 #include "jobs/backup/settings.h"
 #include "jobs/backup/take.h"
@@ -235,19 +236,22 @@ static void unmark_final_run(struct op *op, const struct store_state *state)
 			state->run_number, error_chain(&op->arena, err));
 }
 
-static struct error *revive(struct op *op, struct engine *engine)
+static struct error *revive(struct op *op, struct engine *engine, bool is_confirmed)
 {
 	struct store_state state;
 	TRY(store_state_get(op, engine, &state));
+	if (state.stage == STORE_RETIRED && !is_confirmed)
+		return op_fail(op, ERR_INVALID,
+			"the new store must never have served, and must never be started. "
+			"Otherwise "
+			"its mail is missing here, UIDs are reused, and each store deletes the "
+			"other's "
+			"content from a shared bucket. If you are sure, add --never-served");
+
 	if (state.run_number)
 		unmark_final_run(op, &state);
 	if (change_log_of(engine))
 		TRY(change_log_reset(op, change_log_of(engine), (struct uuid){0}));
-	if (state.stage == STORE_RETIRED)
-		fputs("holdfastctl: warning: the new store must never have served, and must never "
-		      "be started. Otherwise its mail is missing here, UIDs are reused, and each "
-		      "store deletes the other's content from a shared bucket.\n",
-			stderr);
 	return store_state_set(op, engine, &(struct store_state){STORE_LIVE});
 }
 
@@ -256,7 +260,7 @@ int ctl_revive_store(struct ctl *ctl)
 	struct offline offline;
 	struct error *err =
 		offline_open_unchecked(&ctl->op, ctl->config_path, ctl->data, false, &offline);
-	err = err ? err : revive(&ctl->op, offline.storage.engine);
+	err = err ? err : revive(&ctl->op, offline.storage.engine, ctl_has(ctl, "--never-served"));
 	struct error *closing = offline_close(&ctl->op, &offline);
 	return err || closing ? ctl_complain(&ctl->op, err ? err : closing) : EXIT_SUCCESS;
 }
