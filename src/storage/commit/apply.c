@@ -16,6 +16,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/world.h"
+#include "storage/schema/message.h"
 
 METRIC_COUNTER(rows_applied, "projection_rows_total", "Projection rows written after a commit");
 METRIC_COUNTER(apply_failures, "projection_write_failures_total",
@@ -63,9 +64,8 @@ HEALTH_SIGNAL(apply_health, HEALTH_PROJECTIONS, 1,
 /* A log row may describe a thousand messages, so a page also ends with the row that brings it to
  * this many changes of projection rows. */
 #define PAGE_CHANGES BATCH_LIMIT(2048)
-/* The rows of one write, which bounds the requests in flight. A write takes more to reach the end
- * of a partition. */
-#define WRITE_ROWS BATCH_LIMIT(512)
+/* The rows of one write, which bounds the requests in flight. */
+#define WRITE_ROWS ((size_t)512)
 
 static int compare_partitions(const struct mutation *a, const struct mutation *b)
 {
@@ -99,7 +99,7 @@ static struct error *derive_rows(struct op *op, struct commit *commit, struct ac
 	if (is_planted(BUG_LOST_PROJECTION) && out->count > before)
 		out->count--;
 
-	/* write_span() keeps a partition's rows together if they are adjacent. */
+	/* write_span() keeps a message's rows together if they are adjacent. */
 	if (out->count > before && !is_planted(BUG_SPLIT_LOCATIONS))
 		qsort(out->items + before, out->count - before, sizeof(*out->items), compare_rows);
 	return NULL;
@@ -596,18 +596,26 @@ static void end_turns(struct op *op, struct commit *commit, struct turn *turns, 
 	}
 }
 
-/* A write never ends inside a partition, so that a crash cannot separate the removal of a message's
- * old location from its new one (consistency/README.md, invariant 8). */
+/* How many of these rows the next write takes. It ends inside a message's partition only if that
+ * fills it alone, so that a crash cannot separate the removal of the old location from the new one
+ * (consistency/README.md, invariant 8). */
+static size_t rows_of_next_write(const struct mutation *rows, size_t count)
+{
+	size_t taken = 0;
+	for (size_t end = 1; end <= count && end <= (taken ? BATCH_LIMIT(WRITE_ROWS) : WRITE_ROWS);
+		end++)
+		if (end == count || rows[end].table != &message_table ||
+			compare_partitions(&rows[end - 1], &rows[end]) != 0)
+			taken = end;
+	return taken ? taken : WRITE_ROWS;
+}
+
 static struct error *write_span(
 	struct op *op, struct commit *commit, const struct mutations *rows, struct span span)
 {
 	for (size_t done = 0, count; done < span.count; done += count) {
 		const struct mutation *first = rows->items + span.first + done;
-		const size_t left = span.count - done;
-		count = MIN_OF(left, WRITE_ROWS);
-		while (count < left && !compare_partitions(&first[count - 1], &first[count]))
-			count++;
-
+		count = rows_of_next_write(first, span.count - done);
 		if (done)
 			TRY(check_running(op, commit));
 		TRY(engine_write(commit->engine, op, first, count, DURABLE_EVERYWHERE));
