@@ -10,6 +10,8 @@ from support.server import HOLDFASTCTL, HOLDFASTD
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 BUILD_ESSENTIAL = {"gcc", "g++", "libc6-dev"}
+# The scripts link with it for speed, and the package with the default linker.
+FOR_SPEED = {"lld"}
 # The package depends on these, and its build does not.
 AT_RUN_TIME = {"ca-certificates", "curl", "dns-root-data", "openssl"}
 
@@ -27,7 +29,7 @@ def control_field(name):
 def test_the_package_has_the_build_dependencies_of_the_tree():
     section = text("tools/packages").partition("[build]\n")[2].partition("\n[")[0]
     listed = {line for line in section.splitlines() if line and not line.startswith("#")}
-    assert control_field("Build-Depends") - {"debhelper-compat"} == listed - BUILD_ESSENTIAL - AT_RUN_TIME
+    assert control_field("Build-Depends") - {"debhelper-compat"} == listed - BUILD_ESSENTIAL - AT_RUN_TIME - FOR_SPEED
     assert AT_RUN_TIME <= control_field("Depends")
 
 
