@@ -183,6 +183,7 @@ part_basic() {
 part_style() {
 	local name
 	for name in layers format docs; do check "check-$name" "tools/check-$name"; done
+	check wrap-docs tools/wrap-docs --check
 }
 
 part_unit() {
@@ -307,6 +308,7 @@ part_lint() {
 	check check-python tools/check-python
 	check check-javascript tools/check-javascript
 	check check-go tools/check-go
+	check site build-venv/bin/mkdocs build
 
 	step "ASan build" build_asan || return
 	check check-manual tools/check-manual build-asan/docs/man/*.[58]

@@ -276,7 +276,7 @@ def assert_bob_has_everything(trust):
 
 def commands_to_restore():
     page = (ROOT / "docs/start/one-server.md").read_text()
-    return re.search(r"put both directories back, and run:\n\n(.*?)\n\n", page, re.S)[1].splitlines()
+    return re.search(r"After the loss of the machine.*?\n\n(.*?)\n\n", page, re.S)[1].splitlines()
 
 
 def test_a_companys_first_day(system, tmp_path):
