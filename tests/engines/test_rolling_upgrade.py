@@ -114,7 +114,7 @@ def upgrade_in_turn(nodes, released, release, settings):
         assert ("table unsent does not exist" in missing) == (release == "17e84db") and "older format" not in missing
         # Over PostgreSQL, the first new node does this.
         if first.settings["engine.kind"] != "postgresql":
-            first.ctl("--config", first.config, "schema", "upgrade", seconds=300)
+            first.ctl("--config", first.config, "schema", "create", seconds=300)
         sent.append(use(second, "more tables"))
         first.restart()
         with released():
