@@ -73,11 +73,13 @@ static struct error *plan_records(struct op *op, struct dkim_signer *signer, str
 	return domain_dns_plan(op, signer, dns);
 }
 
-static void print_records(
-	struct op *op, const struct domain_dns *dns, const struct client_setup *clients)
+static void print_records(struct op *op, const struct init_plan *plan, const struct domain_dns *dns,
+	const struct client_setup *clients)
 {
 	const char *host = arena_cstr(&op->arena, dns->host);
-	printf("\nPublish these DNS records, and A, AAAA and PTR records for %s:\n\n", host);
+	/* A container's ports are published for IPv4 only. */
+	printf("\nPublish these DNS records, and %s and PTR records for %s:\n\n",
+		plan->is_in_container ? "A" : "A, AAAA", host);
 	for (size_t i = 0; i < dns->count; i++) {
 		struct slice line = domain_record_line(&op->arena, &dns->records[i]);
 		printf(SLICE_FMT "\n", SLICE_ARG(line));
@@ -104,7 +106,7 @@ static struct error *fill(struct op *op, struct offline *offline, const struct i
 	struct dkim_signer *signer = dkim_signer_new(storage->engine);
 	struct error *err = plan_records(op, signer, &dns);
 	if (!err)
-		print_records(op, &dns, &clients);
+		print_records(op, plan, &dns, &clients);
 	dkim_signer_free(signer);
 	return err;
 }
@@ -160,7 +162,9 @@ static struct error *set_up(struct op *op, struct offline *offline, struct init_
 	init_look_around(op, plan);
 	TRY(init_write_config(op, plan));
 	TRY(open_stores(op, offline, plan));
-	printf("Wrote %s.\n", plan->config_path);
+	/* The image renames the file, and prints its final name. */
+	if (!plan->is_in_container)
+		printf("Wrote %s.\n", plan->config_path);
 	if (plan->backup_path)
 		printf("A daily backup goes to %s. A backup on the same disk as the mail does not "
 		       "survive that disk. Keep a copy off this machine.\n",
