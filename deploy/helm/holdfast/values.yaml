@@ -99,10 +99,14 @@ ingress:
   className: ""
   # A certificate for both names. Empty uses tlsSecret.
   tlsSecret: ""
-  # The pods speak HTTPS, and JMAP uploads are large. Other controllers have other annotations for that.
+  # The pods speak HTTPS, and JMAP uploads are large. These annotations tell ingress-nginx so.
   annotations:
     nginx.ingress.kubernetes.io/backend-protocol: HTTPS
     nginx.ingress.kubernetes.io/proxy-body-size: "0"
+  # For the Service behind the Ingress, where Traefik reads them. Traefik also needs a ServersTransport; see
+  # docs/guides/deployment.md.
+  serviceAnnotations:
+    traefik.ingress.kubernetes.io/service.serversscheme: https
 
 serviceMonitor:
   enabled: false

@@ -214,6 +214,13 @@ def test_the_ingress_reaches_jmap_and_self_service_and_never_the_admin_api():
     assert not {"jmap", "self-service"} & {port["name"] for port in balanced}
 
 
+def test_the_service_behind_the_ingress_takes_annotations():
+    own = {"traefik.ingress.kubernetes.io/service.serverstransport": "default-holdfast@kubernetescrd"}
+    objects = render({"ingress": {"jmapHost": "jmap.example.org", "serviceAnnotations": own}})
+    scheme = {"traefik.ingress.kubernetes.io/service.serversscheme": "https"}
+    assert objects["Service", "mail-holdfast-web"]["metadata"]["annotations"] == own | scheme
+
+
 def test_the_service_monitor_scrapes_the_admin_service():
     objects = render(EVERYTHING)
     monitor = objects["ServiceMonitor", "mail-holdfast"]["spec"]

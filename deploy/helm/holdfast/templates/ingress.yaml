@@ -16,6 +16,7 @@ kind: Service
 metadata:
   name: {{ $name }}-web
   labels: {{- include "holdfast.labels" . | nindent 4 }}
+  annotations: {{ toJson (.Values.ingress.serviceAnnotations | default dict) }}
 spec:
   selector: {{- include "holdfast.labels" . | nindent 4 }}
     holdfast/serves-mail: "true"
