@@ -2,9 +2,15 @@
 # Each store has one instance, so this is for evaluation and not for production.
 name: holdfast
 
+# By default, Docker keeps a container's log without limit.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 x-holdfast: &holdfast
   image: holdfast:0.5.0
   pull_policy: never
+  logging: *logging
   environment:
     HOLDFAST__SERVER__NAME: ${MAIL_HOST:-mail.example.org}
     HOLDFAST__DOMAINS: ${MAIL_DOMAINS:-example.org}
@@ -85,6 +91,7 @@ services:
 
   cassandra:
     image: docker.io/library/cassandra:5.0.5
+    logging: *logging
     restart: unless-stopped
     environment:
       CASSANDRA_DC: dc1
@@ -106,6 +113,7 @@ services:
 
   s3:
     image: docker.io/versity/versitygw:v1.8.0
+    logging: *logging
     restart: unless-stopped
     command: [--port, ":9000", --keep-alive, --quiet, posix, /data]
     environment:
@@ -115,6 +123,7 @@ services:
 
   opensearch:
     image: docker.io/opensearchproject/opensearch:2.19.1
+    logging: *logging
     restart: unless-stopped
     environment:
       discovery.type: single-node
@@ -129,6 +138,7 @@ services:
 
   rabbitmq:
     image: docker.io/library/rabbitmq:3.13
+    logging: *logging
     restart: unless-stopped
     # RabbitMQ names its data after the host.
     hostname: rabbitmq

@@ -1,6 +1,11 @@
 # One Holdfast server for real use, with rspamd. See docs/guides/deployment.md.
 name: holdfast-single
 
+# By default, Docker keeps a container's log without limit.
+x-logging: &logging
+  driver: json-file
+  options: {max-size: 20m, max-file: "5"}
+
 services:
   holdfast:
     image: holdfast:0.5.0
@@ -8,6 +13,7 @@ services:
       context: ../..
       dockerfile: deploy/Containerfile
     restart: unless-stopped
+    logging: *logging
     stop_grace_period: 60s
     read_only: true
     cap_drop: [ALL]
@@ -39,17 +45,46 @@ services:
     depends_on: [rspamd]
 
   rspamd:
-    image: docker.io/rspamd/rspamd:3.10
+    image: docker.io/rspamd/rspamd:4.1
     restart: unless-stopped
+    logging: *logging
     volumes:
       - ./rspamd:/etc/rspamd/local.d:ro
       - rspamd:/var/lib/rspamd
-    depends_on: [redis]
+    networks:
+      default: {}
+      filter: {ipv4_address: 172.16.53.2}
+    depends_on: [redis, resolver]
 
   redis:
     image: docker.io/library/redis:7.2
     restart: unless-stopped
+    logging: *logging
     volumes: [redis:/data]
+    networks:
+      filter: {ipv4_address: 172.16.53.3}
+
+  # Blocklists refuse queries that come through a public resolver.
+  resolver:
+    build:
+      context: resolver
+      dockerfile: Containerfile
+    restart: unless-stopped
+    logging: *logging
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: [no-new-privileges:true]
+    sysctls:
+      net.ipv4.ip_unprivileged_port_start: 0
+    networks:
+      filter: {ipv4_address: 172.16.53.4}
+
+networks:
+  # At boot, Docker ignores depends_on, and a container's name resolves only once it runs. So the files in rspamd/
+  # name fixed addresses.
+  filter:
+    ipam:
+      config: [subnet: 172.16.53.0/28]
 
 volumes:
   mail:

@@ -76,6 +76,29 @@ def test_it_is_well_and_comes_back_from_the_backup_volume(tmp_path, site, user):
         assert findings(container) == []
 
 
+def test_the_configuration_can_be_edited_saved_and_put_back(tmp_path, site):
+    install = "cd /var/lib/holdfast/etc && cat >edited && holdfastd --config edited --check && mv edited holdfast.conf"
+    with Container(tmp_path, site[0]) as container:
+        said = container.start().log.read_text()
+        assert "Wrote /var/lib/holdfast/etc/holdfast.conf.\n" in said and "and A and PTR records" in said
+        assert "conf.new" not in said and "AAAA" not in said
+
+        file = container.mail / "etc/holdfast.conf"
+        edited = file.read_text().replace("[80, 95]", "[70]")
+        assert container.run("sh", "-c", install, typed=edited).returncode == 0
+        assert container.run("sh", "-c", install, typed="mistake: yes\n").returncode == 78
+        saved = container.run("tar", "-C", "/var/lib/holdfast", "-c", "etc").stdout
+        container.ctl("backup", "run")
+        container.stop()
+
+        checked(["find", container.mail, "-mindepth", "1", "-delete"])
+        assert container.run("start-container").returncode == 78
+        assert container.run("tar", "-C", "/var/lib/holdfast", "-x", typed=saved).returncode == 0
+        container.ctl("restore")
+        container.start()
+        assert "[70]" in file.read_text()
+
+
 def test_a_mount_that_it_cannot_write_names_the_remedy(tmp_path, site):
     with Container(tmp_path, site[0], "1000:1000") as container:
         done = container.run("start-container")
@@ -132,6 +155,7 @@ def test_the_compose_file_is_valid_and_keeps_the_console_and_the_backup_safe():
     checked(command, env={"MAIL_DOMAIN": "example.org", "MAIL_HOST": HOST})
     assert [line for line in SERVICE["ports"] if "8080" in line] == ["127.0.0.1:8080:8080"]
     assert PROJECT["volumes"]["backup"]["external"]
+    assert all(service["logging"]["options"]["max-size"] for service in PROJECT["services"].values())
 
 
 def test_rspamd_reads_its_files(tmp_path):
@@ -141,4 +165,6 @@ def test_rspamd_reads_its_files(tmp_path):
     workers = {kind: settings for worker in read["worker"] for kind, settings in worker.items()}
     assert (workers["normal"]["bind_socket"], workers["controller"]["bind_socket"]) == ("*:11333", "*:11334")
     assert "172.16.0.0/12" in workers["controller"]["secure_ip"]
-    assert read["classifier"]["bayes"]["servers"] == "redis"
+    redis, resolver = (PROJECT["services"][name]["networks"]["filter"] for name in ("redis", "resolver"))
+    assert read["classifier"]["bayes"]["servers"] == redis["ipv4_address"]
+    assert read["options"]["dns"]["nameserver"] == [resolver["ipv4_address"]]
