@@ -37,7 +37,7 @@ CONFIGURATION = """
 options {{
   pidfile = "{folder}/pid"; tempdir = "{folder}"; hs_cache_dir = "{folder}"; disable_hyperscan = true;
   url_tld = "{folder}/tld"; filters = ""; disable_monitoring = true; task_timeout = 60s;
-  dns {{ nameserver = ["127.0.0.1:9"]; }}
+  dns {{ nameserver = ["127.0.0.1:{dns}"]; }}
 }}
 lang_detection {{ languages = "{folder}/languages"; }}
 logging {{ type = "console"; level = "info"; }}
@@ -53,7 +53,8 @@ classifier "bayes" {{
   tokenizer {{ name = "osb"; }}
   cache {{ type = "redis"; }}
   min_token_hits = 1;
-  backend = "redis"; servers = "127.0.0.1:{redis}"; timeout = 30s; new_schema = true; min_tokens = 11; min_learns = 1;
+  backend = "redis"; servers = "{redis_host}:{redis}"; timeout = 30s;
+  new_schema = true; min_tokens = 11; min_learns = 1;
   statfile {{ symbol = "BAYES_HAM"; spam = false; }}
   statfile {{ symbol = "BAYES_SPAM"; spam = true; }}
 }}
@@ -69,7 +70,8 @@ worker "rspamd_proxy" {{
 
 
 class Rspamd:
-    def __init__(self):
+    def __init__(self, redis_host="127.0.0.1", dns_port=9, more_configuration=""):
+        self.redis_host, self.dns_port, self.more_configuration = redis_host, dns_port, more_configuration
         self.ports = {name: name_server.free_port() for name in ("normal", "controller", "milter", "redis")}
         self.url = f"http://127.0.0.1:{self.ports['normal']}"
         self.learn_url = f"http://127.0.0.1:{self.ports['controller']}"
@@ -83,7 +85,8 @@ class Rspamd:
         (folder / "tld").write_text("org\nnet\ncom\n")
         (folder / "languages").mkdir()
         (folder / "languages/en.json").symlink_to("/usr/share/rspamd/languages/en.json")
-        (folder / "rspamd.conf").write_text(CONFIGURATION.format(folder=folder, password=PASSWORD, **self.ports))
+        values = {"folder": folder, "password": PASSWORD, "redis_host": self.redis_host, "dns": self.dns_port}
+        (folder / "rspamd.conf").write_text(CONFIGURATION.format(**values, **self.ports) + self.more_configuration)
         self.log = folder / "log"
         command = [*counterpart("rspamd", "rspamd"), "--no-fork", "--insecure", "--config", folder / "rspamd.conf"]
         redis = ["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports["redis"]), "--save", ""]

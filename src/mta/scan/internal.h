@@ -23,6 +23,7 @@ struct filter {
 struct scan_config {
 	const char *url, *learn_url, *password_file, *ca_file, *virus_symbols;
 	const char *milters;
+	bool reports_blocked_resolver;
 	struct filter rspamd, milter; /* `milter` has the defaults of each */
 };
 

@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+#include <jansson.h>
+
 #include "base/health.h"
 #include "base/log.h"
 #include "base/metric.h"
@@ -18,9 +20,10 @@ METRIC_COUNTER(spam_learned, "scan_learned_spam_total", "Messages reported to rs
 METRIC_COUNTER(ham_learned, "scan_learned_ham_total", "Messages reported to rspamd as not spam");
 
 HEALTH_SIGNAL(learn_health, HEALTH_FILTERS, 3,
-	"rspamd cannot learn from Junk folders; check rspamd.learn_url and rspamd.password_file");
+	"rspamd cannot learn from Junk folders; check its Redis, rspamd.learn_url and "
+	"rspamd.password_file");
 
-#define RESPONSE_MAX KIB(16)
+#define RESPONSE_MAX KIB(64)
 #define LOCATIONS_MAX 100
 
 struct learner {
@@ -101,33 +104,71 @@ static struct error *was_in_junk(struct lesson *lesson, struct uuid message, boo
 	return NULL;
 }
 
-/* A message that was learned before gets 208, or 404 with the SQLite backend. 204: rspamd does not
- * want it, as when it has too few words. */
-static struct error *post(struct lesson *lesson, struct slice content, bool is_spam)
+/* Sends a request that has its method and body to the controller. The caller judges the status. */
+static struct error *ask(struct lesson *lesson, const char *path, struct http_request *request)
 {
 	struct op *op = lesson->op;
 	const char *password = NULL;
 	if (scan_config.password_file)
 		TRY(secret_file_read(op, scan_config.password_file, &password));
-	const char *const headers[] = {"Expect:", "Content-Type: application/octet-stream",
-		rspamd_header(&op->arena, "Deliver-To", lesson->event->address),
-		password ? rspamd_header(&op->arena, "Password", slice_from_cstr(password)) : NULL};
-	struct http_request request = {.method = "POST",
-		.url = rspamd_url(
-			&op->arena, scan_config.learn_url, is_spam ? "learnspam" : "learnham"),
-		.headers = headers,
-		.header_count = ARRAY_SIZE(headers) - !password,
-		.body = content,
-		.answer_max = RESPONSE_MAX,
-		.is_cancelled = &lesson->learner->is_stopping};
-	http_send(op, lesson->learner->client, &request);
+
+	const char **headers = ARENA_ARRAY(&op->arena, const char *, 4);
+	size_t count = 0;
+	headers[count++] = "Expect:";
+	headers[count++] = "Content-Type: application/octet-stream";
+	headers[count++] = rspamd_header(&op->arena, "Deliver-To", lesson->event->address);
+	if (password)
+		headers[count++] = rspamd_header(&op->arena, "Password", slice_from_cstr(password));
+
+	request->url = rspamd_url(&op->arena, scan_config.learn_url, path);
+	request->headers = headers;
+	request->header_count = count;
+	request->answer_max = RESPONSE_MAX;
+	request->is_cancelled = &lesson->learner->is_stopping;
+	http_send(op, lesson->learner->client, request);
 	if (lesson->learner->is_stopping)
 		return op_fail(op, ERR_CANCELLED, "the server is stopping");
+	return NULL;
+}
+
+static struct error *failure_of(struct op *op, const struct http_request *request)
+{
+	return op_fail(op, request->is_unreached ? ERR_UNAVAILABLE : ERR_DENIED, "%s: %s",
+		request->url, rspamd_problem(&op->arena, request));
+}
+
+/* If the name of Redis does not resolve when rspamd starts, rspamd runs without a classifier until
+ * it restarts. That is an outage, so the lessons wait. */
+static struct error *require_classifier(struct lesson *lesson)
+{
+	struct http_request request = {.method = "GET"};
+	TRY(ask(lesson, "stat", &request));
+	if (request.status != 200)
+		return failure_of(lesson->op, &request);
+
+	json_t *statistics = json_loadb(request.answer.ptr, request.answer.len, 0, NULL);
+	size_t count = json_array_size(json_object_get(statistics, "statfiles"));
+	json_decref(statistics);
+	if (!count)
+		return op_fail(lesson->op, ERR_UNAVAILABLE,
+			"rspamd lists no statfiles; restart it once it can reach Redis");
+	return NULL;
+}
+
+/* A message that was learned before gets 208, or 404 with the SQLite backend. 204: rspamd does not
+ * want it, as when it has too few words. An rspamd without a classifier also responds with 204
+ * (version 3.4) or that 404 (3.12). */
+static struct error *post(struct lesson *lesson, struct slice content, bool is_spam)
+{
+	struct http_request request = {.method = "POST", .body = content};
+	TRY(ask(lesson, is_spam ? "learnspam" : "learnham", &request));
+	if (request.status == 200)
+		return NULL;
+
 	bool is_known = slice_find(request.answer, SLICE("already learned")) < request.answer.len;
 	if (!is_known && (request.status < 200 || request.status > 299))
-		return op_fail(op, request.is_unreached ? ERR_UNAVAILABLE : ERR_DENIED,
-			"rspamd: %s", rspamd_problem(&op->arena, &request));
-	return NULL;
+		return failure_of(lesson->op, &request);
+	return require_classifier(lesson);
 }
 
 static struct error *teach(struct lesson *lesson, const struct log_item *item)

@@ -13,6 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.content = SLICE("Subject: a\r\nX-Spam: a\r\nX-Spam: b\r\n\r\nbody\r\n")};
 	struct scan scan = {.op = &op, .request = &request, .filter = &scan_config.rspamd};
 	scan_config.virus_symbols = "CLAM_VIRUS";
+	scan_config.reports_blocked_resolver = true;
 	draft_init(&scan.draft, &op.arena, request.content);
 	struct error *err = rspamd_apply(&scan, slice_of(data, size));
 	struct slice content = draft_content(&scan.draft), reply = scan.verdict.reply;

@@ -5,7 +5,15 @@
 
 #include <jansson.h>
 
+#include "base/clock.h"
+#include "base/health.h"
 #include "mta/scan/internal.h"
+
+/* Not every message is looked up in every list, so one without a refusal does not end this. */
+HEALTH_SIGNAL(resolver_health, HEALTH_FILTERS, 1,
+	"a blocklist refuses rspamd's DNS resolver, so more spam gets through; give rspamd a "
+	"recursive resolver of its own, or set rspamd.report_blocked_resolver to no",
+	.lasts_ns = 86400 * NS_PER_S);
 
 #define CHANGES_MAX 1000
 #define FIELD_NAME_MAX 200
@@ -212,6 +220,22 @@ static bool is_spam_verdict(
 	return strcmp(action->name, "soft reject") != 0;
 }
 
+/* "_BLOCKED" alone would also match the operator's own rules, and lists that require an account. */
+static void report_blocked_resolver(struct arena *arena, json_t *symbols)
+{
+	static const char *const endings[] = {"_BLOCKED_OPENRESOLVER", "SPAMHAUS_BLOCKED",
+		"DBL_BLOCKED", "DNSWL_BLOCKED", "SURBL_BLOCKED", "URIBL_BLOCKED"};
+	const char *key;
+	json_t *value;
+	json_object_foreach(symbols, key, value)
+	{
+		struct slice name = slice_from_cstr(key);
+		for (size_t i = 0; i < ARRAY_SIZE(endings); i++)
+			if (slice_ends_with(name, slice_from_cstr(endings[i])))
+				health_raise(&resolver_health, scan_printable(arena, name).ptr);
+	}
+}
+
 static struct error *apply(struct scan *scan, json_t *result)
 {
 	struct arena *arena = &scan->op->arena;
@@ -226,6 +250,8 @@ static struct error *apply(struct scan *scan, json_t *result)
 	if (!are_valid_changes(removals) || !are_valid_changes(additions))
 		return op_fail(scan->op, ERR_UNAVAILABLE,
 			"an invalid field name, or more than %d header changes", CHANGES_MAX);
+	if (scan_config.reports_blocked_resolver)
+		report_blocked_resolver(arena, json_object_get(result, "symbols"));
 	/* A module can ask for one of these two in place of a rejection. */
 	const char *instead = json_string_value(json_object_get(milter, "reject"));
 	if (strcmp(action->name, "reject") == 0 && instead &&
