@@ -366,6 +366,10 @@ static struct error *abandon(struct op *op, struct task_run *task, const struct 
 	struct engine *engine = mail_store_engine(task->store);
 	struct backup_survey survey;
 	struct prune_report pruned;
+	const struct backup_work *ended = task->own;
+	if (failure && !(ended && ended->is_finished))
+		TRY(backup_watch_note_failure(op, engine, failure));
+
 	task_backup_end(task);
 	TRY(open_work(op, task));
 	struct backup_work *work = task->own;

@@ -139,15 +139,23 @@ static struct error *look(struct op *op, struct backup_watch *watch, struct back
 	return complete ? last_backup_record(op, watch->data, uuid_made_at_us(complete->id)) : NULL;
 }
 
-/* No run can be made without the list of tasks and the record of the runs. */
+struct error *backup_watch_note_failure(
+	struct op *op, struct engine *engine, const struct error *failure)
+{
+	return is_store_damaged && failure->kind == ERR_CORRUPT
+		       ? known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, true)
+		       : NULL;
+}
+
+/* No run can even begin without the list of tasks and the record of the runs. */
 static struct error *check_own_rows(struct op *op, struct engine *engine)
 {
 	struct uuid open;
 	struct error *err = task_backup_find_open(op, engine, &open);
 	if (!err)
 		err = backup_survey_check_record(op, engine);
-	if (err && err->kind == ERR_CORRUPT)
-		TRY(known_damage_record_backup(op, engine, DAMAGE_ALL_ACCOUNTS, true));
+	if (err)
+		TRY(backup_watch_note_failure(op, engine, err));
 	return err;
 }
 

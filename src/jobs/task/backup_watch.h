@@ -21,5 +21,10 @@ void backup_watch_wake(void);
 /* Starts a run now, whatever the schedule. Any thread, also before the start. */
 void backup_watch_hurry(void);
 
+/* A run has failed without a manifest. If the store's damage can be the cause, all mail is
+ * deferred, because a restore would lose it. */
+MUST_CHECK struct error *backup_watch_note_failure(
+	struct op *op, struct engine *engine, const struct error *failure);
+
 /* As of the last look, so it does not wait for a mount that hangs. */
 bool backup_is_on_data_disk(void);

@@ -227,11 +227,14 @@ def test_damaged_content_is_a_finding_until_it_is_purged(tmp_path, is_accepted):
 
 @embedded
 @pytest.mark.usefixtures("relaying")
-@pytest.mark.parametrize("table", ["account", "user", "queue_mail"])
+@pytest.mark.parametrize("table", ["account", "user", "queue_mail", "task"])
 def test_all_mail_is_deferred_while_a_run_cannot_read_a_table(old, table):
     # Incompressible rows give the table a block that can be found, and that only a listing reads.
     rows = RocksRows(old)
     padding = [Row(b"\xee" * 15 + bytes([n]), b"\x7f", 1, random.Random(n).randbytes(1000)) for n in range(200)]
+    if table == "task":  # beside the installation's id, without which a run fails as a whole
+        [partition] = {row.partition for row in rows.dump(table) if row.key[:1] == b"\x01"}
+        padding = [row._replace(partition=partition, key=b"\x7f" + row.partition) for row in padding]
     rows.put(table, padding)
     old.start().ctl("compact")
     old.stop()
