@@ -83,8 +83,8 @@ static struct error *search_run(struct op *op, struct losses *losses, const stru
 	TRY(saved_account_read(op, store, &entry, older));
 	TRY(drop_found(op, losses, older));
 	const char *command = arena_printf(&op->arena,
-		"after a restore, run holdfastctl restore-account %s --run %u (it also brings "
-		"back mail that was deleted or purged since)",
+		"after a restore, and if mail that was deleted or purged since may come back too, "
+		"run holdfastctl restore-account %s --run %u",
 		losses->title, run->number);
 	if (losses->lacks_rows && !older->damage)
 		REPORT(op, losses, "run %u has this account; %s", run->number, command);

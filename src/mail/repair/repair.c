@@ -268,6 +268,7 @@ static struct error *verify_deleted(
 	struct message_rows rows;
 	struct slice bytes;
 	TRY(repair_keep_pace(op, r->only.scope, 1));
+	r->report->deleted_read++;
 	struct error *err =
 		read_content(op, r->store, message->id, message->blob, 0, UINT64_MAX, &bytes);
 	if (!vault_content_is_lost(message, err))

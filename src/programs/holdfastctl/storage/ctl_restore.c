@@ -79,8 +79,8 @@ static json_t *check_json(const struct backup_manifest *manifest, const struct c
 		manifest->id, "taken_us", (json_int_t)manifest->taken_us, "files",
 		(json_int_t)manifest->count, "bytes", (json_int_t)manifest->bytes, "accounts",
 		(json_int_t)check->accounts, "accounts_failed", (json_int_t)check->accounts_failed,
-		"messages", (json_int_t)check->messages, "content_lost",
-		(json_int_t)check->report.content_lost, "rows_lost",
+		"messages", (json_int_t)(check->messages - check->report.deleted_read),
+		"content_lost", (json_int_t)check->report.content_lost, "rows_lost",
 		(json_int_t)check->report.rows_lost, "counts_wrong",
 		(json_int_t)check->report.counts_wrong);
 }
