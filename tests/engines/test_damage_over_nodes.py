@@ -3,7 +3,7 @@
 from support.backups import ALICE, noise, until_health
 from support.engines import S3
 from support.nodes import PATIENT_DATABASE, nodes_over
-from support.vault import expunge
+from support.vault import expunge, listed
 
 FINDING = f"damaged or missing for {ALICE}"
 
@@ -21,6 +21,8 @@ def test_a_finding_reaches_every_node_and_ends_on_all(database, s3, tmp_path):
 
             with other.imap() as client:
                 expunge(client)
+            [message] = listed(other.settle())
+            other.ctl("vault", "purge", ALICE, message["id"])
             other.ctl("check", ALICE)
             for server in nodes.servers:
                 until_health(server, FINDING, has=False)
