@@ -33,6 +33,8 @@ struct follower {
 	/* The cursor of accounts that have none stored: the time when the consumer was first
 	 * configured. */
 	uint64_t start_modseq;
+	/* A new consumer starts here, because the node may serve before it is prepared. */
+	uint64_t added_us;
 	struct backlog backlog;
 	pthread_t *threads;
 	_Atomic uint64_t done, failures, dead, gaps, letters;
@@ -60,7 +62,7 @@ struct consumers {
 /* Returns NULL if there is no such consumer. */
 struct follower *find_follower(struct consumers *consumers, struct slice name);
 
-/* Loads each consumer's start MODSEQ, and stores the current time for new consumers. Does nothing
+/* Loads each consumer's start MODSEQ, and stores that of new consumers. Does nothing
  * after its first success. */
 MUST_CHECK struct error *consumers_prepare(struct op *op, struct consumers *consumers);
 

@@ -244,16 +244,19 @@ static void a_consumer_begins_where_it_was_first_there(void **state)
 		&(struct consumer){
 			.name = "late", .workers = 1, .take = receive, .context = &w->receiver});
 	let_pass_ms(w, 10);
+	const uint64_t unprepared = append(w);
+	let_pass_ms(w, 10);
 	w->consumers->is_prepared = false;
 	check(w, consumers_prepare(&w->m.op, w->consumers));
 	uint64_t start_modseq = w->consumers->followers[1].start_modseq;
 	let_pass_ms(w, 10);
 	struct turn turn;
 	check(w, turn_run(&w->m.op, &w->consumers->followers[1], w->m.account, &turn));
-	assert_int_equal(w->receiver.count, 0);
+	assert_int_equal(w->receiver.count, 1);
+	assert_int_equal(w->receiver.seen[0].modseq, unprepared);
 	append(w);
 	check(w, turn_run(&w->m.op, &w->consumers->followers[1], w->m.account, &turn));
-	assert_int_equal(w->receiver.count, 1);
+	assert_int_equal(w->receiver.count, 2);
 	let_pass_ms(w, 1000);
 	w->consumers->is_prepared = false;
 	check(w, consumers_prepare(&w->m.op, w->consumers));

@@ -137,7 +137,6 @@ struct error *consumers_prepare(struct op *op, struct consumers *consumers)
 {
 	struct engine_rows rows;
 	struct mutations list;
-	uint64_t now_us = clock_realtime_us();
 	if (consumers->is_prepared)
 		return NULL;
 	TRY(scan(op, consumers->engine, nobody, &rows));
@@ -148,8 +147,8 @@ struct error *consumers_prepare(struct op *op, struct consumers *consumers)
 		TRY(read_cursor(op, &rows, follower, &follower->start_modseq));
 		if (follower->start_modseq)
 			continue;
-		follower->start_modseq = now_us;
-		put_cursor(op, &list, follower, nobody, now_us, now_us);
+		follower->start_modseq = follower->added_us;
+		put_cursor(op, &list, follower, nobody, follower->added_us, follower->added_us);
 	}
 	if (list.count)
 		TRY(engine_write(consumers->engine, op, list.items, list.count, DURABLE));

@@ -307,6 +307,7 @@ void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 	assert(consumers->follower_count < CONSUMERS_MAX);
 	struct follower *follower = &consumers->followers[consumers->follower_count++];
 	follower->consumers = consumers;
+	follower->added_us = clock_realtime_us();
 	follower->consumer = *consumer;
 	follower->consumer.name = heap_cstr(slice_from_cstr(consumer->name));
 	follower->name = slice_from_cstr(follower->consumer.name);
