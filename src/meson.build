@@ -190,8 +190,10 @@ endforeach
 # Without libFuzzer, a target only replays its seeds. `./test quick` leaves these out.
 fs = import('fs')
 replay = static_library('fuzz_replay', 'testing/fuzz_replay.c', build_by_default: false)
-# One input may take 8 MiB plus 64 times its size. These unpack or hash, and have a limit of their own.
+# One input may take 8 MiB plus 64 times its size. These have a limit of their own.
 fuzz_base_mib = {
+  # The store is on the heap, and each COPY can double a folder, up to the users' quota.
+  'imap_session': 64,
   # Jumps multiply the rules, up to the converter's limit of 16 MiB of text.
   'james_convert': 96,
   'seal': 96,

@@ -125,7 +125,7 @@ static void add_users(struct site *site)
 	must(domain_create(op, site->accounts, SLICE("example.org")));
 	for (size_t i = 0; i < 2; i++) {
 		const struct new_user user = {
-			.address = addresses[i], .password = &server.password};
+			.address = addresses[i], .password = &server.password, .quota.count = 2000};
 		must(user_add(op, site->accounts, &user, i ? NULL : &site->mail.account));
 	}
 	must(alias_set(op, site->accounts, SLICE("staff@example.org"), addresses, 2));
