@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 
 
-def make(folder, name):
+def make(folder, name, prefix=()):
     """In `folder`: ca.pem, and certificate.pem with key.pem by it, for 127.0.0.1 and for `name`."""
     folder = pathlib.Path(folder)
     folder.mkdir(exist_ok=True)
@@ -14,7 +14,7 @@ def make(folder, name):
         f"req -newkey rsa:2048 -nodes -keyout key.pem -out request.pem -subj /CN={name}",
         "x509 -req -in request.pem -CA ca.pem -CAkey ca.key -out certificate.pem -days 2 -extfile names",
     ):
-        subprocess.run(["openssl", *command.split()], cwd=folder, check=True, capture_output=True)
+        subprocess.run([*prefix, "openssl", *command.split()], cwd=folder, check=True, capture_output=True)
     return folder
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from support import certificates, control, slapd
 from support.backups import assert_sound, back_up, backing_up, restored, with_users
+from support.clock import Clock
 from support.jmap import basic, fetch
 from support.patience import until
 from support.provider import (
@@ -208,9 +209,11 @@ def test_an_mx_that_leads_here_means_local_delivery(provider, shop):
 
 
 def test_a_certificate_is_a_problem_of_its_tenant(provider, shop, tmp_path):
-    """The last domains are beyond those whose keys are read at once. The certificates have two days left."""
+    """The last domains are beyond those whose keys are read at once. The certificates have three hours left."""
     name = f"autoconfig.{shop.domain}"
-    filler, own = (certificates.make(tmp_path / one, one) for one in ("filler.test", name))
+    past = Clock(tmp_path)
+    past.set_error(-45 * 3600)
+    filler, own = (certificates.make(tmp_path / one, one, past.prefix) for one in ("filler.test", name))
     others = [f"a{number}.test" for number in range(50)]
     provider.ctl("tenant", "add", "others", *others)
     for domain in *others, shop.domain, "z.test":
