@@ -1,6 +1,8 @@
 """Fixtures for every test: `server` is a running holdfastd with alice and bob, on a directory of its
 own, that must have stopped cleanly and without a sanitizer's complaint at the end, and has nothing to warn of."""
 
+import imaplib
+
 import pytest
 
 from support.patience import TIME_FACTOR
@@ -11,6 +13,17 @@ pytest_plugins = ["support.basic_tier", "support.other_engines"]
 
 # The tier ci has one Cassandra topology, three nodes, and one broker.
 FULL_FIXTURES = {"cassandra", "cassandra_v1", "cassandra_2x3", "rabbitmq_3"}
+
+
+class ImapCommands(dict):
+    """imaplib allows an extension command only in the state in which the process first sent it, so that one test
+    could break a later one. This leaves the decision to the server."""
+
+    def __setitem__(self, name, _states):
+        super().__setitem__(name, ("NONAUTH", "AUTH", "SELECTED"))
+
+
+imaplib.Commands = ImapCommands(imaplib.Commands)
 
 
 def pytest_itemcollected(item):
