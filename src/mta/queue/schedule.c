@@ -459,6 +459,24 @@ void schedule_pause(struct queue *queue, struct queue_job *job)
 	job->place = JOB_PAUSED;
 }
 
+/* A job that waits for its host keeps its place at the destination. If the host has paused only the
+ * job's party, it must give that place to another party. */
+static bool keeps_others_waiting(const struct queue_job *job, uint64_t now_ns)
+{
+	return job->place == JOB_WAITING && job->host && job->host->paused_until_ns > now_ns &&
+	       job->host->paused_party == job->ticket.party &&
+	       turns_next(&job->destination->waiting, job->ticket.party);
+}
+
+static void return_to_destination(struct queue *queue, struct queue_job *job)
+{
+	job->destination->paused_party = job->host->paused_party;
+	job->destination->paused_until_ns = job->host->paused_until_ns;
+	turns_remove(&job->host->waiting, &job->ticket, false);
+	release_places(queue, job);
+	wait_in(queue, job, job->destination);
+}
+
 static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_ns)
 {
 	struct hash_cursor cursor = {0};
@@ -482,6 +500,8 @@ static void sweep_lease(struct queue *queue, struct lease *lease, uint64_t now_n
 			else
 				place(queue, job->line);
 			wait_in(queue, job, queue->overflow);
+		} else if (keeps_others_waiting(job, now_ns)) {
+			return_to_destination(queue, job);
 		}
 	}
 }

@@ -76,6 +76,13 @@ def test_a_421_for_one_tenant_pauses_no_other(tmp_path):
         assert not send(server, shop.boss, far, far)
         assert not send(server, firm.boss, f"one{far}", f"two{far}")
         until_received(server, f"one{far}", f"two{far}")
+
+        # This mail takes the places of another destination, and then finds that the same host serves it.
+        other = outsider()
+        assert not send(server, shop.boss, other, other, other)
+        server.settle()
+        assert not send(server, firm.boss, f"three{other}")
+        until_received(server, f"three{other}")
         assert sum(row["attempts"] for row in shop.queued()) == 1
 
 
