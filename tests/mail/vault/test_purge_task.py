@@ -26,6 +26,7 @@ def delete_many(server, count):
     return user
 
 
+@pytest.mark.alarms
 def test_only_what_matches_is_purged_and_in_few_commits(server):
     user = Both(server, ALICE)
     user.append_many(1102)
@@ -41,7 +42,11 @@ def test_only_what_matches_is_purged_and_in_few_commits(server):
     assert [one["mailbox"] for one in listed(server.restart())] == ["Trash"]
     with server.imap() as client:
         assert len(fetch_all(client, "Archive")) == 1
+    assert server.alarms() == []
+
+    # It scans the emptied INBOX. Cassandra warns of 1,000 tombstones, but such a partition has at most 8,192.
     server.ctl("check", ALICE)
+    assert all("tombstone cells" in line and ".mailbox_message " in line for line in server.alarms())
 
 
 @pytest.mark.full
