@@ -128,9 +128,8 @@ static bool purge_by_task(struct ctl *ctl, const char *path, size_t *ret_done, i
 	return true;
 }
 
-/* Calls the second route for each message that the first lists. `mbox` may be NULL. If they are
- * many, it first tries to purge them at `task_path`, unless that is NULL. */
-static int call_for_listed(struct ctl *ctl, FILE *mbox, const char *task_path, size_t *ret_done)
+/* Calls the second route for each message that the first lists. `mbox` may be NULL. */
+static int call_for_listed(struct ctl *ctl, FILE *mbox, size_t *ret_done)
 {
 	int worst = EXIT_SUCCESS;
 	struct arena_mark mark = arena_mark(&ctl->op.arena);
@@ -145,10 +144,6 @@ static int call_for_listed(struct ctl *ctl, FILE *mbox, const char *task_path, s
 		if (code)
 			return code;
 		const json_t *messages = json_object_get(listing.json, "messages");
-		if (task_path && json_array_size(messages) > PURGED_SINGLY_MAX &&
-			purge_by_task(ctl, task_path, ret_done, &code))
-			return code;
-		task_path = NULL;
 		code = call_for_page(ctl, messages, mbox, ret_done);
 		worst = code ? code : worst;
 		json_t *next = json_object_get(listing.json, "next");
@@ -158,14 +153,29 @@ static int call_for_listed(struct ctl *ctl, FILE *mbox, const char *task_path, s
 	}
 }
 
+/* A short list spares the server from reading the whole vault. */
+static int check_for_many(struct ctl *ctl, bool *ret_are_many)
+{
+	AUTO_REPLY(listing);
+	json_object_set_new(ctl->query, "limit", json_integer(PURGED_SINGLY_MAX));
+	int code = ctl_call(ctl, 0, NULL, &listing);
+	json_object_del(ctl->query, "limit");
+	*ret_are_many = !code && json_is_true(json_object_get(listing.json, "has_more"));
+	return code;
+}
+
 static int purge_all(struct ctl *ctl)
 {
-	size_t count;
+	size_t count = 0;
+	bool are_many = false;
 	const char *filter = strchr(ctl_path(ctl, 0, NULL), '?');
 	const char *task_path =
 		arena_printf(&ctl->op.arena, "%s%s", ctl_path(ctl, 2, NULL), filter ? filter : "");
-	int code = call_for_listed(
-		ctl, NULL, json_object_get(ctl->query, "limit") ? NULL : task_path, &count);
+
+	int code = json_object_get(ctl->query, "limit") ? EXIT_SUCCESS
+							: check_for_many(ctl, &are_many);
+	if (!code && !(are_many && purge_by_task(ctl, task_path, &count, &code)))
+		code = call_for_listed(ctl, NULL, &count);
 	if (ctl_is_interactive(ctl))
 		printf("Purged %zu message%s.\n", count, count == 1 ? "" : "s");
 	return code;
@@ -188,7 +198,7 @@ static int export_mail(struct ctl *ctl)
 	FILE *out = file < 0 ? NULL : fdopen(file, "w");
 	if (!out)
 		return cannot_write(name);
-	int code = call_for_listed(ctl, out, NULL, &count);
+	int code = call_for_listed(ctl, out, &count);
 	bool is_written = fflush(out) == 0 && !ferror(out) && (to_stdout || fsync(file) == 0);
 	if (!is_written)
 		code = cannot_write(name);
