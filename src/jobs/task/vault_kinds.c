@@ -15,9 +15,10 @@ const char *const task_purge_counts[] = {"total", "purged", "failed", NULL};
 const char *const task_restore_counts[] = {"total", "restored", "failed", NULL};
 
 struct vault_work {
-	struct op op; /* holds the list */
+	struct op op; /* holds the request */
 	struct vault_order request;
-	struct vault_message *messages;
+	bool is_purge;
+	struct buf ids; /* struct message_id, the last deleted first */
 	size_t left;
 };
 
@@ -51,8 +52,6 @@ static struct error *read_input(struct op *op, struct slice bytes, struct vault_
 	filter->until_us = reader_u64(&input);
 	filter->path = reader_slice(&input);
 	filter->term_count = reader_u8(&input);
-	filter->limit = SIZE_MAX;
-	filter->drops_envelopes = true;
 	struct vault_term *terms =
 		ARENA_ARRAY(&op->arena, struct vault_term, filter->term_count + 1);
 	for (size_t i = 0; i < filter->term_count; i++) {
@@ -68,38 +67,67 @@ static struct error *read_input(struct op *op, struct slice bytes, struct vault_
 void task_vault_end(struct task_run *run)
 {
 	struct vault_work *own = run->own;
-	if (own)
+	if (own) {
 		op_done(&own->op);
+		buf_done(&own->ids);
+	}
 	free(own);
 	run->own = NULL;
 }
 
-static struct error *begin(struct op *op, struct task_run *run)
+static struct error *add_listed(struct op *op, void *context, const struct vault_message *message)
+{
+	struct task_run *run = context;
+	struct vault_work *own = run->own;
+	/* The list includes mail that could not be compared with the search terms. */
+	if (own->is_purge && message->is_unreadable && own->request.filter.term_count) {
+		run->counts[FAILED]++;
+		task_add_finding(run,
+			slice_from_cstr(arena_printf(&op->arena,
+				"%s cannot be searched, so it was kept; it can be purged by its id",
+				uuid_text(&op->arena, message->id.uuid))));
+		return NULL;
+	}
+
+	buf_append(&own->ids, slice_of(&message->id, sizeof(message->id)));
+	own->left++;
+	return NULL;
+}
+
+static struct error *begin(struct op *op, struct task_run *run, bool is_purge)
 {
 	struct vault_work *own = HEAP_NEW(struct vault_work);
-	bool has_more;
-	run->own = own;
+	*own = (struct vault_work){.is_purge = is_purge, .ids = buf_heap()};
 	op_init(&own->op, "vault");
+	run->own = own;
+	/* A resumed task retries the messages that failed. */
+	run->counts[FAILED] = 0;
+
 	struct error *err = read_input(&own->op, run->task->input, &own->request);
 	if (!err)
-		err = vault_list(&own->op, run->store, own->request.account, &own->request.filter,
-			&own->messages, &own->left, &has_more);
+		err = vault_each(&own->op, run->store, own->request.account, &own->request.filter,
+			&(struct vault_visitor){add_listed, run});
 	if (err) {
 		err = op_error_copy(op, err);
 		task_vault_end(run);
 		return err;
 	}
-	/* A resumed task retries the messages that failed. */
-	run->counts[FAILED] = 0;
-	run->counts[TOTAL] = run->counts[DONE] + own->left;
+	run->counts[TOTAL] = run->counts[DONE] + run->counts[FAILED] + own->left;
 	return NULL;
+}
+
+/* The `count` oldest of the messages that are left. */
+static const struct message_id *next_ids(const struct vault_work *own, size_t count)
+{
+	const struct message_id *ids = (const void *)own->ids.ptr;
+	return ids + own->left - count;
 }
 
 struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	struct append_result result;
 	if (!run->own)
-		TRY(begin(op, run));
+		TRY(begin(op, run, false));
 	struct vault_work *own = run->own;
 	const struct vault_order *request = &own->request;
 	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
@@ -108,48 +136,25 @@ struct error *task_restore_step(struct op *op, struct task_run *run, bool *ret_m
 		return NULL;
 	if (run->pace && !run->pace(run->pace_context, 1))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
-	const struct vault_message *message = &own->messages[own->left - 1];
-	struct error *err =
-		vault_restore(op, run->store, request->account, message->id, request->target,
-			request->destination.len ? request->destination : message->path, &result);
+	const struct message_id id = *next_ids(own, 1);
+	struct error *err = vault_restore(op, run->store, request->account, id, request->target,
+		request->destination, &result);
 	if (err && (error_is_outage(err) || err->kind == ERR_UNCERTAIN || err->kind == ERR_LIMIT))
 		return err;
 	if (err)
-		task_add_finding(run, slice_from_cstr(arena_printf(&op->arena, "%s: %s",
-					      uuid_text(&op->arena, message->id.uuid),
-					      error_chain(&op->arena, err))));
+		task_add_finding(run,
+			slice_from_cstr(arena_printf(&op->arena, "%s: %s",
+				uuid_text(&op->arena, id.uuid), error_chain(&op->arena, err))));
 	run->counts[err ? FAILED : DONE]++;
 	own->left--;
 	return NULL;
 }
 
-/* The list includes mail that could not be compared with the search terms. */
-static void skip_uncompared(struct op *op, struct task_run *run, struct vault_work *own)
-{
-	size_t kept = 0;
-	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
-	for (size_t i = 0; i < own->left; i++) {
-		const struct vault_message *message = &own->messages[i];
-		if (!message->is_unreadable || !own->request.filter.term_count) {
-			own->messages[kept++] = *message;
-			continue;
-		}
-		run->counts[FAILED]++;
-		task_add_finding(run,
-			slice_from_cstr(arena_printf(&op->arena,
-				"%s cannot be searched, so it was kept; it can be purged by its id",
-				uuid_text(&op->arena, message->id.uuid))));
-	}
-	own->left = kept;
-}
-
 struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_more)
 {
 	size_t purged;
-	if (!run->own) {
-		TRY(begin(op, run));
-		skip_uncompared(op, run, run->own);
-	}
+	if (!run->own)
+		TRY(begin(op, run, true));
 
 	struct vault_work *own = run->own;
 	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
@@ -159,8 +164,8 @@ struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_mor
 		return vault_purge_finish(op, run->store, own->request.account);
 	if (run->pace && !run->pace(run->pace_context, count))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
-	TRY(vault_purge_many(op, run->store, own->request.account,
-		own->messages + own->left - count, count, &purged));
+	TRY(vault_purge_many(
+		op, run->store, own->request.account, next_ids(own, count), count, &purged));
 	run->counts[DONE] += purged;
 	own->left -= count;
 	return NULL;

@@ -15,6 +15,8 @@ METRIC_COUNTER(holes, "log_holes_total", "Gaps found in account logs");
 #define PAGE BATCH_LIMIT(512)
 /* A page of the log takes one request, so for pacing this many of its rows count as one read. */
 #define SCANNED_AS_ONE 16
+/* The vault is verified within requests, several of which may run at once. */
+#define VAULT_SHARE_DIVISOR 4
 
 struct reading {
 	struct account_id account;
@@ -24,6 +26,12 @@ struct reading {
 	struct log_share *share;
 	struct account_repair_report *report;
 };
+
+size_t log_share_capacity(const struct log_selection *only)
+{
+	const size_t divisor = only->is_vault ? VAULT_SHARE_DIVISOR : 1;
+	return (mail_settings.compared_changes + divisor - 1) / divisor;
+}
 
 static bool is_gone(const struct row_change *change)
 {
@@ -71,7 +79,7 @@ static void keep_changes(struct op *op, const struct reading *r, const struct ro
 			is_kept = is_selected(r->only, change) && is_in_share(r->only, change);
 		share->change_count += is_kept;
 		share->is_too_large =
-			!r->only->shares && share->change_count > mail_settings.compared_changes;
+			!r->only->shares && share->change_count > log_share_capacity(r->only);
 		if (!is_kept || share->is_too_large)
 			continue;
 		bool is_other = is_vault || is_gone(change) || change->table == &idempotency_table;
@@ -103,13 +111,26 @@ static void follow_chain(struct op *op, struct reading *r, const struct log_row 
 		FIELD_U64("after", before), FIELD_U64("before", row->modseq));
 }
 
+/* Only removals concern the vault, and decoding an entry is cheaper than deriving its rows. */
+static bool may_be_selected(struct op *op, const struct log_selection *only, struct slice entry)
+{
+	if (!only->is_vault || !entry.len)
+		return true;
+
+	struct log_reader reader = log_entry_read(op, entry);
+	for (struct log_item item; log_reader_next(&reader, &item);)
+		if (item.kind == LOG_EXPUNGE)
+			return true;
+	return reader.err != NULL;
+}
+
 static struct error *take_row(struct op *op, struct reading *r, const struct log_row *row)
 {
 	struct row_changes all;
 	row_changes_init(&all, &op->arena);
 	follow_chain(op, r, row);
 	vault_record_mark(&r->share->marks, row);
-	if (row->modseq <= r->newest)
+	if (row->modseq <= r->newest && may_be_selected(op, r->only, row->row.entry))
 		TRY(derive_projections(op, r->account, row, &all));
 	keep_changes(op, r, &all);
 	return NULL;

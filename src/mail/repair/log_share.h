@@ -32,6 +32,9 @@ struct log_share {
 	uint64_t whole_from;
 };
 
+/* The number of changes that one share should hold. */
+size_t log_share_capacity(const struct log_selection *only);
+
 /* Reads the share's changes up to `newest`. Damage to the log is logged and counted only if
  * `shares` is 0. The caller must call log_share_done(), even after an error. */
 MUST_CHECK struct error *log_share_read(struct op *op, struct mail_store *store,

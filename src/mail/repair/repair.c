@@ -20,9 +20,6 @@
 /* A map takes one request, so for pacing this many of its messages count as one row. */
 #define MAPPED_AS_ONE 256
 
-/* Each page of the vault scans all of its keys, so the pages are large. */
-#define VAULT_PAGE 10000
-
 /* A margin for comparing a message id's time with a MODSEQ. The id is made before the commit, and
  * from a different clock. */
 #define CLOCKS_APART_US (3600 * US_PER_S)
@@ -168,7 +165,7 @@ static struct error *read_share(
 		r->only.shares = MAX_OF(r->only.shares, 1U);
 		return NULL;
 	}
-	size_t shares = (ret_share->change_count - 1) / mail_settings.compared_changes + 1;
+	size_t shares = (ret_share->change_count - 1) / log_share_capacity(&r->only) + 1;
 	r->only.shares = (uint32_t)MIN_OF(shares, (size_t)SHARES_MAX);
 	log_share_done(ret_share);
 	return log_share_read(op, r->store, r->account, &r->only, newest, ret_share, r->report);
@@ -262,8 +259,9 @@ static struct error *verify_documents(struct op *op, struct mail_store *store,
 }
 
 static struct error *verify_deleted(
-	struct op *op, const struct repairing *r, const struct vault_message *message)
+	struct op *op, void *context, const struct vault_message *message)
 {
+	const struct repairing *r = context;
 	OP_MODE(op, bypasses_cache, true);
 	struct message_rows rows;
 	struct slice bytes;
@@ -285,27 +283,10 @@ static struct error *verify_deleted(
 	return NULL;
 }
 
-static struct error *verify_vault_content(struct op *op, const struct repairing *r)
+static struct error *verify_vault_content(struct op *op, struct repairing *r)
 {
-	/* With a cursor, the listing repairs nothing. */
-	struct vault_filter filter = {.limit = VAULT_PAGE,
-		.is_paged = true,
-		.after_us = UINT64_MAX,
-		.drops_envelopes = true};
-	const struct arena_mark before = arena_mark(&op->arena);
-	for (bool has_more = true; has_more; arena_release(&op->arena, before)) {
-		struct vault_message *page;
-		size_t count;
-		TRY(vault_list(op, r->store, r->account, &filter, &page, &count, &has_more));
-
-		const struct arena_mark mark = arena_mark(&op->arena);
-		for (size_t i = 0; i < count; i++) {
-			TRY(op_release(op, mark, verify_deleted(op, r, &page[i])));
-			filter.after_us = page[i].deleted_us;
-			filter.after = page[i].id;
-		}
-	}
-	return NULL;
+	const struct vault_visitor visitor = {verify_deleted, r, .skips_repair = true};
+	return vault_each(op, r->store, r->account, &(struct vault_filter){0}, &visitor);
 }
 
 struct error *mail_store_repair_parts(struct op *op, struct mail_store *store,

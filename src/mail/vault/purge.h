@@ -7,8 +7,7 @@
 /* As vault_purge() for listed messages. It skips those that have left the vault, and counts the
  * others. After an error the same call can be repeated. */
 MUST_CHECK struct error *vault_purge_many(struct op *op, struct mail_store *store,
-	struct account_id account, const struct vault_message *messages, size_t count,
-	size_t *ret_purged);
+	struct account_id account, const struct message_id *ids, size_t count, size_t *ret_purged);
 
 /* Call it after the last vault_purge_many(), also of an interrupted attempt. It advances the
  * MODSEQ, without which backups would keep an image that was read before the marks were written. */

@@ -222,6 +222,7 @@ struct listing {
 	struct mail_store *store;
 	struct account_id account;
 	const struct vault_filter *filter;
+	const struct vault_visitor *visitor; /* NULL: the messages are collected */
 	bool is_on_hold;
 	struct owed owed;
 	uint64_t examined_from; /* deletions from this MODSEQ on have been examined; 0: none */
@@ -357,13 +358,14 @@ static struct error *examine_entry(struct op *op, struct listing *l, const struc
 		arena_release(&op->arena, before);
 		return NULL;
 	}
+	if (l->visitor)
+		return op_release(op, before, l->visitor->visit(op, l->visitor->context, &message));
+
 	l->has_more = l->message_count == l->filter->limit;
 	if (l->has_more)
 		return NULL;
 	/* Of the rows, only these few texts are kept. */
 	struct arena kept = {0};
-	if (l->filter->drops_envelopes)
-		message.envelope = message.smtp_envelope = SLICE_NONE;
 	copy_texts(&kept, &message);
 	arena_release(&op->arena, before);
 	copy_texts(&op->arena, &message);
@@ -448,7 +450,7 @@ static struct error *fill_page(struct op *op, struct listing *l)
 	TRY(pending_changes_find(op, l->store, l->account, &state, &l->owed));
 	TRY(account_is_on_hold(op, l->store, l->account, &l->is_on_hold));
 	/* After a failover, the vault also has deletions from the logs of other generations. */
-	if (l->filter->limit != SIZE_MAX && !l->filter->is_paged &&
+	if (!l->visitor && l->filter->limit != SIZE_MAX && !l->filter->is_paged &&
 		!sites_are_several(l->store->engine->sites))
 		TRY(list_from_log(op, l));
 	if (l->has_more)
@@ -463,6 +465,7 @@ static struct error *list(struct op *op, struct listing *l)
 	*l = (struct listing){.store = l->store,
 		.account = l->account,
 		.filter = l->filter,
+		.visitor = l->visitor,
 		.entries = buf_heap()};
 	hash_map_init(&l->owed.last);
 	struct error *err = fill_page(op, l);
@@ -490,6 +493,17 @@ struct error *vault_list(struct op *op, struct mail_store *store, struct account
 	*ret_count = l.message_count;
 	*ret_has_more = l.has_more;
 	return NULL;
+}
+
+struct error *vault_each(struct op *op, struct mail_store *store, struct account_id account,
+	const struct vault_filter *filter, const struct vault_visitor *visitor)
+{
+	struct listing l = {
+		.store = store, .account = account, .filter = filter, .visitor = visitor};
+	const struct arena_mark mark = arena_mark(&op->arena);
+	if (!visitor->skips_repair)
+		read_repair_vault(op, store, account, filter->since_us);
+	return op_release(op, mark, list(op, &l));
 }
 
 struct error *vault_young(struct op *op, struct mail_store *store, struct account_id account,
@@ -641,7 +655,7 @@ struct error *vault_restore(struct op *op, struct mail_store *store, struct acco
 	TRY(read_repaired_rows(op, store, account, id, &rows));
 	TRY(vault_request(op, store, account, id, &rows, &request));
 	request.account = target;
-	request.path = path_unreserved(&op->arena, path);
+	request.path = path_unreserved(&op->arena, path.len ? path : rows.gone.path);
 	/* Another account gets only a copy of held mail, because it could purge that. */
 	bool stays = false;
 	if (!ID_EQUAL(account, target))
@@ -768,28 +782,28 @@ struct error *vault_purge(
 }
 
 static struct error *add_purges(struct op *op, struct mail_store *store, struct purging *purging,
-	struct owed *owed, const struct vault_message *messages, size_t count)
+	struct owed *owed, const struct message_id *ids, size_t count)
 {
 	struct account_static state;
 	TRY(commit_read_state(op, store->commit, purging->account, &state));
 	TRY(pending_changes_find(op, store, purging->account, &state, owed));
 	for (size_t i = 0; i < count; i++) {
 		struct message_rows rows;
-		TRY(message_rows_read(op, store, owed, messages[i].id, &rows));
+		TRY(message_rows_read(op, store, owed, ids[i], &rows));
 		rows.modseq = owed->modseq;
-		add_purge(op, purging, messages[i].id, &rows);
+		add_purge(op, purging, ids[i], &rows);
 	}
 	return NULL;
 }
 
 struct error *vault_purge_many(struct op *op, struct mail_store *store, struct account_id account,
-	const struct vault_message *messages, size_t count, size_t *ret_purged)
+	const struct message_id *ids, size_t count, size_t *ret_purged)
 {
 	USE_DISK_RESERVE(op);
 	struct purging purging = purging_of(op, account, count);
 	struct owed owed = {0};
 	hash_map_init(&owed.last);
-	struct error *err = add_purges(op, store, &purging, &owed, messages, count);
+	struct error *err = add_purges(op, store, &purging, &owed, ids, count);
 	hash_map_done(&owed.last);
 	TRY(err);
 	/* Reading may have taken a while, and the hold must be as recent as for one message. */

@@ -48,7 +48,6 @@ struct vault_filter {
 	bool is_paged;
 	uint64_t after_us;
 	struct message_id after;
-	bool drops_envelopes; /* the caller needs neither kind */
 };
 
 /* The last deleted first. A message that cannot be compared with the terms is included, as
@@ -57,6 +56,18 @@ struct vault_filter {
 MUST_CHECK struct error *vault_list(struct op *op, struct mail_store *store,
 	struct account_id account, const struct vault_filter *filter,
 	struct vault_message **ret_messages, size_t *ret_count, bool *ret_has_more);
+
+struct vault_visitor {
+	/* The message, and what this allocates in the operation's arena, are freed on return. */
+	struct error *(*visit)(struct op *op, void *context, const struct vault_message *message);
+	void *context;
+	bool skips_repair; /* the vault's rows are not verified against the log first */
+};
+
+/* As vault_list() without the filter's limit, but only one message is in memory at a time. */
+MUST_CHECK struct error *vault_each(struct op *op, struct mail_store *store,
+	struct account_id account, const struct vault_filter *filter,
+	const struct vault_visitor *visitor);
 
 /* ERR_NOT_FOUND: it is not in this account's vault. */
 MUST_CHECK struct error *vault_get(struct op *op, struct mail_store *store,
@@ -79,6 +90,7 @@ MUST_CHECK struct error *vault_mark_replaced(
 /* Appends the message to a mailbox of `target`, which is created if necessary. The message keeps
  * its date, its keywords and all flags but \Deleted. The content is stored again, because the
  * original may be collected at any moment. A retry after ERR_UNCERTAIN creates no duplicate.
+ * An empty `path` is the one that it was deleted from.
  * ERR_NOT_FOUND and ERR_LIMIT are as for vault_get() and mailbox_append(). */
 MUST_CHECK struct error *vault_restore(struct op *op, struct mail_store *store,
 	struct account_id account, struct message_id id, struct account_id target,

@@ -1,4 +1,5 @@
 #include "base/clock.h"
+#include "base/memory.h"
 #include "storage/blob/blob_inline.h"
 #include "storage/blob/blob.h"
 #include "testing/engine_memory.h"
@@ -921,6 +922,48 @@ static void then_page_is(struct mail_world *w, const struct vault_filter *filter
 		assert_true(ID_EQUAL(page[i].id, expected[i].id));
 }
 
+struct visits {
+	const struct vault_message *expected;
+	size_t count, most;
+};
+
+static struct error *visit(struct op *op, void *context, const struct vault_message *message)
+{
+	struct visits *visits = context;
+	if (visits->count == visits->most)
+		return op_fail(op, ERR_CANCELLED, "enough");
+
+	assert_true(ID_EQUAL(message->id, visits->expected[visits->count].id));
+	visits->count++;
+	assert_true(arena_size(&op->arena) < MIB(1));
+	arena_alloc(&op->arena, MIB(1));
+	return NULL;
+}
+
+static void a_visit_holds_one_message_at_a_time_and_ends_at_an_error(void **state)
+{
+	enum { ALL = 5 };
+	struct mail_world *w = *state;
+	const struct vault_filter filter = {.limit = ALL};
+	struct vault_message *all;
+	size_t count;
+	bool has_more;
+	for (int i = 0; i < ALL; i++) {
+		given(w, "INBOX", mail);
+		when_expunged(w, "INBOX");
+	}
+	assert_null(vault_list(&w->op, w->store, w->account, &filter, &all, &count, &has_more));
+
+	for (size_t most = 0; most <= ALL; most++) {
+		AUTO_OP(op, "visit");
+		struct visits visits = {all, .most = most};
+		const struct error *err = vault_each(&op, w->store, w->account,
+			&(struct vault_filter){0}, &(struct vault_visitor){visit, &visits});
+		assert_int_equal(visits.count, most);
+		assert_true(most == ALL ? !err : err && err->kind == ERR_CANCELLED);
+	}
+}
+
 static void a_page_reads_only_the_deletions_that_it_covers(void **state)
 {
 	enum { EXPUNGES = 50, EACH = 4, ALL = EXPUNGES * EACH, LOG_SEGMENT = 4096 };
@@ -966,6 +1009,7 @@ int main(void)
 		SCENARIO(searches_find_decoded_words_in_any_case),
 		SCENARIO(a_list_ends_at_its_limit_and_keeps_to_its_times),
 		SCENARIO(a_page_reads_only_the_deletions_that_it_covers),
+		SCENARIO(a_visit_holds_one_message_at_a_time_and_ends_at_an_error),
 		SCENARIO(a_restored_message_is_what_it_was),
 		SCENARIO(a_message_is_restored_once),
 		SCENARIO(a_collected_message_cannot_be_restored),
