@@ -175,6 +175,7 @@ def reads(subject: Subject, archived: int) -> None:
     for kind in ("THREAD REFERENCES", "SORT (DATE)"):
         for when in (", first ever", ""):
             subject.commands(f"{kind} of {archived:,}{when}", ARCHIVE, "INBOX", [f"UID {kind} UTF-8 ALL"])
+    subject.commands(f"SORT (SUBJECT) of {archived:,}", ARCHIVE, "INBOX", ["UID SORT (SUBJECT) UTF-8 ALL"])
     resynchronise(subject)
     megabytes = size_mail.FILES_BYTES * subject.options.scale / 1e6
     subject.commands(f"SEARCH TEXT VAT in {megabytes:.0f} MB", FILES, "INBOX", ["SEARCH TEXT VAT"])
