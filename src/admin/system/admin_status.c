@@ -7,6 +7,7 @@
 #include "admin/admin_private.h"
 #include "base/health.h"
 #include "mail/store/store.h"
+#include "mail/store/content/equal_bodies.h"
 #include "mail/gc/gc.h"
 #include "base/suspects.h"
 
@@ -37,6 +38,10 @@ static const struct admin_field status_fields[] = {
 	{"uncertain", ADMIN_NUMBER, "Writes with an unknown outcome; null while the node starts",
 		ADMIN_NULLABLE},
 	{"bus", ADMIN_TEXT, "Shows the state of the event bus"},
+	{"deduplicated_bytes", ADMIN_NUMBER,
+		"With content.deduplicate, the bytes that all nodes have saved so far; null if the "
+		"store does not answer",
+		ADMIN_OPTIONAL | ADMIN_NULLABLE},
 	{0},
 };
 static const struct admin_field audit_fields[] = {
@@ -142,6 +147,15 @@ static const char *describe_bus(struct arena *arena, struct bus *bus)
 		status.is_live ? "" : ", but not responding");
 }
 
+/* The status is needed most during an outage, so it does not wait long for the store. */
+static json_t *describe_saving(struct mail_store *store)
+{
+	AUTO_OP(op, "status");
+	uint64_t bytes;
+	op.deadline_ns = clock_monotonic_ns() + 2 * NS_PER_S;
+	return body_saving_get(&op, store, &bytes) ? json_null() : json_integer((json_int_t)bytes);
+}
+
 static struct error *get_status(struct admin_request *request)
 {
 	const struct admin_context *context = request->context;
@@ -153,6 +167,9 @@ static struct error *get_status(struct admin_request *request)
 			    : json_integer((json_int_t)ledger_length(context->ledger)),
 		"bus",
 		is_starting ? "not started yet" : describe_bus(&request->op.arena, context->bus));
+	if (deduplicates_bodies && !is_starting)
+		json_object_set_new(
+			request->answer, "deduplicated_bytes", describe_saving(context->store));
 	return NULL;
 }
 

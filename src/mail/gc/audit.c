@@ -8,6 +8,7 @@
 #include "storage/blob/blob_owner.h"
 #include "storage/commit/unreadable.h"
 #include "mail/store/follow.h"
+#include "mail/store/content/equal_bodies.h"
 #include "mail/store/content/held_content.h"
 #include "mail/gc/orphan_guard.h"
 #include "mail/repair/internal.h"
@@ -426,7 +427,7 @@ static struct error *restore_reference(
 		TRY(engine_get(a->store->engine, op, &message_table, ID_SLICE(message),
 			key_kind_row(&op->arena, MESSAGE_DELETION), READ_NORMAL, &is_committed,
 			&gone));
-	if (!is_committed && (is_waiting || blob_put_us(shared) >= a->collect_before_us))
+	if (!is_committed && (is_waiting || uuid_made_at_us(message.uuid) >= a->collect_before_us))
 		return NULL; /* the delivery was abandoned, or may still be running */
 	TRY(sharer_is_recorded(op, a->store->engine, shared, message, &found));
 	if (found)
@@ -441,7 +442,8 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 {
 	struct sharers refs = {0};
 	bool is_live;
-	bool is_waiting = false;
+	/* A body that an append may still join is no orphan yet. */
+	bool is_waiting = blob_may_gain_sharers(blob);
 	TRY(has_location(op, a, ID_SLICE(blob), &is_live));
 	if (!is_live)
 		TRY(content_is_held(op, a->store->engine, blob, &is_live));
@@ -449,7 +451,7 @@ static struct error *audit_blob(struct op *op, struct audit *a, struct blob_id b
 		TRY(sharers_list(op, a->store->engine, blob, SIZE_MAX, &refs));
 	for (size_t i = 0; i < refs.count && !is_live; i++)
 		TRY(has_location(op, a, ID_SLICE(refs.messages[i]), &is_live));
-	if (!is_live)
+	if (!is_live && !is_waiting)
 		TRY(is_candidate(op, a, blob, &refs, &is_waiting));
 	/* Nothing resends the hold of a maildrop's message that was delivered during a cut. */
 	if (!is_live && !is_waiting && a->store->maildrops)

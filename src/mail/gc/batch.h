@@ -30,6 +30,7 @@ struct candidate {
 	bool has_deletion;
 	bool account_is_unreadable; /* the reason why this candidate failed */
 	bool was_last;              /* nothing refers to the blob any more */
+	bool blob_is_young;         /* an append may still join it */
 	size_t home_rows;           /* when it was first asked who may decide */
 	uint64_t gone_version;
 	struct message_deletion gone;

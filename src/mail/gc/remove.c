@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/metric.h"
 #include "base/world.h"
+#include "mail/store/content/equal_bodies.h"
 #include "storage/engine/buckets.h"
 #include "storage/engine/rows.h"
 #include "storage/schema/content.h"
@@ -152,6 +153,7 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 	struct sharers sharers;
 	if (!c->was_last)
 		return NULL;
+	c->blob_is_young = blob_may_gain_sharers(c->blob);
 	TRY(sharers_list(op, engine, c->blob, 1, &sharers));
 	bool is_shared = sharers.count != 0;
 	/* The delivery's other recipients may be at home elsewhere, and their references need not
@@ -160,6 +162,28 @@ static struct error *find_references(struct op *op, struct batch *batch, struct 
 		TRY(blob_is_shared_anywhere(op, engine, c->blob, &is_shared));
 	c->was_last = !is_shared;
 	return NULL;
+}
+
+/* Invariant 3: a deduplicated body outlasts its last message while an append may join it. It gets a
+ * candidate that is due when that time is over. The candidate names a message that never existed,
+ * so that it meets no row or receipt of the removed one. */
+static struct error *postpone_young_blob(struct op *op, struct batch *batch, struct candidate *c)
+{
+	if (!c->was_last || !c->blob_is_young)
+		return NULL;
+	c->was_last = false;
+
+	struct arena *arena = &op->arena;
+	const struct message_id nobody = {blob_new_inline_id().uuid};
+	const struct blob_candidate row = {.blob_id = c->blob.uuid};
+	const uint64_t version = MAX_OF(clock_realtime_us(),
+		blob_put_us(c->blob) + BODY_KEPT_US - mail_settings.grace_ms * 1000);
+	struct mutations rows;
+	mutations_init(&rows, arena);
+	mutations_put(&rows, &blob_candidate_table, key_candidates(arena, nobody, version),
+		key_id_row(arena, 0, nobody.uuid), row_encode_in(arena, &blob_candidate_row, &row),
+		version);
+	return write_rows(op, batch, &rows);
 }
 
 static struct error *remove_blobs(
@@ -266,6 +290,7 @@ const struct step removing_steps[STEPS_MAX] = {
 	{CANDIDATE_OPEN, .many = remove_own_parts},
 	{CANDIDATE_OPEN, .many = find_summaries},
 	{CANDIDATE_OPEN, .one = find_references},
+	{CANDIDATE_OPEN, .one = postpone_young_blob},
 	{CANDIDATE_OPEN, .many = remove_blobs},
 	{CANDIDATE_OPEN | CANDIDATE_DROPPED, .many = forget_deletions},
 	{CANDIDATE_OPEN | CANDIDATE_DROPPED | CANDIDATE_SETTLED, .many = forget_candidates},

@@ -245,6 +245,8 @@ struct shared_content {
 	struct blob_id blob;
 	uint64_t made_ns; /* when `blob` was chosen, by clock_boottime_ns() */
 	bool is_stored;
+	struct blob_id
+		body; /* the last one that it deduplicated, which need not be verified again */
 };
 
 /* Call this before each append that shares the content. A commit refuses content that is too old,

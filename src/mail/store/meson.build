@@ -21,6 +21,7 @@ sources += files(
   'account/setting_note.c',
   'content/content.c',
   'content/download.c',
+  'content/equal_bodies.c',
   'content/held_content.c',
   'content/parts.c',
   'content/resend.c',
@@ -63,6 +64,7 @@ sources += files(
 unit_tests += {
   'head_cache': files('head_cache_test.c'),
   'collection': files('documents/collection_test.c'),
+  'equal_bodies': files('content/equal_bodies_test.c'),
   'journal': files('documents/journal_test.c'),
   'mailbox': files('mailbox_test.c'),
   'mailbox_acl': files('folders/acl_test.c'),

@@ -27,6 +27,7 @@
 #include "events/extension/listener.h"
 #include "storage/engine/cassandra/cassandra.h"
 #include "storage/engine/postgresql/postgresql.h"
+#include "mail/store/content/equal_bodies.h"
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
 #include "users/directory/rename.h"
@@ -88,6 +89,8 @@ const struct setting storage_settings[] = {
 		"Store new messages up to this size in the row store instead of content.store. 0 disables this."},
 	{"content.share_min", SETTING_BYTES, &mail_settings.share_min_bytes, "64 KiB", 0, 1099511627776, NULL, true,
 		"Store a message of at least this size once for all recipients of a delivery. 0 disables this."},
+	{"content.deduplicate", SETTING_BOOL, &deduplicates_bodies, "no", 0, 0, NULL, true,
+		"Store equal bodies of at least content.share_min once, if they reach one domain within seven days. No such body is erased before it is nine days old, even after a purge."},
 	{"content.grace", SETTING_DURATION, &mail_settings.grace_ms, "1 d", 7200000, 31536000000, NULL, true,
 		"Minimum time for which unreferenced content is kept."},
 	{"content.vault_retention", SETTING_DURATION, &mail_settings.vault_ms, "0", 0, 315360000000, NULL, true,

@@ -1,6 +1,7 @@
 #include "storage/blob/blob_sealed.h"
 
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 #include <stdlib.h>
 
 #include "base/text_file.h"
@@ -262,6 +263,23 @@ struct error *blob_decrypt_value(struct blob_store *store, struct op *op, struct
 	static const struct blob_sealed without_keys;
 	return open_whole(op, store->encrypter ? self(store->encrypter) : &without_keys, id, stored,
 		ret_value);
+}
+
+struct error *blob_keyed_digest(struct blob_store *store, struct op *op, struct slice text,
+	uint8_t ret_digest[static SHA256_SIZE])
+{
+	static const struct seal_key no_key;
+	const struct seal_key *key =
+		store->encrypter ? self(store->encrypter)->keys.items : &no_key;
+	struct buf input = buf_in(&op->arena);
+	buf_append(&input, SLICE("holdfast keyed digest"));
+	buf_append(&input, slice_of(key->id, sizeof(key->id)));
+	buf_append(&input, text);
+
+	if (!HMAC(EVP_sha256(), key->bytes, sizeof(key->bytes), (const uint8_t *)input.ptr,
+		    input.len, ret_digest, NULL))
+		return op_fail(op, ERR_INTERNAL, "cannot compute a keyed digest");
+	return NULL;
 }
 
 static const struct blob_ops sealed_ops = {

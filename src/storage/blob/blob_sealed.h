@@ -34,5 +34,10 @@ MUST_CHECK struct error *blob_encrypt_value(struct blob_store *store, struct op 
 MUST_CHECK struct error *blob_decrypt_value(struct blob_store *store, struct op *op,
 	struct blob_id id, struct slice stored, struct slice *ret_value);
 
+/* An HMAC of `text` under the key that encrypts new content, so it changes with that key or its
+ * name. Without keys, anyone can compute it. */
+MUST_CHECK struct error *blob_keyed_digest(struct blob_store *store, struct op *op,
+	struct slice text, uint8_t ret_digest[static SHA256_SIZE]);
+
 /* Returns the name and the fingerprint of one of the store's keys, or NULL after the last. */
 const char *blob_sealed_describe_key(struct arena *arena, struct blob_store *store, size_t index);

@@ -12,6 +12,7 @@ sources += files(
   'directory.c',
   'dirty.c',
   'dkim.c',
+  'equal_body.c',
   'feature_level.c',
   'homes.c',
   'import.c',

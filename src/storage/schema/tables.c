@@ -13,6 +13,7 @@
 #include "storage/schema/directory.h"
 #include "storage/schema/dirty.h"
 #include "storage/schema/dkim.h"
+#include "storage/schema/equal_body.h"
 #include "storage/schema/homes.h"
 #include "storage/schema/import.h"
 #include "storage/schema/ldap_binding.h"
@@ -115,6 +116,8 @@
 	X(retention,           USER_BY_STEP,  COPIED) \
 	X(restore_mark,        SERVER,        LEFT_OUT) \
 	X(known_damage,        USER,          LEFT_OUT) \
+	X(equal_body,          EXPIRY,        LEFT_OUT) \
+	X(body_saving,         SERVER,        COPIED) \
 	X(backup_state,        SERVER,        LEFT_OUT) \
 	X(sort_block,          EXPIRY,        LEFT_OUT)
 

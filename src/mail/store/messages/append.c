@@ -11,6 +11,7 @@
 #include "base/steps.h"
 #include "base/world.h"
 #include "mail/store/account/known_damage.h"
+#include "mail/store/content/equal_bodies.h"
 #include "storage/blob/blob_by_size.h"
 #include "mail/model/log_journal.h"
 #include "mail/store/messages/by_date.h"
@@ -32,6 +33,7 @@ struct part {
 	const struct append_request *request;
 	const struct message_summary *summary;
 	struct message message;
+	struct body *body;   /* NULL: it is not deduplicated */
 	struct op_sent sent; /* how the content's rows were sent, for the trace */
 	bool is_uploaded;    /* its content is durable already */
 	bool is_put;         /* some of it may be stored, even if the commit fails */
@@ -353,9 +355,8 @@ static struct slice digest_of(struct op *op, struct slice bytes)
 
 /* Stores the message's own part under its own id, and a reference to the shared blob.
  *
- * Only messages of the delivery that stored a blob may share it, and no commit is sent more than an
- * hour after that. Garbage collection waits at least two hours, so it cannot have removed the blob.
- * Sharing older content would need a new guarantee: see mail/gc/README.md. */
+ * No commit is sent more than an hour after its blob was stored or joined. Garbage collection waits
+ * for longer, so it cannot have removed the blob: see invariant 3 in mail/gc/README.md. */
 static struct error *stage_own_part(struct op *op, const struct append *append,
 	const struct part *part, struct mutations *staged)
 {
@@ -540,10 +541,11 @@ static bool gains_from_threads(const struct append *append)
 	size_t waiting = 0;
 	for (const struct part *part = append->parts; part < append->parts + append->part_count;
 		part++) {
-		if (part->request->shared)
+		if (part->request->shared && !part->body)
 			return false;
-		waiting += !engine_is_atomic(append->store->engine) ||
-			   blob_is_apart(append->store->blobs, part->message.blob_id);
+		waiting +=
+			!engine_is_atomic(append->store->engine) ||
+			(!part->body && blob_is_apart(append->store->blobs, part->message.blob_id));
 	}
 	return waiting > 1;
 }
@@ -596,8 +598,13 @@ static struct error *read_key_and_store(
 /* A short timeout, because the client is waiting, usually after another request has timed out. */
 #define ABANDON_NS (500 * NS_PER_MS)
 
-static void abandon_content(struct op *op, struct mail_store *store, struct slice detail)
+static void abandon_content(struct op *op, const struct append *append)
 {
+	struct mail_store *store = append->store;
+	const struct slice detail = undo_detail(op, append, true);
+	if (!detail.len)
+		return;
+
 	uint64_t deadline_ns = op->deadline_ns;
 	op->deadline_ns = clock_monotonic_ns() + ABANDON_NS;
 	struct error *err = gc_add_candidates(op, store->engine, detail);
@@ -666,7 +673,9 @@ static struct error *commit_append(struct op *op, struct append *append)
 		.commits_if_noop = append->own != NULL,
 		.once_key = request->once_key,
 		.ledger_detail = undo_detail(op, append, false),
-		.content_put_ns = request->shared ? request->shared->made_ns : append->begun_ns};
+		.content_put_ns = append->begun_ns};
+	if (request->shared)
+		change.content_put_ns = MIN_OF(change.content_put_ns, request->shared->made_ns);
 	if (engine_is_atomic(append->store->engine))
 		change.content = &staged;
 	bool is_unused = true;
@@ -678,9 +687,8 @@ static struct error *commit_append(struct op *op, struct append *append)
 			      : commit_run(op, append->store->commit, request->account, &change);
 		is_unused = err ? error_nothing_written(err) : append->result->was_done_before;
 	}
-	struct slice put = undo_detail(op, append, true);
-	if (is_unused && put.len)
-		abandon_content(op, append->store, put);
+	if (is_unused)
+		abandon_content(op, append);
 	struct copy_pieces *pieces = append->batch ? append->batch->pieces : NULL;
 	if (!err && pieces)
 		pieces_committed(append->store, pieces, change.operation.uuid);
@@ -713,6 +721,62 @@ static struct error *begin_part(struct op *op, const struct mail_store *store,
 	part.message.header_length = part.summary->header_length;
 	*ret_part = part;
 	return NULL;
+}
+
+/* Turns the part into one whose header is its own, and whose shared content is stored already. */
+static void use_body(struct op *op, struct part *part)
+{
+	struct append_request *request = ARENA_NEW(&op->arena, struct append_request);
+	*request = *part->request;
+	request->own_length = request->content.len - part->body->bytes.len;
+	request->shared = ARENA_NEW(&op->arena, struct shared_content);
+	*request->shared = (struct shared_content){.blob = part->body->blob, .is_stored = true};
+
+	part->request = request;
+	part->message.id.uuid = blob_new_inline_id().uuid;
+	part->message.blob_id = part->body->blob;
+	part->is_put = part->body->is_put;
+}
+
+/* Stores or joins the bodies that are deduplicated, which changes the ids of their messages. */
+static struct error *share_bodies(struct op *op, struct append *append)
+{
+	const struct part *end = append->parts + append->part_count;
+	struct body **bodies = ARENA_ARRAY(&op->arena, struct body *, append->part_count + 1);
+	size_t count = 0;
+	for (struct part *part = append->parts; part < end; part++) {
+		part->body = body_of_request(
+			op, append->store, part->request, part->message.header_length);
+		if (part->body)
+			bodies[count++] = part->body;
+	}
+
+	struct error *err = bodies_store(op, append->store, bodies, count);
+	for (struct part *part = append->parts; part < end; part++) {
+		if (part->body && ID_IS_NIL(part->body->blob))
+			part->body = NULL;
+		if (!part->body)
+			continue;
+		if (!err && part->request->shared)
+			part->request->shared->body = part->body->blob;
+		use_body(op, part);
+	}
+
+	/* No commit was sent, so the mail is certainly not delivered. */
+	return err && err->kind == ERR_UNCERTAIN ? error_reclassify(err, ERR_UNAVAILABLE) : err;
+}
+
+static void count_appended(struct op *op, const struct append *append)
+{
+	uint64_t saved_bytes = 0;
+	for (size_t i = 0; i < append->part_count; i++) {
+		const struct body *body = append->parts[i].body;
+		saved_bytes += body && body->is_joined ? body->bytes.len : 0;
+	}
+
+	metric_add(&appended, append->part_count);
+	if (saved_bytes)
+		body_saving_add(op, append->store, saved_bytes);
 }
 
 static struct error *begin_threads(struct op *op, struct append *append)
@@ -752,10 +816,18 @@ static struct error *append_messages(struct op *op, struct append *append)
 		TRY(commit_read_cached(op, append->store->commit, request->account, copy_applied,
 			&append->once_applied));
 	TRY(refuse_early(op, append));
-	TRY(begin_threads(op, append));
+
+	struct error *err = share_bodies(op, append);
+	if (!err)
+		err = begin_threads(op, append);
+	if (err) {
+		abandon_content(op, append);
+		return err;
+	}
+
 	TRY(commit_append(op, append));
 	if (!append->result->was_done_before)
-		metric_add(&appended, append->part_count);
+		count_appended(op, append);
 	return NULL;
 }
 
