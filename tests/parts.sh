@@ -210,6 +210,7 @@ simulate_each_kind() {
 	simulate "queue simulation, $1" --queue --seed "$2" --scenarios $(($3 / 10))
 	simulate "failover simulation, $1" --failover --seed "$2" --scenarios $(($3 / 5))
 	simulate "filing simulation, $1" --filing --seed "$2" --scenarios $(($3 / 4))
+	simulate "sharing simulation, $1" --sharing --seed "$2" --scenarios $(($3 / 10))
 }
 
 part_simulation() {

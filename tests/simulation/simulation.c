@@ -5,6 +5,7 @@
  *   simulation --queue --scenarios 50        scenarios for the mail queue
  *   simulation --failover --scenarios 50     with failover, return and loss of a data centre
  *   simulation --filing --scenarios 50       whole folders are moved during garbage collection
+ *   simulation --sharing --scenarios 50      equal bodies are joined during garbage collection
  *   simulation --planted                     shows that each planted bug is found
  */
 
@@ -24,13 +25,14 @@
 #include "simulation/fibers.h"
 #include "simulation/filing.h"
 #include "simulation/sending.h"
+#include "simulation/sharing.h"
 #include "simulation/worlds.h"
 #include "mail/merge/merge.h"
 #include "mail/repair/repair.h"
 #include "mail/gc/gc.h"
 
 static struct sim_world world;
-static bool is_about_queue, is_about_failover, is_about_filing;
+static bool is_about_queue, is_about_failover, is_about_filing, is_about_sharing;
 
 static void must(struct error *err)
 {
@@ -48,10 +50,10 @@ static void start_node(struct sim_world *w, int number)
 	node->is_down = false;
 }
 
-static void set_up(struct sim_world *w)
+static void set_up(struct sim_world *w, void (*open_stores)(struct sim_world *w))
 {
 	AUTO_OP(op, "set-up");
-	world_open(w);
+	open_stores(w);
 	w->account.uuid = uuid_v7();
 	w->boxes[0] = SLICE("INBOX");
 	w->boxes[1] = SLICE("Archive");
@@ -275,7 +277,7 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	*w = (struct sim_world){
 		.seed = seed, .subscriptions = -1, .is_spread_out = bug == BUG_NONE};
 	fibers_init(seed, bug);
-	set_up(w);
+	set_up(w, world_open);
 	int count = 2 + (int)sim_below(CLIENTS_MAX - 1);
 	w->clients_left = count;
 	w->clients_roam = sim_below(2);
@@ -337,7 +339,7 @@ static void filing_scenario(struct sim_world *w, uint64_t seed, int bug)
 	static struct worker workers[NODES];
 	*w = (struct sim_world){.seed = seed};
 	fibers_init(seed, bug);
-	set_up(w);
+	set_up(w, world_open);
 	filing_start(w);
 	for (int i = 0; i < w->node_count; i++) {
 		workers[i] = (struct worker){.world = w, .node = i};
@@ -352,6 +354,39 @@ static void filing_scenario(struct sim_world *w, uint64_t seed, int bug)
 		filing_check(w, w->nodes[0].store);
 	tear_down(w);
 	fibers_done();
+}
+
+static void run_with_faults(struct sim_world *w)
+{
+	static struct worker workers[NODES];
+	world_set_faults(w, true);
+	for (int i = 0; i < w->node_count; i++) {
+		workers[i] = (struct worker){.world = w, .node = i};
+		fiber_start(i, work_run, &workers[i]);
+		if (!sim_below(4))
+			fiber_start(i, crash_run, &workers[i]);
+	}
+	if (w->kind == SIM_CLUSTER)
+		fiber_start(0, world_weather, w);
+	fibers_run();
+}
+
+static void end_faults(struct sim_world *w)
+{
+	world_set_faults(w, false);
+	if (w->kind != SIM_CLUSTER || sim_below(2))
+		world_settle(w);
+	world_end_paused(w);
+	work_until_quiet(w);
+}
+
+static void sharing_scenario(struct sim_world *w, uint64_t seed)
+{
+	*w = (struct sim_world){.seed = seed, .is_spread_out = true};
+	fibers_init(seed, BUG_NONE);
+	set_up(w, seed % 3 ? world_open : world_open_two_centres);
+	sharing_run(w, run_with_faults, end_faults);
+	tear_down(w);
 }
 
 /* Runs a scenario in a child process, so that only the seed determines it. Returns true if it
@@ -373,6 +408,8 @@ static bool scenario_is_right(uint64_t seed, int bug, bool is_quiet)
 		}
 		if (is_about_queue)
 			sending_scenario(&world, seed);
+		else if (is_about_sharing)
+			sharing_scenario(&world, seed);
 		else if (is_about_filing || bug == BUG_SPLIT_LOCATIONS)
 			filing_scenario(&world, seed, bug);
 		else if (is_about_failover || bug >= BUG_KEPT_UIDVALIDITY)
@@ -468,9 +505,12 @@ int main(int argc, char **argv)
 			is_about_failover = true;
 		else if (!strcmp(argv[i], "--filing"))
 			is_about_filing = true;
+		else if (!strcmp(argv[i], "--sharing"))
+			is_about_sharing = true;
 		else {
-			fprintf(stderr, "usage: simulation [--seed N] [--scenarios N] [--bug N] "
-					"[--planted] [--queue] [--failover] [--filing]\n");
+			fprintf(stderr,
+				"usage: simulation [--seed N] [--scenarios N] [--bug N] "
+				"[--planted] [--queue] [--failover] [--filing] [--sharing]\n");
 			return 2;
 		}
 	}
