@@ -2,8 +2,8 @@
 
 /* Mailbox operations. Every change is a commit on the account. If a call returns NULL, the change
  * is durable and visible to every later read. ERR_UNCERTAIN means that it may have been applied;
- * the server resolves that in the background. Any other error means that nothing has changed,
- * except in the calls below that say that they take several commits.
+ * the server resolves that in the background. Nothing has changed if error_nothing_written() says
+ * so, except in the calls below that say that they take several commits.
  *
  * ERR_NOT_FOUND: no such mailbox. ERR_LIMIT: over quota, or too many mailboxes or keywords. Any
  * thread may call these functions. Results are allocated in the operation's arena. */
@@ -245,8 +245,8 @@ struct shared_content {
 	struct blob_id blob;
 	uint64_t made_ns; /* when `blob` was chosen, by clock_boottime_ns() */
 	bool is_stored;
-	struct blob_id
-		body; /* the last one that it deduplicated, which need not be verified again */
+	/* The last one that it deduplicated, which need not be verified again. */
+	struct blob_id body;
 };
 
 /* Call this before each append that shares the content. A commit refuses content that is too old,

@@ -220,6 +220,10 @@ struct commit_change {
 	struct condition wake;  /* signalled when it is done, or may become the leader */
 };
 
+/* Plans the change against the account's head and commits it, perhaps in a group with the changes
+ * of other threads. The plan may run several times, and in any of those threads. NULL means that
+ * the change is durable. After an error, it may have been applied unless error_nothing_written()
+ * says otherwise. */
 MUST_CHECK struct error *commit_run(struct op *op, struct commit *commit, struct account_id account,
 	struct commit_change *change);
 
