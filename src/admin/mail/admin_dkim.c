@@ -137,7 +137,7 @@ static const struct admin_field private_key_fields[] = {
 	{0},
 };
 
-/* No token may read a private key. Whoever may use the socket can read the store anyway. */
+/* No token may read a private key. A user of the socket can read the store anyway. */
 static struct error *export_key(struct admin_request *request)
 {
 	struct op *op = &request->op;

@@ -44,7 +44,7 @@ static struct error *get_store(struct admin_request *request)
 	return NULL;
 }
 
-/* Whoever may use the socket can also read the data directory and signal the process. */
+/* A user of the socket can also read the data directory and signal the process. */
 static struct error *require_socket(struct admin_request *request)
 {
 	return request->is_local ? NULL
