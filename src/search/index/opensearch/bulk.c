@@ -18,21 +18,75 @@ struct opensearch_share {
 	struct opensearch_share *next;
 };
 
+/* A versioned delete ignores require_alias, so a bulk of deletes alone would create an index under
+ * the alias's name if the alias is gone. One action that requires the alias prevents that. This one
+ * writes nothing: its condition is on a document that never exists. */
+#define ALIAS_GUARD                                                                            \
+	"{\"index\":{\"_id\":\"alias-guard\",\"routing\":\"%s\",\"if_seq_no\":0,\"if_primary_" \
+	"term\":1}}\n{}\n"
+#define INDEX_ACTION SLICE("{\"index\":")
+#define DELETE_ACTION SLICE("{\"delete\":")
+
+/* The guard goes to the shard of the first action, so that no other shard is needed. */
+static struct slice with_guard(struct arena *arena, struct slice lines)
+{
+	if (slice_find(lines, INDEX_ACTION) < lines.len)
+		return lines;
+	const struct slice name = SLICE("\"routing\":\"");
+	const struct slice rest = slice_from(lines, slice_find(lines, name) + name.len);
+	const char *routing = arena_cstr(arena, slice_range(rest, 0, slice_find_char(rest, '"')));
+	return slice_from_cstr(
+		arena_printf(arena, ALIAS_GUARD SLICE_FMT, routing, SLICE_ARG(lines)));
+}
+
+/* Returns the offset of an action near the middle, or 0 if there is only one. */
+static size_t find_middle_action(struct slice lines)
+{
+	size_t found = 0;
+	struct slice rest = lines, line;
+	while (found < lines.len / 2 && slice_split(&rest, '\n', &line))
+		if (slice_starts_with(line, INDEX_ACTION) || slice_starts_with(line, DELETE_ACTION))
+			found = (size_t)(line.ptr - lines.ptr);
+	return found;
+}
+
 /* Refreshes at once. A thread that waited for the periodic refresh could index only one page per
- * interval. */
-static struct error *send_lines(struct op *op, struct opensearch *shared, struct slice lines)
+ * interval. ERR_LIMIT: the request is too large. */
+static struct error *send_request(struct op *op, struct opensearch *shared, struct slice lines)
 {
 	struct opensearch_call call = {.method = "POST",
 		.path = arena_printf(&op->arena,
 			"/%s/_bulk?require_alias=true&refresh=true&filter_path="
 			"errors,items.*.status,items.*.error.reason",
 			shared->write_alias),
-		.body = lines,
+		.body = with_guard(&op->arena, lines),
 		.is_bulk = true};
 	TRY(opensearch_write(op, shared, &call));
+	if (call.status == 413)
+		return op_fail(op, ERR_LIMIT,
+			"OpenSearch refuses a request of %zu bytes; raise its "
+			"http.max_content_length",
+			lines.len);
 	if (call.status >= 300)
 		return opensearch_refused(op, &call, "write message locations");
 	return opensearch_parse_bulk(op, call.answer);
+}
+
+/* Halves a request until OpenSearch takes it. ERR_INVALID: one document alone is too large. */
+static struct error *send_lines(struct op *op, struct opensearch *shared, struct slice lines)
+{
+	for (struct slice part = lines; part.len;) {
+		struct error *err = send_request(op, shared, part);
+		if (err && err->kind != ERR_LIMIT)
+			return err;
+		if (!err)
+			part = lines = slice_from(lines, part.len);
+		else
+			part.len = find_middle_action(part);
+		if (err && !part.len)
+			return error_reclassify(err, ERR_INVALID);
+	}
+	return NULL;
 }
 
 static struct error *send_group(

@@ -130,23 +130,10 @@ static struct error *check_adds(struct op *op, const struct index_batch *batch)
 	return NULL;
 }
 
-/* A versioned delete ignores require_alias, so a bulk of deletes alone would create an index under
- * the alias's name if the alias is gone. One action that requires the alias prevents that. This one
- * writes nothing: its condition is on a document that never exists. */
-static void put_alias_guard(struct writing *w)
-{
-	buf_printf(&w->body,
-		"{\"index\":{\"_id\":\"alias-guard\",\"routing\":\"%s\",\"if_seq_no\":0,"
-		"\"if_primary_term\":1}}\n{}\n",
-		uuid_text(&w->op->arena, w->account.uuid));
-}
-
 static struct error *write_places(struct writing *w, const struct index_batch *batch)
 {
 	struct op *op = w->op;
 	TRY(check_adds(op, batch));
-	if (batch->removed_count && !batch->added_count)
-		put_alias_guard(w);
 	for (size_t i = 0; i < batch->removed_count; i++)
 		put_action(w, "delete", &batch->removed[i], w->last, "external");
 	for (size_t i = 0; i < batch->added_count; i++)
