@@ -12,6 +12,9 @@
 #include "users/auth/settings.h"
 #include "users/directory/ldap_users.h"
 
+/* The cache does not notice a password that was changed in LDAP. */
+#define LDAP_CACHE_MAX_MS 3600000
+
 struct logins {
 	struct auth_backend front; /* first: the directory's functions, with what is added here */
 	struct local_backend local;
@@ -66,7 +69,8 @@ struct error *logins_open(
 		.find_identity = find_identity,
 		.find_scram_keys = logins->directory->find_scram_keys ? find_scram_keys : NULL,
 		.accounts = accounts,
-		.cache = login_cache_new(logins->directory),
+		.cache = login_cache_new(logins->directory,
+			accounts_have_ldap(accounts) ? LDAP_CACHE_MAX_MS : UINT64_MAX),
 		.oidc = oidc,
 		.ask_rules = rules_allow_login,
 		.rules = rules};

@@ -26,15 +26,16 @@ struct entry {
 
 struct login_cache {
 	const struct auth_backend *backend;
+	uint64_t longest_ms;
 	uint8_t key[32];
 	struct mutex lock;
 	struct entry (*sets)[WAYS]; /* under lock; allocated at the first login */
 };
 
-struct login_cache *login_cache_new(const struct auth_backend *backend)
+struct login_cache *login_cache_new(const struct auth_backend *backend, uint64_t longest_ms)
 {
 	struct login_cache *cache = HEAP_NEW(struct login_cache);
-	*cache = (struct login_cache){.backend = backend};
+	*cache = (struct login_cache){.backend = backend, .longest_ms = longest_ms};
 	random_bytes(cache->key, sizeof(cache->key));
 	mutex_init(&cache->lock);
 	return cache;
@@ -107,7 +108,7 @@ struct error *login_cache_find(struct op *op, struct login_cache *cache, struct 
 	if (!*ret_is_hit)
 		return NULL;
 	const struct entry given = make_entry(cache, ret_identity, password);
-	*ret_is_hit = check(cache, &given, lifetime_ms);
+	*ret_is_hit = check(cache, &given, MIN_OF(lifetime_ms, cache->longest_ms));
 	metric_add(&hits, *ret_is_hit);
 	return NULL;
 }

@@ -8,8 +8,8 @@
 
 struct login_cache;
 
-/* Borrows the backend. */
-struct login_cache *login_cache_new(const struct auth_backend *backend);
+/* Borrows the backend. `longest_ms` limits every lifetime. */
+struct login_cache *login_cache_new(const struct auth_backend *backend, uint64_t longest_ms);
 void login_cache_free(struct login_cache *cache);
 
 /* Computes no password hash. A hit was verified less than `lifetime_ms` ago. After a miss the

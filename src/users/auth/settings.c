@@ -15,8 +15,8 @@ static const char *const validations[] = {"jwks", "introspection", NULL};
 
 /* clang-format off */
 const struct setting login_settings[] = {
-	{"auth.login_cache", SETTING_DURATION, &login_config.cache_ms, "5 min", 0, 3600000, NULL, true,
-		"How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. JMAP has jmap.login_cache."},
+	{"auth.login_cache", SETTING_DURATION, &login_config.cache_ms, "5 min", 0, 86400000, NULL, true,
+		"How long IMAP, POP3, SMTP and ManageSieve accept a verified password without checking it again. 0 checks it at every login. With LDAP it is at most 1 h. JMAP has jmap.login_cache."},
 	{"auth.ldap_session_check", SETTING_DURATION, &login_config.ldap_session_check_ms, "1 min", 0, 86400000, NULL, false,
 		"How often a node looks up the LDAP users of its open sessions, and ends the sessions of those who are disabled or removed. 0: never."},
 	{"auth.failures_per_name", SETTING_NUMBER, &login_config.failures_per_name, "0", 0, 1000000, NULL, true,

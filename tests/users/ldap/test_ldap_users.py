@@ -326,3 +326,13 @@ def test_an_older_account_adopts_an_id_unless_two_entries_could_own_it(tmp_path,
         slapd.delete(dn)
         slapd.user(mail=user)
         assert login(server, user) == "UNAVAILABLE"
+
+
+def test_a_password_is_remembered_for_an_hour_at_most(tmp_path, slapd):
+    with serving(tmp_path, slapd, {"auth.login_cache": "12 h"}) as server:
+        server.use_clock()
+        user, _ = slapd.user()
+        for seconds in (0, 1800, 1900):
+            server.skip_time(seconds)
+            server.imap(user).logout()
+        assert server.metric("login_cache_hits_total") == 1

@@ -80,3 +80,12 @@ def test_a_hit_does_not_wait_behind_password_hashes(tmp_path):
             assert select.select(sockets, [], [], 60)[0]
             assert [log_in(node, known, protocol=protocol, way=way) for protocol, way in WAYS] == ["ok"] * len(WAYS)
             assert len(select.select(sockets, [], [], 0)[0]) < len(sockets)
+
+
+def test_a_local_login_can_be_remembered_for_hours(tmp_path):
+    with login_server(tmp_path, {"auth.login_cache": "12 h"}) as server:
+        server.use_clock()
+        user = fresh_user(server)
+        assert not is_hit(server, user)
+        server.skip_time(7200)
+        assert is_hit(server, user)
