@@ -319,8 +319,7 @@ def test_a_server_takes_mail_as_quickly_while_the_broker_hangs(rabbitmq, tmp_pat
         server.add_user("alice@example.org")
         until(lambda: "connected for" in server.ctl_json("status")["bus"])
         server.deliver(MAIL.format("one"))
-        # No other node is there: it is work for this one.
-        until(lambda: server.metric("bus_confirmed_total") > 0 and server.metric("bus_received_total") > 0)
+        until(lambda: server.metric("bus_confirmed_total") > 0)
         assert "bus" not in findings(server)
         rabbitmq.pause()
         began = time.monotonic()
@@ -479,7 +478,7 @@ def test_a_consumer_hears_of_all_whatever_becomes_of_hints_and_nodes(pair, rabbi
     deliver(one, 5)
     deliver(other, 5)
     until(is_all_told)
-    # The group gave each to one node: both at once would be two requests for each.
+    # One node follows each: both at once would be two requests for each.
     assert len(receiver.events) < 2 * delivered
 
     rabbitmq.pause()

@@ -70,6 +70,8 @@ def test_hints_that_come_twice_late_and_out_of_order_do_no_harm(neighbours):
 
 def test_hints_that_are_lost_leave_nothing_out(neighbours):
     """Strangers in the group take most of them and do nothing. Nobody searches, so nothing but the notes tells."""
+    neighbours.other.settings["node.role"] = "front"
+    neighbours.other.restart()
     for _ in range(6):
         neighbours.stranger("group=index").stdout.readline()
     for mailbox in given_mail_of_both(neighbours):
@@ -93,3 +95,18 @@ def test_mail_of_a_node_that_went_with_its_hints_is_indexed_by_another(neighbour
     until(lambda: index(mailbox)["indexed"] == 5)
     then_whole(mailbox, 5)
     other.start()
+
+
+def test_the_committing_node_indexes_and_a_front_node_uses_the_queue(neighbours):
+    one, other = neighbours.one, neighbours.other
+    mailbox = Mailbox(one, "alice@example.org")
+    other.settings["node.role"] = "front"
+    other.restart()
+    until(lambda: is_live(other))
+    before = one.metric("bus_received_total")
+    one.deliver(mail(1), to=mailbox.address)
+    wait_for_index(mailbox)
+    assert one.metric("bus_received_total") == before
+    other.deliver(mail(2), to=mailbox.address)
+    until(lambda: one.metric("bus_received_total") >= before + 2)
+    wait_for_index(mailbox)

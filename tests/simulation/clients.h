@@ -57,6 +57,7 @@ struct sim_world {
 	unsigned centres;
 	unsigned replicas; /* in each */
 	bool has_weather;
+	bool has_followers;
 	bool is_spread_out; /* the second node may be in the second data centre */
 	struct blob_store *blobs[NODES];
 	struct sim_node nodes[NODES];

@@ -24,6 +24,7 @@
 #include "simulation/failover.h"
 #include "simulation/fibers.h"
 #include "simulation/filing.h"
+#include "simulation/followers.h"
 #include "simulation/sending.h"
 #include "simulation/sharing.h"
 #include "simulation/worlds.h"
@@ -47,6 +48,7 @@ static void start_node(struct sim_world *w, int number)
 	struct sim_node *node = &w->nodes[number];
 	node->store = mail_store_new(node->engine, node->ledger, w->blobs[number]);
 	mail_repair_attach(node->store);
+	followers_start(w, number);
 	node->is_down = false;
 }
 
@@ -91,6 +93,7 @@ static void work_run(void *argument)
 			AUTO_OP(op, "work");
 			node->busy++;
 			mail_store_work(&op, node->store);
+			followers_work(w, worker->node);
 			world_work(w, worker->node);
 			node->busy--;
 		}
@@ -114,6 +117,7 @@ static void crash_node(struct sim_world *w, int number)
 	/* Operations in progress fail, because the engine is down. */
 	while (node->busy)
 		clock_sleep_ns(5 * NS_PER_MS);
+	followers_stop(w, number);
 	mail_store_free(node->store);
 	ledger_close(node->ledger);
 	must(ledger_open(&op, NULL, &node->ledger));
@@ -223,9 +227,11 @@ static void work_until_quiet(struct sim_world *w)
 				world_work(w, i);
 			mail_store_work(&op, w->nodes[i].store);
 			/* A server takes many turns in a round's time, and tiny pages need them. */
-			for (int turn = 0; turn < 20; turn++)
+			for (int turn = 0; turn < 20; turn++) {
 				commit_apply_pending(
 					&op, mail_store_commit(w->nodes[i].store), NULL);
+				followers_work(w, i);
+			}
 			open += ledger_length(w->nodes[i].ledger);
 		}
 		clock_sleep_ns(2 * NS_PER_S);
@@ -263,6 +269,7 @@ static void heal(struct sim_world *w)
 static void tear_down(struct sim_world *w)
 {
 	for (int i = 0; i < w->node_count; i++) {
+		followers_stop(w, i);
 		mail_store_free(w->nodes[i].store);
 		ledger_close(w->nodes[i].ledger);
 		blob_store_close(w->blobs[i]);
@@ -276,6 +283,7 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	static struct worker workers[NODES];
 	*w = (struct sim_world){
 		.seed = seed, .subscriptions = -1, .is_spread_out = bug == BUG_NONE};
+	w->has_followers = bug == BUG_NONE && seed % 5 < 2;
 	fibers_init(seed, bug);
 	set_up(w, world_open);
 	int count = 2 + (int)sim_below(CLIENTS_MAX - 1);
@@ -315,6 +323,8 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	if (!w->failure[0])
 		heal(w);
 	if (!w->failure[0])
+		followers_check(w);
+	if (!w->failure[0])
 		check_world(w, w->nodes[0].store, "after healing");
 	if (!w->failure[0])
 		check_vault(w, w->nodes[0].store);
@@ -324,6 +334,7 @@ static void run_scenario(struct sim_world *w, uint64_t seed, int bug)
 	if (!w->failure[0])
 		check_content(w, w->nodes[0].store);
 	if (!w->failure[0]) {
+		followers_stop(w, 0);
 		mail_store_free(w->nodes[0].store);
 		start_node(w, 0);
 		check_world(w, w->nodes[0].store, "after a fresh start");

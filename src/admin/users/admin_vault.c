@@ -8,6 +8,7 @@
 #include "mail/vault/vault.h"
 #include "jobs/task/vault_kinds.h"
 #include "jobs/task/task.h"
+#include "search/indexer/search.h"
 
 /* In "v1/users/{account}/vault/{message}", {account} is an address or an account's id. */
 #define ACCOUNT(request) ((request)->parts[2])
@@ -263,6 +264,8 @@ static struct error *purge(struct admin_request *request)
 	struct account_id account;
 	struct message_id id;
 	TRY(find_message(request, &account, &id));
+	/* The index may still have the text, if the expunge waits for a batch. */
+	search_account_changed(request->context->search, account);
 	return vault_purge(&request->op, request->context->store, account, id);
 }
 

@@ -55,6 +55,11 @@ struct consumer {
 	 * retried without limit. Any other error counts as a failure of the event. */
 	struct error *(*take)(struct op *op, void *context, const struct consumer_event *event,
 		struct consumer_outcome *ret_outcome);
+	/* Optional, for a consumer that only records the account's size. It needs no cursor,
+	 * because this checks its record. Its events have only an account, and flag changes make
+	 * none. */
+	struct error *(*is_current)(
+		struct op *op, void *context, struct account_id account, bool *ret_is_current);
 	void (*stop)(void *context); /* interrupts calls in progress; may be NULL */
 	void (*free)(void *context); /* may be NULL */
 	void *context;
@@ -82,13 +87,11 @@ void consumers_start(struct consumers *consumers);
 /* Call this after the bus, the store's sweeper and the search have stopped. Accepts NULL. */
 void consumers_free(struct consumers *consumers);
 
-/* Queues a changed account without blocking; a callback for mail_store_listen() when there is no
- * bus. */
-void consumers_account_changed(struct consumers *consumers, struct account_id account);
+/* Queues the account for the commit at `modseq`, without blocking. */
+void consumers_committed(struct consumers *consumers, struct account_id account, uint64_t modseq);
 
-/* Queues the accounts for which a consumer lags. The first sweep, and one after lost notifications,
- * examine all that have dirty markers; a periodic one only this node's share of those that have
- * changed since. Exported for tests. */
+/* Queues every account with a dirty marker whose cursor lags, as is needed at the start and after
+ * a known loss of notifications. Exported for tests. */
 MUST_CHECK struct error *consumers_sweep(struct op *op, struct consumers *consumers);
 
 /* ---- For the administrator ---- */

@@ -49,8 +49,7 @@ struct consumers {
 	_Atomic bool is_prepared; /* every consumer's start MODSEQ is known */
 	struct periodic sweeper;
 	bool has_workers; /* this and the times are the sweeper's own */
-	uint64_t sweep_due_ns, count_due_ns, rests_until_ns;
-	struct dirty_cursor swept;
+	uint64_t count_due_ns, rests_until_ns;
 	uint64_t told_ns;       /* sweeper only: when a failure was last logged */
 	atomic_bool must_sweep; /* notifications may have been lost */
 	_Atomic uint64_t letters;

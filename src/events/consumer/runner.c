@@ -1,4 +1,4 @@
-/* Runs the consumers: their queues and worker threads, and the sweep for lost notifications. */
+/* Runs the consumers: their queues and worker threads, and their part in the sweep. */
 
 #include "events/consumer/consumer_private.h"
 
@@ -38,8 +38,8 @@ const struct setting consumer_settings[] = {
 		"Delay before the first retry of an event, reduced by up to half at random. It doubles after each further failure."},
 	{"consumer.retry_most", SETTING_DURATION, &consumer_config.retry_most_ms, "60 s", 1, 86400000, NULL, true,
 		"Maximum retry delay. This also limits a receiver's Retry-After."},
-	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 100, 86400000, NULL, true,
-		"Interval of the sweep for events whose change notification was lost. From 5 min on, the sweep may find a change up to six minutes later than that."},
+	{"consumer.sweep_interval", SETTING_DURATION, &consumer_config.sweep_interval_ms, "5 min", 0, 86400000, NULL, true,
+		"Maximum interval of the sweep for events whose change notification was lost without notice. From 5 min on, it finds a change within seven minutes. 0: it runs only where the committing node cannot deliver the events.", .level_5_default = "0"},
 };
 const size_t consumer_setting_count = ARRAY_SIZE(consumer_settings);
 /* clang-format on */
@@ -70,62 +70,89 @@ struct follower *find_follower(struct consumers *consumers, struct slice name)
 /* ---- Finding lagging accounts ---- */
 
 /* Uses two small reads, so that the heads of other nodes' accounts are not loaded. */
-static struct error *find_behind(struct op *op, struct consumers *consumers,
-	struct account_id account, bool ret_behind[static CONSUMERS_MAX])
+static struct error *find_lagging_cursors(struct op *op, struct consumers *consumers,
+	struct account_id account, bool inout_behind[static CONSUMERS_MAX])
 {
 	uint64_t modseq;
 	uint64_t cursors[CONSUMERS_MAX];
-	memset(ret_behind, 0, CONSUMERS_MAX * sizeof(bool));
-	if (!consumers->follower_count)
+	bool has_cursors = false;
+	for (size_t i = 0; i < consumers->follower_count; i++)
+		has_cursors |= !consumers->followers[i].consumer.is_current;
+	if (!has_cursors)
 		return NULL;
+	if (!consumers->is_prepared)
+		return op_fail(op, ERR_UNAVAILABLE, "the consumers have not started");
+
 	TRY(commit_stored_modseq(op, mail_store_commit(consumers->store), account, &modseq));
 	TRY(positions_read(op, consumers, account, cursors));
 	/* A cursor ahead of the account is not in its log and needs a turn, unless it is just the
 	 * start MODSEQ. */
 	for (size_t i = 0; i < consumers->follower_count; i++)
-		ret_behind[i] =
-			modseq && cursors[i] != modseq &&
+		inout_behind[i] |=
+			!consumers->followers[i].consumer.is_current && modseq &&
+			cursors[i] != modseq &&
 			(cursors[i] < modseq || cursors[i] != consumers->followers[i].start_modseq);
 	return NULL;
 }
 
-/* The store's sweeper calls this before it deletes old dirty markers. An error counts as
- * lagging. */
-static bool is_behind(void *context, struct account_id account)
+static struct error *find_behind(struct op *op, struct consumers *consumers,
+	struct account_id account, bool inout_behind[static CONSUMERS_MAX])
+{
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		const struct consumer *consumer = &consumers->followers[i].consumer;
+		bool is_current = true;
+		if (consumer->is_current)
+			TRY(consumer->is_current(op, consumer->context, account, &is_current));
+		inout_behind[i] = !is_current;
+	}
+	return find_lagging_cursors(op, consumers, account, inout_behind);
+}
+
+/* An error counts as lagging. */
+static bool is_behind(void *consumers, struct account_id account)
 {
 	AUTO_OP(op, "consumers");
-	struct consumers *consumers = context;
-	bool behind[CONSUMERS_MAX];
-	/* Before preparation or during shutdown, keep the markers without reading the store. */
-	if (!consumers->is_prepared || consumers->sweeper.is_stopping)
-		return consumers->follower_count > 0;
-	struct error *err = find_behind(&op, consumers, account, behind);
-	bool is_any = err != NULL;
-	for (size_t i = 0; !err && i < consumers->follower_count; i++)
-		is_any |= behind[i];
-	return is_any;
+	bool behind[CONSUMERS_MAX] = {0};
+	return find_behind(&op, consumers, account, behind) || memchr(behind, true, sizeof(behind));
+}
+
+static void queue_behind(struct consumers *consumers, struct account_id account,
+	const bool behind[static CONSUMERS_MAX])
+{
+	const uint64_t delay_ns = consumers->engine->is_shared ? FOUND_DELAY_NS : 0;
+	for (size_t i = 0; i < consumers->follower_count; i++) {
+		metric_add(&found_behind, behind[i]);
+		if (behind[i] &&
+			!backlog_put(&consumers->followers[i].backlog, account, delay_ns, NULL))
+			consumers_request_sweep(consumers);
+	}
+}
+
+static enum marker_fate visit_account(
+	struct op *op, void *consumers, const struct sweep_visit *visit)
+{
+	bool behind[CONSUMERS_MAX] = {0};
+	struct error *err = find_behind(op, consumers, visit->account, behind);
+	/* In doubt each consumer gets a turn, which retries and reports a failure. */
+	if (err && !engine_skip_damaged(op, &account_table, err))
+		memset(behind, true, sizeof(behind));
+	queue_behind(consumers, visit->account, behind);
+	return err || memchr(behind, true, sizeof(behind)) ? MARKER_MOVES : MARKER_GOES;
 }
 
 struct error *consumers_sweep(struct op *op, struct consumers *consumers)
 {
 	struct account_id *accounts;
 	size_t count;
-	uint64_t delay_ns = consumers->engine->is_shared ? FOUND_DELAY_NS : 0;
-	TRY(commit_list_changed(op, mail_store_commit(consumers->store), true, &consumers->swept,
-		&accounts, &count));
+	TRY(mail_store_dirty_accounts(op, consumers->store, &accounts, &count));
 	for (size_t i = 0; i < count && !consumers->sweeper.is_stopping; i++) {
-		bool behind[CONSUMERS_MAX];
+		bool behind[CONSUMERS_MAX] = {0};
 		struct arena_mark mark = arena_mark(&op->arena);
-		struct error *err = find_behind(op, consumers, accounts[i], behind);
+		struct error *err = find_lagging_cursors(op, consumers, accounts[i], behind);
 		if (engine_skip_damaged(op, &account_table, err))
 			continue;
 		TRY(err);
-		for (size_t n = 0; n < consumers->follower_count; n++) {
-			metric_add(&found_behind, behind[n]);
-			if (behind[n] && !backlog_put(&consumers->followers[n].backlog, accounts[i],
-						 delay_ns, NULL))
-				consumers_request_sweep(consumers);
-		}
+		queue_behind(consumers, accounts[i], behind);
 		arena_release(&op->arena, mark);
 	}
 	return NULL;
@@ -139,29 +166,30 @@ void consumers_request_sweep(struct consumers *consumers)
 	periodic_wake(&consumers->sweeper);
 }
 
-static void put(
-	struct consumers *consumers, struct account_id account, struct held_notification *hint)
+static void put(struct consumers *consumers, struct account_id account, struct commit_range commits,
+	struct held_notification *hint)
 {
 	bool has_room = true;
 	for (size_t i = 0; i < consumers->follower_count; i++) {
 		struct follower *follower = &consumers->followers[i];
-		has_room &= backlog_put(
-			&follower->backlog, account, follower->consumer.delay_ms * NS_PER_MS, hint);
+		has_room &= backlog_put_commits(&follower->backlog, account, commits,
+			follower->consumer.delay_ms * NS_PER_MS, hint);
 	}
 	if (!has_room)
 		consumers_request_sweep(consumers);
 }
 
-void consumers_account_changed(struct consumers *consumers, struct account_id account)
+void consumers_committed(struct consumers *consumers, struct account_id account, uint64_t modseq)
 {
-	put(consumers, account, NULL);
+	put(consumers, account, (struct commit_range){modseq, modseq}, NULL);
 }
 
 static void take_work(void *context, const struct bus_notification *hint, struct bus_work work)
 {
 	struct consumers *consumers = context;
 	struct held_notification *held = held_notification_new(consumers->bus, work);
-	put(consumers, hint->account, held);
+	/* The bus merges notifications, so this one may stand for earlier commits too. */
+	put(consumers, hint->account, ANY_COMMIT, held);
 	held_notification_end(held);
 }
 
@@ -273,20 +301,13 @@ static struct error *run_sweeper(struct op *op, void *argument, uint64_t *ret_pa
 	*ret_pause_ns = AGAIN_NS;
 	if (!consumers->has_workers)
 		TRY(prepare(op, consumers));
-	/* A failed sweep requests the next one, so that begins afresh too. */
-	const bool is_requested = atomic_exchange(&consumers->must_sweep, false);
-	if (is_requested)
-		consumers->swept = (struct dirty_cursor){0};
-	if (is_requested || now_ns >= consumers->sweep_due_ns) {
+	if (atomic_exchange(&consumers->must_sweep, false))
 		err = sweep(op, consumers);
-		consumers->sweep_due_ns =
-			clock_monotonic_ns() + consumer_config.sweep_interval_ms * NS_PER_MS;
-	}
 	if (now_ns >= consumers->count_due_ns) {
 		count_letters(consumers);
 		consumers->count_due_ns = clock_monotonic_ns() + COUNT_LETTERS_EVERY_NS;
 	}
-	*ret_pause_ns = MIN_OF(consumers->sweep_due_ns, consumers->count_due_ns) - now_ns;
+	*ret_pause_ns = consumers->count_due_ns - now_ns;
 	return err;
 }
 
@@ -299,6 +320,8 @@ struct consumers *consumers_new(struct mail_store *store)
 	consumers->engine = mail_store_engine(store);
 	consumers->settled_up_to = buf_heap();
 	mail_store_follow(store, is_behind, consumers);
+	commit_visit_follower(mail_store_commit(store), consumers, visit_account,
+		&consumer_config.sweep_interval_ms);
 	return consumers;
 }
 
@@ -317,6 +340,7 @@ void consumers_add(struct consumers *consumers, const struct consumer *consumer)
 void consumers_start(struct consumers *consumers)
 {
 	consumers->sweeper.failures.concern = HEALTH_EVENTS;
+	consumers->must_sweep = true;
 	periodic_start(&consumers->sweeper, "consumers", 0, run_sweeper, consumers);
 }
 

@@ -7,6 +7,7 @@
 #include "base/metric.h"
 #include "base/random.h"
 #include "base/suspects.h"
+#include "mail/store/commit_summary.h"
 
 METRIC_COUNTER(events_done, "consumer_events_total", "Events processed successfully");
 METRIC_COUNTER(events_failed, "consumer_failures_total", "Failed attempts to process an event");
@@ -231,12 +232,33 @@ static struct error *read_pending_events(
 	return account_log_since(op, store, work->account, since, false, ret_part);
 }
 
+/* The turn of a consumer that has no cursor. */
+static struct error *record_size(
+	struct op *op, struct follower *follower, struct account_id account)
+{
+	const struct commit_range commits = backlog_commits(&follower->backlog, account);
+	struct commit_summary summary;
+	struct error *err = account_summarise_commits(
+		op, follower->consumers->store, account, commits.first, commits.last, 0, &summary);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	if (!summary.added && !summary.removed && !summary.has_other)
+		return NULL;
+
+	struct consumer_outcome outcome;
+	TRY(event_take(op, follower, &(struct consumer_event){.account = account}, &outcome));
+	return outcome.delivery == DELIVERY_DONE ? NULL
+						 : op_fail(op, ERR_INTERNAL, "%s", outcome.reason);
+}
+
 struct error *turn_run(
 	struct op *op, struct follower *follower, struct account_id account, struct turn *ret_turn)
 {
 	struct at_work work = {.follower = follower, .account = account};
 	struct account_log_part part;
 	*ret_turn = (struct turn){TURN_DONE, 0};
+	if (follower->consumer.is_current)
+		return record_size(op, follower, account);
 	TRY(position_read(op, follower, account, &work.position));
 	if (is_to_wait(&work.position, ret_turn))
 		return NULL;

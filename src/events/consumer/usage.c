@@ -32,49 +32,87 @@ static struct slice partition_of(struct op *op, struct account_id account, struc
 		&op->arena, account, slice_from(address, slice_find_char(address, '@') + 1));
 }
 
+static struct error *copy_use(struct op *op, const struct head *head, void *context)
+{
+	*(struct account_status *)context = (struct account_status){.modseq = head->state.modseq,
+		.address = arena_dup(&op->arena, head->state.address),
+		.used_bytes = head->state.used_bytes,
+		.used_count = head->state.used_count};
+	return NULL;
+}
+
 /* The row's version is the account's MODSEQ, or `least` if that is higher, so a delayed write
  * loses. */
-static struct error *write_usage(
-	struct op *op, struct mail_store *store, struct account_id account, uint64_t least)
+static struct error *write_usage(struct op *op, struct mail_store *store, struct account_id account,
+	const struct account_status *facts, uint64_t least)
 {
-	struct account_status facts = {0};
 	struct mutations list;
-	struct error *err = account_status_get(op, store, account, &facts);
-	if (err)
-		return err->kind == ERR_NOT_FOUND ? NULL : err;
 	const struct usage row = {
-		.modseq = facts.modseq, .bytes = facts.used_bytes, .messages = facts.used_count};
+		.modseq = facts->modseq, .bytes = facts->used_bytes, .messages = facts->used_count};
 	mutations_init(&list, &op->arena);
-	mutations_put(&list, &usage_table, partition_of(op, account, facts.address),
+	mutations_put(&list, &usage_table, partition_of(op, account, facts->address),
 		key_id_row(&op->arena, 0, account.uuid),
-		row_encode_in(&op->arena, &usage_row, &row), MAX_OF(facts.modseq, least));
-	/* This is as durable as the cursor that is written after it. */
+		row_encode_in(&op->arena, &usage_row, &row), MAX_OF(facts->modseq, least));
+	/* If a crash loses the write, the sweep finds that the row is wrong. */
 	return engine_write(mail_store_engine(store), op, list.items, list.count, RELAXED);
 }
 
+/* The cached head is enough, because each later commit has a follow-up of its own. */
 struct error *usage_note(struct op *op, struct mail_store *store, struct account_id account)
 {
-	return write_usage(op, store, account, 0);
+	struct account_status facts = {0};
+	struct error *err =
+		commit_read_cached(op, mail_store_commit(store), account, copy_use, &facts);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+	return write_usage(op, store, account, &facts, 0);
+}
+
+struct comparison {
+	struct account_status facts;
+	uint64_t version; /* of the row; 0: there is none */
+	bool is_wrong;
+};
+
+static struct error *compare_usage(
+	struct op *op, struct mail_store *store, struct account_id account, struct comparison *c)
+{
+	struct usage stored = {0};
+	struct engine_row row;
+	bool found;
+	TRY(account_status_get(op, store, account, &c->facts));
+	TRY(engine_get(mail_store_engine(store), op, &usage_table,
+		partition_of(op, account, c->facts.address),
+		key_id_row(&op->arena, 0, account.uuid), READ_NORMAL, &found, &row));
+	bool is_damaged = found && row_decode(op, &usage_row, row.value, &stored);
+	c->version = found ? row.version : 0;
+	c->is_wrong = is_damaged || stored.bytes != c->facts.used_bytes ||
+		      stored.messages != c->facts.used_count;
+	return NULL;
 }
 
 struct error *usage_renew(
 	struct op *op, struct mail_store *store, struct account_id account, uint64_t *inout_fixed)
 {
-	struct account_status facts = {0};
-	struct usage stored = {0};
-	struct engine_row row;
-	bool found;
-	struct error *err = account_status_get(op, store, account, &facts);
+	/* Taken before the read, so that the row of a commit in between wins. */
+	const uint64_t now_us = clock_realtime_us();
+	struct comparison found = {0};
+	struct error *err = compare_usage(op, store, account, &found);
 	if (err)
 		return err->kind == ERR_NOT_FOUND ? NULL : err;
-	TRY(engine_get(mail_store_engine(store), op, &usage_table,
-		partition_of(op, account, facts.address), key_id_row(&op->arena, 0, account.uuid),
-		READ_NORMAL, &found, &row));
-	bool is_damaged = found && row_decode(op, &usage_row, row.value, &stored);
-	TRY(write_usage(op, store, account, clock_realtime_us()));
-	*inout_fixed += is_damaged || stored.bytes != facts.used_bytes ||
-			stored.messages != facts.used_count;
+	TRY(write_usage(op, store, account, &found.facts, now_us));
+	*inout_fixed += found.is_wrong;
 	return NULL;
+}
+
+/* Only usage_renew() can replace a row that is as new as the head. */
+static struct error *is_current(
+	struct op *op, void *store, struct account_id account, bool *ret_is_current)
+{
+	struct comparison found = {0};
+	struct error *err = compare_usage(op, store, account, &found);
+	*ret_is_current = !found.is_wrong || found.version >= found.facts.modseq;
+	return err && err->kind == ERR_NOT_FOUND ? NULL : err;
 }
 
 static struct error *take(struct op *op, void *context, const struct consumer_event *event,
@@ -87,7 +125,7 @@ static struct error *take(struct op *op, void *context, const struct consumer_ev
 void usage_consumer(struct mail_store *store, struct consumer *ret_consumer)
 {
 	*ret_consumer = (struct consumer){.name = "usage",
-		.only_last = true,
+		.is_current = is_current,
 		.delay_ms = config.delay_ms,
 		.workers = 1,
 		.take = take,

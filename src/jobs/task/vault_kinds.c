@@ -160,8 +160,11 @@ struct error *task_purge_step(struct op *op, struct task_run *run, bool *ret_mor
 	/* NOLINTNEXTLINE(*NullDereference): begin() has set it. */
 	const size_t count = MIN_OF(own->left, (size_t)PURGED_TOGETHER);
 	*ret_more = count != 0;
-	if (!count)
+	if (!count) {
+		/* The index may still have the texts, if the expunges wait for a batch. */
+		search_account_changed(run->search, own->request.account);
 		return vault_purge_finish(op, run->store, own->request.account);
+	}
 	if (run->pace && !run->pace(run->pace_context, count))
 		return op_fail(op, ERR_CANCELLED, "the task is stopping");
 	TRY(vault_purge_many(

@@ -376,51 +376,43 @@ static void only_unfinished_accounts_are_swept_again(void **state)
 	clock_set_skew_us(0);
 }
 
-static size_t list_changed(struct mail_world *w, struct dirty_cursor *cursor)
+static bool is_never_behind(void *context, struct account_id account)
 {
-	struct account_id *accounts;
-	size_t count;
-	assert_null(commit_list_changed(&w->op, w->store->commit, true, cursor, &accounts, &count));
-	assert_true(commit_cursor_has_share(w->store->commit, cursor));
-	return count;
+	return false;
 }
 
-static void followers_divide_the_markers_and_read_only_new_ones(void **state)
+static enum marker_fate count_visit(struct op *op, void *counts, const struct sweep_visit *visit)
+{
+	((unsigned *)counts)[visit->reason]++;
+	return MARKER_GOES;
+}
+
+static void followers_are_visited_by_the_slowest_clock_and_once_at_the_end(void **state)
 {
 	struct mail_world *w = *state;
-	struct dirty_cursor cursor = {0};
-	size_t total = 0;
-	for (int i = 0; i < 59; i++)
-		assert_null(mail_store_make_account(&w->op, w->store,
-			(struct account_id){uuid_random()}, SLICE("b@example.org")));
-	commit_share_sweep(w->store->commit, (struct sweep_share){0, 3, 1});
-	assert_int_equal(list_changed(w, &cursor), 60);
-	clock_set_skew_us(10 * MINUTE_US);
-	for (unsigned node = 0; node < 3; node++) {
-		commit_share_sweep(w->store->commit, (struct sweep_share){node, 3, 2});
-		assert_false(commit_cursor_has_share(w->store->commit, &cursor));
-		total += list_changed(w, &cursor);
-		assert_int_equal(list_changed(w, &cursor), 0);
-	}
-	assert_int_equal(total, 60);
-	commit_share_sweep(w->store->commit, (struct sweep_share){0, 1, 3});
-	assert_int_equal(list_changed(w, &cursor), 60);
-	/* A later commit in the same bucket writes no marker, so it is listed until the bucket has
-	 * closed. */
-	append(w, "INBOX");
-	assert_int_equal(list_changed(w, &cursor), 1);
-	clock_set_skew_us(20 * MINUTE_US);
-	assert_int_equal(list_changed(w, &cursor), 1);
-	assert_int_equal(list_changed(w, &cursor), 0);
-	/* At the usual interval, each marker is listed once. */
-	clock_set_skew_us(25 * MINUTE_US);
-	append(w, "INBOX");
-	total = 0;
-	for (int64_t minutes = 25; minutes < 45; minutes += 5) {
+	static const uint64_t no_interval;
+	static unsigned visits[VISIT_LAST + 1];
+	commit_follow(w->store->commit, is_never_behind, visits);
+	commit_visit_follower(w->store->commit, visits, count_visit, &no_interval);
+	commit_share_sweep(w->store->commit, (struct sweep_share){0, 1, 1, 17 * MINUTE_US});
+	clock_set_skew_us(47 * MINUTE_US);
+	sweep(w);
+	assert_int_equal(visits[VISIT_RECOVERY], 1);
+
+	for (int64_t minutes = 30; minutes <= 35; minutes += 5) {
 		clock_set_skew_us(minutes * MINUTE_US);
-		total += list_changed(w, &cursor);
+		append(w, "INBOX");
 	}
-	assert_int_equal(total, 1);
+	apply_all(w);
+	for (int64_t minutes = 60; minutes < 90; minutes += 10) {
+		clock_set_skew_us(minutes * MINUTE_US);
+		sweep(w);
+		assert_int_equal(visits[VISIT_ROUTINE], 1);
+	}
+
+	clock_set_skew_us(300 * MINUTE_US);
+	assert_int_equal(sweep(w), 1);
+	assert_int_equal(visits[VISIT_LAST], 1);
 	clock_set_skew_us(0);
 }
 
@@ -456,7 +448,7 @@ static void a_change_every_hour_costs_one_commit(void **state)
 	clock_set_skew_us(12 * 60 * MINUTE_US);
 	sweep(w);
 	assert_null(commit_applied_before(&w->op, w->store->commit, &applied_before_us));
-	assert_in_range(applied_before_us, last - 120 * MINUTE_US, last);
+	assert_in_range(applied_before_us, last - 180 * MINUTE_US, last);
 	apply_all(w);
 	assert_true(stored_state(w).applied >= last);
 	clock_set_skew_us(13 * 60 * MINUTE_US);
@@ -600,7 +592,7 @@ int main(void)
 		TEST(content_that_another_data_centre_shares_is_kept),
 		TEST(each_account_is_swept_by_one_node),
 		TEST(only_unfinished_accounts_are_swept_again),
-		TEST(followers_divide_the_markers_and_read_only_new_ones),
+		TEST(followers_are_visited_by_the_slowest_clock_and_once_at_the_end),
 		TEST(a_change_every_hour_costs_one_commit),
 		TEST(a_lone_change_of_a_dead_node_is_applied),
 		TEST(changes_through_many_nodes_are_not_applied_again_and_again),

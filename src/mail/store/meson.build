@@ -1,5 +1,6 @@
 sources += files(
   'changes.c',
+  'commit_summary.c',
   'follow.c',
   'intents.c',
   'outbox.c',

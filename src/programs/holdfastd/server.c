@@ -43,6 +43,7 @@
 #include "base/health_share.h"
 #include "storage/blob/blob_s3.h"
 #include "storage/bus/rabbitmq/rabbitmq.h"
+#include "storage/commit/sweep.h"
 #include "storage/consistency/levels.h"
 #include "events/consumer/usage.h"
 #include "events/consumer/webhook.h"
@@ -282,16 +283,23 @@ static struct error *bind_and_drop(struct op *op, struct server *server)
 static void account_changed(void *context, struct account_id account, uint64_t modseq)
 {
 	struct server *server = context;
-	const struct bus_notification hint = {.account = account, .modseq = modseq};
+	const struct bus_notification hint = {.account = account,
+		.modseq = modseq,
+		.skips_groups =
+			server->bus->can_skip_groups && app_config.role != ROLE_FRONT &&
+			commit_is_followed_locally(mail_store_commit(server->storage.mails))};
 	imap_account_changed(NULL, account);
 	bus_publish(server->bus, &hint);
 	jmap_pusher_account_changed(server->jmap.pusher, account);
-	/* A shared index and the consumers normally get their work from the bus. Without it, this
-	 * node queues its own changes. */
-	if (!search_is_shared(server->storage.search) || !bus_is_live(server->bus))
-		search_account_changed(server->storage.search, account);
-	if (!server->bus->reaches_others || !bus_is_live(server->bus))
-		consumers_account_changed(server->storage.consumers, account);
+
+	/* This node has the head and the content in its caches, so it does the follow-up itself,
+	 * unless the bus gives that to a work group. */
+	const bool is_ours =
+		hint.skips_groups || !server->bus->reaches_others || !bus_is_live(server->bus);
+	if (is_ours || !search_is_shared(server->storage.search))
+		search_committed(server->storage.search, account, modseq);
+	if (is_ours)
+		consumers_committed(server->storage.consumers, account, modseq);
 }
 
 /* `texts` holds an array of slices. */
@@ -503,13 +511,26 @@ static struct error *open_storage(struct op *op, struct server *server)
 	mail_store_listen(mails, account_changed, server);
 	if (server->storage.postgresql && app_config.role != ROLE_WORKER)
 		search_follow_others(server->storage.search, server->bus);
-	if (app_config.role == ROLE_FRONT)
+	if (app_config.role == ROLE_FRONT || !server->bus->reaches_others)
 		return NULL;
 	if (search_is_shared(server->storage.search))
 		search_join(server->storage.search, server->bus);
-	if (server->bus->reaches_others)
-		consumers_join(server->storage.consumers, server->bus);
+	consumers_join(server->storage.consumers, server->bus);
 	return NULL;
+}
+
+static struct slice name_followers(struct op *op, struct server *server)
+{
+	struct consumer_status *consumers;
+	size_t count;
+	struct buf names = buf_in(&op->arena);
+	consumers_status(op, server->storage.consumers, &consumers, &count);
+	buf_append(&names, SLICE("projections"));
+	if (search_is_shared(server->storage.search))
+		buf_append(&names, SLICE(" " SEARCH_CONSUMER));
+	for (size_t i = 0; i < count; i++)
+		buf_printf(&names, " %s", consumers[i].name);
+	return buf_as_slice(&names);
 }
 
 static struct error *meet_neighbours(struct op *op, struct server *server)
@@ -521,6 +542,7 @@ static struct error *meet_neighbours(struct op *op, struct server *server)
 		.datacenter = slice_from_cstr(storage_datacenter(&server->storage)),
 		.version = slice_from_cstr(program_version),
 		.started_us = clock_realtime_us(),
+		.followers = name_followers(op, server),
 		.settings = agreement_describe(&server->lifetime.arena, &server->clients,
 			storage_durability(&server->storage))};
 	TRY(data_directory_node_id(op, &server->data, &node.id));

@@ -11,6 +11,7 @@
 #include "storage/cluster/running.h"
 
 #define SILENT_US (60 * US_PER_S)
+#define CLOCKS_DIFFER_US (60 * US_PER_S)
 #define NONE "none"
 
 HEALTH_SIGNAL(backups_differ, HEALTH_STORAGE, 1,
@@ -28,6 +29,11 @@ HEALTH_SIGNAL(policies_differ, HEALTH_NODES, 1,
 HEALTH_SIGNAL(modes_differ, HEALTH_NODES, 1,
 	"the nodes disagree on what a failover may lose; set the same postgresql.replication on "
 	"all");
+HEALTH_SIGNAL(followers_differ, HEALTH_NODES, 1,
+	"the nodes have different consumers, so events are late; give every node the same "
+	"webhooks, listeners and search.index");
+HEALTH_SIGNAL(clocks_differ, HEALTH_NODES, 1,
+	"the clocks of the nodes differ; synchronise them with NTP");
 
 HEALTH_SIGNAL(no_worker, HEALTH_NODES, 1,
 	"no worker is running in this data centre, so tasks, backups and garbage collection have "
@@ -130,4 +136,58 @@ void agreement_check(
 	show(&modes_differ, mode);
 	show(&names_differ, name);
 	show(&policies_differ, policy);
+}
+
+static bool has_name(struct slice names, struct slice wanted)
+{
+	struct slice name;
+	while (slice_split(&names, ' ', &name))
+		if (slice_equal(name, wanted))
+			return true;
+	return false;
+}
+
+/* Does `node` lack a follower that `other` has? An older release announces none. */
+static bool lacks_follower(const struct node_info *node, const struct node_info *other)
+{
+	struct slice names = other->followers, name;
+	while (node->followers.len && names.len && slice_split(&names, ' ', &name))
+		if (!has_name(node->followers, name))
+			return true;
+	return false;
+}
+
+struct sweep_share agreement_share_sweep(struct op *op, const struct node_info *self,
+	const struct node_info *nodes, size_t count, const struct roster *roster)
+{
+	struct sweep_share share = {roster->index, roster->live, roster->fingerprint};
+	const char *followers = NULL, *clock = NULL;
+	for (const struct node_info *other = nodes; other < nodes + count; other++) {
+		uint64_t lag_us;
+		if (uuid_equal(other->id, self->id) ||
+			!slice_equal(other->datacenter, self->datacenter))
+			continue;
+		/* A silent node needs the markers when it returns. */
+		share.keeps_markers |= lacks_follower(self, other);
+		if (!roster_is_live(roster, other->id, &lag_us))
+			continue;
+
+		if (lacks_follower(self, other) || lacks_follower(other, self))
+			compare(op, other, self->followers, other->followers, &followers);
+		/* The other node's sweep would not wake that follower. */
+		if (lacks_follower(other, self)) {
+			share.index = 0;
+			share.count = 1;
+		}
+
+		share.clock_lag_us = MAX_OF(share.clock_lag_us, lag_us);
+		if (lag_us > CLOCKS_DIFFER_US ||
+			other->seen_us > clock_realtime_us() + CLOCKS_DIFFER_US)
+			clock = arena_printf(&op->arena, SLICE_FMT " is over a minute %s this node",
+				SLICE_ARG(other->name), lag_us ? "behind" : "ahead of");
+	}
+	share.followers_differ = followers != NULL;
+	show(&followers_differ, followers);
+	show(&clocks_differ, clock);
+	return share;
 }

@@ -63,7 +63,7 @@ const struct setting neighbours_settings[] = {
 	{"node.poll_interval", SETTING_DURATION, &config.poll_ms, "1 s", 50, 60000, NULL, true,
 		"Polling interval for accounts with IDLE sessions while the event bus is unavailable."},
 	{"bus.poll_interval", SETTING_DURATION, &config.bus_poll_ms, "15 s", 0, 3600000, NULL, true,
-		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres.", .level_4_default = "0"},
+		"Polling interval while the event bus works. It catches lost notifications. 0 means 5 min, or 15 s with several data centres and while another node lacks the bus.", .level_4_default = "0"},
 };
 const size_t neighbours_setting_count = ARRAY_SIZE(neighbours_settings);
 /* clang-format on */
@@ -81,6 +81,7 @@ struct neighbours {
 	uint64_t ended_us;     /* revocations have been read up to this time */
 	struct hash_map ended; /* kind and account -> time of the last one applied */
 	struct periodic job;
+	bool has_unheard;       /* another live node lacks the bus */
 	bool has_unpolled;      /* the last round could not read an account */
 	atomic_bool has_missed; /* notifications were lost: poll all accounts */
 	struct mutex lock;      /* guards `queue` */
@@ -196,7 +197,15 @@ static struct error *share_sweep(struct op *op, struct neighbours *neighbours)
 	agreement_check(op, &neighbours->node, nodes, count);
 	roster_update(roster, &neighbours->node, nodes, count, clock_monotonic_ns());
 	commit_share_sweep(mail_store_commit(neighbours->store),
-		(struct sweep_share){roster->index, roster->live, roster->fingerprint});
+		agreement_share_sweep(op, &neighbours->node, nodes, count, roster));
+
+	bool has_unheard = false;
+	uint64_t lag_us;
+	for (size_t i = 0; i < count; i++)
+		has_unheard |= nodes[i].lacks_bus && roster_is_live(roster, nodes[i].id, &lag_us);
+	if (has_unheard != neighbours->has_unheard)
+		neighbours->has_missed = true;
+	neighbours->has_unheard = has_unheard;
 	return NULL;
 }
 
@@ -230,6 +239,8 @@ static void announce(struct neighbours *neighbours)
 	const bool collects =
 		app_config.role != ROLE_FRONT && !storage_gc_is_stuck && clock_is_trusted();
 	neighbours->node.collect_ms = collects ? storage_gc_interval_ms : 0;
+	neighbours->node.lacks_bus =
+		!neighbours->bus->reaches_others || !bus_is_live(neighbours->bus);
 	struct error *err =
 		node_announce(&op, mail_store_engine(neighbours->store), &neighbours->node);
 	if (!err)
@@ -348,7 +359,7 @@ static uint64_t poll_interval_ms(const struct neighbours *neighbours)
 	 * notification. A failed round may have been the one that follows lost notifications. */
 	if (!interval_ms)
 		interval_ms = sites_are_several(mail_store_engine(neighbours->store)->sites) ||
-					      neighbours->has_unpolled
+					      neighbours->has_unpolled || neighbours->has_unheard
 				      ? WARY_POLL_MS
 				      : RARE_POLL_MS;
 	return MAX_OF(interval_ms, config.poll_ms);
@@ -391,7 +402,10 @@ struct neighbours *neighbours_start(struct mail_store *store, struct bus *bus,
 		.datacenter = arena_dup(arena, node->datacenter),
 		.version = arena_dup(arena, node->version),
 		.started_us = node->started_us,
+		.followers = arena_dup(arena, node->followers),
 		.settings = node->settings};
+	commit_share_sweep(mail_store_commit(store),
+		(struct sweep_share){.keeps_markers = mail_store_engine(store)->is_shared});
 	neighbours->ended_us = node->started_us;
 	hash_map_init(&neighbours->seen);
 	hash_map_init(&neighbours->ended);

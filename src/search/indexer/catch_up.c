@@ -433,8 +433,9 @@ static struct error *run_turn(struct op *op, struct catch_up *work, bool *ret_mo
 					      (work->spares_small && is_small(work->index, &news)));
 	if (work->is_needless)
 		return NULL;
+	work->was_due = is_due(&state, &news);
 	/* Only a write could hide that the index was altered. */
-	if (is_due(&state, &news))
+	if (work->was_due)
 		TRY(verify_altered(op, work));
 	TRY(follow_log(op, work, &news, &state));
 	work->cursor = state.cursor;
@@ -458,15 +459,12 @@ struct error *catch_up_run(struct op *op, struct catch_up *work, bool *ret_more)
 }
 
 struct error *catch_up_is_due(struct op *op, struct mail_store *store, struct index *index,
-	struct account_id account, bool *ret_is_due, uint64_t *ret_progress)
+	struct account_id account, bool *ret_is_due)
 {
 	struct index_state state;
 	struct account_changes news;
 	TRY(index_prepare(index, op));
 	TRY(index_get_state(index, op, account, &state));
-	*ret_progress = state.id ^ state.cursor;
-	for (size_t i = 0; i < state.covered_count; i++)
-		*ret_progress = *ret_progress * 31 + state.covered[i].uidnext;
 	struct error *err = account_changes_since(op, store, account, state.cursor, &news);
 	bool is_deleted = err && err->kind == ERR_NOT_FOUND;
 	bool is_spared = !err && !state.cursor && is_small(index, &news);

@@ -53,6 +53,8 @@ static int tear_down(void **state)
 	search_free(w->search);
 	bus_close(w->bus);
 	mail_world_close(&w->m);
+	clock_set_skew_us(0);
+	search_config.batch = 1;
 	free(w);
 	return 0;
 }
@@ -147,6 +149,46 @@ static void given_a_common_index(struct world *w)
 	common.is_shared = true;
 	w->search->index->ops = &common;
 	search_config.sweep_interval_ms = 50;
+	commit_visit_follower(mail_store_commit(w->m.store), w->search, due_visit,
+		&search_config.sweep_interval_ms);
+}
+
+static void sweep_after(struct world *w, int64_t minutes)
+{
+	clock_set_skew_us(minutes * 60 * (int64_t)US_PER_S);
+	assert_null(commit_sweep(&w->m.op, mail_store_commit(w->m.store)));
+}
+
+static size_t marked_accounts(struct world *w)
+{
+	struct account_id *accounts;
+	size_t count;
+	assert_null(commit_list_dirty(&w->m.op, mail_store_commit(w->m.store), &accounts, &count));
+	return count;
+}
+
+static void a_partial_batch_keeps_its_marker_and_is_indexed_within_a_day(void **state)
+{
+	struct world *w = *state;
+	given_a_common_index(w);
+	search_config.batch = 16;
+	append(w, 1);
+	int64_t minutes = 60;
+	for (; minutes < 3000; minutes += 60) {
+		sweep_after(w, minutes);
+		assert_int_equal(marked_accounts(w), 1);
+	}
+	search_start(w->search);
+	assert_true(is_indexed(w, 1));
+
+	append(w, 2);
+	for (const int64_t end = minutes + 1440; minutes < end; minutes += 30) {
+		sweep_after(w, minutes);
+		while (status(w).is_waiting)
+			clock_sleep_ns(NS_PER_MS);
+	}
+	assert_int_equal(status(w).indexed, 2);
+	assert_int_equal(marked_accounts(w), 0);
 }
 
 static void hints_that_are_all_lost_are_made_up_for_by_a_look(void **state)
@@ -158,8 +200,10 @@ static void hints_that_are_all_lost_are_made_up_for_by_a_look(void **state)
 	search_start(w->search);
 	assert_true(is_indexed(w, 0));
 	append(w, 1);
+	sweep_after(w, 0);
 	assert_true(is_indexed(w, 1));
 	append(w, 2);
+	sweep_after(w, 0);
 	assert_true(is_indexed(w, 2));
 }
 
@@ -341,6 +385,9 @@ static void an_account_has_one_turn_at_a_time(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			a_partial_batch_keeps_its_marker_and_is_indexed_within_a_day, set_up,
+			tear_down),
 		cmocka_unit_test_setup_teardown(
 			the_group_s_hints_bring_the_index_up_to_date, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

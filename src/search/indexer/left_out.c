@@ -119,8 +119,7 @@ static struct error *is_up_to_date(
 	struct op *op, struct search *search, struct account_id account, bool *ret_up_to_date)
 {
 	bool is_due;
-	uint64_t progress;
-	TRY(catch_up_is_due(op, search->store, search->index, account, &is_due, &progress));
+	TRY(catch_up_is_due(op, search->store, search->index, account, &is_due));
 	*ret_up_to_date = !is_due;
 	return NULL;
 }

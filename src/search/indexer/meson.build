@@ -1,8 +1,8 @@
 sources += files(
   'attachments.c',
   'catch_up.c',
+  'due.c',
   'left_out.c',
-  'missed.c',
   'narrow.c',
   'search.c',
   'tika.c',

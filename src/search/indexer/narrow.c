@@ -66,8 +66,6 @@ static bool is_of_use(struct op *op, struct search *search, struct account_id ac
 
 /* ---- Lost entries ---- */
 
-#define LISTED_AT_ONCE 5000
-
 /* A cheap check that no entry is missing: the index has as many locations as the snapshot, with the
  * same sum of UIDs, and none is altered. */
 static bool has_all(const struct snapshot *snapshot, uint32_t below, const struct index_held *held)
@@ -157,6 +155,8 @@ static struct error *doubt(struct op *op, struct search *search, struct account_
 	*inout_below = MIN_OF(*inout_below, snapshot_uidnext(snapshot));
 	if (has_all(snapshot, *inout_below, held))
 		return NULL;
+	/* Usually the index has yet to follow an expunge. */
+	search_account_changed(search, account);
 	TRY(find_doubts(op, search, account, snapshot, *inout_below, held, doubts));
 	uint64_t lost = 0;
 	if (!uid_set_is_empty(doubts))

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/metric.h"
 #include "mail/store/follow.h"
+#include "mail/store/store.h"
 
 METRIC_COUNTER(failures, "index_failures_total", "Indexer runs that failed");
 METRIC_GAUGE(accounts_waiting, "index_accounts_waiting", "Accounts waiting for indexing");
@@ -17,6 +18,8 @@ METRIC_HISTOGRAM(
 	lag, "index_lag_seconds", "Delay from an account change until its index is up to date");
 METRIC_COUNTER(forgotten_hints, "index_hints_forgotten_total",
 	"Account changes dropped because the indexer's queue was full");
+METRIC_COUNTER(found_behind, "index_found_behind_total",
+	"Accounts with missed index updates found by the sweep");
 HEALTH_SIGNAL(notes_fail, HEALTH_INDEX, 3,
 	"the indexer cannot read which accounts have changed (index-notes-unread in the log)");
 HEALTH_SIGNAL(tika_fails, HEALTH_INDEX, 2,
@@ -59,8 +62,10 @@ const struct setting search_settings[] = {
 		"With OpenSearch, the number of accounts that a node indexes concurrently."},
 	{"search.watch_rate", SETTING_NUMBER, &search_config.watch_rate, "100", 0, 1000000, NULL, true,
 		"Messages per second that the periodic scrub verifies against the search index; 0: the scrub skips the index."},
-	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 100, 3600000, NULL, true,
-		"With OpenSearch or PostgreSQL, the interval of the sweep for index updates whose notification was lost."},
+	{"search.sweep_interval", SETTING_DURATION, &search_config.sweep_interval_ms, "5 min", 0, 3600000, NULL, true,
+		"With OpenSearch or PostgreSQL, the maximum interval of the sweep for index updates whose notification was lost without notice. 0: every 5 min, but only where the committing node cannot update the index.", .level_5_default = "0"},
+	{"search.batch", SETTING_NUMBER, &search_config.batch, "1", 1, 1000, NULL, true,
+		"With OpenSearch, an account is indexed when a folder has received this many messages, when it is searched, and otherwise within a day. Searches read the rest. It does not apply with Tika or several data centres.", .level_5_default = "16"},
 	{"search.small_account", SETTING_BYTES, &search_config.small_bytes, "256 KiB", 0, MIB(16), NULL, true,
 		"An account with less mail than this gets no index file until its first FUZZY search. It does not apply with OpenSearch or Tika."},
 	{"search.text_limit", SETTING_BYTES, &search_config.text_bytes, "1 MiB", KIB(1), MIB(64), NULL, true,
@@ -87,8 +92,6 @@ const size_t search_setting_count = ARRAY_SIZE(search_settings);
 static bool is_behind(void *context, struct account_id account)
 {
 	struct search *search = context;
-	if (search_is_shared(search) && !missed_has_looked_at(search, account))
-		return true;
 	return backlog_has(&search->queue, account) ||
 	       (search->tika && backlog_has(&search->owed, account));
 }
@@ -130,14 +133,15 @@ struct search *search_new(struct mail_store *store, struct index *index)
 	struct search *search = HEAP_NEW(struct search);
 	search->store = store;
 	search->index = index;
-	mutex_init(&search->taking);
 	mutex_init(&search->pacing);
 	backlog_init(&search->queue, &index_options);
 	backlog_init(&search->owed, &attachment_options);
 	/* A restart has forgotten every account. */
 	backlog_forget(&search->queue);
-	missed_init(&search->missed);
 	mail_store_follow(store, is_behind, search);
+	if (search_is_shared(search))
+		commit_visit_follower(mail_store_commit(store), search, due_visit,
+			&search_config.sweep_interval_ms);
 	return search;
 }
 
@@ -158,6 +162,13 @@ void search_account_changed(struct search *search, struct account_id account)
 	backlog_put(&search->queue, account, delay_ns(search), NULL);
 }
 
+void search_committed(struct search *search, struct account_id account, uint64_t modseq)
+{
+	if (search)
+		backlog_put_commits(&search->queue, account, (struct commit_range){modseq, modseq},
+			delay_ns(search), NULL);
+}
+
 /* ---- A work group ---- */
 
 bool search_is_shared(const struct search *search)
@@ -169,7 +180,8 @@ static void take_work(void *context, const struct bus_notification *hint, struct
 {
 	struct search *search = context;
 	struct held_notification *held = held_notification_new(search->bus, work);
-	backlog_put(&search->queue, hint->account, delay_ns(search), held);
+	backlog_put_commits(&search->queue, hint->account,
+		(struct commit_range){hint->modseq, hint->modseq}, delay_ns(search), held);
 	held_notification_end(held);
 }
 
@@ -200,41 +212,10 @@ void search_follow_others(struct search *search, struct bus *bus)
 
 /* ---- The threads ---- */
 
-static bool sweeps(const struct search *search)
-{
-	return search_is_shared(search) || search->follows_others;
-}
-
-/* Queues the accounts that have dirty markers. If the queue fills up, a later call continues from
- * there. */
-static struct error *take_unsettled(struct op *op, struct search *search, uint64_t forgotten)
-{
-	struct account_id *accounts;
-	size_t count;
-	if (sweeps(search)) {
-		missed_request_sweep(&search->missed);
-		return NULL;
-	}
-	TRY(mail_store_unsettled(op, search->store, &accounts, &count));
-	if (forgotten != search->noted_forgotten)
-		search->noted = (struct account_id){0};
-	for (size_t i = 0; i < count; i++) {
-		if (memcmp(&accounts[i], &search->noted, sizeof(search->noted)) <= 0)
-			continue;
-		if (!backlog_hurry(&search->queue, accounts[i], 0)) {
-			search->noted_forgotten = forgotten + 1;
-			return NULL;
-		}
-		attachments_enqueue(search, accounts[i]);
-		search->noted = accounts[i];
-	}
-	return NULL;
-}
-
 static void find_unsettled(struct search *search, uint64_t forgotten)
 {
 	AUTO_OP(op, "index");
-	struct error *err = take_unsettled(&op, search, forgotten);
+	struct error *err = due_find_missed(&op, search, forgotten);
 	health_record(&notes_fail, &op, err);
 	if (!err) {
 		backlog_remember(&search->queue, forgotten);
@@ -323,7 +304,7 @@ static bool gives_up(
 static enum turn_end work_on(struct search *search, struct account_id account)
 {
 	AUTO_OP(op, "index");
-	bool more, owes = false;
+	bool more = false, may_wait, owes = false;
 	struct catch_up work = {.store = search->store,
 		.index = search->index,
 		.account = account,
@@ -333,7 +314,17 @@ static enum turn_end work_on(struct search *search, struct account_id account)
 		.keeper = &search->keeper,
 		.spares_small = true,
 		.owes = &owes};
-	struct error *err = run_turn(&op, search, &work, &more);
+	struct error *err = due_check_batch(&op, search, account, &may_wait);
+	if (may_wait)
+		return TURN_DONE;
+	if (!err)
+		err = run_turn(&op, search, &work, &more);
+	if (backlog_mark(&search->queue, account, 0, MARK_SWEPT) & MARK_SWEPT) {
+		metric_add(&found_behind, work.was_due);
+		if (err && !search->failures)
+			log_info(&op, "index-look-failed", FIELD_ID("account", &op, account.uuid),
+				FIELD_ERROR(&op, err));
+	}
 	if (owes)
 		attachments_enqueue(search, account);
 	if (!err) {
@@ -357,7 +348,6 @@ static enum turn_end work_on(struct search *search, struct account_id account)
 /* Returns false when the indexer is stopping. */
 static bool take_account(struct search *search, struct account_id *ret_account)
 {
-	AUTO_LOCK(&search->taking);
 	uint64_t forgotten;
 	while (!backlog_take(&search->queue, ret_account, &forgotten)) {
 		if (!forgotten)
@@ -387,8 +377,8 @@ void search_start(struct search *search)
 	search->thread_count = search_is_shared(search) ? search_config.threads : 1;
 	for (size_t i = 0; i < search->thread_count; i++)
 		background_start(&search->threads[i], "index", run, search);
-	if (sweeps(search))
-		missed_start(search);
+	if (search->follows_others)
+		due_start_rescans(search);
 	if (search->tika)
 		attachments_start(search);
 }
@@ -400,9 +390,7 @@ void search_stop(struct search *search)
 	atomic_store(&search->is_stopping, true);
 	backlog_stop(&search->queue);
 	backlog_stop(&search->owed);
-	missed_stop(&search->missed);
-	if (search->is_started && sweeps(search))
-		thread_join(search->missed.thread);
+	periodic_stop(&search->rescan);
 	for (size_t i = 0; search->is_started && i < search->thread_count; i++)
 		thread_join(search->threads[i]);
 	if (search->is_started && search->tika)
@@ -419,9 +407,7 @@ void search_free(struct search *search)
 	index_close(search->index);
 	backlog_done(&search->queue);
 	backlog_done(&search->owed);
-	missed_done(&search->missed);
 	tika_close(search->tika);
-	mutex_done(&search->taking);
 	hash_map_done(&search->adding_words);
 	mutex_done(&search->pacing);
 	free(search);

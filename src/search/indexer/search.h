@@ -71,9 +71,12 @@ void search_stop(struct search *search);
 /* Stops it, and closes the index. */
 void search_free(struct search *search);
 
-/* Queues a changed account without blocking; a callback for mail_store_listen(). If the queue is
+/* Queues a changed account without blocking, and does not wait for a batch. If the queue is
  * full, the account is found later through its dirty marker. */
 void search_account_changed(struct search *search, struct account_id account);
+
+/* The same for the commit at `modseq`, which may wait for a batch (search.batch). */
+void search_committed(struct search *search, struct account_id account, uint64_t modseq);
 
 /* Returns true if all nodes share one index, so that only one node needs each change
  * notification. */

@@ -3,6 +3,7 @@
 /* Inside search/ only. */
 
 #include "base/hash_map.h"
+#include "base/periodic.h"
 #include "base/sync.h"
 #include "storage/commit/sweep.h"
 #include "storage/follow/backlog.h"
@@ -17,6 +18,7 @@ struct search_config {
 	uint64_t rate;              /* messages indexed per second; 0: unlimited */
 	uint64_t watch_rate;        /* messages per second that the scrub verifies; 0: none */
 	uint64_t sweep_interval_ms; /* between sweeps for lost notifications */
+	uint64_t batch;             /* messages that a mailbox gathers for a shared index */
 	uint64_t small_bytes;       /* accounts with less mail get no index of their own accord */
 	uint64_t text_bytes;        /* limit per message */
 
@@ -37,40 +39,8 @@ extern struct search_config search_config;
 enum {
 	MARK_REBUILT = 1 << 0, /* its index is being rebuilt */
 	MARK_DOUBTED = 1 << 1, /* a search found missing or altered entries */
+	MARK_SWEPT = 1 << 2,   /* it was queued because of a dirty marker */
 };
-
-/* ---- missed.c: the sweep for lost notifications in a cluster ---- */
-
-struct looked_at;
-
-struct missed {
-	struct mutex lock; /* guards the members down to is_stopping */
-	struct condition wake;
-	/* The accounts of the last sweep, with their state, sorted by ID. */
-	struct looked_at *looked_at;
-	size_t count;
-	uint64_t looked_ns;
-	struct dirty_cursor cursor; /* after the last sweep */
-	bool is_wanted;             /* an early sweep was requested */
-	bool is_stopping;
-
-	pthread_t thread;
-	uint64_t complete_ns; /* sweep thread only: end of the last complete sweep; 0: never */
-};
-
-void missed_init(struct missed *missed);
-void missed_done(struct missed *missed);
-
-/* Starts the sweep thread, which queues the accounts whose index lags. */
-void missed_start(struct search *search);
-void missed_stop(struct missed *missed);
-
-/* Requests a sweep now, because notifications may have been lost. */
-void missed_request_sweep(struct missed *missed);
-
-/* Returns true if the sweeps have dealt with the account's old markers. Otherwise this node might
- * not notice a lost notification for it. */
-bool missed_has_looked_at(struct search *search, struct account_id account);
 
 struct search {
 	struct mail_store *store;
@@ -87,12 +57,14 @@ struct search {
 	_Atomic unsigned failures;    /* in a row */
 	struct search_keeper keeper;
 
-	struct mutex taking; /* held while waiting for the queue; guards the next two members */
+	/* The next four belong to the thread that backlog_take() has told to read the markers. */
 	/* Where to resume if the queue filled up while dirty accounts were being queued: the last
 	 * account that fitted, and the `forgotten` count that backlog_take() will report if nothing
 	 * else is dropped. */
 	struct account_id noted;
 	uint64_t noted_forgotten;
+	/* When the search for missed changes that is under way began, and the last complete one. */
+	uint64_t scanning_us, scanned_us;
 
 	struct tika *tika;   /* NULL: attachments are not indexed */
 	struct backlog owed; /* accounts that may have pending attachments */
@@ -100,8 +72,29 @@ struct search {
 	atomic_bool is_stopping;
 	unsigned times_away; /* consecutive waits for Tika; attachment thread only */
 
-	struct missed missed;
+	struct periodic rescan; /* with `follows_others` */
+	uint64_t rescan_ns;     /* when that is next due */
 };
+
+/* The index entries that one request lists. */
+#define LISTED_AT_ONCE 5000
+
+/* ---- due.c: when an account needs a turn ---- */
+
+/* Sets *ret_may_wait if the commits that the account was queued for can be left to a later batch.
+ */
+MUST_CHECK struct error *due_check_batch(
+	struct op *op, struct search *search, struct account_id account, bool *ret_may_wait);
+
+/* The part of a shared index in the store's sweep. */
+enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit);
+
+/* Queues the accounts whose notifications may have been lost. If the queue fills up, a later call
+ * continues from there. */
+MUST_CHECK struct error *due_find_missed(struct op *op, struct search *search, uint64_t forgotten);
+
+/* Has that done regularly, for an index of this node's own that follows other nodes. */
+void due_start_rescans(struct search *search);
 
 /* The indexer's threads yield to those that serve clients (nice(1)). */
 #define SEARCH_NICENESS 10
@@ -145,6 +138,7 @@ struct catch_up {
 	void *pace_context;
 	uint64_t came_before_us;            /* mail saved later may be skipped; 0: no limit */
 	bool is_worn;                       /* out: many documents are dead, so rebuild the index */
+	bool was_due;                       /* out: the index was behind */
 	bool is_time_up;                    /* start no further page */
 	bool spares_small;                  /* a small account gets no index */
 	bool is_needless;                   /* out: no index was made, since none is needed */
@@ -158,10 +152,9 @@ MUST_CHECK struct error *catch_up_run(struct op *op, struct catch_up *work, bool
 MUST_CHECK struct error *catch_up_is_spared(struct op *op, struct mail_store *store,
 	struct index *index, struct account_id account, bool *ret_is_spared);
 
-/* Checks whether a turn would change the index. *ret_progress is a digest that changes whenever any
- * node advances the index. */
+/* Checks whether a turn would change the index. */
 MUST_CHECK struct error *catch_up_is_due(struct op *op, struct mail_store *store,
-	struct index *index, struct account_id account, bool *ret_is_due, uint64_t *ret_progress);
+	struct index *index, struct account_id account, bool *ret_is_due);
 
 /* Rebuild an account in the staging index. `work` describes the live index. *ret_more is false once
  * the rebuild is complete. */

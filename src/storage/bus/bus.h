@@ -15,6 +15,8 @@ struct bus;
 struct bus_notification {
 	struct account_id account;
 	uint64_t modseq; /* 0: not known */
+	/* The sender does the work groups' part itself. Only for a bus with `can_skip_groups`. */
+	bool skips_groups;
 };
 
 /* Identifies a notification that was delivered to a work group, for bus_done(). */
@@ -79,6 +81,7 @@ struct bus {
 	struct bus_worker workers[BUS_WORKERS_MAX];
 	size_t worker_count;
 	bool reaches_others; /* it connects nodes in different processes */
+	bool can_skip_groups;
 	bool is_stopped;
 };
 

@@ -45,8 +45,11 @@ bool outbox_put(struct outbox *outbox, const struct outbox_entry *entry)
 	struct slice key = ID_SLICE(entry->hint.account);
 	struct waiting_entry *waiting = hash_map_find(&outbox->waiting, key);
 	if (waiting) {
+		const bool skips_groups =
+			entry->hint.skips_groups && waiting->entry.hint.skips_groups;
 		if (entry->hint.modseq >= waiting->entry.hint.modseq)
 			waiting->entry = *entry;
+		waiting->entry.hint.skips_groups = skips_groups;
 		return false;
 	}
 	if (outbox->waiting.count >= outbox->most) {

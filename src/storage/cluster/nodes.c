@@ -21,7 +21,9 @@ struct error *node_announce(struct op *op, struct engine *engine, const struct n
 		.sts_id = node->settings.sts_id,
 		.replication = node->settings.replication,
 		.content = node->settings.content,
-		.collect_ms = node->collect_ms};
+		.collect_ms = node->collect_ms,
+		.followers = node->followers,
+		.lacks_bus = node->lacks_bus};
 	struct mutations rows;
 	mutations_init(&rows, arena);
 	mutations_put(&rows, &node_table, key_shard(arena, 0, 0), key_id_row(arena, 0, node->id),
@@ -52,6 +54,8 @@ struct error *node_list(
 			.replication_lag_us = row.replication_lag_us,
 			.unreplicated_messages = row.unreplicated_messages,
 			.collect_ms = row.collect_ms,
+			.followers = row.followers,
+			.lacks_bus = row.lacks_bus,
 			.settings = {row.backup, row.shared_name, row.sts_id, row.replication,
 				row.content}};
 		if (!uuid_from_slice(slice_from(rows.rows[i].key, 1), &nodes[count++].id))

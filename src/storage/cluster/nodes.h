@@ -25,6 +25,9 @@ struct node_info {
 	/* The interval of its garbage collection. 0: others must not rely on it, because it is a
 	 * front node, is failing, or has a release that does not divide the work. */
 	uint64_t collect_ms;
+	/* The names of what follows its commits, separated by spaces; empty from older releases. */
+	struct slice followers;
+	bool lacks_bus; /* its change notifications do not reach the others */
 };
 
 /* A node that has not announced itself for this long drops out of the list. */

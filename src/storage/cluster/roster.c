@@ -14,6 +14,8 @@ struct roster_entry {
 	struct uuid id;
 	uint64_t seen_us;
 	uint64_t live_until_ns;
+	uint64_t clock_lag_us;
+	bool has_missed; /* the last update found no new heartbeat */
 };
 
 static struct roster_entry observe(
@@ -22,10 +24,23 @@ static struct roster_entry observe(
 	struct roster_entry entry = {.id = node->id, .seen_us = node->seen_us};
 	for (size_t i = 0; i < roster->count; i++) {
 		const struct roster_entry *before = &roster->entries[i];
-		if (uuid_equal(before->id, node->id))
-			entry.live_until_ns = before->seen_us == node->seen_us
-						      ? before->live_until_ns
-						      : now_ns + SILENT_NS;
+		if (!uuid_equal(before->id, node->id))
+			continue;
+		if (before->seen_us == node->seen_us) {
+			entry = *before;
+			/* After an outage of the store, the others need a moment to write theirs.
+			 */
+			if (!before->has_missed && before->live_until_ns &&
+				now_ns - roster->read_ns > 2 * SILENT_NS)
+				entry.live_until_ns = now_ns + 1;
+			entry.has_missed = true;
+			return entry;
+		}
+		/* The heartbeat was written after the last update. */
+		const uint64_t earliest_us =
+			clock_realtime_us() - (now_ns - roster->read_ns) / 1000;
+		entry.clock_lag_us = earliest_us - MIN_OF(earliest_us, node->seen_us);
+		entry.live_until_ns = now_ns + SILENT_NS;
 	}
 	return entry;
 }
@@ -33,8 +48,9 @@ static struct roster_entry observe(
 void roster_update(struct roster *roster, const struct node_info *self,
 	const struct node_info *nodes, size_t count, uint64_t now_ns)
 {
-	struct roster next = {
-		.live = 1, .entries = heap_alloc((count + 1) * sizeof(struct roster_entry))};
+	struct roster next = {.live = 1,
+		.read_ns = now_ns,
+		.entries = heap_alloc((count + 1) * sizeof(struct roster_entry))};
 	for (size_t i = 0; i < count; i++) {
 		const struct node_info *node = &nodes[i];
 		if (uuid_equal(node->id, self->id) ||
@@ -50,6 +66,16 @@ void roster_update(struct roster *roster, const struct node_info *self,
 	}
 	free(roster->entries);
 	*roster = next;
+}
+
+bool roster_is_live(const struct roster *roster, struct uuid node, uint64_t *ret_clock_lag_us)
+{
+	for (size_t i = 0; i < roster->count; i++)
+		if (uuid_equal(roster->entries[i].id, node)) {
+			*ret_clock_lag_us = roster->entries[i].clock_lag_us;
+			return roster->read_ns < roster->entries[i].live_until_ns;
+		}
+	return false;
 }
 
 void roster_done(struct roster *roster)

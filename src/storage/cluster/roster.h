@@ -12,6 +12,7 @@ struct roster {
 	unsigned live;        /* this node included */
 	unsigned index;       /* of this node among them, by id */
 	uint64_t fingerprint; /* changes when a node starts, falls silent or returns */
+	uint64_t read_ns;     /* of the last update */
 	struct roster_entry *entries;
 	size_t count;
 };
@@ -19,5 +20,8 @@ struct roster {
 /* Takes a result of node_list that was read at `now_ns` on the monotonic clock. */
 void roster_update(struct roster *roster, const struct node_info *self,
 	const struct node_info *nodes, size_t count, uint64_t now_ns);
+
+/* Is this other node alive? Then *ret_clock_lag_us is how far its clock is at least behind ours. */
+bool roster_is_live(const struct roster *roster, struct uuid node, uint64_t *ret_clock_lag_us);
 
 void roster_done(struct roster *roster);

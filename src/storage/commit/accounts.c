@@ -329,7 +329,7 @@ void commit_follow(struct commit *commit,
 	for (size_t i = COMMIT_FOLLOWERS_MAX; i-- > 0;) {
 		struct commit_follower *follower = &commit->followers[i];
 		if (follower->is_behind && follower->context == context)
-			follower->is_behind = NULL;
+			*follower = (struct commit_follower){0};
 		free_one = follower->is_behind ? free_one : follower;
 	}
 	assert(free_one || !is_behind);

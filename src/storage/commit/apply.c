@@ -353,6 +353,7 @@ void pending_projections_free(struct commit *commit)
 	hash_map_done(&commit->owed);
 	due_queue_done(&commit->due);
 	hash_map_done(&commit->sweep.unfinished);
+	hash_map_done(&commit->sweep.awaited);
 }
 
 static size_t list_due(struct op *op, struct commit *commit, struct account_id **ret_accounts)
@@ -554,7 +555,7 @@ static void resize_page(const struct turn *turn)
 			       ? rows
 			       : MAX_OF((rows ? rows : most) / 2, PAGE_ROWS_MIN);
 	else
-		rows += rows / 2;
+		rows += rows == 1 ? 1 : rows / 2;
 	turn->account->page_rows = rows < most && (turn->err || turn->log.has_more) ? rows : 0;
 }
 

@@ -98,6 +98,8 @@ struct commit {
 	struct commit_follower {
 		bool (*is_behind)(void *context, struct account_id account);
 		void *context;
+		sweep_visitor visit; /* may be NULL */
+		const uint64_t *interval_ms;
 	} followers[COMMIT_FOLLOWERS_MAX];
 	struct account_shard shards[ACCOUNT_SHARDS];
 	_Atomic size_t cached_bytes;

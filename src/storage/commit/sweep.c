@@ -1,8 +1,11 @@
-/* Sweeps the dirty markers: finds unfinished accounts, and retires old buckets.
+/* Sweeps the dirty markers: finds unfinished accounts, wakes the followers of their logs, and
+ * retires old buckets.
  *
- * A live node finishes its own work, so a marker is checked only twice: when its bucket has closed,
- * and two hours later, before it is dropped. Accounts that were found unfinished are checked in
- * every sweep. After a node has started or fallen silent, all markers are checked again.
+ * A live node finishes its own work, so a marker is normally checked only once: when it is two to
+ * three hours old, together with the account's other markers of that hour. After a node has started
+ * or fallen silent, all markers are checked. Where work can be lost without notice, each is also
+ * checked when its bucket has closed. Accounts that were found unfinished are checked in every
+ * sweep.
  *
  * `applied` may lag by a change or two (find_allowed_lag), and the head does not show whether their
  * projections are written. A live node has written them, so the sweep writes them again only when
@@ -21,6 +24,7 @@
 #include "base/metric.h"
 #include "storage/engine/reserve.h"
 #include "storage/schema/dirty.h"
+#include "storage/schema/feature_level.h"
 
 METRIC_COUNTER(swept, "swept_accounts_total", "Accounts checked by the sweeper");
 
@@ -38,6 +42,9 @@ HEALTH_SIGNAL(sweep_health, HEALTH_PROJECTIONS, 3,
 /* A dead node's last commits may land late, so open buckets are checked this long after a change.
  */
 #define ALERT_NS (120 * NS_PER_S)
+/* The buckets that were open during that time have closed this long after the change. */
+#define WARY_NS (600 * NS_PER_S)
+#define BUCKETS_PER_HOUR 12
 /* This many unreadable accounts in a row end the sweep. */
 #define UNREADABLE_RUN_MAX 8
 #define BATCH 256
@@ -53,6 +60,9 @@ struct sweep {
 	uint64_t now_us;
 	uint64_t shards;
 	struct unreadable_accounts unread; /* consecutive ones */
+	struct hash_map checked,
+		visited;         /* the accounts of recent buckets that have had their turn */
+	struct hash_map decided; /* shard and account of old markers -> enum marker_fate + 1 */
 	bool is_partial;
 	bool is_alert;                       /* a node may have died */
 	char trouble[HEALTH_DETAIL_MAX + 4]; /* of the last account that could not be read */
@@ -206,56 +216,55 @@ size_t commit_list_unfinished(
 	return count;
 }
 
-/* ---- Recent buckets ---- */
+/* ---- Followers ---- */
 
-/* `checked` holds the accounts that this sweep has checked already. */
-static struct error *check_once(
-	struct sweep *s, struct hash_map *checked, struct account_id account)
+void commit_visit_follower(struct commit *commit, const void *context, sweep_visitor visit,
+	const uint64_t *interval_ms)
 {
-	struct inspection found;
-	if (hash_map_find(checked, ID_SLICE(account)))
-		return NULL;
-	hash_map_put(checked, ID_SLICE(account), s);
-	return check_account(s, account, false, &found);
-}
-
-static struct error *check_bucket(struct sweep *s, struct hash_map *checked, struct bucket_id id)
-{
-	struct bucket bucket;
-	struct account_id account;
-	TRY(check_running(s));
-	TRY(bucket_read(s->op, s->commit->engine, &dirty_table, id, &bucket));
-	for (size_t i = 0; i < bucket.count; i++)
-		if (account_of(&bucket.pending[i], &account))
-			TRY(check_once(s, checked, account));
-	return NULL;
-}
-
-static struct error *check_recent(struct sweep *s, struct hash_map *checked)
-{
-	struct sweep_state *state = &s->commit->sweep;
-	struct account_id *accounts;
-	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
-	uint32_t first_open = first_open_bucket(s->now_us);
-	uint32_t first = MAX_OF(first_kept(s->now_us), MIN_OF(state->next_bucket, first_open));
-	s->is_alert = !state->share.count || !state->next_bucket ||
-		      clock_monotonic_ns() < state->changed_ns + ALERT_NS;
-	uint32_t end = s->is_alert ? bucket_at(s->now_us + CLOCK_AHEAD_US) + 1 : first_open;
-	for (uint32_t slice = end; slice-- > first;)
-		for (uint8_t shard = 0; shard < DIRTY_SHARDS; shard++) {
-			if (!(s->shards >> shard & 1))
-				continue;
-			struct arena_mark mark = arena_mark(&s->op->arena);
-			TRY(op_release(s->op, mark,
-				check_bucket(s, checked, (struct bucket_id){shard, slice})));
+	for (size_t i = 0; i < COMMIT_FOLLOWERS_MAX; i++)
+		if (commit->followers[i].context == context) {
+			commit->followers[i].visit = visit;
+			commit->followers[i].interval_ms = interval_ms;
 		}
-	state->next_bucket = first_open;
-	for (size_t i = 0; i < count; i++)
-		TRY(check_once(s, checked, accounts[i]));
-	return NULL;
 }
 
-/* ---- Old buckets ---- */
+/* Consumers run only in an account's home, and older releases expect their work from the bus. */
+bool commit_is_followed_locally(struct commit *commit)
+{
+	if (!features_allow(FEATURE_LEVEL_5) || commit->engine->has_remote_datacenters ||
+		sites_are_several(commit->engine->sites))
+		return false;
+	AUTO_LOCK(&commit->pending_lock);
+	return !commit->sweep.wanted.followers_differ;
+}
+
+/* The shortest interval that a follower asks for, or UINT64_MAX. */
+static uint64_t routine_interval_us(const struct commit *commit)
+{
+	uint64_t shortest_us = UINT64_MAX;
+	for (size_t i = 0; i < COMMIT_FOLLOWERS_MAX; i++)
+		if (commit->followers[i].visit && *commit->followers[i].interval_ms)
+			shortest_us = MIN_OF(shortest_us, *commit->followers[i].interval_ms * 1000);
+	return shortest_us;
+}
+
+static enum marker_fate visit_followers(struct sweep *s, struct sweep_visit visit)
+{
+	enum marker_fate highest = MARKER_GOES;
+	struct arena_mark mark = arena_mark(&s->op->arena);
+	for (size_t i = 0; i < COMMIT_FOLLOWERS_MAX; i++) {
+		const struct commit_follower *follower = &s->commit->followers[i];
+		enum marker_fate fate = MARKER_GOES;
+		if (follower->visit)
+			fate = follower->visit(s->op, follower->context, &visit);
+		else if (visit.reason == VISIT_LAST && follower->is_behind &&
+			 follower->is_behind(follower->context, visit.account))
+			fate = MARKER_MOVES;
+		highest = MAX_OF(highest, fate);
+	}
+	arena_release(&s->op->arena, mark);
+	return highest;
+}
 
 bool is_follower_behind(const struct commit *commit, struct account_id account, const void *except)
 {
@@ -267,6 +276,83 @@ bool is_follower_behind(const struct commit *commit, struct account_id account, 
 	}
 	return false;
 }
+
+/* ---- Recent buckets ---- */
+
+static struct error *check_once(struct sweep *s, struct account_id account)
+{
+	struct inspection found;
+	return hash_map_put(&s->checked, ID_SLICE(account), s)
+		       ? NULL
+		       : check_account(s, account, false, &found);
+}
+
+static struct error *check_bucket(struct sweep *s, struct bucket_id id, bool with_followers)
+{
+	struct bucket bucket;
+	struct sweep_visit visit = {
+		.reason = s->commit->sweep.next_bucket ? VISIT_ROUTINE : VISIT_RECOVERY};
+	TRY(check_running(s));
+	TRY(bucket_read(s->op, s->commit->engine, &dirty_table, id, &bucket));
+	for (size_t i = 0; i < bucket.count; i++) {
+		if (!account_of(&bucket.pending[i], &visit.account))
+			continue;
+		TRY(id.shard < DIRTY_FOLLOWED ? check_once(s, visit.account) : check_running(s));
+		if (with_followers && !hash_map_put(&s->visited, ID_SLICE(visit.account), s))
+			visit_followers(s, visit);
+	}
+	return NULL;
+}
+
+/* Where the shard's buckets that are due for retirement end. That advances by an hour
+ * at a time, and at another minute for each shard. */
+static uint32_t retire_end(const struct sweep *s, uint8_t shard)
+{
+	const uint32_t end = first_kept(s->now_us);
+	return end - MIN_OF(end, (end + shard) % BUCKETS_PER_HOUR);
+}
+
+static struct error *check_recent(struct sweep *s)
+{
+	struct sweep_state *state = &s->commit->sweep;
+	struct account_id *accounts;
+	size_t count = commit_list_unfinished(s->op, s->commit, &accounts);
+
+	/* A bucket is open until it has closed by the slowest clock. */
+	const uint32_t first_open =
+		first_open_bucket(s->now_us - MIN_OF(s->now_us, state->share.clock_lag_us));
+	const uint32_t all_end = bucket_at(s->now_us + CLOCK_AHEAD_US) + 1;
+	const uint64_t interval_us = routine_interval_us(s->commit);
+	const uint64_t calm_ns = clock_monotonic_ns() - state->changed_ns;
+	s->is_alert = !state->share.count || !state->next_bucket || calm_ns < ALERT_NS;
+	uint32_t visit_end = 0;
+	if (!state->next_bucket || interval_us < DIRTY_BUCKET_US)
+		visit_end = all_end;
+	else if (interval_us != UINT64_MAX || calm_ns < WARY_NS ||
+		 !commit_is_followed_locally(s->commit))
+		visit_end = first_open;
+
+	for (uint8_t shard = 0; shard < dirty_list.shards; shard++) {
+		if (!(s->shards >> shard & 1))
+			continue;
+		const uint32_t from = MIN_OF(state->next_bucket, first_open);
+		const uint32_t first = MAX_OF(retire_end(s, shard), from);
+		const uint32_t end = s->is_alert && shard < DIRTY_FOLLOWED ? all_end : visit_end;
+		for (uint32_t number = end; number-- > first;) {
+			struct arena_mark mark = arena_mark(&s->op->arena);
+			TRY(op_release(s->op, mark,
+				check_bucket(
+					s, (struct bucket_id){shard, number}, number < visit_end)));
+		}
+	}
+	state->next_bucket = first_open;
+
+	for (size_t i = 0; i < count; i++)
+		TRY(check_once(s, accounts[i]));
+	return NULL;
+}
+
+/* ---- Old buckets ---- */
 
 /* Finds the markers of accounts that certainly do not exist, with concurrent reads. If a read
  * fails, none is found, and each account's own check reports the failure. */
@@ -297,43 +383,108 @@ static void find_absent(
 		ret_is_absent[marker_of[i]] = !reads[i].found;
 }
 
-/* Gives a receipt to each marker that is not needed in its bucket any more. A marker that only a
- * follower or a damaged account needs moves to the current bucket, so that the old one can go. One
- * with unfinished work stays, and that of a lagging account moves to the bucket of its first
- * unapplied change; commit_applied_before relies on both. */
+/* Identifies an account's markers in one shard. */
+static struct slice markers_key(
+	struct sweep *s, struct bucket_id id, const struct engine_row *marker)
+{
+	struct account_id account = {0};
+	(void)account_of(marker, &account);
+	return key_id_row(&s->op->arena, id.shard, account.uuid);
+}
+
+/* A marker waits only once, so that a follower that is stuck does not keep the old bucket. */
+static enum marker_fate ask_followers(
+	struct sweep *s, struct bucket_id id, struct slice key, struct account_id account)
+{
+	struct hash_map *awaited = &s->commit->sweep.awaited;
+	const uintptr_t end = retire_end(s, id.shard);
+	const uintptr_t awaited_end = (uintptr_t)hash_map_remove(awaited, key);
+	if (awaited_end == end)
+		return is_follower_behind(s->commit, account, NULL) ? MARKER_MOVES : MARKER_GOES;
+
+	const enum marker_fate fate = visit_followers(
+		s, (struct sweep_visit){account, VISIT_LAST, id.number * DIRTY_BUCKET_US});
+	if (fate != MARKER_WAITS)
+		return fate;
+	if (awaited_end)
+		return MARKER_MOVES;
+	hash_map_put(awaited, key, (void *)end);
+	return MARKER_WAITS;
+}
+
+/* Decides about all the old markers of an account. If only a follower or a damaged account needs
+ * them, they move to the current bucket, so that the old ones can go. With unfinished work they
+ * stay, and those of a lagging account move to the bucket of its first unapplied change;
+ * commit_applied_before relies on both. */
+static struct error *decide(struct sweep *s, struct bucket_id id, const struct engine_row *marker,
+	bool is_absent, struct mutations *moved, enum marker_fate *ret_fate)
+{
+	struct arena *arena = &s->op->arena;
+	struct account_id account;
+	struct inspection found = {s->commit->engine, FOUND_CLEAN};
+	*ret_fate = MARKER_GOES;
+	TRY(check_running(s));
+	if (!account_of(marker, &account))
+		return NULL;
+	if (id.shard < DIRTY_FOLLOWED && !is_absent)
+		TRY(check_account(s, account, true, &found));
+
+	const bool is_lagging = found.finding == FOUND_LAGGING;
+	if (found.finding != FOUND_CLEAN && found.finding != FOUND_DAMAGED && !is_lagging) {
+		/* A busy account may always have unfinished work, which must not delay its
+		 * followers. */
+		visit_followers(
+			s, (struct sweep_visit){account, VISIT_LAST, id.number * DIRTY_BUCKET_US});
+		*ret_fate = MARKER_WAITS;
+		return NULL;
+	}
+
+	*ret_fate = ask_followers(s, id, markers_key(s, id, marker), account);
+	if (*ret_fate == MARKER_GOES &&
+		(found.finding != FOUND_CLEAN || s->commit->sweep.share.keeps_markers))
+		*ret_fate = MARKER_MOVES;
+	const uint64_t now_us = clock_realtime_us();
+	if (*ret_fate == MARKER_MOVES)
+		mutations_put(moved, &dirty_table,
+			key_shard(
+				arena, id.shard, bucket_at(is_lagging ? found.lags_from : now_us)),
+			marker->key, row_encode_in(arena, &dirty_row, &(struct dirty){0}), now_us);
+	return NULL;
+}
+
+/* Gives a receipt to each marker that is not needed in its bucket any more. All were old when the
+ * sweep began, so one check of an account serves its markers in later buckets too. A move is
+ * durable before any of their receipts, because a failure ends the sweep. */
 static struct error *finish_markers(struct sweep *s, struct bucket_id id, struct slice partition,
 	const struct engine_row *markers, size_t count)
 {
 	struct arena *arena = &s->op->arena;
 	struct engine *engine = s->commit->engine;
-	uint64_t now_us = clock_realtime_us();
+	struct engine_row *undecided = ARENA_ARRAY(arena, struct engine_row, count);
+	size_t undecided_count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (!hash_map_find(&s->decided, markers_key(s, id, &markers[i])))
+			undecided[undecided_count++] = markers[i];
+
 	bool is_absent[BATCH] = {0};
 	struct mutations moved, receipts;
 	mutations_init(&moved, arena);
-	mutations_init(&receipts, arena);
-	if (engine->is_shared && !sites_are_several(engine->sites))
-		find_absent(s, markers, count, is_absent);
-	for (size_t i = 0; i < count; i++) {
-		struct account_id account;
-		struct inspection found = {engine, FOUND_CLEAN};
-		bool is_valid = account_of(&markers[i], &account);
-		TRY(check_running(s));
-		if (is_valid && id.shard < DIRTY_FOLLOWED && !is_absent[i])
-			TRY(check_account(s, account, true, &found));
-		const bool is_lagging = found.finding == FOUND_LAGGING;
-		if (found.finding != FOUND_CLEAN && found.finding != FOUND_DAMAGED && !is_lagging)
-			continue;
-		if (is_valid && (found.finding != FOUND_CLEAN ||
-					is_follower_behind(s->commit, account, NULL)))
-			mutations_put(&moved, &dirty_table,
-				key_shard(arena, id.shard,
-					bucket_at(is_lagging ? found.lags_from : now_us)),
-				markers[i].key,
-				row_encode_in(arena, &dirty_row, &(struct dirty){0}), now_us);
-		bucket_put_receipt(
-			&receipts, &dirty_table, partition, markers[i].key, markers[i].version);
+	if (undecided_count && engine->is_shared && !sites_are_several(engine->sites))
+		find_absent(s, undecided, undecided_count, is_absent);
+	for (size_t i = 0; i < undecided_count; i++) {
+		enum marker_fate fate;
+		TRY(decide(s, id, &undecided[i], is_absent[i], &moved, &fate));
+		hash_map_put(&s->decided, markers_key(s, id, &undecided[i]),
+			(void *)((uintptr_t)fate + 1));
 	}
 	TRY(engine_write(engine, s->op, moved.items, moved.count, DURABLE));
+
+	mutations_init(&receipts, arena);
+	for (size_t i = 0; i < count; i++)
+		if ((uintptr_t)hash_map_find(&s->decided, markers_key(s, id, &markers[i])) !=
+			MARKER_WAITS + 1)
+			bucket_put_receipt(&receipts, &dirty_table, partition, markers[i].key,
+				markers[i].version);
 	return engine_write(engine, s->op, receipts.items, receipts.count, DURABLE);
 }
 
@@ -361,10 +512,14 @@ static struct error *retire_old(struct sweep *s)
 	if (state->retired_us && s->now_us >= state->retired_us &&
 		s->now_us - state->retired_us <= RETIRE_EVERY_US)
 		return NULL;
+	/* The node has yet to learn which followers the others have. */
+	if (!state->share.count && state->share.keeps_markers)
+		return NULL;
 	TRY(buckets_list(s->op, engine, &dirty_list, &old, &ids, &count));
 	for (size_t i = 0; i < count; i++) {
 		struct arena_mark mark = arena_mark(&s->op->arena);
-		TRY(op_release(s->op, mark, finish_bucket(s, ids[i])));
+		if (ids[i].number < retire_end(s, ids[i].shard))
+			TRY(op_release(s->op, mark, finish_bucket(s, ids[i])));
 	}
 	struct error *err = buckets_retire(s->op, engine, &dirty_list, &old);
 	/* While a data centre is cut off the buckets stay, and the next attempt is soon enough. */
@@ -394,7 +549,9 @@ static bool is_same_share(const struct sweep_share *a, const struct sweep_share 
 bool commit_sweep_is_urgent(struct commit *commit)
 {
 	AUTO_LOCK(&commit->pending_lock);
-	return !is_same_share(&commit->sweep.wanted, &commit->sweep.share);
+	return !is_same_share(&commit->sweep.wanted, &commit->sweep.share) ||
+	       (clock_monotonic_ns() - commit->sweep.begun_ns) / 1000 >=
+		       routine_interval_us(commit);
 }
 
 static uint64_t shards_of(const struct commit *commit, const struct sweep_share *share)
@@ -412,11 +569,14 @@ static uint64_t take_share(struct commit *commit)
 	struct sweep_state *state = &commit->sweep;
 	AUTO_LOCK(&commit->pending_lock);
 	if (!is_same_share(&state->wanted, &state->share)) {
-		state->share = state->wanted;
 		state->changed_ns = clock_monotonic_ns();
 		state->next_bucket = 0;
 		state->retired_us = 0;
+		hash_map_done(&state->awaited);
+		hash_map_init(&state->awaited);
 	}
+	state->share = state->wanted;
+	state->begun_ns = clock_monotonic_ns();
 	return shards_of(commit, &state->share);
 }
 
@@ -432,14 +592,14 @@ struct error *commit_sweep(struct op *op, struct commit *commit)
 		.now_us = clock_realtime_us(),
 		.shards = take_share(commit)};
 	USE_DISK_RESERVE(op); /* garbage collection waits for the receipts */
-	struct hash_map checked;
-	hash_map_init(&checked);
 	struct error *err = check_running(&s);
 	if (!err)
-		err = check_recent(&s, &checked);
-	hash_map_done(&checked);
+		err = check_recent(&s);
+	hash_map_done(&s.checked);
+	hash_map_done(&s.visited);
 	if (!err)
 		err = retire_old(&s);
+	hash_map_done(&s.decided);
 	bool has_skipped = !err && s.trouble[0];
 	health_record(&sweep_health, op,
 		has_skipped ? op_fail(op, ERR_UNAVAILABLE, "%s", s.trouble) : err);
@@ -466,12 +626,12 @@ static struct error *add_accounts(
 }
 
 /* Old buckets are read first, so a marker that is moved meanwhile is seen in one of them. */
-static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t shards,
-	uint32_t first, uint32_t end, struct account_id **ret_accounts, size_t *ret_count)
+struct error *commit_list_changed(struct op *op, struct commit *commit, uint64_t since_us,
+	struct account_id **ret_accounts, size_t *ret_count)
 {
 	uint64_t now_us = clock_realtime_us();
 	const struct bucket_range all = {
-		shards, first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
+		used_shards(commit), first_kept(now_us), bucket_at(now_us + CLOCK_AHEAD_US) + 1};
 	struct bucket_id *ids;
 	size_t count;
 	struct hash_map found;
@@ -482,7 +642,7 @@ static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t s
 	hash_map_init(&found);
 	for (size_t i = 0; !err && i < count; i++) {
 		struct arena_mark mark = arena_mark(&op->arena);
-		if (ids[i].number >= first && ids[i].number < end)
+		if (ids[i].number >= first_open_bucket(MIN_OF(since_us, now_us)))
 			err = op_release(
 				op, mark, add_accounts(op, commit->engine, ids[i], &found));
 	}
@@ -498,38 +658,7 @@ static struct error *list_dirty(struct op *op, struct commit *commit, uint64_t s
 struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count)
 {
-	return list_dirty(op, commit, used_shards(commit), 0, UINT32_MAX, ret_accounts, ret_count);
-}
-
-static struct sweep_share wanted_share(struct commit *commit)
-{
-	AUTO_LOCK(&commit->pending_lock);
-	return commit->sweep.wanted;
-}
-
-bool commit_cursor_has_share(struct commit *commit, const struct dirty_cursor *cursor)
-{
-	const struct sweep_share share = wanted_share(commit);
-	return cursor->next_bucket && is_same_share(&cursor->share, &share);
-}
-
-struct error *commit_list_changed(struct op *op, struct commit *commit, bool divides,
-	struct dirty_cursor *inout_cursor, struct account_id **ret_accounts, size_t *ret_count)
-{
-	const struct dirty_cursor now = {
-		wanted_share(commit), first_open_bucket(clock_realtime_us())};
-	const uint64_t shards = divides && inout_cursor->next_bucket ? shards_of(commit, &now.share)
-								     : used_shards(commit);
-	/* The clock may have gone back. */
-	const uint32_t first = is_same_share(&now.share, &inout_cursor->share)
-				       ? MIN_OF(inout_cursor->next_bucket, now.next_bucket)
-				       : 0;
-	/* An open bucket must be read again when it has closed. So it is left until then, unless
-	 * the caller comes more often than buckets close. */
-	const uint32_t end = first && first < now.next_bucket ? now.next_bucket : UINT32_MAX;
-	TRY(list_dirty(op, commit, shards, first, end, ret_accounts, ret_count));
-	*inout_cursor = now;
-	return NULL;
+	return commit_list_changed(op, commit, 0, ret_accounts, ret_count);
 }
 
 struct error *commit_applied_before(struct op *op, struct commit *commit, uint64_t *ret_us)

@@ -1,6 +1,7 @@
 #pragma once
 
-/* The sweep finds the work that a crashed node left unfinished, by the dirty markers. */
+/* The sweep finds the work that a crashed node left unfinished, by the dirty markers. It is the
+ * safety net of the projections, the shared search index and the consumers. */
 
 #include "base/hash_map.h"
 #include "storage/commit/commit.h"
@@ -10,6 +11,9 @@
 struct sweep_share {
 	unsigned index, count; /* among the live nodes; count 0: unknown, so the node sweeps all */
 	uint64_t roster;       /* changes when a node starts or falls silent */
+	uint64_t clock_lag_us; /* how far the slowest node's clock is behind this one */
+	bool followers_differ; /* a live node has other followers than this one */
+	bool keeps_markers;    /* another node has a follower that this one lacks, or may have */
 };
 
 /* Part of struct commit. All zero is the state at startup. */
@@ -17,15 +21,49 @@ struct sweep_state {
 	struct sweep_share wanted; /* under pending_lock; the rest belongs to the sweeping thread */
 	struct sweep_share share;
 	uint64_t changed_ns;        /* when `share` last changed */
+	uint64_t begun_ns;          /* of the last sweep */
 	uint32_t next_bucket;       /* earlier buckets have been checked; 0: none has */
 	uint64_t retired_us;        /* when old buckets were last retired */
 	struct hash_map unfinished; /* account_id -> non-NULL: checked in every sweep */
+	struct hash_map awaited;    /* shard and account -> retire_end() when it got MARKER_WAITS */
 };
+
+enum visit_reason {
+	VISIT_ROUTINE,  /* a notification may have been lost without notice */
+	VISIT_RECOVERY, /* a node has started or died, and its queues are lost */
+	VISIT_LAST,     /* the markers are old enough to go */
+};
+
+struct sweep_visit {
+	struct account_id account;
+	enum visit_reason reason;
+	uint64_t marked_us; /* with VISIT_LAST: the time of the oldest marker */
+};
+
+/* What a follower requires of the markers at VISIT_LAST. The highest value of any counts. */
+enum marker_fate {
+	MARKER_GOES,
+	MARKER_WAITS, /* work was queued; ten minutes later, `is_behind` decides */
+	MARKER_MOVES, /* to the current bucket */
+};
+
+/* Queues whatever the follower may have missed. It may read rows, but must use no other service. */
+typedef enum marker_fate (*sweep_visitor)(
+	struct op *op, void *context, const struct sweep_visit *visit);
+
+/* Has the sweep wake the follower that commit_follow() has registered with this context.
+ * *interval_ms is its setting for routine visits; 0: it needs none. */
+void commit_visit_follower(struct commit *commit, const void *context, sweep_visitor visit,
+	const uint64_t *interval_ms);
+
+/* Can every node do all that follows its own commits? Any thread. */
+bool commit_is_followed_locally(struct commit *commit);
 
 /* Any thread. */
 void commit_share_sweep(struct commit *commit, struct sweep_share share);
 
-/* True if the share has changed since the last sweep began. For the sweeping thread. */
+/* True if the share has changed since the last sweep began, or a follower's interval has passed.
+ * For the sweeping thread. */
 bool commit_sweep_is_urgent(struct commit *commit);
 
 /* The accounts that the last sweep left unfinished, in the arena. For the sweeping thread. */
@@ -36,20 +74,9 @@ size_t commit_list_unfinished(
 MUST_CHECK struct error *commit_list_dirty(
 	struct op *op, struct commit *commit, struct account_id **ret_accounts, size_t *ret_count);
 
-/* How far a follower of the logs has read the markers. All zero: not at all. */
-struct dirty_cursor {
-	struct sweep_share share;
-	uint32_t next_bucket;
-};
-
-/* As commit_list_dirty, but only the accounts that may have changed since the cursor, which it
- * advances. With `divides`, each node lists its share of the shards, and all of that share's
- * markers again after a node has started or died. A zero cursor lists every marker. */
-MUST_CHECK struct error *commit_list_changed(struct op *op, struct commit *commit, bool divides,
-	struct dirty_cursor *inout_cursor, struct account_id **ret_accounts, size_t *ret_count);
-
-/* Was the cursor advanced with this node's present share? */
-bool commit_cursor_has_share(struct commit *commit, const struct dirty_cursor *cursor);
+/* As commit_list_dirty, but only the accounts that may have changed since that time. */
+MUST_CHECK struct error *commit_list_changed(struct op *op, struct commit *commit,
+	uint64_t since_us, struct account_id **ret_accounts, size_t *ret_count);
 
 /* Stores `applied` now if it was left to the account's next commit, for a caller that needs the
  * stored mark. */

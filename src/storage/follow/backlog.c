@@ -122,12 +122,15 @@ static void schedule(struct backlog *backlog, struct waiting *waiting, uint64_t 
 }
 
 /* NULL: there is no room. */
-static struct waiting *put(struct backlog *backlog, struct account_id account, uint64_t delay_ns)
+static struct waiting *put(struct backlog *backlog, struct account_id account,
+	struct commit_range commits, uint64_t delay_ns)
 {
 	uint64_t now_ns = clock_monotonic_ns();
 	struct waiting *waiting = find(backlog, account);
 	if (waiting) {
 		waiting->renewed_ns = waiting->renewed_ns ? waiting->renewed_ns : now_ns;
+		waiting->commits.first = MIN_OF(waiting->commits.first, commits.first);
+		waiting->commits.last = MAX_OF(waiting->commits.last, commits.last);
 		return waiting;
 	}
 	if (backlog->waiting.count >= WAITING_MAX) {
@@ -137,6 +140,7 @@ static struct waiting *put(struct backlog *backlog, struct account_id account, u
 	}
 	waiting = HEAP_NEW(struct waiting);
 	waiting->account = account;
+	waiting->commits = commits;
 	waiting->since_ns = now_ns;
 	hash_map_put(&backlog->waiting, ID_SLICE(account), waiting);
 	count(backlog->options->waiting, 1);
@@ -158,8 +162,14 @@ static void hold(struct backlog *backlog, struct waiting *waiting, struct held_n
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
 	struct held_notification *hint)
 {
+	return backlog_put_commits(backlog, account, ANY_COMMIT, delay_ns, hint);
+}
+
+bool backlog_put_commits(struct backlog *backlog, struct account_id account,
+	struct commit_range commits, uint64_t delay_ns, struct held_notification *hint)
+{
 	AUTO_LOCK(&backlog->lock);
-	struct waiting *waiting = put(backlog, account, delay_ns);
+	struct waiting *waiting = put(backlog, account, commits, delay_ns);
 	if (waiting)
 		hold(backlog, waiting, hint);
 	return waiting;
@@ -168,7 +178,7 @@ bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t de
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks)
 {
 	AUTO_LOCK(&backlog->lock);
-	struct waiting *waiting = put(backlog, account, 0);
+	struct waiting *waiting = put(backlog, account, ANY_COMMIT, 0);
 	if (!waiting)
 		return false;
 	waiting->marks |= marks;
@@ -194,6 +204,8 @@ static void begin_turn(struct backlog *backlog, struct waiting *waiting)
 {
 	due_queue_remove(&backlog->due, &waiting->entry);
 	waiting->renewed_ns = 0;
+	waiting->commits_of_turn = waiting->commits;
+	waiting->commits = (struct commit_range){UINT64_MAX, 0};
 	/* An unfinished turn's notification stays held, unless a newer one replaces it. */
 	if (waiting->hint) {
 		end_hint(backlog, &waiting->hint_of_turn);
@@ -217,6 +229,7 @@ bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint6
 		uint64_t next_ns = needs_rescan ? backlog->rescan_ns : UINT64_MAX;
 		if (needs_rescan && next_ns <= now_ns) {
 			*ret_forgotten = backlog->forgotten;
+			backlog->rescan_ns = UINT64_MAX; /* no other thread joins in */
 			return false;
 		}
 		struct due_entry *first = backlog->due.count ? backlog->due.heap[1] : NULL;
@@ -268,10 +281,18 @@ void backlog_give_back(struct backlog *backlog, struct account_id account, const
 			condition_signal(&backlog->wake);
 		return;
 	}
+	if (turn->end != TURN_DONE)
+		waiting->commits = ANY_COMMIT;
 	set_retrying(backlog, waiting, turn->end == TURN_RETRIES);
 	waiting->failures = turn->end == TURN_FAILED ? waiting->failures + 1 : 0;
 	waiting->faults = turn->end == TURN_FAILED ? waiting->faults : 0;
 	schedule(backlog, waiting, now_ns + pause_after(backlog, waiting, turn));
+}
+
+struct commit_range backlog_commits(struct backlog *backlog, struct account_id account)
+{
+	AUTO_LOCK(&backlog->lock);
+	return find(backlog, account)->commits_of_turn;
 }
 
 unsigned backlog_count_fault(struct backlog *backlog, struct account_id account)
@@ -293,6 +314,7 @@ void backlog_remember(struct backlog *backlog, uint64_t forgotten)
 {
 	AUTO_LOCK(&backlog->lock);
 	backlog->remembered = forgotten;
+	backlog->rescan_ns = 0;
 }
 
 void backlog_remember_later(struct backlog *backlog, uint64_t at_ns)

@@ -41,6 +41,12 @@ struct backlog_options {
 	struct metric *waiting, *retrying, *forgotten, *lag;
 };
 
+/* The MODSEQs of the first and last commit for which an account waits. */
+struct commit_range {
+	uint64_t first, last;
+};
+#define ANY_COMMIT ((struct commit_range){0, UINT64_MAX})
+
 struct waiting {
 	struct due_entry entry; /* first; in the queue unless its turn is under way */
 	struct account_id account;
@@ -49,6 +55,7 @@ struct waiting {
 	unsigned failures;   /* consecutive */
 	unsigned faults;     /* those of them that were the account's own */
 	unsigned marks;      /* bits that the follower defines */
+	struct commit_range commits, commits_of_turn;
 	bool is_retrying;
 	struct held_notification *hint, *hint_of_turn;
 };
@@ -82,6 +89,9 @@ void backlog_pause(struct backlog *backlog, uint64_t until_ns);
  * there is one and it is to be held. False: there is no room. */
 bool backlog_put(struct backlog *backlog, struct account_id account, uint64_t delay_ns,
 	struct held_notification *hint);
+/* The same, if the commits are known. */
+bool backlog_put_commits(struct backlog *backlog, struct account_id account,
+	struct commit_range commits, uint64_t delay_ns, struct held_notification *hint);
 /* Makes the account due at once, even after a failure, and sets these marks. False: no room. */
 bool backlog_hurry(struct backlog *backlog, struct account_id account, unsigned marks);
 
@@ -94,6 +104,9 @@ unsigned backlog_mark(
  * passes that value to backlog_remember. NULL: the caller watches for lost accounts itself. */
 bool backlog_take(struct backlog *backlog, struct account_id *ret_account, uint64_t *ret_forgotten);
 void backlog_give_back(struct backlog *backlog, struct account_id account, const struct turn *turn);
+
+/* The commits that the turn under way is for. */
+struct commit_range backlog_commits(struct backlog *backlog, struct account_id account);
 
 /* Counts the turn under way as the account's own fault. Returns how many since its last success. */
 unsigned backlog_count_fault(struct backlog *backlog, struct account_id account);

@@ -20,7 +20,9 @@ ROW(node_row, node,
 	COLUMN(node, replication, COLUMN_TEXT),
 	COLUMN(node, host, COLUMN_TEXT),
 	COLUMN(node, content, COLUMN_TEXT),
-	COLUMN(node, collect_ms, COLUMN_U64));
+	COLUMN(node, collect_ms, COLUMN_U64),
+	COLUMN(node, followers, COLUMN_TEXT),
+	COLUMN(node, lacks_bus, COLUMN_U8));
 
 ROW(node_steps_row, node_steps,
 	COLUMN(node_steps, name, COLUMN_TEXT),

@@ -37,7 +37,9 @@ struct node {
 	struct slice backup, shared_name, sts_id, replication; /* struct node_settings */
 	struct slice host;
 	struct slice content; /* struct node_settings */
-	uint64_t collect_ms;  /* struct node_info */
+	uint64_t collect_ms;  /* struct node_info, as are the rest */
+	struct slice followers;
+	uint8_t lacks_bus;
 };
 
 struct node_steps {

@@ -129,9 +129,12 @@ static struct error *open_channel(struct op *op, struct rabbitmq_link *link, amq
 	return rabbitmq_check_reply(op, amqp_get_rpc_reply(link->connection), "opening a channel");
 }
 
-const char *rabbitmq_exchange(struct op *op, const struct rabbitmq *rabbitmq)
+/* The work groups get all that is sent to one exchange, which passes it on to that of the watchers.
+ */
+const char *rabbitmq_exchange(struct op *op, const struct rabbitmq *rabbitmq, bool skips_groups)
 {
-	return arena_printf(&op->arena, "%s.hints", rabbitmq->options.prefix);
+	return arena_printf(
+		&op->arena, "%s.hints%s", rabbitmq->options.prefix, skips_groups ? ".watch" : "");
 }
 
 struct error *rabbitmq_open_publishing(
@@ -150,11 +153,18 @@ static struct error *declare_exchange(struct op *op, struct rabbitmq *rabbitmq)
 {
 	struct rabbitmq_link *link = &rabbitmq->link;
 	TRY(rabbitmq_open_publishing(op, rabbitmq, CHANNEL_PUBLISH));
-	amqp_exchange_declare(link->connection, CHANNEL_PUBLISH,
-		bytes_of(rabbitmq_exchange(op, rabbitmq)), bytes_of("topic"), 0, 1, 0, 0,
+	const amqp_bytes_t names[] = {bytes_of(rabbitmq_exchange(op, rabbitmq, false)),
+		bytes_of(rabbitmq_exchange(op, rabbitmq, true))};
+	for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+		amqp_exchange_declare(link->connection, CHANNEL_PUBLISH, names[i],
+			bytes_of("topic"), 0, 1, 0, 0, amqp_empty_table);
+		TRY(rabbitmq_check_reply(
+			op, amqp_get_rpc_reply(link->connection), "declaring the exchange"));
+	}
+	amqp_exchange_bind(link->connection, CHANNEL_PUBLISH, names[1], names[0], bytes_of("#"),
 		amqp_empty_table);
 	return rabbitmq_check_reply(
-		op, amqp_get_rpc_reply(link->connection), "declaring the exchange");
+		op, amqp_get_rpc_reply(link->connection), "binding the exchanges");
 }
 
 static struct error *bind_queue(struct op *op, struct rabbitmq *rabbitmq, amqp_channel_t channel,
@@ -162,7 +172,8 @@ static struct error *bind_queue(struct op *op, struct rabbitmq *rabbitmq, amqp_c
 {
 	amqp_connection_state_t connection = rabbitmq->link.connection;
 	amqp_queue_bind(connection, channel, bytes_of(queue),
-		bytes_of(rabbitmq_exchange(op, rabbitmq)), bytes_of(key), amqp_empty_table);
+		bytes_of(rabbitmq_exchange(op, rabbitmq, channel == CHANNEL_WATCH)), bytes_of(key),
+		amqp_empty_table);
 	return rabbitmq_check_reply(op, amqp_get_rpc_reply(connection), "binding a queue");
 }
 
@@ -338,7 +349,7 @@ static struct error *bind_many(struct op *op, struct rabbitmq *rabbitmq, struct 
 	struct rabbitmq_link *link = &rabbitmq->link;
 	for (size_t i = 0; i + 1 < work->bind_count; i++) {
 		amqp_queue_bind_t request = {.queue = bytes_of(link->queue),
-			.exchange = bytes_of(rabbitmq_exchange(op, rabbitmq)),
+			.exchange = bytes_of(rabbitmq_exchange(op, rabbitmq, true)),
 			.routing_key = bytes_of(rabbitmq_slot_key(op, work->bind[i])),
 			.nowait = 1,
 			.arguments = amqp_empty_table};
@@ -361,7 +372,7 @@ static struct error *unbind_many(struct op *op, struct rabbitmq *rabbitmq, struc
 	struct rabbitmq_link *link = &rabbitmq->link;
 	for (size_t i = 0; i < work->unbind_count; i++) {
 		amqp_queue_unbind(link->connection, CHANNEL_WATCH, bytes_of(link->queue),
-			bytes_of(rabbitmq_exchange(op, rabbitmq)),
+			bytes_of(rabbitmq_exchange(op, rabbitmq, true)),
 			bytes_of(rabbitmq_slot_key(op, work->unbind[i])), amqp_empty_table);
 		TRY(rabbitmq_check_reply(
 			op, amqp_get_rpc_reply(link->connection), "unbinding a slot"));

@@ -112,7 +112,7 @@ MUST_CHECK struct error *rabbitmq_connect(
 void rabbitmq_disconnect(struct rabbitmq *rabbitmq, bool is_clean);
 
 /* Bindings and published messages must use these same names. */
-const char *rabbitmq_exchange(struct op *op, const struct rabbitmq *rabbitmq);
+const char *rabbitmq_exchange(struct op *op, const struct rabbitmq *rabbitmq, bool skips_groups);
 const char *rabbitmq_slot_key(struct op *op, unsigned slot);
 
 /* These convert the library's results to errors. */

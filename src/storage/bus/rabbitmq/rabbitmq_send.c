@@ -16,7 +16,7 @@ static struct error *send_message(struct op *op, struct rabbitmq *rabbitmq, amqp
 {
 	char bytes[NOTIFICATION_BYTES];
 	notification_format(message, bytes);
-	bool is_mandatory = channel != CHANNEL_WATCH;
+	bool is_mandatory = channel != CHANNEL_WATCH && !message->hint.skips_groups;
 	return rabbitmq_check_status(op,
 		amqp_basic_publish(rabbitmq->link.connection, channel, amqp_cstring_bytes(exchange),
 			amqp_cstring_bytes(key), is_mandatory, 0, NULL,
@@ -42,7 +42,7 @@ static struct error *publish(
 	const struct notification_message message = {
 		.kind = published->kind, .origin = rabbitmq->origin, .hint = published->entry.hint};
 	struct arena_mark mark = arena_mark(&op->arena);
-	const char *exchange = rabbitmq_exchange(op, rabbitmq);
+	const char *exchange = rabbitmq_exchange(op, rabbitmq, message.hint.skips_groups);
 	const char *key = published->kind == NOTIFICATION_GAP
 				  ? "gap"
 				  : rabbitmq_slot_key(op, slot_of(published->entry.hint.account));

@@ -1,0 +1,155 @@
+/* Decides when an account's index needs a turn: after a batch of mail, and when a notification may
+ * have been lost. Nothing here asks the index. */
+
+#include "search/indexer/search_private.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "mail/store/commit_summary.h"
+#include "mail/store/follow.h"
+#include "mail/store/store.h"
+#include "storage/engine/sites.h"
+
+/* A partial batch is indexed by the first sweep after the end of such a period. */
+#define PERIOD_US (16 * 3600 * US_PER_S)
+/* A full batch whose turn was lost is looked for among the commits of this time. */
+#define RECENT_US (900 * US_PER_S)
+/* Dirty markers are certainly kept for this long. */
+#define MARKERS_LAST_US (90 * 60 * US_PER_S)
+#define RESCAN_MS UINT64_C(300000)
+
+/* Attachments can only be searched in the index. Another data centre may have an index of its own,
+ * for which the markers would not wait. */
+static bool is_batched(const struct search *search)
+{
+	return search_config.batch > 1 && search_is_shared(search) &&
+	       !search->index->has_attached &&
+	       !sites_are_several(mail_store_engine(search->store)->sites);
+}
+
+struct error *due_check_batch(
+	struct op *op, struct search *search, struct account_id account, bool *ret_may_wait)
+{
+	const struct commit_range commits = backlog_commits(&search->queue, account);
+	const uint64_t batch = search_config.batch;
+	struct commit_summary summary;
+	*ret_may_wait = false;
+	if (!commits.first || !is_batched(search))
+		return NULL;
+	struct error *err = account_summarise_commits(
+		op, search->store, account, commits.first, commits.last, batch, &summary);
+	if (err)
+		return err->kind == ERR_NOT_FOUND ? NULL : err;
+
+	/* While the index has an expunged message, a search lists all entries of that mailbox. */
+	*ret_may_wait = !summary.has_other && !summary.ends_batch && summary.added < batch &&
+			summary.removed < batch && summary.largest_shrunk < LISTED_AT_ONCE;
+	return NULL;
+}
+
+/* Returns false if the queue has no room. */
+static bool queue_marked(struct search *search, struct account_id account, bool even_partial)
+{
+	const struct commit_range recent = {clock_realtime_us() - RECENT_US, UINT64_MAX};
+	if (!backlog_put_commits(
+		    &search->queue, account, even_partial ? ANY_COMMIT : recent, 0, NULL))
+		return false;
+	backlog_mark(&search->queue, account, MARK_SWEPT, 0);
+	attachments_enqueue(search, account);
+	return true;
+}
+
+/* The periods of different accounts end at different times. */
+static uint64_t period_of(struct account_id account, uint64_t time_us)
+{
+	return (time_us + PERIOD_US / 256 * account.uuid.bytes[14]) / PERIOD_US;
+}
+
+enum marker_fate due_visit(struct op *op, void *context, const struct sweep_visit *visit)
+{
+	struct search *search = context;
+	const struct account_id account = visit->account;
+	const bool is_last = visit->reason == VISIT_LAST;
+	const bool may_wait = is_last ? period_of(account, visit->marked_us) ==
+						period_of(account, clock_realtime_us())
+				      : visit->reason == VISIT_ROUTINE;
+	if (may_wait && is_batched(search))
+		return MARKER_MOVES;
+	return queue_marked(search, account, is_last) ? MARKER_WAITS : MARKER_MOVES;
+}
+
+static int compare_accounts(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct account_id));
+}
+
+/* The markers are not kept for a node's own index in a cluster. So that looks at every account
+ * after a start or a long gap. */
+static struct error *list_missed(
+	struct op *op, struct search *search, struct account_id **ret_accounts, size_t *ret_count)
+{
+	struct commit *commit = mail_store_commit(search->store);
+	const uint64_t now_us = clock_realtime_us();
+	if (search_is_shared(search))
+		return commit_list_changed(op, commit, is_batched(search) ? now_us - RECENT_US : 0,
+			ret_accounts, ret_count);
+	if (!search->follows_others)
+		return mail_store_unsettled(op, search->store, ret_accounts, ret_count);
+	if (now_us < search->scanned_us + MARKERS_LAST_US)
+		return commit_list_changed(op, commit, search->scanned_us, ret_accounts, ret_count);
+
+	TRY(mail_store_all_accounts(op, search->store, ret_accounts, ret_count));
+	if (*ret_count)
+		qsort(*ret_accounts, *ret_count, sizeof(**ret_accounts), compare_accounts);
+	return NULL;
+}
+
+struct error *due_find_missed(struct op *op, struct search *search, uint64_t forgotten)
+{
+	struct account_id *accounts;
+	size_t count;
+	/* Rescans find what is lost meanwhile, so with them a long search need not begin again. */
+	if (ID_IS_NIL(search->noted) ||
+		(forgotten != search->noted_forgotten && !search->follows_others)) {
+		search->noted = (struct account_id){0};
+		search->scanning_us = clock_realtime_us();
+	}
+	TRY(list_missed(op, search, &accounts, &count));
+
+	for (size_t i = 0; i < count; i++) {
+		if (compare_accounts(&accounts[i], &search->noted) <= 0)
+			continue;
+		if (!queue_marked(search, accounts[i], false)) {
+			search->noted_forgotten = forgotten + 1;
+			return NULL;
+		}
+		search->noted = accounts[i];
+	}
+	search->noted = (struct account_id){0};
+	search->scanned_us = search->scanning_us;
+	return NULL;
+}
+
+static uint64_t rescan_interval_ns(void)
+{
+	return (search_config.sweep_interval_ms ? search_config.sweep_interval_ms : RESCAN_MS) *
+	       NS_PER_MS;
+}
+
+static struct error *request_rescan(struct op *op, void *context, uint64_t *ret_pause_ns)
+{
+	struct search *search = context;
+	const uint64_t now_ns = clock_monotonic_ns();
+	if (now_ns >= search->rescan_ns) {
+		search->rescan_ns = now_ns + rescan_interval_ns();
+		backlog_forget(&search->queue);
+	}
+	*ret_pause_ns = search->rescan_ns - now_ns;
+	return NULL;
+}
+
+void due_start_rescans(struct search *search)
+{
+	periodic_start(&search->rescan, "index-look", rescan_interval_ns(), request_rescan, search);
+}
