@@ -1,8 +1,8 @@
 """What each operation costs in old accounts that rarely change: see bench/run quiet-accounts.
 
 One node runs over one Cassandra node, S3, OpenSearch and RabbitMQ. Each operation is made once in each account, so no
-two share a commit, and a row includes the indexing and usage count that follow. The idle cost is subtracted. The
-periodic sweeps, which come minutes and hours later, are not included.
+two share a commit, and a row includes the usage count that follows. The idle cost is subtracted. The
+sweep and most batches of the index come later: bench/run peak-hour includes them.
 """
 
 import argparse
@@ -24,7 +24,6 @@ HEADER_FIELDS = "(BODY.PEEK[HEADER.FIELDS (From To Cc Subject Date)])"
 IDLE_SECONDS = 20
 # Log entries leave the head at this age.
 AGED_SECONDS = 61
-PERIODIC = ["consumer.sweep_interval", "search.sweep_interval"]
 
 
 class Accounts:
@@ -121,7 +120,7 @@ def main() -> int:
     parser.add_argument("--users", type=int, default=500)
     parser.add_argument("--changes", type=int, default=40, help="that age each account")
     options = parser.parse_args()
-    settings = ["content.purge_after=0", "usage.delay=5 s", "log.level=info", *(f"{name}=1 h" for name in PERIODIC)]
+    settings = ["content.purge_after=0", "usage.delay=5 s", "log.level=info"]
     arguments = ["cluster", f"--users={options.users}", "--folders=15", "--mails=25"]
     with reference.started(reference.parse_options(arguments + [f"--set={one}" for one in settings])) as run:
         run.provision()

@@ -7,7 +7,8 @@ JMAP: the shares are in reference_load/jmap.go, and few users make the rate with
 
 The accounts are smaller than those that James's manual asks for, and have a cheap password hash. CPU time is of whole
 processes, with their background work but without the JVMs' compiler threads. The rows of single actions have the idle
-cost subtracted. The cluster is one node over one Cassandra node, S3, OpenSearch and RabbitMQ.
+cost subtracted. The cluster is one node over one Cassandra node, S3, OpenSearch and RabbitMQ. Its accounts start with
+evenly spread partial batches of unindexed mail, so that indexing has its steady cost from the first second.
 """
 
 import argparse
@@ -18,6 +19,7 @@ import json
 import os
 import pathlib
 import re
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -44,8 +46,8 @@ STORES = {
 }
 COUNTS = {"S3": "s3_requests_total", "OS": "opensearch_requests_total", "commits": "commits_total"}
 IMPORT_BATCH = 500
-# On two cores, the JVMs take this long to compile what the mix needs.
-CLUSTER_WARM_UP_SECONDS = 150
+INDEX_BATCH = 16
+STEADY_BACKLOG_SECONDS = 5
 
 Reading = dict[str, float]
 Result = dict[str, Any]
@@ -61,6 +63,9 @@ def parse_options(arguments: list[str] | None = None) -> argparse.Namespace:
         ("jmap-users", 0, "JMAP users: the first ones, who get 15 folders and 30 more mails"),
         ("jmap-rate", 1000, "JMAP requests a second"),
         ("seconds", 30, "of each mix"),
+        ("runs", 1, "of each mix, without a rest between them"),
+        ("warm-up", 150, "seconds in which the JVMs of a cluster compile what the mix needs"),
+        ("nodes", 1, "of Holdfast in a cluster; the mixes use the first"),
         ("bytes", 22000, "of a new mail"),
         ("each", 200, "times that each single action is measured; 0: not"),
     ]:
@@ -102,7 +107,8 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
             return
         os.environ.setdefault("HOLDFAST_OPENSEARCH_HEAP", "1g")
         os.environ.setdefault("HOLDFAST_OPENSEARCH_JVM", "-XX:TieredStopAtLevel=4")
-        for store in (OpenSearch(), RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))):
+        broker = RabbitMQ(stack.enter_context(tempfile.TemporaryDirectory()))
+        for store in [OpenSearch(), *([broker] if options.nodes == 1 else [])]:
             stack.callback(store.down)
             store.up()
         settings |= PATIENT_OPENSEARCH | {
@@ -111,7 +117,7 @@ def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
             "opensearch.hosts": OpenSearch.URL,
             "opensearch.replicas": 0,
         }
-        yield stack.enter_context(set_ups.over_cassandra(settings | chosen))
+        yield stack.enter_context(set_ups.over_cassandra(settings | chosen, options.nodes))
 
 
 def store_pids() -> dict[str, int]:
@@ -124,7 +130,7 @@ class Run:
 
     def __init__(self, options: argparse.Namespace, set_up: set_ups.SetUp, driver: subprocess.Popen[str]) -> None:
         self.options, self.cluster, self.driver = options, set_up.cluster, driver
-        self.server = set_up.servers[0]
+        self.server, self.servers = set_up.servers[0], set_up.servers
         self.users = {"imap": options.users, "jmap": options.jmap_users}
         self.pids = {"holdfast": self.server.process.pid, **(store_pids() if self.cluster else {})}
         self.counts = ["CQL", *COUNTS] if self.cluster else ["commits"]
@@ -181,11 +187,19 @@ class Run:
         lines = [f"user{number}@example.org:{{ARGON2ID}}{hashed}\n" for number in range(max(self.users.values()))]
         for first in range(0, len(lines), IMPORT_BATCH):
             self.server.ctl("user", "import", "-", text="".join(lines[first : first + IMPORT_BATCH]), seconds=600)
-        self.order(f"fill 0 {self.users['imap']} {self.options.folders} {self.options.mails}")
-        self.order(f"fill 0 {self.users['jmap']} 15 30")
+        self.order(f"fill 0 {self.users['imap']} {self.options.folders} {self.options.mails} 2000")
+        self.order(f"fill 0 {self.users['jmap']} 15 30 2000")
         self.settle()
         if self.cluster:
             until(lambda: not self.server.metric("projection_accounts_owed"), 1800)
+
+    def spread_batches(self) -> None:
+        """Gives an equal share of the accounts each size of a partial batch. The unindexed mail has the mix's size."""
+        for extra in range(1, INDEX_BATCH):
+            first, end = (self.users["imap"] * part // INDEX_BATCH for part in (extra, extra + 1))
+            self.order(f"fill {first} {end - first} 0 {extra} {self.options.bytes}")
+        self.settle()
+        until(lambda: not self.server.metric("projection_accounts_owed"), 1800)
 
     def settled(self, line: str) -> Result:
         result = self.order(line)
@@ -203,23 +217,45 @@ class Run:
             own = {name: value - idle[name] / idle["time"] * spent["time"] for name, value in spent.items()}
             self.print_row(f"{protocol.upper()} {action}", own, count)
 
-    def mix(self, protocol: str, pause: float) -> str:
+    def mix(self, protocol: str, pause: float) -> tuple[float, float]:
+        """Prints one run, and returns its rate and p99."""
+        waiting, indexed = (self.server.metric(name) for name in ("index_accounts_waiting", "index_documents_total"))
         result, spent = self.measure(lambda: self.order(f"mix {protocol} {self.options.seconds} {pause}"))
         times = result["all"]
         self.print_row(f"{protocol.upper()} mix, each", spent, times["count"])
         slowest = sorted(result["each"].items(), key=lambda item: -item[1]["p99"])[:4]
         worst = ", ".join(f"{name} {one['p99']:.0f} ms" for name, one in slowest)
-        return (
+        print(
             f"{protocol.upper()}: {times['count'] / result['seconds']:,.0f} a second, {result['errors']} errors in "
             f"{times['count']:,}; p50 {times['p50']:.1f} ms, p99 {times['p99']:.0f} ms, max {times['max']:.0f} ms. "
             f"Highest p99: {worst}. "
             f"{sum(spent[one] for one in self.pids) / spent['time']:.2f} cores, "
-            f"{self.server.memory_kib() / 1024:,.0f} MiB in Holdfast, "
-            f"{self.server.metric('index_accounts_waiting'):,.0f} accounts wait for the index."
+            f"{self.server.memory_kib() / 1024:,.0f} MiB in Holdfast. "
+            f"{self.server.metric('index_documents_total') - indexed:,.0f} mails indexed, "
+            f"{result['each'].get('append', {}).get('count', 0):,} appended; accounts that wait for the index: "
+            f"{waiting:,.0f} before, {self.server.metric('index_accounts_waiting'):,.0f} after.",
+            flush=True,
+        )
+        return times["count"] / result["seconds"], times["p99"]
+
+    def mixes(self, protocol: str, pause: float) -> None:
+        """They start with an empty queue. If it does not grow, it holds only the commits of the last few seconds."""
+        self.settle()
+        commits = self.server.metric("commits_total")
+        rates, tails = zip(*[self.mix(protocol, pause) for _ in range(self.options.runs)], strict=True)
+        per_second = (self.server.metric("commits_total") - commits) / self.options.runs / self.options.seconds
+        backlog = self.server.metric("index_accounts_waiting") / max(per_second, 1)
+        print(
+            f"Median of {len(rates)}: {statistics.median(rates):,.0f} a second, p99 {statistics.median(tails):.0f} ms. "
+            f"The index backlog {'GROWS' if backlog > STEADY_BACKLOG_SECONDS else 'does not grow'}: "
+            f"it ends at {backlog:.1f} s of commits.",
+            flush=True,
         )
 
     def run(self) -> None:
         self.provision()
+        if self.cluster:
+            self.spread_batches()
         self.print_titles()
         pauses = {"imap": self.options.pause, "jmap": [self.users["jmap"] / self.options.jmap_rate]}
         for protocol, count in self.users.items():
@@ -229,11 +265,10 @@ class Run:
             self.print_row(f"{protocol.upper()} start of a client", spent, count)
             if self.options.each:
                 self.single_actions(protocol)
-            warm_up = CLUSTER_WARM_UP_SECONDS if self.cluster and protocol == "imap" else 10
+            warm_up = self.options.warm_up if self.cluster and protocol == "imap" else 10
             self.order(f"mix {protocol} {warm_up} {pauses[protocol][0]}")
             for pause in pauses[protocol]:
-                self.settle()
-                print(self.mix(protocol, pause), flush=True)
+                self.mixes(protocol, pause)
             self.order(f"close {protocol}")
         print(f"The server logged {len(self.server.alarms())} warnings and errors.")
 

@@ -2,7 +2,8 @@
 //
 // It reads one order a line, and answers each with one line of JSON, so that the launcher can read its meters in between:
 //
-//	fill FIRST COUNT FOLDERS MAILS    gives these users so many folders, and adds so many mails to each INBOX
+//	fill FIRST COUNT FOLDERS MAILS BYTES
+//	                                  gives these users so many folders, and adds so many mails to each INBOX
 //	open imap|jmap COUNT              the first COUNT users log in and do what a client does at its start
 //	mix imap|jmap SECONDS PAUSE       each user acts, then waits for PAUSE seconds, give or take 80%
 //	only imap|jmap ACTION COUNT       that many users, taken in turn, do one action
@@ -146,7 +147,7 @@ func main() {
 		began := time.Now()
 		switch words[0] {
 		case "fill":
-			inParallel(*atOnce, number(2), func(i int) { fill(number(1)+i, number(3), number(4)) })
+			inParallel(*atOnce, number(2), func(i int) { fill(number(1)+i, number(3), number(4), number(5)) })
 		case "open":
 			p.users = make([]user, number(2))
 			inParallel(*atOnce, len(p.users), func(i int) {
