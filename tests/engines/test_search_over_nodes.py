@@ -110,3 +110,17 @@ def test_the_committing_node_indexes_and_a_front_node_uses_the_queue(neighbours)
     other.deliver(mail(2), to=mailbox.address)
     until(lambda: one.metric("bus_received_total") >= before + 2)
     wait_for_index(mailbox)
+
+
+def test_a_notification_that_skips_the_queues_reaches_idle(neighbours):
+    one, other = neighbours.one, neighbours.other
+    mailbox = Mailbox(one, "alice@example.org")
+    client = other.imap(mailbox.address)
+    client.select("INBOX")
+    client.send(b"a IDLE\r\n")
+    assert client.readline().startswith(b"+")
+    before = until(lambda: other.metric("watched_account_hints_total"))
+    one.deliver(mail(1), to=mailbox.address)
+    until(lambda: other.metric("watched_account_hints_total") > before)
+    assert b"EXISTS" in client.readline()
+    client.shutdown()
