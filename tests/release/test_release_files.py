@@ -21,7 +21,8 @@ def test_the_files_have_checksums_and_name_their_version(tmp_path):
     version = name.removeprefix("holdfast-")
     checked(["tar", "--extract", "--file", archive, "--directory", tmp_path])
     assert checked([tmp_path / name / "tools/source-commit"])[:8] == checked(["git", "rev-parse", "HEAD"], cwd=ROOT)[:8]
-    assert f"appVersion: {version}" in checked([ROOT / "build-deploy/bin/helm", "show", "chart", folder / f"{name}.tgz"])
+    chart = checked([ROOT / "build-deploy/bin/helm", "show", "chart", folder / f"{name}.tgz"])
+    assert f"appVersion: {version}" in chart
     for label, openssl in ("debian12", "libssl3 "), ("debian13", "libssl3t64 "):
         [package] = folder.glob(f"holdfast_{version}_*.{label}.deb")
         assert openssl in checked(["dpkg-deb", "--field", package, "Depends"])
