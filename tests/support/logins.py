@@ -39,8 +39,11 @@ def fresh_user(server):
 
 
 class Client(Raw):
-    def __init__(self, server, protocol):
-        super().__init__(server.port(protocol))
+    def __init__(self, server, protocol, proxy_for=None):
+        super().__init__(server.port(protocol), greet=False)
+        if proxy_for:
+            self.send(f"PROXY TCP4 {proxy_for} 127.0.0.1 4711 {server.port(protocol)}\r\n")
+        self.greeting = self.line()
         self.protocol = protocol
         self.challenges = []
         if protocol == "submission":

@@ -114,6 +114,25 @@ static void a_hold_keeps_only_its_own_candidates_of_a_batch(void **state)
 	mail_world_close(&w.mail);
 }
 
+static void a_hold_of_the_domain_or_the_server_covers_each_account(void **state)
+{
+	const struct slice scopes[] = {SLICE("example.org"), RETENTION_SERVER};
+	struct world w;
+	features_use(FEATURE_LEVEL_LATEST);
+	open_world(&w);
+	for (size_t i = 0; i < ARRAY_SIZE(scopes); i++) {
+		deliver(&w, i, i);
+		expunge(&w, i);
+		assert_null(legal_hold_set(&w.mail.op, w.mail.engine, scopes[i], true));
+		assert_int_equal(collect(&w, UINT64_MAX), 0);
+
+		assert_null(legal_hold_set(&w.mail.op, w.mail.engine, scopes[i], false));
+		clock_sleep_ns(2 * NS_PER_MS);
+		assert_int_equal(collect(&w, UINT64_MAX), 1);
+	}
+	mail_world_close(&w.mail);
+}
+
 struct crash {
 	struct engine *engine;
 	unsigned steps_left;
@@ -274,6 +293,28 @@ static void unapplied_changes_of_other_messages_delay_nothing(void **state)
 	mail_world_close(&w.mail);
 }
 
+static void the_grace_period_runs_from_the_latest_deletion(void **state)
+{
+	const int64_t day_us = 86400 * US_PER_S;
+	const struct gc_request request = {.shards = UINT64_MAX, .grace_us = day_us};
+	struct world w;
+	size_t early;
+	size_t due;
+	open_with_filed_message(&w);
+	clock_set_skew_us(2 * day_us);
+	move_all(&w.mail, "Drafts", "INBOX");
+	expunge(&w, ALICE);
+	apply_log(&w.mail);
+
+	assert_null(mail_store_collect_shards(&w.mail.op, w.mail.store, &request, &early));
+	clock_set_skew_us(4 * day_us);
+	assert_null(mail_store_collect_shards(&w.mail.op, w.mail.store, &request, &due));
+	mail_world_close(&w.mail);
+	clock_set_skew_us(0);
+	assert_int_equal(early, 0);
+	assert_int_equal(due, 1);
+}
+
 static void a_move_that_the_log_has_lost_keeps_the_content(void **state)
 {
 	struct world w;
@@ -335,10 +376,12 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(shares_of_the_shards_remove_each_message_once),
 		cmocka_unit_test(a_hold_keeps_only_its_own_candidates_of_a_batch),
+		cmocka_unit_test(a_hold_of_the_domain_or_the_server_covers_each_account),
 		cmocka_unit_test(the_next_round_finishes_a_batch_that_crashed_at_any_point),
 		cmocka_unit_test(a_moved_message_has_a_location_wherever_the_applier_stops),
 		cmocka_unit_test(a_half_applied_move_keeps_the_content),
 		cmocka_unit_test(unapplied_changes_of_other_messages_delay_nothing),
+		cmocka_unit_test(the_grace_period_runs_from_the_latest_deletion),
 		cmocka_unit_test(a_move_that_the_log_has_lost_keeps_the_content),
 		cmocka_unit_test(a_purge_is_unfinished_until_its_commits_stand),
 	};

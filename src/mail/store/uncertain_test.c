@@ -1097,6 +1097,31 @@ static void an_account_that_another_node_has_made_is_found_by_a_delivery(void **
 	mail_store_free(other.store);
 }
 
+static void a_commit_that_has_left_the_head_is_found_in_the_log(void **state)
+{
+	struct world *w = *state;
+	const struct commit_settings saved = commit_settings;
+	struct ledger_entry *entry;
+	size_t count;
+	bool is_applied;
+	given_a_head_in_memory(w);
+	given_next_cas_is(w, FAULT_UNCERTAIN_APPLIED);
+	commit_settings.resolve_budget_ms = 0;
+	when_appended(w, NULL);
+	ledger_list(&w->mail.op, w->mail.ledger, &entry, &count);
+	assert_int_equal(count, 1);
+
+	when_the_engine_recovers(w);
+	commit_settings.tail_entries = 6;
+	for (int i = 0; i < 12; i++)
+		mail_world_commit_nothing(&w->mail);
+	commit_settings = saved;
+	assert_true(state_of_account(w).trimmed > entry->modseq);
+
+	assert_null(commit_resolve(&w->mail.op, w->mail.store->commit, entry, &is_applied));
+	assert_true(is_applied);
+}
+
 static void a_log_with_a_hole_is_no_verdict(void **state)
 {
 	struct world *w = *state;
@@ -1240,6 +1265,7 @@ int main(void)
 		SCENARIO(the_applier_does_not_read_back_what_was_just_trimmed),
 		SCENARIO(a_retry_is_known_when_its_row_has_left_the_memory),
 		SCENARIO(one_reading_of_an_account_decides_all_its_entries),
+		SCENARIO(a_commit_that_has_left_the_head_is_found_in_the_log),
 		SCENARIO(a_log_with_a_hole_is_no_verdict),
 		SCENARIO(a_half_applied_move_is_not_reclaimed),
 		SCENARIO(a_half_applied_expunge_leaves_nothing),

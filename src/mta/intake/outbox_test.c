@@ -11,6 +11,9 @@
 #include "testing/engine_memory.h"
 #include "testing/mail_world.h"
 #include "users/directory/accounts.h"
+#include "users/scripts/filters.h"
+#include "users/scripts/script_edits.h"
+#include "users/scripts/settings.h"
 
 static const struct slice addresses[] = {SLICE_INIT("a@one.example"), SLICE_INIT("b@two.example")};
 
@@ -79,6 +82,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
 	struct world *w = *state;
+	filters_close(w->service.filters);
 	queue_free(w->service.queue);
 	accounts_free(w->service.accounts);
 	mail_world_close(&w->mail);
@@ -127,6 +131,46 @@ static void deferred_mail_is_queued_again_if_it_is_discarded(void **state)
 	assert_int_equal(w->arrivals[1], 1);
 }
 
+static struct error *refuse_to_queue(struct op *op, const struct delivery_service *service,
+	struct account_id account, const struct outbox_entry *entry,
+	const struct outgoing *outgoing)
+{
+	return op_fail(op, ERR_UNAVAILABLE, "the queue is away");
+}
+
+static void a_redirect_that_cannot_be_queued_stays_in_the_outbox(void **state)
+{
+	struct world *w = *state;
+	struct op *op = &w->mail.op;
+	attempt_all(w);
+	assert_true(finish(w));
+
+	struct script_edit script = {.kind = SCRIPT_PUT,
+		.name = SLICE("away"),
+		.source = SLICE("redirect \"a@one.example\";"),
+		.activates = true};
+	sieve_config = (struct sieve_config){
+		.max_scripts = 1, .max_script_bytes = 100, .quota_bytes = 100, .max_redirects = 1};
+	assert_null(scripts_edit(op, w->mail.store, w->mail.account, &script));
+	assert_null(filters_open(op, w->mail.store, &w->service.filters));
+	w->service.send_outgoing = refuse_to_queue;
+
+	struct delivery_target alice = {
+		w->mail.account, SLICE("alice@example.org"), TARGET_ACCOUNT};
+	const struct delivery_recipient recipient = {
+		.address = alice.address, .targets = &alice, .target_count = 1};
+	struct delivery_mail mail = {
+		.sender = addresses[1], .content = SLICE("Subject: x\r\n\r\n")};
+	struct delivery_result result;
+	delivery_prepare(&mail, 1);
+	assert_null(deliver_to_account(op, &w->service, &mail, &recipient, SLICE_NONE, &result));
+	assert_int_equal(result.kind, DELIVERY_REDIRECTED);
+
+	bool is_empty;
+	assert_null(outbox_is_empty(op, w->mail.store, w->mail.account, &is_empty));
+	assert_false(is_empty);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -134,6 +178,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(mail_that_everybody_got_is_not_queued_again),
 		TEST(deferred_mail_is_queued_again_if_it_is_discarded),
+		TEST(a_redirect_that_cannot_be_queued_stays_in_the_outbox),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,7 @@ struct world {
 	unsigned sent;
 	bool defers;
 	unsigned events, failing_events;
+	unsigned reports;
 };
 
 static struct queue_route route(struct op *op, void *context, struct slice sender,
@@ -163,6 +164,75 @@ static void an_event_waits_for_level_4_and_outlives_the_node(void **state)
 	assert_int_equal(w->events, 2);
 	assert_int_equal(w->sent, 2);
 	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
+}
+
+static struct error *fail_to_check(
+	struct op *op, void *context, const struct queue_item *item, bool *ret_is_suspended)
+{
+	*ret_is_suspended = false;
+	return op_fail(op, ERR_UNAVAILABLE, "the home is away");
+}
+
+static void mail_waits_while_the_senders_account_cannot_be_read(void **state)
+{
+	struct world *w = *state;
+	queue_config.retry_min_ms = queue_config.retry_max_ms = 600000;
+	w->queue->carrier.check_suspended = fail_to_check;
+	assert_null(add(w, uuid_v7()));
+	run_until_idle(w);
+	assert_int_equal(w->sent, 0);
+
+	queue_free(w->queue);
+	clock_set_skew_us(3600 * US_PER_S);
+	start(w);
+	run_until_idle(w);
+	assert_int_equal(w->sent, 1);
+}
+
+static bool always_wants_report(
+	const struct queue_item *item, const struct queue_recipient *recipient)
+{
+	return true;
+}
+
+static struct error *fail_first_report(
+	struct op *op, void *context, const struct queue_item *item, struct slice content)
+{
+	struct world *w = context;
+	return w->reports++ ? NULL : op_fail(op, ERR_UNAVAILABLE, "the store is away");
+}
+
+static void mail_stays_until_its_report_is_queued(void **state)
+{
+	struct world *w = *state;
+	w->queue->carrier.wants_report = always_wants_report;
+	w->queue->carrier.report = fail_first_report;
+	assert_null(add(w, uuid_v7()));
+	assert_non_null(queue_work(&w->mail.op, w->queue, queue_take(w->queue, 0)));
+
+	queue_free(w->queue);
+	start(w);
+	w->queue->carrier.report = fail_first_report;
+	run_until_idle(w);
+	assert_int_equal(w->reports, 2);
+	assert_int_equal(w->sent, 1);
+	assert_int_equal(count_partitions(w, &queue_mail_table), 0);
+}
+
+static void lose_lease(void *context)
+{
+	struct lease *lease = context;
+	lease->is_lost = true;
+}
+
+static void mail_is_not_acknowledged_if_the_lease_ends_during_its_write(void **state)
+{
+	struct world *w = *state;
+	fault_on_step(w->mail.engine, lose_lease, w->queue->leases);
+	const struct error *err = add(w, uuid_v7());
+	fault_on_step(w->mail.engine, NULL, NULL);
+	assert_non_null(err);
+	assert_int_equal(err->kind, ERR_UNCERTAIN);
 }
 
 static void mail_that_was_not_acknowledged_is_not_sent(void **state)
@@ -525,6 +595,9 @@ int main(void)
 		TEST(adopted_shards_are_released_although_the_store_is_slow),
 		TEST(an_adopted_shard_is_kept_while_it_has_mail),
 		TEST(a_command_is_sent_again_if_its_outcome_is_unknown),
+		TEST(mail_waits_while_the_senders_account_cannot_be_read),
+		TEST(mail_stays_until_its_report_is_queued),
+		TEST(mail_is_not_acknowledged_if_the_lease_ends_during_its_write),
 		TEST(mail_that_was_not_acknowledged_is_not_sent),
 		TEST(a_node_that_has_lost_its_shard_discards_nothing),
 		TEST(an_event_waits_for_level_4_and_outlives_the_node),

@@ -63,6 +63,12 @@ def test_other_folders_leave_no_trace(both, sharee):
     )
 
 
+def test_the_owners_scripts_cannot_be_downloaded(both, sharee):
+    create = {"a": {"name": "private", "blobId": both.upload(b"keep;")["blobId"]}}
+    blob = both.call("SieveScript/set", create=create)["created"]["a"]["blobId"]
+    assert [user.try_download(blob, both.account).status for user in (both, sharee)] == [200, 404]
+
+
 def test_each_change_needs_its_right(both, sharee):
     email, team = both.append(folder="Secret/Team", flags="\\Flagged"), both.mailbox("Team")
 

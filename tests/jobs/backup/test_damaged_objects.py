@@ -21,6 +21,7 @@ from support.backups import (
     new_server,
     noise,
     offline,
+    start_run,
     until_health,
     verify,
     with_users,
@@ -28,6 +29,7 @@ from support.backups import (
 from support.everything import ok
 from support.patience import until
 from support.sending import message
+from support.tasks import end_of
 
 SCRIPT = "keep;\r\n"
 
@@ -113,6 +115,25 @@ def test_runs_copy_the_mail_of_a_bad_pack_again(tmp_path):
         for path in (tmp_path / "backup/copies").glob("packs.*"):
             path.unlink()
         assert back_up(server)["damaged_packs"] and verify(server)["messages"] == 2
+
+
+@pytest.mark.parametrize("damage", [os.unlink, truncate])
+def test_a_pack_that_is_lost_during_a_run_is_reported_and_replaced(tmp_path, damage):
+    with with_users(tmp_path / "server", backing_up(tmp_path)) as server:
+        server.deliver(noise("contract", 50_000))
+        back_up(server)
+        pack = largest_file(tmp_path / "backup")
+        for number in range(30):
+            server.deliver(message(str(number)), to=BOB)
+
+        # The run has checked the older packs when it writes its plan, and Bob's mail then holds it up.
+        with server.reloaded({"tasks.rate": 1}):
+            task = start_run(server)
+            until(lambda: list((tmp_path / "backup/runs").glob("00000002.*.plan")))
+            damage(pack)
+        assert f"{pack.name} is missing or truncated" in str(end_of(server, task)["findings"])
+        back_up(server)
+        assert verify(server)["messages"] == 31
 
 
 @pytest.mark.full

@@ -124,6 +124,17 @@ def test_what_has_no_readable_manifest_is_not_pruned(tmp_path):
         assert "has packs but no run" in refusal_of_run(other)
 
 
+def test_pruning_leaves_the_packs_of_a_later_run(tmp_path):
+    """Another node may have begun one while this node was stalled."""
+    with with_users(tmp_path / "server", backing_up(tmp_path)) as server:
+        back_up(server)
+        unused, later = (tmp_path / f"backup/packs/{run:08}-0000099999" for run in (1, 3))
+        for pack in (unused, later):
+            pack.write_bytes(b"pack")
+        assert back_up(server)["run"] == 2
+        assert later.exists() and not unused.exists()
+
+
 def test_a_clock_that_was_a_year_ahead_costs_nothing(tmp_path):
     settings = backing_up(tmp_path, **ONLY_LAST, content__vault_retention="30 d", content__reclaim_interval="100 ms")
     with with_users(tmp_path / "server", settings) as server:

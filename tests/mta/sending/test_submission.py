@@ -60,6 +60,8 @@ FORGED = [
     "From: alice@example.org\r\nFrom: bob@example.org",
     "From: alice@example.org <bob@example.org>",
     "From: <alice@example.org> <bob@example.org>",
+    "From: <alice@example.org <bob@example.org>>",
+    "From: (<bob@example.org>) <alice@example.org>",
     "From: Team: bob@example.org;",
     "From: Bob",
     "From: ceo@example.net",

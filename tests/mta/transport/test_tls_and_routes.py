@@ -131,6 +131,12 @@ def test_dane(connect, names, peer, good, untrusted):
     assert result(client) == "4.7.5"
 
 
+def test_a_bogus_tlsa_answer_defers_the_mail(tmp_path, peer):
+    with NameServer(RECORDS, bogus=[f"_tcp.{MX}"]) as names, Client(tmp_path, names, mx_port=peer.port) as client:
+        assert result(client) == "4.7.5" and not peer.mails
+        assert result(client, content=b"TLS-Required: No\r\n\r\n") == "opportunistic"
+
+
 def test_dane_with_postfix(connect, names, peer, untrusted):
     tls = {"smtpd_tls_cert_file": untrusted / "certificate.pem", "smtpd_tls_key_file": untrusted / "key.pem"}
     with Postfix({"example.net": peer.port}, smtpd_tls_security_level="may", **tls) as postfix:

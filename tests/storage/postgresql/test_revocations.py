@@ -37,7 +37,6 @@ def test_an_unlock_and_a_lockdown_reach_the_other_node(cluster):
     assert session.readline().startswith(b"* BYE")
 
 
-@pytest.mark.full
 def test_a_repeated_revocation_is_not_confirmed_while_the_standby_lacks_it(cluster):
     pair, one, _ = cluster
     offer = one.ctl_json("totp", "offer", ALICE)
