@@ -128,7 +128,8 @@ static struct error *write_file(struct op *op, struct blob_store *store, struct 
 	struct slice content, struct slice sha256)
 {
 	const char *path = path_of(op, store, id);
-	const char *temporary = arena_printf(&op->arena, "%s" TEMPORARY, path);
+	/* A restore may put one shared blob from several threads at once. */
+	const char *temporary = arena_printf(&op->arena, "%s.%d" TEMPORARY, path, gettid());
 	TRY(make_folders(op, store, id));
 	int file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	if (file < 0)

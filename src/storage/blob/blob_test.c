@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/parallel.h"
 #include "storage/blob/blob_by_size.h"
 #include "storage/blob/blob_sealed.h"
 #include "testing/blob_contract.h"
@@ -179,7 +180,7 @@ static void content_is_found_whatever_the_limit_was(void **state)
 }
 
 /* The folder that was last synced. */
-static char synced[PATH_MAX];
+static _Thread_local char synced[PATH_MAX];
 
 int fsync(int file) /* NOLINT: the name of its argument */
 {
@@ -227,6 +228,25 @@ static void what_a_killed_put_has_left_goes_after_the_grace(void **state)
 	blob_store_close(blobs);
 }
 
+static struct error *put_and_read_one_blob(struct op *op, void *blobs, size_t index)
+{
+	const struct blob_id id = {{{1}}};
+	struct slice content = slice_of(arena_alloc(&op->arena, KIB(64)), KIB(64));
+	uint8_t digest[SHA256_SIZE];
+	sha256_of(content, digest);
+	TRY(blob_put(blobs, op, id, content, slice_of(digest, sizeof(digest)), NULL));
+	return blob_read(blobs, op, id, 0, UINT64_MAX, &content);
+}
+
+static void puts_of_one_blob_may_overlap(void **state)
+{
+	(void)state;
+	AUTO_OP(op, "test");
+	struct blob_store *blobs = in_files(&op);
+	assert_null(parallel_each(&op, 64, put_and_read_one_blob, blobs));
+	blob_store_close(blobs);
+}
+
 int main(void)
 {
 	int failed = blob_contract_run("blob in the engine", in_the_engine);
@@ -243,6 +263,7 @@ int main(void)
 		cmocka_unit_test(content_is_found_whatever_the_limit_was),
 		cmocka_unit_test(the_folder_of_all_files_is_durable),
 		cmocka_unit_test(what_a_killed_put_has_left_goes_after_the_grace),
+		cmocka_unit_test(puts_of_one_blob_may_overlap),
 	};
 	failed += cmocka_run_group_tests_name("sealing", tests, NULL, NULL);
 	engine_close(engine);
