@@ -32,9 +32,10 @@ def test_it_takes_an_untidy_file_but_no_relative_path_or_other_content_store(tmp
             return capfd.readouterr().err
 
         assert "must be an absolute path" in complaint(one, stores + "password\n")
-        stores += f"{postgresql.password_file}\n"
+        stores += f"{postgresql.password_file}\ncontent: # ours\n# why\n    deduplicate: yes\n"
         file.write_text(f"\ufeff---\n{stores}...\n", newline="\r\n")
         one.init("--stores", file)
+        assert yaml.safe_load(one.config.read_text())["content"] == {"deduplicate": True, "compression": "zstd"}
         with one.start(), two:
             until(lambda: one.ctl_json("nodes")["nodes"])
             # Nothing listens at this endpoint, and a node starts all the same.

@@ -317,11 +317,42 @@ static struct error *add_settings(struct op *op, const struct init_plan *plan, c
 	return err;
 }
 
+/* The file of --stores may have the section already, and YAML tools keep only one of two. */
+static struct error *add_to_section(
+	struct op *op, const struct init_plan *plan, const char *heading, const char *setting)
+{
+	struct slice rest, line;
+	struct buf text = buf_in(&op->arena);
+	bool follows_heading = false, is_added = false;
+	TRY(text_file_read(op, plan->config_path, CONFIG_MAX, &rest));
+	while (slice_split(&rest, '\n', &line)) {
+		const struct slice words =
+			slice_trim(slice_range(line, 0, slice_find_char(line, '#')));
+		const int indent = words.len ? (int)(words.ptr - line.ptr) : 0;
+		if (follows_heading && indent && !is_added && words.ptr[0] != '{') {
+			buf_printf(&text, "%*s%s\n", indent, "", setting);
+			is_added = true;
+		}
+		if (words.len)
+			follows_heading = !indent && slice_equal(words, slice_from_cstr(heading));
+		buf_printf(&text, SLICE_FMT "\n", SLICE_ARG(line));
+	}
+	if (!is_added)
+		return add_settings(
+			op, plan, arena_printf(&op->arena, "%s\n  %s\n", heading, setting));
+
+	const char *path = plan->config_path;
+	const char *temporary = arena_printf(&op->arena, "%s.%d", path, getpid());
+	TRY(init_write_file(op, plan, temporary,
+		arena_cstr(&op->arena, slice_trim(buf_as_slice(&text))), 0644));
+	return rename(temporary, path) == 0 ? file_sync_name(op, path)
+					    : file_fail(op, "replace", path);
+}
+
 struct error *init_turn_validation_off(struct op *op, const struct init_plan *plan)
 {
-	return add_settings(op, plan,
-		"# The resolver strips DNSSEC records. This disables DANE.\n"
-		"dns:\n  trust_anchor: off\n");
+	return add_to_section(op, plan, "dns:",
+		"trust_anchor: off # The resolver strips DNSSEC records. This disables DANE.");
 }
 
 struct error *init_record_store(struct op *op, const struct init_plan *plan)
@@ -333,5 +364,5 @@ struct error *init_record_store(struct op *op, const struct init_plan *plan)
 
 struct error *init_turn_compression_on(struct op *op, const struct init_plan *plan)
 {
-	return add_settings(op, plan, "content:\n  compression: zstd\n");
+	return add_to_section(op, plan, "content:", "compression: zstd");
 }
