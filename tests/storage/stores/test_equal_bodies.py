@@ -154,6 +154,7 @@ def test_a_damaged_body_is_not_joined_and_the_backup_repairs_each_owner(tmp_path
         flip_bit(largest_file(server.data / "content"))
         server.deliver(MAIL)
         assert saved(server) == 1 and server.metric("content_deduplication_failures_total") == 1
+        assert "damaged" in server.ctl("health", check=False).stdout
 
         for user in ALICE, BOB:
             server.ctl("restore-account", user)

@@ -9,6 +9,7 @@
 #include "storage/engine/sites.h"
 #include "storage/blob/blob_inline.h"
 #include "storage/blob/blob_sealed.h"
+#include "mail/store/content/damage.h"
 #include "mail/store/internal.h"
 
 METRIC_COUNTER(saved_bytes, "content_deduplicated_bytes_total",
@@ -164,6 +165,10 @@ static struct error *verify(
 	const struct arena_mark mark = arena_mark(&op->arena);
 	struct slice stored;
 	struct error *err = blob_read(store->blobs, op, blob, 0, UINT64_MAX, &stored);
+	/* Other messages have this body, so health must report it. Another data centre may just not
+	 * have sent all of it yet. */
+	if (err && err->kind == ERR_CORRUPT && !store->engine->has_remote_datacenters)
+		content_damage_found_us = clock_realtime_us();
 	if (!err && !slice_equal(stored, body->bytes))
 		err = op_fail(op, ERR_CORRUPT, "content %s is not the expected body",
 			uuid_text(&op->arena, blob.uuid));
