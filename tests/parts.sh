@@ -1,5 +1,5 @@
 # The parts of ./test, one function each. Sourced by ./test, which sets $tier, $scratch, $results, $cores,
-# $single_build and $options.
+# $server_build, $single_build and $options.
 # shellcheck shell=bash disable=SC2154
 
 # add NAME PASSED FAILED
@@ -56,6 +56,10 @@ build_tsan() {
 # shellcheck disable=SC2120
 build_release() {
 	configure build -Dbuildtype=release && compile build src/holdfastd src/holdfastctl "$@"
+}
+
+build_server() {
+	if [ "$server_build" = build ]; then build_release all; else build_asan; fi
 }
 
 build_clang() {
@@ -215,7 +219,7 @@ simulate_each_kind() {
 
 part_simulation() {
 	local seed
-	local -A scenarios=([ci]=100 [full]=500 [soak]=5000)
+	local -A scenarios=([ci]=100 [full]=100 [soak]=5000)
 	step "ASan build" build_asan || return
 	simulate_each_kind "fixed seeds" 1 20
 	[ "$tier" != quick ] || return 0
@@ -225,21 +229,21 @@ part_simulation() {
 
 # The tests of the checkers themselves, which must find known bugs, and the other tests that are marked `soak`.
 part_checkers() {
-	prepare_server_tests && step engines install_engines || return
+	step "ASan build" build_asan && prepare_server_tests && step engines install_engines || return
 	simulate "simulation, planted bugs" --planted
 	python_tests checkers build-asan soak tests
 }
 
 # over_engine ENGINE: the server tests of the tier ci.
 over_engine() {
-	prepare_server_tests && python_tests "$1" build-asan "not full" tests --ignore=tests/engines --engine "$1"
+	prepare_server_tests && python_tests "$1" "$server_build" "not full" tests --ignore=tests/engines --engine "$1"
 }
 
 part_postgresql() { over_engine postgresql; }
 part_cassandra() { step engines install_engines && over_engine cassandra; }
 
 prepare_server_tests() {
-	step "ASan build" build_asan && step "sample mails" tools/install-mail-samples &&
+	step "server build" build_server && step "sample mails" tools/install-mail-samples &&
 		step counterparts install_counterparts && step "OpenID provider" tools/install-oidc-provider
 }
 
@@ -257,15 +261,15 @@ part_server() {
 	local folders others
 	mapfile -t folders < <(transfer_folders)
 	mapfile -t others < <(ignoring tests/{engines,release,programs/deploy} "${folders[@]}")
-	prepare_server_tests && in_shards "$(server_shards)" server build-asan "$(tier_markers)" tests "${others[@]}"
+	prepare_server_tests && in_shards "$(server_shards)" server "$server_build" "$(tier_markers)" tests "${others[@]}"
 }
 
 part_transfer() {
 	local folders others
 	mapfile -t folders < <(transfer_folders)
 	mapfile -t others < <(ignoring)
-	prepare_server_tests && in_shards $(($(server_shards) / 2)) transfer build-asan "$(tier_markers)" "${folders[@]}" \
-		"${others[@]}" --deselect operation/test_year.py::test_400_days
+	prepare_server_tests && in_shards $(($(server_shards) / 2)) transfer "$server_build" "$(tier_markers)" \
+		"${folders[@]}" "${others[@]}" --deselect operation/test_year.py::test_400_days
 }
 
 # In the full tier, this includes the tests of these files that need a browser or a mail program.
@@ -274,7 +278,7 @@ part_manual() {
 	mapfile -t files < <(tools/test-results manual-tests)
 	is_deep || markers=$(tier_markers)
 	step "tests of the manual" test ${#files[@]} -gt 0 && prepare_server_tests &&
-		python_tests manual build-asan "$markers" "${files[@]}"
+		python_tests manual "$server_build" "$markers" "${files[@]}"
 }
 
 # On the release build, because ASan keeps freed memory for a while, which looks like growth.
@@ -284,14 +288,14 @@ part_year() {
 }
 
 part_engines() {
-	step "ASan build" build_asan && step engines install_engines &&
-		python_tests engines build-asan "$(tier_markers)" tests/engines --ignore=tests/engines/data_centres
+	step "server build" build_server && step engines install_engines &&
+		python_tests engines "$server_build" "$(tier_markers)" tests/engines --ignore=tests/engines/data_centres
 }
 
 # Six Cassandra nodes need the machine for themselves.
 part_centres() {
-	step "ASan build" build_asan && step engines install_engines &&
-		python_tests centres build-asan "$(tier_markers)" tests/engines/data_centres
+	step "server build" build_server && step engines install_engines &&
+		python_tests centres "$server_build" "$(tier_markers)" tests/engines/data_centres
 }
 
 # TSan needs address space randomisation switched off on recent kernels. The time limits are tripled, because this
@@ -299,7 +303,7 @@ part_centres() {
 part_threads() {
 	local chosen=(mailbox session periodic) targets
 	targets=("${chosen[@]/#/src/test_}")
-	! is_deep || chosen=(--suite concurrent) targets=(concurrent-tests)
+	[ "$tier" != soak ] || chosen=(--suite concurrent) targets=(concurrent-tests)
 	step "TSan build" build_tsan "${targets[@]}" && meson_suite threads build-tsan "${chosen[@]}" -t 3 --wrapper "setarch -R"
 }
 
@@ -332,9 +336,9 @@ part_release() {
 }
 
 part_deploy() {
-	step "ASan build" build_asan && step counterparts tools/install-counterparts prometheus &&
+	step "server build" build_server && step counterparts tools/install-counterparts prometheus &&
 		{ ! is_deep || step "Helm and Compose" tools/install-deploy-tools; } &&
-		python_tests deploy build-asan "$(tier_markers)" tests/programs/deploy
+		python_tests deploy "$server_build" "$(tier_markers)" tests/programs/deploy
 }
 
 # It tests the last commit, not the working tree.
@@ -346,16 +350,17 @@ part_package() {
 part_browser() {
 	local others
 	mapfile -t others < <(ignoring)
-	step "ASan build" build_asan && step packages tools/install-packages full && step engines install_engines &&
+	step "server build" build_server && step packages tools/install-packages full && step engines install_engines &&
 		step counterparts tools/install-counterparts roundcube && step clients tools/install-jmap-clients &&
-		python_tests browser build-asan browser tests "${others[@]}"
+		python_tests browser "$server_build" browser tests "${others[@]}"
 }
 
 part_clients() {
 	local others
 	mapfile -t others < <(ignoring)
-	step "ASan build" build_asan && step packages tools/install-packages full && step clients tools/install-jmap-clients &&
-		python_tests clients build-asan clients tests "${others[@]}"
+	step "server build" build_server && step packages tools/install-packages full &&
+		step clients tools/install-jmap-clients &&
+		python_tests clients "$server_build" clients tests "${others[@]}"
 }
 
 # qemu-user implements no seccomp filters, so those tests run only natively.

@@ -25,7 +25,8 @@ jobs:
         # A change runs ci, a manual start full, and the schedule each part of soak.
         tests: >-
           ${{ fromJSON(github.event_name == 'schedule' && '["soak lint", "soak simulation", "soak checkers",
-          "soak postgresql", "soak cassandra", "soak arm64", "soak fuzz", "soak nemesis", "soak year"]'
+          "soak postgresql", "soak cassandra", "soak arm64", "soak fuzz", "soak nemesis", "soak year", "soak threads basic",
+          "soak server", "soak transfer", "soak engines", "soak centres"]'
           || github.event_name == 'workflow_dispatch' && '["full"]' || '["ci"]') }}
     steps:
       - run: |
