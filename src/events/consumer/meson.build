@@ -17,6 +17,7 @@ sources += files(
 unit_tests += {
   'consumer': files('consumer_test.c'),
   'consumer_left_out': files('left_out_test.c'),
+  'consumer_usage': files('usage_test.c'),
   'webhook': files('webhook_test.c'),
 }
 concurrent_tests += ['consumer', 'consumer_left_out']

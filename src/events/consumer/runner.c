@@ -108,12 +108,13 @@ static struct error *find_behind(struct op *op, struct consumers *consumers,
 	return find_lagging_cursors(op, consumers, account, inout_behind);
 }
 
-/* An error counts as lagging. */
+/* Only a consumer with a cursor needs the log to be kept. An error counts as lagging. */
 static bool is_behind(void *consumers, struct account_id account)
 {
 	AUTO_OP(op, "consumers");
 	bool behind[CONSUMERS_MAX] = {0};
-	return find_behind(&op, consumers, account, behind) || memchr(behind, true, sizeof(behind));
+	return find_lagging_cursors(&op, consumers, account, behind) ||
+	       memchr(behind, true, sizeof(behind));
 }
 
 static void queue_behind(struct consumers *consumers, struct account_id account,
