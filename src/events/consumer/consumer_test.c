@@ -854,6 +854,14 @@ static void accounts_that_fail_hold_up_no_other(void **state)
 	assert_true(oldest_ns);
 }
 
+static void a_start_finds_the_events_that_are_left(void **state)
+{
+	struct world *w = *state;
+	const uint64_t last = append(w);
+	consumers_start(w->consumers);
+	assert_true(comes_to(w, last));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -888,6 +896,7 @@ int main(void)
 		TEST(hints_doubled_and_reordered_make_each_event_come_once_and_in_order),
 		TEST(hints_that_are_all_lost_are_made_up_for_by_a_look),
 		TEST(accounts_that_fail_hold_up_no_other),
+		TEST(a_start_finds_the_events_that_are_left),
 	};
 	return cmocka_run_group_tests_name("consumers", tests, NULL, NULL);
 }

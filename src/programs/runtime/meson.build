@@ -23,6 +23,7 @@ sources += files(
 )
 
 unit_tests += {
+  'agreement': files('agreement_test.c'),
   'app': files('app_test.c'),
   'memory_plan': files('memory_plan_test.c'),
 }

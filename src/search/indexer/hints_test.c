@@ -382,6 +382,17 @@ static void an_account_has_one_turn_at_a_time(void **state)
 	assert_true(ID_EQUAL(taken, w->m.account));
 }
 
+static void an_index_of_one_node_finds_unannounced_changes_of_others(void **state)
+{
+	struct world *w = *state;
+	search_config.sweep_interval_ms = 200;
+	search_follow_others(w->search, w->bus);
+	search_start(w->search);
+	assert_true(is_indexed(w, 0));
+	append(w, 1);
+	assert_true(is_indexed(w, 1));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -405,6 +416,9 @@ int main(void)
 			an_account_that_fails_holds_up_no_other, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 			an_account_has_one_turn_at_a_time, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+			an_index_of_one_node_finds_unannounced_changes_of_others, set_up,
+			tear_down),
 	};
 	int failures = cmocka_run_group_tests_name("search by hints", tests, NULL, NULL);
 	return failures + scratch_remove();

@@ -11,6 +11,7 @@ sources += files(
 
 unit_tests += {
   'search': files('search_test.c'),
+  'search_due': files('due_test.c'),
   'search_hints': files('hints_test.c'),
   'search_tika': files('tika_test.c'),
 }

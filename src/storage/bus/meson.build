@@ -7,6 +7,7 @@ sources += files(
 
 unit_tests += {
   'bus': files('bus_test.c'),
+  'bus_outbox': files('outbox_test.c'),
 }
 concurrent_tests += ['bus']
 

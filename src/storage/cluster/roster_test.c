@@ -36,10 +36,31 @@ static void only_nodes_with_a_heartbeat_in_this_data_centre_share_work(void **st
 	roster_done(&roster);
 }
 
+static void an_outage_of_the_store_is_neither_a_death_nor_a_slow_clock(void **state)
+{
+	struct roster roster = {0};
+	const struct node_info self = {.id = {{1}}};
+	struct node_info other = {.id = {{2}}};
+	uint64_t lag_us;
+	roster_update(&roster, &self, &other, 1, NS_PER_S);
+	other.seen_us = clock_realtime_us() - 300 * US_PER_S;
+	roster_update(&roster, &self, &other, 1, 600 * NS_PER_S);
+	assert_true(roster_is_live(&roster, other.id, &lag_us));
+	assert_int_equal(lag_us, 0);
+
+	/* Only the first reading without a heartbeat is excused. */
+	roster_update(&roster, &self, &other, 1, 1200 * NS_PER_S);
+	assert_int_equal(roster.live, 2);
+	roster_update(&roster, &self, &other, 1, 1800 * NS_PER_S);
+	assert_int_equal(roster.live, 1);
+	roster_done(&roster);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_nodes_with_a_heartbeat_in_this_data_centre_share_work),
+		cmocka_unit_test(an_outage_of_the_store_is_neither_a_death_nor_a_slow_clock),
 	};
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

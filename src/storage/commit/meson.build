@@ -20,3 +20,7 @@ sources += files(
   'trim.c',
   'unreadable.c',
 )
+
+unit_tests += {
+  'commit_sweep': files('sweep_test.c'),
+}

@@ -170,6 +170,35 @@ static void a_hurried_account_does_not_wait_and_keeps_its_marks(void **state)
 	assert_int_equal(backlog_mark(&w->backlog, w->account, 0, 0), 2);
 }
 
+static void a_turn_is_for_all_commits_that_are_not_done(void **state)
+{
+	struct world *w = *state;
+	static const struct commit_range ranges[] = {{5, 5}, {3, 3}, {7, 7}, {6, 6}};
+	for (size_t i = 0; i < ARRAY_SIZE(ranges); i++)
+		backlog_put_commits(&w->backlog, w->account, ranges[i], 0, NULL);
+	for (int turn = 0; turn < 2; turn++) {
+		take(w, w->account);
+		const struct commit_range commits = backlog_commits(&w->backlog, w->account);
+		assert_true(commits.first <= 3 && commits.last >= 7);
+		give_back(w, w->account, TURN_FAILED);
+	}
+}
+
+static void one_taker_reads_the_markers_after_each_loss(void **state)
+{
+	struct world *w = *state;
+	for (int loss = 0; loss < 2; loss++) {
+		struct account_id account;
+		uint64_t first, second;
+		backlog_put(&w->backlog, w->account, 0, NULL);
+		backlog_forget(&w->backlog);
+		assert_false(backlog_take(&w->backlog, &account, &first));
+		assert_true(backlog_take(&w->backlog, &account, &second));
+		give_back(w, account, TURN_DONE);
+		backlog_remember(&w->backlog, first);
+	}
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -182,6 +211,8 @@ int main(void)
 		TEST(who_retries_waits_and_others_have_their_turn),
 		TEST(a_hurried_account_does_not_wait_and_keeps_its_marks),
 		TEST(those_that_are_due_come_in_order),
+		TEST(a_turn_is_for_all_commits_that_are_not_done),
+		TEST(one_taker_reads_the_markers_after_each_loss),
 	};
 	return cmocka_run_group_tests_name("a follower's backlog", tests, NULL, NULL);
 }

@@ -18,6 +18,8 @@ from support.backups import (
     with_users,
 )
 from support.jmap import Jmap
+from support.name_server import NameServer
+from support.new_server import NewServer
 from support.sieve import put_script
 from support.tasks import run_task
 from support.vault import expunge, fetch_all
@@ -144,6 +146,28 @@ def test_a_new_key_starts_a_new_body_and_a_restore_keeps_the_sharing(tmp_path):
         server.skip_time(10 * DAY)
         assert objects(server) == 2 + 2 and copies(server, BOB) == 2
         assert_sound(server)
+
+
+def test_a_renamed_key_starts_a_new_body_on_a_server_from_init(tmp_path):
+    """A body names its key, so new mail must not depend on a name that is about to be removed."""
+    keys = key_file(tmp_path / "keys")
+    settings = {"content.deduplicate": "yes", "content.key_file": keys}
+    with NameServer() as names, NewServer(tmp_path, names, settings) as server:
+        server.init()
+        server.start().add_user(ALICE)
+        server.add_user(BOB)
+        with server.submission() as client:
+            client.sendmail(ALICE, [BOB], MAIL)
+        with server.imap(tls=True) as client:
+            assert client.append("Sent", None, None, MAIL)[0] == "OK"
+        assert saved(server.settle()) == 1
+
+        keys.write_text(keys.read_text().replace("first", "second") + keys.read_text())
+        with server.restart().imap(tls=True) as client:
+            for expected in 1, 2:
+                assert client.append("Sent", None, None, MAIL)[0] == "OK"
+                assert saved(server) == expected
+            assert list(fetch_all(client, "Sent").values()) == [MAIL] * 3
 
 
 @pytest.mark.embedded("it damages a content file")

@@ -269,6 +269,7 @@ struct mock {
 	_Atomic bool has_removed; /* it was asked to remove documents */
 	_Atomic bool has_kept;    /* all but those of one generation */
 	_Atomic bool has_searched_old;
+	struct buf bulks; /* the bodies of those that it has accepted */
 	pthread_t thread;
 };
 
@@ -290,6 +291,9 @@ static void *serve(void *argument)
 				"\"must_not\":{\"term\":{\"generation\":\"00000000000000ff") !=
 			NULL;
 		mock->has_searched_old |= strstr(request, "/test-read/_search") != NULL;
+		const char *header_end = strstr(request, "\r\n\r\n");
+		if (header_end && strstr(request, "/_bulk") && strstr(answer, "200 OK"))
+			buf_printf(&mock->bulks, "%s", header_end + 4);
 		if (got > 0 && *answer) {
 			ssize_t sent = write(fd, answer, strlen(answer));
 			(void)sent;
@@ -303,7 +307,7 @@ static void mock_start(struct mock *mock, const char *const *answers)
 	struct sockaddr_in address = {
 		.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 	socklen_t length = sizeof(address);
-	*mock = (struct mock){.answers = answers};
+	*mock = (struct mock){.answers = answers, .bulks = buf_heap()};
 	mock->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(mock->listener, (struct sockaddr *)&address, length), 0);
 	assert_int_equal(listen(mock->listener, 16), 0);
@@ -608,6 +612,34 @@ static void settings_that_cannot_be_are_refused(void **state)
 	}
 }
 
+static void a_bulk_that_is_too_large_is_divided_between_its_actions(void **state)
+{
+#define TOO_LARGE ANSWER("413 Content Too Large", "")
+#define WRITTEN ANSWER("200 OK", "{\"errors\":false}")
+#define REMOVAL "{\"delete\":{\"_id\":\"1\",\"routing\":\"a\"}}\n"
+#define ADDITION "{\"index\":{\"_id\":\"2\",\"routing\":\"a\"}}\n{\"body\":\"some text\"}\n"
+	static const char *const answers[] = {
+		PREPARED, TOO_LARGE, WRITTEN, WRITTEN, TOO_LARGE, NULL};
+	AUTO_OP(op, "test");
+	struct mock mock;
+	mock_start(&mock, answers);
+	struct index *index = open_at(
+		&op, arena_printf(&op.arena, "http://127.0.0.1:%u", mock.port), PATIENCE_MS);
+	struct opensearch *shared = ((struct opensearch_view *)index)->shared;
+	const struct error *both = opensearch_bulk(&op, shared, SLICE(REMOVAL ADDITION));
+	const struct error *alone = opensearch_bulk(&op, shared, SLICE(ADDITION));
+	index_close(index);
+	mock_stop(&mock);
+
+	assert_null(both);
+	assert_true(alone && alone->kind == ERR_INVALID);
+	/* The part that only deletes needs the guard. */
+	assert_string_equal(arena_cstr(&op.arena, buf_as_slice(&mock.bulks)),
+		"{\"index\":{\"_id\":\"alias-guard\",\"routing\":\"a\","
+		"\"if_seq_no\":0,\"if_primary_term\":1}}\n{}\n" REMOVAL ADDITION);
+	buf_done(&mock.bulks);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -628,6 +660,7 @@ int main(void)
 		cmocka_unit_test(what_came_too_late_is_removed),
 		cmocka_unit_test(an_older_index_is_asked_while_it_has_more),
 		cmocka_unit_test(settings_that_cannot_be_are_refused),
+		cmocka_unit_test(a_bulk_that_is_too_large_is_divided_between_its_actions),
 	};
 	return cmocka_run_group_tests_name("index/opensearch", tests, NULL, NULL);
 }
