@@ -269,6 +269,11 @@ static void expunge_message(struct client *c)
 		m->places = PLACE_NONE;
 		break;
 	case ANSWER_NO:
+		/* It takes several commits, and a later one may have failed. */
+		if (uid_set_contains(&result.expunged, m->uid)) {
+			m->places = PLACE_NONE;
+			break;
+		}
 		m->places = before;
 		m->is_settled = true;
 		break;
