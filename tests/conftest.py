@@ -2,6 +2,7 @@
 own, that must have stopped cleanly and without a sanitizer's complaint at the end, and has nothing to warn of."""
 
 import imaplib
+import os
 
 import pytest
 
@@ -10,6 +11,8 @@ from support.postgresql import PostgreSQL
 from support.server import EVERYWHERE, Server
 
 pytest_plugins = ["support.basic_tier", "support.other_engines"]
+
+os.environ.setdefault("HOLDFAST_CASSANDRA_SYNC", "no")
 
 # The tier ci has one Cassandra topology, three nodes, and one broker.
 FULL_FIXTURES = {"cassandra", "cassandra_v1", "cassandra_2x3", "rabbitmq_3"}

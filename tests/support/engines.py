@@ -208,6 +208,8 @@ class Cassandra:
             version = session.execute("SELECT schema_version FROM system.local").one().schema_version
         if self.kept_schema.get(node) != version:
             self._cluster("nodetool", node, "flush", "system_schema")
+            if self.total == 1:
+                self._cluster("nodetool", node, "flush", "system", "local")
             self.kept_schema[node] = version
 
     def _cluster(self, *arguments, **environment):
