@@ -4,9 +4,11 @@
 #include "base/log.h"
 #include "base/parallel.h"
 #include "jobs/backup/restore.h"
+#include "mail/store/follow.h"
 #include "storage/blob/blob_owner.h"
 #include "storage/blob/blob_sealed.h"
 #include "storage/cluster/running.h"
+#include "storage/commit/commit.h"
 #include "storage/engine/change_log.h"
 #include "storage/schema/feature_level.h"
 #include "storage/schema/message.h"
@@ -142,6 +144,25 @@ static struct error *require_readable(struct op *op, const struct storage *stora
 	return NULL;
 }
 
+/* With Cassandra, a node that ends can leave its last messages only in their accounts' logs. A
+ * sample that is to stand for all mail must have those too. */
+static struct error *complete_sample(
+	struct op *op, const struct storage *storage, struct sample *sample)
+{
+	struct account_id *accounts;
+	size_t count;
+	TRY(mail_store_dirty_accounts(op, storage->mails, &accounts, &count));
+	for (size_t i = 0; i < count; i++) {
+		struct error *err =
+			commit_apply_now(op, mail_store_commit(storage->mails), accounts[i]);
+		if (err && err->kind != ERR_NOT_FOUND)
+			return err;
+	}
+
+	*sample = (struct sample){0};
+	return take_sample(op, storage, LARGE_SAMPLE, sample);
+}
+
 /* A need ends if all mail is readable without it. A sample is enough only for a bucket that was
  * copied by other means, since that replaces the recorded store instead of joining it. */
 static struct error *require_unneeded(
@@ -150,6 +171,8 @@ static struct error *require_unneeded(
 	struct sample sample = {0};
 	const char *reason = store_check_explain(op, need)->message;
 	struct error *err = take_sample(op, storage, LARGE_SAMPLE, &sample);
+	if (!err && sample.is_everything && storage->cluster)
+		err = complete_sample(op, storage, &sample);
 	if (err)
 		return op_fail(op, ERR_INVALID,
 			"%s. Whether mail still needs that cannot be checked: %s", reason,
