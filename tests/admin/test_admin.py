@@ -12,6 +12,7 @@ import time
 import pytest
 
 from support.damage import RocksRows
+from support.engine_limits import require_embedded
 from support.patience import deadline, timed
 from support.server import HOLDFASTCTL, Server
 from support.vault import expunge
@@ -420,6 +421,7 @@ def test_one_mail_is_traced_from_acceptance_to_index(server):
     assert "INBOX, UID 2," in server.ctl("trace", answer).stdout
     server.restart()
     # What is in memory alone has gone, and that is said.
+    require_embedded("a database keeps trace events over a restart")
     assert server.ctl("trace", answer, check=False).returncode == 1
     for name in (answer, "<one@example.net>"):
         shown, steps = steps_of(server, name, "alice@example.org")

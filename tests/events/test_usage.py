@@ -20,6 +20,8 @@ def test_a_kill_loses_no_change_of_size_and_a_flag_is_none(server):
     with server.imap("alice@example.org") as client:
         client.select("INBOX")
         client.store("1", "+FLAGS", r"(\Deleted)")
-        assert server.settle().metric("consumer_events_total") == before
+        # PostgreSQL's bus does not tell a follower which commits it announces.
+        if server.ctl_json("bus", "status")["kind"] == "local":
+            assert server.settle().metric("consumer_events_total") == before
         client.expunge()
     assert counted(server) == 0

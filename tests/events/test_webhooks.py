@@ -218,6 +218,7 @@ def test_usage_is_counted_by_domain(told, user):
     assert usage("example.org")["messages"] == before["messages"] + 1
 
 
+@pytest.mark.embedded("it expects the local bus")
 def test_the_bus_tells_how_it_is(told):
     shown = told.ctl_json("bus", "status")
     assert (shown["kind"], shown["connected"], shown["reaches_others"]) == ("local", True, False)

@@ -29,6 +29,7 @@ def is_turned_away(server, attempt, step):
     return True
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_each_system_call_of_a_delivery(tmp_path):
     fault, spool = tmp_path / "fault", tmp_path / "spool"
     spool.mkdir()

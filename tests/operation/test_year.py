@@ -11,6 +11,8 @@ from operation.machine import Machine
 from operation.mishaps import MISHAPS
 from support.server import BUILD
 
+pytestmark = pytest.mark.embedded("it starts its own stores")
+
 ROOT = pathlib.Path(__file__).parents[2]
 SEED = int(os.environ.get("HOLDFAST_YEAR_SEED", "1"))
 # What a measure may gain from the middle to the last third of the year. A few large mails make megabytes.

@@ -98,7 +98,7 @@ def with_users(folder, settings):
 
 @contextlib.contextmanager
 def restored(folder, settings, *arguments):
-    """A new embedded server from the backup that the settings name."""
+    """A new server from the backup that the settings name."""
     with new_server(folder, settings) as server:
         offline(server, "restore", *arguments)
         yield server.start()

@@ -3,6 +3,7 @@
 import mmap
 import time
 
+from support.engine_limits import require_embedded
 from support.preload import preloading
 
 
@@ -22,6 +23,7 @@ class Clock:
         return time.time() + self.skipped
 
     def skip(self, seconds):
+        require_embedded("S3 refuses a server whose clock has skipped", also="postgresql")
         self.skipped += int(seconds)
         self.shared[0] = self.skipped * self.jumps
 

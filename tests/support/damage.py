@@ -5,6 +5,7 @@ import random
 import subprocess
 import time
 
+from support.engine_limits import require_embedded
 from support.on_demand import built
 
 Row = collections.namedtuple("Row", "partition key version value")
@@ -17,6 +18,7 @@ class RocksRows:
     """Of a server that has been stopped."""
 
     def __init__(self, server):
+        require_embedded("it uses the store's files")
         self.directory = server.data / "rows"
 
     def _run(self, table, verb, lines=""):

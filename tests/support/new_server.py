@@ -33,11 +33,6 @@ class NewServer(Server):
         return ["env", *(f"HOLDFAST__{name}={value}" for name, value in values.items())]
 
     def init(self, *options, path=os.defpath, host="mail.example.org", password=""):
-        if "engine.kind" in self.everywhere and not self.has_schema:
-            create = [HOLDFASTCTL, "--config", os.devnull, "--data", self.data, "schema", "create"]
-            subprocess.run([*self.environment(), *create], check=True)
-            self.has_schema = True
-
         command = [HOLDFASTCTL, "--config", self.config, "--data", self.data, "init", "--user", getpass.getuser()]
         command += ["example.org", host, *options]
         variables = [f"PATH={path}", f"PGPASSWORD={password}"]

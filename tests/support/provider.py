@@ -3,7 +3,6 @@
 import contextlib
 import itertools
 import smtplib
-import subprocess
 
 from support import control
 from support.console import call
@@ -11,7 +10,6 @@ from support.name_server import NameServer
 from support.new_server import NewServer
 from support.patience import until
 from support.sending import message, send_with
-from support.server import HOLDFASTCTL
 from support.smtp_peer import Peer
 
 # The MX of every domain in away.test is the receiver, and that of those in home.test is the provider.
@@ -44,14 +42,6 @@ SETTINGS = {
 NUMBERS = itertools.count()
 
 
-def create_schema(server, config):
-    """The stores of the option --engine are named by the environment, so `init` does not create their schema."""
-    config.write_text("compatibility_level: 5\n")
-    command = [HOLDFASTCTL, "--config", config, "--data", server.data, "schema", "create"]
-    subprocess.run([*server.environment(), *command], check=True)
-    server.has_schema = True
-
-
 @contextlib.contextmanager
 def running_provider(folder, settings=None):
     (folder / "routes.yaml").write_text(ROUTES)
@@ -60,8 +50,6 @@ def running_provider(folder, settings=None):
         with NewServer(folder, names, SETTINGS | own | (settings or {})) as server:
             server.settings["jmap.listen"] = f"127.0.0.1:{server.port('jmap')}"
             server.receiver = receiver
-            if "engine.kind" in server.everywhere:
-                create_schema(server, folder / "stores.conf")
             server.init()
             yield server.start()
 

@@ -19,7 +19,7 @@ import urllib.parse
 import uuid
 import weakref
 
-from support import basic_tier, claims, control
+from support import basic_tier, claims, control, engine_limits
 from support.clock import Clock
 from support.on_demand import BUILD, unpacked
 from support.patience import TIME_FACTOR, deadline
@@ -88,11 +88,12 @@ class Server:
         self.everywhere = dict(EVERYWHERE)
         if self.everywhere.get("engine.kind") == "cassandra":
             self.everywhere["cassandra.keyspace"] = f"server_{uuid.uuid4().hex[:16]}"
+        self.has_schema = False
         self.own_stores = contextlib.ExitStack()
         if self.new_stores and "engine.kind" not in self.settings:
             self.folder.mkdir(parents=True, exist_ok=True)
             self.everywhere = self.own_stores.enter_context(self.new_stores(self.folder))
-        self.has_schema = False
+            self.has_schema = True
         self.group = None  # the group id to run with
         self.process = None
         self.connected = weakref.WeakSet()
@@ -151,11 +152,17 @@ class Server:
         }
         if os.geteuid() == 0:
             values["user"] = "root"
+        # Cassandra has no index by default, but a single node can use the local one.
+        if engine_limits.engine == "cassandra" and "content.key_file" not in self.settings:
+            values["search.index"] = "fts5"
         values.update(self.everywhere)
+        if "s3.endpoint" in self.settings:  # the test's own object store replaces that of the run
+            values = {name: value for name, value in values.items() if not name.startswith("s3.")}
         values.update(self.settings)
         return values
 
     def write_configuration(self):
+        engine_limits.check_settings(self.settings)
         sections = {}
         for name, value in self.configuration().items():
             section, _, key = name.rpartition(".")
@@ -300,6 +307,7 @@ class Server:
     # ---- administration ----
 
     def ctl(self, *arguments, check=True, text=None, as_json=False, seconds=60):
+        engine_limits.check_command(arguments)
         command = [HOLDFASTCTL, "--data", self.data, *(["--json"] if as_json else []), *arguments]
         command = [*self.clock_prefix(), *command]
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds * TIME_FACTOR)

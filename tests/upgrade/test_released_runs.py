@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from support.backups import ALICE, BOB, ONLY_LAST, back_up, backing_up, new_server, noise, offline, restored, runs
+from support.engine_limits import require_embedded
 from support.server import Server
 from support.vault import fetch_all
 
@@ -25,6 +26,7 @@ def assert_restores(folder, settings):
 
 def test_they_are_restored_and_continued(tmp_path, settings):
     assert_restores(tmp_path / "before", settings)
+    require_embedded("the released data is RocksDB's")
     with Server(tmp_path, settings) as upgraded:
         assert back_up(upgraded.start())["run"] == 3 and runs(upgraded) == [3]
     # The mail is reused. Everything else now has a copy.

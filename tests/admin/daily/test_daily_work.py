@@ -117,6 +117,7 @@ def shift_clock(server, ahead):
 
 def test_old_mail_expires_and_stays_in_the_vault_for_its_retention(tmp_path):
     settings = {"domains": "example.org", "content.vault_retention": "30 d", "content.reclaim_interval": "100 ms"}
+    settings["content.purge_after"] = "0 s"  # with a database, it counts from the purge
     with Server(tmp_path, settings) as server:
         server.start().add_user("alice@example.org")
         with server.imap() as client:

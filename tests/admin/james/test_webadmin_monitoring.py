@@ -26,7 +26,6 @@ def test_connections(site):
         assert site.james.get("/servers/connectedUsers") == [user]
 
 
-@pytest.mark.embedded("without OpenSearch, there is no index", also="postgresql")
 def test_reindexing_by_id(site):
     [user] = site.users(1)
     site.send(user)
@@ -43,7 +42,6 @@ def test_reindexing_by_id(site):
         assert site.james.status("POST", f"{path}!?task=reIndex") == 400
 
 
-@pytest.mark.embedded("S3 refuses a server whose clock has skipped", also="postgresql")
 def test_date_filters(site):
     [user] = site.users(1)
     site.use_one("data", "", "{store: kept}")

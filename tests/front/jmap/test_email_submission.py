@@ -294,6 +294,7 @@ def test_kills_under_load_lose_no_acknowledged_mail_and_strand_no_record(jmap_se
 
 
 @pytest.mark.full
+@pytest.mark.embedded("it uses the store's files")
 def test_a_state_that_a_restore_has_discarded_is_unknown(tmp_path):
     with Ruled(tmp_path, rules="[]") as server:
         user = Jmap(server.begin(), server.users(1)[0])

@@ -54,6 +54,7 @@ def readable_subjects(server, user):
 
 
 @pytest.mark.parametrize("shift", [0, *(pytest.param(shift, marks=pytest.mark.full) for shift in (1, 2, 3))])
+@pytest.mark.embedded("it needs over 15 keyspaces at once", also="postgresql")
 def test_one_damaged_object_costs_at_most_its_messages(tmp_path, shift):
     mail_of_pack = {}
     with with_users(tmp_path / "old", backing_up(tmp_path, **ONLY_LAST)) as old:

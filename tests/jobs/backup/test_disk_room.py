@@ -25,6 +25,7 @@ from support.sending import message
 from support.tasks import end_of
 
 
+@pytest.mark.embedded("it fills the store's disk")
 def test_a_backup_beside_the_data_never_stops_the_mail(tmp_path):
     with (
         small_disk(tmp_path / "disk", 200) as disk,
@@ -89,6 +90,7 @@ def test_a_run_that_fills_its_own_disk_fails_and_leaves_nothing(tmp_path):
 
 
 @pytest.mark.full
+@pytest.mark.embedded("it fills the store's disk")
 def test_indexing_waits_for_room_and_search_goes_on(tmp_path):
     settings = {"rocksdb.write_buffer": "2 MiB"}
     with small_disk(tmp_path / "disk", 90) as disk, with_users(disk / "server", settings) as server:

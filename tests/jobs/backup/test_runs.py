@@ -168,6 +168,7 @@ def test_keys_and_the_documented_format(tmp_path):
         assert fetch_all(new.imap()) == mail["INBOX"]
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_damage_is_named_and_an_incomplete_run_displaces_nothing(tmp_path):
     settings = backing_up(tmp_path, **ONLY_LAST, content__watch_rate=0)
     with with_users(tmp_path / "server", settings) as server:

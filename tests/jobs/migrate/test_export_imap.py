@@ -230,6 +230,7 @@ class Filling(Cutting):
 
 
 @pytest.mark.full
+@pytest.mark.embedded("it fills the store's disk")
 def test_what_could_not_be_noted_is_found_there(other, tmp_path):
     name = "noted@example.net"
     settings = {"rocksdb.write_buffer": "4 MiB", "rocksdb.min_free": "32 MiB", "tasks.poll_interval": "100 ms"}

@@ -50,6 +50,7 @@ def assert_restored(node):
     assert_sound(node)
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_a_server_from_init_does_not_start_without_its_store_but_can_be_restored(tmp_path, names, backup):
     with NewServer(tmp_path, names) as node:
         node.init()

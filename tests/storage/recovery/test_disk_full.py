@@ -11,6 +11,8 @@ from support.findings import wait_for_finding
 from support.patience import until
 from support.server import Server
 
+pytestmark = pytest.mark.embedded("it fills the store's disk")
+
 
 def subjects(server):
     client = server.imap()

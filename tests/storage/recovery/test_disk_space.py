@@ -14,6 +14,8 @@ from support.patience import until
 from support.server import Server
 from support.vault import expunge, fetch_all, listed
 
+pytestmark = pytest.mark.embedded("it measures the store's disk")
+
 ALICE, BOB = "alice@example.org", "bob@example.org"
 MIB = 1 << 20
 RECLAIMS = {"content.purge_after": "0 s", "content.reclaim_interval": "200 ms", "search.index": "none"}

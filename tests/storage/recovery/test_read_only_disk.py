@@ -8,6 +8,8 @@ from support.backups import ALICE, noise
 from support.disks import ext4_disk
 from support.server import Server
 
+pytestmark = pytest.mark.embedded("it breaks the store's disk")
+
 
 @pytest.mark.full
 def test_the_server_ends_with_status_74(tmp_path):

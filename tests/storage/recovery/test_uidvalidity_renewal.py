@@ -98,6 +98,7 @@ def test_an_unfinished_restore_does_not_serve(server, tmp_path):
     assert_renewed(validities(serve(server, target)), before)
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_a_snapshot_is_renewed_before_it_serves(server, tmp_path):
     deliver(server, "one")
     server.stop()
@@ -111,6 +112,7 @@ def test_a_snapshot_is_renewed_before_it_serves(server, tmp_path):
     assert old == seen[0] and new not in seen
 
 
+@pytest.mark.embedded("it uses the store's files")
 def test_an_offline_renewal_creates_no_store(bare_server):
     """As on a Cassandra node whose settings were not named."""
     bare_server.write_configuration()

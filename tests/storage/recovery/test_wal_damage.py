@@ -8,6 +8,8 @@ import pytest
 from support.server import HOLDFASTD
 from support.vault import fetch_all
 
+pytestmark = pytest.mark.embedded("it damages RocksDB's log")
+
 ALICE = "alice@example.org"
 MAILS = 40
 BLOCK = 32768

@@ -248,7 +248,6 @@ def test_many_domains_get_certificates_and_tokens(tmp_path):
         assert shop.join().shown()["users"] == 2
 
 
-@pytest.mark.embedded("it restores into a store without a schema")
 def test_a_backup_keeps_a_tenant_suspended(tmp_path):
     with with_users(tmp_path / "old", backing_up(tmp_path)) as server:
         server.ctl("tenant", "add", "shop", "example.org")
