@@ -13,7 +13,7 @@ from cassandra import ConsistencyLevel
 from cassandra.query import SimpleStatement
 
 from support.cql_proxy import REFUSE, CqlProxy, Fault, names
-from support.nodes import Nodes, nodes_over
+from support.nodes import PATIENT_CASSANDRA, Nodes, nodes_over
 from support.on_demand import built
 from support.patience import deadline, until
 from support.server import HOLDFASTCTL
@@ -233,7 +233,7 @@ def test_a_node_tells_what_another_did_with_a_mail(cassandra, tmp_path):
 def test_a_mail_is_traced_among_many(cassandra, tmp_path):
     """By its Message-ID and by the id of the answer to it; with an index and without; by the node that took it, and by another."""
     with cassandra.keyspace() as keyspace, Nodes(tmp_path, cassandra, keyspace) as nodes:
-        one, other = (nodes.start(search__index=index) for index in ("fts5", "none"))
+        one, other = (nodes.start(search__index=index, **PATIENT_CASSANDRA) for index in ("fts5", "none"))
         one.add_domain("example.org")
         one.add_user(ALICE)
         with one.lmtp() as client:

@@ -17,6 +17,7 @@ from support.backups import (
     back_up,
     backing_up,
     flip_bit,
+    key_file,
     largest_file,
     noise,
     offline,
@@ -189,3 +190,17 @@ def test_a_cluster_changes_its_bucket_one_node_at_a_time(tmp_path, s3, bucket, d
         assert all("/installation/" in key for key in s3.keys(bucket["s3.prefix"]))
         one.settings["content.fallback_store"] = "none"
         assert len(inbox(one.restart())) == 3
+
+
+def test_the_last_mail_before_a_crash_needs_its_key_too(cassandra_3, keyspace, tmp_path):
+    """That mail is only in its account's log."""
+    right, wrong = key_file(tmp_path / "right"), key_file(tmp_path / "wrong", "second")
+    settings = PATIENT_DATABASE | {"content.key_file": right, "commit.projection_delay": "1 min"}
+    with nodes_over(tmp_path, cassandra_3, keyspace, 1, **settings) as nodes:
+        [server] = nodes.servers
+        server.deliver(message())
+        server.kill()
+        server.settings["content.key_file"] = wrong
+        assert "content.key_file to a file with the key first" in refusal(server)
+        server.settings["content.key_file"] = right
+        assert len(inbox(server.start())) == 1

@@ -35,18 +35,6 @@ def test_keys_rotate_but_do_not_go_missing(server, tmp_path):
     assert len(inbox(server.start())) == 2
 
 
-def test_the_last_mail_before_a_crash_needs_its_key_too(tmp_path):
-    """Over Cassandra, that mail is only in its account's log."""
-    settings = {"content.key_file": key_file(tmp_path / "right"), "commit.projection_delay": "1 min"}
-    with with_users(tmp_path / "site", settings) as server:
-        server.deliver(message())
-        server.kill()
-        server.settings = {"content.key_file": key_file(tmp_path / "wrong", "second")}
-        assert "content.key_file to a file with the key first" in refusal(server)
-        server.settings = settings
-        assert len(inbox(server.start())) == 1
-
-
 def test_a_missing_record_is_derived_from_the_mail(tmp_path):
     settings = {"content.key_file": key_file(tmp_path / "right")}
     with with_users(tmp_path / "old", settings | {"tests.feature_level": 4}) as server:
