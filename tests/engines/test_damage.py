@@ -90,7 +90,7 @@ def world(cluster, tmp_path_factory):
     with cluster.keyspace() as keyspace, cluster.session(timeout=60) as session, Nodes(folder, cluster, keyspace) as nodes:
         for name in ("one", "other"):
             # A queued repair would remove damage before a test has seen it.
-            settings = {"content.watch_rate": "0", "tasks.lease": "1 s", "search.index": "fts5"}
+            settings = {"content.watch_rate": "0", "tasks.lease": "10 s", "search.index": "fts5"}
             settings |= {"backup.directory": folder / "backup", "backup.interval": "0"}
             nodes.start(server__name=f"{name}.example.org", **settings)
         world = World(nodes, CassandraRows(session, keyspace))
