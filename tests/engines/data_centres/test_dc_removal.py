@@ -97,6 +97,7 @@ def break_an_account(centres):
     return user
 
 
+@pytest.mark.soak
 def test_repair_recovers_an_account_that_the_release_broke(cassandra_2x3_no_hints, tmp_path):
     with pytest.MonkeyPatch.context() as patch:
         use_the_release(patch)
