@@ -147,7 +147,7 @@ def test_from_a_bare_machine_to_webmail_and_a_restore(system, world):
 @pytest.fixture
 def released(fresh, system):
     shutil.copy(
-        packages_of(fresh, "0a08e81")["holdfast"], system.path("/root/released.deb")
+        packages_of(fresh, "3dcc267")["holdfast"], system.path("/root/released.deb")
     )
 
 
@@ -159,10 +159,14 @@ def test_an_upgrade_from_the_last_release(system, released, world):
             machine, world, machine.run(f"apt-get install ./released.deb\n{set_up}")
         )
         machine.run(commands_of(3), PASSWORD)
-        machine.run(f"{install}\n{commands_of(5)}")
-        assert "0.1.0" not in machine.run("holdfastctl nodes")
+        machine.run(commands_of(5))
+        send_from_roundcube(PASSWORD, "Before")
+        assert "0.5.0" in machine.run("holdfastctl nodes")
+
+        machine.run(install)
+        machine.wait_for("holdfastctl nodes >nodes && ! grep -F 0.5.0 nodes")
+        assert "Before" in machine.run(f"{CURL} --user '{ALICE}:{PASSWORD}' 'imaps://{HOST}/INBOX;MAILINDEX=1'")
         send_from_roundcube(PASSWORD, "Upgraded")
-        # That release's one certificate also covers the domain's names.
         machine.run(
             f"{RENEW}; {CURL} https://mta-sts.example.org/.well-known/mta-sts.txt"
         )
