@@ -219,6 +219,8 @@ static struct error *check_domains(
 		struct slice name, owner;
 		TRY(domain_normalise(
 			op, slice_from_cstr(json_string_value(json_array_get(given, i))), &name));
+		if (domain_set_has(buf_as_slice(set), name))
+			continue;
 		TRY(tenant_of(op, request->context->accounts, name, &owner));
 		if (owner.len && !slice_equal(owner, tenant))
 			return op_fail(op, ERR_EXISTS,
