@@ -5,11 +5,14 @@ import shutil
 import pytest
 
 from support.debian import Debian, loopback_only
+from support.on_demand import unpacked
 from support.packages import packages_of
 
 
 @pytest.fixture(scope="session", params=["bookworm", "trixie"])
 def fresh(request, tmp_path_factory):
+    # The tests start it where it cannot be downloaded.
+    unpacked("nsd")
     with loopback_only() as network:
         made = Debian(tmp_path_factory.mktemp("debian") / request.param, network)
         made.bootstrap(request.param)

@@ -203,6 +203,8 @@ def test_tenants_and_the_search_for_domains(console, site):
     console.do("suspend-bakery")
     console.shows("suspended")
     console.look("tenants")
+    console.press("resume-bakery")
+    console.shows("Resumed bakery")
     console.open("domains?contains=cake")
     console.shows("cake.example")
     console.lacks("bread.example")
