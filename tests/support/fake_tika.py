@@ -88,9 +88,9 @@ class FakeTika:
 
     def go_away(self):
         """As a process that falls over, and is started again after a moment."""
+        self._close()
 
         def come_back():
-            self._close()
             time.sleep(0.3)
             self._listen()
 
