@@ -1,6 +1,7 @@
 """The same mails pass through a real James and through the draft of its configuration."""
 
 import collections
+import contextlib
 import dataclasses
 import email
 import email.policy
@@ -118,7 +119,10 @@ def send_all(port, submission_port):
 
 def in_mailboxes(port):
     for user in USERS:
-        with imaplib.IMAP4("127.0.0.1", port) as client:
+        with contextlib.ExitStack() as stack:
+            # No LOGOUT, because James sometimes closes the connection before its BYE.
+            client = imaplib.IMAP4("127.0.0.1", port)
+            stack.callback(client.shutdown)
             client.login(f"{user}@example.org", PASSWORD)
             for line in client.list()[1]:
                 folder = line.decode().rpartition(' "." ')[2].strip('"')
