@@ -78,11 +78,16 @@ def deliver_in_the_end(server, text, to=ALICE, seconds=60):
             assert time.monotonic() < end, error
 
 
-@pytest.mark.parametrize("round", range(3))
+@pytest.fixture
+def unused_name(cassandra_3):
+    with cassandra_3.keyspace(create=False) as name:
+        yield name
+
+
+@pytest.mark.parametrize("round", [0, *(pytest.param(again, marks=pytest.mark.soak) for again in (1, 2))])
 @pytest.mark.full
-def test_two_nodes_make_the_schema_at_once(cassandra_3, tmp_path, round):
-    keyspace = f"race_{uuid.uuid4().hex[:12]}"
-    makers = [maker_of_schema(tmp_path / f"{node}", cassandra_3, keyspace, node) for node in (1, 2, 3)]
+def test_two_nodes_make_the_schema_at_once(cassandra_3, unused_name, tmp_path, round):
+    makers = [maker_of_schema(tmp_path / f"{node}", cassandra_3, unused_name, node) for node in (1, 2, 3)]
     command = [HOLDFASTCTL, "--config"]
     at_once = [
         subprocess.Popen([*command, maker.config, "schema", "create"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)

@@ -72,6 +72,9 @@ def test_one_replica_down_every_protocol_test_passes(cluster, suite):
         text=True,
         timeout=900,
     )
+    with cluster.session() as session:
+        names = [name for (name,) in session.execute("SELECT keyspace_name FROM system_schema.keyspaces")]
+    cluster.spent |= {name: time.monotonic() for name in names if name.startswith("server_")}
     print(done.stdout[-300:])
     assert done.returncode == 0, done.stdout[-6000:]
 

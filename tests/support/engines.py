@@ -70,6 +70,7 @@ class Cassandra:
         self.absent = set()
         self.paused = set()
         self.kept_schema = {}
+        self.spent = {}  # keyspace: when its test ended
 
     # ---- life ----
 
@@ -85,6 +86,7 @@ class Cassandra:
         self._cluster("up", *options, "--nodes", nodes, "--dcs", datacentres, HOLDFAST_CASSANDRA_PAXOS=paxos)
         self.nodes, self.datacentres, self.paxos, self.hints = nodes, datacentres, paxos, hints
         self.is_partitioned, self.absent, self.paused, self.kept_schema = False, set(), set(), {}
+        self.spent = {}
         self._wait_for_ring()
         with self.session(timeout=60) as session:
             everywhere = self.replication(copies=self.nodes)
@@ -95,6 +97,7 @@ class Cassandra:
     def down(self):
         if KEEP:
             self.make_whole()
+            self._drop_spent()
             self.set_patient(False)
         else:
             self._cluster("down", "--wipe")
@@ -261,19 +264,35 @@ class Cassandra:
             cluster.shutdown()
 
     @contextlib.contextmanager
-    def keyspace(self):
-        """The name of a new keyspace. Where there are several nodes it stays: if a hint for it is still on its way, Cassandra
-        5.0.5 drops it half-way ("Unknown CF") and never agrees on a schema again."""
+    def keyspace(self, create=True):
+        """The name of a new keyspace."""
+        self._drop_spent()
         name = f"test_{uuid.uuid4().hex[:12]}"
-        with self.session(timeout=60) as session:
-            session.execute(f"CREATE KEYSPACE {name} WITH replication = {self.replication()}")
+        if create:
+            with self.session(timeout=60) as session:
+                session.execute(f"CREATE KEYSPACE {name} WITH replication = {self.replication()}")
         try:
             yield name
         finally:
             self.make_whole()
-            if self.total == 1:
-                with self.session(timeout=60) as session:
-                    session.execute(f"DROP KEYSPACE {name}")
+            self.spent[name] = time.monotonic()
+
+    def _drop_spent(self):
+        """Each CREATE TABLE reads the whole schema, so every keyspace that stays slows all later tests. But if a hint
+        for it is still on its way, Cassandra 5.0.5 drops it half-way ("Unknown CF") and never agrees on a schema again.
+        A hint is listed only after its write has timed out and its buffer was flushed."""
+        due = [name for name, since in self.spent.items() if self.total == 1 or time.monotonic() > since + 15]
+        if not due or self.is_partitioned or self.absent or self.paused:
+            return
+        for node in range(1, self.total + 1):
+            with self.session(node, timeout=60) as session:
+                if session.execute("SELECT host_id FROM system_views.pending_hints").one():
+                    return
+
+        with self.session(timeout=120) as session:
+            for name in due:
+                session.execute(f"DROP KEYSPACE IF EXISTS {name}")
+                del self.spent[name]
 
 
 class Engine:
