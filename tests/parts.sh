@@ -287,15 +287,20 @@ part_year() {
 		python_tests year build "" tests/operation/test_year.py -k 400_days
 }
 
+# These include their tests with a browser, so that no cluster starts twice.
+engine_markers() {
+	if is_deep; then echo "not soak"; else tier_markers; fi
+}
+
 part_engines() {
 	step "server build" build_server && step engines install_engines &&
-		python_tests engines "$server_build" "$(tier_markers)" tests/engines --ignore=tests/engines/data_centres
+		python_tests engines "$server_build" "$(engine_markers)" tests/engines --ignore=tests/engines/data_centres
 }
 
 # Six Cassandra nodes need the machine for themselves.
 part_centres() {
 	step "server build" build_server && step engines install_engines &&
-		python_tests centres "$server_build" "$(tier_markers)" tests/engines/data_centres
+		python_tests centres "$server_build" "$(engine_markers)" tests/engines/data_centres
 }
 
 # TSan needs address space randomisation switched off on recent kernels. The time limits are tripled, because this
@@ -349,15 +354,15 @@ part_package() {
 
 part_browser() {
 	local others
-	mapfile -t others < <(ignoring)
-	step "server build" build_server && step packages tools/install-packages full && step engines install_engines &&
+	mapfile -t others < <(ignoring tests/engines)
+	step "server build" build_server && step packages tools/install-packages full &&
 		step counterparts tools/install-counterparts roundcube && step clients tools/install-jmap-clients &&
 		python_tests browser "$server_build" browser tests "${others[@]}"
 }
 
 part_clients() {
 	local others
-	mapfile -t others < <(ignoring)
+	mapfile -t others < <(ignoring tests/engines)
 	step "server build" build_server && step packages tools/install-packages full &&
 		step clients tools/install-jmap-clients &&
 		python_tests clients "$server_build" clients tests "${others[@]}"
@@ -392,7 +397,7 @@ long_nemesis_runs() {
 	esac
 }
 
-# The parts `engines` and `transfer` run all six for a short time. The turn moves on only after a pass.
+# Other parts run all six for a short time. The turn moves on only after a pass.
 part_nemesis() {
 	local turn runs file=build-results/nemesis-turn seed=${HOLDFAST_NEMESIS_SEED:-$((SRANDOM % 1000000000 + 2))}
 	if [ -s $file ]; then turn=$(<$file); else turn=$(content_seed); fi

@@ -58,7 +58,7 @@ SUITES = {
 
 @pytest.mark.timeout(900)  # a suite of its own
 @pytest.mark.full
-@pytest.mark.parametrize("suite", SUITES)
+@pytest.mark.parametrize("suite", ["sessions", pytest.param("rules", marks=pytest.mark.soak)])
 def test_one_replica_down_every_protocol_test_passes(cluster, suite):
     cluster.kill(3)
     time.sleep(DETECTION_S)

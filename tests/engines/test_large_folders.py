@@ -126,7 +126,7 @@ def check_mail(server, copied, acknowledged):
     assert set(subjects(server, "INBOX")) >= acknowledged
 
 
-@pytest.mark.parametrize("database", ["postgresql", "cassandra_3"], indirect=True)
+@pytest.mark.parametrize("database", ["postgresql", pytest.param("cassandra_3", marks=pytest.mark.soak)], indirect=True)
 def test_large_changes_lose_nothing_when_nodes_are_killed(database, request, tmp_path):
     settings = {}
     if not isinstance(database, PostgreSQL):

@@ -13,6 +13,7 @@ from support.nodes import PATIENT_CASSANDRA, cassandra_settings
 from support.server import BUILD
 
 
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 def test_health_tells_of_each_mishap_and_its_step_resolves_it(tmp_path, cassandra, s3, monkeypatch):
     # S3 refuses every request from a wrong clock.

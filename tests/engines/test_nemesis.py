@@ -45,7 +45,7 @@ class HastyWorld(World):
 
 @pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 900)
-@pytest.mark.parametrize("seed", [1, pytest.param(SEED, marks=pytest.mark.full)])
+@pytest.mark.parametrize("seed", [1, pytest.param(SEED, marks=pytest.mark.soak)])
 def test_what_is_promised_holds_under_faults(cassandra_3, s3, servers, remote, tmp_path, seed):
     senders = sending.Submitter(servers, remote, seed), Filtered(servers, remote, seed), JmapClient(servers, seed)
     world = HastyWorld(cassandra_3, s3, servers, tmp_path, seed, *senders)

@@ -52,6 +52,7 @@ def is_empty(session, keyspace, table, partition):
     return not session.execute(f"SELECT key FROM {keyspace}.{table} WHERE partition = %s LIMIT 1", (partition,)).one()
 
 
+@pytest.mark.soak
 @pytest.mark.timeout(2400)
 def test_markers_of_200000_accounts_are_dropped_whole(cassandra, tmp_path):
     with cassandra.keyspace() as keyspace, cassandra.session(timeout=60) as session:

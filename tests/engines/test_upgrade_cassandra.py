@@ -37,7 +37,7 @@ def upgrade_schema(server):
     assert refused.returncode != 0 and "has format 4" in refused.stderr, refused
 
 
-@pytest.mark.full
+@pytest.mark.soak
 @pytest.mark.timeout(2400)
 def test_the_backfill_of_a_released_keyspace_survives_kill_9(cassandra, keyspace, tmp_path):
     settings = cassandra_settings(cassandra, keyspace)

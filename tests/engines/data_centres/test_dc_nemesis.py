@@ -15,7 +15,9 @@ SEED = int(os.environ.get("HOLDFAST_NEMESIS_SEED", "0")) or random.randrange(1, 
 @pytest.mark.full
 @pytest.mark.nemesis
 @pytest.mark.timeout(SECONDS + 1500)
-@pytest.mark.parametrize("scenario", SCENARIOS)
+@pytest.mark.parametrize(
+    "scenario", [name if name == "failover" else pytest.param(name, marks=pytest.mark.soak) for name in SCENARIOS]
+)
 def test_only_the_stated_exceptions_occur(centres, tmp_path, scenario):
     centres.start_both(**SETTINGS)
     world = TwoCentres(centres, tmp_path, SEED, scenario)

@@ -18,8 +18,8 @@ FULL = pytest.mark.full
     [
         (True, 1),
         pytest.param(False, 1, marks=FULL),
-        pytest.param(True, SEED, marks=FULL),
-        pytest.param(False, SEED, marks=FULL),
+        pytest.param(True, SEED, marks=pytest.mark.soak),
+        pytest.param(False, SEED, marks=pytest.mark.soak),
     ],
 )
 def test_what_is_promised_holds_under_faults(tmp_path, is_synchronous, seed):
