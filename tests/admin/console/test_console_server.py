@@ -204,7 +204,7 @@ def test_tenants_and_the_search_for_domains(console, site):
     console.shows("suspended")
     console.look("tenants")
     console.press("resume-bakery")
-    console.shows("Resumed bakery")
+    console.lacks("suspended", "main table")
     console.open("domains?contains=cake")
     console.shows("cake.example")
     console.lacks("bread.example")
