@@ -51,6 +51,15 @@ def test_a_token_follows_the_domains_of_its_tenant(provider, shop, firm):
     assert shop.ask("GET", "/v1/users")[0] == 401
 
 
+@pytest.mark.embedded("it counts the embedded engine's writes")
+def test_a_repeated_domain_is_written_once(server):
+    server.settle()
+    before = server.metric("engine_write_seconds_count")
+    server.ctl("tenant", "add", "shop", *["shop.test", "SHOP.test"] * 50)
+    assert 0 < server.metric("engine_write_seconds_count") - before < 50
+    assert server.ctl_json("tenant", "show", "shop")["domains"] == ["shop.test"]
+
+
 @pytest.mark.settings({"tests.feature_level": 4})
 @pytest.mark.alarms
 def test_tenants_wait_for_feature_level_5(server):
