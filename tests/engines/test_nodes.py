@@ -92,7 +92,8 @@ def test_a_mail_that_another_node_has_removed_is_read_until_that_is_told(nodes, 
 def test_a_mailbox_that_another_node_has_emptied_takes_mail(nodes, account):
     one, other = nodes.servers
     one.ctl("user", "quota", account, "0", "1")
-    one.deliver(MAIL.format("only", 1), to=account)
+    # RCPT trusts a cached account that has room, so only the node that has filled it is sure to refuse that early.
+    other.deliver(MAIL.format("only", 1), to=account)
     with other.lmtp() as client:
         client.ehlo_or_helo_if_needed()
 
