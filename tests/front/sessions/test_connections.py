@@ -162,6 +162,7 @@ print(client.login("alice@example.org", "holdfast")[0])
 """
 
 
+@pytest.mark.embedded("its network namespace has no way to a database")
 def test_from_afar_no_password_is_taken_without_tls(tmp_path):
     """LOGINDISABLED (RFC 9051 6.2.3, 7.2.2)."""
     with Server(tmp_path, {"user": "root"}) as server:

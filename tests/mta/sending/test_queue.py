@@ -220,6 +220,7 @@ def test_health_reports_overdue_mail_until_it_leaves(start, remote):
     until(lambda: "overdue" not in str(server.ctl_json("health")))
 
 
+@pytest.mark.embedded("another node may send what a shared queue holds")
 def test_health_reports_queued_mail_after_sending_is_switched_off(start):
     server = start({"outbound.hold": "yes"})
     submit(server, "x@example.net")
