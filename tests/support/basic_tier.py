@@ -1,7 +1,7 @@
 """The pytest option --basic, for the tier that needs neither root nor other servers.
 
-A test is left to `./test ci` when it is about to start a program that this tier does not install. So no list of such
-tests can become stale. One that needs root without starting a program has the marker `ci`.
+A test is left to `./test ci` when it is about to start a program that this tier does not install, or to change a
+file's owner. So no list of such tests can become stale. One that needs more in another way has the marker `ci`.
 
 PYTEST_DONT_REWRITE, because support.server imports this before pytest loads it."""
 
@@ -26,7 +26,9 @@ def require(program):
 
 
 def check_command(event, arguments):
-    if event == "subprocess.Popen" and "PYTEST_CURRENT_TEST" in os.environ:
+    if event == "os.chown":
+        require("root")
+    elif event == "subprocess.Popen" and "PYTEST_CURRENT_TEST" in os.environ:
         words = map(os.fsdecode, arguments[1])
         require(next(word for word in words if word != "env" and "=" not in word))
 

@@ -10,7 +10,8 @@ def make(folder, name, prefix=()):
     folder.mkdir(exist_ok=True)
     (folder / "names").write_text(f"subjectAltName = IP:127.0.0.1, DNS:{name}\n")
     for command in (
-        f"req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=ca-{folder.name[:40]} -days 2",
+        f"req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=ca-{folder.name[:40]} -days 2"
+        " -addext keyUsage=keyCertSign,cRLSign",  # Python 3.13 requires it
         f"req -newkey rsa:2048 -nodes -keyout key.pem -out request.pem -subj /CN={name}",
         "x509 -req -in request.pem -CA ca.pem -CAkey ca.key -out certificate.pem -days 2 -extfile names",
     ):

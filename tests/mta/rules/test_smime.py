@@ -5,6 +5,7 @@ import email
 import re
 import shutil
 import subprocess
+import time
 from email.message import EmailMessage
 from email.policy import SMTP
 
@@ -67,7 +68,8 @@ def authority(tmp_path_factory):
     made = Authority(tmp_path_factory.mktemp("authority"))
     made.issue("ann")
     made.issue("stranger", issuer=None)
-    made.issue("expired", days=-1)
+    made.issue("expired", days=0)  # OpenSSL 3.5 refuses an end before the start
+    time.sleep(1)
     made.issue("web", extension="extendedKeyUsage=serverAuth")
     made.issue("weak", rsa=1024)
     return made

@@ -48,6 +48,7 @@ def test_a_fault_is_told_in_a_line_and_by_the_exit_code(tmp_path, arguments, cod
     assert done.stderr.startswith(said) and done.stderr.count("\n") == 1
 
 
+@pytest.mark.ci
 def test_who_may_not_use_the_socket_is_told_so(shared_server):
     assert os.geteuid() == 0, "this test needs root to become another user"
     shared_server.folder.chmod(0o755)

@@ -44,7 +44,11 @@ SELF_SIGNED = {"tls.self_sign": "true", "tls.certificate": "DIR/new.pem", "tls.k
         ({"data": "DIR/" + "x" * 100}, "too long for the control socket"),
         ({"data": "DIR/newer"}, "written by a newer Holdfast"),
         ({"data": "DIR/restored"}, "did not finish"),
-        ({"data": "DIR/private/data", "user": "nobody"}, "the user nobody cannot use the directory DIR/private"),
+        pytest.param(
+            {"data": "DIR/private/data", "user": "nobody"},
+            "the user nobody cannot use the directory DIR/private",
+            marks=pytest.mark.ci,
+        ),
         ({"tls.certificate": "DIR/text", "tls.key": "DIR/text"}, "DIR/text is not in PEM format"),
         ({**SELF_SIGNED, "tls.certificate": "DIR/none/new.pem"}, "tls.certificate: cannot create DIR/none/new.pem"),
         ({**SELF_SIGNED, "tls.key": "DIR/text"}, "tls.key: DIR/text is not in PEM format"),

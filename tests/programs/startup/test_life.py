@@ -223,6 +223,7 @@ def test_a_renewed_certificate_is_served_without_a_signal(server, tmp_path):
 
 
 @pytest.mark.parametrize("user", [None, "nobody"])
+@pytest.mark.ci
 def test_as_root_it_becomes_the_user_it_is_told_or_refuses(tmp_path, user):
     assert os.geteuid() == 0, "this test needs root to start the server as root"
     folder = pathlib.Path("/tmp") / f"holdfast-user-{os.getpid()}"

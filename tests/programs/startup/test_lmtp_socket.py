@@ -61,6 +61,7 @@ def test_mail_arrives_and_a_stale_socket_is_replaced(folder):
         assert not path.exists()
 
 
+@pytest.mark.ci
 def test_the_owner_group_and_mode_hold_in_the_data_directory(folder):
     path = folder / "data/lmtp"
     settings = {"user": "nobody", "lmtp.listen": path, "lmtp.socket_group": "mail", "lmtp.socket_mode": "620"}

@@ -4,6 +4,8 @@ import pathlib
 import subprocess
 import sys
 
+import pytest
+
 from support import under_unit
 from support.server import BUILD
 
@@ -32,6 +34,7 @@ def test_systemd_understands_the_units_for_the_certificate(tmp_path):
     assert timer.name in UNIT.read_text()
 
 
+@pytest.mark.ci  # under_unit.py starts systemd-analyze
 def test_the_server_works_with_the_calls_that_the_unit_leaves_it(bare_server, monkeypatch, tmp_path):
     monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0")  # it traces the process, which the unit forbids
     bare_server.settings = {"content.reclaim_interval": "100 ms"}

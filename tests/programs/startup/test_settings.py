@@ -72,7 +72,7 @@ def test_the_sample_that_is_shipped_is_the_one_printed():
         ("user: root\nserver:\n  name: mail example.org\n", "FILE:3: server.name: must not contain spaces or control characters"),
         ('user: root\nserver:\n  name: "mail\\texample.org"\n', "FILE:3: server.name: must not contain spaces or control characters"),
         ('user: root\nserver:\n  name: "mail\\r\\nexample.org"\n', "FILE:3: server.name: must not contain spaces or control characters"),
-        ("user: no-such-user\n", "FILE:1: user: "),
+        pytest.param("user: no-such-user\n", "FILE:1: user: ", marks=pytest.mark.ci),
         (
             "user: root\ncassandra:\n  user: mail\n  password_file: /nonexistent/file\n",
             "FILE:4: cassandra.password_file: ",

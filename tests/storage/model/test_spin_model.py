@@ -73,7 +73,6 @@ def run(folder, *command):
 
 def search(folder, configuration, removed="", optimisation="-O0"):
     """Returns the verifier's report. Its exit status is 0 even after a violation or a cut-off."""
-    assert shutil.which("spin"), "spin is not installed; run tools/install-packages test"
     model, flags = CONFIGURATIONS[configuration]
     shutil.copy(Path(__file__).with_name(model), folder)
     run(folder, "spin", *(f"-D{flag}" for flag in f"{flags} {removed}".split()), "-a", model)
