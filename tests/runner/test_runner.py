@@ -271,6 +271,20 @@ def test_a_failure_is_printed_at_once_and_its_threads_do_not_hang_the_run(checko
     assert said.endswith("2 passed, 1 failed\n")
 
 
+def test_a_failure_in_a_thread_fails_its_test(checkout):
+    failing = "def test_one(): thread = threading.Thread(target=lambda: 1 / 0); thread.start(); thread.join()"
+    checkout.write("tests/test_plain.py", f"import threading\n{failing}\n")
+    assert checkout.test("server", code=1).endswith("1 passed, 1 failed\n")
+
+
+def test_an_ordinary_user_is_not_asked_for_the_packages_of_ci(checkout):
+    checkout.write("build-bin/id", "#!/bin/sh\necho 1000\n")
+    checkout.write("tools/install-packages", '#!/bin/sh\necho "$@"; exit 1\n')
+    path = f"{checkout.root}/build-bin:{os.environ['PATH']}"
+    assert "needs root and Debian 12" in checkout.test("ci", code=64, PATH=path)
+    assert checkout.test("tests/test_plain.py", code=1, PATH=path) == "build basic\n"
+
+
 @pytest.mark.parametrize("words", ["nothing", "tests/absent.py", "unit -k word", "src/a.c -x", "-k word"])
 def test_a_wrong_command_is_refused(checkout, words):
     assert "see ./test --help" in checkout.test(*words.split(), code=64)

@@ -71,9 +71,9 @@ class NameServer:
         self.strips = strips
         self.port = free_port()
         self.at = at  # a further address and port
+        self._environment = counterpart("nsd")[1]
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="nsd"))
         self.folder.chmod(0o755)
-        self._environment = counterpart("nsd")[1]
         self._process = None
         self._serial = 0
         self._key = self._run("ldns-keygen", "-a", "ECDSAP256SHA256", "-k", ".")
