@@ -26,6 +26,7 @@ def test_drop_lists_apply_unless_a_rule_tests_them(server, tmp_path):
     assert server.folders("alice@example.org")["Junk"]["messages"] == 1
 
 
+@pytest.mark.embedded("its network namespace has no way to a database")
 def test_health_reports_a_public_port_25_without_checks(bare_server):
     server = bare_server
     server.settings = {"smtp.listen": "0.0.0.0:25", "user": "root"}
