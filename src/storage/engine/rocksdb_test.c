@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -411,6 +412,12 @@ static size_t tables_in(const char *path)
 
 static void a_store_of_few_files_has_all_of_them_open(void **state)
 {
+	/* RocksDB keeps within the soft limit, which holdfastd raises like this. */
+	struct rlimit files;
+	assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+	files.rlim_cur = files.rlim_max;
+	assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+
 	enum { FILES = 24 };
 	struct rocksdb_limits limits = small;
 	limits.open_files = 2000;
