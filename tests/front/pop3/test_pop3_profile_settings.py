@@ -6,6 +6,8 @@ import pytest
 
 from support.server import HOLDFASTD, Server
 
+pytestmark = pytest.mark.embedded("it only checks the settings of its own engine")
+
 PROFILE = {
     "engine.kind": "cassandra",
     "consistency.preset": "pop3-multi-dc",
