@@ -82,6 +82,14 @@ static void must(const struct error *err)
 	abort();
 }
 
+/* Ends all threads before the leak check. Clang 14's LeakSanitizer skips a running thread that has
+ * the ID of an ended one, and reports its memory as leaked. IDs repeat in a long run. */
+static void stop_server(void)
+{
+	net_stop(server.net);
+	lanes_stop();
+}
+
 static void start_server(void)
 {
 	struct op *op = &server.op;
@@ -115,6 +123,8 @@ static void start_server(void)
 	}
 	lanes_start(false);
 	net_start(server.net);
+	if (atexit(stop_server))
+		abort();
 }
 
 static void add_users(struct site *site)
