@@ -88,7 +88,7 @@ def build_driver() -> pathlib.Path:
 @contextlib.contextmanager
 def servers(options: argparse.Namespace) -> Iterator[set_ups.SetUp]:
     settings: dict[str, object] = {
-        "compatibility_level": 5,
+        "compatibility_level": 6,
         "log.level": "warning",
         "backup.required": "no",
         "outbound.enabled": "yes",

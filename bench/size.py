@@ -27,7 +27,7 @@ from support.server import Server, free_port_base
 
 PIECE = 384 * 1024
 SETTINGS = {
-    "compatibility_level": 5,
+    "compatibility_level": 6,
     "memory.limit": "512 MiB",
     "search.rate": 0,
     # The scrub would be counted towards whatever runs beside it.

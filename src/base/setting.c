@@ -161,6 +161,8 @@ bool setting_is_file(const struct setting *setting)
 
 const char *setting_default(const struct setting *setting, uint64_t level)
 {
+	if (level >= 6 && setting->level_6_default)
+		return setting->level_6_default;
 	if (level >= 5 && setting->level_5_default)
 		return setting->level_5_default;
 	if (level >= 4 && setting->level_4_default)

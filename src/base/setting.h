@@ -36,6 +36,7 @@ struct setting {
 	const char *level_3_default; /* likewise, from level 3 on */
 	const char *level_4_default; /* likewise, from level 4 on */
 	const char *level_5_default; /* likewise, from level 5 on */
+	const char *level_6_default; /* likewise, from level 6 on */
 };
 
 struct setting_text {

@@ -8,7 +8,7 @@
 
 #include "base/setting.h"
 
-#define COMPATIBILITY_LEVEL_LATEST 5
+#define COMPATIBILITY_LEVEL_LATEST 6
 
 struct setting_group {
 	const struct setting *rows;

@@ -5,13 +5,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* docs/reference/feature-levels.md lists what each level adds. A feature's own header gives its
+ * level a name that says what it guards. */
 enum feature_level {
 	FEATURE_LEVEL_BASE = 1, /* data directory 6, Cassandra schema 4; always enabled */
-	FEATURE_LEVEL_2 = 2,    /* docs/guides/upgrade.md lists what it adds */
+	FEATURE_LEVEL_2 = 2,
 	FEATURE_LEVEL_3 = 3,
 	FEATURE_LEVEL_4 = 4,
 	FEATURE_LEVEL_5 = 5,
-	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_5,
+	FEATURE_LEVEL_6 = 6,
+	FEATURE_LEVEL_LATEST = FEATURE_LEVEL_6,
 };
 
 void features_use(uint32_t level);
