@@ -45,9 +45,16 @@ char *arena_cstr(struct arena *arena, struct slice bytes);
 char *arena_printf(struct arena *arena, const char *format, ...) PRINTF_LIKE(2, 3);
 char *arena_vprintf(struct arena *arena, const char *format, va_list args) PRINTF_LIKE(2, 0);
 
+/* The size of `count` elements. An overflow gives SIZE_MAX, which no allocation can have. */
+static inline size_t array_bytes(size_t count, size_t element_size)
+{
+	size_t bytes;
+	return __builtin_mul_overflow(count, element_size, &bytes) ? SIZE_MAX : bytes;
+}
+
 #define ARENA_NEW(arena, type) ((type *)arena_alloc((arena), sizeof(type)))
 #define ARENA_ARRAY(arena, type, count) \
-	((type *)arena_alloc((arena), sizeof(type) * (size_t)(count)))
+	((type *)arena_alloc((arena), array_bytes((size_t)(count), sizeof(type))))
 
 /* Returns `array`, moved if necessary, with room for one more element. The capacity is implied by
  * `count`, so the array must start as NULL and grow only through this function. */

@@ -14,7 +14,9 @@ void buf_done(struct buf *buf)
 
 static void grow(struct buf *buf, size_t more)
 {
-	size_t wanted = MAX_OF(buf->len + more, MAX_OF(buf->capacity * 2, (size_t)64));
+	/* A sum that overflows becomes a size that the allocators refuse. */
+	size_t needed = more > SIZE_MAX - buf->len ? SIZE_MAX : buf->len + more;
+	size_t wanted = MAX_OF(needed, MAX_OF(buf->capacity * 2, (size_t)64));
 	UNPOISON(buf->ptr, buf->capacity);
 	if (buf->arena)
 		buf->ptr = arena_grow(buf->arena, buf->ptr, buf->capacity, wanted);
@@ -27,6 +29,8 @@ static void grow(struct buf *buf, size_t more)
 /* Under ASan, capacity is addressable only once it has been reserved. */
 char *buf_reserve(struct buf *buf, size_t more)
 {
+	if (buf->len > buf->capacity)
+		bounds_exceeded(buf->len, buf->capacity, __FILE__, __LINE__);
 	if (buf->capacity - buf->len < more || !buf->ptr)
 		grow(buf, more);
 	UNPOISON(buf->ptr + buf->len, more);

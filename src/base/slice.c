@@ -1,5 +1,15 @@
 #include "base/slice.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
+void bounds_exceeded(size_t wanted, size_t len, const char *file, int line)
+{
+	fprintf(stderr, "holdfast: %s:%d: offset %zu is outside %zu bytes\n", file, line, wanted,
+		len);
+	abort();
+}
+
 bool slice_equal_nocase(struct slice a, struct slice b)
 {
 	if (a.len != b.len)

@@ -1,7 +1,7 @@
 #pragma once
 
 /* A borrowed byte string, passed by value. It may contain NULs, as mail does, and need not end with
- * one. The functions are pure. */
+ * one. The functions are pure, except that a failed bounds check aborts. */
 
 #include <string.h>
 
@@ -29,6 +29,24 @@ struct slice {
 	{                             \
 		.ptr = NULL, .len = 0 \
 	}
+
+/* Ends the process, because `file` and `line` tried to use bytes that they do not have. */
+void bounds_exceeded(size_t wanted, size_t len, const char *file, int line) NORETURN
+	__attribute__((cold));
+
+static inline __attribute__((always_inline)) size_t checked_index(
+	size_t index, size_t len, const char *file, int line)
+{
+	if (__builtin_expect(index >= len, 0))
+		bounds_exceeded(index, len, file, line);
+	return index;
+}
+
+/* The byte at `index` of a slice or buffer; in a buffer it can be assigned to. The index is checked
+ * in every build, because arenas hide an overrun from the allocator and the compiler. `bytes` is
+ * evaluated twice, and `index` once. */
+#define AT(bytes, index) \
+	((bytes).ptr[checked_index((size_t)(index), (bytes).len, __FILE__, __LINE__)])
 
 static inline struct slice slice_of(const void *ptr, size_t len)
 {

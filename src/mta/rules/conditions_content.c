@@ -164,6 +164,6 @@ const struct condition_kind content_conditions[] = {
 	{"body", AT_CONTENT, 0, parse_body, test_body},
 	{"attachment_name", AT_CONTENT, 0, parse_pattern_condition, test_attachment_name},
 	{"attachment_type", AT_CONTENT, 0, parse_pattern_condition, test_attachment_type},
-	{"spam_score_over", AT(STAGE_DATA), 0, parse_score, test_score},
+	{"spam_score_over", AT_STAGE(STAGE_DATA), 0, parse_score, test_score},
 	{0},
 };

@@ -326,8 +326,8 @@ const struct condition_kind dns_conditions[] = {
 	{"sender_dnsbl", AT_FROM(STAGE_MAIL), CONDITION_WAITS, parse_block_lists, test_sender_dnsbl},
 	{"uribl", AT_CONTENT, CONDITION_WAITS, parse_block_lists, test_uribl},
 	{"spf", AT_SESSION_FROM(STAGE_MAIL), CONDITION_WAITS, parse_results, test_spf},
-	{"dkim", AT(STAGE_DATA), CONDITION_WAITS, parse_results, test_dkim},
-	{"dmarc", AT(STAGE_DATA), CONDITION_WAITS, parse_results, test_dmarc},
+	{"dkim", AT_STAGE(STAGE_DATA), CONDITION_WAITS, parse_results, test_dkim},
+	{"dmarc", AT_STAGE(STAGE_DATA), CONDITION_WAITS, parse_results, test_dmarc},
 	{0},
 };
 /* clang-format on */

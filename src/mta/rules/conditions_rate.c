@@ -22,10 +22,10 @@ enum { KEY_PER = RATE_MEASURES, KEY_PERIOD };
 static struct error *parse_measure(struct rule_parser *p, const yaml_node_t *node,
 	enum rate_measure measure, uint64_t *ret_limit)
 {
-	static const unsigned stages[] = {[RATE_MESSAGES] = AT(STAGE_MAIL) | AT_CONTENT,
+	static const unsigned stages[] = {[RATE_MESSAGES] = AT_STAGE(STAGE_MAIL) | AT_CONTENT,
 		[RATE_RECIPIENTS] = AT_FROM(STAGE_RCPT),
 		[RATE_BYTES] = AT_CONTENT};
-	if (!(condition_stages(stages[measure]) & AT(p->rule->stage)))
+	if (!(condition_stages(stages[measure]) & AT_STAGE(p->rule->stage)))
 		return parse_fail(p, node,
 			"%s cannot be counted at the %s stage; use the data stage", keys[measure],
 			rule_stage_names[p->rule->stage]);
@@ -51,7 +51,7 @@ static struct error *parse_rate(
 		return parse_fail(
 			p, node, "requires per, period, and one of messages, recipients and bytes");
 	TRY(parse_choice(p, values[KEY_PER], subjects, &per));
-	if (!(condition_stages(stages[per]) & AT(p->rule->stage)))
+	if (!(condition_stages(stages[per]) & AT_STAGE(p->rule->stage)))
 		return parse_fail(p, values[KEY_PER], "the %s is not known at the %s stage",
 			subjects[per], rule_stage_names[p->rule->stage]);
 	TRY(parse_duration(p, values[KEY_PERIOD], PERIOD_MAX_MS, &rate->limit.period_ms));

@@ -77,7 +77,7 @@ static struct error *apply_greylist(
 }
 
 const struct action_kind greylist_actions[] = {
-	{"greylist", AT(STAGE_RCPT), ACTION_WAITS | ACTION_IS_BARE | ACTION_IS_FOR_STRANGERS,
+	{"greylist", AT_STAGE(STAGE_RCPT), ACTION_WAITS | ACTION_IS_BARE | ACTION_IS_FOR_STRANGERS,
 		parse_greylist, apply_greylist},
 	{0},
 };

@@ -158,8 +158,8 @@ const struct condition_kind mark_conditions[] = {
 const struct action_kind mark_actions[] = {
 	{"tag", AT_ALL | AT_RESULT, 0, parse_tags, apply_tags},
 	{"untag", AT_ALL | AT_RESULT, 0, parse_untag, apply_untag},
-	{"flags", AT(STAGE_DATA), 0, parse_flags, apply_flags},
-	{"priority", AT(STAGE_DATA), 0, parse_priority, apply_priority},
+	{"flags", AT_STAGE(STAGE_DATA), 0, parse_flags, apply_flags},
+	{"priority", AT_STAGE(STAGE_DATA), 0, parse_priority, apply_priority},
 	{0},
 };
 /* clang-format on */

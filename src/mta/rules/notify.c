@@ -88,6 +88,6 @@ static struct error *apply_notify(
 }
 
 const struct action_kind notify_actions[] = {
-	{"notify", AT(STAGE_DATA) | AT_RESULT, ACTION_SENDS, parse_notify, apply_notify},
+	{"notify", AT_STAGE(STAGE_DATA) | AT_RESULT, ACTION_SENDS, parse_notify, apply_notify},
 	{0},
 };

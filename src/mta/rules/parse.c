@@ -38,10 +38,10 @@ static const struct action_kind *find_action(struct slice name)
 static struct error *check_stage(struct rule_parser *p, const yaml_node_t *key, unsigned stages)
 {
 	struct buf names = buf_in(&p->op->arena);
-	if (stages & AT(p->rule->stage))
+	if (stages & AT_STAGE(p->rule->stage))
 		return NULL;
 	for (int stage = 0; stage < STAGE_COUNT; stage++)
-		if (stages & AT(stage))
+		if (stages & AT_STAGE(stage))
 			buf_printf(&names, "%s%s", names.len ? ", " : "", rule_stage_names[stage]);
 	return parse_fail(p, key, "not available at the %s stage, only at: " SLICE_FMT,
 		rule_stage_names[p->rule->stage], SLICE_ARG(buf_as_slice(&names)));
@@ -64,7 +64,7 @@ static struct error *parse_condition(struct rule_parser *p, const yaml_node_t *k
 	p->key = node_text(key);
 	TRY(check_stage(p, key, condition_stages(kind->stages)));
 	if (kind->flags & CONDITION_WAITS)
-		p->set->waiting_stages |= AT(p->rule->stage);
+		p->set->waiting_stages |= AT_STAGE(p->rule->stage);
 	*condition = (struct rule_condition){
 		.kind = kind, .index = p->set->condition_count++, .expected = true};
 	return kind->parse(p, value, condition);
@@ -121,7 +121,7 @@ static struct error *parse_action(
 		return parse_fail(
 			p, key, "would never run, because \"%s\" ends the stage", last->name);
 	if (kind->flags & ACTION_WAITS)
-		p->set->waiting_stages |= AT(rule->stage);
+		p->set->waiting_stages |= AT_STAGE(rule->stage);
 	struct rule_action *action = &rule->actions[rule->action_count++];
 	action->kind = kind;
 	if (value && value->type == YAML_SCALAR_NODE && !node_text(value).len)
@@ -191,7 +191,7 @@ static struct error *parse_rule(struct rule_parser *p, const yaml_node_t *node)
 		return parse_fail(p, values[STAGE], "the %s stage requires outbound.enabled",
 			rule_stage_names[stage]);
 	p->rule->stage = (enum rule_stage)stage;
-	p->set->stages |= AT(stage);
+	p->set->stages |= AT_STAGE(stage);
 	p->key = SLICE("on_error");
 	if (values[ON_ERROR])
 		TRY(parse_choice(p, values[ON_ERROR], on_error, &choice));

@@ -14,18 +14,18 @@
 
 /* Sets of stages. The ranges end before the result stage, where the mail can no longer be changed:
  * it has the conditions of the send stage, and only the actions that name it. */
-#define AT(stage) (1U << (stage))
-#define AT_ALL (AT(STAGE_RESULT) - 1)
-#define AT_FROM(stage) (AT_ALL & ~(AT(stage) - 1))
-#define AT_SESSION_FROM(stage) (AT(STAGE_SEND) - AT(stage))
+#define AT_STAGE(stage) (1U << (stage))
+#define AT_ALL (AT_STAGE(STAGE_RESULT) - 1)
+#define AT_FROM(stage) (AT_ALL & ~(AT_STAGE(stage) - 1))
+#define AT_SESSION_FROM(stage) (AT_STAGE(STAGE_SEND) - AT_STAGE(stage))
 #define AT_SESSION AT_SESSION_FROM(STAGE_CONNECT)
 #define AT_CONTENT AT_FROM(STAGE_DATA)
-#define AT_LOGIN AT(STAGE_LOGIN)
-#define AT_RESULT AT(STAGE_RESULT)
+#define AT_LOGIN AT_STAGE(STAGE_LOGIN)
+#define AT_RESULT AT_STAGE(STAGE_RESULT)
 
 static inline unsigned condition_stages(unsigned stages)
 {
-	return stages & AT(STAGE_SEND) ? stages | AT_RESULT : stages;
+	return stages & AT_STAGE(STAGE_SEND) ? stages | AT_RESULT : stages;
 }
 
 struct rule_parser;

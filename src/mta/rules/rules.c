@@ -125,12 +125,12 @@ struct rule_lists *rules_lists(struct rules *rules)
 
 bool rules_exist(const struct rules *rules, enum rule_stage stage)
 {
-	return rules && rules->stages & AT(stage);
+	return rules && rules->stages & AT_STAGE(stage);
 }
 
 bool rules_may_wait(const struct rules *rules, enum rule_stage stage)
 {
-	return rules && rules->waiting_stages & AT(stage);
+	return rules && rules->waiting_stages & AT_STAGE(stage);
 }
 
 size_t rules_describe(struct arena *arena, struct rules *rules, struct rule_info **ret_rules)

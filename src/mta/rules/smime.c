@@ -55,8 +55,8 @@ static struct error *test_subject(
 }
 
 const struct condition_kind smime_conditions[] = {
-	{"smime", AT(STAGE_DATA), 0, parse_results, test_result},
-	{"smime_subject", AT(STAGE_DATA), 0, parse_subject, test_subject},
+	{"smime", AT_STAGE(STAGE_DATA), 0, parse_results, test_result},
+	{"smime_subject", AT_STAGE(STAGE_DATA), 0, parse_subject, test_subject},
 	{0},
 };
 
@@ -146,7 +146,7 @@ static struct error *apply_signing(
 }
 
 const struct action_kind smime_actions[] = {
-	{"smime_sign", AT(STAGE_DATA) | AT(STAGE_SEND), ACTION_IS_BARE, parse_signing,
+	{"smime_sign", AT_STAGE(STAGE_DATA) | AT_STAGE(STAGE_SEND), ACTION_IS_BARE, parse_signing,
 		apply_signing},
 	{0},
 };
