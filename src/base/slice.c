@@ -118,3 +118,10 @@ bool slice_is_ascii(struct slice s)
 			return false;
 	return true;
 }
+
+struct slice slice_truncate_utf8(struct slice s, size_t max)
+{
+	while (max && max < s.len && (AT(s, max) & 0xc0) == 0x80)
+		max--;
+	return slice_range(s, 0, max);
+}

@@ -93,6 +93,9 @@ size_t slice_find_char(struct slice s, char c);
 /* Index of the first `needle`, or s.len. */
 size_t slice_find(struct slice s, struct slice needle);
 
+/* At most the first `max` bytes, without the start of a UTF-8 sequence that `max` would split. */
+struct slice slice_truncate_utf8(struct slice s, size_t max);
+
 /* Without leading and trailing spaces, tabs, CRs and LFs. */
 struct slice slice_trim(struct slice s);
 

@@ -86,9 +86,7 @@ struct slice folder_name_encode(struct arena *arena, struct slice path, bool *re
 	sha256_of(path, digest);
 	sha256_hex(digest, hex);
 	while (name.len > NAME_MAX - HASH_DIGITS - 1) {
-		do
-			path.len--;
-		while (((uint8_t)path.ptr[path.len] & 0xc0) == 0x80);
+		path = slice_truncate_utf8(path, path.len - 1);
 		name = encode(arena, path);
 	}
 	buf_printf(&name, "-%.*s", HASH_DIGITS, hex);

@@ -65,8 +65,10 @@ static struct slice signed_bytes(
 {
 	struct slice bytes = slice_range(
 		message, root->first_child->header_start, root->last_child->header_start - 1);
-	while (bytes.len && bytes.ptr[--bytes.len] != '\n')
+	size_t end = bytes.len;
+	while (end && bytes.ptr[--end] != '\n')
 		;
+	bytes = slice_range(bytes, 0, end);
 	if (slice_ends_with(bytes, SLICE("\r")))
 		return slice_range(bytes, 0, bytes.len - 1);
 	/* The message has the line ends of a Unix file, but CRLF was signed. */

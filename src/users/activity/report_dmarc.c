@@ -113,8 +113,11 @@ static void end_element(void *context, const char *name)
 		p->signer = p->values[DKIM_DOMAIN];
 	if (is_at(p, "/feedback/record"))
 		end_record(p);
-	while (p->path.len && p->path.ptr[--p->path.len] != '/')
+
+	size_t end = p->path.len;
+	while (end && p->path.ptr[--end] != '/')
 		continue;
+	p->path.len = end;
 }
 
 static void take_text(void *context, const char *text, int len)

@@ -59,12 +59,7 @@ struct slice smtp_printable(struct arena *arena, struct slice text)
 {
 	struct buf out = buf_in(arena);
 	escape_text(&out, slice_range(text, 0, SMTP_TEXT_MAX + 4), "");
-	if (out.len > SMTP_TEXT_MAX) {
-		out.len = SMTP_TEXT_MAX;
-		while ((out.ptr[out.len] & 0xc0) == 0x80)
-			out.len--;
-	}
-	return buf_as_slice(&out);
+	return slice_truncate_utf8(buf_as_slice(&out), SMTP_TEXT_MAX);
 }
 
 struct slice smtp_response_text(struct arena *arena, const struct smtp_response *response)

@@ -33,8 +33,7 @@ void account_note_setting(
 	va_start(args, format);
 	struct slice sentence = slice_from_cstr(arena_vprintf(&noting.arena, format, args));
 	va_end(args);
-	while (sentence.len > SENTENCE_MAX || (sentence.ptr[sentence.len] & 0xc0) == 0x80)
-		sentence.len--;
+	sentence = slice_truncate_utf8(sentence, SENTENCE_MAX);
 	noting.actor = op->actor;
 	noting.defers_takeover = true;
 	noting.deadline_ns = clock_monotonic_ns() + TIMEOUT_NS;
